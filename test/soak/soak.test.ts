@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { nextInt, pick, seededRandom } from '../../src/base/random.js'
 import { EtcdClient } from '../../src/client/index.js'
+import { Growth } from './support/growth.js'
 import { Usages } from './support/limits.js'
 import { Load, PREFIX } from './support/load.js'
 import { Members } from './support/members.js'
@@ -40,6 +41,7 @@ it(
     const client = new EtcdClient({ endpoints })
     const load = new Load(endpoints, random)
     const usages = new Usages()
+    const growth = new Growth()
     const over = new AbortController()
     const watches = Array.from({ length: WATCHES }, () => new WatchedState(client, PREFIX, 1))
     const began = performance.now()
@@ -57,7 +59,10 @@ it(
       console.log(`${minutes} min: ${what}`)
     }
     const look = async () => {
-      for (const node of members.nodes) await usages.check(node)
+      for (const node of members.nodes) {
+        const usage = await usages.check(node)
+        if (usage !== null && node === members.lasting) growth.add(performance.now() - began, usage)
+      }
       const stalledMs = performance.now() - load.succeededAt
       if (stalledMs > STALL_MS_MAX)
         throw new Error(`no operation has succeeded for ${Math.round(stalledMs / 1_000)} s`)
@@ -70,7 +75,8 @@ it(
       const events = watches.map((watch) => watch.events).join(', ')
       tell(
         `${done} operations, ${failed} failed, ${locks} locks, ${leases} leases, ${events} events; ` +
-          `${Object.entries(counts).flat().join(' ')}; at most ${most.join(', ')}`,
+          `${Object.entries(counts).flat().join(' ')}; at most ${most.join(', ')}; ` +
+          `${members.lasting.name}: ${growth.describeLast(REPORT_MS)}`,
       )
     }
     const disturb = async () => {
@@ -112,6 +118,9 @@ it(
       load.stop()
       over.abort()
       await Promise.all([tasks[0], ...tasks.slice(1 + WATCHES)])
+      const { lines, grown } = growth.compare(FOR_MS)
+      for (const line of lines) tell(`${members.lasting.name}: ${line}`)
+      problems.push(...grown)
       await members.healthy()
       await sleep(SETTLE_MS)
       await members.converged()

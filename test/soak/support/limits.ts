@@ -16,7 +16,7 @@ export const LIMITS = {
 /** Other programs may delay a node for some seconds. More measurements in a row are its own. */
 const EXCEEDED_MAX = 3
 
-type Usage = { -readonly [K in keyof typeof LIMITS]: number }
+export type Usage = { -readonly [K in keyof typeof LIMITS]: number }
 
 /** Measures running nodes, and remembers the largest values. Linux. */
 export class Usages {
@@ -25,11 +25,10 @@ export class Usages {
   /** How many times in a row a node has exceeded a limit. */
   readonly #exceeded = new Map<string, number>()
 
-  /** Throws if the node keeps exceeding a limit. */
-  async check(node: NodeProcess): Promise<void> {
+  /** Returns null for a node that is down, starts or ends. Throws if it keeps exceeding a limit. */
+  async check(node: NodeProcess): Promise<Usage | null> {
     const usage = await usageOf(node).catch(() => null)
-    // It is down, starts or ends.
-    if (usage === null) return
+    if (usage === null) return null
     for (const name of Object.keys(LIMITS) as (keyof Usage)[]) {
       const what = `${node.name} ${name}`
       const value = usage[name]
@@ -41,6 +40,7 @@ export class Usages {
           `${node.name} exceeds a limit: ${name} ${Math.round(value)}, not ${LIMITS[name]}`,
         )
     }
+    return usage
   }
 }
 

@@ -14,7 +14,12 @@ const COUNTER = `${PREFIX}counter`
 const KEYS_PER_CLIENT = 300
 const VALUE_BYTES_MAX = 1_000
 const LEASE_S = 5
-const PACE_MS = { min: 1, max: 20 } as const
+/** Time between the starts of a client's operations. The rate is the same on a quiet and on a busy machine. */
+const PACE_MS = { min: 1, max: 160 } as const
+/** A client makes up for so much of a delay. */
+const BEHIND_MS_MAX = 5_000
+/** Keys whose last write has an unknown outcome are deleted beyond this number, so that the store does not grow. */
+const ABANDONED_MAX = 50
 /** What happens while members are restarted. Any other error ends the run. */
 const EXPECTED = new Set(['Indeterminate', 'NoLeader', 'Overloaded', 'Unavailable', 'LeaseLost'])
 
@@ -28,6 +33,7 @@ export class Load {
   readonly counted = { certain: 0, possible: 0 }
   readonly #client: EtcdClient
   readonly #random: RandomState
+  readonly #abandoned: string[] = []
   #isOver = false
   #lastKey = 0
   #lastValue = 0
@@ -70,6 +76,7 @@ export class Load {
   async #work(): Promise<void> {
     const random = this.#random
     const keys: string[] = []
+    let dueAt = performance.now()
     while (!this.#isOver) {
       while (keys.length < KEYS_PER_CLIENT) keys.push(`${DATA}${++this.#lastKey}`)
       const at = nextInt(random, 0, keys.length - 1)
@@ -84,11 +91,19 @@ export class Load {
         // It may still be executed, so nothing is known of the key from now on.
         if (error.kind === 'Indeterminate') {
           this.acknowledged.delete(key)
-          keys.splice(at, 1)
+          this.#abandoned.push(...keys.splice(at, 1))
         }
       }
-      await sleep(nextInt(random, PACE_MS.min, PACE_MS.max))
+      await this.#deleteAbandoned()
+      const now = performance.now()
+      dueAt = Math.max(dueAt, now - BEHIND_MS_MAX) + nextInt(random, PACE_MS.min, PACE_MS.max)
+      await sleep(Math.max(0, dueAt - now))
     }
+  }
+
+  async #deleteAbandoned(): Promise<void> {
+    const key = this.#abandoned.length > ABANDONED_MAX ? this.#abandoned.shift() : undefined
+    if (key !== undefined) await this.#client.delete(key).catch(() => this.#abandoned.push(key))
   }
 
   #one(key: string): Promise<void> {

@@ -55,9 +55,16 @@ export class Members {
     return members
   }
 
+  /** The member that runs from the beginning to the end. A restart would hide what it leaks. */
+  get lasting(): NodeProcess {
+    const [first] = this.nodes
+    if (first === undefined) throw new Error('there is no member')
+    return first
+  }
+
   /** Stops a random member, or kills it, and starts it again some seconds later. */
   async restart(random: RandomState): Promise<string> {
-    const node = pick(random, this.nodes)
+    const node = await this.#pickOther(random)
     const signal = chance(random, 0.5) ? 'SIGTERM' : 'SIGKILL'
     await node.end(signal)
     await sleep(nextInt(random, DOWN_MS.min, DOWN_MS.max))
@@ -68,7 +75,7 @@ export class Members {
 
   /** Adds a member and removes another. */
   async replace(random: RandomState): Promise<string> {
-    const old = pick(random, this.nodes)
+    const old = await this.#pickOther(random)
     const used = this.nodes.map(({ place }) => place.clientPort)
     const free = this.#places.find(({ clientPort }) => !used.includes(clientPort))
     if (free === undefined) throw new Error('no place is free')
@@ -133,6 +140,18 @@ export class Members {
     this.#etcd.close()
     await Promise.all(this.nodes.map((node) => node.end('SIGKILL')))
     await Promise.all(this.nodes.map((node) => node.closeLog()))
+  }
+
+  /** Picks any member but the lasting one, which would lead for good if it never handed over. */
+  async #pickOther(random: RandomState): Promise<NodeProcess> {
+    const node = pick(random, this.nodes.slice(1))
+    if (chance(random, 0.5)) {
+      const { members } = await this.#etcd.memberList()
+      const id = members.find(({ name }) => name === node.name)?.ID ?? ''
+      // Fails if the lasting member does not lead.
+      await this.#etcd.moveLeader(this.lasting.endpoint, id).catch(() => {})
+    }
+    return node
   }
 
   #add({ clientPort, peerPort }: Place, flags: readonly string[]): NodeProcess {
