@@ -3,6 +3,6 @@
 export type { ApplyContext, StateMachine } from './machine/state-machine.js'
 export type { QuorateNode, QuorateNodeStatus } from './node/create-node.js'
 export { createNode, SubmitError } from './node/create-node.js'
-export { NodeError } from './node/errors.js'
 export type { NodeOptions, NodeTlsFiles } from './node/node-options.js'
+export { NodeError } from './replica/errors.js'
 export { VERSION } from './version.js'

@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
-import type { Log } from '../node/log.js'
+import type { Log } from '../base/log.js'
 
 export interface ServiceManager {
   /** The service has started. */

@@ -10,13 +10,13 @@ import type {
   SnapshotRequest,
   SnapshotResponse,
 } from '../gen/quorate/peer/v1/peer.js'
+import type { SnapshotSink } from '../replica/snapshots.js'
 import { peer } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
 import { type Route, type ServerStream, streaming } from '../rpc/types.js'
 import type { Host } from './host.js'
 import { answerHello } from './incoming.js'
 import { CallerProof } from './proof.js'
-import type { SnapshotSink } from './types.js'
 
 type SnapshotStream = ServerStream<SnapshotRequest, SnapshotResponse>
 

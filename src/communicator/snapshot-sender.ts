@@ -8,12 +8,12 @@ import { crc32c } from '../base/crc32c.js'
 import type { SnapshotDelivery } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { Hello, SnapshotRequest, SnapshotResponse } from '../gen/quorate/peer/v1/peer.js'
+import type { SnapshotSource } from '../replica/snapshots.js'
 import { peer } from '../rpc/services.js'
 import type { Channel, ClientStream } from '../rpc/types.js'
 import type { Host } from './host.js'
 import { PEER_CHANNEL } from './link.js'
 import { helloTo, ListenerProof } from './proof.js'
-import type { SnapshotSource } from './types.js'
 
 /** The receiver verifies and syncs the whole file before it answers. */
 const FINISH_STALLS_MAX = 6

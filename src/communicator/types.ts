@@ -3,6 +3,7 @@ import type { SnapshotMeta } from '../consensus/contract.js'
 import type { Features } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { Hashing } from '../crypto/ports.js'
+import type { SnapshotSink, SnapshotSource } from '../replica/snapshots.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 
 /** How this node identifies itself to its peers. */
@@ -35,32 +36,6 @@ export interface Objection {
    */
   readonly code: 'signature' | 'start' | 'malformed'
   readonly text: string
-}
-
-/** A snapshot on disk, ready to be sent. */
-export interface SnapshotSource {
-  /** Describes what it covers; not interpreted here. */
-  readonly meta: Uint8Array
-  readonly bytesTotal: number
-  /** Returns null if the file cannot be read. */
-  read(offset: number, length: number, done: (bytes: Uint8Array | null) => void): void
-  close(): void
-}
-
-/** Receives one snapshot. Chunks come in order and were checked. */
-export interface SnapshotSink {
-  /** The bytes are valid until `done` is called, and the next chunk comes after that. */
-  chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void
-  /**
-   * All bytes have arrived: verify and sync. Reports null when done, otherwise the reason for
-   * refusing it.
-   */
-  finish(done: (problem: string | null) => void): void
-  /**
-   * The sender has failed or sent invalid data: discard what was received. May be called while a
-   * chunk is processed, but not after `finish`.
-   */
-  abort(): void
 }
 
 /**

@@ -27,12 +27,10 @@ import type { NodeId } from '../consensus/ids.js'
 import type { ChangeOutcome, MemberChange } from '../consensus/member-change.js'
 import { Effects } from './effects.js'
 import { GroupCommit } from './group-commit.js'
-import { Inbox, type PeerMessage } from './inbox.js'
-import { InvalidMessageLimiter } from './invalid-message-limiter.js'
-import { Leadership } from './leadership.js'
+import { Inbox, InvalidMessageLimiter, type PeerMessage } from './inbox.js'
 import { DEFAULT_LIMITS, type Limits } from './limits.js'
 import type { ReadDone, SubmitDone } from './outcomes.js'
-import { Pending } from './pending.js'
+import { Leadership, Pending } from './pending.js'
 import { Reads } from './reads.js'
 import { type Serving, type ServingInput, stepServing, whyClosed } from './serving.js'
 import type { AskOptions, DriverSetup, DriverStatus, Ports } from './setup.js'
@@ -269,8 +267,15 @@ export class Driver<M extends { readonly type: string }, R> {
     if (this.#inbox.length > 0 || this.#mayPropose()) this.#schedule()
   }
 
-  /** Returns whether there was a tick. */
+  /**
+   * Returns whether there was a tick. Ticks that a quiet node has put off come before any input:
+   * 1. A leader is idle, and its last tick was 90 ms ago.
+   * 2. A client asks for a lease, whose entry would get the time of that tick.
+   * 3. The lease would end 90 ms before the client expects it.
+   */
   #runTicks(): boolean {
+    const { readClocks } = this.#setup
+    if (this.#isQuiet && readClocks !== undefined) this.#ticks.advance(...readClocks())
     const due = this.#ticks.take()
     if (due === 0) return false
     const { now, time } = this.#ticks

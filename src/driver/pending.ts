@@ -11,8 +11,9 @@
  * 4. A request that may be forwarded waits while there is no leader. It is forwarded again to a new
  *    leader, or after a timeout. Only its answer, a Restore or its deadline ends it.
  */
+
 import { type RequestIdentity, sessionKey } from '../consensus/auth.js'
-import type { Request } from '../consensus/contract.js'
+import type { CoreStatus, Request } from '../consensus/contract.js'
 import type { Limits } from './limits.js'
 import type { SubmitDone, SubmitOutcome } from './outcomes.js'
 
@@ -326,4 +327,34 @@ function waitersOf(pending: PendingRequest): Waiter[] {
 
 function indeterminate(reason: string): SubmitOutcome {
   return { type: 'Indeterminate', reason }
+}
+
+/**
+ * Whether this node leads, and the leaderships that it lost. Requests appended in one end an
+ * election timeout later (PROTOCOL 2), since the next leader may commit them until then.
+ */
+export class Leadership {
+  readonly #timeoutMs: number
+  readonly #over: (term: number) => void
+  /** The term or view in which this node leads, as last observed, or null. */
+  term: number | null = null
+  #ended: { readonly term: number; readonly at: number }[] = []
+
+  /** Calls `over` with each term in which this node led, `timeoutMs` after it ceased to lead. */
+  constructor(timeoutMs: number, over: (term: number) => void) {
+    this.#timeoutMs = timeoutMs
+    this.#over = over
+  }
+
+  observe({ role, term }: Pick<CoreStatus, 'role' | 'term'>, now: number): void {
+    const leading = role === 'leader' || role === 'primary' ? term : null
+    if (leading !== this.term) {
+      if (this.term !== null) this.#ended.push({ term: this.term, at: now + this.#timeoutMs })
+      this.term = leading
+    }
+    while (this.#ended[0] !== undefined && this.#ended[0].at <= now) {
+      this.#over(this.#ended[0].term)
+      this.#ended.shift()
+    }
+  }
 }

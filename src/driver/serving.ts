@@ -46,7 +46,11 @@ export function closedGate(recovered: Index, mark: FoundMark | null): Serving {
   const { index, term, shown, isOfLastStart } = mark ?? NO_MARK
   return {
     isOpen: false,
-    target: Math.max(recovered, isOfLastStart ? shown : 0),
+    // The mark of an earlier start counts here, too:
+    // 1. A PBFT replica serves entry 28, which is not on its disk yet, and is killed.
+    // 2. Its next start fails before it has written a mark.
+    // 3. At the start after that its log proves 27, and it must not serve that.
+    target: Math.max(recovered, shown),
     applied: 0,
     isMarked: isOfLastStart && index <= recovered,
     marked: { index, term },

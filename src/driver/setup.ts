@@ -50,6 +50,8 @@ export interface DriverSetup<M extends { readonly type: string }, R> {
   readonly lastBatch: number
   /** Decides when this node serves its own state. Closed at the start. */
   readonly serving: Serving
+  /** Returns what `tick` would be called with now. Needed if `quietTicks` is above 1. */
+  readonly readClocks?: () => readonly [now: number, time: number]
   readonly limits?: Partial<Limits>
   readonly trace?: Trace<M, R>
 }

@@ -12,7 +12,7 @@ import { latin1Decode } from '../base/latin1.js'
 import type { HelloHeard, Objection } from '../communicator/types.js'
 import type { Member } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
-import { dataRefused, NodeError } from '../node/errors.js'
+import { dataRefused, NodeError } from '../replica/errors.js'
 import { GO_ON_WITHOUT } from '../wal/refusal.js'
 import {
   type Announcement,
@@ -43,8 +43,6 @@ export interface FormingEvents {
   /** Sets what the next handshakes announce. */
   announce(bootstrap: (peer: NodeId) => Uint8Array): void
   waits(why: string): void
-  /** All members confirm this list. It becomes the first entry of every log. */
-  form(members: readonly Member[]): void
   refused(error: NodeError): void
   /** This directory is an old copy. It must not start again: its next start could pass for a new one. */
   outdated(error: NodeError): void
@@ -69,6 +67,7 @@ export class Forming {
   #ownEndpoint = ''
   #announced = ''
   #formation: Formation | null = null
+  #agreed: (members: readonly Member[]) => void = () => {}
   #said: FormationState = { formed: false, members: [] }
   #own: { readonly start: SealedStart; readonly met: StartsFile } | null = null
   /** The incarnation in which each member last proved its identity. */
@@ -107,9 +106,13 @@ export class Forming {
     this.#announce(this.#said)
   }
 
-  begin(self: Member, initialMembers: readonly NodeId[]): void {
-    this.#formation = newFormation(self, initialMembers, this.#trust.weakQuorum)
-    this.#onDecision(decide(this.#formation))
+  /** Resolves with the list that all members confirm. It becomes the first entry of every log. */
+  begin(self: Member, initialMembers: readonly NodeId[]): Promise<readonly Member[]> {
+    return new Promise((resolve) => {
+      this.#agreed = resolve
+      this.#formation = newFormation(self, initialMembers, this.#trust.weakQuorum)
+      this.#onDecision(decide(this.#formation))
+    })
   }
 
   /** The cluster has formed, now or earlier. */
@@ -179,7 +182,7 @@ export class Forming {
         // before it forms.
         this.#announce(formationState(this.#formation))
         this.#formation = null
-        this.#events.form(decision.members)
+        this.#agreed(decision.members)
         return
       case 'Refuse':
         this.#formation = null

@@ -2,15 +2,16 @@
  * Applies the log's information about the cluster to this node: its members, and the oldest release
  * that can read it.
  */
+
+import type { Log } from '../base/log.js'
 import type { Communicator } from '../communicator/communicator.js'
 import type { Configuration, CoreStatus, Member } from '../consensus/contract.js'
 import { type Features, releaseOf, unreadable } from '../consensus/features.js'
 import { hasRemoved } from '../consensus/member-change.js'
 import type { NodeConfig } from './config.js'
 import { clusterOf, type DataDir } from './data-dir.js'
-import type { NodeError } from './errors.js'
 import { etcdMembers } from './etcd.js'
-import type { Log } from './log.js'
+import type { Life } from './life.js'
 import { endpointsOf, type KnownMember, type Remembered, writeMembers } from './members.js'
 import type { NodeReplica } from './node-replica.js'
 
@@ -20,11 +21,7 @@ export interface FollowerParts {
   readonly communicator: Communicator
   readonly replica: NodeReplica
   readonly log: Log
-  /** Undefined until the log is read. */
-  readonly status: () => CoreStatus | undefined
-  readonly failed: (error: NodeError) => void
-  /** Ends this node, which is no longer a member. */
-  readonly removed: () => Promise<void>
+  readonly life: Pick<Life, 'fail' | 'close'>
   /** PBFT: whether this replica's key was replaced. */
   readonly isReplaced: () => boolean
   /** Announces the data directories of the members to the peers. */
@@ -63,9 +60,9 @@ export class ConfigurationFollower {
 
   /** Called at each tick. */
   followMembers(): void {
-    const { replica, dataDir, failed } = this.#parts
-    if (!dataDir.identity.formed && replica.appliedIndex() > 0) dataDir.setFormed().catch(failed)
-    const status = this.#parts.status()
+    const { replica, dataDir, life } = this.#parts
+    if (!dataDir.identity.formed && replica.appliedIndex() > 0) dataDir.setFormed().catch(life.fail)
+    const status = replica.running?.driver.coreStatus
     if (status === undefined) return
     const { members } = replica
     if (members !== this.#members) this.#connectTo(members, status)
@@ -88,12 +85,12 @@ export class ConfigurationFollower {
    * enabled features.
    */
   followFeatures(features: Features): void {
-    const { dataDir, communicator, log, failed } = this.#parts
+    const { dataDir, communicator, log, life } = this.#parts
     // After a restart the log is replayed from the last snapshot, and enables fewer at first.
     if (unreadable(features, dataDir.identity.features).size === 0) return
     log.info({ features: [...features] }, `the cluster was upgraded to ${releaseOf(features)}`)
     communicator.setFeatures(features)
-    dataDir.setFeatures(features).catch(failed)
+    dataDir.setFeatures(features).catch(life.fail)
   }
 
   /**
@@ -102,7 +99,7 @@ export class ConfigurationFollower {
    * 2. If the follower hung up now, its acknowledgement would not reach the leader.
    */
   #connectTo(members: readonly KnownMember[], status: CoreStatus): void {
-    const { communicator, dataDir, replica, log, failed } = this.#parts
+    const { communicator, dataDir, replica, log, life } = this.#parts
     const { name } = replica
     const isCommitted = status.commitIndex >= (status.configuredAt ?? 0)
     const before = isCommitted ? [] : endpointsOf(this.#members, name)
@@ -117,18 +114,21 @@ export class ConfigurationFollower {
         if (!(await writeMembers(dataDir.path, content)))
           log.warn({}, 'the disk is full: the list of members is not saved')
       })
-      .catch(failed)
+      .catch(life.fail)
   }
 
   /** The messages are etcd's: operators search their logs for them. */
   endRemoved(text = 'the member has been permanently removed from the cluster'): void {
-    const { dataDir, log, failed, removed } = this.#parts
+    const { dataDir, log, life } = this.#parts
     // A leader steps down first, and the client that removed it gets its answer.
-    const isLeading = this.#parts.status()?.role === 'leader'
+    const isLeading = this.#parts.replica.running?.driver.coreStatus?.role === 'leader'
     if (isLeading || dataDir.identity.refused !== undefined) return
     const advice = `${text}: remove ${dataDir.path}`
     log.warn({}, advice)
     log.warn({ dataDir: dataDir.path }, 'data-dir used by this member must be removed')
-    dataDir.refuse(advice).then(removed).catch(failed)
+    dataDir
+      .refuse(advice)
+      .then(() => life.close())
+      .catch(life.fail)
   }
 }

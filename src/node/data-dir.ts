@@ -19,10 +19,10 @@ import {
   releaseOf,
 } from '../consensus/features.js'
 import type { ProtocolName } from '../protocols.js'
+import { dataRefused, diskFailed } from '../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../wal/refusal.js'
 import { DirectoryLock } from './directory-lock.js'
-import { dataRefused, diskFailed, onDisk } from './errors.js'
-import { replaceFile, syncDirectory } from './small-file.js'
+import { onDisk, replaceFile, syncDirectory } from './small-file.js'
 
 const FORMAT = 1
 export const IDENTITY_FILE = 'node.json'

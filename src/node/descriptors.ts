@@ -3,8 +3,8 @@
  * descriptor, and so do the log, the snapshots and the connections to other members.
  */
 import { readFileSync } from 'node:fs'
+import type { Log } from '../base/log.js'
 import type { Metrics, PortName } from '../server/http/metrics/metrics.js'
-import type { Log } from './log.js'
 
 /**
  * File descriptors reserved for files and everything else that the process opens, such as probes of

@@ -11,7 +11,8 @@ import { createServer, type Server } from 'node:net'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import { systemCode } from '../base/error-code.js'
-import { dataRefused, diskFailed, onDisk } from './errors.js'
+import { dataRefused, diskFailed } from '../replica/errors.js'
+import { onDisk } from './small-file.js'
 
 /**
  * This file is never removed. Otherwise two processes could use the directory:

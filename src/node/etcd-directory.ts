@@ -1,9 +1,9 @@
 /** Recognises a data directory of etcd, which Quorate cannot read, and names the command that takes its data over. */
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { dataRefused } from '../replica/errors.js'
 import type { NodeConfig } from './config.js'
 import { IDENTITY_FILE } from './data-dir.js'
-import { dataRefused } from './errors.js'
 import { membersOfFlags } from './members.js'
 
 /**

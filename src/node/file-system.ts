@@ -151,6 +151,14 @@ function fileOf(
         queueMicrotask(() => done(failure, null))
       }
     },
+    writeNow(at, bytes) {
+      try {
+        writeSync(fd, bytes, 0, bytes.length, at)
+        return null
+      } catch (error) {
+        return wrap(error as NodeJS.ErrnoException, 'write', path)
+      }
+    },
     datasync(done) {
       const began = performance.now()
       fdatasync(fd, (error) => {

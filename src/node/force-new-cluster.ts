@@ -5,21 +5,21 @@
  * cluster, so that members of the old one are refused.
  */
 import { randomBytes } from 'node:crypto'
+import { type Log, SILENT } from '../base/log.js'
 import type { Member } from '../consensus/contract.js'
 import { DEFAULT_OPTIONS, soleMemberRecords, type WalRecord } from '../consensus/raft/index.js'
 import { protocols } from '../protocols.js'
+import { dataRefused, NodeError, USAGE } from '../replica/errors.js'
+import type { Storage } from '../replica/storage.js'
 import { etcdIds } from '../server/etcd/ids.js'
 import type { NodeConfig } from './config.js'
 import { clusterOf, isDataDir, type NewCluster } from './data-dir.js'
-import { dataRefused, NodeError } from './errors.js'
 import { etcdMembers } from './etcd.js'
-import type { Log } from './log.js'
+import { Life } from './life.js'
 import { membersOfFlags, type Remembered, readMembers, writeMembers } from './members.js'
 import { raftOf } from './raft.js'
-import { recoverNode, requireWhole } from './recovery.js'
-import { closeStorage, openDirectory, openStorage, type Storage } from './storage.js'
+import { openDirectory, openFiles, recoverCore } from './storage.js'
 
-const USAGE = 2
 const CLUSTER_ID_BYTES = 8
 /** Maximum time to write everything to disk. */
 const CLOSE_MS_MAX = 60_000
@@ -37,48 +37,45 @@ export async function forceNewCluster(config: NodeConfig, log: Log): Promise<Rem
       USAGE,
       `--force-new-cluster: ${path} has no data of a member; check --data-dir`,
     )
-  const dataDir = await openDirectory(config)
+  const life = new Life(SILENT, 2 * CLOSE_MS_MAX)
+  try {
+    // It is only closed early by a failure of the disk.
+    return await Promise.race([beginAlone(config, log, life), life.closed.then(() => null)])
+  } finally {
+    await life.close()
+  }
+}
+
+async function beginAlone(config: NodeConfig, log: Log, life: Life): Promise<Remembered | null> {
+  const { dataDir: path } = config
+  const dataDir = await openDirectory(config, life)
   const before = dataDir.identity.newCluster
   if (before?.isComplete === true) {
-    await dataDir.close()
     log.warn(
       { cluster: before.id },
       '--force-new-cluster has no effect: this directory has begun a new cluster before. Remove the flag',
     )
     return await readMembers(path)
   }
-  let fail: (error: NodeError) => void = () => {}
-  const failed = new Promise<never>((_, reject) => {
-    fail = reject
-  })
-  failed.catch(() => {})
-  const events = { failed: fail, synced: () => {} }
-  const storage = await openStorage(dataDir, protocols.raft, { config, log, events }).catch(
-    async (error: unknown) => {
-      await dataDir.close()
-      throw error
-    },
-  )
-  try {
-    const self = await memberIn(storage, config, log)
-    // An interrupted attempt is repeated: its entry in the log does no harm.
-    const newCluster: NewCluster = before ?? {
-      id: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
-      isComplete: false,
-    }
-    await dataDir.setNewCluster(newCluster)
-    await Promise.race([append(storage, self), failed])
-    const found = rememberedOf(config, self, newCluster)
-    if (!(await writeMembers(path, found))) throw dataRefused(`${path}: no space left on the disk`)
-    await dataDir.setNewCluster({ ...newCluster, isComplete: true })
-    log.warn(
-      { cluster: clusterOf(dataDir.identity), member: self.id },
-      'this node is now the only member of a new cluster. Remove --force-new-cluster, and the data directories of the old members',
-    )
-    return found
-  } finally {
-    await closeStorage(storage, { refused: false, graceMs: CLOSE_MS_MAX })
+  const consensus = raftOf(config)
+  const graceMs = () => CLOSE_MS_MAX
+  const storage = await openFiles({ config, consensus, dataDir, log, life, graceMs })
+  const self = await memberIn(storage, config, log)
+  // An interrupted attempt is repeated: its entry in the log does no harm.
+  const newCluster: NewCluster = before ?? {
+    id: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
+    isComplete: false,
   }
+  await dataDir.setNewCluster(newCluster)
+  await append(storage, self)
+  const found = rememberedOf(config, self, newCluster)
+  if (!(await writeMembers(path, found))) throw dataRefused(`${path}: no space left on the disk`)
+  await dataDir.setNewCluster({ ...newCluster, isComplete: true })
+  log.warn(
+    { cluster: clusterOf(dataDir.identity), member: self.id },
+    'this node is now the only member of a new cluster. Remove --force-new-cluster, and the data directories of the old members',
+  )
+  return found
 }
 
 /**
@@ -90,18 +87,13 @@ async function memberIn(
   config: NodeConfig,
   log: Log,
 ): Promise<Member> {
-  const consensus = raftOf(config)
-  const { records, damage, snapshots, dataDir, commitFile } = storage
-  requireWhole(storage, consensus.isBootstrapped(records))
-  const { found: committed } = commitFile
-  const self = {
-    ...{ id: config.name, seed: 1, incarnation: 1 },
-    ...(committed === null ? {} : { committed }),
-  }
-  const { core } = await recoverNode({
-    ...{ consensus, records, damage, snapshots, self, log },
+  const { core } = await recoverCore({
     // No other member is used any more.
-    isAlone: true,
+    storage: { ...storage, isAlone: true },
+    consensus: raftOf(config),
+    self: { id: config.name, seed: 1, incarnation: 1 },
+    log,
+    events: { note: () => {} },
   })
   const { configuration, missing } = core.status()
   if (missing > 0)
@@ -110,7 +102,7 @@ async function memberIn(
     )
   const known = configuration.members.find(({ id }) => id === config.name)
   if (known === undefined)
-    throw dataRefused(`--force-new-cluster: ${dataDir.path} has no log of a member`)
+    throw dataRefused(`--force-new-cluster: ${config.dataDir} has no log of a member`)
   const peerUrls = membersOfFlags(config).find(({ id }) => id === known.id)?.peerUrls ?? []
   const { name = known.id } = known.details ?? {}
   return { ...known, details: { name, peerUrls, promotes: false, replaces: null } }

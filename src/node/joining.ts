@@ -8,10 +8,12 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { concat, EMPTY, toHex } from '../base/bytes.js'
+import type { Log } from '../base/log.js'
 import type { ChangeRefusal } from '../consensus/member-change.js'
 import { claimOf } from '../crypto/certificate-names.js'
 import { digest } from '../crypto/hashing.js'
 import { JoinRequest, JoinResponse } from '../gen/quorate/peer/v1/peer.js'
+import { diskFailed, NodeError } from '../replica/errors.js'
 import { connect } from '../rpc/channel.js'
 import { peer } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
@@ -20,11 +22,9 @@ import { type Route, unary } from '../rpc/types.js'
 import { CallProof } from './call-proof.js'
 import type { NodeConfig } from './config.js'
 import { makeDirectory } from './data-dir.js'
-import { diskFailed, NodeError, onDisk } from './errors.js'
-import type { Log } from './log.js'
 import { endpointsToJoin, membersOfFlags, type Remembered, writeMembers } from './members.js'
 import type { NodeReplica } from './node-replica.js'
-import { replaceFile } from './small-file.js'
+import { onDisk, replaceFile } from './small-file.js'
 
 const UID_FILE = 'joining'
 const UID = /^[0-9a-f]{32}$/
@@ -161,7 +161,7 @@ const WHY: { readonly [K in ChangeRefusal]?: string } = {
  * cluster was formed.
  */
 export function joinRoute(
-  replica: () => NodeReplica,
+  replica: NodeReplica,
   cluster: () => Omit<JoinResponse, 'nodeId' | 'members' | 'proof'>,
   { peerAuth, clusterToken }: NodeConfig,
 ): Route {
@@ -182,15 +182,15 @@ export function joinRoute(
     // An empty uid would look like a member that has not joined, and use up its token.
     if (!UID.test(request.uid))
       throw new RpcError(Code.FAILED_PRECONDITION, 'the id of the data directory is malformed')
-    const { members, progress } = replica()
+    const { members, progress } = replica
     // A follower may not know the new member yet. It asks all members, including the leader.
-    if (progress.leader !== replica().name)
+    if (progress.leader !== replica.name)
       throw new RpcError(Code.UNAVAILABLE, 'this node does not lead')
     const { uid, name, peerUrls } = request
     const joining = members.find(
       (one) => one.peerUrls.some((url) => peerUrls.includes(url)) && !one.hasJoined,
     )
-    const known = joining ?? members.find(({ id }) => replica().uidOf(id) === uid)
+    const known = joining ?? members.find(({ id }) => replica.uidOf(id) === uid)
     if (known === undefined)
       throw new RpcError(
         Code.NOT_FOUND,
@@ -198,9 +198,9 @@ export function joinRoute(
       )
     const shown = request.token.length === 0 ? {} : { tokenHash: toHex(digest(request.token)) }
     const change = { type: 'Join', id: known.id, uid, name, ...shown } as const
-    const outcome = await replica().changeMembers(change)
+    const outcome = await replica.changeMembers(change)
     if (outcome.type === 'Changed') {
-      const members = [...replica().members]
+      const members = [...replica.members]
       const response = { ...cluster(), nodeId: known.id, members, proof: EMPTY }
       return { ...response, proof: proof.of(responseBytes(request, response)) }
     }

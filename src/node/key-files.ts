@@ -4,8 +4,8 @@ import { type ClusterKeys, readClusterFile } from '../crypto/cluster-file.js'
 import { readKeyFile } from '../crypto/key-file.js'
 import type { Signer } from '../crypto/ports.js'
 import { KeyFileError } from '../crypto/private-file.js'
+import { NodeError } from '../replica/errors.js'
 import type { PbftKeys } from './config.js'
-import { NodeError } from './errors.js'
 
 export interface PbftFiles {
   /** Written by `quorate pki`. */

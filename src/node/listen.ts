@@ -1,8 +1,10 @@
 /** Opens a node's ports, for peers and for clients. */
 import { lookup } from 'node:dns/promises'
+import type { Log } from '../base/log.js'
 import type { Communicator } from '../communicator/communicator.js'
 import { alarmName } from '../machine/kv/alarms.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
+import { NodeError, USAGE } from '../replica/errors.js'
 import { CallTally } from '../rpc/call-tally.js'
 import { CLIENT_PORT_LIMITS, limitsWithin, PEER_PORT_LIMITS } from '../rpc/limits.js'
 import { createServer } from '../rpc/server.js'
@@ -21,21 +23,20 @@ import type { Byzantine } from './byzantine.js'
 import type { Address, ListenAddress, NodeConfig } from './config.js'
 import { dashboardOf } from './dashboard.js'
 import { connectionsFor, descriptorsMax, MORE_FILES, rejections } from './descriptors.js'
-import { portTaken } from './errors.js'
 import { type EtcdApi, etcdApi, etcdMembers } from './etcd.js'
 import { httpListener } from './http.js'
-import type { Log } from './log.js'
 import { type MemoryWatch, memoryMax } from './memory.js'
 import type { NodeReplica } from './node-replica.js'
 import type { PassedChanges } from './passed-changes.js'
 import { daysLeft, type NodeTls } from './tls.js'
 
-export interface Listening {
-  readonly servers: readonly Server[]
+interface Listening {
   readonly endpoint: string
+  /** Gives calls in progress so much time to end. */
+  close(graceMs: number): Promise<unknown>
 }
 
-interface ListeningToClients extends Listening {
+export interface ListeningToClients extends Listening {
   /** As EtcdApi's. Null if this node has none. */
   readonly passedChanges: PassedChanges | null
 }
@@ -67,7 +68,8 @@ export async function listenToPeers(
   const secure = tls.peerPort === null ? {} : { tls: tls.peerPort }
   const routes = [...communicator.routes(), ...more]
   const server = createServer({ routes, limits, onError, onRejected, ...secure })
-  return { servers: [server], endpoint: await bind(server, config.listenPeers, 'the peer port') }
+  const endpoint = await bind(server, config.listenPeers, 'the peer port')
+  return { endpoint, close: (graceMs) => server.close(graceMs) }
 }
 
 /** Returns the endpoint for clients, or null if there is no client port. Throws NodeError. */
@@ -128,7 +130,9 @@ export async function listenToClients(
   const endpoint = config.advertiseClients[0] ?? bound
   replica.listensAt(endpoint)
   const passedChanges = etcd?.passedChanges ?? null
-  if (config.listenMetrics.length === 0) return { servers: [server], endpoint, passedChanges }
+  const servers = [server]
+  const close = (graceMs: number) => Promise.all(servers.map((one) => one.close(graceMs)))
+  if (config.listenMetrics.length === 0) return { endpoint, close, passedChanges }
   const probeLimits = { ...limits, connectionsMax: allowed.probes }
   const probes = createServer({
     routes: healthRoutesOf(replica),
@@ -138,8 +142,12 @@ export async function listenToClients(
     onError,
     ...secure,
   })
-  await bind(probes, config.listenMetrics, 'the metrics port')
-  return { servers: [server, probes], endpoint, passedChanges }
+  await bind(probes, config.listenMetrics, 'the metrics port').catch(async (error: unknown) => {
+    await close(0)
+    throw error
+  })
+  servers.push(probes)
+  return { endpoint, close, passedChanges }
 }
 
 function errorLog(log: Log): (error: unknown, path: string) => void {
@@ -273,4 +281,11 @@ export function endpointOf(address: Address): string {
 export function hostPort(address: Address): string {
   const { host, port } = address
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}
+
+export function portTaken(what: string, where: string, why: string): NodeError {
+  const next = /EADDRNOTAVAIL|ENOTFOUND/.test(why)
+    ? 'use an address of this machine'
+    : 'choose another port'
+  return new NodeError(USAGE, `${what} cannot listen on ${where}: ${why}; ${next}`)
 }

@@ -11,8 +11,8 @@ import { digest, mac } from '../crypto/hashing.js'
 import type { Hashing, NamedKey, Signer } from '../crypto/ports.js'
 import { KeyFileError } from '../crypto/private-file.js'
 import type { ProtocolName } from '../protocols.js'
+import { NodeError } from '../replica/errors.js'
 import type { NodeConfig, PeerAuth } from './config.js'
-import { NodeError } from './errors.js'
 
 const USAGE = 2
 

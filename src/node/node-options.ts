@@ -1,8 +1,10 @@
 /** The options of an embedded node: what a caller may pass, and the checked configuration made of it. */
 import { resolve as absolute } from 'node:path'
+import type { Log } from '../base/log.js'
 import { isNodeId } from '../consensus/ids.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import type { ProtocolName } from '../protocols.js'
+import { NodeError } from '../replica/errors.js'
 import {
   type Address,
   DEFAULT_HTTP,
@@ -12,9 +14,7 @@ import {
   type NodeLimits,
   type Timing,
 } from './config.js'
-import { NodeError } from './errors.js'
 import { type PbftFiles, readKeys } from './key-files.js'
-import type { Log } from './log.js'
 import { readPeerAuth } from './member-proof.js'
 
 /**

@@ -1,5 +1,4 @@
 /** The node as its services see it: driver, machine and peers behind one interface. */
-import { TIMER_MS_MAX } from '../base/timers.js'
 import type { Configuration, Request } from '../consensus/contract.js'
 import {
   type Features,
@@ -13,70 +12,25 @@ import type { ChangeOutcome, MemberChange } from '../consensus/member-change.js'
 import { quorum } from '../consensus/pbft/quorum.js'
 import type { ReadDone, SubmitDone } from '../driver/outcomes.js'
 import type { AskOptions } from '../driver/setup.js'
-import type { TargetFaults } from '../gen/quorate/v1/faults.js'
-import type { PbftStatus, StatusResponse } from '../gen/quorate/v1/quorate.js'
+import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
 import { Recent } from '../server/dashboard/recent.js'
 import type { ServerView } from '../server/http/metrics/server.js'
-import type { Replica, TransferRefusal, Way } from '../server/replica.js'
+import type { ServedReplica, TransferRefusal, Way } from '../server/replica.js'
 import type { SignedSubmissions } from '../server/signed-submissions.js'
-import { CatchUp } from './catch-up.js'
 import { replaceMember, setJoinToken } from './change-members.js'
-import type { NodeConfig } from './config.js'
 import { findMember, type KnownMember, membersIn, membersOfFlags } from './members.js'
-import { nodeStatus } from './node-status.js'
+import {
+  type NodeFacts,
+  nodeStatus,
+  type PeersView,
+  type Running,
+  type StoreSize,
+} from './node-status.js'
 import type { Signing } from './protocol.js'
-import { Readiness } from './readiness.js'
-import type { Running } from './ring.js'
+import { CatchUp, Readiness } from './readiness.js'
 import { Senders } from './senders.js'
 
-/** Facts about the process, and what other parts of it report. */
-export interface NodeFacts {
-  readonly config: NodeConfig
-  readonly uid: string
-  readonly clusterId: string
-  readonly incarnation: number
-  /** The driver's clock: monotonic ms. */
-  readonly now: () => number
-  /** Whether the cluster has formed, or was restored, since this member started. */
-  readonly isNew: boolean
-  /** Null with Raft, where nothing is signed. */
-  readonly signing: Signing | null
-  readonly signed: SignedSubmissions | null
-  /** Returns undefined with Raft. */
-  readonly pbft: () => PbftStatus | undefined
-  /** Byzantine behaviours that were injected. */
-  readonly lies: () => readonly string[]
-  /** As `memberAuthority` of `Replica`. */
-  readonly authority: () => Uint8Array | null
-  /** Problems that an operator should solve. */
-  readonly warnings: () => readonly string[]
-  /** When the first of its certificates expires (ms since 1970), or null if it has none. */
-  readonly certificateEndsAtMs: () => number | null
-  /** Recent mean time of a sync of the log, or null before the first one. */
-  readonly syncMs: () => number | null
-}
-
-/** What this node knows of its peers. */
-export interface PeersView {
-  blocked(): readonly NodeId[]
-  faults(): readonly TargetFaults[]
-  connected(id: NodeId): boolean
-  /** Features that the peer can read. Null if it has sent nothing since this node started. */
-  readableBy(id: NodeId): Features | null
-  clientEndpointOf(id: NodeId): string
-  counters(): ReadonlyMap<string, number>
-}
-
-/** Maximum number of callers that wait for a leader. */
-const AWAIT_LEADER_MAX = 1_024
-
-export interface StoreSize {
-  readonly bytes: number
-  /** Null if there is no quota. */
-  readonly quotaBytes: number | null
-}
-
-export class NodeReplica implements Replica {
+export class NodeReplica implements ServedReplica {
   readonly name: NodeId
   readonly commandTimeoutMs: number
   readonly commandBytesMax: number
@@ -85,6 +39,8 @@ export class NodeReplica implements Replica {
   readonly recent = new Recent()
   readonly #startedAt: number
   #running: Running | null = null
+  hasRun = false
+  readonly #counters: (() => Iterable<[string, number]>)[] = []
   /** Why the node does not serve: it is forming, starting or stopping, or its disk has failed. */
   #why = 'the node is starting'
   #ownEndpoint = ''
@@ -98,9 +54,6 @@ export class NodeReplica implements Replica {
   /** Peer URLs of the initial members, from the flags. */
   readonly #initialUrls: ReadonlyMap<NodeId, readonly string[]>
   readonly #catchUp = new CatchUp()
-  #lastLeader: NodeId | null = null
-  #leaderChanges = 0
-  readonly #awaitLeader = new Set<(leader: NodeId | null) => void>()
   readonly #senders: Senders
   /** Why no commands are accepted, if the disk is nearly full. */
   #noSpace: string | null = null
@@ -117,7 +70,13 @@ export class NodeReplica implements Replica {
     this.#initialUrls = new Map(this.#members.map(({ id, peerUrls }) => [id, peerUrls]))
   }
 
+  /** Null while the node starts or stops. */
+  get running(): Running | null {
+    return this.#running
+  }
+
   serve(running: Running): void {
+    this.hasRun = true
     this.#running = running
     this.readiness.begins(this.#facts.now())
   }
@@ -126,7 +85,7 @@ export class NodeReplica implements Replica {
     this.#stopping = true
     this.#running = null
     this.#why = why
-    for (const end of [...this.#awaitLeader]) end(null)
+    this.readiness.endWaits(null)
   }
 
   /** Sets the reason why the node does not serve yet. */
@@ -145,6 +104,11 @@ export class NodeReplica implements Replica {
 
   listensAt(endpoint: string): void {
     this.#ownEndpoint = endpoint
+  }
+
+  /** Adds a source of counters. */
+  counts(read: () => Iterable<[string, number]>): void {
+    this.#counters.push(read)
   }
 
   /** Sets where `status` gets the size of the key-value store from. */
@@ -215,17 +179,9 @@ export class NodeReplica implements Replica {
    */
   leaderWithin(timeoutMs: number): Promise<NodeId | null> {
     const { leader } = this.progress
-    if (leader !== null || this.#stopping || this.#awaitLeader.size >= AWAIT_LEADER_MAX)
-      return Promise.resolve(leader)
-    return new Promise((resolve) => {
-      const end = (found: NodeId | null): void => {
-        clearTimeout(timer)
-        this.#awaitLeader.delete(end)
-        resolve(found)
-      }
-      const timer = setTimeout(end, Math.min(timeoutMs, TIMER_MS_MAX), null)
-      this.#awaitLeader.add(end)
-    })
+    return leader !== null || this.#stopping
+      ? Promise.resolve(leader)
+      : this.readiness.nextLeader(timeoutMs)
   }
 
   /** All members in the newest configuration of the log. */
@@ -371,7 +327,8 @@ export class NodeReplica implements Replica {
 
   query(query: Uint8Array, principal?: Uint8Array): Uint8Array | Promise<Uint8Array> {
     if (this.#running === null) throw new Error(this.#why)
-    return this.#running.query(query, principal === undefined ? {} : { principal })
+    const answer = this.#running.queue.query(query, principal === undefined ? {} : { principal })
+    return ArrayBuffer.isView(answer) ? answer : new Promise(answer)
   }
 
   appliedIndex(): number {
@@ -402,7 +359,7 @@ export class NodeReplica implements Replica {
 
   /** To be called at each tick. */
   noteProgress(): void {
-    const snapshotBytes = this.#running?.snapshotBytesMissing() ?? null
+    const snapshotBytes = this.#running?.snapshots.bytesMissing ?? null
     this.#catchUp.note(this.#facts.now(), { entries: this.#entriesBehind(), snapshotBytes })
     const machine = this.#running?.machine
     if (machine !== undefined)
@@ -410,13 +367,8 @@ export class NodeReplica implements Replica {
     this.readiness.note(this.#facts.now(), {
       isCaughtUp: this.catchingUp() === null,
       orders: this.cannotOrder() === null,
+      leader: this.progress.leader,
     })
-    const { leader } = this.progress
-    if (leader === null) return
-    for (const end of [...this.#awaitLeader]) end(leader)
-    if (leader === this.#lastLeader) return
-    this.#lastLeader = leader
-    this.#leaderChanges++
   }
 
   /** Figures for the metrics. */
@@ -427,7 +379,7 @@ export class NodeReplica implements Replica {
       leader,
       isLeader: leader === this.name,
       isLearner: status?.role === 'learner',
-      leaderChanges: this.#leaderChanges,
+      leaderChanges: this.readiness.leaderChanges,
       term: status?.term ?? 0,
       committed: status?.commitIndex ?? 0,
       applied: this.appliedIndex(),
@@ -440,11 +392,11 @@ export class NodeReplica implements Replica {
 
   /** Counters of the log, the peers and the signatures, under the names that `status` shows. */
   counters(): ReadonlyMap<string, number> {
-    return this.#peers.counters()
+    return new Map(this.#counters.flatMap((read) => [...read()]))
   }
 
   clientEndpointOf(name: NodeId): string {
-    return name === this.name ? this.#ownEndpoint : this.#peers.clientEndpointOf(name)
+    return name === this.name ? this.#ownEndpoint : this.#facts.clientEndpointOf(name)
   }
 
   /** `member`: its id, or its name if no other member has it. */
@@ -472,6 +424,7 @@ export class NodeReplica implements Replica {
       running: this.#running,
       stateHash: this.stateHash(),
       members: this.members,
+      counters: this.counters(),
       endpoint: this.#ownEndpoint,
       store: this.#store(),
       uptimeMs: Math.floor(this.#facts.now() - this.#startedAt),

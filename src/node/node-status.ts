@@ -1,14 +1,74 @@
 /** What a node reports about itself and its peers, for `status` and the dashboard. */
-import { NO_FEATURES, READABLE, releaseOf, unreadable } from '../consensus/features.js'
+import {
+  type Features,
+  NO_FEATURES,
+  READABLE,
+  releaseOf,
+  unreadable,
+} from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
+import type { Driver } from '../driver/driver.js'
 import type { DriverStatus } from '../driver/setup.js'
-import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
+import type { TargetFaults } from '../gen/quorate/v1/faults.js'
+import type { PbftStatus, StatusResponse } from '../gen/quorate/v1/quorate.js'
+import type { Replica } from '../replica/replica.js'
 import type { Sample } from '../server/dashboard/answers.js'
+import type { SignedSubmissions } from '../server/signed-submissions.js'
 import { VERSION } from '../version.js'
+import type { NodeConfig } from './config.js'
 import { PROOF_IS_OPTIONAL } from './member-proof.js'
 import { endpointsOf, type KnownMember } from './members.js'
-import type { NodeFacts, PeersView, StoreSize } from './node-replica.js'
-import type { Running } from './ring.js'
+import type { Signing } from './protocol.js'
+
+/** A replica of either protocol. */
+export type Running = Pick<
+  Replica<never, never>,
+  'machine' | 'queue' | 'snapshots' | 'transfer' | 'handOver'
+> & { readonly driver: Pick<Driver<never, never>, keyof Driver<never, never>> }
+
+/** Facts about the process, and what other parts of it report. */
+export interface NodeFacts {
+  readonly config: NodeConfig
+  readonly uid: string
+  readonly clusterId: string
+  readonly incarnation: number
+  /** The driver's clock: monotonic ms. */
+  readonly now: () => number
+  /** Whether the cluster has formed, or was restored, since this member started. */
+  readonly isNew: boolean
+  /** Null with Raft, where nothing is signed. */
+  readonly signing: Signing | null
+  readonly signed: SignedSubmissions | null
+  /** Returns undefined with Raft. */
+  readonly pbft: () => PbftStatus | undefined
+  /** Byzantine behaviours that were injected. */
+  readonly lies: () => readonly string[]
+  /** As `memberAuthority` of `ServedReplica`. */
+  readonly authority: () => Uint8Array | null
+  /** Problems that an operator should solve. */
+  readonly warnings: () => readonly string[]
+  /** When the first of its certificates expires (ms since 1970), or null if it has none. */
+  readonly certificateEndsAtMs: () => number | null
+  /** Recent mean time of a sync of the log, or null before the first one. */
+  readonly syncMs: () => number | null
+  /** Returns `host:port` for clients of a peer, or an empty string. */
+  readonly clientEndpointOf: (id: NodeId) => string
+}
+
+/** What this node knows of its peers. */
+export interface PeersView {
+  blocked(): readonly NodeId[]
+  faults(): { readonly targets: readonly TargetFaults[] }
+  connected(id: NodeId): boolean
+  /** Features that the peer can read. Null if it has sent nothing since this node started. */
+  readableBy(id: NodeId): Features | null
+}
+
+export interface StoreSize {
+  readonly bytes: number
+  /** Null if there is no quota. */
+  readonly quotaBytes: number | null
+}
 
 export interface StatusParts {
   readonly facts: NodeFacts
@@ -20,6 +80,7 @@ export interface StatusParts {
   /** `host:port` for clients of this node. */
   readonly endpoint: string
   readonly store: StoreSize
+  readonly counters: ReadonlyMap<string, number>
   readonly uptimeMs: number
   /** Committed entries that this node has not applied, and the estimated time for them. */
   readonly entriesBehind: number
@@ -35,7 +96,7 @@ export function nodeStatus(parts: StatusParts): StatusResponse {
   const leader = status?.leader ?? null
   const features = running?.machine.features ?? NO_FEATURES
   const endpointOf = (id: NodeId): string =>
-    id === config.name ? endpoint : peers.clientEndpointOf(id)
+    id === config.name ? endpoint : facts.clientEndpointOf(id)
   return {
     name: config.name,
     label: labelOf(members, config.name),
@@ -58,7 +119,7 @@ export function nodeStatus(parts: StatusParts): StatusResponse {
     stateHash: parts.stateHash ?? '',
     agreedTimeMs: running?.machine.time ?? 0,
     blocked: [...peers.blocked()],
-    faults: [...peers.faults()],
+    faults: [...peers.faults().targets],
     peers: peerStatus(parts, status),
     incarnation,
     uid,
@@ -67,7 +128,7 @@ export function nodeStatus(parts: StatusParts): StatusResponse {
     configuration: configurationOf(status),
     uptimeMs: parts.uptimeMs,
     faultInjection: config.enableFaultInjection,
-    counters: [...peers.counters()].map(([name, value]) => ({ name, value })),
+    counters: [...parts.counters].map(([name, value]) => ({ name, value })),
     pbft: facts.pbft(),
     lies: [...facts.lies()],
     storeBytes: store.bytes,

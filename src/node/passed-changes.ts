@@ -82,7 +82,7 @@ export function passOnTo(replica: NodeReplica, { peerAuth, tls, users }: Followe
 }
 
 export function passedChangesRoute(
-  replica: () => NodeReplica,
+  replica: NodeReplica,
   { routes, users }: PassedChanges,
   { port, trail }: { readonly port: PeerPort; readonly trail: AuditTrail },
 ): Route {
@@ -91,13 +91,13 @@ export function passedChangesRoute(
   const admit = async (sent: ChangeMembersRequest, context: CallContext): Promise<string> => {
     const { certificate } = context
     const isSealed = proof.isGood(requestBytes(sent), sent.proof)
-    const standing = standingOf({ certificate, isSealed }, port, replica().members)
-    if (standing === 'stranger' || sent.clusterId !== replica().clusterId)
+    const standing = standingOf({ certificate, isSealed }, port, replica.members)
+    if (standing === 'stranger' || sent.clusterId !== replica.clusterId)
       throw new RpcError(Code.PERMISSION_DENIED, 'only for members of this cluster')
     // The follower tries again until it has the same configuration, and a new cluster its first users.
     // Indices of configurations cannot be compared, since a restarted member only knows that of its
     // snapshot.
-    if (sent.appliedIndex < replica().configuredAt || !users.serves) throw noLeader()
+    if (sent.appliedIndex < replica.configuredAt || !users.serves) throw noLeader()
     if (standing === 'member') {
       await users.admitRootNamed(sent.user)
       return sent.user

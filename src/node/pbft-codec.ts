@@ -6,11 +6,11 @@
 import { admitMessage } from '../authentication/admit-message.js'
 import { CommitMacs, readMaced } from '../authentication/commit-macs.js'
 import type { Evidence } from '../authentication/evidence.js'
+import type { Log } from '../base/log.js'
 import { FIRST_EPOCH, type NodeId } from '../consensus/ids.js'
 import type { Commit, Message } from '../consensus/pbft/messages.js'
 import type { State } from '../consensus/pbft/state.js'
 import { protocols } from '../protocols.js'
-import type { Log } from './log.js'
 import type { Signing } from './protocol.js'
 
 const HOLLOW =

@@ -13,6 +13,7 @@ import { ReplicaKeys } from '../authentication/replica-keys.js'
 import { RequestMacs } from '../authentication/request-macs.js'
 import type { Voice } from '../authentication/sealed.js'
 import { equalBytes, toHex } from '../base/bytes.js'
+import type { Log } from '../base/log.js'
 import { FIRST_EPOCH } from '../consensus/ids.js'
 import { encodeKeyChange } from '../consensus/key-change.js'
 import {
@@ -31,14 +32,13 @@ import { nodeSuite } from '../crypto/node.js'
 import { KeyError, type Signer } from '../crypto/ports.js'
 import type { PbftStatus, Suspicion } from '../gen/quorate/v1/quorate.js'
 import { protocols } from '../protocols.js'
+import { NodeError, USAGE } from '../replica/errors.js'
 import { ByzantineReplica } from './byzantine-replica.js'
 import type { NodeConfig, PbftKeys } from './config.js'
-import { NodeError } from './errors.js'
-import type { Log } from './log.js'
 import { pbftCodec } from './pbft-codec.js'
 import type { NodeProtocol, Signing } from './protocol.js'
+import { PARTS } from './storage.js'
 
-const USAGE = 2
 /**
  * The timeout of a view change is twice that of a request and can grow to eight times that
  * (docs/pbft.md).
@@ -98,6 +98,8 @@ export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalR
           record.type === 'Bootstrap' || (record.type === 'State' && record.members.length > 0),
       ),
     wallClock: true,
+    parts: PARTS,
+    isMute: () => core?.state.mute === true,
     signing,
     seals: handshakeSeals(config.name, signing.voice, keyring),
     weakQuorum: weakQuorum(names.length),

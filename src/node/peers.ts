@@ -1,44 +1,39 @@
 /**
  * Creates a node's communicator. Handshakes are passed to the formation of the cluster, everything
- * else to the ring.
+ * else to the replica.
  */
 import type { ReplicaKeys } from '../authentication/replica-keys.js'
 import { EMPTY } from '../base/bytes.js'
+import type { Log } from '../base/log.js'
+import { type RandomState, seededRandom } from '../base/random.js'
 import { Communicator } from '../communicator/communicator.js'
-import type { CommunicatorEvent, CommunicatorOptions, Identity } from '../communicator/types.js'
-import type { NodeId } from '../consensus/ids.js'
+import type { CommunicatorEvent, PartsHost } from '../communicator/types.js'
+import { hasRemoved } from '../consensus/member-change.js'
+import { lieAboutParts } from '../fault-injection/byzantine/lie-about-parts.js'
 import type { Forming } from '../formation/forming.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import type { Metrics } from '../server/http/metrics/metrics.js'
+import type { Byzantine } from './byzantine.js'
 import type { NodeConfig } from './config.js'
+import { clusterOf, type DataDirIdentity } from './data-dir.js'
 import { etcdMembers } from './etcd.js'
-import type { Log } from './log.js'
 import { memberProofOf, PROOF_IS_OPTIONAL } from './member-proof.js'
 import { endpointsOf, membersOfFlags } from './members.js'
-import type { Snapshots } from './snapshots.js'
-import type { StateTransfer } from './state-transfer.js'
+import type { NodeReplica } from './node-replica.js'
 
-interface RingEnds {
-  readonly snapshots: Snapshots
-  readonly transfer: StateTransfer | null
-}
+const FALSE_PARTS_SEED = 1
 
 export interface PeersSetup {
   readonly config: NodeConfig
-  /** Identifies the data directory and this start. */
-  readonly of: Pick<Identity, 'clusterId' | 'formerClusterId' | 'uid' | 'incarnation'>
-  readonly formed: boolean
+  readonly identity: DataDirIdentity
+  readonly incarnation: number
   /** The keys of a PBFT cluster. */
   readonly replicaKeys: ReplicaKeys | undefined
   /** New at each start. */
   readonly seed: number
   readonly forming: Forming
-  readonly onMessage: CommunicatorOptions['onMessage']
-  /** Null while the node starts. */
-  readonly ring: () => RingEnds | null
-  /** As CommunicatorOptions'. */
-  readonly labelOf: (id: NodeId) => string
-  readonly wasRemoved: (id: NodeId) => boolean
+  readonly served: () => NodeReplica
+  readonly byzantine: Byzantine
   readonly onRemoved: () => void
   readonly metrics: Metrics
   readonly log: Log
@@ -54,29 +49,38 @@ const EVENT_TEXTS: Readonly<Record<CommunicatorEvent['type'], string>> = {
 }
 
 export function communicatorOf(setup: PeersSetup): Communicator {
-  const { config, forming, ring, metrics, log } = setup
+  const { config, identity, incarnation, forming, served, metrics, log } = setup
   const { memberOf } = etcdMembers(config)
   const peers = endpointsOf(membersOfFlags(config), config.name)
   const proof = memberProofOf(config, setup.replicaKeys)
   if (config.peerAuth.mode === 'optional') log.warn({}, PROOF_IS_OPTIONAL)
   return new Communicator({
-    identity: { ...setup.of, nodeId: config.name, protocol: config.protocol, groupId: 0 },
+    identity: {
+      clusterId: clusterOf(identity),
+      ...(identity.newCluster === undefined ? {} : { formerClusterId: identity.clusterId }),
+      ...{ nodeId: config.name, uid: identity.uid, incarnation },
+      protocol: config.protocol,
+      groupId: 0,
+    },
     peers,
     ...(setup.tls === null ? {} : { tls: setup.tls }),
     clusterToken: config.clusterToken,
     seed: setup.seed,
     bootstrap: () => EMPTY,
-    formed: setup.formed,
+    formed: identity.formed,
     ...(proof === undefined ? {} : { proof }),
-    onMessage: setup.onMessage,
+    onMessage: (from, message) => served().running?.driver.receive(from, message),
     onHello: (heard) => forming.heard(heard),
     objection: (heard, isProven) => forming.objection(heard, isProven),
     onGone: (id) => forming.gone(id),
-    labelOf: setup.labelOf,
-    wasRemoved: setup.wasRemoved,
+    labelOf: (id) => served().members.find((one) => one.id === id)?.name ?? id,
+    wasRemoved: (id) => {
+      const status = served().running?.driver.coreStatus
+      return status !== undefined && hasRemoved(status, id)
+    },
     onRemoved: setup.onRemoved,
     openSnapshot: (snapshot, done) => {
-      const snapshots = ring()?.snapshots
+      const snapshots = served().running?.snapshots
       if (snapshots === undefined) setImmediate(() => done(null))
       else snapshots.openToSend(snapshot, done)
     },
@@ -85,12 +89,28 @@ export function communicatorOf(setup: PeersSetup): Communicator {
       // verified.
       config.protocol === 'pbft'
         ? 'PBFT replicas request snapshots and do not accept unrequested ones'
-        : (ring()?.snapshots.receive(from, meta, bytesTotal) ?? 'the node is starting'),
-    parts: {
-      asked: (snapshot, part, done) => ring()?.transfer?.asked(snapshot, part, done),
-      answered: (from, part, data) => ring()?.transfer?.answered(from, part, data),
-    },
+        : (served().running?.snapshots.receive(from, meta, bytesTotal) ?? 'the node is starting'),
+    parts: partsHost(setup),
     onRoundTrip: (id, seconds) => metrics.roundTrip(memberOf(id), seconds),
     log: (event) => log.info(event, EVENT_TEXTS[event.type]),
   })
+}
+
+/** Passes requests for parts of snapshots on, and their answers. An injected fault makes the parts false. */
+function partsHost({ served, byzantine }: PeersSetup): PartsHost {
+  let falseParts: RandomState | null = null
+  let acted = 0
+  const set = (isOn: boolean): void => {
+    falseParts = isOn ? seededRandom(FALSE_PARTS_SEED) : null
+  }
+  byzantine.add({ kind: 'wrong-parts', isOn: false, set, acted: () => acted })
+  return {
+    asked: (snapshot, part, done) =>
+      served().running?.transfer?.asked(snapshot, part, (found) => {
+        if (falseParts === null) return done({ part: found })
+        acted++
+        done(lieAboutParts(found, falseParts))
+      }),
+    answered: (from, part, data) => served().running?.transfer?.answered(from, part, data),
+  }
 }

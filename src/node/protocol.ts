@@ -1,29 +1,19 @@
-/** What a node needs to know about its protocol in addition to consensus/contract.ts. */
+/** What a node needs to know about its protocol in addition to what its replica does. */
 
 import type { HandshakeSeals } from '../authentication/handshake-seals.js'
 import type { Keyring } from '../authentication/keyring.js'
 import type { ReplicaKeys } from '../authentication/replica-keys.js'
 import type { Voice } from '../authentication/sealed.js'
-import type { Core, Effect, Protocol, Self } from '../consensus/contract.js'
-import type { Codec } from '../driver/setup.js'
 import type { PbftStatus } from '../gen/quorate/v1/quorate.js'
+import type { Consensus } from '../replica/surroundings.js'
 import type { ByzantineReplica } from './byzantine-replica.js'
 
 export interface NodeProtocol<
   M extends { readonly type: string },
   R extends { readonly type: string },
-> {
-  /** `decodeMessage` returns only messages whose signatures have been verified. */
-  readonly protocol: Omit<Protocol<M, R, never>, 'recover' | 'encodeMessage' | 'decodeMessage'> &
-    Codec<M, R>
-  recover(records: readonly R[], self: Self): { core: Core<M, R>; effects: Effect<M, R>[] }
+> extends Consensus<M, R> {
   /** Whether the cluster has formed. This can be told from a damaged log, too. */
   isBootstrapped(records: readonly R[]): boolean
-  /**
-   * Whether the agreed time is compared with this node's wall clock (PROTOCOL 3). If not, the
-   * leader's clock decides alone.
-   */
-  readonly wallClock: boolean
   /** Null if members trust each other. */
   readonly signing: Signing | null
   readonly seals: HandshakeSeals

@@ -6,9 +6,9 @@ import { timingSafeEqual } from 'node:crypto'
 import { readFile, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemCode } from '../base/error-code.js'
+import type { Log } from '../base/log.js'
 import { utf8Encode } from '../base/utf8.js'
 import { digest } from '../crypto/hashing.js'
-import type { Log } from './log.js'
 
 /** Its first line is the password. */
 export const ROOT_PASSWORD_FILE = 'root-password'

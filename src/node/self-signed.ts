@@ -7,11 +7,10 @@ import { X509Certificate } from 'node:crypto'
 import { readFile, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { systemCode } from '../base/error-code.js'
+import type { Log } from '../base/log.js'
 import type { NodeConfig, TlsConfig } from './config.js'
 import { makeDirectory } from './data-dir.js'
-import { onDisk } from './errors.js'
-import type { Log } from './log.js'
-import { replaceFile } from './small-file.js'
+import { onDisk, replaceFile } from './small-file.js'
 
 /** Creates missing certificates, and replaces expired ones. Throws NodeError. */
 export async function makeOwnCertificates(

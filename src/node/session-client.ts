@@ -13,7 +13,7 @@ import { decodeAnswer } from '../machine/answers.js'
 import { MACHINE_LIMITS } from '../machine/limits.js'
 import type { CommandOutcome, EtcdBackend } from '../server/etcd/backend.js'
 import { Outcomes } from '../server/etcd/outcomes.js'
-import type { Replica, Way } from '../server/replica.js'
+import type { ServedReplica, Way } from '../server/replica.js'
 import type { RequestSigner } from './request-signer.js'
 
 /**
@@ -71,13 +71,13 @@ export interface SessionClientOptions {
 export class SessionClient implements EtcdBackend {
   readonly commandTimeoutMs: number
   readonly outcomes: Outcomes = new Outcomes()
-  readonly #replica: Replica
+  readonly #replica: ServedReplica
   readonly #way: Way
   readonly #requestSigner: RequestSigner | null
   readonly #lanes: readonly Lane[]
   #submitted = 0
 
-  constructor(replica: Replica, options: SessionClientOptions = {}) {
+  constructor(replica: ServedReplica, options: SessionClientOptions = {}) {
     const { forward = false, requestSigner = null, sessions = 1 } = options
     this.#replica = replica
     this.commandTimeoutMs = replica.commandTimeoutMs

@@ -6,6 +6,8 @@ import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:
 import { open, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
+import { systemCode } from '../base/error-code.js'
+import { dataRefused, diskFailed, NodeError } from '../replica/errors.js'
 import { isHeld, renameOnceFree, SYNCS_DIRECTORIES } from './file-system.js'
 
 const OWNERS_MODE = 0o600
@@ -51,5 +53,22 @@ function renameSyncOnceFree(from: string, to: string): void {
       if (!isHeld(error) || tries === TRIES_MAX) throw error
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PAUSE_MS)
     }
+  }
+}
+
+/** Error codes that mean the path is wrong rather than the disk. */
+const NOT_WRITABLE: ReadonlySet<string> = new Set(['EACCES', 'EPERM', 'EROFS', 'ENOTDIR', 'ENOENT'])
+
+/** Runs `act` and turns its errors into a NodeError about the data directory. */
+export async function onDisk<T>(dataDir: string, act: () => T | Promise<T>): Promise<T> {
+  try {
+    return await act()
+  } catch (error) {
+    if (error instanceof NodeError) throw error
+    const why = error instanceof Error ? error.message : String(error)
+    const code = systemCode(error) ?? ''
+    if (NOT_WRITABLE.has(code))
+      throw dataRefused(`${dataDir} is not writable: ${why}; check --data-dir`)
+    throw diskFailed(`${dataDir}: ${why}`)
   }
 }

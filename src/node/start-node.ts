@@ -1,16 +1,59 @@
 /**
- * Starts a node: completes its configuration with what is known of the members, and loads the
- * protocol.
+ * The life of a node's process, in phases. It is opened (open.ts): its files and ports, and the
+ * connections to its peers. It becomes a member, unless it was one before. Then it runs a replica
+ * until it is closed or fails (life.ts).
  */
-import { NodeProcess } from './compose.js'
+import { type Log, SILENT } from '../base/log.js'
+import type { Note } from '../consensus/contract.js'
+import { addedAt } from '../consensus/ids.js'
+import type { StateMachine } from '../machine/state-machine.js'
+import { Replica } from '../replica/replica.js'
+import { formLog } from '../replica/storage.js'
+import type { ReplicaEvents } from '../replica/surroundings.js'
+import { ownCommand } from '../server/etcd/users/identity.js'
 import type { NodeConfig } from './config.js'
 import { forceNewCluster } from './force-new-cluster.js'
 import { joinCluster } from './joining.js'
-import { type Log, SILENT } from './log.js'
+import { Life } from './life.js'
 import { readMembers, withRemembered } from './members.js'
-import type { NodeParts, RunningNode } from './running-node.js'
+import { logShare } from './memory.js'
+import type { NodeReplica } from './node-replica.js'
+import { type Opened, open } from './open.js'
+import type { NodeProtocol } from './protocol.js'
 import { makeOwnCertificates } from './self-signed.js'
+import { recoverCore } from './storage.js'
 import { openTls } from './tls.js'
+
+/**
+ * Time for calls in progress to end after SIGTERM, from the signal on. Most end at once, as their
+ * commands are forwarded to the next leader. The process has 10 s in all.
+ */
+const CALLS_MS_MAX = 7_000
+/** A leader that stops waits this long for its successor, but at most an election timeout. */
+const HAND_OVER_MS_MAX = 3_000
+const LAST_HAND_OVER_MS_MAX = 2_000
+
+export interface NodeParts {
+  /** Default: the key-value store. */
+  readonly machine?: StateMachine
+  readonly log?: Log
+  /**
+   * Runs a quick garbage collection. Only for a process that does nothing else than run this node.
+   */
+  readonly collect?: () => void
+}
+
+export interface RunningNode {
+  /** `host:port`, or null if the node has no client port. */
+  readonly clientEndpoint: string | null
+  readonly peerEndpoint: string
+  readonly replica: NodeReplica
+  /** Returns a command or query of this process. It needs no user, as the process has all data. */
+  ownCommand(command: Uint8Array): Uint8Array
+  /** Resolves after `close`. Rejects with a NodeError if the node had to stop. */
+  readonly closed: Promise<void>
+  close(): Promise<void>
+}
 
 /** Resolves once the node listens; the cluster may still be forming. Throws NodeError. */
 export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promise<RunningNode> {
@@ -18,12 +61,9 @@ export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promi
   await makeOwnCertificates(given, log)
   const config = await withMembers(given, log)
   // Only one protocol is loaded, which saves a seventh of the CPU time of a start.
-  const node =
-    config.protocol === 'pbft'
-      ? new NodeProcess(config, (await import('./pbft.js')).pbftOf(config, log), parts)
-      : new NodeProcess(config, (await import('./raft.js')).raftOf(config), parts)
-  await node.start()
-  return node
+  return config.protocol === 'pbft'
+    ? start(config, (await import('./pbft.js')).pbftOf(config, log), { ...parts, log })
+    : start(config, (await import('./raft.js')).raftOf(config), { ...parts, log })
 }
 
 /**
@@ -39,3 +79,177 @@ async function withMembers(given: NodeConfig, log: Log): Promise<NodeConfig> {
     known = await joinCluster(given, log, openTls(given, log).toPeers)
   return known === null ? given : withRemembered(given, known)
 }
+
+async function start<M extends { readonly type: string }, R extends { readonly type: string }>(
+  config: NodeConfig,
+  consensus: NodeProtocol<M, R>,
+  parts: NodeParts & { readonly log: Log },
+): Promise<RunningNode> {
+  const life = new Life(parts.log)
+  try {
+    const opened = await life.opens(open(config, consensus, { ...parts, life }))
+    // A peer may have rejected this node meanwhile, or its disk may have failed.
+    if (life.hasEnded) await life.closed
+    else if (await isMember(opened)) await run(opened)
+    else
+      form(opened)
+        .then(() => run(opened))
+        .catch(life.fail)
+    const { clients, peerEndpoint, served, kv } = opened
+    const needsNoUser = kv === null || consensus.signing !== null
+    return {
+      clientEndpoint: clients?.endpoint ?? null,
+      peerEndpoint,
+      replica: served,
+      ownCommand: (command) => (needsNoUser ? command : ownCommand(command, kv.auth)),
+      closed: life.closed,
+      close: () => life.close(),
+    }
+  } catch (error) {
+    await life.close()
+    // If the node has failed meanwhile, this error only follows from that, and `closed` has the reason.
+    await life.closed
+    throw error
+  }
+}
+
+/** Whether the cluster has formed before. A member that was added receives the log from the others. */
+async function isMember<M extends { readonly type: string }, R extends { readonly type: string }>({
+  config,
+  consensus,
+  storage,
+  dataDir,
+}: Opened<M, R>): Promise<boolean> {
+  if (!consensus.isBootstrapped(storage.records)) return addedAt(config.name) > 1
+  await dataDir.setFormed()
+  return true
+}
+
+/** Waits until the initial members agree on who they are, and writes the first record of the log. */
+async function form<M extends { readonly type: string }, R extends { readonly type: string }>(
+  opened: Opened<M, R>,
+): Promise<void> {
+  const { config, consensus, storage, dataDir, forming, self, log } = opened
+  const initial = config.initialCluster.map(({ name }) => name)
+  const members = await forming.begin({ id: config.name, uid: dataDir.identity.uid }, initial)
+  await new Promise<void>((done) => formLog(storage, consensus, { self, members }, done))
+  await dataDir.setFormed()
+  log.info({ members }, 'the cluster has formed')
+}
+
+/** Recovers the replica and has it served. Throws NodeError. */
+async function run<M extends { readonly type: string }, R extends { readonly type: string }>(
+  opened: Opened<M, R>,
+): Promise<void> {
+  const { config, consensus, storage, self, communicator, served, life, log } = opened
+  const { events, counters } = listen(opened)
+  const recovered = await recoverCore({ storage, consensus, self, log, events })
+  if (life.hasEnded) return
+  const { members } = recovered.core.status().configuration
+  communicator.setFormed(members)
+  const replica = new Replica({
+    ...{ consensus, storage, recovered, log, events },
+    clock: life.clock,
+    machine: opened.machine,
+    peers: communicator,
+    timing: config.timing,
+    limits: { driver: { queuedBytesMax: logShare(opened.memory.maxBytes) } },
+  })
+  life.atEnd('leave', () => leave(opened, replica))
+  life.atEnd('replica', () => replica.stop())
+  served.serve(replica)
+  served.counts(() => counters(replica))
+  opened.forming.formed(members)
+}
+
+/** Hands leadership over and lets calls in progress end before the node stops. */
+async function leave<M extends { readonly type: string }, R extends { readonly type: string }>(
+  { config, clients, follower, machine }: Opened<M, R>,
+  replica: Replica<M, R>,
+): Promise<void> {
+  const callsEndAt = performance.now() + CALLS_MS_MAX
+  const msMax = Math.min(config.timing.electionTimeoutMs, HAND_OVER_MS_MAX)
+  await new Promise<void>((done) => replica.leave(msMax, done))
+  await clients?.close(callsEndAt - performance.now())
+  // Another node that stops may have handed its leadership to this one meanwhile.
+  await new Promise<void>((done) => replica.leave(Math.min(msMax, LAST_HAND_OVER_MS_MAX), done))
+  // Features may have been enabled since the last tick. The data directory must list them, so
+  // that a release that cannot read them refuses it.
+  follower.followFeatures(machine.features)
+}
+
+/** Passes what the replica reports on to the log, the metrics and the services. */
+function listen<M extends { readonly type: string }, R extends { readonly type: string }>(
+  opened: Opened<M, R>,
+) {
+  const { config, follower, served, machine, metrics, memory, replies, life, log } = opened
+  // Counted instead of logged, because a faulty member decides how often this happens.
+  let newViewsRefused = 0
+  const leads = () => served.progress.leader === served.name
+  const events: ReplicaEvents = {
+    failed: life.fail,
+    note: (note: Note) => {
+      if (LOGGED_NOTES.has(note.event)) log.info(note, note.event.replaceAll('-', ' '))
+      if (note.event === 'new-view-refused') newViewsRefused++
+    },
+    ticked: (now) => {
+      follower.followFeatures(machine.features)
+      follower.followMembers()
+      served.noteProgress()
+      metrics.times.ticked(now, 2 * config.timing.heartbeatMs, leads)
+    },
+    applied: (entry, answers, ms) => {
+      metrics.applied(ms / 1_000)
+      replies?.applied(entry, answers)
+    },
+    snapshotSaved: (ms) => metrics.times.snapshotSaved(ms / 1_000),
+    restoring: () => memory.look(),
+  }
+  const counters = ({ transfer }: Replica<M, R>): [string, number][] =>
+    transfer === null
+      ? []
+      : [
+          ['state_parts_fetched', transfer.counts.fetched],
+          ['state_parts_own', transfer.counts.ours],
+          ['state_lies_seen', transfer.counts.wrong],
+          ['new_views_refused', newViewsRefused],
+        ]
+  return { events, counters }
+}
+
+/**
+ * The core's notes that are logged in production. For PBFT none is included that messages of a
+ * single faulty replica can trigger, because it could fill the disk that way. Contradictory
+ * statements are reported by authentication/evidence.ts, which limits their number.
+ */
+const LOGGED_NOTES: ReadonlySet<string> = new Set([
+  'became-leader',
+  'became-candidate',
+  'became-follower',
+  'stepped-down-without-quorum',
+  'stepped-down-slow-disk',
+  'log-truncated',
+  'snapshot-taken',
+  'snapshot-failed',
+  'snapshot-installed',
+  'peer-restarted',
+  'transfer-started',
+  'transfer-aborted',
+  'log-damaged',
+  'entries-filled',
+  'log-healed',
+  'repair-hopeless',
+  // PBFT
+  'request-timed-out',
+  'tenure-over',
+  'view-change-started',
+  'view-change-joined',
+  'view-change-timed-out',
+  'new-view-sent',
+  'new-view-accepted',
+  'fetching-state',
+  'state-fetched',
+  'fetch-failed',
+  'state-diverged',
+  'mute',
+])

@@ -6,6 +6,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { concat, EMPTY } from '../base/bytes.js'
+import type { Log } from '../base/log.js'
 import type { NodeId } from '../consensus/ids.js'
 import { digest } from '../crypto/hashing.js'
 import {
@@ -28,7 +29,6 @@ import { type Route, unary } from '../rpc/types.js'
 import type { EtcdBackend } from '../server/etcd/backend.js'
 import { CallProof, type PeerPort, standingOf } from './call-proof.js'
 import type { PeerAuth } from './config.js'
-import type { Log } from './log.js'
 import { endpointsOf } from './members.js'
 import type { NodeReplica } from './node-replica.js'
 
@@ -157,14 +157,14 @@ export class StateChecks {
 }
 
 /** Returns the route with which members request each other's hashes. */
-export function stateHashesRoute(replica: () => NodeReplica, kv: KvMachine, port: PeerPort): Route {
+export function stateHashesRoute(replica: NodeReplica, kv: KvMachine, port: PeerPort): Route {
   const proof = new CallProof(port.peerAuth.secret, PURPOSE)
   return unary(peer.stateHashes, (request, { certificate }) => {
     const isSealed = proof.isGood(requestBytes(request), request.proof)
-    const standing = standingOf({ certificate, isSealed }, port, replica().members)
-    if (standing === 'stranger' || request.clusterId !== replica().clusterId)
+    const standing = standingOf({ certificate, isSealed }, port, replica.members)
+    if (standing === 'stranger' || request.clusterId !== replica.clusterId)
       throw new RpcError(Code.PERMISSION_DENIED, 'only for members of this cluster')
-    const hashes = replica().catchingUp() === null ? [...hashesOf(kv, replica())] : []
+    const hashes = replica.catchingUp() === null ? [...hashesOf(kv, replica)] : []
     const response = { hashes, proof: EMPTY }
     return { ...response, proof: proof.of(responseBytes(request, response)) }
   })

@@ -1,97 +1,47 @@
-/** Opens what a node stores on disk: the directory with its lock, the log and the snapshots. */
+/** Gives a replica its place on this machine: the directory with its lock, real files, and SHA-256. */
 import { createHash } from 'node:crypto'
 import { statfs } from 'node:fs'
 import { readdir } from 'node:fs/promises'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { normalize } from 'node:path'
 import { EMPTY, equalBytes } from '../base/bytes.js'
+import type { Log } from '../base/log.js'
 import type { Hasher } from '../base/sha256.js'
-import type { Protocol } from '../consensus/contract.js'
 import { addedAt } from '../consensus/ids.js'
 import { uidOfKey } from '../consensus/key-change.js'
 import { clusterIdOf } from '../crypto/cluster-id.js'
-import type { ProtocolName } from '../protocols.js'
+import { dataRefused, diskFailed, wiped } from '../replica/errors.js'
+import { type Recovered, type RecoverySetup, recover } from '../replica/recovery.js'
+import { closeStorage, openStorage, type Storage, WAL_FOLDER } from '../replica/storage.js'
 import { CUTTING } from '../state-transfer/cutter.js'
-import { type Hashing, TreeHasher } from '../state-transfer/tree.js'
-import type { Done } from '../wal/file-system.js'
-import { type Opened, openWal } from '../wal/open.js'
-import type { Damage } from '../wal/recovery.js'
-import { describe, type WalError } from '../wal/refusal.js'
+import type { Hashing } from '../state-transfer/tree.js'
 import { segmentNumber } from '../wal/segments.js'
-import { SnapshotStore, type SnapshotStoreOptions } from '../wal/snapshot-store.js'
-import type { Wal } from '../wal/wal.js'
-import { CommitFile } from './commit-file.js'
+import type { SnapshotStoreOptions } from '../wal/snapshot-store.js'
 import { isAlone, type NodeConfig, type PbftKeys } from './config.js'
 import { DataDir } from './data-dir.js'
-import { EndingDisk } from './ending-disk.js'
-import {
-  DATA_REFUSED,
-  DISK_FAILED,
-  damaged,
-  dataRefused,
-  diskFailed,
-  NodeError,
-  wiped,
-} from './errors.js'
 import { requireNoEtcdData } from './etcd-directory.js'
 import { logFileSystem, nodeFileSystem } from './file-system.js'
 import { uidOf } from './joining.js'
-import type { Log } from './log.js'
-import { closeLog } from './node-log.js'
-
-type RecordCodec<R> = Pick<Protocol<never, R, never>, 'decodeRecords' | 'lost'>
-
-export interface Storage<R> {
-  readonly dataDir: DataDir
-  readonly wal: Wal
-  readonly commitFile: CommitFile
-  readonly snapshots: SnapshotStore
-  /** The disk that holds the snapshots. */
-  readonly snapshotDisk: EndingDisk
-  /**
-   * The log's records in order, with a Lost record for each damaged part. Emptied once the node has
-   * started.
-   */
-  readonly records: R[]
-  readonly damage: Damage | null
-}
+import type { Life } from './life.js'
+import type { NodeProtocol } from './protocol.js'
 
 export function nativeHasher(): Hasher {
   return createHash('sha256')
 }
 
-/**
- * Returns how a snapshot's digest is computed. With PBFT it is the root of a hash tree, so that
- * each part can be verified on its own.
- */
-export function snapshotHasher(protocol: ProtocolName): () => Hasher {
-  return protocol === 'pbft' ? () => new TreeHasher(PARTS) : nativeHasher
-}
-
 /** How a PBFT node divides and hashes its snapshots. */
 export const PARTS: Hashing = { newHasher: nativeHasher, cutting: CUTTING }
 
-export interface DiskEvents {
-  /** The disk failed after it had been opened. */
-  failed(error: NodeError): void
-  /** The log was synced. `seconds`: how long that took. */
-  synced(seconds: number): void
-}
-
-interface StorageSetup {
-  readonly config: NodeConfig
-  readonly log: Log
-  readonly events: DiskEvents
-}
-
-/** Throws NodeError. */
-export async function openDirectory(config: NodeConfig): Promise<DataDir> {
+/** It stays locked until the end of `life`. Throws NodeError. */
+export async function openDirectory(config: NodeConfig, life: Life): Promise<DataDir> {
   await requireNoEtcdData(config)
   const names = config.initialCluster.map((member) => member.name)
   const clusterId = config.remembered?.clusterId ?? clusterIdOf(config.clusterToken, names)
   const owner = { clusterId, nodeId: config.name, protocol: config.protocol }
   const isAdded = addedAt(config.name) > 1
   const uid = isAdded ? await uidOf(config.dataDir) : uidOfReplacement(config.pbft)
-  return DataDir.open(config.dataDir, owner, uid === null ? undefined : { uid })
+  const dataDir = await DataDir.open(config.dataDir, owner, uid === null ? undefined : { uid })
+  life.atEnd('lock', () => dataDir.close())
+  return dataDir
 }
 
 /** Returns the uid that the other replicas expect of a directory with a new key, or null. */
@@ -101,77 +51,70 @@ function uidOfReplacement(keys: PbftKeys | null): string | null {
   return own === undefined ? null : uidOfKey(own.publicKey)
 }
 
-/** Opens the files in the directory. Throws NodeError; by then all files are closed. */
-export async function openStorage<R>(
-  dataDir: DataDir,
-  protocol: RecordCodec<R>,
-  { config, log, events }: StorageSetup,
-): Promise<Storage<R>> {
+interface FilesSetup<M extends { readonly type: string }, R extends { readonly type: string }> {
+  readonly config: NodeConfig
+  readonly consensus: NodeProtocol<M, R>
+  readonly dataDir: DataDir
+  readonly log: Log
+  readonly life: Life
+  /** The log was synced. `seconds`: how long that took. */
+  readonly synced?: (seconds: number) => void
+  /** Asked at the end: as for `closeStorage`. */
+  readonly graceMs: () => number
+}
+
+/** Opens the files in the directory, until the end of `life`. Throws NodeError. */
+export async function openFiles<
+  M extends { readonly type: string },
+  R extends { readonly type: string },
+>({
+  config,
+  consensus,
+  dataDir,
+  log,
+  life,
+  synced,
+  graceMs,
+}: FilesSetup<M, R>): Promise<Storage<R>> {
   const { clusterId, uid, formed, starts } = dataDir.identity
-  let wal: Wal | null = null
-  let commitFile: CommitFile | null = null
-  try {
-    if (formed) await requireLog(dataDir)
-    // Created outside the promise's callback: the log keeps this object, and with the callback's
-    // scope it would also keep all records that were read.
-    const options = {
-      identity: { clusterId, nodeId: config.name, uid },
-      segmentBytes: config.limits.segmentBytes,
-      newHasher: nativeHasher,
-      onFailure: (error: WalError) => events.failed(nodeError(error)),
-    }
-    const opened = await new Promise<Opened>((resolve, reject) => {
-      openWal(logFileSystem(events.synced), dataDir.file('wal'), options, (error, result) => {
-        if (error !== null || result === null)
-          reject(error === null ? error : nodeError(error, isAlone(config)))
-        else resolve(result)
-      })
-    })
-    wal = opened.wal
-    if (opened.cut !== null) log.warn({ cut: opened.cut }, 'the log ended in an unfinished write')
-    commitFile = new CommitFile(dataDir.file('committed'), starts, events.failed)
-    const folder = dataDir.file('snap')
-    const snapshotDisk = new EndingDisk(nodeFileSystem)
-    const snapshots = new SnapshotStore(snapshotDisk, folder, {
-      newHasher: snapshotHasher(config.protocol),
-      soon: setImmediate,
-      mayTake: besideLog(dataDir.file('wal'), config.limits.segmentBytes),
-    })
-    await onDisk((done) => nodeFileSystem.mkdir(folder, done))
-    await onDisk((done) => nodeFileSystem.syncDirectory(dataDir.path, done))
-    await onDisk((done) => snapshots.removeUnfinished(done))
-    const { damage } = opened
-    const records = decode(opened, protocol)
-    return { dataDir, wal, commitFile, snapshots, snapshotDisk, records, damage }
-  } catch (error) {
-    // The log may already be preparing its next segment.
-    if (wal !== null) await closeLog(wal, { refused: true, graceMs: 0 })
-    if (commitFile !== null) await closed(commitFile)
-    throw error
+  const { segmentBytes } = config.limits
+  const { clock } = life
+  if (formed) await requireLog(dataDir)
+  const setup = {
+    disk: nodeFileSystem,
+    logDisk: logFileSystem(synced),
+    directory: normalize(dataDir.path).replace(/(?<=.)[/\\]$/, ''),
+    identity: { clusterId, nodeId: config.name, uid },
+    start: starts,
+    segmentBytes,
+    newHasher: nativeHasher,
+    isAlone: isAlone(config),
+    mayTake: besideLog(dataDir.file(WAL_FOLDER), segmentBytes),
   }
+  const around = { clock, log, events: { failed: life.fail, note: () => {} } }
+  const storage = await outcome<Storage<R>>((done) => openStorage(setup, consensus, around, done))
+  life.atEnd('files', () =>
+    outcome<void>((done) => closeStorage(storage, { graceMs: graceMs(), clock }, done)),
+  )
+  // The log has to match what the directory records about itself.
+  const isBootstrapped = consensus.isBootstrapped(storage.records)
+  if (!(formed && isBootstrapped) && storage.records.some(({ type }) => type === 'Lost'))
+    throw dataRefused(storage.damage?.error.message ?? 'the log is damaged')
+  if (formed && !isBootstrapped) throw wiped(dataDir.path)
+  return storage
 }
 
-/**
- * Closes all files. Resolves after a limited time even if the disk is slow. The directory then
- * stays locked until the last write has ended, because it could otherwise overwrite what the next
- * process writes.
- */
-export async function closeStorage<R>(
-  {
-    snapshotDisk,
-    wal,
-    commitFile,
-    dataDir,
-  }: Pick<Storage<R>, 'snapshotDisk' | 'wal' | 'commitFile' | 'dataDir'>,
-  how: { readonly refused: boolean; readonly graceMs: number },
-): Promise<void> {
-  const files = [snapshotDisk.end(), closeLog(wal, how), closed(commitFile)]
-  const over = Promise.all(files).then(() => dataDir.close())
-  await Promise.race([over, sleep(2 * how.graceMs, null, { ref: false })])
+/** Throws NodeError. */
+export function recoverCore<M extends { readonly type: string }, R>(
+  setup: RecoverySetup<M, R>,
+): Promise<Recovered<M, R>> {
+  return outcome((done) => recover(setup, done))
 }
 
-function closed(file: CommitFile): Promise<void> {
-  return new Promise((done) => file.close(done))
+function outcome<T>(act: (done: (result: T | Error) => void) => void): Promise<T> {
+  return new Promise((resolve, reject) =>
+    act((result) => (result instanceof Error ? reject(result) : resolve(result))),
+  )
 }
 
 /**
@@ -183,7 +126,7 @@ function closed(file: CommitFile): Promise<void> {
  * 3. The segments between seem to be lost, and a PBFT replica would never vote again.
  */
 async function requireLog(dataDir: DataDir): Promise<void> {
-  const names = await readdir(dataDir.file('wal')).catch((error: NodeJS.ErrnoException) => {
+  const names = await readdir(dataDir.file(WAL_FOLDER)).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return []
     throw diskFailed(error.message)
   })
@@ -204,37 +147,4 @@ function besideLog(
       // If the free space is unknown, the next write shows whether there is any.
       answer(error !== null || stats.bavail * stats.bsize - bytes >= segmentBytes),
     )
-}
-
-function onDisk(act: (done: Done<void>) => void): Promise<void> {
-  return new Promise((resolve, reject) =>
-    act((error) =>
-      error === null ? resolve() : reject(new NodeError(DISK_FAILED, error.message)),
-    ),
-  )
-}
-
-function decode<R>(opened: Opened, protocol: RecordCodec<R>): R[] {
-  const records: R[] = []
-  for (const item of opened.records) {
-    if (item.kind === 'lost') {
-      const lost = protocol.lost(item.shape)
-      if (lost === null) throw dataRefused(opened.damage?.error.message ?? 'the log is damaged')
-      records.push(lost)
-      continue
-    }
-    const { payload, file, offset } = item
-    const decoded = protocol.decodeRecords(payload)
-    if (decoded === null)
-      throw dataRefused(
-        `${file} at byte ${offset}: an intact record that this version does not know; start the version that wrote it`,
-      )
-    records.push(...decoded)
-  }
-  return records
-}
-
-function nodeError({ refusal, message }: WalError, isAlone = false): NodeError {
-  if (refusal.code === 'WAL_CORRUPT' && isAlone) return damaged(describe(refusal), isAlone)
-  return new NodeError(refusal.code === 'WAL_IO' ? DISK_FAILED : DATA_REFUSED, message)
 }

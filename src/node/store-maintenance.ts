@@ -2,12 +2,13 @@
  * A node's own work on its store: enforces the space quota, compacts automatically and frees
  * removed revisions.
  */
+
+import type { Log } from '../base/log.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
 import { AutoCompaction } from '../server/etcd/auto-compaction.js'
 import type { EtcdBackend } from '../server/etcd/backend.js'
 import { SpaceGuard } from '../server/etcd/space-guard.js'
 import type { NodeLimits } from './config.js'
-import type { Log } from './log.js'
 import { defaultQuota, fits, type MemoryWatch } from './memory.js'
 import type { NodeReplica } from './node-replica.js'
 import type { StateChecks } from './state-checks.js'

@@ -1,14 +1,14 @@
 /** The TLS settings of a node's ports, and of its connections to other members. */
 import type { X509Certificate } from 'node:crypto'
+import { type Log, SILENT } from '../base/log.js'
 import { holdersIn } from '../crypto/certificate-names.js'
+import { NodeError } from '../replica/errors.js'
 import type { ServerTls } from '../rpc/tls/acceptor.js'
 import { Credentials, type CredentialsOptions, type Expiry } from '../rpc/tls/credentials.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import { addressProblem, commonNameOf, isFor } from '../rpc/tls/names.js'
 import { TlsError } from '../rpc/tls/pem.js'
 import type { PeerTlsConfig, TlsConfig } from './config.js'
-import { NodeError } from './errors.js'
-import { type Log, SILENT } from './log.js'
 
 const USAGE = 2
 /** The extended key usage of a server (RFC 5280, section 4.2.1.12). */

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { BackupError, type BackupFile, BoltReader } from '../backup/bolt-reader.js'
-import { dataRefused } from '../node/errors.js'
+import { dataRefused } from '../replica/errors.js'
 
 const SUM_BYTES = 32
 /** The pages are a multiple of this: 32 bytes more are a checksum. */

@@ -14,11 +14,11 @@ import type { NodeId } from '../consensus/ids.js'
 import type { Store } from '../machine/kv/store.js'
 import { DEFAULT_LIMITS } from '../node/config.js'
 import { DataDir, IDENTITY_FILE, makeDirectory, type Owner } from '../node/data-dir.js'
-import { dataRefused, diskFailed, onDisk } from '../node/errors.js'
 import { logFileSystem, nodeFileSystem } from '../node/file-system.js'
-import { closeLog } from '../node/node-log.js'
-import { syncDirectory } from '../node/small-file.js'
-import { nativeHasher, snapshotHasher } from '../node/storage.js'
+import { onDisk, syncDirectory } from '../node/small-file.js'
+import { nativeHasher, PARTS } from '../node/storage.js'
+import { dataRefused, diskFailed } from '../replica/errors.js'
+import { closeLog, snapshotHasher } from '../replica/storage.js'
 import { openWal } from '../wal/open.js'
 import { type SnapshotFile, SnapshotStore } from '../wal/snapshot-store.js'
 import type { Wal } from '../wal/wal.js'
@@ -36,7 +36,7 @@ export interface Target {
  * last, as only with it the folder is a data directory.
  */
 const UNFINISHED = 'restoring'
-const PARTS = ['snap', 'wal']
+const FOLDERS = ['snap', 'wal']
 /** An empty file system has this folder. */
 const LOST_AND_FOUND = 'lost+found'
 /**
@@ -58,7 +58,7 @@ export async function writeRestored(store: Store, target: Target): Promise<void>
   await onDisk(dataDir, () => mkdir(unfinished, { mode: 0o700 }))
   await writeParts(store, target, unfinished)
   await onDisk(dataDir, async () => {
-    for (const name of PARTS) await rename(join(unfinished, name), join(dataDir, name))
+    for (const name of FOLDERS) await rename(join(unfinished, name), join(dataDir, name))
     await syncDirectory(dataDir)
     await rename(join(unfinished, IDENTITY_FILE), join(dataDir, IDENTITY_FILE))
     await syncDirectory(dataDir)
@@ -73,7 +73,7 @@ async function clear(dataDir: string, unfinished: string): Promise<void> {
   // restore.
   const isInterrupted =
     existsSync(join(unfinished, IDENTITY_FILE)) && !names.includes(IDENTITY_FILE)
-  const leftovers = isInterrupted ? [...PARTS, UNFINISHED] : [UNFINISHED]
+  const leftovers = isInterrupted ? [...FOLDERS, UNFINISHED] : [UNFINISHED]
   if (names.some((name) => name !== LOST_AND_FOUND && !leftovers.includes(name)))
     throw dataRefused(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`)
   await onDisk(dataDir, async () => {
@@ -94,7 +94,14 @@ async function writeParts(store: Store, { owner, members }: Target, folder: stri
     })
     const batch = firstBatch(owner, all, file)
     wal.append(wal.lastBatch + 1, batch.records, batch.about)
-    await closeLog(wal, { refused: false, graceMs: SYNC_MS_MAX })
+    let limit: NodeJS.Timeout | undefined
+    const after = (ms: number, task: () => void): void => {
+      limit = setTimeout(task, ms)
+    }
+    await new Promise<void>((done) =>
+      closeLog(wal, { graceMs: SYNC_MS_MAX, clock: { after } }, done),
+    )
+    clearTimeout(limit)
     await directory.setFormed()
   } finally {
     await directory.close()
@@ -118,7 +125,7 @@ function writeSnapshotFile(
 ): Promise<SnapshotFile> {
   const index = FIRST_INDEX[protocol]
   const snapshots = new SnapshotStore(nodeFileSystem, folder, {
-    newHasher: snapshotHasher(protocol),
+    newHasher: snapshotHasher(nativeHasher, protocol === 'pbft' ? PARTS : undefined),
     soon: setImmediate,
   })
   return new Promise((resolve, reject) =>

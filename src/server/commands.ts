@@ -4,10 +4,10 @@ import { decodeFeatures, type Features } from '../consensus/features.js'
 import { decodeKeyChange } from '../consensus/key-change.js'
 import type { Command } from '../gen/quorate/v1/quorate.js'
 import type { CallerProof, Identity } from './etcd/users/identity.js'
-import type { Replica } from './replica.js'
+import type { ServedReplica } from './replica.js'
 
 /** Returns why the command cannot be proposed, or null. `request` is the decoded command. */
-export function refusal(command: Command, request: Request, replica: Replica): string | null {
+export function refusal(command: Command, request: Request, replica: ServedReplica): string | null {
   const { session, seq, ackedThrough } = command
   for (const value of [session, seq, ackedThrough])
     if (!Number.isSafeInteger(value) || value < 0) return 'a number is above 2^53-1'
@@ -34,7 +34,7 @@ export function identified(
   request: Request,
   call: CallerProof,
   identity: Identity | null,
-  { signed }: Pick<Replica, 'signed'>,
+  { signed }: Pick<ServedReplica, 'signed'>,
 ): Request {
   if (request.enables === true) identity?.requireRoot(call)
   const caller = identity?.userOf(call) ?? null
@@ -50,7 +50,7 @@ export function identified(
 
 const KEY_CHANGES: Features = new Set(['memberChanges'])
 
-function enablingRefusal(command: Uint8Array, replica: Replica): string | null {
+function enablingRefusal(command: Uint8Array, replica: ServedReplica): string | null {
   const change = decodeKeyChange(command)
   if (change === null) {
     const features = decodeFeatures(command)

@@ -25,7 +25,7 @@ import { changeError, requirePeerUrls } from './etcd/member-changes.js'
 import type { CommandAudit } from './etcd/users/command-audit.js'
 import type { Identity } from './etcd/users/identity.js'
 import { addressOf } from './etcd/users/trail.js'
-import type { Replica } from './replica.js'
+import type { ServedReplica } from './replica.js'
 import type { Hear } from './signed-submissions.js'
 import { displaced, type SubmitHooks, serveSubmitStream } from './submit-stream.js'
 
@@ -34,7 +34,7 @@ const HASH_BYTES = 32
 
 /** `identity` and `audit`: null if the state machine has no users. */
 export function quorateRoutes(
-  replica: Replica,
+  replica: ServedReplica,
   identity: Identity | null = null,
   audit: CommandAudit | null = null,
 ): Route[] {
@@ -70,17 +70,17 @@ export function quorateRoutes(
   ]
 }
 
-function requireServing(replica: Replica): void {
+function requireServing(replica: ServedReplica): void {
   const why = replica.unavailable()
   if (why !== null) throw unavailable(why)
 }
 
-function timeoutOf(replica: Replica, context: CallContext): number {
+function timeoutOf(replica: ServedReplica, context: CallContext): number {
   return Math.min(context.remainingMs(), replica.commandTimeoutMs)
 }
 
 function submitCommand(
-  replica: Replica,
+  replica: ServedReplica,
   request: SubmitCommandRequest,
   context: CallContext,
   { identify, answered }: SubmitHooks,
@@ -116,7 +116,7 @@ function submitCommand(
 }
 
 function query(
-  replica: Replica,
+  replica: ServedReplica,
   request: QueryRequest,
   context: CallContext,
   run: (query: Uint8Array) => Promise<Uint8Array>,
@@ -144,7 +144,7 @@ function query(
 
 /** Yields first, since many reads are confirmed at once. */
 async function askInTurn(
-  replica: Replica,
+  replica: ServedReplica,
   context: CallContext,
   ask: () => Promise<QueryResponse>,
 ): Promise<QueryResponse> {
@@ -154,14 +154,14 @@ async function askInTurn(
 }
 
 /** A read changes nothing, so one that was not confirmed in time has failed. */
-function readError(outcome: Parameters<typeof toRpcError>[0], replica: Replica): RpcError {
+function readError(outcome: Parameters<typeof toRpcError>[0], replica: ServedReplica): RpcError {
   if (outcome.type === 'Indeterminate')
     return new RpcError(Code.DEADLINE_EXCEEDED, `not confirmed by a quorum: ${outcome.reason}`)
   return toRpcError(outcome, (name) => replica.clientEndpointOf(name))
 }
 
 async function replaceMember(
-  replica: Replica,
+  replica: ServedReplica,
   request: ReplaceMemberRequest,
   context: CallContext,
 ): Promise<ReplaceMemberResponse> {
@@ -172,7 +172,7 @@ async function replaceMember(
 }
 
 async function setJoinToken(
-  replica: Replica,
+  replica: ServedReplica,
   request: SetJoinTokenRequest,
   context: CallContext,
 ): Promise<SetJoinTokenResponse> {
@@ -183,7 +183,7 @@ async function setJoinToken(
 }
 
 /** Returns the id of the member that was changed. Throws RpcError if none was. */
-function changedIn(replica: Replica, outcome: ChangeOutcome | undefined): NodeId {
+function changedIn(replica: ServedReplica, outcome: ChangeOutcome | undefined): NodeId {
   if (outcome?.type === 'Changed') return outcome.id
   if (outcome?.type === 'NotLeader')
     throw toRpcError(outcome, (name) => replica.clientEndpointOf(name))
@@ -191,7 +191,7 @@ function changedIn(replica: Replica, outcome: ChangeOutcome | undefined): NodeId
 }
 
 function transferLeadership(
-  replica: Replica,
+  replica: ServedReplica,
   request: TransferLeadershipRequest,
 ): Record<string, never> {
   requireServing(replica)

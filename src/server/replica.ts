@@ -8,7 +8,7 @@ import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
 import type { SignedSubmissions } from './signed-submissions.js'
 
-export interface Replica {
+export interface ServedReplica {
   readonly name: NodeId
   /** Timeout of commands without one of their own. */
   readonly commandTimeoutMs: number

@@ -19,7 +19,7 @@ import { RpcError } from '../rpc/status.js'
 import type { ServerStream } from '../rpc/types.js'
 import { refusal, toRequest } from './commands.js'
 import { invalid, unavailable } from './errors.js'
-import type { Replica } from './replica.js'
+import type { ServedReplica } from './replica.js'
 import type {
   Hear,
   Listening,
@@ -55,7 +55,7 @@ const NO_HOOKS: SubmitHooks = { identify: (request) => request, answered() {}, r
 
 export function serveSubmitStream(
   stream: SubmitCall,
-  replica: Replica,
+  replica: ServedReplica,
   hooks: SubmitHooks = NO_HOOKS,
 ): void {
   const session = new SubmitStream(stream, replica, hooks)
@@ -67,7 +67,7 @@ export function serveSubmitStream(
 
 class SubmitStream {
   readonly #stream: SubmitCall
-  readonly #replica: Replica
+  readonly #replica: ServedReplica
   readonly #hooks: SubmitHooks
   #inflight = 0
   #results: Result[] = []
@@ -106,7 +106,7 @@ class SubmitStream {
     this.#finish()
   }
 
-  constructor(stream: SubmitCall, replica: Replica, hooks: SubmitHooks) {
+  constructor(stream: SubmitCall, replica: ServedReplica, hooks: SubmitHooks) {
     this.#stream = stream
     this.#replica = replica
     this.#hooks = hooks
@@ -331,7 +331,7 @@ export function displaced(outcome: SubmitOutcome): Exclude<SubmitOutcome, { type
   return { type: 'Indeterminate', reason: 'another request took its number' }
 }
 
-function toResult(outcome: SubmitOutcome, replica: Replica): Result['outcome'] {
+function toResult(outcome: SubmitOutcome, replica: ServedReplica): Result['outcome'] {
   switch (outcome.type) {
     case 'Answer':
       return { $case: 'answer', value: outcome.bytes }

@@ -143,6 +143,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
         membership: this.membership,
         disturbance: this.disturbance,
         effort: this.effort,
+        isRunning: (id) => this.#byId.get(id)?.alive === true,
         send: (from, to, bytes) => this.#connections.send(from, to, bytes),
         sendSnapshot: (from, to, file, done) =>
           this.#connections.sendSnapshot(from, to, file, done),
@@ -160,8 +161,6 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
           return { part: byzantine?.part(part) ?? this.#connections.damaged([part])[0] ?? part }
         },
         struck: (kind) => counts.add(kind),
-        snapshotFailed: () => counts.add('snapshot-failed'),
-        diskFailed: () => counts.add('disk-error'),
         stepped: (status) => {
           this.steps++
           this.membership.stepped(status)
@@ -367,7 +366,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
       // Votes of a Byzantine replica, or of one that has become mute, can open indices that are
       // never committed.
       if (this.faulty.ids.size === 0) commits.add(lastIndex)
-      states.add(`${machine.ledger.hash()} ${machine.sessions.fullHash()}`)
+      states.add(`${machine.ledger.hash()} ${machine.fullHash()}`)
     }
     return commits.size === 1 && states.size === 1
   }

@@ -1,12 +1,13 @@
 /** Carries messages, snapshots and handshakes between the nodes of a simulated cluster. */
 import { EMPTY } from '../base/bytes.js'
-import type { Core, SnapshotDelivery, SnapshotMeta } from '../consensus/contract.js'
+import type { Core, SnapshotDelivery } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { Effort } from './checkers/effort.js'
 import type { FaultCounts } from './faults.js'
 import type { Network } from './network/network.js'
 import type { Greeting } from './node/identity.js'
 import type { SimNode } from './node/node.js'
+import type { SentSnapshot } from './snapshot-stream.js'
 import type { World } from './world.js'
 
 /** Time after which the sender learns that a snapshot was lost. */
@@ -102,18 +103,15 @@ export class Connections<M extends { readonly type: string }, R, O, C extends Co
     return pieces.map((one, i) => (i === at ? flipped : one))
   }
 
-  /**
-   * Snapshots have a stream of their own: they arrive completely or not at all, but partitions and
-   * losses apply.
-   */
+  /** Snapshots have a stream of their own. It keeps its order and may be cut, and partitions and losses apply. */
   sendSnapshot(
     from: NodeId,
     to: NodeId,
-    file: { readonly meta: SnapshotMeta; readonly pieces: readonly Uint8Array[] },
+    sent: SentSnapshot,
     done: (end: SnapshotDelivery) => void,
   ): void {
     const { world, counts, network, effort, disturbance, snapshotMs, nodes } = this.#parts
-    effort.sendSnapshot(from, to, file.meta.index)
+    effort.sendSnapshot(from, to, sent.index)
     const failed = world.chance(disturbance.snapshotFails)
     if (failed) counts.add('snapshot-failed')
     let ended = false
@@ -125,13 +123,13 @@ export class Connections<M extends { readonly type: string }, R, O, C extends Co
     // The sender always learns the outcome. If the receiver fails meanwhile, the transfer has
     // failed.
     world.after(snapshotMs + SNAPSHOT_GIVEN_UP_MS, () => end(false))
-    if (failed) return
+    const chunks = failed ? sent.chunks.slice(0, world.int(0, sent.chunks.length - 1)) : sent.chunks
     network.send(from, to, EMPTY, () => {
       const node = nodes.get(to)
       const start = node?.identity.start
       const arrive = () => {
         if (ended || node?.alive !== true || node.identity.start !== start) return
-        node.receiveSnapshot(from, { meta: file.meta, pieces: this.damaged(file.pieces) }, end)
+        node.receiveSnapshot(from, { ...sent, chunks: this.damaged(chunks) }, end)
       }
       if (snapshotMs === 0) arrive()
       else world.after(snapshotMs, arrive)

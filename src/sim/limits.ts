@@ -10,6 +10,7 @@ import type { BehaviourName } from '../fault-injection/byzantine/index.js'
 import { KV_LIMITS, type KvLimits } from '../machine/kv/limits.js'
 import { MACHINE_LIMITS, type MachineLimits } from '../machine/limits.js'
 import { WATCH_LIMITS, type WatchLimits } from '../machine/watch/hub.js'
+import type { ReplicaLimits } from '../replica/replica.js'
 import type { FaultKind } from './faults.js'
 import { STREAM, streamOf } from './streams.js'
 import type { SwarmOptions } from './swarm.js'
@@ -51,6 +52,22 @@ export const PRODUCTION_LIMITS: SimLimits = {
   driver: {},
   raft: {},
   pbft: {},
+}
+
+/** Returns a replica's limits. Its sizes and pauses fit states of a few KB and runs of some seconds. */
+export function replicaLimits(swarm: SwarmOptions): ReplicaLimits {
+  const { limits, turnMessagesMax, electionTicks, tickMs } = swarm
+  const timeoutMs = electionTicks * tickMs
+  return {
+    driver: { ...limits?.driver, turnMessagesMax },
+    snapshots: {
+      write: { bytes: 512, ms: 3 },
+      awaitedWrite: { bytes: 4_096, ms: 15 },
+      fullPauseMs: timeoutMs,
+      fullPeerPauseMs: timeoutMs / 2,
+    },
+    fetcher: { window: 4, againMs: 200, sourceTimeoutMs: 1_000, turnMs: 5_000, keepMs: 10_000 },
+  }
 }
 
 const SMALL_SHARE = 0.25

@@ -1,12 +1,5 @@
 /** What a simulated node needs from its cluster. */
-import type {
-  Core,
-  CoreStatus,
-  Entry,
-  Member,
-  SnapshotDelivery,
-  SnapshotMeta,
-} from '../consensus/contract.js'
+import type { Core, CoreStatus, Entry, Member, SnapshotDelivery } from '../consensus/contract.js'
 import type { NodeId, RequestId } from '../consensus/ids.js'
 import type { Application } from './application.js'
 import type { SimByzantine } from './byzantine.js'
@@ -19,6 +12,7 @@ import type { FaultKind } from './faults.js'
 import type { Membership } from './membership.js'
 import type { Greeting } from './node/identity.js'
 import type { SimProtocol } from './protocol.js'
+import type { SentSnapshot } from './snapshot-stream.js'
 import type { SwarmOptions } from './swarm.js'
 import type { World } from './world.js'
 
@@ -54,11 +48,12 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   readonly mayRefuse: boolean
   /** One of its own snapshots may be missing or replaced. */
   readonly mayLoseSnapshots: boolean
+  isRunning(id: NodeId): boolean
   send(from: NodeId, to: NodeId, bytes: Uint8Array): void
   sendSnapshot(
     from: NodeId,
     to: NodeId,
-    file: { readonly meta: SnapshotMeta; readonly pieces: readonly Uint8Array[] },
+    sent: SentSnapshot,
     done: (end: SnapshotDelivery) => void,
   ): void
   /**
@@ -72,8 +67,6 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   readonly effort: Effort
   /** A fault has occurred that is counted by the affected node. */
   struck(kind: FaultKind): void
-  snapshotFailed(): void
-  diskFailed(): void
   stepped(status: CoreStatus): void
   noted(event: string): void
   /** The node's machine rejects the request, because the client has acknowledged the answer. */

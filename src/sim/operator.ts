@@ -75,7 +75,7 @@ export class Operator<M extends { readonly type: string }, R, O, C extends Core<
     if (configuration === null || status === null || driver === null) return
     this.#startAndEnd(status)
     if (!this.#begins) return
-    if (leader?.machine?.sessions.features.has('memberChanges') !== true) {
+    if (leader?.machine?.features.has('memberChanges') !== true) {
       const seq = nextInt(this.#random, 1, 0x7fffffff)
       const command = encodeFeatures(READABLE)
       const request = { session: 0, seq, ackedThrough: 0, command, enables: true } as const

@@ -149,6 +149,11 @@ export const pbftSim: PbftSim = {
     }
   },
   wallClock: true,
+  // A replica that is behind gets one answer for each of its Status messages.
+  entriesUnderWay: ({ limits }) => {
+    const { catchUpBatchesMax, catchUpBytesMax } = { ...DEFAULT_OPTIONS, ...limits?.pbft }
+    return Math.min(catchUpBatchesMax, catchUpBytesMax)
+  },
   leaderMs: LEADER_MS,
   longerMs: LONGER_MS,
   // A replica that left a view alone cannot rejoin it until the next one. It executes committed

@@ -63,7 +63,7 @@ export interface SimProtocol<
    * Maximum number of messages that an idle cluster sends in this many ticks. Absent: unlimited.
    */
   idleMessagesMax?(swarm: SwarmOptions, ticks: number): number
-  /** Number of entries that a leader sends a follower before it awaits an answer. Absent: many. */
+  /** Number of entries that a node which is behind gets in one round trip. Absent: many. */
   entriesUnderWay?(swarm: SwarmOptions): number
   /** Returns the indices of the log entries in a message. */
   entriesIn?(message: M): readonly Index[]

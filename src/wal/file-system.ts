@@ -21,6 +21,8 @@ export interface File {
    * May write fewer bytes than given. Returns their number, and the caller continues from there.
    */
   write(at: number, bytes: Uint8Array, done: Done<number>): void
+  /** Writes a few bytes to the system's cache before it returns, so that they survive the process. */
+  writeNow(at: number, bytes: Uint8Array): FileError | null
   /** Syncs the content, and the length that is needed to read it. */
   datasync(done: Done<void>): void
   size(done: Done<number>): void

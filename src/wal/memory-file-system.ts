@@ -203,20 +203,6 @@ export class MemoryFileSystem implements FileSystem {
     this.restoreImage(new Map())
   }
 
-  /** Writes to the system's cache synchronously. The file's name is durable at once. */
-  writeNow(path: string, bytes: Uint8Array): void {
-    const node = this.#names.get(path) ?? mediumOf(new Uint8Array(0))
-    this.#names.set(path, node)
-    this.#syncedNames.set(path, node)
-    writeTo(node, { at: 0, bytes })
-  }
-
-  /** Makes everything written to a file durable. */
-  syncNow(path: string): void {
-    const node = this.#names.get(path)
-    if (node !== undefined) sync(node, node.unsynced.length)
-  }
-
   /** Replaces a file's durable content, for decay or a test. */
   overwrite(path: string, bytes: Uint8Array): void {
     const node = mediumOf(bytes)
@@ -241,6 +227,7 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   #handle(path: string, node: Medium): File {
+    const life = this.#life
     return {
       path,
       read: (at, length, done) =>
@@ -258,6 +245,10 @@ export class MemoryFileSystem implements FileSystem {
           writeTo(node, { at, bytes: taken })
           return taken.length
         })
+      },
+      writeNow: (at, bytes) => {
+        if (life === this.#life) writeTo(node, { at, bytes })
+        return null
       },
       datasync: (done) => {
         // Covers the writes before the sync was requested.

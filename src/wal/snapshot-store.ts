@@ -29,7 +29,7 @@ export interface SnapshotStoreOptions {
    * Whether so many more bytes of this node's own snapshot may be written, or the log needs the
    * space.
    */
-  readonly mayTake?: (bytes: number, answer: (may: boolean) => void) => void
+  readonly mayTake?: ((bytes: number, answer: (may: boolean) => void) => void) | undefined
 }
 
 export class SnapshotStore {

@@ -1,9 +1,9 @@
 import type { Mutant } from './support/mutant.js'
 
 export const mutant: Mutant = {
-  file: 'node/ring.ts',
-  find: 'this.#setup.consensus.wallClock ? Date.now() : now',
-  replace: 'Date.now()',
+  file: 'replica/replica.ts',
+  find: 'consensus.wallClock ? clock.wall() : now',
+  replace: 'clock.wall()',
   why: "Over Raft agreed time follows the clock of the leader's machine, so leases expire early when that is set forward.",
   seed: null,
   caughtBy: null,

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'return isVoterStill(s) && isWhole(s.log)',
   replace: 'return isVoterStill(s)',
   why: 'A node that lost entries of its log campaigns, and as leader cannot send them.',
-  seed: 4,
+  seed: 1,
   caughtBy: 'raft-state',
   needsFaults: true,
 }

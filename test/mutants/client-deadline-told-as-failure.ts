@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: "operation.kind === 'query' || (operation.unknown.length === 0 && operation.attempt === null)",
   replace: "operation.kind === 'query' || operation.attempt === null",
   why: 'A client reports a command as failed at its deadline, although an earlier attempt may still be executed.',
-  seed: 3,
-  caughtBy: 'exactly-once',
+  seed: 1,
+  caughtBy: 'linearizable',
   needsFaults: false,
 }

@@ -8,7 +8,7 @@ export const mutant: Mutant = {
   if (outcome.type === 'NotLeader') operation.seq = 0
   if (!definite)`,
   why: 'A client that is redirected to another leader sends its command under a new sequence number, so it can be executed twice.',
-  seed: 2,
-  caughtBy: 'linearizable',
+  seed: 1,
+  caughtBy: 'exactly-once',
   needsFaults: false,
 }

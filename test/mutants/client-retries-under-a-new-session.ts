@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: '  if (operation.seq === 0) {',
   replace: '  if (operation.seq === 0 || (c.session !== 0 && operation.session !== c.session)) {',
   why: 'A client repeats a command under another session than the first attempt, so it can be executed twice.',
-  seed: 160,
-  caughtBy: 'linearizable',
+  seed: 6,
+  caughtBy: 'codec',
   needsFaults: true,
 }

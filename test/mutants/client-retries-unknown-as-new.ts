@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   replace: `operation.unanswered++
     operation.seq = 0`,
   why: 'A client that got no answer repeats its command under a new sequence number, so it can be executed twice.',
-  seed: 2,
-  caughtBy: 'linearizable',
+  seed: 1,
+  caughtBy: 'exactly-once',
   needsFaults: false,
 }

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: "const definite = outcome.type !== 'Indeterminate'",
   replace: "const definite = outcome.type === 'NotLeader' || outcome.type === 'Unreachable'",
   why: 'A client reports a command as having an unknown outcome although every attempt was rejected.',
-  seed: 3,
+  seed: 4,
   caughtBy: 'definite-refusal',
   needsFaults: true,
 }

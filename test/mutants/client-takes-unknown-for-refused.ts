@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: "const definite = outcome.type !== 'Indeterminate'",
   replace: 'const definite = outcome.type.length > 0',
   why: 'A client treats an unanswered attempt as never appended, and reports a command as failed that may be executed.',
-  seed: 3,
-  caughtBy: 'exactly-once',
+  seed: 1,
+  caughtBy: 'linearizable',
   needsFaults: false,
 }

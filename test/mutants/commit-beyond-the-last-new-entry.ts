@@ -7,7 +7,7 @@ export const mutant: Mutant = {
   replace: `const lastNew = m.prev.index + m.entries.length
   commitTo(s, Math.min(m.leaderCommit, Log.lastIndex(s.log)), out)`,
   why: 'A follower commits up to leaderCommit beyond the entries of the message, and so entries that the leader may not have (WRaft 118.2).',
-  seed: 5,
+  seed: 4,
   caughtBy: 'committed-entry',
   needsFaults: true,
 }

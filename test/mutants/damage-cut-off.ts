@@ -8,7 +8,7 @@ export const mutant: Mutant = {
   replace: `  Log.truncate(log, agreed)
 `,
   why: 'A node truncates its log at damaged entries, and so loses intact ones after them that it had acknowledged.',
-  seed: 18,
-  caughtBy: 'leader-completeness',
+  seed: 1,
+  caughtBy: 'recovery',
   needsFaults: true,
 }

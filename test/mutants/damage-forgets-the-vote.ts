@@ -7,7 +7,7 @@ export const mutant: Mutant = {
   replace: `        setHardState(folded, { ...record.shape, votedFor: null })
 `,
   why: 'After damage to its log a node forgets its vote, and can vote twice in a term.',
-  seed: 2,
+  seed: 1,
   caughtBy: 'durable-vote',
   needsFaults: true,
 }

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'if (header.durableBatch >= batch || header.allBeforeDurable)',
   replace: 'if (header.durableBatch < 0)',
   why: 'A flipped bit in the middle of the log counts as an unfinished write, so everything after it is silently cut off (NATS 2.12.1).',
-  seed: 5,
+  seed: 1,
   caughtBy: 'durable-batch',
   needsFaults: true,
 }

@@ -7,7 +7,7 @@ export const mutant: Mutant = {
   replace: `        pending.appendedTerm <= Number.MAX_SAFE_INTEGER
           ? { type: 'Overloaded', reason: UNPROPOSED, timedOut: true }`,
   why: 'A node reports a request as not executed at its deadline, although it was appended and is executed later.',
-  seed: 5,
-  caughtBy: 'exactly-once',
+  seed: 1,
+  caughtBy: 'refused-after-append',
   needsFaults: false,
 }

@@ -8,6 +8,6 @@ export const mutant: Mutant = {
       allBeforeDurable: false,`,
   why: 'Records do not say how much was on disk before them, so damage in the middle of the log looks like an unfinished write and is cut off.',
   seed: 1,
-  caughtBy: 'recovery',
+  caughtBy: 'durable-batch',
   needsFaults: true,
 }

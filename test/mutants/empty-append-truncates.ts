@@ -11,7 +11,7 @@ export const mutant: Mutant = {
   appendFromLeader(s, m, out)
 `,
   why: "A late heartbeat truncates a follower's log where it ended when the heartbeat was sent (RaftOS 25).",
-  seed: 3,
-  caughtBy: 'leader-completeness',
+  seed: 1,
+  caughtBy: 'liveness',
   needsFaults: false,
 }

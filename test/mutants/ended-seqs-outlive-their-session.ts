@@ -7,7 +7,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'Sequence numbers that ended in a replaced session count as ended in the new one, so commands are acknowledged too early.',
-  seed: 18,
+  seed: 5,
   caughtBy: 'awaited-answer',
   needsFaults: true,
 }

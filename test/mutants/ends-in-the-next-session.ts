@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: '  if (operation.session !== 0 && operation.session === c.session) seqEnded(',
   replace: '  if (operation.session !== 0) seqEnded(',
   why: 'The end of a command in a replaced session acknowledges the same sequence number in the new one, where it is still in progress.',
-  seed: 19,
+  seed: 18,
   caughtBy: 'awaited-answer',
   needsFaults: true,
 }

@@ -7,7 +7,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'A replica executes batches after the last index of an epoch, although the next epoch assigns those indices anew.',
-  seed: 2,
+  seed: 1,
   caughtBy: 'state-machine-safety',
   needsFaults: false,
   killer: {

@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: '    return first === null ? null : Math.max(first.deadline, this.#time)',
   replace: '    return first === null || first.deadline <= this.#time ? null : first.deadline',
   why: 'Leases beyond the number that one entry expires wait for the next command, in an idle cluster indefinitely.',
-  seed: 29,
+  seed: 2,
   caughtBy: 'liveness',
   needsFaults: false,
 }

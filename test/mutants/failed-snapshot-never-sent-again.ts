@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   // The next heartbeat`,
   replace: '  // The next heartbeat',
   why: 'A leader does not send a snapshot again after its delivery failed, so the follower never catches up.',
-  seed: 59,
+  seed: 10,
   caughtBy: 'liveness',
   needsFaults: true,
 }

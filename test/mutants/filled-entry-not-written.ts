@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: "const batch = out.persist({ type: 'Filled', entries: found })",
   replace: "const batch = out.persist({ type: 'Filled', entries: [] })",
   why: 'Entries restored from a peer are not written to disk, so a restart loses entries that were acknowledged meanwhile.',
-  seed: 111,
+  seed: 25,
   caughtBy: 'durable-commit',
   needsFaults: true,
 }

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'if (read.index === null || read.index > s.lastApplied) waiting.push(read)',
   replace: 'if (read.index === null) waiting.push(read)',
   why: 'A follower answers a read before it has applied entries up to the index from the leader, and so returns old data.',
-  seed: 3,
-  caughtBy: 'exactly-once',
+  seed: 2,
+  caughtBy: 'shown-state',
   needsFaults: false,
 }

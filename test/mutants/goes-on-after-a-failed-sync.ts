@@ -17,6 +17,6 @@ export const mutant: Mutant = {
    * Never retries`,
   why: 'A node continues after a failed write or sync, and acknowledges data that is lost.',
   seed: 1,
-  caughtBy: 'recovery',
+  caughtBy: 'durable-batch',
   needsFaults: true,
 }

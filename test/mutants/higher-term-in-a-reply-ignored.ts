@@ -6,7 +6,11 @@ export const mutant: Mutant = {
   replace: `  if (m.type === 'AppendEntriesReply') return false
 `,
   why: 'A leader ignores a higher term in a reply, so a follower in a later term never takes part again.',
-  seed: 2,
-  caughtBy: 'match-of-a-start',
+  seed: null,
+  caughtBy: null,
   needsFaults: true,
+  killer: {
+    file: 'consensus/paper-election.test.ts',
+    test: 'a leader that receives AppendEntriesReply with a higher term',
+  },
 }

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'if (m.round < p.sessionRound) {',
   replace: 'if (m.round < 0) {',
   why: 'A late acknowledgement of a peer from before its restart still counts, although the peer may have lost the entries.',
-  seed: 3,
+  seed: 1,
   caughtBy: 'match-of-a-start',
   needsFaults: true,
 }

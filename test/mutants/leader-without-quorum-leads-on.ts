@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'if (!quorumActive(s, leader)) {',
   replace: 'if (!quorumActive(s, leader) && s.term < 0) {',
   why: 'A leader without contact to a majority never steps down, so its clients wait in vain.',
-  seed: 5,
+  seed: 1,
   caughtBy: 'check-quorum',
   needsFaults: true,
 }

@@ -6,7 +6,8 @@ export const mutant: Mutant = {
   find: `a.deadline === b.deadline && a.number < b.number`,
   replace: `a.deadline === b.deadline && false`,
   why: 'Leases with the same deadline expire in the order of the heap, which differs after a snapshot, so states differ.',
-  seed: 294,
-  caughtBy: 'lease-expiry',
+  seed: null,
+  caughtBy: null,
   needsFaults: true,
+  killer: { file: 'machine/leases.test.ts', test: 'a lease expires exactly at its deadline' },
 }

@@ -7,7 +7,7 @@ export const mutant: Mutant = {
 `,
   replace: ``,
   why: 'A restored store does not know which keys belong to a lease, and keeps them when the lease expires.',
-  seed: 4,
+  seed: 2,
   caughtBy: 'lease-expiry',
   needsFaults: true,
 }

@@ -9,7 +9,7 @@ export const mutant: Mutant = {
   replace: `    yield* end(store, lease)
 `,
   why: 'Leases that expire together share one revision, or that of the next command, instead of having one each.',
-  seed: 4,
-  caughtBy: 'state-hash',
+  seed: 1,
+  caughtBy: 'lease-expiry',
   needsFaults: false,
 }

@@ -6,7 +6,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'Votes compare only the length of logs and not the last term, so a node without committed entries can be elected.',
-  seed: 1,
+  seed: 39,
   caughtBy: 'leader-completeness',
   needsFaults: true,
 }

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'return candidate.index >= mine.index',
   replace: 'return true',
   why: 'Votes compare only the last term and not the length of logs, so a node without committed entries can be elected.',
-  seed: 3,
+  seed: 5,
   caughtBy: 'leader-completeness',
   needsFaults: true,
 }

@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'Log.compact(s.log, Math.min(point, Math.max(held, oldestInTransit(s))))',
   replace: 'Log.compact(s.log, point)',
   why: 'The log after a snapshot is deleted while the snapshot is being sent, so under load a follower needs one snapshot after the other.',
-  seed: 20,
-  caughtBy: 'repeated-work',
+  seed: 38,
+  caughtBy: 'slow-recovery',
   needsFaults: false,
 }

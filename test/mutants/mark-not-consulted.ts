@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: '  return index > log.offset.index && Log.termAt(log, index) !== term\n',
   replace: '  return index > log.offset.index && Log.termAt(log, index) !== term && index < 0\n',
   why: 'The commit mark is not consulted, so a node whose log has lost its end starts and votes.',
-  seed: 260,
+  seed: 259,
   caughtBy: 'lost-end',
   needsFaults: true,
 }

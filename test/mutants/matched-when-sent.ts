@@ -7,6 +7,6 @@ export const mutant: Mutant = {
     p.matchIndex = p.nextIndex - 1`,
   why: 'Entries count as replicated when they are sent, so a committed entry can be lost (CCF 5674).',
   seed: 1,
-  caughtBy: 'durable-commit',
+  caughtBy: 'match-of-a-start',
   needsFaults: false,
 }

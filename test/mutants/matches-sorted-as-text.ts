@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: '.sort((a, b) => b - a)',
   replace: '.sort().reverse()',
   why: 'Match indices are sorted as text, so after 9, 10 and 100 the median is wrong and entries are committed too early.',
-  seed: 2,
+  seed: 3,
   caughtBy: 'durable-commit',
   needsFaults: true,
 }

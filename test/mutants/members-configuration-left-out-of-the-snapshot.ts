@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'configurationAt(s, last.index)?.configuration',
   replace: 's.configurations[0]?.configuration',
   why: 'A snapshot contains an older configuration than the one at its index, so a restored node counts the wrong voters.',
-  seed: 4,
+  seed: 5,
   caughtBy: 'liveness',
   needsFaults: true,
   killer: {

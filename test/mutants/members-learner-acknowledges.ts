@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: '    majorityIndex(configuration.voters, matchOf),',
   replace: '    majorityIndex([...configuration.voters, ...configuration.learners], matchOf),',
   why: 'Acknowledgements of a learner count towards a commit, which needs a majority of voters.',
-  seed: 5,
+  seed: 1,
   caughtBy: 'durable-commit',
   needsFaults: false,
   killer: {

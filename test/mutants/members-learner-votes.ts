@@ -7,7 +7,7 @@ export const mutant: Mutant = {
   replace:
     'const incoming = majorityVote([...configuration.voters, ...configuration.learners], voteOf)',
   why: 'The vote of a learner counts in elections, which need a majority of voters.',
-  seed: 1,
+  seed: 5,
   caughtBy: 'liveness',
   needsFaults: false,
   killer: {

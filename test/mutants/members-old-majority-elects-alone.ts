@@ -7,8 +7,8 @@ export const mutant: Mutant = {
   replace:
     "const incoming = configuration.votersOutgoing.length > 0 ? 'won' : majorityVote(configuration.voters, voteOf)",
   why: 'In a joint configuration the old majority elects a leader without the new one, so there can be two leaders.',
-  seed: 4,
-  caughtBy: 'elected',
+  seed: 5,
+  caughtBy: 'check-quorum',
   needsFaults: true,
   killer: {
     file: 'sim/explore.test.ts',

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'if (snapshot.index <= s.commitIndex) {',
   replace: 'if (snapshot.index <= Log.snapshotIndex(s.log)) {',
   why: 'A follower installs a snapshot that is older than its commitIndex, and loses committed entries.',
-  seed: 38,
+  seed: 101,
   caughtBy: 'monotonic',
   needsFaults: false,
 }

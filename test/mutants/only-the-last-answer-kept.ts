@@ -9,6 +9,6 @@ export const mutant: Mutant = {
 `,
   why: 'A session keeps only the last answer, so a repeated earlier command is executed again.',
   seed: 2,
-  caughtBy: 'linearizable',
+  caughtBy: 'exactly-once',
   needsFaults: false,
 }

@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'if (digestOf(s, batch) !== proposed.digest)',
   replace: `if (proposed.digest === '')`,
   why: 'The digest of a proposal is not compared with its batch, so replicas can execute different batches (Fabric-X 1035).',
-  seed: 68,
+  seed: 4,
   caughtBy: 'state-machine-safety',
   needsFaults: true,
 }

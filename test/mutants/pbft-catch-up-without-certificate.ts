@@ -7,7 +7,7 @@ export const mutant: Mutant = {
   replace:
     'const problem = m.commits.length > 0 ? null : commitsProblem(m.commits, rulesAt(s, index))',
   why: 'A replica that is behind executes batches without checking their commit certificates.',
-  seed: 12,
-  caughtBy: 'committed-batch',
+  seed: 48,
+  caughtBy: 'new-view-keeps',
   needsFaults: true,
 }

@@ -7,6 +7,6 @@ export const mutant: Mutant = {
   replace: 'if (same < 1) return',
   why: 'The client accepts the first reply instead of f+1 that agree, so one faulty replica can deceive it.',
   seed: 25,
-  caughtBy: 'believed-answer',
+  caughtBy: 'exactly-once',
   needsFaults: true,
 }

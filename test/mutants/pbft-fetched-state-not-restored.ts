@@ -7,7 +7,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'A fetched state is recorded, but not restored, so the machine continues with the old one.',
-  seed: 2,
+  seed: 1,
   caughtBy: 'apply-order',
   needsFaults: true,
 }

@@ -7,7 +7,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'The history digest is not taken over with a fetched state, so later checkpoints differ from those of others.',
-  seed: 3,
-  caughtBy: 'apply-order',
+  seed: 2,
+  caughtBy: 'liveness',
   needsFaults: true,
 }

@@ -7,7 +7,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'A restarted replica forgets its prepared certificates, so a view change can lose a committed batch.',
-  seed: 2,
+  seed: 1,
   caughtBy: 'pbft-state',
   needsFaults: true,
 }

@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'const prepared = preparedAbove(s)',
   replace: 'const prepared = preparedAbove(s).slice(0, 0)',
   why: 'A VIEW-CHANGE contains no prepared certificates, so a committed batch can be lost (sawtooth-pbft).',
-  seed: 5,
+  seed: 1,
   caughtBy: 'liveness',
   needsFaults: false,
 }

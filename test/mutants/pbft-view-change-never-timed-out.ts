@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'if (s.viewChangeElapsed < s.viewChangeTicks) return',
   replace: 'if (s.viewChangeTicks > 0) return',
   why: 'A replica waits forever for a NEW-VIEW that does not arrive.',
-  seed: 21,
+  seed: 15,
   caughtBy: 'liveness',
   needsFaults: true,
 }

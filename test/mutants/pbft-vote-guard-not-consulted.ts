@@ -9,7 +9,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'A restarted replica forgets the proposals that it had accepted, and votes for others (Fabric 0.6 recvPrePrepare).',
-  seed: 4,
+  seed: 2,
   caughtBy: 'equivocation',
   needsFaults: true,
 }

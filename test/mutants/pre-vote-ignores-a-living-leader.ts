@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'if (asksForVote && Election.leaderIsAlive(s)) {',
   replace: 'if (m.term < 0 && asksForVote) {',
   why: 'Nodes that hear from a leader still grant votes, so a node that lost contact deposes a working leader.',
-  seed: 3,
+  seed: 1,
   caughtBy: 'leader-stays',
   needsFaults: true,
 }

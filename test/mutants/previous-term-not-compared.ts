@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'm.prev.index < s.commitIndex || Log.hasEntry(s.log, m.prev)',
   replace: 'm.prev.index <= Log.lastIndex(s.log)',
   why: 'A follower compares the previous entry by index only and not by term, so logs that do not match are joined.',
-  seed: 2,
+  seed: 11,
   caughtBy: 'log-matching',
   needsFaults: true,
 }

@@ -6,7 +6,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'A new leader answers reads before it has committed an entry of its own term, and so may return old data.',
-  seed: 3,
+  seed: 1,
   caughtBy: 'read-index',
   needsFaults: false,
 }

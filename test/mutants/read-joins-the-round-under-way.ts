@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 's.role.queued.push(read)',
   replace: ';(s.role.confirming?.reads ?? s.role.queued).push(read)',
   why: 'A read is confirmed by a round of heartbeats that was sent before it arrived, and can return old data after a pause (etcd 20418).',
-  seed: 2,
+  seed: 3,
   caughtBy: 'read-index',
   needsFaults: true,
 }

@@ -8,6 +8,6 @@ export const mutant: Mutant = {
   replace: "    this.#reads.end(id.number, { type: 'Ready' })",
   why: 'A read is answered before the machine has applied the entries that it must see.',
   seed: 3,
-  caughtBy: 'linearizable',
+  caughtBy: 'exactly-once',
   needsFaults: true,
 }

@@ -6,7 +6,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'The header of a record is not verified, so a damaged length is accepted.',
-  seed: 12,
+  seed: 1,
   caughtBy: 'recovery',
   needsFaults: true,
 }

@@ -5,7 +5,8 @@ export const mutant: Mutant = {
   find: 'durableBatch: this.#coveredBatch,',
   replace: 'durableBatch: this.#appendedBatch,',
   why: 'A record claims that the previous one is on disk before it is, so an ordinary power loss looks like corruption.',
-  seed: 101,
-  caughtBy: 'recovery',
+  seed: null,
+  caughtBy: null,
   needsFaults: true,
+  killer: { file: 'wal/crash.test.ts', test: 'loses nothing that was synced, restores nothing' },
 }

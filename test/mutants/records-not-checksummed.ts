@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'return crc32c(payload) === header.payloadSum ? payload : null',
   replace: 'return payload',
   why: 'The checksum of a record is not verified, so damaged data is read as valid.',
-  seed: 10,
+  seed: 4,
   caughtBy: 'recovery',
   needsFaults: true,
 }

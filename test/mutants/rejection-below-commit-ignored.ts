@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'm.rejected <= p.matchIndex ||',
   replace: 'm.rejected <= s.commitIndex ||',
   why: 'A leader ignores rejections below its commitIndex, so it never finds the matching entry of a follower that is further behind.',
-  seed: 3,
+  seed: 7,
   caughtBy: 'liveness',
   needsFaults: false,
 }

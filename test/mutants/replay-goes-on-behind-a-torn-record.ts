@@ -10,7 +10,7 @@ export const mutant: Mutant = {
       if (verdict.type === 'damaged') this.#gap(segment, verdict.error, found)
       else this.chain = 'any'`,
   why: 'Recovery returns records after an unfinished one, which leaves a gap in the log.',
-  seed: 8,
+  seed: 1,
   caughtBy: 'recovery',
   needsFaults: true,
 }

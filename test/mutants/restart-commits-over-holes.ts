@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'commitIndex: Math.min(missingFrom - 1, known),',
   replace: 'commitIndex: known,',
   why: 'A restarted node counts entries as applied that its lost snapshot covered, so its state is incomplete.',
-  seed: 4,
+  seed: 1,
   caughtBy: 'recovery',
   needsFaults: true,
 }

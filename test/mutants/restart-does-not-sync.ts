@@ -8,7 +8,7 @@ export const mutant: Mutant = {
   replace: `    done(unwritten, null)
 `,
   why: 'A restarted node treats the log that it reads as durable without a sync, although the last process may have ended before its own.',
-  seed: 38,
+  seed: 60,
   caughtBy: 'durable-batch',
   needsFaults: true,
 }

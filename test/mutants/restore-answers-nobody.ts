@@ -6,7 +6,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'Requests whose entries arrive as part of a snapshot are never answered.',
-  seed: 4,
+  seed: 3,
   caughtBy: 'restore-answers',
   needsFaults: true,
 }

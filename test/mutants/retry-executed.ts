@@ -7,6 +7,6 @@ export const mutant: Mutant = {
   replace: '',
   why: 'A session does not recognize a repeated command, and executes it twice (fabric 1454).',
   seed: 2,
-  caughtBy: 'linearizable',
+  caughtBy: 'exactly-once',
   needsFaults: false,
 }

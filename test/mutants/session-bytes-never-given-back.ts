@@ -10,6 +10,6 @@ export const mutant: Mutant = {
 `,
   why: "Acknowledged answers still count towards a session's limit, so in the end all its requests are rejected.",
   seed: 1,
-  caughtBy: 'liveness',
+  caughtBy: 'state-hash',
   needsFaults: false,
 }

@@ -7,7 +7,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: "The size of stored answers is not restored with a snapshot, so a session's limit differs between nodes.",
-  seed: 22,
+  seed: 19,
   caughtBy: 'state-hash',
   needsFaults: true,
 }

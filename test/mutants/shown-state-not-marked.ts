@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'const shown = Math.max(last.shown, appliedIndex)',
   replace: 'const shown = last.shown',
   why: 'A node does not record how far it has served its state, so after a restart it can serve an older one.',
-  seed: 32,
+  seed: 20,
   caughtBy: 'shown-state',
   needsFaults: true,
 }

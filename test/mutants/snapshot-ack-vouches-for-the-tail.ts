@@ -7,7 +7,7 @@ export const mutant: Mutant = {
   replace: `    matchIndex: Math.max(s.commitIndex, s.log.offset.index + s.log.entries.length),
 `,
   why: "The reply to a snapshot acknowledges later entries in the log as well, which may differ from the leader's.",
-  seed: 31,
+  seed: 4,
   caughtBy: 'acknowledged-hole',
   needsFaults: true,
 }

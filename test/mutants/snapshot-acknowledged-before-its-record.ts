@@ -6,7 +6,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'A node acknowledges a snapshot without recording it, so a restart does not know about it.',
-  seed: 1,
+  seed: 2,
   caughtBy: 'released-early',
   needsFaults: true,
 }

@@ -10,7 +10,7 @@ export const mutant: Mutant = {
   s.log.batches = entries.map(() => 0)
 `,
   why: 'Entries after an installed snapshot are kept although the log does not match it (hashicorp/raft 697).',
-  seed: 84,
+  seed: 4,
   caughtBy: 'raft-state',
   needsFaults: true,
 }

@@ -10,7 +10,7 @@ export const mutant: Mutant = {
   s.lastApplied = snapshot.index
 `,
   why: "An installed snapshot sets the node's term back to its own, so the node can vote twice in a term (PySyncObj 166, WRaft 118.4).",
-  seed: 1,
+  seed: 4,
   caughtBy: 'monotonic',
   needsFaults: true,
 }

@@ -6,6 +6,6 @@ export const mutant: Mutant = {
   replace: 'this.#readBack(written.digest, then(close))',
   why: 'A snapshot gets its final name before its content is on disk, so a power loss leaves an incomplete file.',
   seed: 2,
-  caughtBy: 'snapshot-file',
+  caughtBy: 'liveness',
   needsFaults: true,
 }

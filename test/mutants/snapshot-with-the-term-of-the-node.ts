@@ -7,7 +7,7 @@ export const mutant: Mutant = {
   replace: `    term: s.term,
 `,
   why: "A snapshot has the node's current term instead of that of its last entry, so later entries do not match it.",
-  seed: 3,
+  seed: 1,
   caughtBy: 'recovery',
   needsFaults: true,
 }

@@ -7,7 +7,7 @@ export const mutant: Mutant = {
   replace: `  if (index === p.matchIndex) return false
   p.matchIndex = index`,
   why: 'An old acknowledgement lowers matchIndex, which must never decrease (RaftOS 26).',
-  seed: 2,
+  seed: 1,
   caughtBy: 'match-rises',
   needsFaults: true,
 }

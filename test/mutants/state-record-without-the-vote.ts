@@ -7,7 +7,7 @@ export const mutant: Mutant = {
   replace: `    const { term, log } = this.state
     return { type: 'State', term, votedFor: null, snapshot: log.snapshot }`,
   why: 'The State record of a new segment does not contain the vote, which is lost with the older segments.',
-  seed: 2,
+  seed: 1,
   caughtBy: 'durable-vote',
   needsFaults: true,
 }

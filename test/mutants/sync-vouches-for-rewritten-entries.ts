@@ -6,7 +6,7 @@ export const mutant: Mutant = {
 `,
   replace: '',
   why: 'Entries that replace others count as on disk because the replaced ones were (the ABA problem of asynchronous log writes).',
-  seed: 3,
+  seed: 5,
   caughtBy: 'raft-state',
   needsFaults: true,
 }

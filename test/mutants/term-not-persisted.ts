@@ -8,7 +8,7 @@ export const mutant: Mutant = {
     s.votedFor = null
   }`,
   why: 'A node adopts a higher term without writing it, so after a restart it can vote twice in a term.',
-  seed: 1,
+  seed: 4,
   caughtBy: 'durable-term',
   needsFaults: true,
 }

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'if (endsRecord(bytes, end) && !hasHole(bytes, offset, end))',
   replace: 'if (endsRecord(bytes, end))',
   why: 'The unfinished write of an ordinary power loss is rejected as corruption, and the node does not start.',
-  seed: 11,
+  seed: 8,
   caughtBy: 'recovery',
   needsFaults: true,
 }

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'fs.syncDirectory(dir, (lost) => this.#removed(lost))',
   replace: 'this.#removed(null)',
   why: 'Two segments are deleted without a sync in between, so a power loss can restore the older one and leave a gap.',
-  seed: 10,
+  seed: 2,
   caughtBy: 'recovery',
   needsFaults: true,
 }

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: "RequestVoteReply: 'durable',",
   replace: "RequestVoteReply: 'none',",
   why: 'A vote is sent before it is on disk, so after a power loss the node can vote again in the same term.',
-  seed: 4,
+  seed: 8,
   caughtBy: 'durable-term',
   needsFaults: true,
 }

@@ -8,7 +8,7 @@ export const mutant: Mutant = {
   replace: `  return candidate.index >= 0 && mine.index >= 0
 `,
   why: 'Voters do not compare logs, so a candidate without committed entries can win and overwrite them.',
-  seed: 3,
+  seed: 1,
   caughtBy: 'leader-completeness',
   needsFaults: true,
 }

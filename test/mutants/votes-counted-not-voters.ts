@@ -15,7 +15,7 @@ function tally(s: State, votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   if (2 * granted > configurationOf(s).voters.length) return 'won'
   return voteResult(configurationOf(s), (id) => votes.get(id))`,
   why: 'A candidate counts votes instead of voters, so a duplicated message counts twice (liferaft).',
-  seed: 8,
+  seed: 5,
   caughtBy: 'elected',
   needsFaults: true,
 }

@@ -5,7 +5,7 @@ export const mutant: Mutant = {
   find: 'const free = s.votedFor === from || (s.votedFor === null && leaderOf(s) === null)',
   replace: 'const free = true',
   why: 'A node votes for every candidate of a term, so there can be two leaders.',
-  seed: 5,
+  seed: 1,
   caughtBy: 'one-vote',
   needsFaults: true,
 }

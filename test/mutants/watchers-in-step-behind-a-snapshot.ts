@@ -9,7 +9,7 @@ export const mutant: Mutant = {
     this.#skipToCurrent()
 `,
   why: 'Watchers do not receive the changes that a restored snapshot contains (etcd 15271).',
-  seed: 2,
+  seed: 18,
   caughtBy: 'watch-reliable',
   needsFaults: false,
 }

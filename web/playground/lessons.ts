@@ -67,7 +67,7 @@ export const LESSONS: readonly Lesson[] = [
     title: 'Split vote',
     about:
       'Two nodes may ask for votes at the same time. If each gets half of them, nobody wins, and the term ends without a leader. Nothing is lost but time, because the next timers are random.',
-    story: raft(1, 4),
+    story: raft(3, 4),
     parts: [
       {
         text: 'Four nodes, so a majority is three. The timers of n1 and n4 run out at the same moment.',

@@ -1,27 +1,17 @@
 /**
- * A simulated node's disk: the real log and snapshot code on a file system in memory that knows
+ * A simulated node's disk: a file system in memory that knows
  * what was synced. A killed process loses what it had not written yet. A power loss also loses,
  * tears and reorders writes that were not synced.
  */
 import { nextInt, pick, type RandomState } from '../../base/random.js'
-import type { Hasher } from '../../base/sha256.js'
-import {
-  type CommitMark,
-  decodeCommitMark,
-  encodeCommitMark,
-  type FoundMark,
-} from '../../consensus/commit-mark.js'
-import type { SnapshotMeta } from '../../consensus/contract.js'
-import type { TargetFile } from '../../state-transfer/fetcher.js'
-import { openFile, targetFile } from '../../state-transfer/files.js'
-import type { OpenFile } from '../../state-transfer/part-server.js'
+import { decodeCommitMark, type FoundMark } from '../../consensus/commit-mark.js'
+import { NodeError } from '../../replica/errors.js'
+import { COMMIT_FILE, openStorage, type Storage, type StorageSetup } from '../../replica/storage.js'
+import type { Consensus, Surroundings } from '../../replica/surroundings.js'
 import { type DiskImage, MemoryFileSystem, type Operation } from '../../wal/memory-file-system.js'
-import { openWal } from '../../wal/open.js'
 import type { Identity } from '../../wal/segment-header.js'
 import { segmentNumber } from '../../wal/segments.js'
 import { snapshotIndex } from '../../wal/snapshot-file.js'
-import { type SnapshotFile, SnapshotStore } from '../../wal/snapshot-store.js'
-import type { Wal } from '../../wal/wal.js'
 import type { Atlas } from '../atlas.js'
 import { check } from '../checkers/violation.js'
 import type { FaultKind } from '../faults.js'
@@ -33,25 +23,10 @@ import { type DurableSegment, damageable, durableRecords } from './records.js'
 
 export type CrashKind = 'process' | 'power'
 
-/** Replaces a damaged part of the log: a summary of how the log looked after it. */
-export interface LostStretch {
-  readonly shape: Uint8Array
-}
-
 export interface DiskCopy {
   readonly files: DiskImage
   /** The number of starts, which a node keeps on its disk as well. */
   readonly starts: number
-}
-
-export interface OpenedDisk {
-  readonly items: readonly (Uint8Array | LostStretch)[]
-  readonly lastBatch: number
-  readonly wal: Wal
-  /** Null if no valid commit mark was found. */
-  readonly commitMark: FoundMark | null
-  /** An unfinished write at the end was removed. */
-  readonly cut: boolean
 }
 
 export interface DiskOptions {
@@ -62,22 +37,16 @@ export interface DiskOptions {
   readonly segmentBytes: number
   /** Time between two pieces of a snapshot that is written or read back. */
   readonly pieceMs?: number | undefined
-  readonly newSnapshotHasher: () => Hasher
+  /** Whether the next piece of a snapshot finds no space. */
+  readonly isSnapshotRefused?: () => boolean
   /** A call has failed because of an injected fault. */
   readonly onInjected: (kind: FaultKind) => void
-  /** The log cannot be opened, and trying again would not help. */
-  readonly onRefusal: (message: string) => void
-  /** The log has failed permanently, so the process must end. */
-  readonly onFailure: (message: string) => void
   /** Runs a callback when the process is not suspended. */
   readonly awake: (task: () => void) => void
 }
 
-const WAL_DIR = 'wal'
-const SNAPSHOT_DIR = 'snap'
-const COMMIT_FILE = 'committed'
-/** A real node syncs its commit index each second. */
-const MARKS_UNSYNCED_MAX = 16
+const DIRECTORY = 'data'
+const MARK_PATH = `${DIRECTORY}/${COMMIT_FILE}`
 /** Time of every call but a sync, which only goes to the system's cache. */
 const CALL_MS = 0.02
 
@@ -87,26 +56,16 @@ export class SimDisk {
   readonly faults: MediumFaults
   readonly #fs: MemoryFileSystem
   readonly #identity: Identity
-  readonly #snapshots: SnapshotStore
   /** The last batch that was certainly on disk, over all starts. */
   #durableBatch = 0
   /** By batch: what was certainly on disk when it was written. */
   readonly #syncedAtWrite = new Map<number, number>()
   #starts = 0
-  #marksUnsynced = 0
   /** Whether the disk was ever damaged. */
   #damaged = false
   #hasLostEnd = false
-  /**
-   * Only one file is written at a time, because two writers of the same index would share a
-   * temporary name.
-   */
-  #writing = false
-  #waiting: (() => void)[] = []
-  /** Index of the snapshot that this node is writing, and of those that it is receiving. */
-  #writingIndex: number | null = null
-  readonly #fetched = new Set<number>()
-  #life = 0
+  /** False after a crash. What is left of the process's last call then has no effect. */
+  #isInUse = false
 
   constructor(world: World, options: DiskOptions) {
     this.#world = world
@@ -119,80 +78,98 @@ export class SimDisk {
     this.#fs = new MemoryFileSystem({
       writes: (_path, length) => {
         full = this.faults.full
-        return this.faults.takes(length)
+        return this.#isInUse ? this.faults.takes(length) : 0
       },
       fail: (operation) => {
         const isFull = operation === 'write' ? full : this.faults.full
-        return this.faults.codeOf(operation, isFull)
+        return this.#isInUse ? this.faults.codeOf(operation, isFull) : null
       },
       failedSyncLoses: true,
       soon: (operation, _path, task) => {
+        if (!this.#isInUse) return
         world.after(this.#latency(operation), () => options.awake(task))
         this.faults.called(operation)
       },
     })
-    this.#snapshots = new SnapshotStore(this.#fs, SNAPSHOT_DIR, {
-      newHasher: options.newSnapshotHasher,
-      soon: (task) => world.after(options.pieceMs ?? CALL_MS, this.#unlessCrashed(task)),
-    })
   }
 
-  open(done: (opened: OpenedDisk) => void): void {
-    const { nodeId, segmentBytes } = this.#options
-    const options = {
-      identity: this.#identity,
-      segmentBytes,
+  /** Opens the replica's files for a new start. `events.failed` is called if that fails. */
+  open<M extends { readonly type: string }, R>(
+    consensus: Consensus<M, R>,
+    around: Surroundings,
+    isAlone: boolean,
+    done: (storage: Storage<R>) => void,
+  ): void {
+    const { segmentBytes, pieceMs, isSnapshotRefused } = this.#options
+    this.#isInUse = true
+    const setup: StorageSetup = {
+      ...{ disk: this.#fs, directory: DIRECTORY, identity: this.#identity, segmentBytes, isAlone },
+      start: ++this.#starts,
       newHasher: () => new FakeHasher(),
-      onFailure: (error: Error) => this.#options.onFailure(error.message),
+      mayTake: (_, answer) => answer(isSnapshotRefused?.() !== true),
     }
-    const life = this.#life
-    const commitMark = this.#begin()
-    openWal(this.#fs, WAL_DIR, options, (error, opened) => {
-      if (life !== this.#life) return
-      if (error?.refusal.code === 'WAL_IO') return this.#options.onFailure(error.message)
-      if (error !== null || opened === null) return this.#options.onRefusal(String(error))
-      const { wal, records, cut } = opened
-      check(
-        wal.lastBatch >= this.#durableBatch,
-        'durable-batch',
-        () =>
-          `${nodeId}: batch ${this.#durableBatch} was synced, recovery ends at ${wal.lastBatch}`,
-      )
-      this.#durableBatch = wal.lastBatch
-      // After a power loss alone there is an unfinished write at the end, and nothing to repair.
-      check(
-        this.#damaged || records.every((item) => item.kind !== 'lost'),
-        'recovery',
-        () => `${nodeId}: a stretch of the log is taken for damaged, and nobody has damaged it`,
-      )
-      const items = records.map((item) => (item.kind === 'lost' ? item : item.payload))
-      done({ items, lastBatch: wal.lastBatch, wal, commitMark, cut: cut !== null })
+    const { clock } = around
+    const slow =
+      pieceMs === undefined ? {} : { soon: (task: () => void) => clock.after(pieceMs, task) }
+    openStorage(setup, consensus, { ...around, clock: { ...clock, ...slow } }, (storage) => {
+      if (storage instanceof NodeError) return around.events.failed(storage)
+      this.#checkOpened(storage)
+      // Power lost during this write would leave no mark, and nothing else shows that the end is lost.
+      if (!this.#hasLostEnd) storage.commitFile.begin()
+      done(this.#followed(storage))
     })
   }
 
-  writeCommitMark(mark: CommitMark): void {
-    this.#fs.writeNow(COMMIT_FILE, encodeCommitMark(mark, this.#starts))
-    if (++this.#marksUnsynced < MARKS_UNSYNCED_MAX) return
-    this.#marksUnsynced = 0
-    this.#fs.syncNow(COMMIT_FILE)
+  #checkOpened({ wal, damage }: Storage<unknown>): void {
+    const { nodeId } = this.#options
+    check(
+      wal.lastBatch >= this.#durableBatch,
+      'durable-batch',
+      () => `${nodeId}: batch ${this.#durableBatch} was synced, recovery ends at ${wal.lastBatch}`,
+    )
+    this.#durableBatch = wal.lastBatch
+    // After a power loss alone there is an unfinished write at the end, and nothing to repair.
+    check(
+      this.#damaged || damage?.stretches.some(({ outcome }) => outcome === 'lost') !== true,
+      'recovery',
+      () => `${nodeId}: a stretch of the log is taken for damaged, and nobody has damaged it`,
+    )
+  }
+
+  /** Returns the storage with a log that records which batches are on disk. */
+  #followed<R>({ wal, ...rest }: Storage<R>): Storage<R> {
+    return {
+      ...rest,
+      wal: {
+        get lastBatch() {
+          return wal.lastBatch
+        },
+        counters: wal.counters,
+        append: (batch, payload, about) => {
+          // Its record confirms everything that is synced by now.
+          this.#syncedAtWrite.set(batch, this.#durableBatch)
+          wal.append(batch, payload, about)
+        },
+        sync: (done) =>
+          wal.sync((batch) => {
+            this.#durableBatch = Math.max(this.#durableBatch, batch)
+            done(batch)
+          }),
+        release: (through) => wal.release(through),
+        mark: (done) => wal.mark(done),
+        close: (done) => wal.close(done),
+      },
+    }
   }
 
   /** The commit index that would certainly survive a power loss now. */
   get durableCommitIndex(): number {
-    const mark = this.#markIn(this.#fs.durableContent(COMMIT_FILE))
+    const mark = this.#markIn(this.#fs.durableContent(MARK_PATH))
     return mark?.isOfLastStart === true ? mark.index : 0
   }
 
   #markIn(bytes: Uint8Array | null): FoundMark | null {
     return bytes === null ? null : decodeCommitMark(bytes, this.#starts)
-  }
-
-  #begin(): FoundMark | null {
-    const commitMark = this.#markIn(this.#fs.content(COMMIT_FILE))
-    this.#starts++
-    // Power lost during this write would leave no mark, and nothing else shows that the end is lost.
-    if (commitMark?.isOfLastStart === true && !this.#hasLostEnd) this.writeCommitMark(commitMark)
-    return commitMark
   }
 
   /** Whether the log lacks an entry that the commit mark names. */
@@ -205,7 +182,7 @@ export class SimDisk {
    * the last segment begins after that entry.
    */
   loseLogEnd(random: RandomState): string | null {
-    const mark = this.#markIn(this.#fs.content(COMMIT_FILE))
+    const mark = this.#markIn(this.#fs.content(MARK_PATH))
     const files = this.#fs.paths().map((path) => snapshotIndex(nameOf(path)) ?? 0)
     if (mark === null || mark.index === 0) return null
     if (files.some((index) => index >= mark.index)) return null
@@ -294,129 +271,10 @@ export class SimDisk {
       .sort((a, b) => a.number - b.number)
   }
 
-  /** Called when the batch is written. Its record confirms everything that is synced by now. */
-  appended(batch: number): void {
-    this.#syncedAtWrite.set(batch, this.#durableBatch)
-  }
-
-  synced(batch: number): void {
-    this.#durableBatch = Math.max(this.#durableBatch, batch)
-  }
-
   crash(how: CrashKind): void {
-    this.#life++
-    this.#writing = false
-    this.#waiting = []
-    this.#writingIndex = null
-    this.#fetched.clear()
+    this.#isInUse = false
     if (how === 'power') this.#fs.crash(this.#world.random)
     else this.#fs.kill()
-  }
-
-  get snapshotBytes(): number {
-    return this.#snapshots.bytesWritten
-  }
-
-  writeSnapshot(
-    index: number,
-    chunks: Iterable<Uint8Array>,
-    done: (written: SnapshotFile | null) => void,
-  ): void {
-    this.#inTurn((finished) => {
-      const end = (written: SnapshotFile | null) => {
-        this.#writingIndex = null
-        finished()
-        done(written)
-      }
-      if (this.#fetched.has(index))
-        return this.#world.after(
-          CALL_MS,
-          this.#unlessCrashed(() => end(null)),
-        )
-      this.#writingIndex = index
-      this.#snapshots.write(index, chunks, (error, written) => end(error === null ? written : null))
-    })
-  }
-
-  /**
-   * Receives a peer's snapshot in pieces. `wanted` is called when it is its turn. `done` reports
-   * whether exactly this snapshot is on disk.
-   */
-  receiveSnapshot(
-    meta: SnapshotMeta,
-    pieces: readonly Uint8Array[],
-    wanted: () => boolean,
-    done: (written: boolean) => void,
-  ): void {
-    this.#inTurn((finished) => {
-      const end = (written: boolean) => {
-        finished()
-        done(written)
-      }
-      if (!wanted()) return end(false)
-      this.#snapshots.receive(meta.index, (error, receiving) => {
-        if (error !== null || receiving === null) return end(false)
-        const next = (at: number): void => {
-          const piece = pieces[at]
-          if (piece === undefined) return receiving.finish(meta, (failed) => end(failed === null))
-          receiving.write(piece, (failed) => (failed === null ? next(at + 1) : end(false)))
-        }
-        next(0)
-      })
-    })
-  }
-
-  /** Opens a file for a snapshot that is fetched in parts. Null if that is not possible now. */
-  openTarget(meta: SnapshotMeta, done: (file: TargetFile | null) => void): void {
-    if (this.#fetched.has(meta.index) || this.#writingIndex === meta.index)
-      return this.#world.after(
-        CALL_MS,
-        this.#unlessCrashed(() => done(null)),
-      )
-    this.#fetched.add(meta.index)
-    const over = this.#unlessCrashed(() => this.#fetched.delete(meta.index))
-    this.#snapshots.receive(meta.index, (_error, receiving) => {
-      if (receiving === null) over()
-      done(receiving === null ? null : targetFile(receiving, meta, { failed: () => {}, over }))
-    })
-  }
-
-  /** Opens a snapshot to send parts of it. Null if it was deleted. */
-  openSnapshot(index: number, done: (file: OpenFile | null) => void): void {
-    this.#snapshots.openToSend(index, (_error, reader) =>
-      done(reader === null ? null : openFile(reader, () => {})),
-    )
-  }
-
-  /** Returns null if the file was deleted, or another one has its name. */
-  readSnapshot(meta: SnapshotMeta, done: (pieces: readonly Uint8Array[] | null) => void): void {
-    this.#snapshots.read(meta, (error, pieces) => {
-      if (error?.code === 'EIO') this.#options.onFailure(error.message)
-      else done(error === null ? pieces : null)
-    })
-  }
-
-  /** Deletes older snapshots, which no record on the disk names any more. */
-  dropSnapshotsBelow(index: number): void {
-    this.#snapshots.removeBelow(index, () => {})
-  }
-
-  #inTurn(job: (finished: () => void) => void): void {
-    this.#waiting.push(() => job(this.#unlessCrashed(() => this.#nextJob())))
-    if (!this.#writing) this.#nextJob()
-  }
-
-  #nextJob(): void {
-    const job = this.#waiting.shift()
-    this.#writing = job !== undefined
-    job?.()
-  }
-
-  #unlessCrashed(task: () => void): () => void {
-    const life = this.#life
-    return () => {
-      if (life === this.#life) task()
-    }
   }
 
   #latency(operation: Operation): number {

@@ -9,9 +9,9 @@ import type { Driver } from '../../driver/driver.js'
 import type { ReadOutcome } from '../../driver/outcomes.js'
 import type { AskOptions } from '../../driver/setup.js'
 import { check } from '../checkers/violation.js'
-import type { SimMachine } from '../machine.js'
 import { contentOf, isExpired } from '../sessions.js'
 import type { Life } from './life.js'
+import type { ObservedMachine } from './machine.js'
 
 /** The directions in which nothing passes between clients and node. */
 export type ClientCut = 'none' | 'requests' | 'replies' | 'both'
@@ -27,7 +27,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
   readonly #life: Life
   readonly #now: () => number
   readonly #driver: () => Driver<M, R> | null
-  readonly #machine: () => SimMachine | null
+  readonly #machine: () => ObservedMachine | null
   readonly #nonce: () => number
   readonly #forward: boolean
   readonly #submitted: (request: Request) => (outcome: ReplyOutcome) => void
@@ -37,7 +37,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
     readonly life: Life
     readonly now: () => number
     readonly driver: () => Driver<M, R> | null
-    readonly machine: () => SimMachine | null
+    readonly machine: () => ObservedMachine | null
     /** Returns a new unique number. */
     readonly nonce: () => number
     /** Whether a follower forwards clients' requests to the leader. */
@@ -56,7 +56,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
 
   command({ user, ...request }: Request, deadlineMs: number, reply: Reply): void {
     this.#admit(reply, (driver, answer) => {
-      const isNamed = user !== undefined && this.#machine()?.features().has('senders') === true
+      const isNamed = user !== undefined && this.#machine()?.features.has('senders') === true
       const sent = isNamed ? { ...request, user } : request
       const heard = this.#submitted(sent)
       driver.submit(sent, this.#within(deadlineMs), (outcome) => {

@@ -1,26 +1,41 @@
 /**
- * A simulated node from one start to its end: the real core, driver and machine with the data
- * recovered from its disk.
+ * A simulated node from one start to its end: the replica that a process runs, in simulated
+ * surroundings. The checkers watch its core and machine from outside, and it can crash before and
+ * after each effect.
  */
-import type { Core, CoreStatus, Self, SnapshotMeta } from '../../consensus/contract.js'
+import { SILENT } from '../../base/log.js'
+import type {
+  Core,
+  CoreStatus,
+  Self,
+  SnapshotDelivery,
+  SnapshotMeta,
+} from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { Driver } from '../../driver/driver.js'
-import { closedGate } from '../../driver/serving.js'
 import { lineTrace } from '../../driver/trace.js'
-import type { Wal } from '../../wal/wal.js'
-import type { OpenedDisk, SimDisk } from '../disk/disk.js'
-import type { SimMachine } from '../machine.js'
+import { PartRequest, PartResponse } from '../../gen/quorate/peer/v1/peer.js'
+import { NodeError } from '../../replica/errors.js'
+import { type Recovered, recover } from '../../replica/recovery.js'
+import { Replica, type ReplicaSetup } from '../../replica/replica.js'
+import { closeStorage, formLog, type Storage } from '../../replica/storage.js'
+import type { Clock, Consensus, Peers, Surroundings } from '../../replica/surroundings.js'
+import { check } from '../checkers/violation.js'
+import type { SimDisk } from '../disk/disk.js'
+import { replicaLimits } from '../limits.js'
 import type { NodeContext } from '../node-context.js'
-import { observed } from '../observed.js'
-import { RecordedSnapshots } from '../recorded-snapshots.js'
+import { readSnapshot } from '../snapshot-stream.js'
+import type { NodeClock } from './clock.js'
+import type { Identity } from './identity.js'
 import type { Life } from './life.js'
+import { ObservedMachine } from './machine.js'
 import type { Moments } from './moments.js'
-import { commitMarkPort, communicatorPort, type Living, newMachine, walPort } from './ports.js'
-import type { RecoveredCore } from './recovery.js'
-import { StateTransfer } from './state-transfer.js'
 
-/** Delay before a requested turn of the driver begins (ms). */
+/** Delay of a task that is to run soon (ms). */
 const SOON_MS = 0.02
+/** Probability that a slice of long work is used up, each time that the replica looks. */
+const SLICE_ENDS = 0.75
+/** Time for the log to be marked as complete when the node stops. */
+const CLOSE_GRACE_MS = 300
 
 /** The parts of a node that persist over all starts. */
 export interface Host<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
@@ -28,106 +43,283 @@ export interface Host<M extends { readonly type: string }, R, O, C extends Core<
   readonly index: number
   readonly context: NodeContext<M, R, O, C>
   readonly disk: SimDisk
+  readonly clock: NodeClock
+  readonly identity: Identity
   readonly life: Life
   readonly moments: Moments
-  /** Called between two effects. Returns true if the node fails here. */
-  boundary(living: () => boolean, isUnseen?: boolean): boolean
-  /** One of its snapshots cannot be read. Returns true if the node fails because of that. */
-  onSnapshotUnreadable(): boolean
+  /** Called between two effects. The node may crash here. `isUnseen`: as for `kill`. */
+  boundary(isUnseen?: boolean): void
+  /** The process ends with this error. `wasRunning`: it had recovered. */
+  failed(error: NodeError, wasRunning: boolean): void
+  ticked(): void
+}
+
+interface Running<M extends { readonly type: string }, R, C> {
+  readonly replica: Replica<M, R>
+  readonly storage: Storage<R>
+  readonly core: C
+  readonly machine: ObservedMachine
 }
 
 export class Incarnation<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
-  readonly core: C
-  readonly driver: Driver<M, R>
-  readonly machine: SimMachine
-  readonly transfer: StateTransfer | null
-  readonly wal: Wal
-  readonly #observed: Core<M, R>
+  /** Null while it reads its disk, and once it stops. */
+  running: Running<M, R, C> | null = null
+  readonly #host: Host<M, R, O, C>
+  readonly #isLiving: () => boolean
+  readonly #around: Surroundings
+  readonly #consensus: Consensus<M, R, C>
+  /** What each core that recovery has tried was made from. */
+  readonly #records = new WeakMap<C, readonly R[]>()
 
-  constructor(
-    host: Host<M, R, O, C>,
-    opened: OpenedDisk,
-    { core, effects, records }: RecoveredCore<M, R, C>,
-    self: Self,
-  ) {
-    const { id, context, moments } = host
-    const { world, sim, swarm, checker, protocolChecker } = context
-    this.core = core
-    this.wal = opened.wal
-    const status = core.status()
-    checker.started(id, status)
-    moments.started(status)
-    context.announce(id)
-    protocolChecker.started(id, core, records)
-    const node = this.#living(host, opened.lastBatch)
-    this.machine = newMachine(node)
-    this.transfer = this.#newTransfer(host)
-    this.#observed = observed(id, core, context, {
-      living: node.living,
-      stepped: (status) => moments.stepped(status),
-    })
-    this.driver = new Driver<M, R>({
+  /** Starts the replica. On an empty disk an initial member first writes the record that forms the cluster. */
+  constructor(host: Host<M, R, O, C>) {
+    const { id, context, disk } = host
+    this.#host = host
+    this.#isLiving = host.life.witness()
+    this.#consensus = this.#newConsensus()
+    this.#around = {
+      clock: this.#newClock(),
+      log: SILENT,
+      events: {
+        failed: (error) => this.#fail(error),
+        note: ({ event }) => context.noted(event),
+        ticked: () => host.ticked(),
+      },
+    }
+    const { world, members, membership } = context
+    const newSelf = () => ({
       id,
-      incarnation: self.incarnation,
-      core: this.#observed,
-      effects,
-      protocol: sim.protocol,
-      lastBatch: opened.lastBatch,
-      serving: closedGate(status.appliedIndex, opened.commitMark),
-      limits: {
-        ...swarm.limits?.driver,
-        tickMs: swarm.tickMs,
-        electionTimeoutMs: swarm.electionTicks * swarm.tickMs,
-        turnMessagesMax: swarm.turnMessagesMax,
+      seed: world.int(1, 0x7fffffff),
+      incarnation: world.int(1, 0x7fffffff),
+    })
+    disk.open(this.#consensus, this.#around, membership.voters.length === 1, (storage) => {
+      const isNew = storage.records.length === 0 && members.some((one) => one.id === id)
+      if (!isNew) this.#recover(storage, newSelf())
+      else
+        formLog(storage, this.#consensus, { self: newSelf(), members }, () =>
+          this.#recover(storage, newSelf()),
+        )
+    })
+  }
+
+  /** Stops as a process does after a signal. Calls back when its files are closed. */
+  leave(done: () => void): void {
+    const { running } = this
+    if (running === null) return done()
+    const { swarm } = this.#host.context
+    running.replica.leave(swarm.electionTicks * swarm.tickMs, () => {
+      this.#host.ticked()
+      this.stop()
+      closeStorage(running.storage, { graceMs: CLOSE_GRACE_MS, clock: this.#around.clock }, done)
+    })
+  }
+
+  stop(): void {
+    const { running } = this
+    this.running = null
+    running?.replica.stop()
+  }
+
+  /** A peer requests a part of its snapshot. */
+  partAsked(by: NodeId, bytes: Uint8Array): void {
+    const { id, context } = this.#host
+    const { snapshot, part } = PartRequest.decode(bytes)
+    this.running?.replica.transfer?.asked(snapshot, part, (found) => {
+      const sent = context.partToSend(id, found)
+      if (sent === null) return
+      context.sendPart(id, by, PartResponse.encode({ part, data: sent.part ?? undefined }).finish())
+    })
+  }
+
+  partAnswered(from: NodeId, bytes: Uint8Array): void {
+    const { part, data } = PartResponse.decode(bytes)
+    this.running?.replica.transfer?.answered(from, part, data ?? null)
+  }
+
+  #recover(storage: Storage<R>, self: Self): void {
+    const { index, context, identity } = this.#host
+    identity.begin(self.incarnation)
+    context.world.mark(3, index, storage.records.length)
+    recover({ ...this.#around, storage, consensus: this.#consensus, self }, (recovered) =>
+      recovered instanceof Error ? this.#fail(recovered) : this.#run(storage, recovered),
+    )
+  }
+
+  #run(storage: Storage<R>, recovered: Recovered<M, R, C>): void {
+    const { id, context, disk, moments } = this.#host
+    const { world, swarm } = context
+    const { core } = recovered
+    check(!disk.hasLostEnd, 'lost-end', () => `${id} starts with a log that has lost its end`)
+    context.checker.started(id, core.status())
+    moments.started(core.status())
+    context.announce(id)
+    context.protocolChecker.started(id, core, this.#records.get(core) ?? [])
+    const machine = new ObservedMachine(this.#host)
+    const { tickMs, heartbeatTicks, electionTicks } = swarm
+    const replica = new Replica({
+      ...this.#around,
+      consensus: this.#consensus,
+      storage: this.#observedStorage(storage),
+      recovered: { ...recovered, core: this.#observedCore(core) },
+      machine,
+      peers: this.#newPeers(),
+      timing: {
+        tickMs,
+        heartbeatMs: heartbeatTicks * tickMs,
+        electionTimeoutMs: electionTicks * tickMs,
       },
-      ports: {
-        wal: walPort(node, opened.wal),
-        commitMark: commitMarkPort(node),
-        communicator: communicatorPort(node, this.transfer),
-        machine: this.machine,
-        scheduler: { soon: (task) => world.after(SOON_MS, host.life.guarded(task)) },
-        notes: { note: (note) => context.noted(note.event) },
-      },
+      limits: replicaLimits(swarm),
       ...(world.tracing
         ? { trace: lineTrace<M, R>((line) => world.tell(() => `${id} ${line}`)) }
         : {}),
     })
+    this.running = { replica, storage, core, machine }
   }
 
-  /** The core's status. The same object until the next step. */
-  get status(): CoreStatus {
-    return this.#observed.status()
+  /** Only a NodeError without a cause is a reason to stop. The others are bugs, or what a checker found. */
+  #fail(error: Error): void {
+    if (!(error instanceof NodeError)) throw error
+    if (error.cause !== undefined) throw error.cause
+    if (this.#isLiving()) this.#host.failed(error, this.running !== null)
   }
 
-  #newTransfer({ id, disk, context, life }: Host<M, R, O, C>): StateTransfer | null {
-    const { snapshotHashing } = context.sim
-    if (snapshotHashing === undefined) return null
-    const living = life.witness()
-    const node = {
-      id,
-      disk,
-      core: this.core,
-      received: (from: NodeId, snapshot: SnapshotMeta) => {
-        if (living()) this.driver.snapshotReceived(from, snapshot)
-      },
-      context,
-      life,
+  /** Returns true if the node has crashed, here or before. */
+  #crashes(isUnseen = false): boolean {
+    if (this.#isLiving()) this.#host.boundary(isUnseen)
+    return !this.#isLiving()
+  }
+
+  #newConsensus(): Consensus<M, R, C> {
+    const { sim, swarm, byzantine } = this.#host.context
+    const { protocol, wallClock, snapshotHashing: parts } = sim
+    const recover: Consensus<M, R, C>['recover'] = (records, self) => {
+      const known = byzantine?.records([...records]) ?? [...records]
+      const recovered = protocol.recover(known, self, sim.options(swarm))
+      this.#records.set(recovered.core, known)
+      return recovered
     }
-    return new StateTransfer(node, snapshotHashing)
+    return { protocol, wallClock, parts, recover }
   }
 
-  #living(host: Host<M, R, O, C>, lastBatch: number): Living<M, R, O, C> {
-    const { id, index, context, disk, life } = host
-    const living = life.witness()
+  #newClock(): Clock {
+    const { context, clock, life } = this.#host
+    const { world, swarm, disturbance } = context
+    const after = (ms: number, task: () => void): void => {
+      if (this.#isLiving()) world.after(ms, life.guarded(task))
+    }
+    const isSliceOver = (): boolean => world.chance(SLICE_ENDS)
     return {
-      ...{ id, index, context, disk, life, living, lastBatch },
-      status: () => this.status,
-      snapshots: new RecordedSnapshots(this.core.status().snapshotIndex),
-      boundary: (isUnseen) => host.boundary(living, isUnseen),
-      inOrder: (task) => {
-        if (living()) this.machine.inOrder(task)
-      },
-      onSnapshotUnreadable: () => host.onSnapshotUnreadable(),
+      now: () => clock.read(),
+      wall: () => clock.wall(),
+      after: (ms, task) => after(ms / clock.rate, task),
+      soon: (task) => after(SOON_MS, task),
+      work: (task) => after(swarm.applyMs + disturbance.slowMachineMs, task),
+      slice: () => isSliceOver,
     }
+  }
+
+  /** After a crash within a turn, the rest of the turn is not executed. */
+  #observedCore(core: C): Core<M, R> {
+    const { id, context, moments } = this.#host
+    const { checker, protocolChecker, appended } = context
+    const told = context.byzantine?.core(core) ?? core
+    // The status only changes with a step.
+    let status: CoreStatus = core.status()
+    return {
+      step: (input) => {
+        if (!this.#isLiving()) return []
+        const effects = told.step(input)
+        status = core.status()
+        context.stepped(status)
+        checker.stepped(id, status)
+        appended.stepped(id, input, effects)
+        protocolChecker.stepped(id, core, input, effects)
+        moments.stepped(status)
+        return effects
+      },
+      status: () => status,
+      stateRecord: () => core.stateRecord(),
+      shape: () => core.shape(),
+    }
+  }
+
+  #observedStorage({ wal, commitFile, ...rest }: Storage<R>): ReplicaSetup<M, R>['storage'] {
+    const { id, index, context } = this.#host
+    const { lastBatch } = wal
+    return {
+      ...rest,
+      wal: {
+        ...wal,
+        append: (batch, payload, about) => {
+          if (this.#crashes()) return
+          context.world.mark(2, index, batch, payload)
+          context.effort.appendBatch()
+          wal.append(batch, payload, about)
+          this.#crashes()
+        },
+        sync: (done) => {
+          if (this.#crashes()) return
+          wal.sync((batch) => {
+            context.protocolChecker.synced(id, batch - lastBatch)
+            done(batch)
+          })
+        },
+        release: (through) => {
+          if (this.#crashes()) return
+          context.protocolChecker.released?.(id, through)
+          wal.release(through)
+        },
+      },
+      commitFile: {
+        found: commitFile.found,
+        tick: (now) => commitFile.tick(now),
+        write: (mark) => {
+          // A node that begins to serve its state writes the mark before a client can see it.
+          if (this.#crashes(true)) return
+          commitFile.write(mark)
+          this.#crashes()
+        },
+      },
+    }
+  }
+
+  #newPeers(): Peers {
+    const { id, context } = this.#host
+    return {
+      connected: (peer) => context.isRunning(peer),
+      send: (to, bytes) => this.#send(to, bytes),
+      sendSnapshot: (to, snapshot, done) => this.#sendSnapshot(to, snapshot, done),
+      askPart: (from, snapshot, part) => {
+        if (!this.#crashes())
+          context.requestPart(id, from, PartRequest.encode({ snapshot, part }).finish())
+      },
+      leaveParts: () => {},
+    }
+  }
+
+  #send(to: NodeId, bytes: Uint8Array): void {
+    if (this.#crashes()) return
+    const { id, context } = this.#host
+    const message = context.sim.protocol.decodeMessage(bytes)
+    const readable = message !== null || context.mayBeRejected
+    check(readable, 'codec', () => `${id} cannot decode its own message`)
+    if (message !== null) {
+      context.protocolChecker.sent(id, to, message)
+      if (context.effort.watchesRepeats)
+        for (const index of context.sim.entriesIn?.(message) ?? [])
+          context.effort.sendEntry(id, to, index)
+    }
+    context.send(id, to, bytes)
+  }
+
+  #sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void {
+    if (this.#crashes() || this.running === null) return
+    const { id, context, life } = this.#host
+    const ended = (end: SnapshotDelivery): void => {
+      if (this.#isLiving()) life.run(() => done(end))
+    }
+    readSnapshot(this.running.replica.snapshots, snapshot, (sent) =>
+      sent === null ? ended('unreadable') : context.sendSnapshot(id, to, sent, ended),
+    )
   }
 }

@@ -1,46 +1,35 @@
 /**
- * A simulated node: the real core, driver, log and session machine with a simulated disk, network
- * and clock. It can crash at any moment, even between two effects of a step, and restarts with the
- * real recovery.
+ * A simulated machine with its disk and clock, on which one incarnation of a replica runs after the
+ * other. Faults strike it here.
  */
-
 import type { RandomState } from '../../base/random.js'
-import type { Hasher } from '../../base/sha256.js'
 import type { ReplyOutcome } from '../../client/core/state.js'
 import type { RequestIdentity } from '../../consensus/auth.js'
-import type { Core, CoreStatus, Request, Self, SnapshotMeta } from '../../consensus/contract.js'
+import type { Core, CoreStatus, Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Driver } from '../../driver/driver.js'
-import { successorOf } from '../../driver/successor.js'
-import { type Hashing, TreeHasher } from '../../state-transfer/tree.js'
+import { DISK_FAILED, type NodeError } from '../../replica/errors.js'
 import type { Operation } from '../../wal/memory-file-system.js'
 import type { Member, MemberLife } from '../application.js'
 import { check } from '../checkers/violation.js'
-import { type CrashKind, type OpenedDisk, SimDisk } from '../disk/disk.js'
-import { FakeHasher } from '../disk/fake-hasher.js'
-import type { SimMachine } from '../machine.js'
+import { type CrashKind, SimDisk } from '../disk/disk.js'
 import type { FatalCall, StruckNode } from '../nemesis/stage.js'
 import type { NodeContext } from '../node-context.js'
+import { type SentSnapshot, storeSnapshot } from '../snapshot-stream.js'
 import { type ClientCut, ClientPort } from './client-port.js'
 import { NodeClock } from './clock.js'
 import { type Backup, ForeignDisk } from './foreign-disk.js'
 import { Identity } from './identity.js'
 import { type Host, Incarnation } from './incarnation.js'
 import { Life } from './life.js'
+import type { ObservedMachine } from './machine.js'
 import { type Expected, Moments } from './moments.js'
-import { type RecoveredCore, recordsOf, recoverWithSnapshot } from './recovery.js'
 
-function newSnapshotHasher(hashing: Hashing | undefined): Hasher {
-  return hashing === undefined ? new FakeHasher() : new TreeHasher(hashing)
-}
-
-/** Probability per tick that the log has to confirm everything that it contains. */
-const MARK_CHANCE = 0.05
 /** Share of the delay of slow syncs that applies to other disk calls. */
 const CALL_SHARE = 0.1
+/** A snapshot has about so many pieces, each of which may find no space. */
+const SNAPSHOT_PIECES = 4
 const CLOCK_START_MS_MAX = 1_000_000
-/** Interval at which a leader that is stopping checks for a successor. */
-const LEAVING_LOOK_MS = 5
 
 export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   implements StruckNode, Member
@@ -58,7 +47,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
   /** Number of effects before it crashes, or null. */
   #effectsLeft: { count: number; readonly how: CrashKind } | null = null
   readonly #host: Host<M, R, O, C>
-  /** Null while it is down or reading its disk. */
+  /** Null while it is down. */
   #incarnation: Incarnation<M, R, O, C> | null = null
   #refused = false
   #isLeaving = false
@@ -74,14 +63,13 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
       callMs: () => disturbance.slowDiskMs * CALL_SHARE,
       segmentBytes: swarm.segmentBytes,
       pieceMs: swarm.limits?.pieceMs,
-      newSnapshotHasher: () => newSnapshotHasher(context.sim.snapshotHashing),
+      isSnapshotRefused: () => {
+        const isRefused = world.chance(disturbance.snapshotFails / SNAPSHOT_PIECES)
+        if (isRefused) context.struck('snapshot-failed')
+        return isRefused
+      },
       awake: (task) => this.#life.whenAwake(task),
       onInjected: (kind) => context.struck(kind),
-      onRefusal: (message) => this.#refuse(message),
-      onFailure: (message) => {
-        world.tell(() => `${id}: ${message}`)
-        this.kill('process')
-      },
     })
     const drift = swarm.clockDriftMax * 1_000
     this.clock = new NodeClock(
@@ -106,8 +94,11 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     })
     this.#host = {
       ...{ id, index, context, disk: this.disk, life: this.#life, moments: this.#moments },
-      boundary: (living, isUnseen) => this.#boundary(living, isUnseen),
-      onSnapshotUnreadable: () => this.#onSnapshotUnreadable(),
+      clock: this.clock,
+      identity: this.identity,
+      boundary: (isUnseen) => this.#boundary(isUnseen),
+      failed: (error, wasRunning) => this.#failed(error, wasRunning),
+      ticked: () => this.#showState(),
     }
     this.#clientPort = new ClientPort({
       life: this.#life,
@@ -138,19 +129,19 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
   }
 
   get status(): CoreStatus | null {
-    return this.#incarnation?.status ?? null
+    return this.driver?.coreStatus ?? null
   }
 
   get core(): C | null {
-    return this.#incarnation?.core ?? null
+    return this.#incarnation?.running?.core ?? null
   }
 
   get driver(): Driver<M, R> | null {
-    return this.#incarnation?.driver ?? null
+    return this.#incarnation?.running?.replica.driver ?? null
   }
 
-  get machine(): SimMachine | null {
-    return this.#incarnation?.machine ?? null
+  get machine(): ObservedMachine | null {
+    return this.#incarnation?.running?.machine ?? null
   }
 
   get life(): MemberLife | null {
@@ -170,10 +161,6 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     }
   }
 
-  /**
-   * Starts the node. An empty disk gets the record that forms the cluster, and any other is
-   * recovered.
-   */
   start(): void {
     if (this.#foreign.isIn && !this.disk.hasLostEnd) return this.#foreign.start()
     if (this.#refused) return
@@ -181,28 +168,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#effectsLeft = null
     this.#isLeaving = false
     this.#context.world.tell(() => `${this.id}: starts`)
-    const living = this.#life.witness()
-    this.disk.open((opened) => {
-      if (!living()) return
-      const { protocol } = this.#context.sim
-      const isInitial = this.#context.members.some(({ id }) => id === this.id)
-      if (opened.items.length > 0 || !isInitial) {
-        this.#recovered(opened)
-        return
-      }
-      const record = protocol.bootstrap(this.#context.members)
-      const payload = protocol.encodeRecords([record])
-      const self = { id: this.id, seed: 1, incarnation: 1 }
-      const options = this.#context.sim.options(this.#context.swarm)
-      const shape = protocol.recover([record], self, options).core.shape()
-      const stateRecord = () => protocol.encodeRecords([])
-      opened.wal.append(1, payload, { lastIndex: 1, shape, stateRecord })
-      opened.wal.sync((batch) => {
-        this.disk.synced(batch)
-        if (!living()) return
-        this.#recovered({ ...opened, items: [payload], lastBatch: 1 })
-      })
-    })
+    this.#incarnation = new Incarnation(this.#host)
   }
 
   /** `isUnseen`: no client can have read the present state yet. */
@@ -213,29 +179,18 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     if (!isUnseen) this.#showState()
     if (how === 'power') this.#context.shown?.losesPower(this.id, this.disk.durableCommitIndex)
     this.#life.end()
-    this.#incarnation?.driver.stop()
-    this.#incarnation = null
     this.disk.crash(how)
+    this.#incarnation?.stop()
+    this.#incarnation = null
   }
 
-  /**
-   * Stops the node gracefully: a leader first transfers its leadership, if that does not take
-   * longer than T.
-   */
+  /** Stops the node gracefully: a leader first hands over, if that does not take longer than T. */
   leave(): void {
-    const { world, swarm } = this.#context
-    const { status } = this
-    const successor = status === null ? null : successorOf(status, () => true)
-    if (successor !== null) this.transferLeadership(successor)
-    const until = world.now + swarm.electionTicks * swarm.tickMs
-    const end = () => {
-      const leader = this.status?.leader ?? null
-      const isLed = leader !== null && leader !== this.id
-      if (successor === null || isLed || world.now >= until) this.kill('process')
-      else world.after(LEAVING_LOOK_MS, this.#life.guarded(end))
-    }
+    if (this.#isLeaving) return
     this.#isLeaving = true
-    end()
+    const end = () => this.kill('process')
+    if (this.#incarnation === null) end()
+    else this.#incarnation.leave(end)
   }
 
   /** Whether the node is going to crash at a later effect or disk call, or is stopping. */
@@ -343,31 +298,18 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
 
   /** A peer requests a part of its snapshot. */
   receivePartRequest(by: NodeId, bytes: Uint8Array): void {
-    this.#life.run(() => this.#incarnation?.transfer?.asked(by, bytes))
+    this.#life.run(() => this.#incarnation?.partAsked(by, bytes))
   }
 
   receivePart(from: NodeId, bytes: Uint8Array): void {
-    this.#life.run(() => this.#incarnation?.transfer?.answered(from, bytes))
+    this.#life.run(() => this.#incarnation?.partAnswered(from, bytes))
   }
 
-  /** `done`: the snapshot is on disk, or not needed. */
-  receiveSnapshot(
-    from: NodeId,
-    file: { readonly meta: SnapshotMeta; readonly pieces: readonly Uint8Array[] },
-    done: (delivered: boolean) => void,
-  ): void {
-    const { meta, pieces } = file
+  receiveSnapshot(from: NodeId, sent: SentSnapshot, done: (isDelivered: boolean) => void): void {
     this.#life.run(() => {
-      // A node that is still reading its disk rejects it. It could not pass it to its core, and the
-      // leader would wait forever.
-      if (this.driver === null) return done(false)
-      const behind = () => this.commitIndex < meta.index
-      this.disk.receiveSnapshot(meta, pieces, behind, (written) => {
-        // Committed entries need no snapshot, and writing it could replace its own one of the same
-        // index.
-        if (written || !behind()) this.driver?.snapshotReceived(from, meta)
-        done(written || !behind())
-      })
+      const snapshots = this.#incarnation?.running?.replica.snapshots
+      if (snapshots === undefined) done(false)
+      else storeSnapshot(snapshots, from, sent, done)
     })
   }
 
@@ -390,36 +332,16 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#clientPort.query(query, deadlineMs, reply)
   }
 
-  #recovered(opened: OpenedDisk): void {
-    const { world } = this.#context
-    const records = recordsOf(opened, this.#context)
-    if (typeof records === 'string') return this.#refuse(records)
-    const self = {
-      id: this.id,
-      seed: world.int(1, 0x7fffffff),
-      incarnation: world.int(1, 0x7fffffff),
-      ...(opened.commitMark === null ? {} : { committed: opened.commitMark }),
-    }
-    this.identity.begin(self.incarnation)
-    world.mark(3, this.#index, records.length)
-    const living = this.#life.witness()
-    const of = { self, disk: this.disk, context: this.#context, living }
-    recoverWithSnapshot(records, of, (recovered) => {
-      if (typeof recovered === 'string') this.#refuse(recovered)
-      else this.#run(opened, recovered, self)
-    })
-  }
-
-  #run(opened: OpenedDisk, recovered: RecoveredCore<M, R, C>, self: Self): void {
-    const { hasLostEnd } = this.disk
-    check(!hasLostEnd, 'lost-end', () => `${this.id} starts with a log that has lost its end`)
-    if (opened.cut) this.#context.noted('torn-tail-cut')
-    const living = this.#life.witness()
-    const incarnation = new Incarnation(this.#host, opened, recovered, self)
-    // It may have crashed during the first effects.
-    if (!living()) return incarnation.driver.stop()
-    this.#incarnation = incarnation
-    this.#tick()
+  /** The process ends by itself. */
+  #failed({ exitCode, message }: NodeError, wasRunning: boolean): void {
+    const { world, mayLoseSnapshots } = this.#context
+    if (exitCode !== DISK_FAILED && !wasRunning) return this.#refuse(message)
+    world.tell(() => `${this.id}: ${message}`)
+    // A snapshot is missing or was replaced, which the next start will find out, or no peer has what
+    // the log has lost.
+    const isExcused = exitCode === DISK_FAILED || mayLoseSnapshots || this.#context.mayRefuse
+    check(isExcused, 'snapshot-file', () => `${this.id}: ${message}`)
+    this.kill('process')
   }
 
   /** Only a lost last copy or a replaced disk are valid reasons. */
@@ -440,36 +362,13 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
   #showState(): void {
     const { driver, machine } = this
     if (driver === null || machine === null || driver.whyNotServing() !== null) return
-    this.#context.shown?.shows(this.id, machine.sessions.appliedIndex)
+    this.#context.shown?.shows(this.id, machine.appliedIndex)
   }
 
-  #tick(): void {
-    const { world, swarm } = this.#context
-    this.#showState()
-    const { clock } = this
-    const { wallClock } = this.#context.sim
-    this.driver?.tick(clock.read(), wallClock ? clock.wall() : clock.read())
-    if (world.chance(MARK_CHANCE)) this.#incarnation?.wal.mark()
-    world.after(
-      swarm.tickMs / this.clock.rate,
-      this.#life.guarded(() => this.#tick()),
-    )
-  }
-
-  /** A snapshot is missing or was replaced, which the next start will find out. */
-  #onSnapshotUnreadable(): boolean {
-    if (!this.#context.mayLoseSnapshots) return false
-    this.kill('process')
-    return true
-  }
-
-  /** Called between two effects. Returns true if the node crashes here. */
-  #boundary(living: () => boolean, isUnseen = false): boolean {
-    if (!living()) return true
-    if (this.#effectsLeft !== null && --this.#effectsLeft.count <= 0) {
-      this.#context.struck('crash-at-effect')
-      this.kill(this.#effectsLeft.how, isUnseen)
-    }
-    return !living()
+  /** Called between two effects. */
+  #boundary(isUnseen = false): void {
+    if (this.#effectsLeft === null || --this.#effectsLeft.count > 0) return
+    this.#context.struck('crash-at-effect')
+    this.kill(this.#effectsLeft.how, isUnseen)
   }
 }

@@ -87,7 +87,7 @@ export interface Found {
 export async function search(
   { tree, baseline }: Bench,
   mutant: Named,
-  options: { readonly seedsMax: number; readonly faultFree: boolean },
+  options: { readonly firstSeed: number; readonly seedsMax: number; readonly faultFree: boolean },
 ): Promise<Found> {
   const { seedsMax } = options
   await tree.plant(mutant)
@@ -95,7 +95,7 @@ export async function search(
   try {
     let thrown = ''
     let found: { seed: number; caughtBy: string; message: string } | null = null
-    for (let seed = 1; seed <= seedsMax && found === null; seed++) {
+    for (let seed = options.firstSeed; seed <= seedsMax && found === null; seed++) {
       const outcome = await trial.run({ seed, faultFree: false })
       if (outcome.type === 'caught' && (await baseline.passes(seed, mutant.protocol)))
         found = { seed, caughtBy: outcome.check, message: outcome.message }

@@ -25,6 +25,8 @@ const { values } = parseArgs({
     /** Number of random seeds for each mutant, which do not decide. */
     fresh: { type: 'string', default: '0' },
     'fault-free': { type: 'boolean', default: true },
+    /** Continues a search that ended at a lower `--max-seeds`. */
+    'first-seed': { type: 'string', default: '1' },
     'max-seeds': { type: 'string', default: String(SEARCHED_SEEDS) },
     jobs: { type: 'string', default: String(Math.min(2, availableParallelism())) },
     /** Set by the script that compiles this file. */
@@ -87,6 +89,7 @@ async function searchAll(): Promise<boolean> {
   const found = new Map<string, Named>()
   await eachOf(async (bench, mutant) => {
     const { line, ...seen } = await search(bench, mutant, {
+      firstSeed: Number(values['first-seed']),
       seedsMax: Number(values['max-seeds']),
       faultFree: values['fault-free'],
     })

@@ -14,7 +14,7 @@ import { createServer } from '../../../src/rpc/server.js'
 import type { Server } from '../../../src/rpc/types.js'
 import { faultRoutes } from '../../../src/server/fault-service.js'
 import { quorateRoutes } from '../../../src/server/quorate-service.js'
-import type { FaultSwitch, Replica, TransferRefusal } from '../../../src/server/replica.js'
+import type { FaultSwitch, ServedReplica, TransferRefusal } from '../../../src/server/replica.js'
 
 export type Treatment =
   | 'execute'
@@ -64,7 +64,7 @@ export class FakeCluster {
   }
 }
 
-export class FakeNode implements Replica, FaultSwitch {
+export class FakeNode implements ServedReplica, FaultSwitch {
   readonly name: string
   readonly commandTimeoutMs = 5_000
   readonly commandBytesMax = 1.5 * 1024 * 1024

@@ -19,7 +19,7 @@ import { CLIENT_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
 import type { Server } from '../../../src/rpc/types.js'
 import { quorateRoutes } from '../../../src/server/quorate-service.js'
-import type { Replica, TransferRefusal } from '../../../src/server/replica.js'
+import type { ServedReplica, TransferRefusal } from '../../../src/server/replica.js'
 import { SignedReplies } from '../../../src/server/signed-replies.js'
 
 export type Lie =
@@ -91,7 +91,7 @@ export class FakePbft {
   }
 }
 
-export class FakeReplica implements Replica {
+export class FakeReplica implements ServedReplica {
   readonly name: string
   readonly signer: Signer
   readonly commandTimeoutMs = 5_000

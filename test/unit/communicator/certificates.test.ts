@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { SILENT } from '../../../src/base/log.js'
 import type { CommunicatorEvent } from '../../../src/communicator/types.js'
 import type { Holder } from '../../../src/crypto/certificate-names.js'
 import {
@@ -11,7 +12,6 @@ import {
   generateTlsKey,
   makeAuthority,
 } from '../../../src/crypto/certificates.js'
-import { SILENT } from '../../../src/node/log.js'
 import { type NodeTls, openTls } from '../../../src/node/tls.js'
 import { freePorts } from '../../support/ports.js'
 import { others, type Seen, TestNode } from './support.js'

@@ -71,6 +71,14 @@ describe('the gate', () => {
     ])
   })
 
+  it('also waits for what an earlier start than the last has served', () => {
+    const gate = closedGate(6, { ...MARK, isOfLastStart: false })
+    expect(whyAfter(gate, { type: 'ProvesItself' }, applied(7), applied(8)).slice(1)).toEqual([
+      'catching up: 7 of 8 entries are applied',
+      null,
+    ])
+  })
+
   it('stays open, whoever leads', () => {
     const gate = closedGate(0, null)
     expect(whyAfter(gate, { type: 'Confirmed' }, tick(0), tick(9_999))).toEqual([null, null, null])

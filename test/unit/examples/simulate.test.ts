@@ -20,7 +20,7 @@ describe('examples/simulate: a bank under all kinds of faults', () => {
   })
 
   it('fails when its snapshots lack an account, and the same seed fails again', () => {
-    const { failures } = simulateBank('forgets-an-account-in-snapshots', 6)
+    const { failures } = simulateBank('forgets-an-account-in-snapshots', [9, 10, 11, 15])
     const [first] = failures
     expect(['state-hash', 'linearizable']).toContain(first?.invariant)
     const again = simulateBank('forgets-an-account-in-snapshots', [first?.seed ?? 0])

@@ -21,7 +21,7 @@ import type { FormationState } from '../../../src/formation/formation.js'
 import { Forming } from '../../../src/formation/forming.js'
 import { type SealedStart, type Start, startBytes } from '../../../src/formation/member-starts.js'
 import { StartsFile } from '../../../src/formation/starts-file.js'
-import type { NodeError } from '../../../src/node/errors.js'
+import type { NodeError } from '../../../src/replica/errors.js'
 
 const IDS = ['n1', 'n2', 'n3', 'n4']
 const FORMED: FormationState = { formed: true, members: [] }
@@ -73,7 +73,6 @@ class N1 {
   readonly met: StartsFile
   readonly forming: Forming
   said = EMPTY
-  readonly formedWith: (readonly Member[])[] = []
   readonly saidFirst: Uint8Array
 
   constructor(seals: HandshakeSeals, uid = 'u-n1') {
@@ -84,7 +83,6 @@ class N1 {
           this.said = bootstrap('n2')
         },
         waits: () => {},
-        form: (members) => this.formedWith.push(members),
         refused: (error) => this.refused.push(error),
         outdated: (error) => this.refused.push(error),
       },
@@ -270,24 +268,24 @@ describe('with signatures', () => {
     return announced({ formation: { formed: true, members }, clientEndpoint: '', start }, [], seals)
   }
 
-  it('a faulty member counts once, even if it sends starts that others have signed', () => {
+  it('a faulty member counts once, even if it sends starts that others have signed', async () => {
     const n1 = new N1(sealsOf('n1'))
-    n1.forming.begin({ id: 'n1', uid: 'u-n1' }, IDS)
+    const agreed = n1.forming.begin({ id: 'n1', uid: 'u-n1' }, IDS)
     const forged = list.map((one) => (one.id === 'n1' ? { id: 'n1', uid: 'forged' } : one))
     const n4 = sealsOf('n4')
     expect(n1.hears('n4', says('n4', forged, n4))).toBeNull()
     expect(n1.hears('n2', says('n2', forged, n4))).toBe('signature')
     expect(n1.refused).toEqual([])
     expect(n1.hears('n2', says('n2', list, n2))).toBeNull()
-    expect(n1.formedWith).toEqual([])
+    expect(await Promise.race([agreed, 'not yet'])).toBe('not yet')
     expect(n1.hears('n3', says('n3', list, sealsOf('n3')))).toBeNull()
-    expect(n1.formedWith).toEqual([list])
+    expect(await agreed).toEqual(list)
     expect(n1.refused).toEqual([])
   })
 
   it('a wiped directory is rejected if two members confirm it', () => {
     const n1 = new N1(sealsOf('n1'), 'fresh')
-    n1.forming.begin({ id: 'n1', uid: 'fresh' }, IDS)
+    void n1.forming.begin({ id: 'n1', uid: 'fresh' }, IDS)
     n1.hears('n2', says('n2', list, n2))
     expect(n1.refused).toEqual([])
     n1.hears('n3', says('n3', list, sealsOf('n3')))

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { damaged, portTaken, wiped } from '../../../src/node/errors.js'
+import { portTaken } from '../../../src/node/listen.js'
+import { damaged, wiped } from '../../../src/replica/errors.js'
 import { corrupt } from '../../../src/wal/refusal.js'
 import { corruptSnapshot } from '../../../src/wal/snapshot-reader.js'
 

@@ -6,7 +6,8 @@ import {
   READABLE,
 } from '../../../src/consensus/features.js'
 import type { NodeConfig } from '../../../src/node/config.js'
-import { type NodeFacts, NodeReplica, type PeersView } from '../../../src/node/node-replica.js'
+import { NodeReplica } from '../../../src/node/node-replica.js'
+import type { NodeFacts, PeersView } from '../../../src/node/node-status.js'
 
 /** The node n1, with what its peers n2 and n3 have told about what they can read. */
 function nodeWith(readable: { readonly [peer: string]: Features | null }): NodeReplica {

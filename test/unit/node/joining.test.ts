@@ -28,7 +28,7 @@ function joining({ leader = 'n1', secret = null as Uint8Array | null } = {}) {
   }
   const config = { peerAuth: { secret, mode: null }, clusterToken: 'token' }
   const route = joinRoute(
-    () => replica as NodeReplica,
+    replica as NodeReplica,
     () => CLUSTER,
     config as Partial<NodeConfig> as NodeConfig,
   ) as Route & { kind: 'unary' }

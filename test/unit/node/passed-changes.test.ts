@@ -73,7 +73,7 @@ async function passOn(follower: PeerAuth, scenario: Scenario = {}) {
     warn: ({ reason }) => audit.push({ reason }),
   })
   const changes = { routes: [removal], users }
-  const route = passedChangesRoute(() => replicaOf('n1', 7), changes, {
+  const route = passedChangesRoute(replicaOf('n1', 7), changes, {
     port: { peerAuth: leader, clusterToken: 'token' },
     trail,
   })

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { AppendEntriesReply } from '../../../src/consensus/raft/messages.js'
-import { withoutRepeats } from '../../../src/node/raft-codec.js'
+import { withoutRepeats } from '../../../src/node/raft.js'
 
 const base = { type: 'AppendEntriesReply', term: 2, round: 1, incarnation: 5 } as const
 const accepted: AppendEntriesReply = { ...base, accepted: true, matchIndex: 7 }

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeEach, expect, test } from 'vitest'
-import { SILENT } from '../../../src/node/log.js'
+import { SILENT } from '../../../src/base/log.js'
 import { ROOT_PASSWORD_FILE, takeRootPassword } from '../../../src/node/root-password.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-root-password-'))

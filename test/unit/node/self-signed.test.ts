@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
+import { SILENT } from '../../../src/base/log.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
 import { gather } from '../../../src/cli/serve-written.js'
 import {
@@ -11,7 +12,6 @@ import {
   makeAuthority,
   makeSelfSigned,
 } from '../../../src/crypto/certificates.js'
-import { SILENT } from '../../../src/node/log.js'
 import { makeOwnCertificates } from '../../../src/node/self-signed.js'
 import { openTls } from '../../../src/node/tls.js'
 import { Authority, writePair } from '../../support/certificates.js'

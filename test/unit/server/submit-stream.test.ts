@@ -7,7 +7,7 @@ import type {
 } from '../../../src/gen/quorate/v1/quorate.js'
 import { Code, type RpcError } from '../../../src/rpc/status.js'
 import type { ServerStream } from '../../../src/rpc/types.js'
-import type { Replica } from '../../../src/server/replica.js'
+import type { ServedReplica } from '../../../src/server/replica.js'
 import type { Hear, SignedSubmissions } from '../../../src/server/signed-submissions.js'
 import { serveSubmitStream } from '../../../src/server/submit-stream.js'
 
@@ -25,7 +25,7 @@ class Caller {
     this.#ended = resolve
   })
 
-  constructor(replica: Partial<Replica>) {
+  constructor(replica: Partial<ServedReplica>) {
     const stream = {
       onMessage: (callback: Caller['ask']) => {
         this.ask = callback
@@ -46,7 +46,7 @@ class Caller {
       },
     } as unknown as ServerStream<SubmitCommandsRequest, SubmitCommandsResponse>
     const common = { unavailable: () => null, commandBytesMax: 1024, commandTimeoutMs: 1_000 }
-    serveSubmitStream(stream, { ...common, ...replica } as unknown as Replica)
+    serveSubmitStream(stream, { ...common, ...replica } as unknown as ServedReplica)
   }
 }
 

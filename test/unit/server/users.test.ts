@@ -9,7 +9,7 @@ import { quorate } from '../../../src/rpc/services.js'
 import { guarded } from '../../../src/server/etcd/users/guard.js'
 import { ownCommand } from '../../../src/server/etcd/users/identity.js'
 import { quorateRoutes } from '../../../src/server/quorate-service.js'
-import type { Replica } from '../../../src/server/replica.js'
+import type { ServedReplica } from '../../../src/server/replica.js'
 import { answer, auth } from '../machine/auth/helpers.js'
 import { command, put, range } from '../machine/helpers.js'
 import { refusal } from './etcd/member.js'
@@ -22,7 +22,7 @@ function setup(
 ) {
   const calls = callsOf()
   const { member, identity } = calls
-  const replica: Partial<Replica> = {
+  const replica: Partial<ServedReplica> = {
     commandBytesMax: 1_000_000,
     commandTimeoutMs: 1_000,
     unavailable: () => null,
@@ -37,7 +37,7 @@ function setup(
     query: (query) => member.kv.query(query),
     appliedIndex: () => 1,
   }
-  const routes = guarded(quorateRoutes(replica as Replica, identity), identity)
+  const routes = guarded(quorateRoutes(replica as ServedReplica, identity), identity)
   member.routes.push(...routes)
   const commandOf = (bytes: Uint8Array, session = 1) => ({
     command: { session, seq: 1, ackedThrough: 0, command: bytes, timeoutMs: 0 },

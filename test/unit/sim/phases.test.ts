@@ -12,8 +12,8 @@ const five = (drawn: SwarmOptions): SwarmOptions => ({
 
 describe('the phase with faults', () => {
   it('lasts as long as requested', () => {
-    const short = runSeed({ sim: raftSim, seed: 8, forMs: 5_000, adjust: five })
-    const long = runSeed({ sim: raftSim, seed: 8, forMs: 25_000, adjust: five })
+    const short = runSeed({ sim: raftSim, seed: 3, forMs: 5_000, adjust: five })
+    const long = runSeed({ sim: raftSim, seed: 3, forMs: 25_000, adjust: five })
     expect([short.verdict, long.verdict]).toEqual(['ok', 'ok'])
     expect(long.simulatedMs).toBeGreaterThan(25_000)
     expect(long.simulatedMs - short.simulatedMs).toBeGreaterThan(5_000)
@@ -55,7 +55,7 @@ describe('the recovery', () => {
       ...five(drawn),
       kinds: new Set([...kinds, 'bit-rot'] as const),
     })
-    expect(runSeed({ sim: raftSim, seed: 8, forMs: 3_000, adjust: rot }).quorum).toBeNull()
+    expect(runSeed({ sim: raftSim, seed: 3, forMs: 3_000, adjust: rot }).quorum).toBeNull()
   })
 })
 

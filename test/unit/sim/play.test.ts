@@ -86,7 +86,8 @@ describe('an interactive PBFT cluster', () => {
     player.advanceTo(1_000)
     const before = committed(player)
     player.act('behave', ['n1', 'silent'])
-    player.advanceTo(5_000)
+    // The client may pause for some seconds, and only its request starts the timers.
+    player.advanceTo(10_000)
     expect(leaderOf(player)).toBe('n2')
     expect(committed(player)).toBeGreaterThan(before)
     expect(player.scene.nodes[0]?.byzantine).toBe('silent')

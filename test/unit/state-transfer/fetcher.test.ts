@@ -6,13 +6,14 @@ import { describe, expect, it } from 'vitest'
 import { concat } from '../../../src/base/bytes.js'
 import { nextInt, seededRandom } from '../../../src/base/random.js'
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
+import { Snapshots } from '../../../src/replica/snapshots.js'
 import { Fetcher, type FetcherLimits } from '../../../src/state-transfer/fetcher.js'
-import { openFile, targetFile } from '../../../src/state-transfer/files.js'
 import { PartServer } from '../../../src/state-transfer/part-server.js'
 import type { PartName } from '../../../src/state-transfer/tree.js'
 import { TreeHasher } from '../../../src/state-transfer/tree.js'
 import { MemoryFileSystem } from '../../../src/wal/memory-file-system.js'
 import { SnapshotStore } from '../../../src/wal/snapshot-store.js'
+import { simulatedSurroundings } from '../../support/surroundings.js'
 import { HASHING, partOf, randomBytes, treeOf } from './support.js'
 
 const LIMITS: FetcherLimits = {
@@ -48,6 +49,7 @@ class Turns {
 /** The disk and part server of one node. */
 class Node {
   readonly store: SnapshotStore
+  readonly snapshots: Snapshots
   readonly partServer: PartServer
   readonly fs: MemoryFileSystem
   snapshot: SnapshotMeta | null = null
@@ -60,13 +62,17 @@ class Node {
       newHasher: () => new TreeHasher(HASHING),
       soon: (task) => turns.after(0, task),
     })
+    const { around } = simulatedSurroundings()
+    this.snapshots = new Snapshots({
+      ...around,
+      clock: { ...around.clock, soon: (task) => turns.after(0, task) },
+      store: this.store,
+      owner: { status: () => ({ commitIndex: 0, snapshotIndex: 0 }), received: () => {} },
+    })
     this.partServer = new PartServer(
       {
         newest: () => this.snapshot?.index ?? 0,
-        open: (index, done) =>
-          this.store.openToSend(index, (_error, reader) =>
-            done(reader === null ? null : openFile(reader, () => {})),
-          ),
+        open: (index, done) => this.snapshots.openParts(index, done),
         soon: (task) => turns.after(0, task),
       },
       HASHING,
@@ -102,14 +108,7 @@ function fetching(content: Uint8Array, answers: { [id: string]: Answer }, own?: 
   const fetcher: Fetcher = new Fetcher(
     {
       own: (name, done) => self.partServer.part(name, done),
-      openTarget: (meta, done) =>
-        self.store.receive(meta.index, (_error, receiving) =>
-          done(
-            receiving === null
-              ? null
-              : targetFile(receiving, meta, { failed: () => {}, over: () => {} }),
-          ),
-        ),
+      openTarget: (meta, done) => self.snapshots.openTarget(meta, done),
       ask: (from, snapshot, part) => {
         asked.push({ from, part })
         source.partServer.partOf(snapshot, part, (found) => {

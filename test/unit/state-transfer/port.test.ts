@@ -1,25 +1,19 @@
-/**
- * The contract of `fetchSnapshot` for both implementations: a real node with real streams and files, and a
- * simulated one on a network with losses.
- */
+/** Snapshots in parts between real communicators, with real files. */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { concat } from '../../../src/base/bytes.js'
+import { SILENT } from '../../../src/base/log.js'
+import { seededRandom } from '../../../src/base/random.js'
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
 import { lieAboutParts } from '../../../src/fault-injection/byzantine/lie-about-parts.js'
 import { nodeFileSystem } from '../../../src/node/file-system.js'
-import { Snapshots } from '../../../src/node/snapshots.js'
-import { StateTransfer } from '../../../src/node/state-transfer.js'
+import { Life } from '../../../src/node/life.js'
 import { nativeHasher } from '../../../src/node/storage.js'
-import { SimDisk } from '../../../src/sim/disk/disk.js'
-import { FakeHasher } from '../../../src/sim/disk/fake-hasher.js'
-import { FaultCounts } from '../../../src/sim/faults.js'
-import { Network, NO_LINK_FAULTS } from '../../../src/sim/network/network.js'
-import { Life } from '../../../src/sim/node/life.js'
-import { StateTransfer as SimStateTransfer } from '../../../src/sim/node/state-transfer.js'
-import { World } from '../../../src/sim/world.js'
+import { Snapshots } from '../../../src/replica/snapshots.js'
+import { StateTransfer } from '../../../src/replica/state-transfer.js'
+import type { Surroundings } from '../../../src/replica/surroundings.js'
 import { CUTTING } from '../../../src/state-transfer/cutter.js'
 import { FETCHER_LIMITS } from '../../../src/state-transfer/fetcher.js'
 import { type Hashing, TreeHasher } from '../../../src/state-transfer/tree.js'
@@ -53,7 +47,7 @@ const IDS = ['n1', 'n2', 'n3']
 const PATIENT_MS = 20_000
 const IMPATIENT_MS = 300
 
-async function realRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): Promise<Rig> {
+async function newRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): Promise<Rig> {
   const hashing: Hashing = { newHasher: nativeHasher, cutting }
   const root = mkdtempSync(join(tmpdir(), 'quorate-state-'))
   const all = addresses(await freePorts(3))
@@ -61,6 +55,9 @@ async function realRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): 
   const transfers = new Map<string, StateTransfer>()
   const nodes = new Map<string, TestNode>()
   const stores = new Map<string, SnapshotStore>()
+  const faulty = new Set<string>()
+  const random = seededRandom(1)
+  const life = new Life(SILENT)
   let ended: (why: string | null) => void = () => {}
   for (const id of IDS) {
     const folder = join(root, id)
@@ -74,32 +71,31 @@ async function realRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): 
     const node = new TestNode(id, port, others(all, id), {
       identity: { protocol: 'pbft' },
       parts: {
-        asked: (snapshot, part, done) => transfers.get(id)?.asked(snapshot, part, done),
+        asked: (snapshot, part, done) =>
+          transfers
+            .get(id)
+            ?.asked(snapshot, part, (found) =>
+              done(faulty.has(id) ? lieAboutParts(found, random) : { part: found }),
+            ),
         answered: (from, part, data) => transfers.get(id)?.answered(from, part, data),
       },
     })
-    const snapshots = new Snapshots(store, {
-      commitIndex: () => 0,
-      noRoom: () => {},
-      noRoomForPeers: () => {},
-      received: () => {},
-      unreadable: () => {},
-      failed: (error) => {
-        throw new Error(error.message)
+    const around: Surroundings = {
+      clock: life.clock,
+      log: SILENT,
+      events: {
+        failed: (error) => ended(error.message),
+        note: ({ event }) => ended(event.replace('state-source-', '')),
       },
-    })
-    transfers.set(
-      id,
-      new StateTransfer({
-        communicator: node.communicator,
-        snapshots,
-        hashing,
-        limits: { ...FETCHER_LIMITS, againMs: 50, sourceTimeoutMs },
-        newest: () => held.get(id)?.index ?? 0,
-        received: () => ended(null),
-        failed: (_from, why) => ended(why),
-      }),
-    )
+    }
+    const owner = {
+      status: () => ({ commitIndex: 0, snapshotIndex: held.get(id)?.index ?? 0 }),
+      received: () => ended(null),
+    }
+    const snapshots = new Snapshots({ ...around, store, owner })
+    const limits = { ...FETCHER_LIMITS, againMs: 50, sourceTimeoutMs }
+    const setup = { peers: node.communicator, snapshots, owner, parts: hashing, limits }
+    transfers.set(id, new StateTransfer({ ...around, ...setup }))
     nodes.set(id, await node.start())
   }
   return {
@@ -115,10 +111,7 @@ async function realRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): 
     fetch: (from, target) =>
       new Promise((resolve) => {
         ended = resolve
-        transfers
-          .get('n1')
-          ?.port()
-          .fetchSnapshot?.(from, target, () => {})
+        transfers.get('n1')?.fetch(from, target, () => {})
       }),
     file: (target) =>
       new Promise((resolve) =>
@@ -127,98 +120,15 @@ async function realRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): 
           ?.read(target, (_error, pieces) => resolve(pieces === null ? null : concat(pieces))),
       ),
     names: () => readdirSync(join(root, 'n1')),
-    lies: (id) => transfers.get(id)?.byzantine.set(true),
+    lies: (id) => faulty.add(id),
     blocks: (id) => nodes.get(id)?.communicator.setPartition(['n1']),
     heals: (id) => nodes.get(id)?.communicator.setPartition([]),
     close: async () => {
       for (const transfer of transfers.values()) transfer.close()
+      await life.close()
       await Promise.all([...nodes.values()].map((node) => node.stop()))
       rmSync(root, { recursive: true })
     },
-  }
-}
-
-async function simulatedRig(): Promise<Rig> {
-  const hashing: Hashing = { newHasher: () => new FakeHasher(), cutting: SMALL }
-  const world = new World(3)
-  const network = new Network(world, new FaultCounts(), 1, {
-    ...NO_LINK_FAULTS,
-    lost: 0.05,
-    duplicated: 0.1,
-    flipped: 0.05,
-  })
-  const held = new Map<string, number>()
-  const liars = new Set<string>()
-  const transfers = new Map<string, SimStateTransfer>()
-  const disks = new Map<string, SimDisk>()
-  let ended: string | null | undefined
-  for (const id of IDS) {
-    const life = new Life()
-    life.begin()
-    const disk = new SimDisk(world, {
-      nodeId: id,
-      syncMs: () => 1,
-      segmentBytes: 4_096,
-      newSnapshotHasher: () => new TreeHasher(hashing),
-      onInjected: () => {},
-      onRefusal: () => {},
-      onFailure: () => {},
-      awake: (task) => task(),
-    })
-    disks.set(id, disk)
-    const context = {
-      world,
-      requestPart: (by: string, from: string, bytes: Uint8Array) =>
-        network.send(by, from, bytes, (arrived) => transfers.get(from)?.asked(by, arrived)),
-      sendPart: (from: string, to: string, bytes: Uint8Array) =>
-        network.send(from, to, bytes, (arrived) => transfers.get(to)?.answered(from, arrived)),
-      partToSend: (source: string, part: Uint8Array | null) =>
-        liars.has(source) ? lieAboutParts(part, world.random) : { part },
-      noted: (event: string) => {
-        ended = event.replace('state-source-', '')
-      },
-    }
-    const core = { status: () => ({ snapshotIndex: held.get(id) ?? 0 }) }
-    const received = () => {
-      ended = null
-    }
-    transfers.set(id, new SimStateTransfer({ id, context, disk, life, core, received }, hashing))
-  }
-  const disk = disks.get('n1')
-  if (disk === undefined) throw new Error('no disk')
-  return {
-    hold: async (id, content) => {
-      let meta: SnapshotMeta | null = null
-      disks.get(id)?.writeSnapshot(INDEX, [content], (file) => {
-        if (file !== null) meta = { ...META, ...file }
-      })
-      while (meta === null && world.step());
-      if (meta === null) throw new Error('not written')
-      held.set(id, INDEX)
-      return meta
-    },
-    fetch: async (from, target) => {
-      ended = undefined
-      transfers.get('n1')?.fetch(from, target, () => {})
-      while (ended === undefined && world.step());
-      return ended ?? null
-    },
-    file: async (target) => {
-      let content: Uint8Array | null | undefined
-      disk.readSnapshot(target, (pieces) => {
-        content = pieces === null ? null : concat([...pieces])
-      })
-      while (content === undefined && world.step());
-      return content ?? null
-    },
-    names: () =>
-      [...disk.image().files.keys()]
-        .filter((path) => path.startsWith('snap/'))
-        .map((path) => path.slice(5)),
-    lies: (id) => liars.add(id),
-    blocks: (id) => network.block(id, 'n1'),
-    heals: () => network.heal(),
-    close: async () => {},
   }
 }
 
@@ -228,10 +138,7 @@ afterEach(async () => {
   rig = null
 })
 
-describe.each([
-  ['a real node', realRig],
-  ['a simulated node', simulatedRig],
-])('fetchSnapshot of %s', (_name, newRig) => {
+describe('fetching a snapshot', () => {
   const content = randomBytes(1, 6_000)
 
   it('creates an identical file under its final name', async () => {
@@ -276,7 +183,7 @@ describe.each([
 })
 
 it('the largest parts in production fit through the connections', async () => {
-  rig = await realRig({ cutting: CUTTING })
+  rig = await newRig({ cutting: CUTTING })
   // The content has no natural boundaries, so its parts have the maximum size.
   const content = new Uint8Array(3 * CUTTING.chunkBytesMax + 5)
   const target = await rig.hold('n2', content)

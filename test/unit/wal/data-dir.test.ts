@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { DataDir, type Owner } from '../../../src/node/data-dir.js'
-import { DATA_REFUSED, NodeError } from '../../../src/node/errors.js'
+import { DATA_REFUSED, NodeError } from '../../../src/replica/errors.js'
 
 const OWNER = { clusterId: 'c1', nodeId: 'n1', protocol: 'raft' } as const
 const made: string[] = []

@@ -1,17 +1,31 @@
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../../src/base/random.js'
 import { utf8Encode } from '../../../../src/base/utf8.js'
+import { raft } from '../../../../src/consensus/raft/index.js'
+import { DISK_FAILED, type NodeError } from '../../../../src/replica/errors.js'
+import type { Storage } from '../../../../src/replica/storage.js'
+import type { Consensus } from '../../../../src/replica/surroundings.js'
 import { Atlas } from '../../../../src/sim/atlas.js'
 import type { Corruption } from '../../../../src/sim/disk/corruption.js'
 import { SimDisk } from '../../../../src/sim/disk/disk.js'
-import { FakeHasher } from '../../../../src/sim/disk/fake-hasher.js'
 import { Membership } from '../../../../src/sim/membership.js'
 import { World } from '../../../../src/sim/world.js'
-import type { Wal } from '../../../../src/wal/wal.js'
+import { simulatedSurroundings } from '../../../support/surroundings.js'
 
 const members = new Membership(['n1'])
 const ANYTHING = new Atlas(1, { members, hopeless: true, committed: () => 0 })
 const NOTHING = new Atlas(1, { members, hopeless: false, committed: () => 1_000 })
+
+/** A record is the first byte of its batch: 0 at the beginning of a segment. Null stands for lost ones. */
+const BYTES = {
+  protocol: {
+    ...raft,
+    decodeRecords: ([first]: Uint8Array) => [{ first }],
+    lost: () => ({ first: null }),
+  },
+} as unknown as Consensus<never, { first: number | null }>
+
+type Wal = Storage<unknown>['wal']
 
 function disk(seed = 1) {
   const world = new World(seed)
@@ -22,10 +36,7 @@ function disk(seed = 1) {
     nodeId: 'n1',
     syncMs: () => 1,
     segmentBytes: 4_096,
-    newSnapshotHasher: () => new FakeHasher(),
     onInjected: (kind) => injected.push(kind),
-    onRefusal: (message) => refusals.push(message),
-    onFailure: (message) => failures.push(message),
     awake: (task) => task(),
   })
   const run = () => {
@@ -33,14 +44,19 @@ function disk(seed = 1) {
   }
   /** The result of a start, or null if it did not complete. */
   const open = () => {
-    let found: { wal: Wal; batches: number[]; lost: number } | null = null
-    one.open(({ wal, items }) => {
-      const whole = items.filter((item) => item instanceof Uint8Array)
-      const batches = whole.filter((item) => item[0] !== 0).map((item) => item[0] ?? 0)
-      found = { wal, batches, lost: items.length - whole.length }
-    })
+    const { around } = simulatedSurroundings(world)
+    const failed = ({ exitCode, message }: NodeError) =>
+      (exitCode === DISK_FAILED ? failures : refusals).push(message)
+    const found: Storage<{ first: number | null }>[] = []
+    one.open(BYTES, { ...around, events: { ...around.events, failed } }, false, (storage) =>
+      found.push(storage),
+    )
     run()
-    return found as { wal: Wal; batches: number[]; lost: number } | null
+    const [storage] = found
+    if (storage === undefined) return null
+    const firsts = storage.records.map(({ first }) => first)
+    const batches = firsts.flatMap((first) => (first === null || first === 0 ? [] : [first]))
+    return { ...storage, batches, lost: firsts.filter((first) => first === null).length }
   }
   /** Writes batches with one byte each, synced one by one. */
   const write = (wal: Wal, from: number, to: number) => {
@@ -48,10 +64,8 @@ function disk(seed = 1) {
     for (let batch = from; batch <= to; batch++) {
       const payload = new Uint8Array(200).fill(batch)
       const shape = utf8Encode(`shape ${batch}`)
-      one.appended(batch)
       wal.append(batch, payload, { lastIndex: batch, shape, stateRecord: () => new Uint8Array(8) })
       wal.sync((covered) => {
-        one.synced(covered)
         synced = covered
       })
       run()
@@ -148,8 +162,9 @@ describe('a disk in use', () => {
     const opened = t.open()
     if (opened === null) throw new Error('not opened')
     t.write(opened.wal, 1, 20)
-    // Not each of them is synced.
-    for (let i = 0; i < 16; i++) t.disk.writeCommitMark({ index: 12, term: 1, shown: 12 })
+    opened.commitFile.write({ index: 12, term: 1, shown: 12 })
+    opened.commitFile.tick(1_000)
+    t.run()
     t.disk.crash('process')
     const image = t.disk.image()
     t.open()

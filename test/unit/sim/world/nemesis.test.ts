@@ -71,9 +71,9 @@ describe('the schedule', () => {
 
   it('skips muted strikes without changing the others', () => {
     const kinds = ['process-killed', 'paused', 'partition-isolate'] as const
-    const all = struck(kinds).nemesis.executed
+    const all = struck(kinds, {}, 6_000).nemesis.executed
     const out = new Set([1, 3, 4])
-    const some = struck(kinds, { mutedStrikes: out }).nemesis.executed
+    const some = struck(kinds, { mutedStrikes: out }, 6_000).nemesis.executed
     expect(some.some(({ ordinal }) => out.has(ordinal))).toBe(false)
     // The victim of a fault depends on the running nodes; the schedule does not.
     const drawn = (executed: typeof all) =>

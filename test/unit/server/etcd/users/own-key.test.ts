@@ -9,7 +9,7 @@ import { signedOnly } from '../../../../../src/server/etcd/users/guard.js'
 import { Identity } from '../../../../../src/server/etcd/users/identity.js'
 import { SimpleTokens } from '../../../../../src/server/etcd/users/simple-tokens.js'
 import { quorateRoutes } from '../../../../../src/server/quorate-service.js'
-import type { Replica } from '../../../../../src/server/replica.js'
+import type { ServedReplica } from '../../../../../src/server/replica.js'
 import { answer, auth, FEATURES, READ } from '../../../machine/auth/helpers.js'
 import { command, range } from '../../../machine/helpers.js'
 import { refusal } from '../member.js'
@@ -78,14 +78,14 @@ test('methods without a signature are rejected while users are on', async () => 
 
 test('a query that nobody signed is rejected while users are on, also if it names a caller', async () => {
   const { machine } = setup()
-  const replica: Partial<Replica> = {
+  const replica: Partial<ServedReplica> = {
     catchingUp: () => null,
     appliedIndex: () => 9,
     query: (bytes) => machine.query(bytes),
   }
   const read = command.range(range({ key: 'r' }))
   const forged = encodeCall({ type: 'Cluster', revision: 9 }, read)
-  const routes = signedOnly(quorateRoutes(replica as Replica), () => machine.auth.enabled)
+  const routes = signedOnly(quorateRoutes(replica as ServedReplica), () => machine.auth.enabled)
   const route = routes.find(({ method }) => method.path === quorate.query.path)
   if (route?.kind !== 'unary') throw new Error('no such route')
   const { handler } = route

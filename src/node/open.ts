@@ -1,0 +1,254 @@
+/** The first phase of a node: it opens its files and ports, and connects to its peers. */
+import { randomInt } from 'node:crypto'
+import type { Log } from '../base/log.js'
+import type { Communicator } from '../communicator/communicator.js'
+import type { Self } from '../consensus/contract.js'
+import { addedAt } from '../consensus/ids.js'
+import { Forming } from '../formation/forming.js'
+import { StartsFile } from '../formation/starts-file.js'
+import { KvMachine } from '../machine/kv/kv-machine.js'
+import { SessionMachine } from '../machine/machine.js'
+import type { StateMachine } from '../machine/state-machine.js'
+import { dataRefused } from '../replica/errors.js'
+import type { Storage } from '../replica/storage.js'
+import { AuditTrail } from '../server/etcd/users/trail.js'
+import { Metrics } from '../server/http/metrics/metrics.js'
+import { SignedReplies } from '../server/signed-replies.js'
+import { Byzantine } from './byzantine.js'
+import { BYZANTINE_KINDS } from './byzantine-replica.js'
+import type { NodeConfig } from './config.js'
+import { ConfigurationFollower } from './configuration-follower.js'
+import { clusterOf, type DataDir, type DataDirIdentity } from './data-dir.js'
+import { DiskSpace } from './disk-space.js'
+import { joinRoute } from './joining.js'
+import { CLOSE_GRACE_MS, type Life } from './life.js'
+import { type ListeningToClients, listenToClients, listenToPeers } from './listen.js'
+import { MemoryWatch, memoryMax } from './memory.js'
+import { NodeReplica } from './node-replica.js'
+import { passedChangesRoute } from './passed-changes.js'
+import { communicatorOf } from './peers.js'
+import type { NodeProtocol } from './protocol.js'
+import { stateHashesRoute } from './state-checks.js'
+import { openDirectory, openFiles } from './storage.js'
+import { expiryWarnings, firstEnd, type NodeTls, openTls } from './tls.js'
+
+const SEED_MAX = 2 ** 47
+
+interface Given {
+  readonly machine?: StateMachine
+  readonly collect?: () => void
+  readonly log: Log
+  readonly life: Life
+}
+
+/** What a node has before it has opened a port. */
+interface Assembled<M extends { readonly type: string }, R extends { readonly type: string }> {
+  readonly config: NodeConfig
+  readonly consensus: NodeProtocol<M, R>
+  readonly log: Log
+  readonly life: Life
+  readonly tls: NodeTls
+  readonly dataDir: DataDir
+  readonly self: Self
+  readonly machine: SessionMachine
+  /** Null if the state machine is an embedder's. */
+  readonly kv: KvMachine | null
+  /** Null with Raft, where nothing is signed. */
+  readonly replies: SignedReplies | null
+  readonly audit: AuditTrail
+  readonly memory: MemoryWatch
+  readonly metrics: Metrics
+  readonly byzantine: Byzantine
+  readonly forming: Forming
+  readonly communicator: Communicator
+  /** Answers for the replica until it runs. */
+  readonly served: NodeReplica
+  readonly follower: ConfigurationFollower
+}
+
+export interface Opened<M extends { readonly type: string }, R extends { readonly type: string }>
+  extends Assembled<M, R> {
+  readonly storage: Storage<R>
+  /** Null if the node has no client port. */
+  readonly clients: ListeningToClients | null
+  readonly peerEndpoint: string
+}
+
+/** Throws NodeError. `life` closes what is open by then. */
+export async function open<
+  M extends { readonly type: string },
+  R extends { readonly type: string },
+>(given: NodeConfig, consensus: NodeProtocol<M, R>, parts: Given): Promise<Opened<M, R>> {
+  const { log, life } = parts
+  const tls = openTls(given, log, life.closed)
+  const dataDir = await openDirectory(given, life)
+  const { newCluster, restoredFrom, formed: hasFormed, uid, starts } = dataDir.identity
+  if (newCluster?.isComplete === false)
+    throw dataRefused('--force-new-cluster was interrupted: start this node with it once more')
+  const config = { ...given, restoredFrom, hasFormed }
+  const node = assemble({ config, consensus, tls, dataDir }, parts)
+  const { forming, served, self, metrics } = node
+  // A port that cannot be opened: no peer has seen this start, so it does not count.
+  const uncount = async (error: unknown): Promise<never> => {
+    await dataDir.uncount().catch(() => {})
+    throw error
+  }
+
+  // Health checks and `status` are answered while the log is read, which may take long.
+  const clients = await listenToClients(config, { ...node, replica: served }).catch(uncount)
+  if (clients !== null) {
+    life.atEnd('ports', () => clients.close(CLOSE_GRACE_MS))
+    forming.listensAt(clients.endpoint)
+  }
+
+  const storage = await openFiles({
+    ...node,
+    synced: metrics.synced,
+    graceMs: () => (served.hasRun ? CLOSE_GRACE_MS : 0),
+  })
+  served.counts(() => prefixed('wal', storage.wal.counters))
+  const members = new Set(config.initialCluster.map(({ name }) => name))
+  const met = StartsFile.open(config.dataDir, (one) => members.has(one.id) && forming.believes(one))
+  forming.starts({ id: self.id, uid, number: starts, incarnation: self.incarnation }, met)
+
+  const peers = await listenToPeers(config, node, peerRoutes(node, clients)).catch(uncount)
+  life.atEnd('ports', () => peers.close(CLOSE_GRACE_MS))
+  storage.commitFile.begin()
+  node.communicator.start()
+  await watchSpace(node)
+  return { ...node, storage, clients, peerEndpoint: peers.endpoint }
+}
+
+/** Makes the parts of a node. They refer to each other, and none calls another before this has returned. */
+function assemble<M extends { readonly type: string }, R extends { readonly type: string }>(
+  first: Pick<Assembled<M, R>, 'config' | 'consensus' | 'tls' | 'dataDir'>,
+  { log, life, collect, machine: inner = new KvMachine() }: Given,
+): Assembled<M, R> {
+  const { config, consensus, tls, dataDir } = first
+  const { identity } = dataDir
+  const { signing, byzantine: faulty } = consensus
+  const self = {
+    id: config.name,
+    seed: randomInt(1, SEED_MAX),
+    incarnation: randomInt(1, SEED_MAX),
+  }
+  const machine = new SessionMachine(inner)
+  const audit = new AuditTrail(log)
+  const metrics = new Metrics()
+  const byzantine = new Byzantine(config.protocol === 'pbft' ? BYZANTINE_KINDS : [])
+  for (const kind of faulty?.kinds ?? []) byzantine.add(kind)
+  const replies: SignedReplies | null =
+    signing === null
+      ? null
+      : new SignedReplies({
+          replica: config.name,
+          voice: signing.voice,
+          keyring: signing.keyring,
+          replicaKeys: signing.replicaKeys,
+          view: () => served.progress.term,
+          machine,
+          lie: faulty === null ? null : (answer) => faulty.answer(answer),
+          later: setImmediate,
+        })
+  const forming: Forming = new Forming(consensus, {
+    announce: (bytes) => communicator.setBootstrap(bytes),
+    waits: (why) => served.waits(why),
+    refused: life.fail,
+    outdated: (error) => life.fail(error, dataDir.refuse(error.message)),
+  })
+  const communicator: Communicator = communicatorOf({
+    ...{ config, identity, forming, byzantine, metrics, log },
+    incarnation: self.incarnation,
+    replicaKeys: signing?.replicaKeys,
+    seed: randomInt(1, SEED_MAX),
+    served: () => served,
+    onRemoved: () => follower.endRemoved(),
+    tls: tls.toPeers,
+  })
+  communicator.setFeatures(identity.features)
+  const served: NodeReplica = new NodeReplica(
+    {
+      config,
+      uid: identity.uid,
+      clusterId: clusterOf(identity),
+      incarnation: self.incarnation,
+      now: life.clock.now,
+      isNew: isNew(identity),
+      signing,
+      signed: replies,
+      pbft: () => consensus.details(),
+      lies: () => byzantine.acts().map(({ kind }) => kind),
+      authority: () => tls.toPeers?.credentials.authority ?? null,
+      warnings: () => expiryWarnings(tls.expiries()),
+      certificateEndsAtMs: () => firstEnd(tls.expiries()),
+      syncMs: () => metrics.syncMs,
+      clientEndpointOf: (id) => forming.clientEndpointOf(id),
+    },
+    communicator,
+  )
+  served.counts(() => [
+    ...communicator.counters(),
+    ...audit.counters,
+    ...prefixed('signatures', signing?.keyring.counters ?? {}),
+  ])
+  const follower: ConfigurationFollower = new ConfigurationFollower({
+    ...{ config, dataDir, communicator, log, life },
+    replica: served,
+    isReplaced: () => consensus.isReplaced?.() === true,
+    formed: (members) => forming.formed(members),
+  })
+  life.atEnd('replica', () => served.stopServing('the node is stopping'))
+  life.atEnd('ports', () => {
+    forming.stop()
+    communicator.close()
+    // Written before the lock is released, as another process may then use the directory.
+    return follower.written
+  })
+  const kv = inner instanceof KvMachine ? inner : null
+  const memory = new MemoryWatch(memoryMax(), collect)
+  const parts = { self, machine, kv, replies, audit, memory, metrics, byzantine }
+  return { ...first, ...parts, log, life, forming, communicator, served, follower }
+}
+
+/** The calls of the peer port besides the communicator's. PBFT has none. */
+function peerRoutes<M extends { readonly type: string }, R extends { readonly type: string }>(
+  { config: port, served, follower, kv, audit: trail }: Assembled<M, R>,
+  clients: ListeningToClients | null,
+) {
+  if (port.protocol !== 'raft') return []
+  const changes = clients?.passedChanges ?? null
+  return [
+    joinRoute(served, () => follower.cluster(), port),
+    ...(changes === null ? [] : [passedChangesRoute(served, changes, { port, trail })]),
+    ...(kv === null ? [] : [stateHashesRoute(served, kv, port)]),
+  ]
+}
+
+function watchSpace<M extends { readonly type: string }, R extends { readonly type: string }>({
+  config,
+  served,
+  log,
+  life,
+}: Assembled<M, R>): Promise<void> {
+  const changed = (low: boolean, freeBytes: number): void => {
+    served.space(low ? `no space: ${freeBytes} bytes left on the disk of ${config.name}` : null)
+    log.warn({ freeBytes }, low ? 'the disk is nearly full' : 'the disk has space again')
+    // With PBFT all replicas write the same, so their disks fill up together.
+    if (low && config.protocol === 'raft') served.running?.handOver()
+  }
+  const leads = () => served.progress.leader === served.name
+  const space = new DiskSpace(config.dataDir, config.limits.diskReserveBytes, changed, leads)
+  life.atEnd('ports', () => space.stop())
+  return space.start()
+}
+
+/** The first start of a restored directory follows the one that wrote it. */
+function isNew({ nodeId, formed, restoredFrom, starts }: DataDirIdentity): boolean {
+  return formed ? restoredFrom !== undefined && starts <= 2 : addedAt(nodeId) === 1
+}
+
+function prefixed(prefix: string, counters: object): [string, number][] {
+  return Object.entries(counters).flatMap(([name, value]) =>
+    typeof value === 'number' ? [[`${prefix}_${name}`, value]] : [],
+  )
+}

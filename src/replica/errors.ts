@@ -1,0 +1,76 @@
+/**
+ * The errors with which a node fails to start or stops: a one-line message and the exit code of the
+ * process.
+ */
+import type { FileError } from '../wal/file-system.js'
+import { endLostBefore, GO_ON_WITHOUT, REPLACE_MEMBER } from '../wal/refusal.js'
+
+export class NodeError extends Error {
+  override readonly name = 'NodeError'
+  readonly exitCode: number
+
+  constructor(exitCode: number, message: string) {
+    super(message)
+    this.exitCode = exitCode
+  }
+}
+
+/**
+ * The data cannot be used: it is damaged, locked, belongs to another node, was wiped or needs a
+ * later version.
+ */
+export const DATA_REFUSED = 7
+/** The disk failed or is full. */
+export const DISK_FAILED = 8
+/** The flags are wrong. */
+export const USAGE = 2
+/**
+ * Error codes of a full disk or an exhausted quota. The node can continue when there is space
+ * again.
+ */
+export const DISK_FULL: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG'])
+
+export function dataRefused(message: string): NodeError {
+  return new NodeError(DATA_REFUSED, message)
+}
+
+export function diskFailed(message: string): NodeError {
+  return new NodeError(DISK_FAILED, message)
+}
+
+/** The error for a call of the disk that has failed. */
+export function fileFailed(error: FileError | null): NodeError {
+  return diskFailed(`${error?.path}: ${error?.message}`)
+}
+
+const RESTORE_BACKUP = 'No other member has a copy: restore a backup (docs/backups.md)'
+
+/** The error for damage that cannot be repaired. `isAlone`: there is no other member. */
+export function damaged(problem: string, isAlone: boolean): NodeError {
+  return dataRefused(`${problem}. ${isAlone ? RESTORE_BACKUP : REPLACE_MEMBER}`)
+}
+
+/**
+ * The error for a log without an entry that was committed and on this disk. Votes and
+ * acknowledgements may be lost as well, so a member of a larger cluster must not go on.
+ */
+export function endLost(index: number, isAlone: boolean): NodeError {
+  const advice = isAlone
+    ? `${RESTORE_BACKUP}, or delete the file \`committed\` in the data directory to go on with what is left`
+    : REPLACE_MEMBER
+  return dataRefused(`${endLostBefore(index)}. ${advice}`)
+}
+
+/** The error for a directory with which the cluster formed but whose log is missing. */
+export function wiped(path: string): NodeError {
+  return dataRefused(
+    `${path} was wiped: this node is a member of a cluster, but its log is missing. ` +
+      `Put the directory back as it was when the node last ran, ${GO_ON_WITHOUT}`,
+  )
+}
+
+/** The error for a state machine that threw or returned an invalid answer. */
+export function machineFailed(cause: unknown): NodeError {
+  const why = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
+  return Object.assign(new NodeError(1, `the state machine failed: ${why}`), { cause })
+}

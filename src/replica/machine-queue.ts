@@ -1,0 +1,256 @@
+/**
+ * Runs the work of a state machine strictly in the order in which it was requested, in slices of
+ * time. Only the writing of a snapshot and long queries continue beside it.
+ */
+import type { RequestIdentity } from '../consensus/auth.js'
+import type { Entry, SnapshotMeta } from '../consensus/contract.js'
+import type { Features } from '../consensus/features.js'
+import type { MachinePort } from '../driver/ports.js'
+import type { SessionMachine } from '../machine/machine.js'
+import type { ApplyContext } from '../machine/state-machine.js'
+import type { Steps } from '../machine/steps.js'
+import { machineFailed } from './errors.js'
+import type { Snapshots } from './snapshots.js'
+import type { Clock, ReplicaEvents, Surroundings } from './surroundings.js'
+
+type SnapshotFiles = Pick<Snapshots, 'write' | 'read' | 'bytesWritten'>
+type Signer = Pick<ApplyContext, 'principal'>
+
+/** Begins a query that takes long. It calls one of the two functions, perhaps at once. */
+export type LongQuery = (
+  answered: (answer: Uint8Array) => void,
+  failed: (error: unknown) => void,
+) => void
+
+/** Steps may take many slices, and delay the following tasks until they have ended. */
+type Task = (() => void) | Steps<void>
+
+/**
+ * How long (ms) the machine may block the event loop. A start applies tens of thousands of entries
+ * in a row, a single entry may delete a million keys, and health checks must be answered in between.
+ */
+const SLICE_MS = 20
+/** The same for all long queries together. */
+const QUERIES_SLICE_MS = 5
+/** Maximum number of long queries that take turns. Others wait, as each may hold a large answer. */
+const QUERIES_MAX = 16
+
+export class MachineQueue implements MachinePort {
+  readonly #machine: SessionMachine
+  readonly #files: SnapshotFiles
+  readonly #clock: Clock
+  readonly #events: ReplicaEvents
+  #tasks: Task[] = []
+  /** Position of the next task. */
+  #next = 0
+  /** Whether the tasks are being worked off, or will be without a further call. */
+  #isBusy = false
+  /** Whether the tasks wait for a snapshot's file. */
+  #isReading = false
+  #stopped = false
+  /** Each continues until its slice is over, and returns whether it has ended. */
+  readonly #queries: ((isOver: () => boolean) => boolean)[] = []
+
+  constructor(machine: SessionMachine, files: SnapshotFiles, { clock, events }: Surroundings) {
+    this.#machine = machine
+    this.#files = files
+    this.#clock = clock
+    this.#events = events
+  }
+
+  apply(
+    entries: readonly Entry[],
+    done: (results: readonly (readonly Uint8Array[])[]) => void,
+  ): void {
+    this.#push(this.#apply(entries, done))
+  }
+
+  *#apply(entries: readonly Entry[], done: (results: Uint8Array[][]) => void): Steps<void> {
+    const results: Uint8Array[][] = []
+    for (const entry of entries) {
+      const began = this.#clock.now()
+      const answers = yield* this.#machine.applyInSteps(entry)
+      this.#events.applied?.(entry, answers, this.#clock.now() - began)
+      results.push(answers)
+    }
+    done(results)
+  }
+
+  /**
+   * Queries the state after a whole entry: at once, or after one that is being applied. A long query
+   * is worked off while later entries are applied, and sees none of them.
+   */
+  query(query: Uint8Array, signer: Signer): Uint8Array | LongQuery {
+    if (this.#machine.isBetweenEntries) {
+      const result = this.#machine.queryInSteps(query, signer)
+      if (ArrayBuffer.isView(result)) return result
+      return (answered, failed) => this.#beginQuery(result, answered, failed)
+    }
+    return (answered, failed) =>
+      this.inOrder(() => {
+        try {
+          const result = this.query(query, signer)
+          if (ArrayBuffer.isView(result)) answered(result)
+          else result(answered, failed)
+        } catch (error) {
+          failed(error)
+        }
+      })
+  }
+
+  takeSnapshot(snapshot: SnapshotMeta, done: (written: SnapshotMeta | null) => void): void {
+    // The state is captured here, in order. It is read, written and synced while later entries
+    // are applied.
+    this.inOrder(() => this.#files.write(snapshot, this.#pulled(this.#machine.snapshot()), done))
+  }
+
+  snapshotBytes(): number {
+    return this.#files.bytesWritten
+  }
+
+  restore(snapshot: SnapshotMeta, done: () => void): void {
+    let read: Iterable<Uint8Array> = []
+    this.inOrder(() => {
+      this.#isReading = true
+      this.#files.read(snapshot, (chunks) => {
+        read = chunks
+        this.#isReading = false
+        this.#work()
+      })
+    })
+    this.#push(this.#restore(() => read, done))
+  }
+
+  *#restore(chunks: () => Iterable<Uint8Array>, done: () => void): Steps<void> {
+    yield* this.#machine.restoreInSteps(chunks())
+    done()
+  }
+
+  takeCheckpoint(done: (digest: string) => void): void {
+    this.inOrder(() => done(this.#machine.fullHash()))
+  }
+
+  inOrder(task: () => void): void {
+    this.#push(task)
+  }
+
+  storedAnswer(request: RequestIdentity): Uint8Array | null {
+    return this.#machine.storedAnswer(request)
+  }
+
+  nextDeadline(): number | null {
+    try {
+      return this.#machine.nextDeadline()
+    } catch (error) {
+      // Thrown later, because the driver calls this in the middle of its own work, which must
+      // not be interrupted.
+      this.inOrder(() => {
+        throw error
+      })
+      return null
+    }
+  }
+
+  features(): Features {
+    return this.#machine.features
+  }
+
+  /** Discards all remaining tasks. */
+  stop(): void {
+    this.#stopped = true
+    this.#tasks = []
+  }
+
+  #push(task: Task): void {
+    if (this.#stopped) return
+    this.#tasks.push(task)
+    if (this.#isBusy) return
+    this.#isBusy = true
+    this.#clock.work(this.#work)
+  }
+
+  readonly #work = (): void => {
+    const isOver = this.#clock.slice(SLICE_MS)
+    try {
+      for (let task = this.#tasks[this.#next]; task !== undefined; task = this.#tasks[this.#next]) {
+        if (typeof task === 'function') task()
+        else if (advance(task, isOver) === null) return this.#clock.soon(this.#work)
+        this.#pass()
+        if (this.#isReading) return
+        if (this.#next < this.#tasks.length && isOver())
+          return this.#clock.soon(() => this.#clock.work(this.#work))
+      }
+      this.#isBusy = false
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  /** Goes on to the next task. Those before it are removed together, once they are half of all. */
+  #pass(): void {
+    if (2 * ++this.#next < this.#tasks.length) return
+    this.#tasks = this.#tasks.slice(this.#next)
+    this.#next = 0
+  }
+
+  /** An error of the machine would otherwise end the process and everything else that runs in it. */
+  #fail(error: unknown): void {
+    this.stop()
+    this.#events.failed(machineFailed(error))
+  }
+
+  /**
+   * Passes the chunks on. If the machine throws, the snapshot ends early; no record will refer to
+   * its file, because the node stops.
+   */
+  #pulled(chunks: IterableIterator<Uint8Array>): Iterator<Uint8Array> {
+    const over = { done: true, value: undefined } as const
+    return {
+      next: () => {
+        try {
+          return chunks.next()
+        } catch (error) {
+          this.#fail(error)
+          return over
+        }
+      },
+      return: () => chunks.return?.() ?? over,
+    }
+  }
+
+  /** The first slice is done at once. */
+  #beginQuery(steps: Steps<Uint8Array>, ...[answered, failed]: Parameters<LongQuery>): void {
+    const goOn = (isOver: () => boolean): boolean => {
+      try {
+        const ended = advance(steps, isOver)
+        if (ended !== null) answered(ended.value)
+        return ended !== null
+      } catch (error) {
+        failed(error)
+        return true
+      }
+    }
+    if (goOn(this.#clock.slice(QUERIES_SLICE_MS))) return
+    if (this.#queries.push(goOn) === 1) this.#clock.soon(this.#workOnQueries)
+  }
+
+  /** The first queries take turns, and share one slice. */
+  readonly #workOnQueries = (): void => {
+    const isOver = this.#clock.slice(QUERIES_SLICE_MS)
+    for (let goOn = this.#queries.shift(); goOn !== undefined; goOn = this.#queries.shift()) {
+      const share = Math.min(this.#queries.length + 1, QUERIES_MAX)
+      const isTurnOver = this.#clock.slice(QUERIES_SLICE_MS / share)
+      if (!goOn(() => isTurnOver() || isOver())) this.#queries.splice(QUERIES_MAX - 1, 0, goOn)
+      if (this.#queries.length > 0 && isOver()) return this.#clock.soon(this.#workOnQueries)
+    }
+  }
+}
+
+/** Continues until the slice is over, at least one step. Returns the result once there is one. */
+function advance<T>(steps: Steps<T>, isOver: () => boolean): { readonly value: T } | null {
+  do {
+    const step = steps.next()
+    if (step.done === true) return step
+  } while (!isOver())
+  return null
+}

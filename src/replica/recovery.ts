@@ -1,0 +1,212 @@
+/**
+ * Restores a core from the disk: replays the log's records, then reads and verifies the snapshot
+ * that they refer to. If it is damaged, an older one serves with the log after it. What is missing is
+ * requested from the other members (docs/decisions/0004). The node refuses to start if that is
+ * impossible: it has no other members, or the log does not tell what is missing.
+ */
+import { AssertionError } from '../base/assert.js'
+import type { Log } from '../base/log.js'
+import type { Core, Effect, Self, SnapshotMeta } from '../consensus/contract.js'
+import type { Index } from '../consensus/ids.js'
+import { describe } from '../wal/refusal.js'
+import { SNAPSHOT_CORRUPT } from '../wal/snapshot-reader.js'
+import { damaged, diskFailed, endLost } from './errors.js'
+import type { Storage } from './storage.js'
+import type { Consensus, ReplicaEvents } from './surroundings.js'
+
+/**
+ * A snapshot up to here may be the state with which a restored cluster began. No log leads to that
+ * state.
+ */
+const INITIAL_INDEX = 1
+
+/** A verified snapshot and its content. */
+export interface Loaded {
+  readonly snapshot: SnapshotMeta
+  readonly chunks: Uint8Array[]
+}
+
+interface Replayed<M extends { readonly type: string }, R, C> {
+  readonly core: C
+  readonly effects: Effect<M, R>[]
+}
+
+export interface Recovered<M extends { readonly type: string }, R, C = Core<M, R>>
+  extends Replayed<M, R, C> {
+  readonly self: Self
+  /** The snapshot that the first Restore refers to. */
+  readonly loaded: Loaded | null
+  /** What is damaged, for the case that no other member has what is missing. */
+  readonly damage: string | null
+}
+
+export interface RecoverySetup<
+  M extends { readonly type: string },
+  R,
+  C extends Core<M, R> = Core<M, R>,
+> {
+  readonly log: Log
+  readonly events: Pick<ReplicaEvents, 'note'>
+  readonly storage: Pick<Storage<R>, 'records' | 'damage' | 'snapshots' | 'isAlone'> & {
+    readonly commitFile: Pick<Storage<R>['commitFile'], 'found'>
+  }
+  readonly consensus: Consensus<M, R, C>
+  readonly self: Self
+}
+
+/** Calls back with a NodeError if the node must not start. Any other error is a bug. */
+export function recover<M extends { readonly type: string }, R, C extends Core<M, R>>(
+  setup: RecoverySetup<M, R, C>,
+  done: (recovered: Recovered<M, R, C> | Error) => void,
+): void {
+  const { found: committed } = setup.storage.commitFile
+  const self = committed === null ? setup.self : { ...setup.self, committed }
+  const steps = recovery({ ...setup, self })
+  const goOn = (read: Uint8Array[] | string): void => {
+    let step: IteratorResult<SnapshotMeta, Recovered<M, R, C>>
+    try {
+      step = steps.next(read)
+    } catch (error) {
+      if (error instanceof Error) return done(error)
+      throw error
+    }
+    if (step.done === true) return done(step.value)
+    setup.storage.snapshots.read(step.value, (error, chunks) => {
+      if (error?.code === SNAPSHOT_CORRUPT) goOn(error.message)
+      else if (chunks === null) done(diskFailed(String(error?.message)))
+      else goOn(chunks)
+    })
+  }
+  goOn([])
+}
+
+/** Yields each snapshot that it needs, and is continued with its content, or with what is wrong with it. */
+type Reading<T> = Generator<SnapshotMeta, T, Uint8Array[] | string>
+
+function* recovery<M extends { readonly type: string }, R, C extends Core<M, R>>(
+  setup: RecoverySetup<M, R, C>,
+): Reading<Recovered<M, R, C>> {
+  const { storage, consensus, self, log, events } = setup
+  const damage = storage.damage === null ? null : describe(storage.damage.error.refusal)
+  const replayed = replay(setup, storage.records, damage)
+  const newest = restoredBy(replayed)
+  if (newest === null) return judged(setup, { ...replayed, self, loaded: null, damage })
+  const read = yield newest
+  if (typeof read !== 'string')
+    return judged(setup, { ...replayed, self, loaded: { snapshot: newest, chunks: read }, damage })
+  log.warn({ index: newest.index }, read)
+  events.note({ rule: 'recovery', event: 'snapshot-lost' })
+  const older = yield* recoverOlder(setup, newest)
+  if (older !== null) return judged(setup, { ...older, self, damage })
+  // Index 0 is the initial state of a restored PBFT cluster. Without it this node would start with
+  // an empty state.
+  if (newest.index === 0) throw damaged(read, storage.isAlone)
+  const without = replay(
+    setup,
+    [...storage.records, consensus.protocol.snapshotLost()],
+    damage ?? read,
+  )
+  return judged(setup, { ...without, self, loaded: null, damage: damage ?? read })
+}
+
+/** If an intact log cannot be replayed, that is a bug; a damaged log has lost too much. */
+function replay<M extends { readonly type: string }, R, C extends Core<M, R>>(
+  { self, consensus, storage }: RecoverySetup<M, R, C>,
+  records: readonly R[],
+  damage: string | null,
+): Replayed<M, R, C> {
+  const { committed } = self
+  try {
+    if (committed !== undefined && consensus.protocol.hasLostEnd?.(records, committed) === true)
+      throw endLost(committed.index, storage.isAlone)
+    return consensus.recover(records, self)
+  } catch (error) {
+    if (damage === null || !(error instanceof AssertionError)) throw error
+    throw damaged(`${damage} (${error.message})`, storage.isAlone)
+  }
+}
+
+/**
+ * Recovers from an older snapshot, or from the beginning, with the log after it. Nothing is lost
+ * then, so no other member is needed. Returns null if no older snapshot is whole, or that log is not.
+ */
+function* recoverOlder<M extends { readonly type: string }, R, C extends Core<M, R>>(
+  setup: RecoverySetup<M, R, C>,
+  lost: SnapshotMeta,
+): Reading<(Replayed<M, R, C> & { readonly loaded: Loaded | null }) | null> {
+  const { log, events } = setup
+  for (let { index } = lost; ; ) {
+    const older = replayBefore(setup, index, lost)
+    if (older === null) return null
+    const snapshot = restoredBy(older)
+    index = snapshot?.index ?? 0
+    const chunks = snapshot === null ? [] : yield snapshot
+    if (typeof chunks === 'string') {
+      log.warn({ index }, chunks)
+      continue
+    }
+    const from = index === 0 ? 'the whole log' : `the snapshot at ${index} and the log after it`
+    log.warn({ index: lost.index }, `used ${from} instead of the damaged snapshot`)
+    events.note({ rule: 'recovery', event: 'older-snapshot-used' })
+    return { ...older, loaded: snapshot === null ? null : { snapshot, chunks } }
+  }
+}
+
+/**
+ * Replays the log from the newest snapshot before `index`. Returns null if that does not lead to
+ * exactly the state of the lost one.
+ */
+function replayBefore<M extends { readonly type: string }, R, C extends Core<M, R>>(
+  { consensus, storage, self }: RecoverySetup<M, R, C>,
+  index: Index,
+  lost: SnapshotMeta,
+): Replayed<M, R, C> | null {
+  if (index <= INITIAL_INDEX) return null
+  const { protocol } = consensus
+  const older = protocol.withoutSnapshots?.(storage.records, index) ?? []
+  const { committed = lost } = self
+  const known = committed.index > lost.index ? committed : lost
+  try {
+    if (protocol.hasLostEnd?.(older, lost) !== false) return null
+    const replayed = consensus.recover(older, { ...self, committed: known })
+    const { missing, appliedIndex } = replayed.core.status()
+    const isOlder = (restoredBy(replayed)?.index ?? 0) < index
+    return missing === 0 && appliedIndex >= lost.index && isOlder ? replayed : null
+  } catch (error) {
+    // Entries between the older snapshot and the rest of the log were deleted.
+    if (error instanceof AssertionError) return null
+    throw error
+  }
+}
+
+/** Returns the snapshot that the core starts with, or null. */
+function restoredBy<M extends { readonly type: string }, R>({
+  effects,
+}: Replayed<M, R, unknown>): SnapshotMeta | null {
+  return effects.find((effect) => effect.type === 'Restore')?.snapshot ?? null
+}
+
+/**
+ * Logs each damaged part and how many entries are missing. Refuses to start a node that has no
+ * other members to ask.
+ */
+function judged<M extends { readonly type: string }, R, C extends Core<M, R>>(
+  { storage, consensus, log }: RecoverySetup<M, R, C>,
+  recovered: Recovered<M, R, C>,
+): Recovered<M, R, C> {
+  for (const { file, offset, outcome, error } of storage.damage?.stretches ?? [])
+    log.warn(
+      { file, offset, outcome },
+      `the log is damaged: ${file} at byte ${offset}: ${error.refusal.problem}`,
+    )
+  const { core, self, damage } = recovered
+  // A mute replica does not count what it misses, and it reports elsewhere that it is mute.
+  if (damage === null || consensus.isMute?.() === true) return recovered
+  const { missing, configuration } = core.status()
+  const { voters, votersOutgoing } = configuration
+  const peers = [...voters, ...votersOutgoing].filter((id) => id !== self.id)
+  if (missing === 0) log.warn({ missing }, 'the log is damaged, but no entry is missing')
+  else if (peers.length === 0) throw damaged(damage, true)
+  else log.warn({ missing, peers }, `${missing} entries are missing; asking peers`)
+  return recovered
+}

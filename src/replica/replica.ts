@@ -1,0 +1,225 @@
+/**
+ * A running replica: a recovered core and its driver, connected with the log, the machine, the
+ * snapshots and the peers. A process and the simulator start it in the same way: `openStorage`,
+ * `formLog` for a new cluster, `recover`, then this class. `stop` and `closeStorage` end it.
+ */
+import type { Note } from '../consensus/contract.js'
+import type { Index, NodeId } from '../consensus/ids.js'
+import { Driver } from '../driver/driver.js'
+import { DEFAULT_LIMITS, type Limits } from '../driver/limits.js'
+import type { CommunicatorPort, WalPort } from '../driver/ports.js'
+import { closedGate } from '../driver/serving.js'
+import type { Trace } from '../driver/trace.js'
+import type { SessionMachine } from '../machine/machine.js'
+import type { FetcherLimits } from '../state-transfer/fetcher.js'
+import { dataRefused } from './errors.js'
+import { MachineQueue } from './machine-queue.js'
+import type { Recovered } from './recovery.js'
+import { type SnapshotLimits, Snapshots } from './snapshots.js'
+import { StateTransfer } from './state-transfer.js'
+import type { Storage } from './storage.js'
+import type { Consensus, Peers, Surroundings } from './surroundings.js'
+
+/** After this time without a write, the log gets a record that marks its end. */
+const QUIET_MS = 200
+/** How often a leader that shuts down checks whether another node leads. */
+const LOOK_MS = 5
+
+/** Those that differ from their defaults. */
+export interface ReplicaLimits {
+  readonly driver?: Partial<Limits>
+  readonly snapshots?: SnapshotLimits
+  readonly fetcher?: FetcherLimits
+}
+
+export interface ReplicaSetup<M extends { readonly type: string }, R> extends Surroundings {
+  readonly consensus: Consensus<M, R>
+  readonly storage: Pick<Storage<R>, 'wal' | 'snapshots' | 'records'> & {
+    readonly commitFile: Pick<Storage<R>['commitFile'], 'found' | 'write' | 'tick'>
+  }
+  readonly recovered: Recovered<M, R>
+  readonly machine: SessionMachine
+  readonly peers: Peers
+  readonly timing: Record<'tickMs' | 'heartbeatMs' | 'electionTimeoutMs', number>
+  readonly limits: ReplicaLimits
+  readonly trace?: Trace<M, R>
+}
+
+export class Replica<M extends { readonly type: string }, R> {
+  readonly driver: Driver<M, R>
+  readonly machine: SessionMachine
+  readonly queue: MachineQueue
+  readonly snapshots: Snapshots
+  /** Null with Raft, where the leader sends whole snapshots. */
+  readonly transfer: StateTransfer | null
+  readonly #setup: ReplicaSetup<M, R>
+  /** The core's snapshot at the last release of the log. */
+  #previousSnapshot: Index
+  #appendedAt = 0
+  #stopped = false
+
+  /** Nothing happens before the call has returned. */
+  constructor(setup: ReplicaSetup<M, R>) {
+    const { consensus, storage, recovered, timing, limits, clock, trace } = setup
+    const { core, effects, self, loaded } = recovered
+    const { snapshotIndex, appliedIndex } = core.status()
+    // Frees the memory: the core has what it needs of them.
+    storage.records.length = 0
+    this.#setup = setup
+    // The log refers to this snapshot, and was synced when it was opened.
+    this.#previousSnapshot = snapshotIndex
+    this.machine = setup.machine
+    const owner = {
+      status: () => this.driver.coreStatus,
+      received: (...what: Parameters<Driver<M, R>['snapshotReceived']>) =>
+        this.driver.snapshotReceived(...what),
+    }
+    const { snapshots: store } = storage
+    this.snapshots = new Snapshots({ ...setup, store, owner, loaded, limits: limits.snapshots })
+    const { snapshots } = this
+    const { parts } = consensus
+    this.transfer =
+      parts === undefined
+        ? null
+        : new StateTransfer({ ...setup, snapshots, owner, parts, limits: limits.fetcher })
+    this.queue = new MachineQueue(this.machine, snapshots, setup)
+    const { tickMs, heartbeatMs, electionTimeoutMs } = timing
+    const quietTicks = Math.min(DEFAULT_LIMITS.catchUpTicksMax, Math.floor(heartbeatMs / tickMs))
+    this.driver = new Driver({
+      id: self.id,
+      incarnation: self.incarnation,
+      core,
+      effects,
+      protocol: consensus.protocol,
+      ports: {
+        wal: this.#walPort(),
+        commitMark: storage.commitFile,
+        communicator: this.#communicatorPort(),
+        machine: this.queue,
+        scheduler: clock,
+        notes: { note: (note) => this.#note(note) },
+      },
+      lastBatch: storage.wal.lastBatch,
+      serving: closedGate(appliedIndex, storage.commitFile.found),
+      readClocks: () => this.#readClocks(),
+      limits: { tickMs, electionTimeoutMs, quietTicks, ...limits.driver },
+      ...(trace === undefined ? {} : { trace }),
+    })
+    this.#tickLater()
+  }
+
+  /**
+   * Hands leadership to the connected voter with the longest log, which can take over soonest, and
+   * returns it. Null if this node does not lead or no voter is connected. With PBFT the next view
+   * determines the primary.
+   */
+  handOver(): NodeId | null {
+    const { role, leader, matchIndex, configuration } = this.driver.coreStatus
+    if (role !== 'leader' && role !== 'primary') return null
+    const { peers } = this.#setup
+    const connected = configuration.voters.filter((id) => id !== leader && peers.connected(id))
+    const matchOf = (id: NodeId) => matchIndex.get(id) ?? 0
+    const [successor = null] = connected.sort((a, b) => matchOf(b) - matchOf(a))
+    if (successor !== null) this.driver.transferLeadership(successor)
+    return successor
+  }
+
+  /**
+   * Hands leadership over. Calls back, perhaps at once, when another node leads, no candidate is
+   * left, or `msMax` have passed.
+   */
+  leave(msMax: number, done: () => void): void {
+    const { clock, peers, recovered } = this.#setup
+    const until = clock.now() + msMax
+    const look = (successor: NodeId | null): void => {
+      const { leader } = this.driver.coreStatus
+      const isLed = leader !== null && leader !== recovered.self.id
+      if (successor === null || isLed || this.#stopped || clock.now() >= until) return done()
+      clock.after(LOOK_MS, () => look(peers.connected(successor) ? successor : this.handOver()))
+    }
+    look(this.handOver())
+  }
+
+  /** After this, nothing is sent any more. */
+  stop(): void {
+    this.#stopped = true
+    this.driver.stop()
+    this.queue.stop()
+    this.transfer?.close()
+  }
+
+  readonly #tick = (): void => {
+    if (this.#stopped) return
+    const { storage, events } = this.#setup
+    const [now, time] = this.#readClocks()
+    this.driver.tick(now, time)
+    if (now - this.#appendedAt > QUIET_MS) storage.wal.mark()
+    storage.commitFile.tick(now)
+    events.ticked?.(now)
+    this.#tickLater()
+  }
+
+  #readClocks(): [now: number, time: number] {
+    const { clock, consensus } = this.#setup
+    const now = clock.now()
+    return [now, consensus.wallClock ? clock.wall() : now]
+  }
+
+  #tickLater(): void {
+    const { clock, timing } = this.#setup
+    clock.after(Math.max(timing.tickMs / 2, this.driver.nextTickAt - clock.now()), this.#tick)
+  }
+
+  #walPort(): WalPort {
+    const { clock, storage } = this.#setup
+    const { wal } = storage
+    return {
+      append: (batch, payload, about) => {
+        this.#appendedAt = clock.now()
+        wal.append(batch, payload, about)
+      },
+      sync: (done) => wal.sync(done),
+      release: (through) => {
+        wal.release(through)
+        this.#removeSnapshots(through)
+      },
+    }
+  }
+
+  /**
+   * The rule for deleting snapshots: one stays besides the newest, whose record may not be on disk
+   * yet. The same can be true of that one, so only what is at or below `released` is certain:
+   * 1. A sync hangs, and two releases wait for it.
+   * 2. A newer snapshot is written meanwhile, and its record waits for the next sync.
+   * 3. Both releases continue. The second must not delete the file that the log on disk names.
+   */
+  #removeSnapshots(released: Index): void {
+    const keepFrom = Math.min(this.#previousSnapshot, released)
+    this.#previousSnapshot = this.driver.coreStatus.snapshotIndex
+    // In the machine's order, because a Restore that is still waiting there needs its file.
+    this.queue.inOrder(() => this.snapshots.removeBelow(keepFrom))
+  }
+
+  #communicatorPort(): CommunicatorPort {
+    const { peers } = this.#setup
+    const { transfer } = this
+    if (transfer === null) return peers
+    return {
+      send: (to, message) => peers.send(to, message),
+      sendSnapshot: (to, snapshot, done) => peers.sendSnapshot(to, snapshot, done),
+      fetchSnapshot: (from, target, failed) => transfer.fetch(from, target, failed),
+    }
+  }
+
+  #note(note: Note): void {
+    const { events, recovered } = this.#setup
+    events.note(note)
+    // No member has what this disk lost, and without it this node cannot take part correctly.
+    if (note.event === 'repair-hopeless')
+      events.failed(
+        dataRefused(
+          `${recovered.damage ?? 'the log is damaged'}; no member has the missing entries; restore the cluster from a backup`,
+        ),
+      )
+  }
+}

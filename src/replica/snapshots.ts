@@ -1,0 +1,384 @@
+/**
+ * Moves a replica's snapshots between the machine, the peers and the disk. Nothing else in a running
+ * replica knows how they are stored.
+ */
+import { concat } from '../base/bytes.js'
+import type { CoreStatus, SnapshotMeta } from '../consensus/contract.js'
+import type { Index, NodeId } from '../consensus/ids.js'
+import { decodeSnapshotMeta, encodeSnapshotMeta } from '../consensus/raft/codec.js'
+import type { TargetFile } from '../state-transfer/fetcher.js'
+import type { OpenFile } from '../state-transfer/part-server.js'
+import type { Done, FileError } from '../wal/file-system.js'
+import { SNAPSHOT_CORRUPT } from '../wal/snapshot-reader.js'
+import type { Receiving, SnapshotStore } from '../wal/snapshot-store.js'
+import { DISK_FULL, damaged, fileFailed } from './errors.js'
+import type { Loaded } from './recovery.js'
+import type { Surroundings } from './surroundings.js'
+
+/** A snapshot on disk, ready to be sent. */
+export interface SnapshotSource {
+  /** Describes what it covers; not interpreted here. */
+  readonly meta: Uint8Array
+  readonly bytesTotal: number
+  /** Returns null if the file cannot be read. */
+  read(offset: number, length: number, done: (bytes: Uint8Array | null) => void): void
+  close(): void
+}
+
+/** Receives one snapshot. Chunks come in order and were checked. */
+export interface SnapshotSink {
+  /** The bytes are valid until `done` is called, and the next chunk comes after that. */
+  chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void
+  /**
+   * All bytes have arrived: verify and sync. Reports null when done, otherwise the reason for
+   * refusing it.
+   */
+  finish(done: (problem: string | null) => void): void
+  /**
+   * The sender has failed or sent invalid data: discard what was received. May be called while a
+   * chunk is processed, but not after `finish`.
+   */
+  abort(): void
+}
+
+/** The core that the snapshots belong to. */
+export interface SnapshotOwner {
+  status(): Pick<CoreStatus, 'commitIndex' | 'snapshotIndex' | 'isLogFull'>
+  /** A snapshot from a peer is on disk and verified. */
+  received(from: NodeId, snapshot: SnapshotMeta): void
+}
+
+export interface SnapshotLimits {
+  /**
+   * How much of a snapshot is written at once, which blocks the event loop for some milliseconds and
+   * takes several turns of it. The time counts as well, since keys that have changed after the last
+   * compaction are visited twice and written once.
+   */
+  readonly write: { readonly bytes: number; readonly ms: number }
+  /** The same while clients wait for the snapshot. */
+  readonly awaitedWrite: SnapshotLimits['write']
+  /** Pause before the next snapshot when there was no space. Each attempt fills the disk for a moment. */
+  readonly fullPauseMs: number
+  /** The same for a peer's snapshot. It is shorter than the time that the sender waits (`snapshotStallMs`). */
+  readonly fullPeerPauseMs: number
+}
+
+const SNAPSHOT_LIMITS: SnapshotLimits = {
+  write: { bytes: 256 * 1024, ms: 3 },
+  awaitedWrite: { bytes: 2 * 1024 * 1024, ms: 15 },
+  fullPauseMs: 10_000,
+  fullPeerPauseMs: 8_000,
+}
+
+const COVERED = 'everything in it is committed on this node already'
+
+interface SnapshotsSetup extends Surroundings {
+  readonly store: SnapshotStore
+  readonly owner: SnapshotOwner
+  /** A snapshot that has already been read and verified. It serves the first read. */
+  readonly loaded?: Loaded | null
+  readonly limits?: SnapshotLimits | undefined
+}
+
+export class Snapshots {
+  readonly #store: SnapshotStore
+  readonly #owner: SnapshotOwner
+  readonly #around: Surroundings
+  readonly #limits: SnapshotLimits
+  /** Indices of snapshots that are being written or received; each file has only one writer. */
+  readonly #writing = new Set<Index>()
+  #loaded: Loaded | null
+  /** The newest snapshot that is being received. */
+  #incoming: Sink | null = null
+  /** Earliest time at which the next snapshot from a peer may start. */
+  #receiveAgainAt = 0
+
+  constructor({ store, owner, loaded = null, limits, clock, log, events }: SnapshotsSetup) {
+    this.#store = store
+    this.#owner = owner
+    this.#around = { clock, log, events }
+    this.#limits = limits ?? SNAPSHOT_LIMITS
+    this.#loaded = loaded
+  }
+
+  /** How much of this node's own snapshot is complete, in bytes. */
+  get bytesWritten(): number {
+    return this.#store.bytesWritten
+  }
+
+  /** Missing bytes of the snapshot that a peer is sending, or null if none is. */
+  get bytesMissing(): number | null {
+    return this.#incoming?.bytesMissing ?? null
+  }
+
+  /** `done` receives the description with digest and size once it is on disk, or null if that failed. */
+  write(
+    snapshot: SnapshotMeta,
+    chunks: Iterator<Uint8Array>,
+    done: (written: SnapshotMeta | null) => void,
+  ): void {
+    const { clock, events } = this.#around
+    if (this.#writing.has(snapshot.index)) {
+      // Releases what was captured for this snapshot.
+      chunks.return?.()
+      return clock.soon(() => done(null))
+    }
+    this.#writing.add(snapshot.index)
+    const from = clock.now()
+    this.#store.write(snapshot.index, this.#joined(chunks), (error, file) => {
+      this.#writing.delete(snapshot.index)
+      // The node goes on without a snapshot. All members write theirs at the same entry, so a
+      // full disk would otherwise stop them all at once, and again after each start.
+      if (error !== null && DISK_FULL.has(error.code)) {
+        this.#logFull(error, 'no snapshot can be written, and the log keeps growing')
+        return clock.after(this.#limits.fullPauseMs, () => done(null))
+      }
+      if (file === null) {
+        this.#fail(error)
+        return done(null)
+      }
+      events.snapshotSaved?.(clock.now() - from)
+      done({ ...snapshot, digest: file.digest, bytes: file.bytes })
+    })
+  }
+
+  /** `done` receives the verified chunks, which can be iterated once. Without them the node stops. */
+  read(snapshot: SnapshotMeta, done: (chunks: Iterable<Uint8Array>) => void): void {
+    const loaded = this.#loaded
+    this.#loaded = null
+    if (loaded?.snapshot.digest === snapshot.digest)
+      return this.#around.clock.soon(() => done(this.#usedUp(loaded.chunks)))
+    this.#store.read(snapshot, (error, chunks) =>
+      chunks === null ? this.#fail(error) : done(this.#usedUp(chunks)),
+    )
+  }
+
+  removeBelow(index: Index): void {
+    this.#store.removeBelow(index, (error) => {
+      if (error !== null) this.#fail(error)
+    })
+  }
+
+  /** `done` receives null if the file cannot be read. */
+  openToSend(snapshot: SnapshotMeta, done: (source: SnapshotSource | null) => void): void {
+    this.openParts(snapshot.index, (file) => {
+      if (file === null) return done(null)
+      const { readAt: read, close } = file
+      done({ meta: encodeSnapshotMeta(snapshot), bytesTotal: snapshot.bytes, read, close })
+    })
+  }
+
+  /**
+   * Opens a snapshot to send parts of it. `done` receives null if it does not exist. This node goes
+   * on if it is damaged, because its own state is in memory.
+   */
+  openParts(index: Index, done: (file: OpenFile | null) => void): void {
+    const told = <T>(error: FileError | null, value: T | null): T | null => {
+      if (error !== null) this.#around.log.error({ code: error.code }, error.message)
+      return value
+    }
+    this.#store.openToSend(index, (error, reader) => {
+      if (reader === null) return done(told(error, reader))
+      done({
+        digest: reader.snapshot.digest,
+        bytes: reader.snapshot.bytes,
+        readAt: (offset, length, read) =>
+          reader.readAt(offset, length, (unread, bytes) => read(told(unread, bytes))),
+        close: () => reader.close(),
+      })
+    })
+  }
+
+  /** Returns where to write a snapshot that a leader sends whole, or the reason why it is refused. */
+  receive(from: NodeId, meta: Uint8Array, bytesTotal: number): SnapshotSink | string {
+    const snapshot = decodeSnapshotMeta(meta)
+    if (snapshot === null || snapshot.bytes !== bytesTotal) return 'malformed description'
+    // A file at or below the commit index could replace one of this node's own that has another
+    // digest.
+    const covered = (): boolean => snapshot.index <= this.#owner.status().commitIndex
+    if (covered()) return COVERED
+    if (this.#writing.has(snapshot.index)) return 'this node is already writing this snapshot'
+    this.#incoming = new Sink(
+      snapshot,
+      covered,
+      (opened) => this.openTarget(snapshot, opened),
+      () => this.#owner.received(from, snapshot),
+    )
+    return this.#incoming
+  }
+
+  /** Opens the file for a peer's snapshot. `done` receives null if that is not possible now. */
+  openTarget(target: SnapshotMeta, done: (file: TargetFile | null) => void): void {
+    const { clock } = this.#around
+    if (this.#writing.has(target.index)) return clock.soon(() => done(null))
+    this.#writing.add(target.index)
+    const opened: Done<Receiving> = (error, receiving) => {
+      if (receiving !== null) return done(this.#targetFile(receiving, target))
+      this.#writing.delete(target.index)
+      this.#unreceived(error)
+      done(null)
+    }
+    // Right after there was no space for a snapshot, it would take all that the log needs again.
+    const waitMs = this.#receiveAgainAt - clock.now()
+    if (waitMs <= 0) this.#store.receive(target.index, opened)
+    else clock.after(waitMs, () => this.#store.receive(target.index, opened))
+  }
+
+  #targetFile(receiving: Receiving, target: SnapshotMeta): TargetFile {
+    let isAborted = false
+    return {
+      write: (content, done) =>
+        receiving.write(content, (error) => {
+          // The file may have been closed during a write that a slow disk had not begun.
+          if (error !== null && !isAborted) this.#unreceived(error)
+          done(error === null)
+        }),
+      finish: (done) =>
+        receiving.finish(target, (error) => {
+          // Another content than was announced is no reason to stop.
+          if (error !== null && error.code !== 'DIGEST') this.#unreceived(error)
+          this.#writing.delete(target.index)
+          done(error === null)
+        }),
+      abort: () => {
+        isAborted = true
+        receiving.abort()
+        this.#writing.delete(target.index)
+      },
+    }
+  }
+
+  /** Without space for a peer's snapshot this node stays behind, but it still votes. */
+  #unreceived(error: FileError | null): void {
+    if (error === null || !DISK_FULL.has(error.code)) return this.#fail(error)
+    this.#receiveAgainAt = this.#around.clock.now() + this.#limits.fullPeerPauseMs
+    this.#logFull(error, 'this node cannot receive a snapshot and catch up')
+  }
+
+  #logFull({ code, path, message }: FileError, what: string): void {
+    this.#around.log.error(
+      { code },
+      `the disk is full: ${what}; free some space: ${path}: ${message}`,
+    )
+  }
+
+  /** A damaged snapshot that the log names needs an operator; after a disk error a restart may help. */
+  #fail(error: FileError | null): void {
+    const isDamaged = error?.code === SNAPSHOT_CORRUPT && error.operation === 'read'
+    this.#around.events.failed(isDamaged ? damaged(error.message, false) : fileFailed(error))
+  }
+
+  /**
+   * Yields the chunks and releases each one afterwards, so that a restored state does not need its
+   * memory twice.
+   */
+  *#usedUp(chunks: Uint8Array[]): Iterable<Uint8Array> {
+    chunks.reverse()
+    for (let chunk = chunks.pop(); chunk !== undefined; chunk = chunks.pop()) {
+      yield chunk
+      this.#around.events.restoring?.()
+    }
+  }
+
+  /**
+   * Joins chunks in a buffer, which is used again for the next ones. This is no generator, as one that
+   * was never started would not release what was captured.
+   */
+  #joined(source: Iterator<Uint8Array>): Iterable<Uint8Array> {
+    const { write, awaitedWrite } = this.#limits
+    let buffer = new Uint8Array(0)
+    let next: IteratorResult<Uint8Array> | null = null
+    const join = (): IteratorResult<Uint8Array> => {
+      next ??= source.next()
+      if (next.done === true) return next
+      const { bytes, ms } = this.#owner.status().isLogFull === true ? awaitedWrite : write
+      const isOver = this.#around.clock.slice(ms)
+      const length = Math.max(bytes, next.value.length)
+      if (buffer.length !== length) buffer = new Uint8Array(length)
+      let filled = 0
+      while (next.done !== true && filled + next.value.length <= length) {
+        buffer.set(next.value, filled)
+        filled += next.value.length
+        next = source.next()
+        if (isOver()) break
+      }
+      return { done: false, value: buffer.subarray(0, filled) }
+    }
+    const end = () => source.return?.() ?? { done: true, value: undefined }
+    return { [Symbol.iterator]: () => ({ next: join, return: end }) }
+  }
+}
+
+/**
+ * A snapshot that a leader sends whole. A chunk that arrives before the file is open has to wait, and
+ * the next one comes after that.
+ */
+class Sink implements SnapshotSink {
+  readonly #bytesTotal: number
+  readonly #isCovered: () => boolean
+  readonly #received: () => void
+  #file: TargetFile | null = null
+  #waiting: (() => void) | null = null
+  #bytes = 0
+  #isOver = false
+
+  constructor(
+    snapshot: SnapshotMeta,
+    isCovered: () => boolean,
+    open: (opened: (file: TargetFile | null) => void) => void,
+    received: () => void,
+  ) {
+    this.#bytesTotal = snapshot.bytes
+    this.#isCovered = isCovered
+    this.#received = received
+    open((file) => {
+      if (this.#isOver) return file?.abort()
+      this.#file = file
+      this.#isOver = file === null
+      this.#waiting?.()
+    })
+  }
+
+  /** Null if it has ended. */
+  get bytesMissing(): number | null {
+    return this.#isOver ? null : this.#bytesTotal - this.#bytes
+  }
+
+  chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void {
+    if (this.#isOver || offset !== this.#bytes) return done(false)
+    if (this.#file === null) {
+      const kept = concat([bytes])
+      this.#waiting = () => this.chunk(offset, kept, done)
+      return
+    }
+    this.#bytes += bytes.length
+    this.#file.write(bytes, done)
+  }
+
+  finish(done: (problem: string | null) => void): void {
+    if (this.#isOver) return done('the transfer was abandoned')
+    if (this.#file === null) {
+      this.#waiting = () => this.finish(done)
+      return
+    }
+    // By now this node may have written a snapshot of its own with this name, which the log
+    // refers to.
+    if (this.#isCovered()) {
+      this.abort()
+      return done(COVERED)
+    }
+    this.#isOver = true
+    this.#file.finish((ok) => {
+      if (ok) this.#received()
+      done(
+        ok ? null : 'what arrived is not the snapshot that was announced, or could not be stored',
+      )
+    })
+  }
+
+  abort(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.#file?.abort()
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Transfers state between PBFT replicas in parts that are verified one by one. Connects the fetcher
+ * and the part server with the snapshots on disk and the peers.
+ */
+import { EMPTY, fromHex, toHex } from '../base/bytes.js'
+import type { SnapshotMeta } from '../consensus/contract.js'
+import type { NodeId } from '../consensus/ids.js'
+import { Fetcher, type FetcherLimits } from '../state-transfer/fetcher.js'
+import { PartServer } from '../state-transfer/part-server.js'
+import type { Hashing } from '../state-transfer/tree.js'
+import type { SnapshotOwner, Snapshots } from './snapshots.js'
+import type { Peers, Surroundings } from './surroundings.js'
+
+interface StateTransferSetup extends Surroundings {
+  readonly peers: Pick<Peers, 'askPart' | 'leaveParts'>
+  readonly snapshots: Pick<Snapshots, 'openTarget' | 'openParts'>
+  readonly owner: SnapshotOwner
+  readonly parts: Hashing
+  readonly limits: FetcherLimits | undefined
+}
+
+export class StateTransfer {
+  readonly #around: Surroundings
+  readonly #partServer: PartServer
+  readonly #fetcher: Fetcher
+
+  constructor({ peers, snapshots, owner, parts, limits, ...around }: StateTransferSetup) {
+    const { clock } = around
+    this.#around = around
+    this.#partServer = new PartServer(
+      {
+        newest: () => owner.status().snapshotIndex,
+        open: (index, done) => snapshots.openParts(index, done),
+        soon: (task) => clock.soon(task),
+      },
+      parts,
+    )
+    this.#fetcher = new Fetcher(
+      {
+        own: (name, done) => this.#partServer.part(name, done),
+        openTarget: (target, done) => snapshots.openTarget(target, done),
+        ask: (from, snapshot, part) =>
+          peers.askPart(from, fromHex(snapshot) ?? EMPTY, fromHex(part) ?? EMPTY),
+        leave: (from) => peers.leaveParts(from),
+        received: (from, target) => owner.received(from, target),
+        after: (ms, task) => clock.after(ms, task),
+      },
+      parts,
+      limits,
+    )
+  }
+
+  /** Parts that came from peers, that came from this node's own snapshot, and that were wrong. */
+  get counts(): Readonly<Record<'fetched' | 'ours' | 'wrong', number>> {
+    return this.#fetcher.counts
+  }
+
+  fetch(from: NodeId, target: SnapshotMeta, failed: () => void): void {
+    const { log, events } = this.#around
+    this.#fetcher.fetch(from, target, (why) => {
+      log.warn({ from, why }, 'cannot get a snapshot from this peer')
+      events.note({ rule: 'state-transfer', event: `state-source-${why}`, peer: from })
+      failed()
+    })
+  }
+
+  /** A peer requests a part of a snapshot. `done` receives null if it is not available. */
+  asked(snapshot: Uint8Array, part: Uint8Array, done: (found: Uint8Array | null) => void): void {
+    this.#partServer.partOf(toHex(snapshot), toHex(part), done)
+  }
+
+  /** A peer's answer, not verified yet. */
+  answered(from: NodeId, part: Uint8Array, data: Uint8Array | null): void {
+    this.#fetcher.answered(from, toHex(part), data)
+  }
+
+  close(): void {
+    this.#fetcher.close()
+    this.#partServer.close()
+  }
+}

@@ -1,0 +1,205 @@
+/** Opens and closes what a replica keeps in its directory: the log, the commit mark and the snapshots. */
+import type { Hasher } from '../base/sha256.js'
+import type { Member, Self } from '../consensus/contract.js'
+import { type Hashing, TreeHasher } from '../state-transfer/tree.js'
+import type { Done, FileSystem } from '../wal/file-system.js'
+import { type Opened, openWal } from '../wal/open.js'
+import type { Damage } from '../wal/recovery.js'
+import { describe, type WalError } from '../wal/refusal.js'
+import type { Identity } from '../wal/segment-header.js'
+import { SnapshotStore, type SnapshotStoreOptions } from '../wal/snapshot-store.js'
+import type { Wal } from '../wal/wal.js'
+import { CommitFile } from './commit-file.js'
+import { EndingDisk } from './ending-disk.js'
+import { damaged, dataRefused, diskFailed, NodeError } from './errors.js'
+import type { Clock, Consensus, Surroundings } from './surroundings.js'
+
+/** Names in the directory. */
+export const WAL_FOLDER = 'wal'
+export const SNAPSHOT_FOLDER = 'snap'
+export const COMMIT_FILE = 'committed'
+
+export interface StorageSetup extends Pick<SnapshotStoreOptions, 'mayTake'> {
+  readonly disk: FileSystem
+  /** The same disk, if the log has a faster way to it. */
+  readonly logDisk?: FileSystem
+  readonly directory: string
+  readonly identity: Identity
+  /** The number of this start. */
+  readonly start: number
+  readonly segmentBytes: number
+  readonly newHasher: () => Hasher
+  /** Whether no other member may have a copy of the data. It decides on the advice in errors. */
+  readonly isAlone: boolean
+}
+
+export interface Storage<R> {
+  readonly wal: Pick<
+    Wal,
+    'append' | 'sync' | 'release' | 'mark' | 'close' | 'lastBatch' | 'counters'
+  >
+  readonly commitFile: CommitFile
+  readonly snapshots: SnapshotStore
+  readonly snapshotDisk: EndingDisk
+  /**
+   * The log's records in order, with a Lost record for each damaged part. Emptied once the replica
+   * runs.
+   */
+  readonly records: R[]
+  readonly damage: Damage | null
+  readonly isAlone: boolean
+}
+
+/** With parts, a snapshot's digest is the root of a hash tree, so that each can be verified on its own. */
+export function snapshotHasher(newHasher: () => Hasher, parts: Hashing | undefined): () => Hasher {
+  return parts === undefined ? newHasher : () => new TreeHasher(parts)
+}
+
+/** After an error all files are closed. */
+export function openStorage<M extends { readonly type: string }, R>(
+  setup: StorageSetup,
+  consensus: Consensus<M, R>,
+  around: Surroundings,
+  done: (storage: Storage<R> | NodeError) => void,
+): void {
+  const { disk, logDisk = disk, directory, identity, segmentBytes, newHasher, isAlone } = setup
+  const { clock, log, events } = around
+  const options = { identity, segmentBytes, newHasher, onFailure: walFailure(around) }
+  openWal(logDisk, `${directory}/${WAL_FOLDER}`, options, (error, opened) => {
+    if (opened === null) return done(walError(error, isAlone))
+    const { wal, cut, damage } = opened
+    if (cut !== null) {
+      log.warn({ cut }, 'the log ended in an unfinished write')
+      events.note({ rule: 'recovery', event: 'torn-tail-cut' })
+    }
+    // The log may already be preparing its next segment.
+    const giveUp = (reason: NodeError): void => wal.close(() => done(reason))
+    const records = decode(opened, consensus)
+    if (records instanceof NodeError) return giveUp(records)
+    const place = { path: `${directory}/${COMMIT_FILE}`, start: setup.start }
+    CommitFile.open(disk, place, events, (commitFile) => {
+      if (commitFile instanceof NodeError) return giveUp(commitFile)
+      const snapshotDisk = new EndingDisk(disk, clock)
+      openSnapshots(
+        { ...setup, disk: snapshotDisk },
+        consensus.parts,
+        clock,
+        (failed, snapshots) =>
+          snapshots === null
+            ? commitFile.close(() => giveUp(diskFailed(String(failed?.message))))
+            : done({ wal, commitFile, snapshots, snapshotDisk, records, damage, isAlone }),
+      )
+    })
+  })
+}
+
+/** Made apart from `openStorage`: the log keeps it, and with that scope it would keep all records too. */
+function walFailure({ events }: Surroundings): (error: WalError) => void {
+  return (error) => events.failed(walError(error, false))
+}
+
+function walError(error: WalError | null, isAlone: boolean): NodeError {
+  if (error?.refusal.code === 'WAL_CORRUPT' && isAlone)
+    return damaged(describe(error.refusal), true)
+  return (error?.refusal.code === 'WAL_IO' ? diskFailed : dataRefused)(String(error?.message))
+}
+
+function decode<M extends { readonly type: string }, R>(
+  opened: Opened,
+  { protocol }: Consensus<M, R>,
+): R[] | NodeError {
+  const records: R[] = []
+  for (const item of opened.records) {
+    if (item.kind === 'lost') {
+      const lost = protocol.lost(item.shape)
+      if (lost === null) return dataRefused(opened.damage?.error.message ?? 'the log is damaged')
+      records.push(lost)
+      continue
+    }
+    const { payload, file, offset } = item
+    const decoded = protocol.decodeRecords(payload)
+    if (decoded === null)
+      return dataRefused(
+        `${file} at byte ${offset}: an intact record that this version does not know; start the version that wrote it`,
+      )
+    records.push(...decoded)
+  }
+  return records
+}
+
+function openSnapshots(
+  { disk, directory, newHasher, mayTake }: StorageSetup,
+  parts: Hashing | undefined,
+  clock: Clock,
+  done: Done<SnapshotStore>,
+): void {
+  const folder = `${directory}/${SNAPSHOT_FOLDER}`
+  const store = new SnapshotStore(disk, folder, {
+    newHasher: snapshotHasher(newHasher, parts),
+    soon: (task) => clock.soon(task),
+    mayTake,
+  })
+  disk.mkdir(folder, (unmade) => {
+    if (unmade !== null) return done(unmade, null)
+    // Also makes the name of the commit mark's file durable.
+    disk.syncDirectory(directory, (unnamed) => {
+      if (unnamed !== null) return done(unnamed, null)
+      store.removeUnfinished((error) => done(error, error === null ? store : null))
+    })
+  })
+}
+
+/** Appends the first record, which is the same for all members, and calls back once it is on disk. */
+export function formLog<M extends { readonly type: string }, R>(
+  { wal, records }: Storage<R>,
+  { protocol, recover }: Consensus<M, R>,
+  { self, members }: { readonly self: Self; readonly members: readonly Member[] },
+  done: () => void,
+): void {
+  const record = protocol.bootstrap(members)
+  const empty = recover([], self).core.stateRecord()
+  const { core } = recover([record], self)
+  wal.append(wal.lastBatch + 1, protocol.encodeRecords([record]), {
+    lastIndex: protocol.lastIndexOf([record]),
+    shape: core.shape(),
+    stateRecord: () => protocol.encodeRecords([empty]),
+  })
+  records.splice(0, records.length, record)
+  wal.sync(() => done())
+}
+
+interface Grace {
+  /** With 0 the log is left as it is. */
+  readonly graceMs: number
+  readonly clock: Pick<Clock, 'after'>
+}
+
+/** Closes all files, and calls back when none is used any more. */
+export function closeStorage<R>(storage: Storage<R>, grace: Grace, done: () => void): void {
+  let open = 3
+  const closed = (): void => {
+    if (--open === 0) done()
+  }
+  storage.snapshotDisk.end(closed)
+  storage.commitFile.close(closed)
+  closeLog(storage.wal, grace, closed)
+}
+
+/**
+ * Syncs the log, marks it as complete and closes it. If that takes longer than `graceMs`, or never
+ * ends because the disk failed, the mark is omitted.
+ */
+export function closeLog(
+  wal: Storage<unknown>['wal'],
+  { graceMs, clock }: Grace,
+  done: () => void,
+): void {
+  let isClosing = false
+  const close = (): void => {
+    if (!isClosing) wal.close(done)
+    isClosing = true
+  }
+  if (graceMs === 0) return close()
+  clock.after(graceMs, close)
+  wal.sync(() => wal.mark(close))
+}

@@ -1,0 +1,57 @@
+/** The real session machine of a simulated node. The checkers see each of its states. */
+import type { Entry } from '../../consensus/contract.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { SessionMachine } from '../../machine/machine.js'
+import type { StateMachine } from '../../machine/state-machine.js'
+import type { Steps } from '../../machine/steps.js'
+import { PRODUCTION_LIMITS } from '../limits.js'
+import type { NodeContext } from '../node-context.js'
+import { isExpired } from '../sessions.js'
+
+interface MachineHost {
+  readonly id: NodeId
+  readonly index: number
+  readonly context: Pick<
+    NodeContext<never, unknown, unknown, never>,
+    'world' | 'swarm' | 'application' | 'checker' | 'effort' | 'refused' | 'answered'
+  >
+}
+
+export class ObservedMachine extends SessionMachine {
+  /** The replicated state machine inside it. */
+  readonly ledger: StateMachine
+  readonly #host: MachineHost
+
+  constructor(host: MachineHost, ledger: StateMachine = host.context.application.newMachine()) {
+    const { limits = PRODUCTION_LIMITS, sessionIdleMs } = host.context.swarm
+    super(ledger, { ...limits.machine, sessionIdleMsMax: sessionIdleMs })
+    this.ledger = ledger
+    this.#host = host
+  }
+
+  override *applyInSteps(entry: Entry): Steps<Uint8Array[]> {
+    const { id, index, context } = this.#host
+    context.checker.applying(id, entry)
+    const answers = yield* super.applyInSteps(entry)
+    context.world.mark(1, index, entry.index)
+    context.checker.applied(id, entry, this.fullHash())
+    entry.requests.forEach((request, i) => {
+      if (isExpired(answers[i]) && this.mayUse(request)) context.refused(id, request)
+    })
+    context.answered(id, entry, answers)
+    context.application.inspect?.(id, this.ledger)
+    return answers
+  }
+
+  override snapshot(): IterableIterator<Uint8Array> {
+    this.#host.context.effort.writeSnapshot()
+    return super.snapshot()
+  }
+
+  override *restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void> {
+    const { id, context } = this.#host
+    yield* super.restoreInSteps(chunks)
+    context.checker.restored(id, this.appliedIndex, this.fullHash())
+    context.application.inspect?.(id, this.ledger)
+  }
+}

@@ -1,0 +1,63 @@
+/** Carries a snapshot from the source of one replica to the sink of another, as their communicators do. */
+import type { SnapshotMeta } from '../consensus/contract.js'
+import type { Index, NodeId } from '../consensus/ids.js'
+import type { Snapshots } from '../replica/snapshots.js'
+
+const CHUNKS = 3
+
+export interface SentSnapshot {
+  readonly index: Index
+  readonly meta: Uint8Array
+  readonly bytesTotal: number
+  /** The last ones are missing if the connection was cut. */
+  readonly chunks: readonly Uint8Array[]
+}
+
+/** `done` receives null if the file cannot be read. */
+export function readSnapshot(
+  snapshots: Snapshots,
+  snapshot: SnapshotMeta,
+  done: (sent: SentSnapshot | null) => void,
+): void {
+  snapshots.openToSend(snapshot, (source) => {
+    if (source === null) return done(null)
+    const { meta, bytesTotal } = source
+    const chunks: Uint8Array[] = []
+    const end = (sent: SentSnapshot | null): void => {
+      source.close()
+      done(sent)
+    }
+    const next = (at: number): void => {
+      if (at >= bytesTotal) return end({ index: snapshot.index, meta, bytesTotal, chunks })
+      source.read(at, Math.min(Math.ceil(bytesTotal / CHUNKS), bytesTotal - at), (bytes) => {
+        if (bytes === null || bytes.length === 0) return end(null)
+        chunks.push(bytes)
+        next(at + bytes.length)
+      })
+    }
+    next(0)
+  })
+}
+
+/** `done` tells whether the snapshot is on disk. */
+export function storeSnapshot(
+  snapshots: Snapshots,
+  from: NodeId,
+  { meta, bytesTotal, chunks }: SentSnapshot,
+  done: (isDelivered: boolean) => void,
+): void {
+  const sink = snapshots.receive(from, meta, bytesTotal)
+  if (typeof sink === 'string') return done(false)
+  const abort = (): void => {
+    sink.abort()
+    done(false)
+  }
+  const next = (number: number, at: number): void => {
+    const chunk = chunks[number]
+    if (chunk !== undefined)
+      sink.chunk(at, chunk, (ok) => (ok ? next(number + 1, at + chunk.length) : abort()))
+    else if (at < bytesTotal) abort()
+    else sink.finish((problem) => done(problem === null))
+  }
+  next(0, 0)
+}

@@ -1,0 +1,157 @@
+import { describe, expect, it } from 'vitest'
+import { Counter } from '../../../examples/counter/counter.js'
+import { SILENT } from '../../../src/base/log.js'
+import type { CoreStatus, Effect, Input } from '../../../src/consensus/contract.js'
+import {
+  DEFAULT_OPTIONS,
+  type Message,
+  raft,
+  type WalRecord,
+} from '../../../src/consensus/raft/index.js'
+import { SessionMachine } from '../../../src/machine/machine.js'
+import { nativeHasher } from '../../../src/node/storage.js'
+import { Replica } from '../../../src/replica/replica.js'
+import { openStorage, type Storage } from '../../../src/replica/storage.js'
+import type { Consensus } from '../../../src/replica/surroundings.js'
+import { snapshotIndex, snapshotName } from '../../../src/wal/snapshot-file.js'
+import { meta } from '../../support/raft-life.js'
+import { simulatedSurroundings } from '../../support/surroundings.js'
+
+const consensus: Consensus<Message, WalRecord> = {
+  protocol: raft,
+  recover: (records, self) => raft.recover(records, self, DEFAULT_OPTIONS),
+  wallClock: false,
+}
+
+/** A replica around a core whose status and effects the test decides. n2 is down, and n3 has most of the log. */
+function rig(first: Partial<CoreStatus>) {
+  const t = simulatedSurroundings()
+  const self = { id: 'n1', seed: 1, incarnation: 1 }
+  const members = ['n1', 'n2', 'n3', 'n4'].map((id) => ({ id, uid: id }))
+  const { core: real } = consensus.recover([raft.bootstrap(members)], self)
+  const matchIndex = new Map(Object.entries({ n2: 9, n3: 8, n4: 7 }))
+  let status: CoreStatus = { ...real.status(), matchIndex, ...first }
+  const inputs: Input<Message>[] = []
+  const effects: Effect<Message, WalRecord>[] = []
+  const core = {
+    status: () => status,
+    step: (input: Input<Message>) => {
+      inputs.push(input)
+      return effects.splice(0)
+    },
+    stateRecord: () => real.stateRecord(),
+    shape: () => real.shape(),
+  }
+  const opened: unknown[] = []
+  const identity = { clusterId: 'c', nodeId: 'n1', uid: 'n1' }
+  const place = { disk: t.disk, directory: 'd', identity, start: 1, isAlone: false }
+  const setup = { ...place, segmentBytes: 4_096, newHasher: nativeHasher }
+  openStorage(setup, consensus, t.around, (storage) => opened.push(storage))
+  t.run()
+  const connected = new Set(['n3', 'n4'])
+  const nothing = () => {}
+  const replica = new Replica({
+    ...{ ...t.around, log: SILENT, consensus, limits: {} },
+    storage: opened[0] as Storage<WalRecord>,
+    recovered: { core, effects: [], self, loaded: null, damage: null },
+    machine: new SessionMachine(new Counter()),
+    peers: {
+      connected: (id) => connected.has(id),
+      ...{ send: nothing, sendSnapshot: nothing, askPart: nothing, leaveParts: nothing },
+    },
+    timing: { tickMs: 20, heartbeatMs: 20, electionTimeoutMs: 1_000 },
+  })
+  /** Has the core's next step end with this status and these effects. */
+  const step = (changed: Partial<CoreStatus>, ...more: Effect<Message, WalRecord>[]) => {
+    status = { ...status, ...changed }
+    effects.push(...more)
+    t.run()
+  }
+  const successors = () =>
+    inputs.flatMap((input) => (input.type === 'TransferLeadership' ? [input.to] : []))
+  return { ...t, replica, storage: opened[0] as Storage<WalRecord>, connected, step, successors }
+}
+
+describe('a leader that leaves', () => {
+  function leaving(msMax = 60_000) {
+    const t = rig({ role: 'leader', leader: 'n1' })
+    const state = { hasLeft: false }
+    t.replica.leave(msMax, () => {
+      state.hasLeft = true
+    })
+    t.run()
+    return { ...t, state }
+  }
+
+  it('hands over to the connected voter with the longest log, and waits until another node leads', () => {
+    const { successors, step, state } = leaving()
+    expect(successors()).toEqual(['n3'])
+    step({ role: 'follower', leader: null })
+    expect(state.hasLeft).toBe(false)
+    step({ leader: 'n3' })
+    expect(state.hasLeft).toBe(true)
+  })
+
+  it('turns to another node if its successor fails, and stops if there is none', () => {
+    const { successors, connected, run, state } = leaving()
+    connected.delete('n3')
+    run()
+    expect([successors(), state.hasLeft]).toEqual([['n3', 'n4'], false])
+    connected.delete('n4')
+    run()
+    expect(state.hasLeft).toBe(true)
+  })
+
+  it('waits for a limited time', () => {
+    expect(leaving(50).state.hasLeft).toBe(true)
+  })
+})
+
+describe('snapshot files', () => {
+  function withFiles(newest: number) {
+    const t = rig({ snapshotIndex: newest })
+    for (const index of [4, 8, 16])
+      t.disk.overwrite(`d/snap/${snapshotName(index)}`, Uint8Array.of(1))
+    const release = (snapshot: number, through: number) => {
+      t.step({ snapshotIndex: snapshot }, { type: 'Release', through })
+      return t.disk.paths().flatMap((path) => snapshotIndex(path.slice('d/snap/'.length)) ?? [])
+    }
+    return release
+  }
+
+  /**
+   * 1. A disk hangs in a sync, and two releases wait for it. 2. A newer snapshot is written meanwhile, and its
+   * record waits for the next sync. 3. Both releases continue.
+   */
+  it('stay while the log on disk may name them', () => {
+    const release = withFiles(0)
+    expect(release(8, 8)).toEqual([4, 8, 16])
+    expect(release(16, 8)).toEqual([8, 16])
+    expect(release(16, 8)).toEqual([8, 16])
+    expect(release(16, 16)).toEqual([16])
+  })
+
+  it('stay until a Restore that waits for the machine has read them', () => {
+    const t = rig({ snapshotIndex: 16 })
+    const restores: Effect<Message, WalRecord>[] = []
+    for (const index of [4, 8, 16]) {
+      t.storage.snapshots.write(index, new SessionMachine(new Counter()).snapshot(), (_, file) =>
+        restores.push({ type: 'Restore', snapshot: { ...meta(index, 1), ...file } }),
+      )
+      t.run()
+    }
+    t.step({}, ...restores, { type: 'Release', through: 16 })
+    expect(t.failures).toEqual([])
+    expect(t.disk.paths().filter((path) => path.endsWith('.snap'))).toEqual([
+      `d/snap/${snapshotName(16)}`,
+    ])
+  })
+
+  /**
+   * 1. A node is restarted once a week, and takes one snapshot in that time. 2. Each is as large as the store, so in
+   * the end they fill the disk.
+   */
+  it('of earlier starts are deleted after the first new one', () => {
+    expect(withFiles(8)(16, 12)).toEqual([8, 16])
+  })
+})
