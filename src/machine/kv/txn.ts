@@ -24,6 +24,12 @@ import type { Store } from './store.js'
 import { walk } from './walk.js'
 import { checkTxnPutState, runDeleteRange, runPut } from './writes.js'
 
+/**
+ * A transaction with so many operations is a step of its own. One entry may hold thousands of Puts
+ * otherwise, and all parts of the store's map grow at about the same number of keys.
+ */
+const STEP_OPERATIONS_MIN = 32
+
 /** A transaction with its chosen branches. */
 interface Plan {
   readonly type: 'Txn'
@@ -51,7 +57,9 @@ export function* runTxn(
   const error = checkPuts(store, plan, { from: null }) ?? checkRanges(store, plan)
   if (error !== null) return error
   if (!(yield* answerFits(store, plan.steps, revision))) return KV_ERRORS.answerTooLarge
-  if (operationsOf(plan) > 1) store.counts.txns++
+  const operations = operationsOf(plan)
+  if (operations > 1) store.counts.txns++
+  if (operations >= STEP_OPERATIONS_MIN) yield
   const responses = yield* run(store, plan, readAt)
   const { succeeded } = plan
   return sized({ type: 'Txn', revision: readAt ?? store.visibleRevision, succeeded, responses })
