@@ -98,8 +98,8 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
       peerOf: (sender, to) => this.#peerOf(sender, to),
     })
     this.protocolChecker = sim.newChecker()
-    // Runs after the callback of the restored machine.
-    const checker = new ClusterChecker((id) => world.after(0, () => this.#checkRestored(id)))
+    // Runs after the callback of the restored machine, and before a turn proposes further requests.
+    const checker = new ClusterChecker((id) => world.atEndOfEvent(() => this.#checkRestored(id)))
     const appended = new AppendedRequests()
     const shown = this.#shown
     const members: Member[] = []

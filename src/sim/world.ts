@@ -20,6 +20,7 @@ export class World {
   #order = 0
   /** A binary heap with the earliest event first. */
   readonly #heap: WorldEvent[] = []
+  readonly #atEnd: (() => void)[] = []
   #hash = 0x811c9dc5
   #events = 0
   /** Receives a description of each event, for people who replay a seed. */
@@ -62,6 +63,11 @@ export class World {
     this.#push({ at: this.#now + Math.round(ms * 1_024) / 1_024, order: this.#order++, run })
   }
 
+  /** Runs a check at the end of the current event, before others of the same time. */
+  atEndOfEvent(check: () => void): void {
+    this.#atEnd.push(check)
+  }
+
   /** Runs the next event. Returns false if there is none. */
   step(): boolean {
     const event = this.#pop()
@@ -69,6 +75,7 @@ export class World {
     this.#now = event.at
     this.#events++
     event.run()
+    while (this.#atEnd.length > 0) this.#atEnd.shift()?.()
     return true
   }
 
