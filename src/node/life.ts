@@ -50,8 +50,8 @@ export class Life {
         }, ms)
         this.#timers.add(timer)
       },
-      soon: setImmediate,
-      work: queueMicrotask,
+      soon: (task) => void setImmediate(task),
+      work: (task) => queueMicrotask(task),
       slice: (ms) => {
         const until = performance.now() + ms
         return () => performance.now() > until
