@@ -168,6 +168,7 @@ export const pbftSim: PbftSim = {
   newByzantine: pbftByzantine,
   liarsMax: faultsMax,
   sceptical: true,
+  isMute: ({ state }) => state.mute,
   marks: PBFT_MARKS,
   // A Status to each other replica, and the answers. A replica that left its view alone is sent the
   // NEW-VIEW again.

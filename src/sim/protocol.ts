@@ -55,6 +55,8 @@ export interface SimProtocol<
   newByzantine?(kind: BehaviourName, about: ByzantineSetup): SimByzantine<M, R, C>
   /** Number of faulty nodes that the protocol tolerates. */
   liarsMax?(n: number): number
+  /** Whether the core does not vote, because it may have forgotten its promises. */
+  isMute?(core: C): boolean
   /** Whether clients compare the answers of several replicas, as they do not trust a single one. */
   readonly sceptical?: boolean
   /** Descriptions of the situations that its checker counts. */

@@ -14,7 +14,7 @@ import type {
 import type { NodeId } from '../../consensus/ids.js'
 import { lineTrace } from '../../driver/trace.js'
 import { PartRequest, PartResponse } from '../../gen/quorate/peer/v1/peer.js'
-import { NodeError } from '../../replica/errors.js'
+import { dataRefused, NodeError } from '../../replica/errors.js'
 import { type Recovered, recover } from '../../replica/recovery.js'
 import { Replica, type ReplicaSetup } from '../../replica/replica.js'
 import { closeStorage, formLog, type Storage } from '../../replica/storage.js'
@@ -149,7 +149,12 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     const { id, context, disk, moments } = this.#host
     const { world, swarm } = context
     const { core } = recovered
-    check(!disk.hasLostEnd, 'lost-end', () => `${id} starts with a log that has lost its end`)
+    if (disk.hasLostEnd) {
+      // Other damage has made it mute, so what it has forgotten does no harm. It gets its own disk back.
+      const isMute = context.sim.isMute?.(core) === true
+      check(isMute, 'lost-end', () => `${id} starts with a log that has lost its end`)
+      return this.#fail(dataRefused('it is mute, and its log has lost its end'))
+    }
     context.checker.started(id, core.status())
     moments.started(core.status())
     context.announce(id)
