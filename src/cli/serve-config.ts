@@ -15,6 +15,7 @@ import {
   type ListenAddress,
   type NodeConfig,
   type NodeLimits,
+  RECORDER_BYTES,
   STATE_CHECK_MS,
   type UsersConfig,
 } from '../node/config.js'
@@ -252,6 +253,7 @@ function limitsOf(values: Values, where: (name: string) => string): NodeConfig['
     ...DEFAULT_LIMITS,
     ...{ snapshotEntries, keepEntries, quotaBytes, autoCompaction, watchProgressMs },
     connectionsMax: values['max-client-connections'] ?? DEFAULT_LIMITS.connectionsMax,
+    recorderBytes: values['recorder-bytes'] ?? RECORDER_BYTES,
     // As in etcd, 0 means the default.
     streamsPerConnectionMax:
       values['max-concurrent-streams'] || DEFAULT_LIMITS.streamsPerConnectionMax,

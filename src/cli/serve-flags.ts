@@ -340,6 +340,12 @@ export const SERVE_FLAGS: readonly ServeFlag[] = [
     shownDefault: '1m',
   },
   {
+    name: 'recorder-bytes',
+    argument: 'bytes',
+    description: 'memory for the recording of incidents; 0: none are recorded',
+    shownDefault: '16777216',
+  },
+  {
     name: 'host-whitelist',
     heading: 'HTTP/1.1 and other options:',
     argument: 'names',

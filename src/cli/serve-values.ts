@@ -1,5 +1,6 @@
 /** Validates the value of each flag. serve-config.ts checks combinations of flags. */
 import { isNodeId } from '../consensus/ids.js'
+import { isRecorderSize, RECORDER_BYTES_MAX, RECORDER_BYTES_MIN } from '../node/config.js'
 import { CIPHER_SUITES, ciphersOf, TLS_VERSIONS } from '../rpc/tls/ciphers.js'
 import { usageError } from './errors.js'
 import { isEtcdFlag, judge, plainName } from './etcd-flags.js'
@@ -115,6 +116,15 @@ const checkTime: Reader<number> = (given) => {
   return refused('a time from 1s, such as 5m, or 0 for never', duration)
 }
 
+const recorderBytes: Reader<number> = (given) => {
+  const parsed = whole(0, RECORDER_BYTES_MAX, 'bytes')(given)
+  if ('value' in parsed && isRecorderSize(parsed.value)) return parsed
+  return refused(
+    `0, or a number of bytes from ${RECORDER_BYTES_MIN} to ${RECORDER_BYTES_MAX}`,
+    given,
+  )
+}
+
 const retention: Reader<string> = (given) =>
   typeof given === 'object' ? refused('a time or a number', given) : { value: String(given) }
 
@@ -183,6 +193,7 @@ const READERS = {
   'auto-compaction-retention': retention,
   'watch-progress-notify-interval': interval,
   'corrupt-check-time': checkTime,
+  'recorder-bytes': recorderBytes,
   'host-whitelist': list,
   cors: list,
   dashboard: choice(['off', 'read', 'write']),

@@ -216,6 +216,21 @@ export interface NodeLimits {
   readonly connectionsMax: number | null
   /** Maximum number of concurrent calls per connection. Further ones wait at the client. */
   readonly streamsPerConnectionMax: number
+  /**
+   * Memory for the latest inputs of the core, from which incidents are written: 64 KiB to 128 MiB,
+   * or 0 for no recorder. Default: 16 MiB.
+   */
+  readonly recorderBytes?: number
+}
+
+export const RECORDER_BYTES = 16 * 1024 * 1024
+export const RECORDER_BYTES_MIN = 64 * 1024
+/** Two such recordings fit into the space that a node's incidents may take on disk. */
+export const RECORDER_BYTES_MAX = 128 * 1024 * 1024
+
+export function isRecorderSize(bytes: number): boolean {
+  if (bytes === 0) return true
+  return Number.isInteger(bytes) && bytes >= RECORDER_BYTES_MIN && bytes <= RECORDER_BYTES_MAX
 }
 
 /** Whether the cluster has no other member that could have a copy of the data. */
@@ -245,4 +260,5 @@ export const DEFAULT_LIMITS: NodeLimits = {
   watchProgressMs: 10 * 60_000,
   connectionsMax: null,
   streamsPerConnectionMax: 1_024,
+  recorderBytes: RECORDER_BYTES,
 }

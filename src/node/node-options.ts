@@ -10,8 +10,11 @@ import {
   DEFAULT_HTTP,
   DEFAULT_LIMITS,
   DEFAULT_TIMING,
+  isRecorderSize,
   type NodeConfig,
   type NodeLimits,
+  RECORDER_BYTES_MAX,
+  RECORDER_BYTES_MIN,
   type Timing,
 } from './config.js'
 import { type PbftFiles, readKeys } from './key-files.js'
@@ -179,7 +182,11 @@ function protocolOf({ protocol = 'raft', pbft }: NodeOptions): ProtocolName {
 
 function limitsOf(options: NodeOptions): NodeLimits {
   const limits = withDefaults(DEFAULT_LIMITS, options.limits)
-  const { requestBytesMax } = limits
+  const { requestBytesMax, recorderBytes = 0 } = limits
+  if (!isRecorderSize(recorderBytes))
+    throw usage(
+      `limits.recorderBytes: expected 0, or ${RECORDER_BYTES_MIN} to ${RECORDER_BYTES_MAX}, got ${recorderBytes}`,
+    )
   if (!(requestBytesMax >= 1 && requestBytesMax <= REQUEST_BYTES_MAX))
     throw usage(
       `limits.requestBytesMax: expected 1 to ${REQUEST_BYTES_MAX}, got ${requestBytesMax}: a larger one reaches no peer`,
