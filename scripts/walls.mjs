@@ -38,6 +38,8 @@ const FLOORS = [
   ['server', 7],
   ['node/file-system.ts', 7.5],
   ['node/small-file.ts', 7.6],
+  ['node/directory-lock.ts', 7.65],
+  ['node/disk.ts', 7.7],
   ['node', 8],
   ['gateway', 8.5],
   ['restore', 8.5],

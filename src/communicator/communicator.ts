@@ -47,7 +47,7 @@ export class Communicator implements CommunicatorPort {
 
   constructor(options: CommunicatorOptions) {
     const random = seededRandom(options.seed)
-    const { tls } = options
+    const { tls, network } = options
     this.#host = {
       identity: options.identity,
       limits: { ...COMMUNICATOR_LIMITS, ...options.limits },
@@ -64,7 +64,10 @@ export class Communicator implements CommunicatorPort {
       log: new ChangeLog(options.log),
       options,
       connect: ({ id, endpoint }, limits) =>
-        connect(endpoint, limits, tls === undefined ? {} : { tls: tlsTo(options, tls, id) }),
+        connect(endpoint, limits, {
+          ...(network === undefined ? {} : { network }),
+          ...(tls === undefined ? {} : { tls: tlsTo(options, tls, id) }),
+        }),
       bootstrap: options.bootstrap,
       formed: options.formed,
       readable: new Map(),

@@ -4,6 +4,7 @@ import type { Features } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { Hashing } from '../crypto/ports.js'
 import type { SnapshotSink, SnapshotSource } from '../replica/snapshots.js'
+import type { Network } from '../rpc/byte-stream.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 
 /** How this node identifies itself to its peers. */
@@ -82,6 +83,8 @@ export interface CommunicatorOptions {
   readonly clusterToken?: string
   /** For peers with an `https://` endpoint. */
   readonly tls?: ClientTls
+  /** Default: sockets. */
+  readonly network?: Network
   /** For jitter and injected faults; new at each start. */
   readonly seed: number
   /** Sent in every handshake; replaced by `setBootstrap`. */

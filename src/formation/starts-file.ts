@@ -4,11 +4,10 @@
  * so one small sync is cheap.
  */
 
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { EMPTY, fromHex, toHex } from '../base/bytes.js'
 import { systemCode } from '../base/error-code.js'
-import { replaceFileSync } from '../node/small-file.js'
+import { type Disk, realDisk } from '../node/disk.js'
 import { DISK_FULL, dataRefused, diskFailed } from '../replica/errors.js'
 import { isPossibleStart, type SealedStart, StartsMet, type StartVerdict } from './member-starts.js'
 
@@ -18,9 +17,11 @@ const FORMAT = 2
 
 export class StartsFile {
   readonly #folder: string
+  readonly #disk: Disk
   readonly #met: StartsMet<SealedStart>
 
-  private constructor(folder: string, met: StartsMet<SealedStart>) {
+  private constructor(folder: string, disk: Disk, met: StartsMet<SealedStart>) {
+    this.#disk = disk
     this.#folder = folder
     this.#met = met
   }
@@ -29,8 +30,13 @@ export class StartsFile {
    * Opens the file. Starts for which `isSigned` is false are left out, such as those without a
    * valid signature. Throws NodeError if the file is damaged.
    */
-  static open(folder: string, isSigned: (start: SealedStart) => boolean): StartsFile {
-    return new StartsFile(folder, new StartsMet(read(join(folder, FILE)).filter(isSigned)))
+  static open(
+    folder: string,
+    isSigned: (start: SealedStart) => boolean,
+    disk: Disk = realDisk,
+  ): StartsFile {
+    const met = read(disk, join(folder, FILE)).filter(isSigned)
+    return new StartsFile(folder, disk, new StartsMet(met))
   }
 
   get all(): readonly SealedStart[] {
@@ -59,7 +65,7 @@ export class StartsFile {
     try {
       const met = starts.map(({ seal, ...start }) => ({ ...start, seal: toHex(seal) }))
       const text = `${JSON.stringify({ format: FORMAT, met }, null, 2)}\n`
-      replaceFileSync(file, text)
+      this.#disk.replaceNow(file, text)
       return true
     } catch (error) {
       if (DISK_FULL.has(systemCode(error) ?? '')) return false
@@ -68,10 +74,10 @@ export class StartsFile {
   }
 }
 
-function read(file: string): SealedStart[] {
+function read(disk: Disk, file: string): SealedStart[] {
   let text: string
   try {
-    text = readFileSync(file, 'utf8')
+    text = disk.readNow(file)
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return []
     throw diskFailed(`${file} cannot be read: ${String(error)}`)

@@ -111,7 +111,7 @@ export class ConfigurationFollower {
     this.#writing = this.#writing
       .then(async () => {
         // If it fails, the next start finds its peers by the previous list, and the rest in the log.
-        if (!(await writeMembers(dataDir.path, content)))
+        if (!(await writeMembers(dataDir.path, content, dataDir.disk)))
           log.warn({}, 'the disk is full: the list of members is not saved')
       })
       .catch(life.fail)

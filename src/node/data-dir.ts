@@ -6,8 +6,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { mkdir, readFile, rm, stat } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { systemCode } from '../base/error-code.js'
 import {
   FEATURES,
@@ -21,8 +20,8 @@ import {
 import type { ProtocolName } from '../protocols.js'
 import { dataRefused, diskFailed } from '../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../wal/refusal.js'
-import { DirectoryLock } from './directory-lock.js'
-import { onDisk, replaceFile, syncDirectory } from './small-file.js'
+import { type Disk, type Lock, realDisk } from './disk.js'
+import { onDisk } from './small-file.js'
 
 const FORMAT = 1
 export const IDENTITY_FILE = 'node.json'
@@ -74,12 +73,14 @@ export function clusterOf({ clusterId, newCluster }: DataDirIdentity): string {
 
 export class DataDir {
   readonly path: string
-  readonly #lock: DirectoryLock
+  readonly disk: Disk
+  readonly #lock: Lock
   #identity: DataDirIdentity
   /** The most recent write of `node.json`. */
   #writing: Promise<void> = Promise.resolve()
 
-  private constructor(path: string, lock: DirectoryLock, identity: DataDirIdentity) {
+  private constructor(path: string, disk: Disk, lock: Lock, identity: DataDirIdentity) {
+    this.disk = disk
     this.path = path
     this.#lock = lock
     this.#identity = identity
@@ -89,23 +90,28 @@ export class DataDir {
    * Opens the directory and creates it if necessary. Throws NodeError if it is in use, belongs to
    * another node, needs a later release or cannot be written.
    */
-  static async open(path: string, owner: Owner, ofNew = randomMark()): Promise<DataDir> {
-    await onDisk(path, () => makeDirectory(path))
-    const lock = await DirectoryLock.take(path)
+  static async open(
+    path: string,
+    owner: Owner,
+    ofNew = randomMark(),
+    disk: Disk = realDisk,
+  ): Promise<DataDir> {
+    await onDisk(path, () => disk.makeDirectory(path))
+    const lock = await disk.lock(path)
     try {
-      const found = await readIdentity(path)
+      const found = await readIdentity(disk, path)
       if (found !== null) {
         checkOwner(path, found, owner)
         if (found.refused !== undefined) throw dataRefused(found.refused)
         // Recorded before any message is sent, because the other members remember the number
         // (formation/member-starts.ts).
         const started = { ...found, starts: found.starts + 1 }
-        await writeIdentity(path, started)
-        return new DataDir(path, lock, started)
+        await writeIdentity(disk, path, started)
+        return new DataDir(path, disk, lock, started)
       }
       const fresh = { ...owner, ...ofNew, formed: false, starts: 1, features: NO_FEATURES }
-      await writeIdentity(path, fresh)
-      return new DataDir(path, lock, fresh)
+      await writeIdentity(disk, path, fresh)
+      return new DataDir(path, disk, lock, fresh)
     } catch (error) {
       await lock.release()
       throw error
@@ -154,11 +160,12 @@ export class DataDir {
   async uncount(): Promise<void> {
     const starts = this.#identity.starts - 1
     if (starts === 0) {
-      if (!(await exists(this.file('wal')))) await rm(this.file(IDENTITY_FILE))
+      if (!(await this.disk.exists(this.file('wal'))))
+        await this.disk.remove(this.file(IDENTITY_FILE))
       return
     }
     this.#identity = { ...this.#identity, starts }
-    this.#writing = writeIdentity(this.path, this.#identity)
+    this.#writing = writeIdentity(this.disk, this.path, this.#identity)
     await this.#writing
   }
 
@@ -181,7 +188,7 @@ export class DataDir {
   #writeBehind(): Promise<void> {
     this.#writing = this.#writing
       .catch(() => {})
-      .then(() => writeIdentity(this.path, this.#identity))
+      .then(() => writeIdentity(this.disk, this.path, this.#identity))
     return this.#writing
   }
 
@@ -196,41 +203,22 @@ export class DataDir {
 }
 
 /** Whether a node has used this directory before. */
-export async function isDataDir(path: string): Promise<boolean> {
-  return (await exists(join(path, IDENTITY_FILE))) || (await exists(join(path, 'wal')))
-}
-
-/**
- * Creates the directory and its missing parents. Each name is synced in its parent, because a power
- * loss could otherwise remove the directory with everything in it. (Node's recursive mkdir never
- * returns if a parent exists in which nothing can be created, such as /proc.)
- */
-export async function makeDirectory(path: string): Promise<void> {
-  const parent = dirname(path)
-  try {
-    await mkdir(path, { mode: 0o700 })
-  } catch (error) {
-    const code = systemCode(error)
-    if (code === 'EEXIST') return
-    if (code !== 'ENOENT' || parent === path) throw error
-    await makeDirectory(parent)
-    await mkdir(path, { mode: 0o700 })
-  }
-  await syncDirectory(parent)
+export async function isDataDir(path: string, disk: Disk = realDisk): Promise<boolean> {
+  return (await disk.exists(join(path, IDENTITY_FILE))) || (await disk.exists(join(path, 'wal')))
 }
 
 function randomMark(): Mark {
   return { uid: randomBytes(16).toString('hex') }
 }
 
-async function readIdentity(path: string): Promise<DataDirIdentity | null> {
+async function readIdentity(disk: Disk, path: string): Promise<DataDirIdentity | null> {
   const file = join(path, IDENTITY_FILE)
   let text: string
   try {
-    text = await readFile(file, 'utf8')
+    text = await disk.read(file)
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw diskFailed(`${file} cannot be read: ${textOf(error)}`)
-    if (await exists(join(path, 'wal')))
+    if (await disk.exists(join(path, 'wal')))
       throw dataRefused(`${path} has a log but no ${IDENTITY_FILE}. ${REPLACE_OR_RESTORE}`)
     return null
   }
@@ -340,15 +328,8 @@ function checkOwner(path: string, found: DataDirIdentity, owner: Owner): void {
     )
 }
 
-async function writeIdentity(path: string, identity: DataDirIdentity): Promise<void> {
-  await onDisk(path, () => replaceFile(join(path, IDENTITY_FILE), jsonText(identity)))
-}
-
-async function exists(path: string): Promise<boolean> {
-  return await stat(path).then(
-    () => true,
-    () => false,
-  )
+async function writeIdentity(disk: Disk, path: string, identity: DataDirIdentity): Promise<void> {
+  await onDisk(path, () => disk.replace(join(path, IDENTITY_FILE), jsonText(identity)))
 }
 
 function textOf(error: unknown): string {

@@ -2,14 +2,13 @@
  * Watches the free space of the log's disk. When it falls below the reserve, the node refuses new
  * commands and hands leadership over in time, because a failed write would stop it.
  */
-import { statfs } from 'node:fs/promises'
 
 const LOOK_MS = 1_000
 /** How often the callback is repeated while there is too little space. */
 const LOW_AGAIN_MS = 10_000
 
 export class DiskSpace {
-  readonly #path: string
+  readonly #freeBytes: () => Promise<number | null>
   readonly #reserveBytes: number
   readonly #onChange: (low: boolean, freeBytes: number) => void
   readonly #leads: () => boolean
@@ -20,12 +19,12 @@ export class DiskSpace {
   #stopped = false
 
   constructor(
-    path: string,
+    freeBytes: () => Promise<number | null>,
     reserveBytes: number,
     onChange: (low: boolean, freeBytes: number) => void,
     leads: () => boolean,
   ) {
-    this.#path = path
+    this.#freeBytes = freeBytes
     this.#reserveBytes = reserveBytes
     this.#onChange = onChange
     this.#leads = leads
@@ -44,10 +43,8 @@ export class DiskSpace {
   }
 
   async #look(): Promise<void> {
-    // If the free space is unknown, the next write shows whether there is any.
-    const stats = await statfs(this.#path).catch(() => null)
-    if (stats === null || this.#stopped) return
-    const freeBytes = stats.bavail * stats.bsize
+    const freeBytes = await this.#freeBytes()
+    if (freeBytes === null || this.#stopped) return
     const low = freeBytes < this.#reserveBytes
     // Repeated at intervals while there is too little space, and once as soon as the node is
     // elected, because it must hand leadership over again. Repeating that at once each time would

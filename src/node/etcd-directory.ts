@@ -1,20 +1,20 @@
 /** Recognises a data directory of etcd, which Quorate cannot read, and names the command that takes its data over. */
-import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { dataRefused } from '../replica/errors.js'
 import type { NodeConfig } from './config.js'
 import { IDENTITY_FILE } from './data-dir.js'
+import type { Disk } from './disk.js'
 import { membersOfFlags } from './members.js'
 
 /**
  * Throws NodeError if the directory has etcd's data and none of Quorate. Otherwise this node would
  * begin with an empty store beside it.
  */
-export async function requireNoEtcdData(config: NodeConfig): Promise<void> {
+export async function requireNoEtcdData(config: NodeConfig, disk: Disk): Promise<void> {
   const { dataDir } = config
-  if (!(await exists(join(dataDir, 'member')))) return
+  if (!(await disk.exists(join(dataDir, 'member')))) return
   // An earlier release has begun a store beside etcd's data.
-  if (await exists(join(dataDir, IDENTITY_FILE))) return
+  if (await disk.exists(join(dataDir, IDENTITY_FILE))) return
   throw dataRefused(
     `${dataDir} is a data directory of etcd, which Quorate cannot read. ` +
       `Stop etcd, take its data over with \`${restoreCommand(config)}\`, ` +
@@ -41,11 +41,4 @@ function restoreCommand(config: NodeConfig): string {
 /** Quotes an argument for a shell if necessary. */
 function quoted(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
-}
-
-function exists(path: string): Promise<boolean> {
-  return stat(path).then(
-    () => true,
-    () => false,
-  )
 }

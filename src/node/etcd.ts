@@ -15,7 +15,6 @@ import { etcdIds, etcdMemberId } from '../server/etcd/ids.js'
 import type { MemberChanges } from '../server/etcd/member-changes.js'
 import type { Outcomes } from '../server/etcd/outcomes.js'
 import { type EtcdParts, etcdRoutesOf } from '../server/etcd/routes.js'
-import { bcrypt } from '../server/etcd/users/bcrypt.js'
 import { FirstUsers } from '../server/etcd/users/first-users.js'
 import { asCluster, Identity } from '../server/etcd/users/identity.js'
 import { Jwts } from '../server/etcd/users/jwts.js'
@@ -24,8 +23,8 @@ import { SimpleTokens } from '../server/etcd/users/simple-tokens.js'
 import type { Times } from '../server/http/metrics/times.js'
 import { carryOut } from './change-members.js'
 import { DEFAULT_USERS, type NodeConfig, STATE_CHECK_MS } from './config.js'
+import type { Host } from './host.js'
 import { hostPort } from './listen.js'
-import type { MemoryWatch } from './memory.js'
 import type { NodeReplica } from './node-replica.js'
 import { type PassedChanges, passOnTo } from './passed-changes.js'
 import { RequestSigner } from './request-signer.js'
@@ -68,13 +67,15 @@ interface Node {
   readonly kv: KvMachine
   readonly times: Times
   readonly log: Log
-  readonly memory: MemoryWatch
+  readonly host: Host
   /** TLS for connections to the peer ports of other members. */
   readonly tls: ClientTls | null
 }
 
 export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
-  const { replica, kv, times, log, memory, tls } = parts
+  const { replica, kv, times, log, host, tls } = parts
+  const { network, memory } = host
+  const toPeers = tls === null ? { network } : { network, tls }
   const { cluster, memberOf } = etcdMembers(config)
   const nameOf = (member: string) =>
     replica.members.find(({ id }) => memberOf(id) === member)?.id ?? null
@@ -86,7 +87,7 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
   const requestSigner = voice === null ? null : new RequestSigner(voice)
   const backend = new SessionClient(replica, { forward: true, requestSigner, sessions: SESSIONS })
   const ownKey = requestSigner?.principal
-  const users = usersOf(config, { replica, kv, backend, ownKey, log })
+  const users = usersOf(config, { replica, kv, backend, ownKey, log, host })
   const hub = new WatchHub(kv, clock)
   const garbage = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock, times)
   kv.listen({
@@ -107,7 +108,7 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
         backend: users.ownBackend,
         memberOf,
         peerAuth,
-        tls,
+        toPeers,
         log,
         everyMs,
       })
@@ -137,7 +138,7 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
       : {
           isLeader: () => replica.progress.leader === replica.name,
           change: (change, timeoutMs) => carryOut(replica, change, timeoutMs),
-          passOn: passOnTo(replica, { peerAuth, tls, users: users.identity }),
+          passOn: passOnTo(replica, { peerAuth, toPeers, users: users.identity }),
         }
   const services: EtcdParts = {
     backend,
@@ -204,14 +205,15 @@ function usersOf(
     backend,
     ownKey,
     log,
-  }: Pick<Node, 'replica' | 'kv' | 'log'> & {
+    host,
+  }: Pick<Node, 'replica' | 'kv' | 'log' | 'host'> & {
     readonly backend: EtcdBackend
     readonly ownKey: Uint8Array | undefined
   },
 ): UsersParts {
   const { bcryptCost, tokenTtlMs, rootPassword, jwt } = config.users ?? DEFAULT_USERS
   const { auth } = kv
-  const passwords = new Passwords(bcrypt, bcryptCost)
+  const passwords = new Passwords(host.bcrypt, bcryptCost)
   const ownBackend = asCluster(backend, auth)
   const first =
     rootPassword === undefined
@@ -228,7 +230,7 @@ function usersOf(
     ttlMs: tokenTtlMs,
   })
   kv.listenTokens(tokens)
-  const jwts = jwt === undefined ? {} : { jwts: new Jwts(jwt) }
+  const jwts = jwt === undefined ? {} : { jwts: new Jwts(jwt, host.outside) }
   const identity = new Identity({
     machine: kv,
     backend,
@@ -240,7 +242,8 @@ function usersOf(
     ...(first === null ? {} : { serves: () => first.isDone }),
     ...(ownKey === undefined ? {} : { ownKey }),
   })
-  const isFromDisk = (password: string) => takeRootPassword(config.dataDir, password, log)
+  const isFromDisk = (password: string) =>
+    takeRootPassword(config.dataDir, password, log, host.disk)
   // With PBFT, users are keys.
   if (ownKey !== undefined)
     return { identity, auth, ownBackend: backend, passwords: null, isFromDisk }

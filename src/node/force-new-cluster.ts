@@ -14,6 +14,7 @@ import type { Storage } from '../replica/storage.js'
 import { etcdIds } from '../server/etcd/ids.js'
 import type { NodeConfig } from './config.js'
 import { clusterOf, isDataDir, type NewCluster } from './data-dir.js'
+import type { Disk } from './disk.js'
 import { etcdMembers } from './etcd.js'
 import { Life } from './life.js'
 import { membersOfFlags, type Remembered, readMembers, writeMembers } from './members.js'
@@ -28,11 +29,15 @@ const CLOSE_MS_MAX = 60_000
  * Resolves when the directory belongs to a cluster with this member alone, and returns its member
  * list. Does nothing if that was done before. Throws NodeError.
  */
-export async function forceNewCluster(config: NodeConfig, log: Log): Promise<Remembered | null> {
+export async function forceNewCluster(
+  config: NodeConfig,
+  log: Log,
+  disk: Disk,
+): Promise<Remembered | null> {
   const { dataDir: path } = config
   if (config.protocol === 'pbft')
     throw new NodeError(USAGE, '--force-new-cluster: a PBFT replica cannot go on alone')
-  if (!(await isDataDir(path)))
+  if (!(await isDataDir(path, disk)))
     throw new NodeError(
       USAGE,
       `--force-new-cluster: ${path} has no data of a member; check --data-dir`,
@@ -40,22 +45,27 @@ export async function forceNewCluster(config: NodeConfig, log: Log): Promise<Rem
   const life = new Life(SILENT, 2 * CLOSE_MS_MAX)
   try {
     // It is only closed early by a failure of the disk.
-    return await Promise.race([beginAlone(config, log, life), life.closed.then(() => null)])
+    return await Promise.race([beginAlone(config, log, life, disk), life.closed.then(() => null)])
   } finally {
     await life.close()
   }
 }
 
-async function beginAlone(config: NodeConfig, log: Log, life: Life): Promise<Remembered | null> {
+async function beginAlone(
+  config: NodeConfig,
+  log: Log,
+  life: Life,
+  disk: Disk,
+): Promise<Remembered | null> {
   const { dataDir: path } = config
-  const dataDir = await openDirectory(config, life)
+  const dataDir = await openDirectory(config, life, disk)
   const before = dataDir.identity.newCluster
   if (before?.isComplete === true) {
     log.warn(
       { cluster: before.id },
       '--force-new-cluster has no effect: this directory has begun a new cluster before. Remove the flag',
     )
-    return await readMembers(path)
+    return await readMembers(path, disk)
   }
   const consensus = raftOf(config)
   const graceMs = () => CLOSE_MS_MAX
@@ -69,7 +79,8 @@ async function beginAlone(config: NodeConfig, log: Log, life: Life): Promise<Rem
   await dataDir.setNewCluster(newCluster)
   await append(storage, self)
   const found = rememberedOf(config, self, newCluster)
-  if (!(await writeMembers(path, found))) throw dataRefused(`${path}: no space left on the disk`)
+  if (!(await writeMembers(path, found, disk)))
+    throw dataRefused(`${path}: no space left on the disk`)
   await dataDir.setNewCluster({ ...newCluster, isComplete: true })
   log.warn(
     { cluster: clusterOf(dataDir.identity), member: self.id },

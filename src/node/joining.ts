@@ -4,7 +4,6 @@
  * other members.
  */
 import { randomBytes } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { concat, EMPTY, toHex } from '../base/bytes.js'
@@ -14,17 +13,18 @@ import { claimOf } from '../crypto/certificate-names.js'
 import { digest } from '../crypto/hashing.js'
 import { JoinRequest, JoinResponse } from '../gen/quorate/peer/v1/peer.js'
 import { diskFailed, NodeError } from '../replica/errors.js'
-import { connect } from '../rpc/channel.js'
+import { type ConnectOptions, connect } from '../rpc/channel.js'
 import { peer } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import { type Route, unary } from '../rpc/types.js'
 import { CallProof } from './call-proof.js'
 import type { NodeConfig } from './config.js'
-import { makeDirectory } from './data-dir.js'
+import type { Disk } from './disk.js'
+import type { Host } from './host.js'
 import { endpointsToJoin, membersOfFlags, type Remembered, writeMembers } from './members.js'
 import type { NodeReplica } from './node-replica.js'
-import { onDisk, replaceFile } from './small-file.js'
+import { onDisk } from './small-file.js'
 
 const UID_FILE = 'joining'
 const UID = /^[0-9a-f]{32}$/
@@ -40,8 +40,9 @@ export async function joinCluster(
   config: NodeConfig,
   log: Log,
   tls: ClientTls | null,
+  { disk, network }: Host,
 ): Promise<Remembered> {
-  const uid = await uidOf(config.dataDir)
+  const uid = await uidOf(config.dataDir, disk)
   const own = membersOfFlags(config).find(({ id }) => id === config.name)
   const { joinToken } = config
   const proof = new CallProof(config.peerAuth.secret, PURPOSE)
@@ -57,9 +58,14 @@ export async function joinCluster(
   let problem = 'no other member is named in --initial-cluster'
   for (let round = 0; round < ROUNDS_MAX && endpoints.length > 0; round++) {
     for (const endpoint of endpoints) {
-      const answer = await ask(endpoint, request, pinned)
+      const answer = await ask(
+        endpoint,
+        request,
+        pinned === null ? { network } : { network, tls: pinned },
+      )
       if (!(answer instanceof RpcError)) {
-        if (proof.isGood(responseBytes(request, answer), answer.proof)) return keep(config, answer)
+        if (proof.isGood(responseBytes(request, answer), answer.proof))
+          return keep(config, answer, disk)
         throw new NodeError(USAGE, `${endpoint} does not have the secret of this node`)
       }
       problem = `${endpoint}: ${answer.message}`
@@ -113,9 +119,9 @@ function responseBytes({ nonce }: JoinRequest, response: JoinResponse): Uint8Arr
 async function ask(
   endpoint: string,
   request: JoinRequest,
-  tls: ClientTls | null,
+  way: ConnectOptions,
 ): Promise<JoinResponse | RpcError> {
-  const channel = connect(endpoint, {}, tls === null ? {} : { tls })
+  const channel = connect(endpoint, {}, way)
   try {
     return await channel.unary(peer.join, request, { timeoutMs: TIMEOUT_MS })
   } catch (error) {
@@ -126,9 +132,9 @@ async function ask(
   }
 }
 
-async function keep(config: NodeConfig, answer: JoinResponse): Promise<Remembered> {
+async function keep(config: NodeConfig, answer: JoinResponse, disk: Disk): Promise<Remembered> {
   const { proof: _, ...found } = answer
-  if (await writeMembers(config.dataDir, found)) return found
+  if (await writeMembers(config.dataDir, found, disk)) return found
   throw diskFailed(`${config.dataDir}: no space left on the disk`)
 }
 
@@ -136,14 +142,14 @@ async function keep(config: NodeConfig, answer: JoinResponse): Promise<Remembere
  * Returns the uid, which is the same at each attempt. The member may be bound to it already,
  * although the answer was lost.
  */
-export function uidOf(dataDir: string): Promise<string> {
+export function uidOf(dataDir: string, disk: Disk): Promise<string> {
   return onDisk(dataDir, async () => {
-    await makeDirectory(dataDir)
+    await disk.makeDirectory(dataDir)
     const file = join(dataDir, UID_FILE)
-    const known = await readFile(file, 'utf8').catch(() => '')
+    const known = await disk.read(file).catch(() => '')
     if (UID.test(known)) return known
     const uid = randomBytes(16).toString('hex')
-    await replaceFile(file, uid)
+    await disk.replace(file, uid)
     return uid
   })
 }

@@ -1,5 +1,4 @@
 /** Opens a node's ports, for peers and for clients. */
-import { lookup } from 'node:dns/promises'
 import type { Log } from '../base/log.js'
 import type { Communicator } from '../communicator/communicator.js'
 import { alarmName } from '../machine/kv/alarms.js'
@@ -22,10 +21,10 @@ import { VERSION } from '../version.js'
 import type { Byzantine } from './byzantine.js'
 import type { Address, ListenAddress, NodeConfig } from './config.js'
 import { dashboardOf } from './dashboard.js'
-import { connectionsFor, descriptorsMax, MORE_FILES, rejections } from './descriptors.js'
+import { connectionsFor, MORE_FILES, rejections } from './descriptors.js'
 import { type EtcdApi, etcdApi, etcdMembers } from './etcd.js'
+import type { Host } from './host.js'
 import { httpListener } from './http.js'
-import { type MemoryWatch, memoryMax } from './memory.js'
 import type { NodeReplica } from './node-replica.js'
 import type { PassedChanges } from './passed-changes.js'
 import { daysLeft, type NodeTls } from './tls.js'
@@ -50,24 +49,25 @@ interface ClientParts {
   readonly metrics: Metrics
   readonly log: Log
   readonly audit: AuditTrail
-  readonly memory: MemoryWatch
+  readonly host: Host
   readonly tls: NodeTls
 }
 
 /** Throws NodeError. */
 export async function listenToPeers(
   config: NodeConfig,
-  parts: Pick<ClientParts, 'communicator' | 'log' | 'metrics' | 'tls'>,
+  parts: Pick<ClientParts, 'communicator' | 'log' | 'metrics' | 'tls' | 'host'>,
   more: readonly Route[] = [],
 ): Promise<Listening> {
   const { communicator, log, tls } = parts
+  const { network, memory, descriptorsMax } = parts.host
   const onError = errorLog(log)
-  const connectionsMax = connectionsFor(descriptorsMax()).peers
-  const limits = { ...limitsWithin(PEER_PORT_LIMITS, memoryMax()), connectionsMax }
+  const connectionsMax = connectionsFor(descriptorsMax).peers
+  const limits = { ...limitsWithin(PEER_PORT_LIMITS, memory.maxBytes), connectionsMax }
   const onRejected = rejections(parts, { port: 'peer', connectionsMax, advice: MORE_FILES })
   const secure = tls.peerPort === null ? {} : { tls: tls.peerPort }
   const routes = [...communicator.routes(), ...more]
-  const server = createServer({ routes, limits, onError, onRejected, ...secure })
+  const server = createServer({ routes, limits, network, onError, onRejected, ...secure })
   const endpoint = await bind(server, config.listenPeers, 'the peer port')
   return { endpoint, close: (graceMs) => server.close(graceMs) }
 }
@@ -78,13 +78,14 @@ export async function listenToClients(
   parts: ClientParts,
 ): Promise<ListeningToClients | null> {
   if (config.listenClients.length === 0) return null
-  const { replica, kv, log, memory } = parts
+  const { replica, kv, log, host } = parts
+  const { network, memory, descriptorsMax } = host
   const onError = errorLog(log)
   const { times } = parts.metrics
   const etcd =
     kv === null || isShut(replica)
       ? null
-      : etcdApi(config, { replica, kv, times, log, memory, tls: parts.tls.toPeers })
+      : etcdApi(config, { replica, kv, times, log, host, tls: parts.tls.toPeers })
   const routes = clientRoutes(config, parts, etcd)
   const tally = new CallTally(routes)
   readMetrics(config, parts, { tally, etcd })
@@ -98,7 +99,7 @@ export async function listenToClients(
     checked: times.checked.bind(times),
     metrics: () => parts.metrics.text(),
   }
-  const allowed = connectionsFor(descriptorsMax())
+  const allowed = connectionsFor(descriptorsMax)
   const { connectionsMax, streamsPerConnectionMax } = config.limits
   if ((connectionsMax ?? 0) > allowed.clients)
     log.warn(
@@ -124,7 +125,7 @@ export async function listenToClients(
     limits.connectionsMax < allowed.clients ? 'raise --max-client-connections' : MORE_FILES
   const onRejected = rejections(parts, { port: 'client', ...limits, advice })
   const ready = replica.readiness.connectable
-  const options = { routes, tally, limits, http1, onError, onRejected, ready, ...secure }
+  const options = { routes, tally, limits, network, http1, onError, onRejected, ready, ...secure }
   const server = createServer(options)
   const bound = await bind(server, config.listenClients, 'the client port')
   const endpoint = config.advertiseClients[0] ?? bound
@@ -137,6 +138,7 @@ export async function listenToClients(
   const probes = createServer({
     routes: healthRoutesOf(replica),
     limits: probeLimits,
+    network,
     onRejected: rejections(parts, { port: 'metrics', ...probeLimits, advice: MORE_FILES }),
     http1: httpListener(config, { ...pages, routes: [] }),
     onError,
@@ -205,6 +207,7 @@ function readMetrics(
   const { memberOf } = etcdMembers(config)
   metrics.read({
     version: VERSION,
+    hasProcess: parts.host.isProcess,
     protocol: config.protocol,
     memberId: memberOf(config.name),
     quotaBytes: () => etcd?.quotaBytes() ?? null,
@@ -239,8 +242,7 @@ export async function bind(
       if ('path' in address) await server.listenSocket(address.path)
       else if (address.port === 0 || !opened.has(hostPort(address))) {
         opened.add(hostPort(address))
-        const host = await ipv4First(address.host)
-        await server.listen(host, address.port, securityOf(address, addresses))
+        await server.listen(address.host, address.port, securityOf(address, addresses))
       }
     } catch (error) {
       await server.close(0)
@@ -263,14 +265,6 @@ function securityOf(address: Address, all: readonly ListenAddress[]): Security {
   )
   if (address.port === 0 || spoken.size === 1) return address.secure === true ? 'tls' : 'plaintext'
   return 'either'
-}
-
-/**
- * Returns the address of a host name. IPv4 is preferred, as in Go, so that clients reach
- * `localhost` at 127.0.0.1.
- */
-async function ipv4First(host: string): Promise<string> {
-  return (await lookup(host, { order: 'ipv4first' })).address
 }
 
 /** Returns the endpoint for clients: `host:port` or `https://host:port`. */

@@ -4,7 +4,6 @@
  * on them.
  */
 
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemCode } from '../base/error-code.js'
 import type { Configuration } from '../consensus/contract.js'
@@ -12,8 +11,8 @@ import type { NodeId } from '../consensus/ids.js'
 import { DISK_FULL, dataRefused, diskFailed } from '../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../wal/refusal.js'
 import type { Address, InitialMember, NodeConfig } from './config.js'
+import { type Disk, realDisk } from './disk.js'
 import { endpointOf, hostPort } from './listen.js'
-import { replaceFile } from './small-file.js'
 
 const FILE = 'members.json'
 const FORMAT = 1
@@ -45,11 +44,14 @@ export interface Remembered {
 }
 
 /** Returns null if the members of this directory's cluster have never changed. Throws NodeError. */
-export async function readMembers(dataDir: string): Promise<Remembered | null> {
+export async function readMembers(
+  dataDir: string,
+  disk: Disk = realDisk,
+): Promise<Remembered | null> {
   const file = join(dataDir, FILE)
   let text: string
   try {
-    text = await readFile(file, 'utf8')
+    text = await disk.read(file)
   } catch (error) {
     const code = systemCode(error)
     if (code === 'ENOENT' || code === 'ENOTDIR') return null
@@ -61,11 +63,15 @@ export async function readMembers(dataDir: string): Promise<Remembered | null> {
 }
 
 /** Resolves with true once it is on disk, or with false if the disk is full. Throws NodeError if it fails. */
-export async function writeMembers(dataDir: string, content: Remembered): Promise<boolean> {
+export async function writeMembers(
+  dataDir: string,
+  content: Remembered,
+  disk: Disk = realDisk,
+): Promise<boolean> {
   const file = join(dataDir, FILE)
   const text = JSON.stringify({ format: FORMAT, ...content }, null, 2)
   try {
-    await replaceFile(file, `${text}\n`)
+    await disk.replace(file, `${text}\n`)
     return true
   } catch (error) {
     if (DISK_FULL.has(systemCode(error) ?? '')) return false

@@ -20,10 +20,10 @@ import type { NodeConfig } from './config.js'
 import { ConfigurationFollower } from './configuration-follower.js'
 import { clusterOf, type DataDir, type DataDirIdentity } from './data-dir.js'
 import { DiskSpace } from './disk-space.js'
+import type { Host } from './host.js'
 import { joinRoute } from './joining.js'
 import { CLOSE_GRACE_MS, type Life } from './life.js'
 import { type ListeningToClients, listenToClients, listenToPeers } from './listen.js'
-import { MemoryWatch, memoryMax } from './memory.js'
 import { NodeReplica } from './node-replica.js'
 import { passedChangesRoute } from './passed-changes.js'
 import { communicatorOf } from './peers.js'
@@ -36,7 +36,7 @@ const SEED_MAX = 2 ** 47
 
 interface Given {
   readonly machine?: StateMachine
-  readonly collect?: () => void
+  readonly host: Host
   readonly log: Log
   readonly life: Life
 }
@@ -56,7 +56,7 @@ interface Assembled<M extends { readonly type: string }, R extends { readonly ty
   /** Null with Raft, where nothing is signed. */
   readonly replies: SignedReplies | null
   readonly audit: AuditTrail
-  readonly memory: MemoryWatch
+  readonly host: Host
   readonly metrics: Metrics
   readonly byzantine: Byzantine
   readonly forming: Forming
@@ -79,9 +79,9 @@ export async function open<
   M extends { readonly type: string },
   R extends { readonly type: string },
 >(given: NodeConfig, consensus: NodeProtocol<M, R>, parts: Given): Promise<Opened<M, R>> {
-  const { log, life } = parts
+  const { log, life, host } = parts
   const tls = openTls(given, log, life.closed)
-  const dataDir = await openDirectory(given, life)
+  const dataDir = await openDirectory(given, life, host.disk)
   const { newCluster, restoredFrom, formed: hasFormed, uid, starts } = dataDir.identity
   if (newCluster?.isComplete === false)
     throw dataRefused('--force-new-cluster was interrupted: start this node with it once more')
@@ -108,7 +108,11 @@ export async function open<
   })
   served.counts(() => prefixed('wal', storage.wal.counters))
   const members = new Set(config.initialCluster.map(({ name }) => name))
-  const met = StartsFile.open(config.dataDir, (one) => members.has(one.id) && forming.believes(one))
+  const met = StartsFile.open(
+    config.dataDir,
+    (one) => members.has(one.id) && forming.believes(one),
+    host.disk,
+  )
   forming.starts({ id: self.id, uid, number: starts, incarnation: self.incarnation }, met)
 
   const peers = await listenToPeers(config, node, peerRoutes(node, clients)).catch(uncount)
@@ -122,7 +126,7 @@ export async function open<
 /** Makes the parts of a node. They refer to each other, and none calls another before this has returned. */
 function assemble<M extends { readonly type: string }, R extends { readonly type: string }>(
   first: Pick<Assembled<M, R>, 'config' | 'consensus' | 'tls' | 'dataDir'>,
-  { log, life, collect, machine: inner = new KvMachine() }: Given,
+  { log, life, host, machine: inner = new KvMachine() }: Given,
 ): Assembled<M, R> {
   const { config, consensus, tls, dataDir } = first
   const { identity } = dataDir
@@ -164,6 +168,7 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
     served: () => served,
     onRemoved: () => follower.endRemoved(),
     tls: tls.toPeers,
+    network: host.network,
   })
   communicator.setFeatures(identity.features)
   const served: NodeReplica = new NodeReplica(
@@ -205,8 +210,7 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
     return follower.written
   })
   const kv = inner instanceof KvMachine ? inner : null
-  const memory = new MemoryWatch(memoryMax(), collect)
-  const parts = { self, machine, kv, replies, audit, memory, metrics, byzantine }
+  const parts = { self, machine, kv, replies, audit, host, metrics, byzantine }
   return { ...first, ...parts, log, life, forming, communicator, served, follower }
 }
 
@@ -229,6 +233,7 @@ function watchSpace<M extends { readonly type: string }, R extends { readonly ty
   served,
   log,
   life,
+  host,
 }: Assembled<M, R>): Promise<void> {
   const changed = (low: boolean, freeBytes: number): void => {
     served.space(low ? `no space: ${freeBytes} bytes left on the disk of ${config.name}` : null)
@@ -237,7 +242,8 @@ function watchSpace<M extends { readonly type: string }, R extends { readonly ty
     if (low && config.protocol === 'raft') served.running?.handOver()
   }
   const leads = () => served.progress.leader === served.name
-  const space = new DiskSpace(config.dataDir, config.limits.diskReserveBytes, changed, leads)
+  const free = () => host.disk.freeBytes(config.dataDir)
+  const space = new DiskSpace(free, config.limits.diskReserveBytes, changed, leads)
   life.atEnd('ports', () => space.stop())
   return space.start()
 }

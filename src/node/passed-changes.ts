@@ -8,10 +8,9 @@ import { randomBytes } from 'node:crypto'
 import { concat, EMPTY } from '../base/bytes.js'
 import { digest } from '../crypto/hashing.js'
 import { ChangeMembersRequest, ChangeMembersResponse } from '../gen/quorate/peer/v1/peer.js'
-import { connect } from '../rpc/channel.js'
+import { type ConnectOptions, connect } from '../rpc/channel.js'
 import { peer } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
-import type { ClientTls } from '../rpc/tls/dial.js'
 import { type CallContext, type Route, unary } from '../rpc/types.js'
 import { noLeader, type PassOn, UNREADABLE_CHANGE } from '../server/etcd/member-changes.js'
 import { isRefusal } from '../server/etcd/users/audit.js'
@@ -39,12 +38,14 @@ export interface PassedChanges {
 
 interface FollowerParts {
   readonly peerAuth: PeerAuth
-  /** For connections to peers. */
-  readonly tls: ClientTls | null
+  readonly toPeers: ConnectOptions
   readonly users: Pick<Identity, 'nameOf'>
 }
 
-export function passOnTo(replica: NodeReplica, { peerAuth, tls, users }: FollowerParts): PassOn {
+export function passOnTo(
+  replica: NodeReplica,
+  { peerAuth, toPeers, users }: FollowerParts,
+): PassOn {
   const { secret, mode } = peerAuth
   const proof = new CallProof(secret, PURPOSE)
   return async (method, request, call, timeoutMs) => {
@@ -64,7 +65,7 @@ export function passOnTo(replica: NodeReplica, { peerAuth, tls, users }: Followe
     const token = secret === null || mode === 'optional' ? tokenOf(call) : null
     const metadata = token === null ? {} : { token }
     const sent = { ...unsigned, proof: proof.of(requestBytes(unsigned)) }
-    const channel = connect(endpoint, {}, tls === null ? {} : { tls })
+    const channel = connect(endpoint, {}, toPeers)
     try {
       const answer = await channel.unary(peer.changeMembers, sent, { timeoutMs, metadata })
       if (mode !== 'optional' && !proof.isGood(responseBytes(sent, answer), answer.proof))

@@ -11,6 +11,7 @@ import type { CommunicatorEvent, PartsHost } from '../communicator/types.js'
 import { hasRemoved } from '../consensus/member-change.js'
 import { lieAboutParts } from '../fault-injection/byzantine/lie-about-parts.js'
 import type { Forming } from '../formation/forming.js'
+import type { Network } from '../rpc/byte-stream.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import type { Metrics } from '../server/http/metrics/metrics.js'
 import type { Byzantine } from './byzantine.js'
@@ -38,6 +39,7 @@ export interface PeersSetup {
   readonly metrics: Metrics
   readonly log: Log
   readonly tls: ClientTls | null
+  readonly network: Network
 }
 
 const EVENT_TEXTS: Readonly<Record<CommunicatorEvent['type'], string>> = {
@@ -63,6 +65,7 @@ export function communicatorOf(setup: PeersSetup): Communicator {
       groupId: 0,
     },
     peers,
+    network: setup.network,
     ...(setup.tls === null ? {} : { tls: setup.tls }),
     clusterToken: config.clusterToken,
     seed: setup.seed,

@@ -18,8 +18,11 @@ import type { NodeProtocol } from './protocol.js'
  */
 const LOG_ENTRIES_MIN = 10_000
 
-export function raftOf(config: NodeConfig): NodeProtocol<Message, WalRecord> {
-  const options = optionsOf(config)
+export function raftOf(
+  config: NodeConfig,
+  memoryBytes: number = memoryMax(),
+): NodeProtocol<Message, WalRecord> {
+  const options = optionsOf(config, memoryBytes)
   const encodeMessage = withoutRepeats(config.timing.heartbeatMs / 2, () => performance.now())
   return {
     protocol: { ...protocols.raft, encodeMessage },
@@ -43,8 +46,8 @@ export function raftOf(config: NodeConfig): NodeProtocol<Message, WalRecord> {
   }
 }
 
-function optionsOf({ timing, limits }: NodeConfig): Options {
-  const logBytes = logShare(memoryMax())
+function optionsOf({ timing, limits }: NodeConfig, memoryBytes: number): Options {
+  const logBytes = logShare(memoryBytes)
   return {
     ...DEFAULT_OPTIONS,
     electionTicks: Math.max(2, Math.round(timing.electionTimeoutMs / timing.tickMs)),

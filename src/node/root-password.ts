@@ -3,12 +3,12 @@
  * directory puts a password there, which logs `root` in once.
  */
 import { timingSafeEqual } from 'node:crypto'
-import { readFile, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemCode } from '../base/error-code.js'
 import type { Log } from '../base/log.js'
 import { utf8Encode } from '../base/utf8.js'
 import { digest } from '../crypto/hashing.js'
+import { type Disk, realDisk } from './disk.js'
 
 /** Its first line is the password. */
 export const ROOT_PASSWORD_FILE = 'root-password'
@@ -18,9 +18,10 @@ export async function takeRootPassword(
   dataDir: string,
   password: string,
   log: Log,
+  disk: Disk = realDisk,
 ): Promise<boolean> {
   const file = join(dataDir, ROOT_PASSWORD_FILE)
-  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+  const text = await disk.read(file).catch((error: unknown) => {
     if (systemCode(error) !== 'ENOENT') log.warn({ err: error, file }, 'the file cannot be read')
     return ''
   })
@@ -28,7 +29,7 @@ export async function takeRootPassword(
   if (line === '' || !isSame(line, password)) return false
   try {
     // Of two logins at the same time, only one removes it.
-    await unlink(file)
+    await disk.remove(file)
   } catch (error) {
     log.warn({ err: error, file }, 'the password is not accepted, since its file cannot be removed')
     return false

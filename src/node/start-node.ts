@@ -13,6 +13,7 @@ import type { ReplicaEvents } from '../replica/surroundings.js'
 import { ownCommand } from '../server/etcd/users/identity.js'
 import type { NodeConfig } from './config.js'
 import { forceNewCluster } from './force-new-cluster.js'
+import { type Host, realHost } from './host.js'
 import { joinCluster } from './joining.js'
 import { Life } from './life.js'
 import { readMembers, withRemembered } from './members.js'
@@ -41,6 +42,8 @@ export interface NodeParts {
    * Runs a quick garbage collection. Only for a process that does nothing else than run this node.
    */
   readonly collect?: () => void
+  /** Default: the machine of this process. */
+  readonly host?: Host
 }
 
 export interface RunningNode {
@@ -58,32 +61,41 @@ export interface RunningNode {
 /** Resolves once the node listens; the cluster may still be forming. Throws NodeError. */
 export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promise<RunningNode> {
   const log = parts.log ?? SILENT
+  const host = parts.host ?? realHost(parts.collect)
   await makeOwnCertificates(given, log)
-  const config = await withMembers(given, log)
+  const config = await withMembers(given, log, host)
+  const all = { ...parts, log, host }
   // Only one protocol is loaded, which saves a seventh of the CPU time of a start.
-  return config.protocol === 'pbft'
-    ? start(config, (await import('./pbft.js')).pbftOf(config, log), { ...parts, log })
-    : start(config, (await import('./raft.js')).raftOf(config), { ...parts, log })
+  if (config.protocol === 'pbft') {
+    const { pbftOf } = await host.outside(() => import('./pbft.js'))
+    return start(config, pbftOf(config, log), all)
+  }
+  const { raftOf } = await host.outside(() => import('./raft.js'))
+  return start(config, raftOf(config, host.memory.maxBytes), all)
 }
 
 /**
  * Returns the configuration with the members that the data directory or the cluster names, which
  * may have changed since the flags were written. Throws NodeError.
  */
-async function withMembers(given: NodeConfig, log: Log): Promise<NodeConfig> {
+async function withMembers(given: NodeConfig, log: Log, host: Host): Promise<NodeConfig> {
   const { dataDir, joins, forcesNewCluster } = given
-  let known = await readMembers(dataDir)
+  let known = await readMembers(dataDir, host.disk)
   if (forcesNewCluster === true)
-    known = await forceNewCluster(known === null ? given : withRemembered(given, known), log)
+    known = await forceNewCluster(
+      known === null ? given : withRemembered(given, known),
+      log,
+      host.disk,
+    )
   else if (known === null && joins === true)
-    known = await joinCluster(given, log, openTls(given, log).toPeers)
+    known = await joinCluster(given, log, openTls(given, log).toPeers, host)
   return known === null ? given : withRemembered(given, known)
 }
 
 async function start<M extends { readonly type: string }, R extends { readonly type: string }>(
   config: NodeConfig,
   consensus: NodeProtocol<M, R>,
-  parts: NodeParts & { readonly log: Log },
+  parts: NodeParts & { readonly log: Log; readonly host: Host },
 ): Promise<RunningNode> {
   const life = new Life(parts.log)
   try {
@@ -153,7 +165,7 @@ async function run<M extends { readonly type: string }, R extends { readonly typ
     machine: opened.machine,
     peers: communicator,
     timing: config.timing,
-    limits: { driver: { queuedBytesMax: logShare(opened.memory.maxBytes) } },
+    limits: { driver: { queuedBytesMax: logShare(opened.host.memory.maxBytes) } },
   })
   life.atEnd('leave', () => leave(opened, replica))
   life.atEnd('replica', () => replica.stop())
@@ -182,7 +194,7 @@ async function leave<M extends { readonly type: string }, R extends { readonly t
 function listen<M extends { readonly type: string }, R extends { readonly type: string }>(
   opened: Opened<M, R>,
 ) {
-  const { config, follower, served, machine, metrics, memory, replies, life, log } = opened
+  const { config, follower, served, machine, metrics, host, replies, life, log } = opened
   // Counted instead of logged, because a faulty member decides how often this happens.
   let newViewsRefused = 0
   const leads = () => served.progress.leader === served.name
@@ -203,7 +215,7 @@ function listen<M extends { readonly type: string }, R extends { readonly type: 
       replies?.applied(entry, answers)
     },
     snapshotSaved: (ms) => metrics.times.snapshotSaved(ms / 1_000),
-    restoring: () => memory.look(),
+    restoring: () => host.memory.look(),
   }
   const counters = ({ transfer }: Replica<M, R>): [string, number][] =>
     transfer === null

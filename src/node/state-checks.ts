@@ -21,10 +21,9 @@ import {
 } from '../gen/quorate/peer/v1/peer.js'
 import { CommandTag, encodeCommand } from '../machine/kv/commands.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
-import { connect } from '../rpc/channel.js'
+import { type ConnectOptions, connect } from '../rpc/channel.js'
 import { peer } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
-import type { ClientTls } from '../rpc/tls/dial.js'
 import { type Route, unary } from '../rpc/types.js'
 import type { EtcdBackend } from '../server/etcd/backend.js'
 import { CallProof, type PeerPort, standingOf } from './call-proof.js'
@@ -70,7 +69,7 @@ export interface StateCheckParts {
   readonly memberOf: (id: NodeId) => string
   readonly peerAuth: PeerAuth
   /** TLS for connections to the peer ports of other members. */
-  readonly tls: ClientTls | null
+  readonly toPeers: ConnectOptions
   readonly log: Log
   readonly everyMs: number
 }
@@ -124,14 +123,14 @@ export class StateChecks {
 
   /** Returns null if the member does not answer. */
   async #ask(endpoint: string): Promise<Hashes | null> {
-    const { replica, tls } = this.#parts
+    const { replica, toPeers } = this.#parts
     const unsigned = {
       clusterId: replica.clusterId,
       nonce: randomBytes(NONCE_BYTES),
       proof: EMPTY,
     }
     const request = { ...unsigned, proof: this.#proof.of(requestBytes(unsigned)) }
-    const channel = connect(endpoint, {}, tls === null ? {} : { tls })
+    const channel = connect(endpoint, {}, toPeers)
     try {
       const response = await channel.unary(peer.stateHashes, request, { timeoutMs: TIMEOUT_MS })
       const isGood = this.#proof.isGood(responseBytes(request, response), response.proof)

@@ -1,7 +1,5 @@
-/** Gives a replica its place on this machine: the directory with its lock, real files, and SHA-256. */
+/** Gives a replica its place on this machine: the directory with its lock, its files, and SHA-256. */
 import { createHash } from 'node:crypto'
-import { statfs } from 'node:fs'
-import { readdir } from 'node:fs/promises'
 import { normalize } from 'node:path'
 import { EMPTY, equalBytes } from '../base/bytes.js'
 import type { Log } from '../base/log.js'
@@ -18,8 +16,8 @@ import { segmentNumber } from '../wal/segments.js'
 import type { SnapshotStoreOptions } from '../wal/snapshot-store.js'
 import { isAlone, type NodeConfig, type PbftKeys } from './config.js'
 import { DataDir } from './data-dir.js'
+import type { Disk } from './disk.js'
 import { requireNoEtcdData } from './etcd-directory.js'
-import { logFileSystem, nodeFileSystem } from './file-system.js'
 import { uidOf } from './joining.js'
 import type { Life } from './life.js'
 import type { NodeProtocol } from './protocol.js'
@@ -32,14 +30,19 @@ export function nativeHasher(): Hasher {
 export const PARTS: Hashing = { newHasher: nativeHasher, cutting: CUTTING }
 
 /** It stays locked until the end of `life`. Throws NodeError. */
-export async function openDirectory(config: NodeConfig, life: Life): Promise<DataDir> {
-  await requireNoEtcdData(config)
+export async function openDirectory(config: NodeConfig, life: Life, disk: Disk): Promise<DataDir> {
+  await requireNoEtcdData(config, disk)
   const names = config.initialCluster.map((member) => member.name)
   const clusterId = config.remembered?.clusterId ?? clusterIdOf(config.clusterToken, names)
   const owner = { clusterId, nodeId: config.name, protocol: config.protocol }
   const isAdded = addedAt(config.name) > 1
-  const uid = isAdded ? await uidOf(config.dataDir) : uidOfReplacement(config.pbft)
-  const dataDir = await DataDir.open(config.dataDir, owner, uid === null ? undefined : { uid })
+  const uid = isAdded ? await uidOf(config.dataDir, disk) : uidOfReplacement(config.pbft)
+  const dataDir = await DataDir.open(
+    config.dataDir,
+    owner,
+    uid === null ? undefined : { uid },
+    disk,
+  )
   life.atEnd('lock', () => dataDir.close())
   return dataDir
 }
@@ -81,15 +84,15 @@ export async function openFiles<
   const { clock } = life
   if (formed) await requireLog(dataDir)
   const setup = {
-    disk: nodeFileSystem,
-    logDisk: logFileSystem(synced),
+    disk: dataDir.disk.files,
+    logDisk: dataDir.disk.logFiles(synced),
     directory: normalize(dataDir.path).replace(/(?<=.)[/\\]$/, ''),
     identity: { clusterId, nodeId: config.name, uid },
     start: starts,
     segmentBytes,
     newHasher: nativeHasher,
     isAlone: isAlone(config),
-    mayTake: besideLog(dataDir.file(WAL_FOLDER), segmentBytes),
+    mayTake: besideLog(dataDir, segmentBytes),
   }
   const around = { clock, log, events: { failed: life.fail, note: () => {} } }
   const storage = await outcome<Storage<R>>((done) => openStorage(setup, consensus, around, done))
@@ -126,10 +129,12 @@ function outcome<T>(act: (done: (result: T | Error) => void) => void): Promise<T
  * 3. The segments between seem to be lost, and a PBFT replica would never vote again.
  */
 async function requireLog(dataDir: DataDir): Promise<void> {
-  const names = await readdir(dataDir.file(WAL_FOLDER)).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return []
-    throw diskFailed(error.message)
-  })
+  const names = await dataDir.disk
+    .list(dataDir.file(WAL_FOLDER))
+    .catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return []
+      throw diskFailed(error.message)
+    })
   if (!names.some((name) => segmentNumber(name) !== null)) throw wiped(dataDir.path)
 }
 
@@ -139,12 +144,11 @@ async function requireLog(dataDir: DataDir): Promise<void> {
  * and again after each start.
  */
 function besideLog(
-  wal: string,
+  dataDir: DataDir,
   segmentBytes: number,
 ): NonNullable<SnapshotStoreOptions['mayTake']> {
   return (bytes, answer) =>
-    statfs(wal, (error, stats) =>
-      // If the free space is unknown, the next write shows whether there is any.
-      answer(error !== null || stats.bavail * stats.bsize - bytes >= segmentBytes),
-    )
+    void dataDir.disk
+      .freeBytes(dataDir.file(WAL_FOLDER))
+      .then((free) => answer(free === null || free - bytes >= segmentBytes))
 }

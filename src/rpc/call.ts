@@ -13,7 +13,6 @@ import { writeMessage } from './message-writer.js'
 import { headerText } from './metadata.js'
 import type { MayStall, OpenCalls, StallLimits } from './open-calls.js'
 import { Code, callerDisconnected, messageFor, RpcError, serverStopped } from './status.js'
-import { certificateOf } from './tls/acceptor.js'
 import type { CallContext } from './types.js'
 
 /**
@@ -91,12 +90,11 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   // Used by the handler.
 
   get peer(): string {
-    const { remoteAddress, remotePort } = this.client.session.socket
-    return remoteAddress === undefined ? 'unknown' : `${remoteAddress}:${remotePort}`
+    return this.client.session.stream.remote
   }
 
   get certificate(): X509Certificate | null {
-    return certificateOf(this.client.session.socket)
+    return this.client.session.stream.certificate
   }
 
   remainingMs(): number {

@@ -1,6 +1,7 @@
 /** The client side of the transport: calls to one endpoint. */
 import type { X509Certificate } from 'node:crypto'
 import { VERSION } from '../version.js'
+import type { Network } from './byte-stream.js'
 import { ClientCall } from './client-call.js'
 import { GrpcStream } from './grpc-stream.js'
 import type { Fields } from './http2/fields.js'
@@ -25,6 +26,8 @@ export interface ConnectOptions {
   readonly connection?: number
   /** For `https://` endpoints. Default: Node's certificate authorities. */
   readonly tls?: ClientTls
+  /** Default: sockets. */
+  readonly network?: Network
 }
 
 /**
@@ -34,10 +37,10 @@ export interface ConnectOptions {
 export function connect(
   endpoint: string,
   limits: Partial<ChannelLimits> = {},
-  { connection, tls }: ConnectOptions = {},
+  { connection, ...way }: ConnectOptions = {},
 ): Channel {
   const all = { ...CHANNEL_LIMITS, ...limits }
-  const newLink = () => new Link(endpoint, all, tls)
+  const newLink = () => new Link(endpoint, all, way)
   if (connection === undefined) return new LinkedChannel(newLink(), all, () => false)
   const name = `${endpoint} ${connection}`
   const shared = SHARED.get(name) ?? { link: newLink(), channels: 0 }

@@ -1,6 +1,6 @@
 /** The HTTP/2 connections of a server: their limits, keepalive and end. */
 import { randomBytes } from 'node:crypto'
-import type { Socket } from 'node:net'
+import type { ByteStream } from './byte-stream.js'
 import type { HeaderList } from './http2/fields.js'
 import { OutputBuffers, Session } from './http2/session.js'
 import type { Settings } from './http2/settings.js'
@@ -36,8 +36,8 @@ export class Clients {
   }
 
   /** Opens a connection that speaks HTTP/2. `first`: bytes read from it so far. */
-  open(socket: Socket, first: Buffer): void {
-    const session = new Session('server', socket, {
+  open(bytes: ByteStream, first: Buffer): void {
+    const session = new Session('server', bytes, {
       settings: http2SettingsOf(this.#limits),
       windowBytes: this.#limits.windowBytes,
       buffers: this.#buffers,
@@ -53,7 +53,7 @@ export class Clients {
     const client = new ClientConnection(session, this.#limits, this.#open)
     this.#all.add(client)
     this.#open.connections.add(client)
-    socket.once('close', () => {
+    bytes.onClose(() => {
       client.stop()
       this.#all.delete(client)
       this.#open.connections.delete(client)
@@ -86,7 +86,7 @@ function choosesAnotherServer(limits: Readonly<Settings> | null): boolean {
 
 /** Closed if it does not answer a ping, or reads nothing while others' answers are rejected. */
 export class ClientConnection implements MayStall {
-  readonly session: Session<Socket>
+  readonly session: Session
   /** The tick at which a part of any answer was sent last. */
   sentAt: number
   readonly #open: OpenCalls
@@ -96,7 +96,7 @@ export class ClientConnection implements MayStall {
   #drains = 0
   #drainedAt: number
 
-  constructor(session: Session<Socket>, limits: ServerLimits, open: OpenCalls) {
+  constructor(session: Session, limits: ServerLimits, open: OpenCalls) {
     this.session = session
     this.#open = open
     this.#timeoutMs = limits.keepaliveTimeoutMs
@@ -111,7 +111,7 @@ export class ClientConnection implements MayStall {
   }
 
   endIfStalled({ unread }: StallLimits): void {
-    const { isBlocked, drains } = this.session
+    const { isBlocked, drains } = this.session.stream
     if (!isBlocked || drains !== this.#drains) this.#drainedAt = this.#open.tick
     this.#drains = drains
     if (this.#drainedAt <= unread) this.session.destroy()
@@ -120,11 +120,12 @@ export class ClientConnection implements MayStall {
   /** Sends a ping with a random payload, which a client that does not read cannot guess. */
   #ask(): void {
     if (this.#deadline !== null) return
-    const { drains, connection } = this.session
+    const { stream, connection } = this.session
+    const { drains } = stream
     this.#deadline = setTimeout(() => {
       this.#deadline = null
       // Reading is a sign of life too: much data may be queued before the ping.
-      if (this.session.drains === drains) this.session.destroy()
+      if (stream.drains === drains) this.session.destroy()
     }, this.#timeoutMs)
     connection.pings.send(randomBytes(PING_BYTES), () => this.#isAlive())
   }

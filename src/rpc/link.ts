@@ -1,16 +1,15 @@
 /** A client's connection to one endpoint: opened when first needed, and again after it is lost. */
 import { randomBytes, type X509Certificate } from 'node:crypto'
-import { connect, type Socket } from 'node:net'
+import type { ByteStream, Network } from './byte-stream.js'
 import { Http2Error } from './http2/errors.js'
 import { OutputBuffers, Session } from './http2/session.js'
 import type { ChannelLimits } from './limits.js'
+import { dialSocket } from './socket-stream.js'
 import { Code, RpcError } from './status.js'
-import { certificateOf } from './tls/acceptor.js'
 import {
   CLOSED_AT_ONCE,
   CLOSED_HANDSHAKE,
   type ClientTls,
-  connectTls,
   defaultTls,
   NO_TLS,
   reasonOf,
@@ -26,7 +25,7 @@ const DIAL_MS_MAX = 20_000
 const PING_BYTES = 8
 
 /** Called once, with the connection or the reason why there is none. */
-export type OnLink = (session: Session<Socket> | RpcError) => void
+export type OnLink = (session: Session | RpcError) => void
 
 export class Link {
   readonly endpoint: string
@@ -34,12 +33,13 @@ export class Link {
   /** `host:port` */
   readonly authority: string
   readonly #tls: ClientTls | null
+  readonly #network: Pick<Network, 'dial'>
   readonly #limits: ChannelLimits
   readonly #buffers = new OutputBuffers()
   state: ChannelState = 'idle'
-  #session: Session<Socket> | null = null
-  /** The socket that is connecting. */
-  #dialled: Socket | null = null
+  #session: Session | null = null
+  /** The stream that is connecting. */
+  #dialled: ByteStream | null = null
   /** Why the last attempt failed. */
   #error: RpcError | null = null
   #backoffMs: number
@@ -49,18 +49,23 @@ export class Link {
   #users = 0
 
   /** `tls`: for `https://` endpoints. */
-  constructor(endpoint: string, limits: ChannelLimits, tls?: ClientTls) {
+  constructor(
+    endpoint: string,
+    limits: ChannelLimits,
+    { tls, network }: { readonly tls?: ClientTls; readonly network?: Network } = {},
+  ) {
     this.endpoint = endpoint
     this.isSecure = endpoint.startsWith(SECURE)
     this.authority = this.isSecure ? endpoint.slice(SECURE.length) : endpoint
     this.#tls = this.isSecure ? (tls ?? defaultTls()) : null
+    this.#network = network ?? { dial: dialSocket }
     this.#limits = limits
     this.#backoffMs = limits.backoffMsMin
   }
 
   /** The server's certificate; null without a connection, or if it was not verified. */
   get certificate(): X509Certificate | null {
-    return this.#session === null ? null : certificateOf(this.#session.socket)
+    return this.#session?.stream.certificate ?? null
   }
 
   /**
@@ -81,7 +86,7 @@ export class Link {
   use(change: 1 | -1): void {
     const before = this.#users
     this.#users += change
-    if (before === 0 || this.#users === 0) this.#holdProcess(this.#session?.socket)
+    if (before === 0 || this.#users === 0) this.#session?.stream.holdProcess(this.#users > 0)
   }
 
   close(): void {
@@ -94,43 +99,26 @@ export class Link {
     this.#settle(closedError())
   }
 
-  #holdProcess(socket: Socket | undefined): void {
-    if (this.#users > 0) socket?.ref()
-    else socket?.unref()
-  }
-
   #dial(): void {
     this.#redial = null
     // After a failure, calls fail at once until a connection succeeds.
     if (this.state === 'idle') this.state = 'connecting'
-    const at = this.authority.lastIndexOf(':')
-    const host = this.authority.slice(0, at).replace(/^\[(.*)\]$/, '$1')
-    const port = Number(this.authority.slice(at + 1))
     const tls = this.#tls
-    const socket =
-      tls === null ? connect({ host, port, noDelay: true }) : connectTls(host, port, tls)
-    this.#dialled = socket
-    this.#holdProcess(socket)
-    const giveUp = () => socket.destroy(new Error('no connection in time'))
+    let session: Session | null = null
+    const stream = this.#network.dial({ authority: this.authority, tls }, () => {
+      clearTimeout(connecting)
+      session = this.#open(stream, timer)
+    })
+    this.#dialled = stream
+    stream.holdProcess(this.#users > 0)
+    const giveUp = () => stream.destroy(new Error('no connection in time'))
     const timer = setTimeout(giveUp, DIAL_MS_MAX)
     const connecting = setTimeout(
       // Events that came while this process stood still are handled first.
-      () => setImmediate(() => socket.connecting && giveUp()),
+      () => setImmediate(() => stream.isConnecting && giveUp()),
       this.#limits.connectMsMax,
     )
-    socket.once('connect', () => clearTimeout(connecting))
-    let error: Error | null = null
-    let session: Session<Socket> | null = null
-    socket.on('error', (cause) => {
-      error = cause
-    })
-    const open = (): void => {
-      session = this.#open(socket, timer)
-    }
-    // With TLS, nothing is sent before the server's certificate is verified.
-    if (tls === null) open()
-    else socket.once('secureConnect', open)
-    socket.once('close', () => {
+    stream.onClose((error) => {
       clearTimeout(timer)
       clearTimeout(connecting)
       if (session !== null && this.#session === session) this.#lost(session)
@@ -141,9 +129,9 @@ export class Link {
     })
   }
 
-  #open(socket: Socket, timer: NodeJS.Timeout): Session<Socket> {
+  #open(stream: ByteStream, timer: NodeJS.Timeout): Session {
     const { windowBytes } = this.#limits
-    const session: Session<Socket> = new Session('client', socket, {
+    const session: Session = new Session('client', stream, {
       settings: { streamsMax: 0, windowBytes, headerBytesMax: HEADER_BYTES_MAX },
       windowBytes,
       buffers: this.#buffers,
@@ -158,7 +146,7 @@ export class Link {
     return session
   }
 
-  #ready(session: Session<Socket>): void {
+  #ready(session: Session): void {
     this.#session = session
     this.state = 'ready'
     this.#error = null
@@ -174,14 +162,14 @@ export class Link {
         unanswered = null
       })
     }, this.#limits.keepaliveMs).unref()
-    session.socket.once('close', () => {
+    session.stream.onClose(() => {
       clearInterval(asks)
       if (unanswered !== null) clearTimeout(unanswered)
     })
     this.#settle(session)
   }
 
-  #lost(session: Session<Socket>): void {
+  #lost(session: Session): void {
     if (this.#session !== session) return
     this.#session = null
     this.state = 'idle'
@@ -196,7 +184,7 @@ export class Link {
     this.#settle(error)
   }
 
-  #settle(result: Session<Socket> | RpcError): void {
+  #settle(result: Session | RpcError): void {
     const waiting = [...this.#waiting]
     this.#waiting.clear()
     for (const onLink of waiting) onLink(result)

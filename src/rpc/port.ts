@@ -3,17 +3,19 @@
  * which one it is, and the first byte whether it is TLS. Limits the number of connections, closes
  * sockets that send nothing, and ends connections that outlast a close.
  */
+import { lookup } from 'node:dns/promises'
 import {
   createServer as createHttpServer,
   type RequestListener,
   type ServerResponse,
 } from 'node:http'
 import { createServer, type ListenOptions, type Server as NetServer, type Socket } from 'node:net'
+import type { Port, PortOptions } from './byte-stream.js'
 import { Pipeline } from './http/pipeline.js'
 import { hasSeveralHosts, useOriginForm } from './http/request-target.js'
 import { PREFACE } from './http2/frames.js'
-import type { ServerLimits } from './limits.js'
-import { type ServerTls, TlsAcceptor } from './tls/acceptor.js'
+import { SocketStream } from './socket-stream.js'
+import { TlsAcceptor } from './tls/acceptor.js'
 import type { Listening, Security } from './types.js'
 
 /** Number of bytes needed to distinguish the protocols. */
@@ -33,18 +35,7 @@ const PROBED = /^\/(health|livez|readyz|metrics|version)(?![^/?])/
 /** Event sent to open responses when the server stops, so that endless ones can end. */
 export const STOPPING = Symbol('stopping')
 
-export interface PortOptions {
-  readonly limits: ServerLimits
-  readonly http1: RequestListener | null
-  /** For addresses with TLS. */
-  readonly tls: ServerTls | null
-  /** `first`: the bytes read so far. */
-  readonly onHttp2: (socket: Socket, first: Buffer) => void
-  /** Called for each connection that is closed because of `limits.connectionsMax`. */
-  readonly onRejected: () => void
-}
-
-export class SharedPort {
+export class SharedPort implements Port {
   readonly #options: PortOptions
   readonly #nets: NetServer[] = []
   readonly #http: ReturnType<typeof createHttpServer> | null
@@ -71,8 +62,9 @@ export class SharedPort {
     return this.#address
   }
 
-  /** Can be called several times. All addresses share the limits. */
-  async listen(host: string, port: number, security: Security): Promise<Listening> {
+  async listen(name: string, port: number, security: Security): Promise<Listening> {
+    // IPv4 is preferred, as in Go, so that clients reach `localhost` at 127.0.0.1.
+    const host = (await lookup(name, { order: 'ipv4first' })).address
     const bound = (await this.#bind({ host, port }, security)).address()
     const address = { host, port: bound !== null && typeof bound === 'object' ? bound.port : port }
     this.#address ??= address
@@ -98,7 +90,6 @@ export class SharedPort {
     })
   }
 
-  /** Accepts no new connections, and closes those without a request. */
   stopAccepting(): void {
     this.#address = null
     this.#isStopping = true
@@ -117,7 +108,6 @@ export class SharedPort {
     if (this.#responses.size === 0) this.#http?.close(() => {})
   }
 
-  /** Resolves when the last socket is closed. */
   drained(): Promise<void> {
     if (this.#sockets.size === 0) return Promise.resolve()
     return new Promise((resolve) => {
@@ -226,7 +216,7 @@ export class SharedPort {
       this.#unknown.delete(socket)
       if (matches) {
         if (this.#isAboveLimit) this.#reject(socket)
-        else this.#options.onHttp2(socket, seen)
+        else this.#options.onHttp2(new SocketStream(socket), seen)
       } else if (this.#http !== null && isLetter(seen[0])) {
         // Node's parser has to read the request from the beginning.
         socket.pause()

@@ -2,6 +2,7 @@
 import type { RequestListener } from 'node:http'
 import { assert } from '../base/assert.js'
 import { sendStatusAlone } from './answer.js'
+import type { Network, Port, PortOptions } from './byte-stream.js'
 import { CallHeads } from './call-head.js'
 import { type CallTally, CLIENT_VERSION } from './call-tally.js'
 import { Clients, type OnCall } from './clients.js'
@@ -19,6 +20,8 @@ import { type ServeUnary, UnaryCall } from './unary-call.js'
 export interface ServerOptions {
   readonly routes: readonly Route[]
   readonly limits: ServerLimits
+  /** Default: sockets. */
+  readonly network?: Network
   /** Serves HTTP/1.1 on the same port. Without it such connections are closed. */
   readonly http1?: RequestListener
   /** For addresses with TLS. */
@@ -58,7 +61,7 @@ class TransportServer implements Server {
   readonly #heads: CallHeads
   readonly #clients: Clients
   readonly #open: OpenCalls
-  readonly #port: SharedPort
+  readonly #port: Port
   readonly #onError: (error: unknown, path: string) => void
   readonly #limits: ServerLimits
   readonly #tally: CallTally | null
@@ -78,13 +81,14 @@ class TransportServer implements Server {
     this.#heads = new CallHeads(routes, limits.headerBytesMax)
     this.#open = new OpenCalls(limits)
     this.#clients = new Clients(limits, this.#open, this.#onCall, options.ready)
-    this.#port = new SharedPort({
+    const port: PortOptions = {
       limits,
       http1: options.http1 ?? null,
       tls: options.tls ?? null,
-      onHttp2: (socket, first) => this.#clients.open(socket, first),
+      onHttp2: (stream, first) => this.#clients.open(stream, first),
       onRejected: options.onRejected ?? (() => {}),
-    })
+    }
+    this.#port = options.network?.openPort(port) ?? new SharedPort(port)
   }
 
   get address(): Listening | null {

@@ -1,17 +1,11 @@
 /**
- * Connects an HTTP/2 connection to its socket. Everything that is sent in one turn of the event
- * loop is written at once.
+ * Connects an HTTP/2 connection to its byte stream. Everything that is sent in one turn of the
+ * event loop is written at once.
  */
-import { Socket } from 'node:net'
-import type { Duplex } from 'node:stream'
+import type { ByteStream } from '../byte-stream.js'
 import { Connection, type ConnectionOptions } from './connection.js'
 import { OUTPUT_BYTES } from './output.js'
 
-/**
- * Smaller outputs are copied. Otherwise an unread connection would keep a whole buffer for a few
- * bytes.
- */
-const COPIED_BYTES_MAX = 16 * 1024
 const FREE_BUFFERS_MAX = 4
 
 /** Buffers for the output of many connections, used one after the other. */
@@ -30,56 +24,37 @@ export class OutputBuffers {
 const FAREWELL_MS = 1_000
 /** Maximum time for which the answer to a PING waits for other output. */
 const PING_HELD_MS = 1_000
-/** If a write over TLS takes longer than this, the system's buffer was full. */
-const TLS_WRITE_MS = 100
 
-export class Session<S extends Duplex = Duplex> {
+export class Session {
   readonly connection: Connection
-  readonly socket: S
-  /**
-   * How often the system's buffer became writable again after it was full. That happens only if the
-   * other side reads.
-   */
-  drains = 0
+  readonly stream: ByteStream
   #isScheduled = false
-  /** A write is pending. Further data waits in its streams. */
-  #isBlocked = false
   #isEnding = false
   #isHeld = false
   readonly #isClient: boolean
   readonly #buffers: OutputBuffers
-  /** Streams that are not sockets may keep the buffers that they are given. */
-  readonly #isSocket: boolean
-  readonly #isTls: boolean
-  #blockedAt = 0
-  #pingTimer: NodeJS.Timeout | null = null
+  #pingTimer: { refresh(): void } | null = null
 
   constructor(
     role: 'client' | 'server',
-    socket: S,
+    stream: ByteStream,
     options: Omit<ConnectionOptions, 'now' | 'onOutput' | 'onPingHeld'> & {
       readonly buffers: OutputBuffers
     },
   ) {
-    this.socket = socket
+    this.stream = stream
     this.#isClient = role === 'client'
     this.#buffers = options.buffers
-    this.#isSocket = socket instanceof Socket
-    this.#isTls = 'encrypted' in socket
     this.connection = new Connection(role, {
       ...options,
-      now: () => performance.now(),
+      now: stream.clock.now,
       onOutput: this.#schedule,
       ...(role === 'server' ? { onPingHeld: this.#answerPingSoon } : {}),
     })
-    socket.on('data', (bytes: Buffer) => this.connection.receive(bytes))
-    socket.once('close', () => this.connection.close(null))
+    stream.onData((bytes) => this.connection.receive(bytes))
+    stream.onDrain(this.#send)
+    stream.onClose(() => this.connection.close(null))
     this.#schedule()
-  }
-
-  /** The system's buffer is full. */
-  get isBlocked(): boolean {
-    return this.#isBlocked
   }
 
   get isHeld(): boolean {
@@ -106,18 +81,18 @@ export class Session<S extends Duplex = Duplex> {
   close(): void {
     if (!this.#isClient) return this.connection.goAway()
     this.connection.leave()
-    setTimeout(() => this.destroy(), FAREWELL_MS).unref()
+    this.stream.clock.after(FAREWELL_MS, () => this.destroy())
   }
 
   /** At once. */
   destroy(): void {
-    this.socket.destroy()
+    this.stream.destroy()
     this.connection.close(null)
   }
 
   /** The timer begins anew for each PING, and mostly ends after the last one, with nothing to do. */
   readonly #answerPingSoon = (): void => {
-    this.#pingTimer ??= setTimeout(() => this.connection.pings.release(), PING_HELD_MS).unref()
+    this.#pingTimer ??= this.stream.clock.after(PING_HELD_MS, () => this.connection.pings.release())
     this.#pingTimer.refresh()
   }
 
@@ -129,39 +104,25 @@ export class Session<S extends Duplex = Duplex> {
 
   readonly #send = (): void => {
     this.#isScheduled = false
-    const { socket, connection } = this
+    const { stream, connection } = this
     if (this.#isHeld && connection.error === null) return
     const out = this.#buffers.take()
-    // The socket still needs data that the system has not accepted at once.
     let isFree = true
-    while (isFree && !this.#isBlocked && !this.#isEnding && !socket.destroyed) {
+    // While a write is pending, further data waits in the connection's streams.
+    while (isFree && !stream.isBlocked && !this.#isEnding && !stream.isClosed) {
       const length = connection.output.fill(out)
       if (length === 0) break
-      const bytes = out.subarray(0, length)
-      const isCopied = length <= COPIED_BYTES_MAX || !this.#isSocket
-      socket.write(isCopied ? Buffer.from(bytes) : bytes, this.#onWritten)
-      this.#isBlocked = socket.writableLength > 0
-      if (this.#isBlocked && this.#isTls) this.#blockedAt = performance.now()
-      // TLS has encrypted the data already, as nothing was waiting before it.
-      isFree = isCopied || !this.#isBlocked || this.#isTls
+      isFree = stream.write(out.subarray(0, length))
     }
     if (isFree) this.#buffers.giveBack(out)
-    if ((connection.error !== null || connection.streams.isDone) && !this.#isBlocked) this.#end()
+    if ((connection.error !== null || connection.streams.isDone) && !stream.isBlocked) this.#end()
   }
 
-  readonly #onWritten = (): void => {
-    if (!this.#isBlocked || this.socket.writableLength > 0) return
-    // With TLS every write completes later, even if the system accepted it at once.
-    if (!this.#isTls || performance.now() - this.#blockedAt > TLS_WRITE_MS) this.drains++
-    this.#isBlocked = false
-    this.#send()
-  }
-
-  /** Reads and drops further data: closing a socket with unread data would lose our last frames. */
+  /** Reads and drops further data: closing a stream with unread data would lose our last frames. */
   #end(): void {
     if (this.#isEnding) return
     this.#isEnding = true
-    this.socket.end()
-    setTimeout(() => this.socket.destroy(), FAREWELL_MS).unref()
+    this.stream.end()
+    this.stream.clock.after(FAREWELL_MS, () => this.stream.destroy())
   }
 }

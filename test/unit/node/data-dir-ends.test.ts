@@ -6,6 +6,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { clusterIdOf } from '../../../src/crypto/cluster-id.js'
 import { createNode } from '../../../src/index.js'
 import { DataDir } from '../../../src/node/data-dir.js'
+import { realDisk } from '../../../src/node/disk.js'
 import { DiskSpace } from '../../../src/node/disk-space.js'
 import { GO_ON_WITHOUT } from '../../../src/wal/refusal.js'
 
@@ -100,7 +101,7 @@ it('the disk of a node that was stopped early is not checked', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   try {
     const space = new DiskSpace(
-      folder(),
+      () => realDisk.freeBytes(folder()),
       0,
       () => {},
       () => false,
@@ -125,7 +126,7 @@ it('a node without disk space transfers its leadership when it leads again', asy
   let onTold = (): void => {}
   const told = () => new Promise<void>((resolve) => (onTold = resolve))
   const space = new DiskSpace(
-    folder(),
+    () => realDisk.freeBytes(folder()),
     Number.MAX_SAFE_INTEGER,
     () => onTold(),
     () => leads,

@@ -3,7 +3,7 @@ import type { Request } from '../../../src/consensus/contract.js'
 import { encodeAnswer, encodeOk } from '../../../src/machine/answers.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { etcdApi } from '../../../src/node/etcd.js'
-import { MemoryWatch } from '../../../src/node/memory.js'
+import { realHost } from '../../../src/node/host.js'
 import { command, range } from '../machine/helpers.js'
 
 it('an ordered read leaves nothing in its session', async () => {
@@ -29,10 +29,7 @@ it('an ordered read leaves nothing in its session', async () => {
     ...{ name: 'n1', clusterToken: 't', initialCluster: [{ name: 'n1', address }] },
     ...{ limits: { autoCompaction: null, quotaBytes: null }, timing: { electionTimeoutMs: 10 } },
   }
-  const { routes } = etcdApi(
-    config as never,
-    { replica, kv, times: {}, memory: new MemoryWatch(2 ** 40) } as never,
-  )
+  const { routes } = etcdApi(config as never, { replica, kv, times: {}, host: realHost() } as never)
   const route = routes.find(({ method }) => method.path.endsWith('KV/Range'))
   if (route?.kind !== 'unary') throw new Error('no such method')
   const request = command.range(range({ key: 'k' })).subarray(1)

@@ -81,7 +81,7 @@ async function passOn(follower: PeerAuth, scenario: Scenario = {}) {
   const { port } = await server.listen('127.0.0.1', 0)
   try {
     const send = passOnTo(replicaOf('n2', configuredAt, `127.0.0.1:${port}`), {
-      ...{ peerAuth: follower, tls: null, users: { nameOf: () => user } },
+      ...{ peerAuth: follower, toPeers: {}, users: { nameOf: () => user } },
     })
     const metadata = (key: string) => (key === 'token' ? token : undefined)
     const call: Partial<CallContext> = { metadata, certificate: null as X509Certificate | null }

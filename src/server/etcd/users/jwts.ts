@@ -28,12 +28,17 @@ interface Verified extends JwtUser {
 /** Verified tokens are kept, so that each is verified once. */
 const VERIFIED_MAX = 10_000
 
+type Outside = <T>(work: () => Promise<T>) => Promise<T>
+
 export class Jwts {
+  readonly #outside: Outside
   readonly #config: JwtConfig
   /** The oldest first. */
   readonly #verified = new Map<string, Verified>()
 
-  constructor(config: JwtConfig) {
+  /** `outside` runs the library, which computes on other threads. */
+  constructor(config: JwtConfig, outside: Outside = (work) => work()) {
+    this.#outside = outside
     this.#config = config
   }
 
@@ -42,11 +47,13 @@ export class Jwts {
     const { algorithm, signingKey, ttlMs } = this.#config
     if (signingKey === null)
       throw new RpcError(Code.UNKNOWN, 'auth: token signing attempted with verify-only key')
-    const { SignJWT } = await import('jose')
-    return new SignJWT({ username: name, revision })
-      .setProtectedHeader({ alg: algorithm, typ: 'JWT' })
-      .setExpirationTime(Math.floor((Date.now() + ttlMs) / 1_000))
-      .sign(signingKey)
+    return await this.#outside(async () => {
+      const { SignJWT } = await import('jose')
+      return new SignJWT({ username: name, revision })
+        .setProtectedHeader({ alg: algorithm, typ: 'JWT' })
+        .setExpirationTime(Math.floor((Date.now() + ttlMs) / 1_000))
+        .sign(signingKey)
+    })
   }
 
   /** Returns null if the token is not valid, or was not verified yet. */
@@ -59,13 +66,12 @@ export class Jwts {
   async verify(token: string): Promise<void> {
     const { algorithm, verifyingKey } = this.#config
     try {
-      const { jwtVerify } = await import('jose')
       const options = { algorithms: [algorithm], requiredClaims: ['exp'] }
-      const {
-        username,
-        revision,
-        exp = 0,
-      } = (await jwtVerify(token, verifyingKey, options)).payload
+      const { payload } = await this.#outside(async () => {
+        const { jwtVerify } = await import('jose')
+        return jwtVerify(token, verifyingKey, options)
+      })
+      const { username, revision, exp = 0 } = payload
       if (typeof username !== 'string' || typeof revision !== 'number') return
       this.#keep(token, { name: username, revision, until: exp * 1_000 })
     } catch {

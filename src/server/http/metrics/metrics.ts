@@ -16,6 +16,8 @@ import { readBackups, readStore, readWatch, type StoreNumbers } from './store.js
 import { Times } from './times.js'
 
 export interface MetricsView extends About {
+  /** Whether the figures of the process are included. Default true. */
+  readonly hasProcess?: boolean
   readonly quotaBytes: () => number | null
   readonly tally: CallTally
   server(): ServerView
@@ -114,7 +116,7 @@ export class Metrics {
   /** Registers all other metrics. To be called once. */
   read(view: MetricsView): void {
     const to = this.#register
-    readProcess(this.#registry)
+    if (view.hasProcess !== false) readProcess(this.#registry)
     describe(to, view)
     readServer(to, () => view.server())
     readCalls(to, view.tally)

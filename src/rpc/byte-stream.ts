@@ -1,0 +1,84 @@
+/**
+ * What HTTP/2 runs on, for clients and peers alike. Sockets implement it in a process
+ * (socket-stream.ts, port.ts), and a simulated network in a run of whole nodes.
+ */
+import type { X509Certificate } from 'node:crypto'
+import type { RequestListener } from 'node:http'
+import type { ServerLimits } from './limits.js'
+import type { ServerTls } from './tls/acceptor.js'
+import type { ClientTls } from './tls/dial.js'
+import type { Listening, Security } from './types.js'
+
+/** One end of a connection. No callback runs inside a call of one of these methods. */
+export interface ByteStream {
+  readonly clock: StreamClock
+  /** `address:port` of the other end. */
+  readonly remote: string
+  /** The other end's verified certificate; null for plaintext, or if none was requested. */
+  readonly certificate: X509Certificate | null
+  /** It was dialled, and the other machine has not answered yet. */
+  readonly isConnecting: boolean
+  /** A write is pending. Write again after `onDrain`. */
+  readonly isBlocked: boolean
+  readonly isClosed: boolean
+  /** How often a full buffer became writable again. That happens only if the other end reads. */
+  readonly drains: number
+  /** Returns whether the caller may change the bytes now. Otherwise the stream keeps them. */
+  write(bytes: Buffer): boolean
+  /** The reader may keep the bytes. */
+  onData(callback: (bytes: Buffer) => void): void
+  onDrain(callback: () => void): void
+  /** Each callback is called once, with the reason if there is one. */
+  onClose(callback: (error: Error | null) => void): void
+  /** Sends nothing after what was written. The stream closes when the other end has ended, too. */
+  end(): void
+  /** Closes at once. */
+  destroy(error?: Error): void
+  /** Whether the open stream keeps the process from ending. It does at first. */
+  holdProcess(holds: boolean): void
+}
+
+export interface StreamClock {
+  /** Monotonic ms. */
+  now(): number
+  /** The timer does not keep the process from ending. `refresh` starts it again. */
+  after(ms: number, task: () => void): { refresh(): void }
+}
+
+export interface Target {
+  /** `host:port` */
+  readonly authority: string
+  /** Null: plaintext. */
+  readonly tls: ClientTls | null
+}
+
+/** Where streams come from. */
+export interface Network {
+  /** `onOpen` is called when bytes may be written: with TLS, once the server is verified. */
+  dial(target: Target, onOpen: () => void): ByteStream
+  openPort(options: PortOptions): Port
+}
+
+export interface PortOptions {
+  readonly limits: ServerLimits
+  readonly http1: RequestListener | null
+  /** For addresses with TLS. */
+  readonly tls: ServerTls | null
+  /** `first`: the bytes read so far. */
+  readonly onHttp2: (stream: ByteStream, first: Buffer) => void
+  /** Called for each connection that is closed because of `limits.connectionsMax`. */
+  readonly onRejected: () => void
+}
+
+/** Accepts connections at any number of addresses, which share the limits. */
+export interface Port {
+  /** The first TCP address. */
+  readonly address: Listening | null
+  listen(host: string, port: number, security: Security): Promise<Listening>
+  listenSocket(path: string): Promise<void>
+  /** Accepts no new connections, and closes those without a request. */
+  stopAccepting(): void
+  /** Resolves when the last connection is closed. */
+  drained(): Promise<void>
+  destroyAll(): void
+}

@@ -1,0 +1,105 @@
+/** The byte stream of a process: a socket of Node, with or without TLS. */
+import type { X509Certificate } from 'node:crypto'
+import { connect, type Socket } from 'node:net'
+import type { ByteStream, StreamClock, Target } from './byte-stream.js'
+import { certificateOf } from './tls/acceptor.js'
+import { connectTls } from './tls/dial.js'
+
+/**
+ * Smaller writes are copied. Otherwise an unread connection would keep a whole buffer for a few
+ * bytes.
+ */
+const COPIED_BYTES_MAX = 16 * 1024
+/** If a write over TLS takes longer than this, the system's buffer was full. */
+const TLS_WRITE_MS = 100
+
+const CLOCK: StreamClock = {
+  now: () => performance.now(),
+  after: (ms, task) => setTimeout(task, ms).unref(),
+}
+
+export function dialSocket({ authority, tls }: Target, onOpen: () => void): ByteStream {
+  const at = authority.lastIndexOf(':')
+  const host = authority.slice(0, at).replace(/^\[(.*)\]$/, '$1')
+  const port = Number(authority.slice(at + 1))
+  if (tls === null) return new SocketStream(connect({ host, port, noDelay: true }, onOpen))
+  return new SocketStream(connectTls(host, port, tls).once('secureConnect', onOpen))
+}
+
+export class SocketStream implements ByteStream {
+  readonly clock: StreamClock = CLOCK
+  isBlocked = false
+  drains = 0
+  readonly #socket: Socket
+  readonly #isTls: boolean
+  #blockedAt = 0
+  #error: Error | null = null
+  #onDrain: () => void = () => {}
+
+  constructor(socket: Socket) {
+    this.#socket = socket
+    this.#isTls = 'encrypted' in socket
+    socket.on('error', (error) => {
+      this.#error = error
+    })
+  }
+
+  get remote(): string {
+    const { remoteAddress, remotePort } = this.#socket
+    return remoteAddress === undefined ? 'unknown' : `${remoteAddress}:${remotePort}`
+  }
+
+  get certificate(): X509Certificate | null {
+    return certificateOf(this.#socket)
+  }
+
+  get isConnecting(): boolean {
+    return this.#socket.connecting
+  }
+
+  get isClosed(): boolean {
+    return this.#socket.destroyed
+  }
+
+  write(bytes: Buffer): boolean {
+    const isCopied = bytes.length <= COPIED_BYTES_MAX
+    this.#socket.write(isCopied ? Buffer.from(bytes) : bytes, this.#onWritten)
+    this.isBlocked = this.#socket.writableLength > 0
+    if (this.isBlocked && this.#isTls) this.#blockedAt = performance.now()
+    // TLS has encrypted the data already, as nothing was waiting before it.
+    return isCopied || !this.isBlocked || this.#isTls
+  }
+
+  onData(callback: (bytes: Buffer) => void): void {
+    this.#socket.on('data', callback)
+  }
+
+  onDrain(callback: () => void): void {
+    this.#onDrain = callback
+  }
+
+  onClose(callback: (error: Error | null) => void): void {
+    this.#socket.once('close', () => callback(this.#error))
+  }
+
+  end(): void {
+    this.#socket.end()
+  }
+
+  destroy(error?: Error): void {
+    this.#socket.destroy(error)
+  }
+
+  holdProcess(holds: boolean): void {
+    if (holds) this.#socket.ref()
+    else this.#socket.unref()
+  }
+
+  readonly #onWritten = (): void => {
+    if (!this.isBlocked || this.#socket.writableLength > 0) return
+    // With TLS every write completes later, even if the system accepted it at once.
+    if (!this.#isTls || performance.now() - this.#blockedAt > TLS_WRITE_MS) this.drains++
+    this.isBlocked = false
+    this.#onDrain()
+  }
+}
