@@ -8,7 +8,6 @@ import type { Written } from './serve-written.js'
 import { readSwitch } from './switches.js'
 
 const DISCOVERY = 'there is no discovery: name the members with --initial-cluster'
-const LOGS = 'the log is JSON lines on stderr'
 const STORE = 'the store is in memory, and on disk as a log and snapshots'
 const PROXY = 'there is no proxy'
 const COMPARED = 'members compare their states every --corrupt-check-time'
@@ -38,15 +37,10 @@ const IGNORED: Readonly<Record<string, string>> = {
   'enable-grpc-gateway': 'the JSON gateway is always on',
   'enable-pprof': 'use node --prof or --inspect',
   metrics: 'all metrics are always reported',
-  logger: LOGS,
-  'log-outputs': LOGS,
-  'log-level': LOGS,
-  'log-format': LOGS,
-  'log-package-levels': LOGS,
-  'disable-log-sampling': LOGS,
-  'log-rotation-config-json': LOGS,
-  'enable-log-rotation': LOGS,
-  debug: LOGS,
+  logger: 'choose the form of the log with --log-format',
+  'log-package-levels': 'there is one --log-level for all',
+  'disable-log-sampling': 'frequent lines are limited one by one',
+  debug: 'set --log-level',
   'enable-distributed-tracing': 'there is no tracing',
   'distributed-tracing-address': 'there is no tracing',
   'distributed-tracing-service-name': 'there is no tracing',
@@ -58,12 +52,9 @@ const IGNORED: Readonly<Record<string, string>> = {
   'compact-hash-check-time': COMPARED,
   'compaction-batch-limit': 'compacted revisions are freed in slices of 1 ms',
   'compaction-sleep-interval': 'compacted revisions are freed in slices of 1 ms',
-  'warning-apply-duration': 'no warning is printed for slow requests',
-  'warning-unary-request-duration': 'no warning is printed for slow requests',
   'downgrade-check-time': 'there is no earlier version to return to',
   'memory-mlock': 'memory is not locked',
   'bootstrap-defrag-threshold-megabytes': STORE,
-  'snapshot-catchup-entries': '5,000 entries are kept for slow followers',
   'max-learners': `${BOUND}: one`,
   'lease-checkpoint': "leases expire by the log's time: there is nothing to checkpoint",
   'enable-lease-checkpoint': "leases expire by the log's time: there is nothing to checkpoint",
@@ -105,6 +96,11 @@ const RENAMED: Readonly<Record<string, string>> = {
   'experimental-corrupt-check-time': 'corrupt-check-time',
   'experimental-watch-progress-notify-interval': 'watch-progress-notify-interval',
   'experimental-peer-skip-client-san-verification': 'peer-skip-client-san-verification',
+  ...Object.fromEntries(
+    ['warning-apply-duration', 'warning-unary-request-duration', 'snapshot-catchup-entries'].map(
+      (name) => [EXPERIMENTAL + name, name],
+    ),
+  ),
 }
 
 /** Refused unless switched off or empty. */
@@ -138,7 +134,7 @@ export function plainName(name: string): string {
 
 /** Returns a warning, or null if the flag is off or empty. Throws CliError if it is refused. */
 export function judge(name: string, { value, from }: Written): string | null {
-  if (isOff(value)) return null
+  if (isOff(value) || (name === 'logger' && value === 'zap')) return null
   const refusal = REFUSED[name]
   if (refusal !== undefined) throw usageError(`${from}: not supported: ${refusal}`)
   const plain = name.startsWith(EXPERIMENTAL) ? name.slice(EXPERIMENTAL.length) : name

@@ -1,4 +1,4 @@
-/** etcd's command line, for test harnesses that start an etcd binary. `bin/etcd` runs it. */
+/** etcd's command line. `bin/etcd` runs it. */
 import { ETCD_VERSION } from '../server/etcd/version.js'
 import { VERSION } from '../version.js'
 import { report, usageError } from './errors.js'
@@ -35,7 +35,7 @@ async function serve(): Promise<void> {
   if (PROXIES.includes(first))
     throw usageError(`'${first}' is not part of Quorate: use that of etcd, which works with it`)
   // Like etcd it listens on any address that it is given. A warning says who can connect.
-  const words = ['serve', '--insecure', ...args]
+  const words = ['serve', '--insecure', '--etcd-defaults', ...args]
   const program = buildProgram(() => {}, words)
   await program.parseAsync(plainArguments(program, words), { from: 'user' })
 }

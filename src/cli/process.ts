@@ -1,5 +1,5 @@
-/** The log and signal handling of processes that run until they are stopped. */
-import { pino } from 'pino'
+/** The signal handling of processes that run until they are stopped. */
+import type { ProcessLog } from './log/open-log.js'
 import { serviceManager } from './service-manager.js'
 import { STOP_SIGNALS, takeSignals } from './signals.js'
 
@@ -8,26 +8,11 @@ const SIGNALS_ARE_ONE_MS = 500
 /** Maximum duration of a graceful stop. */
 const STOP_MS_MAX = 10_000
 
-/** Limit for lines that could not be written yet. Further ones are dropped. */
-const UNWRITTEN_BYTES_MAX = 1024 * 1024
-
-const STDERR = pino.destination({ fd: 2, sync: true, maxLength: UNWRITTEN_BYTES_MAX })
-// Lines that cannot be written wait until there is space:
-// 1. A node's log is on a disk that becomes full.
-// 2. The node has a reserve, and has to log that it accepts no more writes.
-// 3. If that write ended the process, every node with a full disk would end.
-STDERR.on('error', () => {})
-
-/** Every line contains the base fields. */
-export function openLog(base: Readonly<Record<string, string>>): pino.Logger {
-  return pino({ base, timestamp: pino.stdTimeFunctions.isoTime }, STDERR)
-}
-
 /**
  * Handles unexpected errors and signals: from now on the process ends with the action passed to
  * `whenAsked`.
  */
-export function stopper(log: pino.Logger) {
+export function stopper(log: ProcessLog) {
   const die = (error: unknown): never => {
     log.fatal({ err: error }, 'an error that nothing handles: the process stops at once')
     process.exit(1)
@@ -54,7 +39,7 @@ export function stopper(log: pino.Logger) {
     log.info({ why }, 'stopping')
     manager.stopping()
     setTimeout(() => {
-      log.error('the stop took too long')
+      log.error({}, 'the stop took too long')
       process.exit(1)
     }, STOP_MS_MAX).unref()
     begin()

@@ -9,6 +9,7 @@ import { parseJoinToken } from '../crypto/join-token.js'
 import {
   type Address,
   DEFAULT_LIMITS,
+  DEFAULT_SLOW,
   DEFAULT_TIMING,
   DEFAULT_USERS,
   type InitialMember,
@@ -24,6 +25,7 @@ import { readPeerAuth } from '../node/member-proof.js'
 import { PASSWORD_BYTES_MAX } from '../server/etcd/users/passwords.js'
 import { readAuthToken } from './auth-token.js'
 import { usageError } from './errors.js'
+import { type LogSettings, logSettingsOf } from './log/settings.js'
 import { parseDuration } from './parse/duration.js'
 import { addressesOf, hostPort, isSame, isWildcard } from './parse/urls.js'
 import { checkReach, missingFlags, tlsOf } from './serve-tls.js'
@@ -42,6 +44,7 @@ const OWN_REQUESTS = ['quota-backend-bytes', 'auto-compaction-retention'] as con
 
 export interface ServeConfig {
   readonly node: NodeConfig
+  readonly log: LogSettings
   readonly warnings: readonly string[]
 }
 
@@ -147,7 +150,12 @@ function compose(
       timing,
       limits: limitsOf(values, where),
       users: usersOf(values, where),
+      slow: {
+        applyMs: values['warning-apply-duration'] || DEFAULT_SLOW.applyMs,
+        requestMs: values['warning-unary-request-duration'] || DEFAULT_SLOW.requestMs,
+      },
     },
+    log: logSettingsOf(values, where, warnings),
     warnings,
   }
 }
@@ -240,7 +248,8 @@ function refuseKeys(values: Values, where: (name: string) => string): void {
 function limitsOf(values: Values, where: (name: string) => string): NodeConfig['limits'] {
   const snapshotEntries = values['snapshot-count'] ?? DEFAULT_LIMITS.snapshotEntries
   // Fewer entries are kept than a snapshot covers, otherwise none could be dropped.
-  const keepEntries = Math.min(DEFAULT_LIMITS.keepEntries, Math.ceil(snapshotEntries / 2))
+  const wanted = values['snapshot-catchup-entries'] || DEFAULT_LIMITS.keepEntries
+  const keepEntries = Math.min(wanted, Math.ceil(snapshotEntries / 2))
   const asked = values['quota-backend-bytes'] ?? 0
   const quotaBytes = asked < 0 ? null : asked
   const autoCompaction = retentionOf(

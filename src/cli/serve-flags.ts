@@ -298,6 +298,12 @@ export const SERVE_FLAGS: readonly ServeFlag[] = [
     shownDefault: '10000',
   },
   {
+    name: 'snapshot-catchup-entries',
+    argument: 'entries',
+    description: 'entries kept after a snapshot for slow followers, up to half of --snapshot-count',
+    shownDefault: '5000',
+  },
+  {
     name: 'quota-backend-bytes',
     argument: 'bytes',
     description: 'writes are rejected when the store is larger; negative: unlimited',
@@ -344,6 +350,48 @@ export const SERVE_FLAGS: readonly ServeFlag[] = [
     argument: 'bytes',
     description: 'memory for the recording of incidents; 0: none are recorded',
     shownDefault: '16777216',
+  },
+  {
+    name: 'log-format',
+    heading: 'Log:',
+    argument: 'format',
+    description: "quorate, or etcd's formats json and console",
+    shownDefault: 'quorate; json in bin/etcd',
+  },
+  {
+    name: 'log-level',
+    argument: 'level',
+    description: 'lowest level that is logged: debug, info, warn, error, panic or fatal',
+    shownDefault: 'info',
+  },
+  {
+    name: 'log-outputs',
+    argument: 'outputs',
+    description: 'stderr, stdout, systemd/journal or files, comma-separated',
+    shownDefault: 'stderr',
+  },
+  {
+    name: 'enable-log-rotation',
+    argument: null,
+    description: 'rename the files of --log-outputs when they are full',
+  },
+  {
+    name: 'log-rotation-config-json',
+    argument: 'json',
+    description: 'maxsize (MiB), maxage (days), maxbackups, localtime and compress, as in etcd',
+    shownDefault: '{"maxsize":100}',
+  },
+  {
+    name: 'warning-apply-duration',
+    argument: 'duration',
+    description: 'warn of an entry that takes longer to apply',
+    shownDefault: '100ms',
+  },
+  {
+    name: 'warning-unary-request-duration',
+    argument: 'duration',
+    description: 'warn of a request that takes longer to answer',
+    shownDefault: '300ms',
   },
   {
     name: 'host-whitelist',
@@ -401,6 +449,7 @@ export function addServeOptions(command: Command, args: readonly string[]): Comm
   // etcd's switches accept a value only after `=`, so it is optional.
   for (const name of ETCD_FLAGS)
     if (plainName(name) !== name || given.has(`--${name}`)) command.addOption(etcdOption(name))
+  command.addOption(new Option('--etcd-defaults', 'set by bin/etcd').hideHelp())
   command.addHelpText(
     'after',
     '\nOther flags of etcd are accepted. They have no effect or are refused, with a message that says why.',

@@ -1,9 +1,11 @@
 /** Validates the value of each flag. serve-config.ts checks combinations of flags. */
+import { parseGoDuration } from '../base/go-duration.js'
 import { isNodeId } from '../consensus/ids.js'
 import { isRecorderSize, RECORDER_BYTES_MAX, RECORDER_BYTES_MIN } from '../node/config.js'
 import { CIPHER_SUITES, ciphersOf, TLS_VERSIONS } from '../rpc/tls/ciphers.js'
 import { usageError } from './errors.js'
 import { isEtcdFlag, judge, plainName } from './etcd-flags.js'
+import { LEVELS, parseRotation } from './log/settings.js'
 import { parseDuration } from './parse/duration.js'
 import { suggest } from './parse/suggest.js'
 import {
@@ -125,6 +127,12 @@ const recorderBytes: Reader<number> = (given) => {
   )
 }
 
+/** In ms. As in etcd, 0 means the default. */
+const slowAfter: Reader<number> = (given) => {
+  const ms = typeof given === 'number' ? given / 1e6 : parseGoDuration(plain(given))
+  return ms !== null && ms >= 0 ? { value: ms } : refused('a duration such as 300ms', given)
+}
+
 const retention: Reader<string> = (given) =>
   typeof given === 'object' ? refused('a time or a number', given) : { value: String(given) }
 
@@ -186,6 +194,7 @@ const READERS = {
   'election-timeout': whole(10, 50_000, 'ms'),
   'heartbeat-interval': whole(1, 10_000, 'ms'),
   'snapshot-count': whole(1, 100_000_000, 'entries'),
+  'snapshot-catchup-entries': whole(0, 100_000_000, 'entries'),
   'quota-backend-bytes': quota,
   'max-client-connections': whole(1, 1_000_000, 'connections'),
   'max-concurrent-streams': whole(0, 2 ** 32 - 1, 'streams'),
@@ -194,6 +203,13 @@ const READERS = {
   'watch-progress-notify-interval': interval,
   'corrupt-check-time': checkTime,
   'recorder-bytes': recorderBytes,
+  'log-format': choice(['quorate', 'json', 'console']),
+  'log-level': (given: unknown) => choice(LEVELS)(plain(given).toLowerCase()),
+  'log-outputs': list,
+  'enable-log-rotation': flag,
+  'log-rotation-config-json': parseRotation,
+  'warning-apply-duration': slowAfter,
+  'warning-unary-request-duration': slowAfter,
   'host-whitelist': list,
   cors: list,
   dashboard: choice(['off', 'read', 'write']),

@@ -15,6 +15,9 @@ export interface Written {
   readonly from: string
 }
 
+/** Where `bin/etcd` differs from `quorate serve`. */
+const ETCD_DEFAULTS: ReadonlyMap<string, string> = new Map([['log-format', 'json']])
+
 /**
  * Flags take precedence over the environment, QUORATE_ over ETCD_, and both over the file. An empty
  * value means none, as in etcd's sample file and with `${NAME:-}` in a Compose file. Throws
@@ -44,6 +47,9 @@ export function gather(
   for (const from of ['QUORATE_JOIN_TOKEN', 'ETCD_JOIN_TOKEN'])
     if (!written.has('join-token') && isGiven(environment[from]))
       written.set('join-token', { value: environment[from], from })
+  if (options.etcdDefaults === true)
+    for (const [name, value] of ETCD_DEFAULTS)
+      if (!written.has(name)) written.set(name, { value, from: `--${name}` })
   return written
 }
 

@@ -61,7 +61,7 @@ export interface PeerTlsConfig extends TlsConfig {
 }
 
 /** The address of a port: TCP, or the path of a Unix socket. */
-export type ListenAddress = Address | { readonly path: string }
+export type ListenAddress = Address | { readonly path: string; readonly secure?: true }
 
 export interface InitialMember {
   readonly name: string
@@ -132,6 +132,16 @@ export interface NodeConfig {
   readonly limits: NodeLimits
   /** Default: those of DEFAULT_USERS. */
   readonly users?: UsersConfig
+  /** Default: DEFAULT_SLOW. */
+  readonly slow?: SlowWork
+}
+
+/** Work that takes longer is logged. */
+export interface SlowWork {
+  /** Applying an entry. */
+  readonly applyMs: number
+  /** Answering a request. */
+  readonly requestMs: number
 }
 
 export interface UsersConfig {
@@ -244,6 +254,9 @@ export const DEFAULT_TIMING: Timing = { electionTimeoutMs: 1_000, heartbeatMs: 1
 
 /** etcd's defaults. */
 export const DEFAULT_USERS: UsersConfig = { bcryptCost: 10, tokenTtlMs: 300_000 }
+
+/** etcd's defaults. */
+export const DEFAULT_SLOW: SlowWork = { applyMs: 100, requestMs: 300 }
 
 export const DEFAULT_HTTP: HttpCallers = { hosts: [], origins: [] }
 

@@ -31,7 +31,7 @@ import { RequestSigner } from './request-signer.js'
 import { takeRootPassword } from './root-password.js'
 import { SessionClient } from './session-client.js'
 import { StateChecks } from './state-checks.js'
-import { RevisionCollector, startStoreMaintenance } from './store-maintenance.js'
+import { loggedCompactions, RevisionCollector, startStoreMaintenance } from './store-maintenance.js'
 
 /** Number of sessions that share the commands, as each keeps a limited number of answers. */
 const SESSIONS = 4
@@ -89,11 +89,15 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
   const ownKey = requestSigner?.principal
   const users = usersOf(config, { replica, kv, backend, ownKey, log, host })
   const hub = new WatchHub(kv, clock)
-  const garbage = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock, times)
+  const compactions = loggedCompactions(times, log)
+  const garbage = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock, compactions)
   kv.listen({
     changed: () => hub.changed(),
     restored: () => hub.restored(),
-    compacting: (revision) => hub.compacting(revision),
+    compacting: (revision) => {
+      hub.compacting(revision)
+      compactions.begins(revision)
+    },
     compacted: () => garbage.start(),
   })
   const { limits } = config

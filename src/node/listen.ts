@@ -26,6 +26,7 @@ import { type EtcdApi, etcdApi, etcdMembers } from './etcd.js'
 import type { Host } from './host.js'
 import { httpListener } from './http.js'
 import type { NodeReplica } from './node-replica.js'
+import type { Notices } from './notices.js'
 import type { PassedChanges } from './passed-changes.js'
 import { daysLeft, type NodeTls } from './tls.js'
 
@@ -48,6 +49,7 @@ interface ClientParts {
   readonly kv: KvMachine | null
   readonly metrics: Metrics
   readonly log: Log
+  readonly notices: Notices
   readonly audit: AuditTrail
   readonly host: Host
   readonly tls: NodeTls
@@ -87,7 +89,11 @@ export async function listenToClients(
       ? null
       : etcdApi(config, { replica, kv, times, log, host, tls: parts.tls.toPeers })
   const routes = clientRoutes(config, parts, etcd)
-  const tally = new CallTally(routes)
+  const { notices } = parts
+  const tally = new CallTally(routes, {
+    ms: notices.slow.requestMs,
+    report: (path, ms) => notices.answeredLate(path, ms),
+  })
   readMetrics(config, parts, { tally, etcd })
   const pages = {
     onError,

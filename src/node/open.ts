@@ -20,11 +20,13 @@ import type { NodeConfig } from './config.js'
 import { ConfigurationFollower } from './configuration-follower.js'
 import { clusterOf, type DataDir, type DataDirIdentity } from './data-dir.js'
 import { DiskSpace } from './disk-space.js'
+import { etcdMembers } from './etcd.js'
 import type { Host } from './host.js'
 import { joinRoute } from './joining.js'
 import { CLOSE_GRACE_MS, type Life } from './life.js'
 import { type ListeningToClients, listenToClients, listenToPeers } from './listen.js'
 import { NodeReplica } from './node-replica.js'
+import { Notices } from './notices.js'
 import { passedChangesRoute } from './passed-changes.js'
 import { communicatorOf } from './peers.js'
 import type { NodeProtocol } from './protocol.js'
@@ -58,6 +60,7 @@ interface Assembled<M extends { readonly type: string }, R extends { readonly ty
   readonly audit: AuditTrail
   readonly host: Host
   readonly metrics: Metrics
+  readonly notices: Notices
   readonly byzantine: Byzantine
   readonly forming: Forming
   readonly communicator: Communicator
@@ -103,7 +106,10 @@ export async function open<
 
   const storage = await openFiles({
     ...node,
-    synced: metrics.synced,
+    synced: (seconds) => {
+      metrics.synced(seconds)
+      node.notices.synced(seconds * 1_000)
+    },
     graceMs: () => (served.hasRun ? CLOSE_GRACE_MS : 0),
   })
   served.counts(() => prefixed('wal', storage.wal.counters))
@@ -139,6 +145,8 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
   const machine = new SessionMachine(inner)
   const audit = new AuditTrail(log)
   const metrics = new Metrics()
+  const { memberOf } = etcdMembers(config)
+  const notices = new Notices(config, { log, memberOf, now: life.clock.now })
   const byzantine = new Byzantine(config.protocol === 'pbft' ? BYZANTINE_KINDS : [])
   for (const kind of faulty?.kinds ?? []) byzantine.add(kind)
   const replies: SignedReplies | null =
@@ -210,7 +218,7 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
     return follower.written
   })
   const kv = inner instanceof KvMachine ? inner : null
-  const parts = { self, machine, kv, replies, audit, host, metrics, byzantine }
+  const parts = { self, machine, kv, replies, audit, host, metrics, notices, byzantine }
   return { ...first, ...parts, log, life, forming, communicator, served, follower }
 }
 

@@ -14,6 +14,7 @@ import type { Forming } from '../formation/forming.js'
 import type { Network } from '../rpc/byte-stream.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import type { Metrics } from '../server/http/metrics/metrics.js'
+import { hex } from '../server/http/metrics/server.js'
 import type { Byzantine } from './byzantine.js'
 import type { NodeConfig } from './config.js'
 import { clusterOf, type DataDirIdentity } from './data-dir.js'
@@ -95,7 +96,8 @@ export function communicatorOf(setup: PeersSetup): Communicator {
         : (served().running?.snapshots.receive(from, meta, bytesTotal) ?? 'the node is starting'),
     parts: partsHost(setup),
     onRoundTrip: (id, seconds) => metrics.roundTrip(memberOf(id), seconds),
-    log: (event) => log.info(event, EVENT_TEXTS[event.type]),
+    log: (event) =>
+      log.info({ ...event, peerId: hex(memberOf(event.peer)) }, EVENT_TEXTS[event.type]),
   })
 }
 

@@ -194,24 +194,30 @@ async function leave<M extends { readonly type: string }, R extends { readonly t
 function listen<M extends { readonly type: string }, R extends { readonly type: string }>(
   opened: Opened<M, R>,
 ) {
-  const { config, follower, served, machine, metrics, host, replies, life, log } = opened
+  const { config, follower, served, machine, metrics, host, replies, notices, life, log } = opened
   // Counted instead of logged, because a faulty member decides how often this happens.
   let newViewsRefused = 0
   const leads = () => served.progress.leader === served.name
   const events: ReplicaEvents = {
     failed: life.fail,
     note: (note: Note) => {
-      if (LOGGED_NOTES.has(note.event)) log.info(note, note.event.replaceAll('-', ' '))
+      if (LOGGED_NOTES.has(note.event))
+        log.info({ ...note, memberId: notices.idOf() }, note.event.replaceAll('-', ' '))
       if (note.event === 'new-view-refused') newViewsRefused++
     },
     ticked: (now) => {
       follower.followFeatures(machine.features)
       follower.followMembers()
       served.noteProgress()
-      metrics.times.ticked(now, 2 * config.timing.heartbeatMs, leads)
+      const lateMs = metrics.times.ticked(now, 2 * config.timing.heartbeatMs, leads)
+      if (config.protocol !== 'raft') return
+      const { leader, term } = served.progress
+      notices.follows(leader, term)
+      if (lateMs !== null && served.members.length > 1) notices.heartbeatLate(lateMs)
     },
     applied: (entry, answers, ms) => {
       metrics.applied(ms / 1_000)
+      notices.applied(entry.index, ms)
       replies?.applied(entry, answers)
     },
     snapshotSaved: (ms) => metrics.times.snapshotSaved(ms / 1_000),

@@ -3,6 +3,7 @@
  * removed revisions.
  */
 
+import { goDuration } from '../base/go-duration.js'
 import type { Log } from '../base/log.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
 import { AutoCompaction } from '../server/etcd/auto-compaction.js'
@@ -34,10 +35,13 @@ export function startStoreMaintenance(parts: MaintenanceParts): SpaceGuard {
   const { autoCompaction } = limits
   const space = spaceGuardOf(parts)
   const leads = () => replica.progress.leader === replica.name
+  const compacted = (revision: number): void =>
+    parts.log.info({ revision }, `completed auto ${autoCompaction?.mode} compaction`)
+  const compactor = { backend, store: kv, leads, compacted }
   const compaction =
     autoCompaction === null
       ? null
-      : new AutoCompaction({ backend, store: kv, leads }, autoCompaction, performance.now())
+      : new AutoCompaction(compactor, autoCompaction, performance.now())
   const timer = setInterval(() => {
     if (!replica.healthy) return clearInterval(timer)
     if (replica.catchingUp() !== null) return
@@ -71,6 +75,28 @@ export interface CompactionTimes {
   slice(ms: number): void
   /** Time from the start of the first slice of a compaction to the end of the last. */
   compacted(ms: number): void
+}
+
+/** Also logs each compaction, in etcd's words. Those that overlap end in one line. */
+export function loggedCompactions(
+  times: CompactionTimes,
+  log: Log,
+): CompactionTimes & { begins(revision: number): void } {
+  let unfinished: number | null = null
+  return {
+    begins: (revision) => {
+      unfinished = revision
+      log.info({ revision }, 'compact tree index')
+    },
+    slice: (ms) => times.slice(ms),
+    compacted: (ms) => {
+      times.compacted(ms)
+      if (unfinished === null) return
+      const fields = { 'compact-revision': unfinished, took: goDuration(ms) }
+      log.info(fields, 'finished scheduled compaction')
+      unfinished = null
+    },
+  }
 }
 
 /**

@@ -39,15 +39,26 @@ export interface ClientCalls {
 
 const ZEROS = { started: 0, received: 0, sent: 0, seconds: 0 } as const
 
+/** Receives the requests that took longer than `ms`, except those that may wait without end. */
+export interface SlowCalls {
+  readonly ms: number
+  report(path: string, ms: number): void
+}
+
 export class CallTally {
   /** Encoded size of the messages of all methods. */
   bytesReceived = 0
   bytesSent = 0
   readonly #byPath = new Map<string, Tally>()
   readonly #byClient = new Map<string, ClientCalls>()
+  readonly #slow: SlowCalls | null
+  /** The paths whose slow calls are reported. */
+  readonly #timed = new Set<string>()
 
-  constructor(routes: readonly Route[]) {
+  constructor(routes: readonly Route[], slow: SlowCalls | null = null) {
+    this.#slow = slow
     for (const { kind, method } of routes) {
+      if (kind === 'unary' && method.isEndless !== true) this.#timed.add(method.path)
       const [, service = '', name = ''] = method.path.split('/')
       const type = kind === 'unary' ? 'unary' : 'bidi_stream'
       this.#byPath.set(method.path, {
@@ -84,7 +95,10 @@ export class CallTally {
       this.bytesSent += response
     }
     tally.ended[code] = (tally.ended[code] ?? 0) + 1
-    const seconds = (performance.now() - startedAt) / 1000
+    const ms = performance.now() - startedAt
+    if (this.#slow !== null && ms > this.#slow.ms && this.#timed.has(path))
+      this.#slow.report(path, ms)
+    const seconds = ms / 1000
     tally.seconds += seconds
     let place = 0
     while (seconds > (HANDLED_S[place] ?? Number.POSITIVE_INFINITY)) place++

@@ -9,6 +9,8 @@ import { delimiter, join } from 'node:path'
 const NEEDED = [
   ['etcd-client', 'etcdctl'],
   ['etcd-server', 'etcd'],
+  ['jq', 'jq'],
+  ['strace', 'strace'],
   ['postgresql', 'pg_ctlcluster'],
   ['patroni', 'patroni'],
   // The libraries that Patroni's etcd drivers need.

@@ -8,8 +8,9 @@ import type { GatewayConfig } from '../../gateway/config.js'
 import type { Address, TlsConfig } from '../../node/config.js'
 import { checkKey, clusterOf, type KeyFlag, signerOf } from '../cluster-keys.js'
 import { complain, usageError } from '../errors.js'
+import { openLog } from '../log/open-log.js'
 import { parseUrl } from '../parse/urls.js'
-import { openLog, stopper } from '../process.js'
+import { stopper } from '../process.js'
 import { checkReach, missingFlags, tlsOf } from '../serve-tls.js'
 
 /** Each read of changes is ordered by the cluster like a command. */
@@ -49,7 +50,7 @@ export async function gateway(flags: GatewayFlags): Promise<void> {
   stop.ready()
   stop.whenAsked(() => running.close())
   await running.closed
-  log.info('stopped')
+  log.info({}, 'stopped')
 }
 
 /** Throws CliError for the first invalid flag. */

@@ -1,7 +1,11 @@
 /** `serve`: runs a node until it is stopped or fails. */
+import type { NodeConfig } from '../../node/config.js'
 import { ETCD_VERSION } from '../../server/etcd/version.js'
-import { complain } from '../errors.js'
-import { openLog, stopper } from '../process.js'
+import { complain, exitCodeOf, lineOf } from '../errors.js'
+import { logServing, logStart } from '../log/etcd-start.js'
+import { openLog, type ProcessLog } from '../log/open-log.js'
+import { JOURNAL } from '../log/settings.js'
+import { stopper } from '../process.js'
 import { toServeConfig } from '../serve-config.js'
 import { gather } from '../serve-written.js'
 import { collectGarbage, tuneGarbageCollector } from '../v8-heap.js'
@@ -15,9 +19,23 @@ export async function serve(
   const written = gather(options, sourceOf, process.env)
   const isPbft = written.get('protocol')?.value === 'pbft'
   const keys = isPbft ? await import('../../node/key-files.js') : null
-  const { node: config, warnings } = toServeConfig(written, keys?.readKeys)
-  const log = openLog({ node: config.name })
-  for (const warning of warnings) complain(warning)
+  const { node: config, log: settings, warnings } = toServeConfig(written, keys?.readKeys)
+  const log = openLog({ node: config.name }, settings)
+  if (settings.format === 'quorate') {
+    for (const warning of warnings) complain(warning)
+    return await run(config, log, () => {})
+  }
+  // Readers of etcd's log expect no other text between its lines.
+  for (const warning of warnings) log.warn({}, warning)
+  logStart(log, config, [...written.keys()])
+  await run(config, log, () => logServing(log, config)).catch((error: unknown) => {
+    log.fatal({ error: lineOf(error) }, 'failed to start or run the server')
+    if (!settings.outputs.some((one) => one === 'stderr' || one === JOURNAL)) throw error
+    process.exit(exitCodeOf(error))
+  })
+}
+
+async function run(config: NodeConfig, log: ProcessLog, onReady: () => void): Promise<void> {
   const stop = stopper(log)
   const { startNode } = await import('../../node/start-node.js')
   tuneGarbageCollector()
@@ -28,9 +46,10 @@ export async function serve(
     log.info({ name: config.name }, 'published local member to cluster')
     log.info({ 'cluster-version': API_VERSION }, `enabled capabilities for version ${API_VERSION}`)
     log.info({ client: node.clientEndpoint }, 'ready to serve client requests')
+    onReady()
     stop.ready()
   })
   stop.whenAsked(() => node.close())
   await node.closed
-  log.info('stopped')
+  log.info({}, 'stopped')
 }

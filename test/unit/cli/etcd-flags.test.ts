@@ -38,8 +38,8 @@ describe('flags of etcd without an effect in Quorate', () => {
     [{ maxTxnOps: '256' }, '--max-txn-ops has no effect: the limit is fixed: 128 operations'],
     [{ preVote: true }, '--pre-vote has no effect: pre-vote is always on'],
     [
-      { experimentalWarningApplyDuration: '1s' },
-      '--experimental-warning-apply-duration has no effect: no warning is printed for slow requests',
+      { experimentalMemoryMlock: 'true' },
+      '--experimental-memory-mlock has no effect: memory is not locked',
     ],
   ])('%j: a warning', (options, warning) => {
     expect(config(options).warnings).toContain(warning)
@@ -96,6 +96,7 @@ describe("etcd's file", () => {
       'wal-dir:',
       'election-timeout: 900',
       'log-level: debug',
+      'max-wals: 5',
       'client-transport-security:',
       '  cert-file:',
       '  auto-tls: false',
@@ -103,7 +104,9 @@ describe("etcd's file", () => {
     writeFileSync(file, lines.join('\n'))
     const { node, warnings } = config({ configFile: file })
     expect(node).toMatchObject({ name: 'e2', timing: { electionTimeoutMs: 900 } })
-    expect(warnings).toEqual([`${file}: log-level has no effect: the log is JSON lines on stderr`])
+    expect(warnings).toEqual([
+      `${file}: max-wals has no effect: old segments of the log are deleted automatically`,
+    ])
     const tls = [
       'listen-client-urls: https://127.0.0.1:1',
       'client-transport-security: { cert-file: /c.pem, key-file: /c.key, client-cert-auth: true }',
@@ -156,7 +159,7 @@ describe("etcd's file, as its release 3.6 reads it", () => {
       'socket-options: { reuse-port: true }',
       'log-outputs: [default]',
     ])
-    expect(warnings).toHaveLength(2)
+    expect(warnings).toHaveLength(1)
     expect(() => fromFile(['discovery-config: { endpoints: [a], token: t }'])).toThrow('discovery')
   })
 

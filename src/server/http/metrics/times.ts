@@ -109,11 +109,16 @@ export class Times {
     this.#passing.set({ type, name }, passed ? 1 : 0)
   }
 
-  /** Heartbeats are sent at ticks, so a late tick (ms) of a leader delays one. */
-  ticked(nowMs: number, lateMs: number, leads: () => boolean): void {
-    const late = this.#tickedAt !== null && nowMs - this.#tickedAt > lateMs
+  /**
+   * Heartbeats are sent at ticks, so a late tick (ms) of a leader delays one. Returns the time since
+   * the tick before in that case, otherwise null.
+   */
+  ticked(nowMs: number, lateMs: number, leads: () => boolean): number | null {
+    const sinceMs = nowMs - (this.#tickedAt ?? nowMs)
     this.#tickedAt = nowMs
-    if (late && leads()) this.#lateHeartbeats.inc()
+    if (sinceMs <= lateMs || !leads()) return null
+    this.#lateHeartbeats.inc()
+    return sinceMs
   }
 
   #histogram(name: string, help: string, buckets: number[]): Histogram {

@@ -1,0 +1,57 @@
+/** A line of etcd's log, as JSON or in its console form. */
+import type { Level } from './settings.js'
+
+export interface Line {
+  readonly level: Level
+  readonly message: string
+  readonly fields: object
+  /** etcd names one part of itself: `raft`. */
+  readonly logger?: string
+}
+
+/** `at`: ms since 1970. `caller`: `folder/file:line`. */
+export function formatLine(
+  format: 'json' | 'console',
+  { level, message: msg, fields, logger }: Line,
+  { at, caller }: { readonly at: number; readonly caller: string },
+): string {
+  const head = {
+    level,
+    ts: timestamp(at),
+    ...(logger === undefined ? {} : { logger }),
+    caller,
+    msg,
+  }
+  const rest = Object.entries(fields).flatMap(([name, value]) =>
+    name in head || value === undefined ? [] : fieldsOf(name, value),
+  )
+  if (format === 'json') return `${JSON.stringify({ ...head, ...Object.fromEntries(rest) })}\n`
+  const pairs = rest.map(([name, value]) => `${JSON.stringify(name)}: ${JSON.stringify(value)}`)
+  // A message may contain text from a peer, which must not begin a line of its own.
+  const columns = [head.ts, level, logger, caller, msg.replace(/\p{Cc}/gu, ' ')]
+  const tail = pairs.length === 0 ? [] : [`{${pairs.join(', ')}}`]
+  return `${[...columns.filter((one) => one !== undefined), ...tail].join('\t')}\n`
+}
+
+/** Converts a field to etcd's: names have dashes, and an error is its text. */
+function fieldsOf(name: string, value: unknown): [string, unknown][] {
+  if (value instanceof Error)
+    return [
+      ['error', value.message],
+      ['stacktrace', value.stack ?? ''],
+    ]
+  if (name === 'err') return [['error', String(value)]]
+  const dashed = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+  if (value instanceof Date) return [[dashed, timestamp(value.getTime())]]
+  return [[dashed, typeof value === 'bigint' ? String(value) : value]]
+}
+
+/** The local time with six digits after the second, and `Z` or an offset such as `+0100`. */
+function timestamp(at: number): string {
+  const eastMinutes = -new Date(at).getTimezoneOffset()
+  const local = new Date(at + eastMinutes * 60_000).toISOString().replace('Z', '000')
+  if (eastMinutes === 0) return `${local}Z`
+  const minutes = Math.abs(eastMinutes)
+  const offset = String(Math.floor(minutes / 60) * 100 + (minutes % 60)).padStart(4, '0')
+  return `${local}${eastMinutes > 0 ? '+' : '-'}${offset}`
+}

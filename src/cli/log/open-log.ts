@@ -1,0 +1,100 @@
+/** Opens the log of a process that runs until it is stopped. */
+import { openSync } from 'node:fs'
+import { pino } from 'pino'
+import type { Log } from '../../base/log.js'
+import { usageError } from '../errors.js'
+import { formatLine } from './etcd-line.js'
+import { inEtcdWords } from './etcd-words.js'
+import { RotatingFile } from './rotating-file.js'
+import { JOURNAL, LEVELS, type Level, type LogSettings } from './settings.js'
+
+export interface ProcessLog extends Log {
+  /** The process ends after this line. */
+  fatal(fields: object, message: string): void
+}
+
+type Output = (line: string, level: Level) => void
+type Write = (level: keyof ProcessLog) => (fields: object, message: string) => void
+
+const DEFAULTS: LogSettings = {
+  format: 'quorate',
+  level: 'info',
+  outputs: ['stderr'],
+  rotation: null,
+}
+
+/** Limit for lines that could not be written yet. Further ones are dropped. */
+const UNWRITTEN_BYTES_MAX = 1024 * 1024
+
+/** Priorities of syslog, which the journal takes from the start of a line: sd-daemon(3). */
+const PRIORITIES: Readonly<Record<Level, number>> = {
+  ...{ debug: 7, info: 6, warn: 4, error: 3 },
+  ...{ dpanic: 2, panic: 2, fatal: 2 },
+}
+
+/** In Quorate's format every line contains the base fields. Throws CliError. */
+export function openLog(
+  base: Readonly<Record<string, string>>,
+  settings: LogSettings = DEFAULTS,
+): ProcessLog {
+  const outputs = settings.outputs.map((name) => outputOf(name, settings))
+  const output: Output = (line, level) => {
+    if (LEVELS.indexOf(level) >= LEVELS.indexOf(settings.level))
+      for (const one of outputs) one(line, level)
+  }
+  const { format } = settings
+  const write = format === 'quorate' ? ownLines(base, output) : etcdLines(format, output)
+  return { info: write('info'), warn: write('warn'), error: write('error'), fatal: write('fatal') }
+}
+
+function ownLines(base: Readonly<Record<string, string>>, output: Output): Write {
+  return (level) => {
+    const options = { base, timestamp: pino.stdTimeFunctions.isoTime }
+    const log = pino(options, { write: (line) => output(line, level) })
+    return (fields, message) => log[level](fields, message)
+  }
+}
+
+function etcdLines(format: 'json' | 'console', output: Output): Write {
+  return (level) =>
+    function write(fields, message) {
+      const line = inEtcdWords({ level, fields, message })
+      output(formatLine(format, line, { at: Date.now(), caller: callerOf(write) }), line.level)
+    }
+}
+
+/** Returns `folder/file:line` of the call of this function. */
+function callerOf(called: (fields: object, message: string) => void): string {
+  const trace = { stack: '' }
+  Error.captureStackTrace(trace, called)
+  const [, place = 'unknown:0'] = /([^/\\\s(]+[/\\][^/\\\s]+:\d+):\d+\)?$/m.exec(trace.stack) ?? []
+  return place.replace('\\', '/')
+}
+
+function outputOf(name: string, { rotation }: LogSettings): Output {
+  if (name === 'stdout') return writerTo(1)
+  if (name === 'stderr') return writerTo(2)
+  if (name === JOURNAL) {
+    const write = writerTo(2)
+    // systemd sets this variable if it has connected stderr to the journal.
+    if (process.env.JOURNAL_STREAM === undefined) return write
+    return (line, level) => write(`<${PRIORITIES[level]}>${line}`)
+  }
+  try {
+    if (rotation === null) return writerTo(openSync(name, 'a'))
+    const file = new RotatingFile(name, rotation)
+    return (line) => file.write(line)
+  } catch (error) {
+    throw usageError(`--log-outputs: ${error instanceof Error ? error.message : String(error)}`)
+  }
+}
+
+function writerTo(fd: number): (line: string) => void {
+  const destination = pino.destination({ fd, sync: true, maxLength: UNWRITTEN_BYTES_MAX })
+  // Lines that cannot be written wait until there is space:
+  // 1. A node's log is on a disk that becomes full.
+  // 2. The node has a reserve, and has to log that it accepts no more writes.
+  // 3. If that write ended the process, every node with a full disk would end.
+  destination.on('error', () => {})
+  return (line) => void destination.write(line)
+}

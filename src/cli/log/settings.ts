@@ -1,0 +1,80 @@
+/** The form of a node's log and where it goes, from etcd's flags. */
+import type { Parsed } from '../parse/urls.js'
+import type { Values } from '../serve-values.js'
+
+/** etcd's levels, lowest first. */
+export const LEVELS = ['debug', 'info', 'warn', 'error', 'dpanic', 'panic', 'fatal'] as const
+export type Level = (typeof LEVELS)[number]
+
+export const JOURNAL = 'systemd/journal'
+const STREAMS: readonly string[] = ['stderr', 'stdout', JOURNAL]
+
+export interface Rotation {
+  readonly bytesMax: number
+  /** Of old files. 0: no limit. */
+  readonly daysMax: number
+  readonly filesMax: number
+  /** Whether names of old files have the local time instead of UTC. */
+  readonly isLocalTime: boolean
+  readonly compresses: boolean
+}
+
+export interface LogSettings {
+  /** `json` and `console` are etcd's. */
+  readonly format: 'quorate' | 'json' | 'console'
+  readonly level: Level
+  /** `stderr`, `stdout`, JOURNAL or files. */
+  readonly outputs: readonly string[]
+  readonly rotation: Rotation | null
+}
+
+const MIB = 1024 * 1024
+const DEFAULT_ROTATION: Rotation = {
+  ...{ bytesMax: 100 * MIB, daysMax: 0, filesMax: 0 },
+  ...{ isLocalTime: false, compresses: false },
+}
+
+export function logSettingsOf(
+  values: Values,
+  where: (name: string) => string,
+  warnings: string[],
+): LogSettings {
+  const named = (values['log-outputs'] ?? []).map((one) => (one === 'default' ? 'stderr' : one))
+  const outputs = named.length === 0 ? ['stderr'] : [...new Set(named)]
+  const rotates = values['enable-log-rotation'] === true
+  if (rotates && outputs.every((one) => STREAMS.includes(one)))
+    warnings.push(`${where('enable-log-rotation')} has no effect: --log-outputs names no file`)
+  return {
+    format: values['log-format'] ?? 'quorate',
+    level: values['log-level'] ?? 'info',
+    outputs,
+    rotation: rotates ? (values['log-rotation-config-json'] ?? DEFAULT_ROTATION) : null,
+  }
+}
+
+/** Reads etcd's JSON, whose names may have any case. In a YAML file it may be a group of values. */
+export function parseRotation(given: unknown): Parsed<Rotation> {
+  const problem = `expected JSON such as {"maxsize":100,"maxage":0,"maxbackups":0,"localtime":false,"compress":false}, got ${typeof given === 'string' ? given : JSON.stringify(given)}`
+  const json = typeof given === 'string' ? parseJson(given) : given
+  if (typeof json !== 'object' || json === null || Array.isArray(json)) return { problem }
+  const fields = Object.entries(json).map(([name, value]) => [name.toLowerCase(), value] as const)
+  const all: Readonly<Record<string, unknown>> = Object.fromEntries(fields)
+  const { maxsize = 0, maxage = 0, maxbackups = 0, localtime = false, compress = false } = all
+  if (!isCount(maxsize) || !isCount(maxage) || !isCount(maxbackups)) return { problem }
+  if (typeof localtime !== 'boolean' || typeof compress !== 'boolean') return { problem }
+  const bytesMax = maxsize * MIB || DEFAULT_ROTATION.bytesMax
+  const kept = { daysMax: maxage, filesMax: maxbackups }
+  return { value: { bytesMax, ...kept, isLocalTime: localtime, compresses: compress } }
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return null
+  }
+}
