@@ -46,6 +46,8 @@ export interface ImportOptions {
   readonly users?: boolean
   /** The time of leases begins with the first entry instead of at 0. */
   readonly leasesRest?: boolean
+  /** Applies what has happened since the file was written. */
+  readonly later?: (store: Store) => void
 }
 
 /** Throws BackupError. */
@@ -64,6 +66,7 @@ export function importStore(file: BoltReader, options: ImportOptions = {}): Stor
     if (error instanceof SnapshotError) throw new BackupError(error.message)
     throw error
   }
+  options.later?.(store)
   store.revision += options.bumpRevision ?? 0
   if (options.markCompacted === true && store.revision > store.compactRevision) {
     store.compact(store.revision)

@@ -18,12 +18,16 @@ const ORDINAL_MIN = 2 ** 44
  * 2. The restored cluster opens its own session 5 for another client.
  * 3. The first client repeats a request at the same endpoints, and gets the other client's answer.
  */
-export function machineSnapshot(store: Store, index: Index): IterableIterator<Uint8Array> {
+export function machineSnapshot(
+  store: Store,
+  index: Index,
+  features: Features = featuresOf(store),
+): IterableIterator<Uint8Array> {
   const ordinal = ORDINAL_MIN + Number.parseInt(store.hash().slice(0, ORDINAL_DIGITS), 16)
   const sessions = new Sessions(MACHINE_LIMITS)
   const view = sessions.capture()
   return writeSnapshot(
-    { appliedIndex: index, time: 0, ordinal, features: featuresOf(store) },
+    { appliedIndex: index, time: 0, ordinal, features },
     { view, inner: new SnapshotView(store, () => {}), onClose: () => sessions.close(view) },
     MACHINE_LIMITS,
   )

@@ -1,6 +1,6 @@
 /** Collects the settings of a node from flags, environment and YAML file. */
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { systemCode } from '../base/error-code.js'
 import { usageError } from './errors.js'
@@ -14,9 +14,6 @@ export interface Written {
   readonly value: unknown
   readonly from: string
 }
-
-/** Where `bin/etcd` differs from `quorate serve`. */
-const ETCD_DEFAULTS: ReadonlyMap<string, string> = new Map([['log-format', 'json']])
 
 /**
  * Flags take precedence over the environment, QUORATE_ over ETCD_, and both over the file. An empty
@@ -48,9 +45,19 @@ export function gather(
     if (!written.has('join-token') && isGiven(environment[from]))
       written.set('join-token', { value: environment[from], from })
   if (options.etcdDefaults === true)
-    for (const [name, value] of ETCD_DEFAULTS)
+    for (const [name, value] of etcdDefaults(written))
       if (!written.has(name)) written.set(name, { value, from: `--${name}` })
   return written
+}
+
+/** Where `bin/etcd` differs from `quorate serve`. */
+function etcdDefaults(written: ReadonlyMap<string, Written>): Map<string, string> {
+  const defaults = new Map([['log-format', 'json']])
+  const name = String(written.get('name')?.value ?? 'default')
+  // The node must not begin with an empty store beside the directory that etcd has used.
+  if (existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`))
+    defaults.set('data-dir', `${name}.etcd`)
+  return defaults
 }
 
 function isGiven(value: unknown): boolean {

@@ -89,6 +89,19 @@ export async function requireUnlocked(path: string): Promise<void> {
   }
 }
 
+/** Whether another process has locked this file. False on a system where that cannot be asked. */
+export function isLocked(file: string): boolean {
+  const fd = openSync(file, 'r')
+  try {
+    nativeLocks()?.tryLock(fd, 0, 0, false)
+    return false
+  } catch (error) {
+    return LOCKED.has(systemCode(error))
+  } finally {
+    closeSync(fd)
+  }
+}
+
 async function inUse(path: string) {
   const text = await readFile(join(path, HOLDER_FILE), 'utf8').catch(() => 'unknown')
   const [pid = '', host = hostname()] = text.trim().split('\n')

@@ -21,6 +21,7 @@ import { type Route, unary } from '../rpc/types.js'
 import { CallProof } from './call-proof.js'
 import type { NodeConfig } from './config.js'
 import type { Disk } from './disk.js'
+import { adviceForEtcdData } from './etcd-directory.js'
 import type { Host } from './host.js'
 import { endpointsToJoin, membersOfFlags, type Remembered, writeMembers } from './members.js'
 import type { NodeReplica } from './node-replica.js'
@@ -75,7 +76,9 @@ export async function joinCluster(
     log.info({ problem }, 'waiting for a member of the cluster to join')
     await sleep(PAUSE_MS)
   }
-  throw new NodeError(USAGE, `the cluster cannot be joined: ${problem}`)
+  const advice = await adviceForEtcdData(config, disk)
+  const reasons = advice === null ? problem : `${problem}. ${advice}`
+  throw new NodeError(USAGE, `the cluster cannot be joined: ${reasons}`)
 }
 
 /**

@@ -14,7 +14,7 @@ import type { Address, InitialMember, NodeConfig } from './config.js'
 import { type Disk, realDisk } from './disk.js'
 import { endpointOf, hostPort } from './listen.js'
 
-const FILE = 'members.json'
+export const MEMBERS_FILE = 'members.json'
 const FORMAT = 1
 
 export interface KnownMember {
@@ -48,7 +48,7 @@ export async function readMembers(
   dataDir: string,
   disk: Disk = realDisk,
 ): Promise<Remembered | null> {
-  const file = join(dataDir, FILE)
+  const file = join(dataDir, MEMBERS_FILE)
   let text: string
   try {
     text = await disk.read(file)
@@ -68,7 +68,7 @@ export async function writeMembers(
   content: Remembered,
   disk: Disk = realDisk,
 ): Promise<boolean> {
-  const file = join(dataDir, FILE)
+  const file = join(dataDir, MEMBERS_FILE)
   const text = JSON.stringify({ format: FORMAT, ...content }, null, 2)
   try {
     await disk.replace(file, `${text}\n`)
@@ -101,10 +101,10 @@ export function withRemembered(config: NodeConfig, found: Remembered): NodeConfi
 
 export function membersOfFlags({ initialCluster, remembered }: NodeConfig): readonly KnownMember[] {
   if (remembered !== undefined) return remembered.members
-  return initialCluster.map(({ name, address, others = [] }) => ({
-    id: name,
-    name,
-    peerUrls: [address, ...others].map(urlOf),
+  return initialCluster.map((member) => ({
+    id: member.name,
+    name: member.name,
+    peerUrls: urlsOf(member),
     isLearner: false,
     hasJoined: true,
   }))
@@ -157,6 +157,10 @@ function addressOf(url: string): Address | null {
   if (scheme === undefined) return null
   const address = { host: host.replace(/^\[|\]$/g, ''), port: Number(port) }
   return scheme === 'https' ? { ...address, secure: true } : address
+}
+
+export function urlsOf({ address, others = [] }: InitialMember): string[] {
+  return [address, ...others].map(urlOf)
 }
 
 function urlOf(address: Address): string {

@@ -10,12 +10,15 @@ import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { machineSnapshot } from '../backup/machine-snapshot.js'
 import type { Member } from '../consensus/contract.js'
+import { READABLE } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
+import { configurationOf } from '../consensus/pbft/recovery.js'
 import type { Store } from '../machine/kv/store.js'
 import { DEFAULT_LIMITS } from '../node/config.js'
 import { DataDir, IDENTITY_FILE, type Owner } from '../node/data-dir.js'
-import { makeDirectory } from '../node/disk.js'
+import { makeDirectory, realDisk } from '../node/disk.js'
 import { logFileSystem, nodeFileSystem } from '../node/file-system.js'
+import { MEMBERS_FILE, writeMembers } from '../node/members.js'
 import { onDisk, syncDirectory } from '../node/small-file.js'
 import { nativeHasher, PARTS } from '../node/storage.js'
 import { dataRefused, diskFailed } from '../replica/errors.js'
@@ -24,12 +27,15 @@ import { openWal } from '../wal/open.js'
 import { type SnapshotFile, SnapshotStore } from '../wal/snapshot-store.js'
 import type { Wal } from '../wal/wal.js'
 import { firstBatch } from './first-batch.js'
+import { type Growing, growingConfiguration, rememberedOf } from './growing.js'
 
 export interface Target {
   readonly dataDir: string
   readonly owner: Owner
   /** All members, including this one. */
   readonly members: readonly NodeId[]
+  /** Set if this member is the only one with data, which is from etcd. */
+  readonly growing?: Growing
 }
 
 /**
@@ -38,6 +44,8 @@ export interface Target {
  */
 const UNFINISHED = 'restoring'
 const FOLDERS = ['snap', 'wal']
+/** etcd's data and its self-signed certificates, which stay in a directory that is taken over. */
+const OF_ETCD = ['member', 'fixtures']
 /** An empty file system has this folder. */
 const LOST_AND_FOUND = 'lost+found'
 /**
@@ -55,11 +63,13 @@ export async function writeRestored(store: Store, target: Target): Promise<void>
   const { dataDir } = target
   await onDisk(dataDir, () => makeDirectory(dataDir))
   const unfinished = join(dataDir, UNFINISHED)
-  await clear(dataDir, unfinished)
+  const isGrowing = target.growing !== undefined
+  const parts = isGrowing ? [...FOLDERS, MEMBERS_FILE] : FOLDERS
+  await clear(dataDir, { parts, others: isGrowing ? OF_ETCD : [] })
   await onDisk(dataDir, () => mkdir(unfinished, { mode: 0o700 }))
   await writeParts(store, target, unfinished)
   await onDisk(dataDir, async () => {
-    for (const name of FOLDERS) await rename(join(unfinished, name), join(dataDir, name))
+    for (const name of parts) await rename(join(unfinished, name), join(dataDir, name))
     await syncDirectory(dataDir)
     await rename(join(unfinished, IDENTITY_FILE), join(dataDir, IDENTITY_FILE))
     await syncDirectory(dataDir)
@@ -68,22 +78,27 @@ export async function writeRestored(store: Store, target: Target): Promise<void>
 }
 
 /** Removes what an interrupted restore left, and throws NodeError if there is anything else. */
-async function clear(dataDir: string, unfinished: string): Promise<void> {
+async function clear(
+  dataDir: string,
+  { parts, others }: { readonly parts: readonly string[]; readonly others: readonly string[] },
+): Promise<void> {
+  const unfinished = join(dataDir, UNFINISHED)
   const names = await onDisk(dataDir, () => readdir(dataDir))
   // `node.json` is moved last. While it is in the folder, everything beside it belongs to the same
   // restore.
   const isInterrupted =
     existsSync(join(unfinished, IDENTITY_FILE)) && !names.includes(IDENTITY_FILE)
-  const leftovers = isInterrupted ? [...FOLDERS, UNFINISHED] : [UNFINISHED]
-  if (names.some((name) => name !== LOST_AND_FOUND && !leftovers.includes(name)))
+  const leftovers = isInterrupted ? [...parts, UNFINISHED] : [UNFINISHED]
+  if (names.some((name) => ![LOST_AND_FOUND, ...leftovers, ...others].includes(name)))
     throw dataRefused(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`)
   await onDisk(dataDir, async () => {
     for (const name of leftovers) await rm(join(dataDir, name), { recursive: true, force: true })
   })
 }
 
-async function writeParts(store: Store, { owner, members }: Target, folder: string): Promise<void> {
-  const file = await writeSnapshotFile(store, owner, join(folder, 'snap'))
+async function writeParts(store: Store, target: Target, folder: string): Promise<void> {
+  const { owner, members, growing } = target
+  const file = await writeSnapshotFile(store, target, join(folder, 'snap'))
   const all = members.map((id): Member => ({ id, uid: uidOf(owner, id, file.digest) }))
   const uid = uidOf(owner, owner.nodeId, file.digest)
   const directory = await DataDir.open(folder, owner, { uid, restoredFrom: file.digest })
@@ -93,7 +108,11 @@ async function writeParts(store: Store, { owner, members }: Target, folder: stri
       nodeId: owner.nodeId,
       uid,
     })
-    const batch = firstBatch(owner, all, file)
+    const configuration =
+      growing === undefined
+        ? configurationOf(all)
+        : growingConfiguration({ id: owner.nodeId, uid }, growing)
+    const batch = firstBatch(owner, configuration, file)
     wal.append(wal.lastBatch + 1, batch.records, batch.about)
     let limit: NodeJS.Timeout | undefined
     const after = (ms: number, task: () => void): void => {
@@ -103,6 +122,12 @@ async function writeParts(store: Store, { owner, members }: Target, folder: stri
       closeLog(wal, { graceMs: SYNC_MS_MAX, clock: { after } }, done),
     )
     clearTimeout(limit)
+    if (growing !== undefined) {
+      const remembered = rememberedOf(owner, configuration, { ...growing, state: file.digest })
+      if (!(await writeMembers(folder, remembered, realDisk)))
+        throw diskFailed(`${folder}: no space left on the disk`)
+      await directory.setFeatures(READABLE)
+    }
     await directory.setFormed()
   } finally {
     await directory.close()
@@ -121,10 +146,12 @@ function uidOf({ clusterId, protocol }: Owner, id: NodeId, state: string): strin
 
 function writeSnapshotFile(
   store: Store,
-  { protocol }: Owner,
+  { owner: { protocol }, growing }: Target,
   folder: string,
 ): Promise<SnapshotFile> {
-  const index = FIRST_INDEX[protocol]
+  const index = growing?.listed.length ?? FIRST_INDEX[protocol]
+  // No feature could be enabled later before all members have joined.
+  const content = machineSnapshot(store, index, growing === undefined ? undefined : READABLE)
   const snapshots = new SnapshotStore(nodeFileSystem, folder, {
     newHasher: snapshotHasher(nativeHasher, protocol === 'pbft' ? PARTS : undefined),
     soon: setImmediate,
@@ -132,7 +159,7 @@ function writeSnapshotFile(
   return new Promise((resolve, reject) =>
     nodeFileSystem.mkdir(folder, (unmade) => {
       if (unmade !== null) return reject(diskFailed(unmade.message))
-      snapshots.write(index, machineSnapshot(store, index), (error, file) => {
+      snapshots.write(index, content, (error, file) => {
         if (error !== null || file === null) reject(diskFailed(String(error?.message)))
         else resolve(file)
       })

@@ -1,7 +1,6 @@
 /** The first records of a restored member's log: the members, and the snapshot that the cluster begins with. */
-import type { Core, Member } from '../consensus/contract.js'
+import type { Configuration, Core } from '../consensus/contract.js'
 import { DEFAULT_OPTIONS as PBFT_OPTIONS } from '../consensus/pbft/index.js'
-import { configurationOf } from '../consensus/pbft/recovery.js'
 import { DEFAULT_OPTIONS as RAFT_OPTIONS } from '../consensus/raft/index.js'
 import type { Owner } from '../node/data-dir.js'
 import { protocols } from '../protocols.js'
@@ -9,7 +8,7 @@ import type { SnapshotFile } from '../wal/snapshot-store.js'
 import type { BatchInfo } from '../wal/wal.js'
 
 /** Raft's first term, which every cluster is formed in, and PBFT's first view. */
-const FIRST_TERM = 1
+export const FIRST_TERM = 1
 const FIRST_VIEW = 0
 
 const unused = (): never => {
@@ -24,11 +23,14 @@ interface FirstBatch {
 
 export function firstBatch(
   { nodeId, protocol }: Owner,
-  members: readonly Member[],
+  configuration: Configuration,
   file: SnapshotFile,
 ): FirstBatch {
   const self = { id: nodeId, seed: 1, incarnation: 1 }
-  const snapshot = { ...file, time: 0, configuration: configurationOf(members) }
+  const snapshot = { ...file, time: 0, configuration }
+  const members = configuration.members
+    .filter(({ id }) => configuration.voters.includes(id))
+    .map(({ id, uid }) => ({ id, uid }))
   if (protocol === 'raft') {
     const { recover, bootstrap, encodeRecords } = protocols.raft
     const installed = { ...snapshot, term: FIRST_TERM }

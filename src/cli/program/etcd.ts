@@ -255,6 +255,24 @@ function addSnapshot(program: Command): void {
       const sourceOf = (name: string) => command.getOptionValueSource(name) ?? 'default'
       await (await import('../commands/snapshot-restore.js')).restore(file, options, sourceOf)
     })
+  addTakeOver(snapshot)
+}
+
+function addTakeOver(snapshot: Command): void {
+  snapshot
+    .command('take-over')
+    .description('make the first member of a cluster from a stopped member of etcd')
+    .argument('<dir>', "etcd's data directory")
+    .option('--dry-run', 'only show what the directory contains, and where its log ends')
+    .option('--data-dir <dir>', "where Quorate's files go (default: beside etcd's, which stay)")
+    .option('--wal-dir <dir>', "etcd's --wal-dir, if it had one")
+    .option('--name <name>', "name of this member (default: as in etcd's data)")
+    .option('--initial-cluster <members>', "name=url of every member (default: as in etcd's data)")
+    .option('--initial-cluster-token <token>', 'name of the cluster (default: quorate-cluster)')
+    .action(async (dir, options, command: Command) => {
+      const sourceOf = (name: string) => command.getOptionValueSource(name) ?? 'default'
+      await (await import('../commands/snapshot-take-over.js')).takeOver(dir, options, sourceOf)
+    })
 }
 
 /** Those of `serve` that say who a member is. */

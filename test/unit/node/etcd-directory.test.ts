@@ -19,12 +19,9 @@ function start() {
 }
 
 it('a data directory of etcd is refused unchanged, with the command that takes it over', async () => {
-  const db = join(dataDir, 'member/snap/db')
   await expect(start()).rejects.toMatchObject({
     exitCode: 7,
-    message: expect.stringContaining(
-      `quorate snapshot restore '${db}' --skip-hash-check --name n1`,
-    ),
+    message: expect.stringContaining(`quorate snapshot take-over '${dataDir}'`),
   })
   expect(readdirSync(dataDir)).toEqual(['member'])
 })

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_OPTIONS as PBFT_OPTIONS } from '../../../src/consensus/pbft/index.js'
+import { configurationOf } from '../../../src/consensus/pbft/recovery.js'
 import { DEFAULT_OPTIONS as RAFT_OPTIONS } from '../../../src/consensus/raft/index.js'
 import { fakeKeys } from '../../../src/crypto/fake.js'
 import { protocols } from '../../../src/protocols.js'
@@ -12,7 +13,10 @@ const ownerOver = (protocol: 'raft' | 'pbft') => ({ clusterId: 'c', nodeId: 'n1'
 
 describe('a restored member', () => {
   test('of Raft begins with the state instead of the first entry, which is never sent to a peer', () => {
-    const { records, about } = firstBatch(ownerOver('raft'), members, { ...file, index: 1 })
+    const { records, about } = firstBatch(ownerOver('raft'), configurationOf(members), {
+      ...file,
+      index: 1,
+    })
     const decoded = protocols.raft.decodeRecords(records) ?? []
     const { core, effects } = protocols.raft.recover(decoded, self, RAFT_OPTIONS)
     expect(effects).toMatchObject([{ type: 'Restore', snapshot: { ...file, index: 1 } }])
@@ -22,7 +26,10 @@ describe('a restored member', () => {
   })
 
   test('of PBFT begins with the state at index 0, so that replicas vote on index 1 first', () => {
-    const { records } = firstBatch(ownerOver('pbft'), members, { ...file, index: 0 })
+    const { records } = firstBatch(ownerOver('pbft'), configurationOf(members), {
+      ...file,
+      index: 0,
+    })
     const decoded = protocols.pbft.decodeRecords(records) ?? []
     const options = { ...PBFT_OPTIONS, clusterId: 'c', crypto: fakeKeys('n1') }
     const { core, effects } = protocols.pbft.recover(decoded, self, options)

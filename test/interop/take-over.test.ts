@@ -1,0 +1,126 @@
+/** The steps of docs/moving-from-etcd.md, there and back, with etcd's own programs. */
+import { copyFileSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { present } from '../../src/base/assert.js'
+import { startProgram } from './support/etcdctl.js'
+import { Bench, BIN_ETCD, ctl, type Place, QUORATE, READY, run } from './support/members.js'
+
+const ROOT = '--user=root:secret'
+
+async function write(place: Place): Promise<void> {
+  const lease = async () => (await ctl(place, 'lease', 'grant', '600')).split(' ')[1] ?? ''
+  const [kept, revoked] = [await lease(), await lease()]
+  const steps = [
+    ...['put a 1', 'put a 2', 'put b 1', 'compaction 3', 'del b'],
+    ...[
+      `put leased x --lease ${kept}`,
+      `put ended x --lease ${revoked}`,
+      `lease revoke ${revoked}`,
+    ],
+    ...['user add root:secret', 'user grant-role root root', 'user add alice:wonder', 'role add r'],
+    ...['role grant-permission r readwrite a', 'user grant-role alice r', 'auth enable'],
+    'put a 3 --user=alice:wonder',
+  ]
+  for (const step of steps) await ctl(place, ...step.split(' '))
+  // etcd's log has this request too.
+  const denied = ['--endpoints', place.clientUrl, 'put', 'denied', 'x', '--user=alice:wonder']
+  expect((await startProgram('etcdctl', denied).ended).stderr).toMatch(/permission denied/)
+}
+
+/** What clients can read. */
+async function factsOf(place: Place) {
+  const json = async (...args: string[]) => JSON.parse(await ctl(place, ROOT, '-wjson', ...args))
+  const { header, kvs } = await json('get', '', '--prefix')
+  const tooOld = ['--endpoints', place.clientUrl, ROOT, 'get', 'a', '--rev=2']
+  return {
+    ...{ revision: header.revision, kvs },
+    before: (await json('get', '', '--prefix', '--rev=4')).kvs,
+    compacted: /compacted/.test((await startProgram('etcdctl', tooOld).ended).stderr),
+    leases: await ctl(place, ROOT, 'lease', 'list'),
+    alice: await ctl(place, ROOT, 'user', 'get', 'alice', '--detail'),
+    read: await ctl(place, '--user=alice:wonder', 'get', 'a'),
+  }
+}
+
+const takeOver = (...args: string[]) =>
+  startProgram(QUORATE, ['snapshot', 'take-over', ...args]).ended
+
+it('one directory is taken over, the others join, and etcd takes the data back', async () => {
+  const bench = new Bench()
+  const places = await bench.places(3)
+  const [first, second, third] = [present(places[0]), present(places[1]), present(places[2])]
+  const start = (program: string, more: (place: Place) => string[] = () => []) =>
+    places.map((place) => bench.start(program, [...place.flags, '--bcrypt-cost=4', ...more(place)]))
+  const etcd = start('etcd')
+  await write(second)
+  const facts = await factsOf(second)
+  expect((await takeOver(second.dataDir)).stderr).toMatch(/etcd is running/)
+  await Promise.all(etcd.map((member) => member.stop('SIGKILL')))
+
+  const early = bench.start(BIN_ETCD, first.flags)
+  expect(await early.ended).toBe(7)
+  expect(early.log()).toContain(`quorate snapshot take-over ${first.dataDir}`)
+
+  const said = await run(QUORATE, ['snapshot', 'take-over', second.dataDir])
+  expect(said).toContain(`Revision ${facts.revision}, keys: 2, leases: 1, users: 2`)
+  expect(said).toContain(`Start m3 at ${third.peerUrl} with --initial-cluster-state existing`)
+  expect((await takeOver(second.dataDir)).stderr).toMatch(/has Quorate's data already/)
+  const ours = start(BIN_ETCD, (one) =>
+    one === second ? [] : ['--initial-cluster-state=existing'],
+  )
+  await Promise.all(ours.map((member) => member.logs(READY)))
+  expect(await factsOf(third)).toEqual(facts)
+
+  // Both have become voters: they go on without the member that had the data.
+  const roles = () =>
+    run(QUORATE, ['status', ROOT, '--endpoints', places.map((one) => one.clientUrl).join()])
+  await expect.poll(async () => (await roles()).match(/ (leader|follower) +\d/g)?.length).toBe(3)
+  await ours[1]?.stop()
+  await ctl(first, ROOT, 'put', 'a', 'from Quorate')
+  const later = await factsOf(first)
+
+  const file = join(bench.dir, 'backup.db')
+  await ctl(first, ROOT, 'snapshot', 'save', file)
+  await Promise.all(ours.map((member) => member.stop()))
+  const cluster = places.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()
+  for (const { name, dataDir, peerUrl } of places) {
+    renameSync(dataDir, `${dataDir}.old`)
+    await run('etcdctl', [
+      ...['snapshot', 'restore', file, '--name', name, '--data-dir', dataDir],
+      ...['--initial-cluster', cluster, '--initial-advertise-peer-urls', peerUrl],
+    ])
+  }
+  start('etcd')
+  expect(await factsOf(third)).toEqual(later)
+})
+
+it('writes that only the log of a crashed etcd has are taken over', async () => {
+  const bench = new Bench()
+  const place = present((await bench.places(1))[0])
+  const [db, old] = [join(place.dataDir, 'member/snap/db'), join(bench.dir, 'old.db')]
+  const flags = [...place.flags, '--bcrypt-cost=4']
+  const before = bench.start('etcd', flags)
+  await ctl(place, 'get', 'a')
+  await before.stop()
+  copyFileSync(db, old)
+  const etcd = bench.start('etcd', flags)
+  await write(place)
+  const facts = await factsOf(place)
+  await etcd.stop('SIGKILL')
+  // As if etcd had not got to write its db file.
+  copyFileSync(old, db)
+
+  const dataDir = join(bench.dir, 'new')
+  await run(QUORATE, ['snapshot', 'take-over', db, '--data-dir', dataDir])
+  const ours = bench.start(BIN_ETCD, [...place.flags, '--data-dir', dataDir])
+  expect(await factsOf(place)).toEqual(facts)
+  await ours.stop()
+
+  const walDir = join(place.dataDir, 'member/wal')
+  const wal = join(walDir, readdirSync(walDir).find((name) => name.endsWith('.wal')) ?? '')
+  const bytes = readFileSync(wal)
+  writeFileSync(wal, bytes.fill('x', bytes.indexOf('leased'), bytes.indexOf('leased') + 1))
+  const { code, stderr } = await takeOver(place.dataDir, '--dry-run')
+  expect([code, stderr]).toEqual([7, expect.stringMatching(/log is damaged .* another member/)])
+})
