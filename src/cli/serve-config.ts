@@ -110,6 +110,8 @@ function compose(
   const protocol = values.protocol === 'pbft' ? 'pbft' : 'raft'
   const pbft = protocol === 'pbft' ? pbftOf(values, initialCluster, where, read) : null
   if (protocol === 'raft') refuseKeys(values, where)
+  else if (values['first-start'] === 'majority')
+    throw usageError(`${where('first-start')}: the first start of PBFT needs all replicas`)
   if (protocol === 'raft' && initialCluster.length % 2 === 0)
     warnings.push(
       `${initialCluster.length} nodes survive no more failures than ${initialCluster.length - 1}: prefer an odd number`,
@@ -137,6 +139,7 @@ function compose(
       listenMetrics,
       advertiseClients: advertised(values, listenClients, where),
       initialCluster,
+      ...(values['first-start'] === 'majority' ? { firstStart: 'majority' } : {}),
       joins: isJoining,
       // Later starts do not need it, and its file may be deleted.
       ...(isJoining ? joinTokenOf(values, where) : {}),

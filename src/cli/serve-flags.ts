@@ -79,6 +79,12 @@ export const SERVE_FLAGS: readonly ServeFlag[] = [
     shownDefault: 'quorate-cluster',
   },
   {
+    name: 'first-start',
+    argument: 'all|majority',
+    description: 'the initial members that a new Raft cluster needs',
+    shownDefault: 'all; majority in bin/etcd',
+  },
+  {
     name: 'join-token-file',
     argument: 'file',
     description:

@@ -153,6 +153,7 @@ const READERS = {
     '1 to 255 characters',
     ({ length }) => length >= 1 && length <= 255,
   ),
+  'first-start': choice(['all', 'majority']),
   'join-token': text('a token'),
   'join-token-file': file,
   'force-new-cluster': flag,

@@ -53,6 +53,7 @@ export function gather(
 /** Where `bin/etcd` differs from `quorate serve`. */
 function etcdDefaults(written: ReadonlyMap<string, Written>): Map<string, string> {
   const defaults = new Map([['log-format', 'json']])
+  if (written.get('protocol')?.value !== 'pbft') defaults.set('first-start', 'majority')
   const name = String(written.get('name')?.value ?? 'default')
   // The node must not begin with an empty store beside the directory that etcd has used.
   if (existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`))

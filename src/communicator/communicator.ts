@@ -6,7 +6,7 @@
 import { seededRandom } from '../base/random.js'
 import type { Member, SnapshotDelivery, SnapshotMeta } from '../consensus/contract.js'
 import { type Features, NO_FEATURES } from '../consensus/features.js'
-import type { NodeId } from '../consensus/ids.js'
+import { addedAt, type NodeId } from '../consensus/ids.js'
 import type { CommunicatorPort } from '../driver/ports.js'
 import type { FaultPlan, TargetFaults } from '../fault-injection/link.js'
 import { connect } from '../rpc/channel.js'
@@ -156,7 +156,9 @@ export class Communicator implements CommunicatorPort {
    * these members only.
    */
   setFormed(members: readonly Member[]): void {
-    this.#uids = new Map(members.map((member) => [member.id, member.uid]))
+    // An initial member that started late may lead, although this node's log does not bind it yet.
+    const known = members.filter(({ id, uid }) => uid !== '' || addedAt(id) > 1)
+    this.#uids = new Map(known.map((member) => [member.id, member.uid]))
     this.#host.formed = true
     this.#incoming.recheck()
     for (const link of this.#links.values()) link.recheck()

@@ -40,6 +40,7 @@ const OBJECTIONS = {
   signature: RefusalCode.SIGNATURE,
   start: RefusalCode.START,
   malformed: RefusalCode.MALFORMED,
+  cluster: RefusalCode.CLUSTER,
 } as const satisfies { [K in Objection['code']]: RefusalCode }
 
 interface Caller {

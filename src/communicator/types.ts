@@ -33,9 +33,9 @@ export interface HelloHeard {
 export interface Objection {
   /**
    * `signature`: its statements are not signed with its key. `start`: it is an old copy.
-   * `malformed`: no honest member sends this.
+   * `malformed`: no honest member sends this. `cluster`: it has formed another cluster.
    */
-  readonly code: 'signature' | 'start' | 'malformed'
+  readonly code: 'signature' | 'start' | 'malformed' | 'cluster'
   readonly text: string
 }
 

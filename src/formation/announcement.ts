@@ -9,6 +9,7 @@ import { Reader, Writer } from '../base/varint.js'
 import type { NodeId } from '../consensus/ids.js'
 import { SIGNATURE_BYTES } from '../crypto/ports.js'
 import { decodeFormationState, encodeFormationState, type FormationState } from './formation.js'
+import { decodeVote, encodeVote } from './majority.js'
 import {
   isPossibleStart,
   readStart,
@@ -43,7 +44,9 @@ export function encodeAnnouncement(announcement: Announcement): Uint8Array {
   w.byte(start === null ? 0 : 1).varint(starts.length)
   for (const one of starts) writeStart(w, one)
   for (const one of starts) w.chunk(one.seal)
-  return w.chunk(seal).finish()
+  w.chunk(seal)
+  if (formation.vote !== undefined) w.chunk(encodeVote(formation.vote))
+  return w.finish()
 }
 
 /**
@@ -53,7 +56,7 @@ export function encodeAnnouncement(announcement: Announcement): Uint8Array {
  */
 export function decodeAnnouncement(bytes: Uint8Array): Announcement | null {
   const r = new Reader(bytes)
-  const formation = decodeFormationState(r.chunk())
+  const state = decodeFormationState(r.chunk())
   const clientEndpoint = utf8Decode(r.chunk())
   const told = r.byte() === 1
   const count = r.varint()
@@ -64,7 +67,9 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement | null {
   const isSealed = r.ok && r.left > 0
   const starts = unsealed.map((one) => ({ ...one, seal: isSealed ? readSeal(r) : EMPTY }))
   const seal = isSealed ? readSeal(r) : EMPTY
-  if (!r.ok || formation === null) return null
+  if (!r.ok || state === null) return null
+  const vote = r.left > 0 ? decodeVote(r.chunk()) : null
+  const formation = vote === null ? state : { ...state, vote }
   const [first] = told ? starts : []
   const start = first !== undefined && isPossible(first) ? first : null
   return { formation, clientEndpoint, start, met: oneOfEach(told ? starts.slice(1) : starts), seal }

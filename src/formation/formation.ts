@@ -16,24 +16,32 @@
  * because of theirs. Such a statement stays true, so it counts after the stream has ended. W
  * members must have formed with exactly this list, as a faulty one could otherwise make a new node
  * join a false cluster, or stop it.
+ *
+ * Over Raft a majority may form without the others (majority.ts). A member that the list leaves out
+ * is late: it takes part only after the leader has bound its uid in the log.
  */
 import { assert } from '../base/assert.js'
 import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
 import type { Member } from '../consensus/contract.js'
 import { compareNodeIds, type NodeId } from '../consensus/ids.js'
+import { advance, type Majority, type Vote } from './majority.js'
 
 /** A node's state in its handshake: whether it has formed, and the uids that it knows or has formed with. */
 export interface FormationState {
   readonly formed: boolean
   /** Sorted by id. */
   readonly members: readonly Member[]
+  /** Set if the node is willing to form with a majority. Encoded at the end of an announcement. */
+  readonly vote?: Vote
 }
 
 export type FormationDecision =
   | { readonly type: 'Wait'; readonly missing: readonly NodeId[] }
   /** Write Bootstrap{members}, sync, and continue as a member. */
   | { readonly type: 'Form'; readonly members: readonly Member[] }
+  /** The cluster has formed without this member. Have the leader bind it, and then do as for Form. */
+  | { readonly type: 'Late'; readonly members: readonly Member[] }
   /** The cluster has formed with another data directory of this member. */
   | { readonly type: 'Refuse'; readonly by: readonly NodeId[]; readonly formedWith: string }
 
@@ -46,12 +54,17 @@ export interface Formation {
   readonly heard: Map<NodeId, { readonly uid: string; readonly state: FormationState }>
   /** The list that each other member has formed with, by its own account. */
   readonly claims: Map<NodeId, readonly Member[]>
+  /** The list of a member that has formed, if it is no claim because the members have changed. */
+  changed: readonly Member[] | null
+  /** Null if all members are needed. */
+  readonly majority: Majority | null
 }
 
 export function newFormation(
   self: Member,
   initialMembers: readonly NodeId[],
   weakQuorum: number,
+  vote: Vote | null = null,
 ): Formation {
   return {
     self,
@@ -59,18 +72,31 @@ export function newFormation(
     weakQuorum,
     heard: new Map(),
     claims: new Map(),
+    changed: null,
+    majority: vote === null ? null : { vote, hasWaited: false, idleTicks: 0 },
   }
 }
 
 /** Returns the state for the next handshake. */
 export function formationState(f: Formation): FormationState {
-  return { formed: false, members: knownMembers(f) }
+  const state = { formed: false, members: confirmed(f) }
+  return f.majority?.hasWaited === true ? { ...state, vote: f.majority.vote } : state
+}
+
+/** To be called about once a second. At the first tick the node stops waiting for all members. */
+export function onTick(f: Formation): FormationDecision {
+  if (f.majority !== null) {
+    if (f.majority.hasWaited) f.majority.idleTicks++
+    f.majority.hasWaited = true
+  }
+  return decide(f)
 }
 
 /** Handles a completed handshake. It replaces an earlier one of the same member. */
 export function onHello(f: Formation, from: Member, state: FormationState): FormationDecision {
   f.heard.set(from.id, { uid: from.uid, state })
   if (state.formed && canHaveFormed(f, from, state.members)) f.claims.set(from.id, state.members)
+  else if (state.formed && f.weakQuorum === 1) f.changed = state.members
   return decide(f)
 }
 
@@ -83,14 +109,22 @@ export function decide(f: Formation): FormationDecision {
   for (const members of f.claims.values()) {
     const by = [...f.claims].filter(([, said]) => sameMembers(said, members)).map(([id]) => id)
     if (by.length < f.weakQuorum) continue
-    const mine = members.find((member) => member.id === f.self.id)
-    assert(mine !== undefined, 'a claim names all initial members')
-    if (mine.uid === f.self.uid) return { type: 'Form', members }
-    return { type: 'Refuse', by: by.sort(compareNodeIds), formedWith: mine.uid }
+    return adopt(f, members, by)
   }
+  const listed = (id: NodeId) => f.changed?.find((one) => one.id === id)?.uid
+  // The leader knows whether this directory is the member's. A second cluster must not form.
+  if (f.changed !== null && (f.majority !== null || listed(f.self.id) === ''))
+    return late(
+      f,
+      f.initialMembers.map((id) => ({ id, uid: listed(id) ?? '' })),
+    )
+  const chosen = f.majority === null ? null : advance(f.majority, viewOf(f))
+  if (chosen !== null) return adopt(f, chosen, [...f.heard.keys()])
   const missing = f.initialMembers.filter((id) => id !== f.self.id && !f.heard.has(id))
   if (missing.length > 0) return { type: 'Wait', missing }
-  const members = knownMembers(f)
+  const members = confirmed(f)
+  if (members.length < f.initialMembers.length)
+    return { type: 'Wait', missing: [...f.heard.keys()] }
   const unconfirmed = [...f.heard]
     .filter(([, said]) => !sameMembers(said.state.members, members))
     .map(([id]) => id)
@@ -98,12 +132,54 @@ export function decide(f: Formation): FormationDecision {
   return { type: 'Form', members }
 }
 
+function adopt(f: Formation, members: readonly Member[], by: NodeId[]): FormationDecision {
+  const mine = members.find((member) => member.id === f.self.id)
+  assert(mine !== undefined, 'a list names all initial members')
+  if (mine.uid === f.self.uid) return { type: 'Form', members }
+  if (mine.uid === '') return late(f, members)
+  return { type: 'Refuse', by: by.sort(compareNodeIds), formedWith: mine.uid }
+}
+
+function late({ self }: Formation, members: readonly Member[]): FormationDecision {
+  return { type: 'Late', members: members.map((one) => (one.id === self.id ? self : one)) }
+}
+
+function viewOf(f: Formation) {
+  const known = knownMembers(f)
+  const members = f.initialMembers.map(
+    (id) => known.find((one) => one.id === id) ?? { id, uid: '' },
+  )
+  const votes = new Map<NodeId, Vote>()
+  for (const [id, { state }] of f.heard) {
+    const listed = state.vote?.accepted?.members ?? members
+    if (state.vote !== undefined && hasInitialMembers(f, listed)) votes.set(id, state.vote)
+  }
+  return { self: f.self, members, votes }
+}
+
+/**
+ * Returns the list that this node confirms. Others may form with a complete one, so a node that
+ * votes confirms only the one that it has accepted in round 0.
+ */
+function confirmed(f: Formation): readonly Member[] {
+  const known = knownMembers(f)
+  if (f.majority === null) return known
+  const { accepted } = f.majority.vote
+  if (accepted?.ballot.round === 0) return accepted.members
+  return known.length < f.initialMembers.length ? known : [f.self]
+}
+
+function hasInitialMembers(f: Formation, members: readonly Member[]): boolean {
+  return (
+    members.length === f.initialMembers.length &&
+    members.every(({ id }, i) => id === f.initialMembers[i])
+  )
+}
+
 /** Whether the list has exactly the initial members, and the directory of the member that reports it. */
 function canHaveFormed(f: Formation, by: Member, members: readonly Member[]): boolean {
   return (
-    members.length === f.initialMembers.length &&
-    members.every(({ id }, i) => id === f.initialMembers[i]) &&
-    members.some(({ id, uid }) => id === by.id && uid === by.uid)
+    hasInitialMembers(f, members) && members.some(({ id, uid }) => id === by.id && uid === by.uid)
   )
 }
 

@@ -29,7 +29,9 @@ import {
   newFormation,
   onGone,
   onHello,
+  onTick,
 } from './formation.js'
+import { areRivals, type Vote } from './majority.js'
 import {
   judgeStart,
   type SealedStart,
@@ -60,6 +62,23 @@ export interface FormingTrust {
   readonly weakQuorum: number
 }
 
+/** What a node needs to form with a majority. */
+export interface MajorityStart {
+  /** The vote that is on disk. */
+  readonly vote: Vote
+  /** The vote is on disk when this returns null. */
+  save(vote: Vote): NodeError | null
+  /** Runs the task after the time that a node waits for all members. */
+  afterWait(task: () => void): void
+}
+
+export interface Agreed {
+  /** The first entry of the log. */
+  readonly members: readonly Member[]
+  /** The cluster has formed without this node, which must not take part before the leader binds it. */
+  readonly isLate: boolean
+}
+
 export class Forming {
   readonly #trust: FormingTrust
   readonly #events: FormingEvents
@@ -67,7 +86,13 @@ export class Forming {
   #ownEndpoint = ''
   #announced = ''
   #formation: Formation | null = null
-  #agreed: (members: readonly Member[]) => void = () => {}
+  #agreed: (agreed: Agreed) => void = () => {}
+  #majority: MajorityStart | null = null
+  #savedVote: Vote | null = null
+  /** The list that this node forms or has formed with. */
+  #list: readonly Member[] = []
+  /** The members that have announced that they have formed. */
+  readonly #formed = new Set<NodeId>()
   #said: FormationState = { formed: false, members: [] }
   #own: { readonly start: SealedStart; readonly met: StartsFile } | null = null
   /** The incarnation in which each member last proved its identity. */
@@ -106,19 +131,32 @@ export class Forming {
     this.#announce(this.#said)
   }
 
-  /** Resolves with the list that all members confirm. It becomes the first entry of every log. */
-  begin(self: Member, initialMembers: readonly NodeId[]): Promise<readonly Member[]> {
+  /** Resolves when the list is agreed. Without `majority` all members have to confirm it. */
+  begin(
+    self: Member,
+    initialMembers: readonly NodeId[],
+    majority: MajorityStart | null = null,
+  ): Promise<Agreed> {
     return new Promise((resolve) => {
       this.#agreed = resolve
-      this.#formation = newFormation(self, initialMembers, this.#trust.weakQuorum)
+      this.#majority = majority
+      this.#savedVote = majority?.vote ?? null
+      this.#formation = newFormation(self, initialMembers, this.#trust.weakQuorum, this.#savedVote)
       this.#onDecision(decide(this.#formation))
+      this.#tickLater()
     })
   }
 
   /** The cluster has formed, now or earlier. */
   formed(members: readonly Member[]): void {
     this.#formation = null
+    this.#list = members
     this.#announce({ formed: true, members })
+  }
+
+  /** Whether the member has announced since this start that it has formed. */
+  hasFormed(id: NodeId): boolean {
+    return this.#formed.has(id)
   }
 
   heard(hello: HelloHeard): void {
@@ -128,6 +166,8 @@ export class Forming {
     const start = startOf(announcement, hello)
     if (this.#isTooSoon(start) || this.#meet(start) === null) return
     this.#clientEndpoints.set(hello.nodeId, announcement.clientEndpoint)
+    const { formed, members } = announcement.formation
+    if (formed && !areRivals(this.#list, members)) this.#formed.add(hello.nodeId)
     if (this.#formation === null) return
     const from = { id: hello.nodeId, uid: hello.uid }
     this.#onDecision(onHello(this.#formation, from, announcement.formation))
@@ -139,6 +179,15 @@ export class Forming {
     const { nodeId } = hello
     if (!this.#isGenuine(announcement, hello))
       return { code: 'signature', text: `its handshake is not signed with the key of ${nodeId}` }
+    // A member that is not bound yet may have any directory, also one of another cluster.
+    if (
+      announcement?.formation.formed === true &&
+      areRivals(this.#list, announcement.formation.members)
+    )
+      return {
+        code: 'cluster',
+        text: `${nodeId} has formed a second cluster with the same flags: see docs/first-start.md`,
+      }
     const start = startOf(announcement, hello)
     if (this.#isReplayed(start, isProven))
       return {
@@ -168,8 +217,27 @@ export class Forming {
     this.#formation = null
   }
 
-  #onDecision(decision: FormationDecision): void {
+  #tickLater(): void {
     if (this.#formation === null) return
+    this.#majority?.afterWait(() => {
+      if (this.#formation !== null) this.#onDecision(onTick(this.#formation))
+      this.#tickLater()
+    })
+  }
+
+  /** Returns false if the disk has failed. */
+  #saveVote({ majority }: Formation): boolean {
+    if (majority === null || majority.vote === this.#savedVote) return true
+    this.#savedVote = majority.vote
+    const error = this.#majority?.save(majority.vote) ?? null
+    if (error === null) return true
+    this.#formation = null
+    this.#events.refused(error)
+    return false
+  }
+
+  #onDecision(decision: FormationDecision): void {
+    if (this.#formation === null || !this.#saveVote(this.#formation)) return
     switch (decision.type) {
       case 'Wait':
         this.#events.waits(
@@ -178,11 +246,13 @@ export class Forming {
         this.#announce(formationState(this.#formation))
         return
       case 'Form':
+      case 'Late':
         // The members form only with the list that all of them announce, so this node announces it
         // before it forms.
         this.#announce(formationState(this.#formation))
         this.#formation = null
-        this.#agreed(decision.members)
+        this.#list = decision.members
+        this.#agreed({ members: decision.members, isLate: decision.type === 'Late' })
         return
       case 'Refuse':
         this.#formation = null

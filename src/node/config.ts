@@ -88,6 +88,8 @@ export interface NodeConfig {
   readonly advertiseClients: readonly string[]
   /** All initial members, including this node. */
   readonly initialCluster: readonly InitialMember[]
+  /** The initial members that must be there for the cluster to form. Default: all. */
+  readonly firstStart?: 'all' | 'majority'
   /** With an empty data directory: join a cluster that has added this node. */
   readonly joins?: boolean
   /** The token that the new member must present. */

@@ -8,22 +8,33 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { concat, EMPTY, toHex } from '../base/bytes.js'
 import type { Log } from '../base/log.js'
+import { addedAt } from '../consensus/ids.js'
 import type { ChangeRefusal } from '../consensus/member-change.js'
 import { claimOf } from '../crypto/certificate-names.js'
 import { digest } from '../crypto/hashing.js'
 import { JoinRequest, JoinResponse } from '../gen/quorate/peer/v1/peer.js'
-import { diskFailed, NodeError } from '../replica/errors.js'
+import { dataRefused, diskFailed, NodeError } from '../replica/errors.js'
 import { type ConnectOptions, connect } from '../rpc/channel.js'
 import { peer } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import { type Route, unary } from '../rpc/types.js'
+import { GO_ON_WITHOUT } from '../wal/refusal.js'
 import { CallProof } from './call-proof.js'
+import { carryOut } from './change-members.js'
 import type { NodeConfig } from './config.js'
 import type { Disk } from './disk.js'
 import { adviceForEtcdData } from './etcd-directory.js'
 import type { Host } from './host.js'
-import { endpointsToJoin, membersOfFlags, type Remembered, writeMembers } from './members.js'
+import type { Life } from './life.js'
+import {
+  endpointsOf,
+  endpointsToJoin,
+  type KnownMember,
+  membersOfFlags,
+  type Remembered,
+  writeMembers,
+} from './members.js'
 import type { NodeReplica } from './node-replica.js'
 import { onDisk } from './small-file.js'
 
@@ -55,6 +66,7 @@ export async function joinCluster(
     uid,
     name: config.name,
     token: joinToken?.secret ?? EMPTY,
+    clusterId: '',
   })
   let problem = 'no other member is named in --initial-cluster'
   for (let round = 0; round < ROUNDS_MAX && endpoints.length > 0; round++) {
@@ -79,6 +91,47 @@ export async function joinCluster(
   const advice = await adviceForEtcdData(config, disk)
   const reasons = advice === null ? problem : `${problem}. ${advice}`
   throw new NodeError(USAGE, `the cluster cannot be joined: ${reasons}`)
+}
+
+interface LateMember {
+  readonly config: NodeConfig
+  readonly uid: string
+  readonly clusterId: string
+  readonly tls: { readonly toPeers: ClientTls | null }
+  readonly host: Host
+  readonly life: Pick<Life, 'clock' | 'hasEnded'>
+  readonly log: Log
+}
+
+/**
+ * For an initial member that the cluster has formed without. Resolves once the log binds it to this
+ * directory, however long there is no leader. Throws NodeError. It must not vote before:
+ * 1. A and B form. A stops. C takes the list from B, and the two commit a write.
+ * 2. B stops, A returns, and C is wiped.
+ * 3. A has never met C, so it admits the new directory. The two elect a leader without that write.
+ */
+export async function joinLate(late: LateMember): Promise<void> {
+  const { config, uid, clusterId, tls, host, life, log } = late
+  const proof = new CallProof(config.peerAuth.secret, PURPOSE)
+  const said = { peerUrls: [], uid, name: config.name, token: EMPTY, clusterId }
+  const request = signedRequest(proof, said)
+  const { network } = host
+  const way = tls.toPeers === null ? { network } : { network, tls: tls.toPeers }
+  for (let round = 0; ; round++) {
+    const problems: string[] = []
+    for (const endpoint of endpointsOf(membersOfFlags(config), config.name).values()) {
+      const answer = await ask(endpoint, request, way)
+      if (life.hasEnded) return await new Promise(() => {})
+      if (answer instanceof RpcError && answer.code === Code.ALREADY_EXISTS)
+        throw dataRefused(`this data directory was wiped: ${answer.message}`)
+      if (answer instanceof RpcError) problems.push(`${endpoint}: ${answer.message}`)
+      else if (proof.isGood(responseBytes(request, answer), answer.proof)) return
+      else problems.push(`${endpoint} does not have the secret of this node`)
+    }
+    if (round % ROUNDS_MAX === 1)
+      log.warn({ problems }, 'the cluster has formed without this member: waiting for its leader')
+    await new Promise<void>((done) => life.clock.after(PAUSE_MS, done))
+  }
 }
 
 /**
@@ -195,7 +248,21 @@ export function joinRoute(
     // A follower may not know the new member yet. It asks all members, including the leader.
     if (progress.leader !== replica.name)
       throw new RpcError(Code.UNAVAILABLE, 'this node does not lead')
+    const answer = (nodeId: string): JoinResponse => {
+      const response = { ...cluster(), nodeId, members: [...replica.members], proof: EMPTY }
+      return { ...response, proof: proof.of(responseBytes(request, response)) }
+    }
     const { uid, name, peerUrls } = request
+    if (request.clusterId !== '') {
+      await bindLate(replica, request)
+      return answer(name)
+    }
+    const isAbsent = ({ id }: KnownMember) => addedAt(id) === 1 && replica.uidOf(id) === ''
+    if (members.some((one) => isAbsent(one) && one.peerUrls.some((url) => peerUrls.includes(url))))
+      throw new RpcError(
+        Code.FAILED_PRECONDITION,
+        'this is an initial member that has not started yet: start it with --initial-cluster-state new',
+      )
     const joining = members.find(
       (one) => one.peerUrls.some((url) => peerUrls.includes(url)) && !one.hasJoined,
     )
@@ -208,11 +275,7 @@ export function joinRoute(
     const shown = request.token.length === 0 ? {} : { tokenHash: toHex(digest(request.token)) }
     const change = { type: 'Join', id: known.id, uid, name, ...shown } as const
     const outcome = await replica.changeMembers(change)
-    if (outcome.type === 'Changed') {
-      const members = [...replica.members]
-      const response = { ...cluster(), nodeId: known.id, members, proof: EMPTY }
-      return { ...response, proof: proof.of(responseBytes(request, response)) }
-    }
+    if (outcome.type === 'Changed') return answer(known.id)
     if (outcome.type === 'Refused' && outcome.refusal !== 'busy')
       throw new RpcError(
         Code.FAILED_PRECONDITION,
@@ -220,4 +283,22 @@ export function joinRoute(
       )
     throw new RpcError(Code.UNAVAILABLE, 'the members cannot be changed now')
   })
+}
+
+/** Binds an initial member that the cluster has formed without. Throws RpcError. */
+async function bindLate(
+  replica: NodeReplica,
+  { clusterId, name, uid }: JoinRequest,
+): Promise<void> {
+  if (clusterId !== replica.clusterId || addedAt(name) > 1)
+    throw new RpcError(Code.FAILED_PRECONDITION, 'it belongs to another cluster')
+  const outcome = await carryOut(replica, { type: 'Join', id: name, uid, name }, TIMEOUT_MS)
+  if (outcome.type === 'Changed') return
+  const why = outcome.type === 'Refused' ? outcome.refusal : outcome.type
+  if (why !== 'joined-before')
+    throw new RpcError(Code.UNAVAILABLE, `the member cannot be bound now: ${why}`)
+  throw new RpcError(
+    Code.ALREADY_EXISTS,
+    `${name} has joined with another one. Put the directory back as it was when the node last ran, ${GO_ON_WITHOUT}`,
+  )
 }

@@ -7,7 +7,7 @@ import {
   releaseOf,
   unreadable,
 } from '../consensus/features.js'
-import type { NodeId } from '../consensus/ids.js'
+import { addedAt, type NodeId } from '../consensus/ids.js'
 import type { ChangeOutcome, MemberChange } from '../consensus/member-change.js'
 import { quorum } from '../consensus/pbft/quorum.js'
 import type { ReadDone, SubmitDone } from '../driver/outcomes.js'
@@ -40,6 +40,8 @@ export class NodeReplica implements ServedReplica {
   readonly #startedAt: number
   #running: Running | null = null
   hasRun = false
+  /** For `status`, while an initial member has not joined. */
+  formationWarning: string | null = null
   readonly #counters: (() => Iterable<[string, number]>)[] = []
   /** Why the node does not serve: it is forming, starting or stopping, or its disk has failed. */
   #why = 'the node is starting'
@@ -272,7 +274,8 @@ export class NodeReplica implements ServedReplica {
   cannotEnable(features: Features, except?: NodeId): string | null {
     const what = `${[...features].join(', ')} cannot be enabled`
     for (const { id: name } of this.members) {
-      if (name === except) continue
+      // An initial member that has not started is refused later if it cannot read them.
+      if (name === except || (addedAt(name) === 1 && this.uidOf(name) === '')) continue
       const readable = name === this.name ? READABLE : this.#peers.readableBy(name)
       if (readable === null)
         return `${what}: ${name} has not been heard of since ${this.name} started`

@@ -192,7 +192,10 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
       pbft: () => consensus.details(),
       lies: () => byzantine.acts().map(({ kind }) => kind),
       authority: () => tls.toPeers?.credentials.authority ?? null,
-      warnings: () => expiryWarnings(tls.expiries()),
+      warnings: () => [
+        ...expiryWarnings(tls.expiries()),
+        ...(served.formationWarning === null ? [] : [served.formationWarning]),
+      ],
       certificateEndsAtMs: () => firstEnd(tls.expiries()),
       syncMs: () => metrics.syncMs,
       clientEndpointOf: (id) => forming.clientEndpointOf(id),

@@ -8,10 +8,10 @@ import type { Note } from '../consensus/contract.js'
 import { addedAt } from '../consensus/ids.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { Replica } from '../replica/replica.js'
-import { formLog } from '../replica/storage.js'
 import type { ReplicaEvents } from '../replica/surroundings.js'
 import { ownCommand } from '../server/etcd/users/identity.js'
 import type { NodeConfig } from './config.js'
+import { form, warnOfAbsent } from './first-start.js'
 import { forceNewCluster } from './force-new-cluster.js'
 import { type Host, realHost } from './host.js'
 import { joinCluster } from './joining.js'
@@ -137,18 +137,6 @@ async function isMember<M extends { readonly type: string }, R extends { readonl
   return true
 }
 
-/** Waits until the initial members agree on who they are, and writes the first record of the log. */
-async function form<M extends { readonly type: string }, R extends { readonly type: string }>(
-  opened: Opened<M, R>,
-): Promise<void> {
-  const { config, consensus, storage, dataDir, forming, self, log } = opened
-  const initial = config.initialCluster.map(({ name }) => name)
-  const members = await forming.begin({ id: config.name, uid: dataDir.identity.uid }, initial)
-  await new Promise<void>((done) => formLog(storage, consensus, { self, members }, done))
-  await dataDir.setFormed()
-  log.info({ members }, 'the cluster has formed')
-}
-
 /** Recovers the replica and has it served. Throws NodeError. */
 async function run<M extends { readonly type: string }, R extends { readonly type: string }>(
   opened: Opened<M, R>,
@@ -172,6 +160,7 @@ async function run<M extends { readonly type: string }, R extends { readonly typ
   served.serve(replica)
   served.counts(() => counters(replica))
   opened.forming.formed(members)
+  if (config.protocol === 'raft') void warnOfAbsent(opened)
 }
 
 /** Hands leadership over and lets calls in progress end before the node stops. */

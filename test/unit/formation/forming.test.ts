@@ -279,7 +279,7 @@ describe('with signatures', () => {
     expect(n1.hears('n2', says('n2', list, n2))).toBeNull()
     expect(await Promise.race([agreed, 'not yet'])).toBe('not yet')
     expect(n1.hears('n3', says('n3', list, sealsOf('n3')))).toBeNull()
-    expect(await agreed).toEqual(list)
+    expect(await agreed).toEqual({ members: list, isLate: false })
     expect(n1.refused).toEqual([])
   })
 

@@ -115,6 +115,8 @@ export interface JoinRequest {
   proof: Uint8Array;
   /** The join token, if the member was given one. */
   token: Uint8Array;
+  /** Set by an initial member that the cluster has formed without. `name` is its id then. */
+  clusterId: string;
 }
 
 export interface JoinResponse {
@@ -639,6 +641,7 @@ function createBaseJoinRequest(): JoinRequest {
     nonce: new Uint8Array(0),
     proof: new Uint8Array(0),
     token: new Uint8Array(0),
+    clusterId: "",
   };
 }
 
@@ -661,6 +664,9 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     if (message.token.length !== 0) {
       writer.uint32(50).bytes(message.token);
+    }
+    if (message.clusterId !== "") {
+      writer.uint32(58).string(message.clusterId);
     }
     return writer;
   },
@@ -724,6 +730,14 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             }
 
             message.token = reader.bytes();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.clusterId = reader.string();
             continue;
           }
         }
