@@ -35,7 +35,13 @@ function joining({ leader = 'n1', secret = null as Uint8Array | null } = {}) {
   const call = async (given: object = {}, subjectAltName?: string) => {
     const certificate = subjectAltName === undefined ? null : { subjectAltName }
     const context = { certificate: certificate as X509Certificate | null }
-    const request = { ...REQUEST, proof: new Uint8Array(), token: new Uint8Array(), ...given }
+    const request = {
+      ...REQUEST,
+      proof: new Uint8Array(),
+      token: new Uint8Array(),
+      clusterId: '',
+      ...given,
+    }
     return await route.handler(request, context as Partial<CallContext> as CallContext)
   }
   return { asked, call }
