@@ -145,14 +145,12 @@ function readMessage(r: Reader, tag: number, term: number): Message | null {
       return { type: 'AppendEntries', term, prev, entries, leaderCommit, round, agreedTime }
     }
     case MESSAGE_TAGS.AppendEntriesReply: {
-      const base = {
-        type: 'AppendEntriesReply',
-        term,
-        round: r.varint(),
-        incarnation: r.varint(),
-      } as const
-      if (r.byte() === 1) return { ...base, accepted: true, matchIndex: r.varint() }
-      return { ...base, accepted: false, rejected: r.varint(), hint: readEntryId(r) }
+      // Written out: an object that was made with a spread is slow to read, at each field.
+      const type = 'AppendEntriesReply'
+      const [round, incarnation, accepted] = [r.varint(), r.varint(), r.byte() === 1]
+      if (accepted) return { type, term, round, incarnation, accepted, matchIndex: r.varint() }
+      const rejected = r.varint()
+      return { type, term, round, incarnation, accepted, rejected, hint: readEntryId(r) }
     }
     case MESSAGE_TAGS.TimeoutNow:
       return { type: 'TimeoutNow', term }
