@@ -15,6 +15,7 @@ const FLOORS = [
   ['wal', 2.9],
   ['fault-injection/link.ts', 3],
   ['state-transfer', 3.2],
+  ['incident', 3.2],
   ['replica', 3.3],
   ['etcd', 3.3],
   ['backup', 3],

@@ -1,11 +1,20 @@
 // Builds the pages under web/ into dist/web, each a folder that any web server can serve: `npm run build` does, after the sources.
 // `node scripts/web.mjs --watch` does it again at every change; a node reads the files at each request.
+import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { build } from 'vite'
 
 const root = resolve(import.meta.dirname, '..')
 /** On a busy machine it would print where its time went. */
 const rolldownOptions = { checks: { bundlerTimings: false } }
+/** A page has the name of the build as a node has it (core-build.mjs). */
+const coreBuild = {
+  name: 'core-build',
+  load: (id) =>
+    resolve(id) === join(root, 'src/incident/build.ts')
+      ? readFileSync(join(root, 'dist/incident/build.js'), 'utf8')
+      : null,
+}
 const isWatching = process.argv.includes('--watch')
 
 for (const page of ['dashboard', 'playground'])
@@ -27,5 +36,5 @@ for (const page of ['dashboard', 'playground'])
       watch: isWatching ? {} : null,
       rolldownOptions,
     },
-    worker: { format: 'es', rolldownOptions },
+    worker: { format: 'es', plugins: () => [coreBuild], rolldownOptions },
   })

@@ -3,6 +3,7 @@
  * the outcome is unknown. It connects only to the given endpoints and to those that nodes report as
  * the leader's.
  */
+import { concat } from '../base/bytes.js'
 import { encodeFeatures } from '../consensus/features.js'
 import { encodeKeyChange, type KeyChange } from '../consensus/key-change.js'
 import type {
@@ -14,6 +15,7 @@ import type {
 } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import type { KeyValue } from '../gen/etcd/api/mvccpb/kv.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
+import type { StoredIncident } from '../gen/quorate/v1/incidents.js'
 import { Consistency, type StatusResponse } from '../gen/quorate/v1/quorate.js'
 import { decodeAnswer } from '../machine/answers.js'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
@@ -27,8 +29,11 @@ import { ClientError, ofRead } from './errors.js'
 import { Login } from './etcd/login.js'
 import * as kv from './kv.js'
 import {
+  CAPTURE_INCIDENT,
   GET_FAULTS,
+  LIST_INCIDENTS,
   QUERY,
+  READ_INCIDENT,
   REPLACE_MEMBER,
   SET_BYZANTINE,
   SET_FAULTS,
@@ -42,6 +47,9 @@ import { LazyPbftEngine } from './pbft/lazy.js'
 import { clientTls } from './tls.js'
 import { asUser } from './user-channel.js'
 import { type Verdict, verdictOfError } from './verdict.js'
+
+/** No node keeps more. */
+const INCIDENT_BYTES_MAX = 256 * 1024 * 1024
 
 export interface CallTimeout {
   /** ms, over all attempts. Default: the client's `commandTimeoutMs`. */
@@ -162,6 +170,43 @@ export class Client {
   /** Returns a node's report about itself. */
   status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
     return this.#ask(endpoint, STATUS, {}, options)
+  }
+
+  /** Returns the incidents that the node at `endpoint` has written, newest first. */
+  async incidents(endpoint: string, options: CallTimeout = {}): Promise<readonly StoredIncident[]> {
+    return (await this.#ask(endpoint, LIST_INCIDENTS, {}, options)).incidents
+  }
+
+  /** Returns the file of one of them. The timeout applies to each of its parts. */
+  async readIncident(
+    endpoint: string,
+    name: string,
+    options: CallTimeout = {},
+  ): Promise<Uint8Array> {
+    const parts: Uint8Array[] = []
+    let [position, bytes] = [0, 0]
+    do {
+      const { part, next } = await this.#ask(endpoint, READ_INCIDENT, { name, position }, options)
+      bytes += part.length
+      if (bytes > INCIDENT_BYTES_MAX || (next !== 0 && part.length === 0))
+        throw new ClientError('Unavailable', `${endpoint} sends a recording without an end`)
+      parts.push(part)
+      position = next
+    } while (position !== 0)
+    return concat(parts)
+  }
+
+  /**
+   * Returns a recording of the node's last minutes, for `quorate incident open`.
+   *
+   *     const { fileName, bytes } = await client.captureIncident('127.0.0.1:2379')
+   */
+  async captureIncident(
+    endpoint: string,
+    options: CallTimeout = {},
+  ): Promise<{ readonly fileName: string; readonly bytes: Uint8Array }> {
+    const { name, fileName } = await this.#ask(endpoint, CAPTURE_INCIDENT, {}, options)
+    return { fileName, bytes: await this.readIncident(endpoint, name, options) }
   }
 
   /**

@@ -1,5 +1,6 @@
 /** The methods that the client calls. */
 import { FaultInjectionDefinition } from '../gen/quorate/v1/faults.js'
+import { IncidentsDefinition } from '../gen/quorate/v1/incidents.js'
 import { QuorateDefinition } from '../gen/quorate/v1/quorate.js'
 import { commandBatchCodec, submitCommandRequestCodec } from '../rpc/command-codec.js'
 import { streamMethod, unaryMethod } from '../rpc/methods.js'
@@ -36,3 +37,8 @@ export const SET_BYZANTINE = unaryMethod(
   FaultInjectionDefinition,
   FaultInjectionDefinition.methods.setByzantine,
 )
+
+const { listIncidents, captureIncident, readIncident } = IncidentsDefinition.methods
+export const LIST_INCIDENTS = unaryMethod(IncidentsDefinition, listIncidents)
+export const CAPTURE_INCIDENT = unaryMethod(IncidentsDefinition, captureIncident)
+export const READ_INCIDENT = unaryMethod(IncidentsDefinition, readIncident)

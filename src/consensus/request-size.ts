@@ -2,9 +2,12 @@
 import { EMPTY } from '../base/bytes.js'
 import type { Request } from './contract.js'
 
+/** What a request counts beside its command and its `auth`. */
+export const REQUEST_FIELDS_BYTES = 32
+
 /** Size of one request without its manifest, which has at most 4 KB and is shared. */
 export function sizeOf(request: Request): number {
-  return 32 + request.command.length + (request.auth?.length ?? 0)
+  return REQUEST_FIELDS_BYTES + request.command.length + (request.auth?.length ?? 0)
 }
 
 /**

@@ -84,7 +84,11 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#ticks = new Ticks(l)
     this.#inbox = new Inbox(l)
     this.#invalidMessages = new InvalidMessageLimiter(l.junkMessagesMax)
-    this.#pending = new Pending(l, () => this.#leadership.term !== null)
+    this.#pending = new Pending(
+      l,
+      () => this.#leadership.term !== null,
+      (ms) => setup.trace?.waited?.(ms),
+    )
     this.#reads = new Reads(l.readsMax)
     this.#leadership = new Leadership(l.electionTimeoutMs, (term) =>
       this.#pending.leadershipEnded(term),

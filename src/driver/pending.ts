@@ -24,6 +24,8 @@ interface Waiter {
 
 interface PendingRequest {
   readonly request: Request
+  /** The time of the last tick before it was submitted (ms). */
+  readonly since: number
   /** Stored without an array, as most requests have one caller only. */
   first: Waiter
   more: Waiter[] | null
@@ -69,9 +71,20 @@ export class Pending {
   #proposed: readonly PendingRequest[] = []
   /** No deadline is earlier than this one. */
   #earliest = Number.POSITIVE_INFINITY
+  /** The time of the last tick (ms). Before the first, no request has an age. */
+  #now = Number.POSITIVE_INFINITY
+  readonly #waited: (ms: number) => void
 
-  /** `leads` returns whether this node leads, as last observed. */
-  constructor(limits: PendingLimits, leads: () => boolean = () => false) {
+  /**
+   * `leads` returns whether this node leads, as last observed. `waited` gets the age of each request
+   * that ends after a tick.
+   */
+  constructor(
+    limits: PendingLimits,
+    leads: () => boolean = () => false,
+    waited: (ms: number) => void = () => {},
+  ) {
+    this.#waited = waited
     this.#limits = limits
     this.#leads = leads
   }
@@ -113,6 +126,7 @@ export class Pending {
     this.#earliest = Math.min(this.#earliest, waiter.deadline)
     const pending: PendingRequest = {
       request,
+      since: this.#now,
       first: waiter,
       more: null,
       queued: false,
@@ -237,6 +251,7 @@ export class Pending {
   }
 
   expire(now: number): void {
+    this.#now = now
     if (now < this.#earliest) return
     this.#earliest = Number.POSITIVE_INFINITY
     for (const pending of this.#all()) {
@@ -305,6 +320,7 @@ export class Pending {
     ofSession?.delete(pending.request.seq)
     if (ofSession?.size === 0) this.#sessions.delete(key)
     this.size--
+    if (this.#now > pending.since) this.#waited(this.#now - pending.since)
     pending.first.done(outcome)
     if (pending.more !== null) for (const waiter of pending.more) waiter.done(outcome)
   }

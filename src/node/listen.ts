@@ -16,6 +16,7 @@ import type { AuditTrail } from '../server/etcd/users/trail.js'
 import { faultRoutes } from '../server/fault-service.js'
 import { healthRoutes } from '../server/health-service.js'
 import type { Metrics } from '../server/http/metrics/metrics.js'
+import { type IncidentSource, incidentRoutes } from '../server/incident-service.js'
 import { quorateRoutes } from '../server/quorate-service.js'
 import { VERSION } from '../version.js'
 import type { Byzantine } from './byzantine.js'
@@ -48,6 +49,7 @@ interface ClientParts {
   /** Null for an embedder's state machine, which has no etcd API. */
   readonly kv: KvMachine | null
   readonly metrics: Metrics
+  readonly incidents: IncidentSource
   readonly log: Log
   readonly notices: Notices
   readonly audit: AuditTrail
@@ -179,6 +181,7 @@ function clientRoutes(config: NodeConfig, parts: ClientParts, etcd: EtcdApi | nu
   const commands = kv === null ? null : new CommandAudit(audit, kv)
   const routes = [
     ...reported(checked(quorateRoutes(replica, identity, commands))),
+    ...reported(checked(incidentRoutes(parts.incidents))),
     ...(etcd === null ? [] : audited(etcd.routes, etcd.identity, audit)),
     ...(kv === null || etcd !== null ? [] : shutEtcdRoutes()),
     ...healthRoutesOf(replica),

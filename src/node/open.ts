@@ -22,6 +22,7 @@ import { clusterOf, type DataDir, type DataDirIdentity } from './data-dir.js'
 import { DiskSpace } from './disk-space.js'
 import { etcdMembers } from './etcd.js'
 import type { Host } from './host.js'
+import { Incidents } from './incidents.js'
 import { joinRoute } from './joining.js'
 import { CLOSE_GRACE_MS, type Life } from './life.js'
 import { type ListeningToClients, listenToClients, listenToPeers } from './listen.js'
@@ -60,6 +61,7 @@ interface Assembled<M extends { readonly type: string }, R extends { readonly ty
   readonly audit: AuditTrail
   readonly host: Host
   readonly metrics: Metrics
+  readonly incidents: Incidents
   readonly notices: Notices
   readonly byzantine: Byzantine
   readonly forming: Forming
@@ -221,7 +223,8 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
     return follower.written
   })
   const kv = inner instanceof KvMachine ? inner : null
-  const parts = { self, machine, kv, replies, audit, host, metrics, notices, byzantine }
+  const incidents = new Incidents({ config, log, life, kv, host })
+  const parts = { self, machine, kv, replies, audit, host, metrics, notices, incidents, byzantine }
   return { ...first, ...parts, log, life, forming, communicator, served, follower }
 }
 

@@ -12,6 +12,7 @@ import type { Realm } from '../authentication/realm.js'
 import { ReplicaKeys } from '../authentication/replica-keys.js'
 import { RequestMacs } from '../authentication/request-macs.js'
 import type { Voice } from '../authentication/sealed.js'
+import { present } from '../base/assert.js'
 import { equalBytes, toHex } from '../base/bytes.js'
 import type { Log } from '../base/log.js'
 import { FIRST_EPOCH } from '../consensus/ids.js'
@@ -31,6 +32,7 @@ import { fastest } from '../crypto/ed25519.js'
 import { nodeSuite } from '../crypto/node.js'
 import { KeyError, type Signer } from '../crypto/ports.js'
 import type { PbftStatus, Suspicion } from '../gen/quorate/v1/quorate.js'
+import { recordablePbft } from '../incident/pbft.js'
 import { protocols } from '../protocols.js'
 import { NodeError, USAGE } from '../replica/errors.js'
 import { ByzantineReplica } from './byzantine-replica.js'
@@ -91,6 +93,7 @@ export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalR
       codec.follow(core.state)
       return byzantine === null ? recovered : { ...recovered, core: byzantine.around(core) }
     },
+    recordable: () => recordablePbft(present(core)),
     isBootstrapped: (records) =>
       records.some(
         (record) =>

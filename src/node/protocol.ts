@@ -5,6 +5,7 @@ import type { Keyring } from '../authentication/keyring.js'
 import type { ReplicaKeys } from '../authentication/replica-keys.js'
 import type { Voice } from '../authentication/sealed.js'
 import type { PbftStatus } from '../gen/quorate/v1/quorate.js'
+import type { Recordable } from '../incident/recordable.js'
 import type { Consensus } from '../replica/surroundings.js'
 import type { ByzantineReplica } from './byzantine-replica.js'
 
@@ -23,6 +24,8 @@ export interface NodeProtocol<
   readonly byzantine: ByzantineReplica | null
   /** Whether this replica's key has been replaced by another one. Absent: there are no keys. */
   isReplaced?(): boolean
+  /** Returns the core that was recovered last, for the recorder. */
+  recordable(): Recordable<M>
   /** Details of the core for `status`. */
   details(): PbftStatus | undefined
 }

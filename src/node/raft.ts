@@ -1,12 +1,15 @@
 /** Sets up a node that runs Raft. */
 
 import { NO_SEALS } from '../authentication/handshake-seals.js'
+import { present } from '../base/assert.js'
 import {
   DEFAULT_OPTIONS,
   type Message,
   type Options,
+  type Raft,
   type WalRecord,
 } from '../consensus/raft/index.js'
+import { recordableRaft } from '../incident/raft.js'
 import { protocols } from '../protocols.js'
 import type { NodeConfig } from './config.js'
 import { logShare, memoryMax } from './memory.js'
@@ -24,9 +27,15 @@ export function raftOf(
 ): NodeProtocol<Message, WalRecord> {
   const options = optionsOf(config, memoryBytes)
   const encodeMessage = withoutRepeats(config.timing.heartbeatMs / 2, () => performance.now())
+  let core: Raft | null = null
   return {
     protocol: { ...protocols.raft, encodeMessage },
-    recover: (records, self) => protocols.raft.recover(records, self, options),
+    recover: (records, self) => {
+      const recovered = protocols.raft.recover(records, self, options)
+      core = recovered.core
+      return recovered
+    },
+    recordable: () => recordableRaft(present(core)),
     isBootstrapped: (records) =>
       records.some(
         (record) =>

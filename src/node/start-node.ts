@@ -53,6 +53,8 @@ export interface RunningNode {
   readonly replica: NodeReplica
   /** Returns a command or query of this process. It needs no user, as the process has all data. */
   ownCommand(command: Uint8Array): Uint8Array
+  /** For a process that exits after an error that nothing has handled. */
+  writeIncidentAtExit(): void
   /** Resolves after `close`. Rejects with a NodeError if the node had to stop. */
   readonly closed: Promise<void>
   close(): Promise<void>
@@ -114,6 +116,7 @@ async function start<M extends { readonly type: string }, R extends { readonly t
       peerEndpoint,
       replica: served,
       ownCommand: (command) => (needsNoUser ? command : ownCommand(command, kv.auth)),
+      writeIncidentAtExit: () => opened.incidents.writeAtExit(),
       closed: life.closed,
       close: () => life.close(),
     }
@@ -154,7 +157,9 @@ async function run<M extends { readonly type: string }, R extends { readonly typ
     peers: communicator,
     timing: config.timing,
     limits: { driver: { queuedBytesMax: logShare(opened.host.memory.maxBytes) } },
+    recording: opened.incidents.recording(consensus.recordable()),
   })
+  opened.incidents.follow(replica.recorder)
   life.atEnd('leave', () => leave(opened, replica))
   life.atEnd('replica', () => replica.stop())
   served.serve(replica)
@@ -198,6 +203,7 @@ function listen<M extends { readonly type: string }, R extends { readonly type: 
       follower.followFeatures(machine.features)
       follower.followMembers()
       served.noteProgress()
+      opened.incidents.tick(now)
       const lateMs = metrics.times.ticked(now, 2 * config.timing.heartbeatMs, leads)
       if (config.protocol !== 'raft') return
       const { leader, term } = served.progress

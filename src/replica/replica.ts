@@ -10,6 +10,7 @@ import { DEFAULT_LIMITS, type Limits } from '../driver/limits.js'
 import type { CommunicatorPort, WalPort } from '../driver/ports.js'
 import { closedGate } from '../driver/serving.js'
 import type { Trace } from '../driver/trace.js'
+import { Recorder, type RecorderSetup } from '../incident/recorder.js'
 import type { SessionMachine } from '../machine/machine.js'
 import type { FetcherLimits } from '../state-transfer/fetcher.js'
 import { dataRefused } from './errors.js'
@@ -32,6 +33,8 @@ export interface ReplicaLimits {
   readonly fetcher?: FetcherLimits
 }
 
+export type Recording<M> = Omit<RecorderSetup<M>, 'self' | 'clock' | 'timing' | 'connected'>
+
 export interface ReplicaSetup<M extends { readonly type: string }, R> extends Surroundings {
   readonly consensus: Consensus<M, R>
   readonly storage: Pick<Storage<R>, 'wal' | 'snapshots' | 'records'> & {
@@ -43,6 +46,8 @@ export interface ReplicaSetup<M extends { readonly type: string }, R> extends Su
   readonly timing: Record<'tickMs' | 'heartbeatMs' | 'electionTimeoutMs', number>
   readonly limits: ReplicaLimits
   readonly trace?: Trace<M, R>
+  /** With this, and without a `trace`, the replica records the inputs of its core. */
+  readonly recording?: Recording<M> | undefined
 }
 
 export class Replica<M extends { readonly type: string }, R> {
@@ -52,6 +57,7 @@ export class Replica<M extends { readonly type: string }, R> {
   readonly snapshots: Snapshots
   /** Null with Raft, where the leader sends whole snapshots. */
   readonly transfer: StateTransfer | null
+  readonly recorder: Recorder<M, R> | null
   readonly #setup: ReplicaSetup<M, R>
   /** The core's snapshot at the last release of the log. */
   #previousSnapshot: Index
@@ -60,7 +66,7 @@ export class Replica<M extends { readonly type: string }, R> {
 
   /** Nothing happens before the call has returned. */
   constructor(setup: ReplicaSetup<M, R>) {
-    const { consensus, storage, recovered, timing, limits, clock, trace } = setup
+    const { consensus, storage, recovered, timing, limits, clock, recording } = setup
     const { core, effects, self, loaded } = recovered
     const { snapshotIndex, appliedIndex } = core.status()
     // Frees the memory: the core has what it needs of them.
@@ -85,6 +91,12 @@ export class Replica<M extends { readonly type: string }, R> {
     this.queue = new MachineQueue(this.machine, snapshots, setup)
     const { tickMs, heartbeatMs, electionTimeoutMs } = timing
     const quietTicks = Math.min(DEFAULT_LIMITS.catchUpTicksMax, Math.floor(heartbeatMs / tickMs))
+    const connected = (id: NodeId) => setup.peers.connected(id)
+    this.recorder =
+      recording === undefined
+        ? null
+        : new Recorder({ ...recording, self, clock, timing, connected })
+    const trace = setup.trace ?? this.recorder ?? undefined
     this.driver = new Driver({
       id: self.id,
       incarnation: self.incarnation,

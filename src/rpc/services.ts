@@ -2,6 +2,7 @@
 import { HealthDefinition } from '../gen/grpc/health/v1/health.js'
 import { PeerDefinition } from '../gen/quorate/peer/v1/peer.js'
 import { FaultInjectionDefinition } from '../gen/quorate/v1/faults.js'
+import { IncidentsDefinition } from '../gen/quorate/v1/incidents.js'
 import { QuorateDefinition } from '../gen/quorate/v1/quorate.js'
 import { commandBatchCodec, submitCommandRequestCodec } from './command-codec.js'
 import { exchangeRequestCodec, HELLO_BYTES_MAX } from './frame-codec.js'
@@ -32,6 +33,13 @@ export const faultInjection = {
   setFaults: unaryMethod(FaultInjectionDefinition, faultMethods.setFaults),
   getFaults: unaryMethod(FaultInjectionDefinition, faultMethods.getFaults),
   setByzantine: unaryMethod(FaultInjectionDefinition, faultMethods.setByzantine),
+} as const
+
+const { methods: incidentMethods } = IncidentsDefinition
+export const incidents = {
+  list: unaryMethod(IncidentsDefinition, incidentMethods.listIncidents),
+  capture: unaryMethod(IncidentsDefinition, incidentMethods.captureIncident),
+  read: unaryMethod(IncidentsDefinition, incidentMethods.readIncident),
 } as const
 
 const { methods: peerMethods } = PeerDefinition

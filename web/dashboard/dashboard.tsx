@@ -6,6 +6,7 @@ import { ThemeButton } from '../shared/theme.js'
 import { Charts } from './charts.js'
 import { Evidence } from './evidence.js'
 import { FaultBanner } from './fault-banner.js'
+import { Incidents } from './incidents.js'
 import { Keys } from './keys.js'
 import { Leases } from './leases.js'
 import { Links } from './links.js'
@@ -20,6 +21,7 @@ const PARTS = [
   { hash: '#keys', title: 'Keys', isOfKeys: true },
   { hash: '#leases', title: 'Locks and leases', isOfKeys: true },
   { hash: '#links', title: 'Links', isOfKeys: false },
+  { hash: '#incidents', title: 'Incidents', isOfKeys: false },
 ] as const
 type Part = (typeof PARTS)[number]['hash']
 
@@ -78,6 +80,7 @@ function Body({ seen, part }: { seen: Seen; part: Part }) {
       {part === '#keys' && <Keys mayWrite={cluster.mayWrite} />}
       {part === '#leases' && <Leases />}
       {part === '#links' && <Links cluster={cluster} />}
+      {part === '#incidents' && <Incidents cluster={cluster} />}
     </>
   )
 }

@@ -6,8 +6,11 @@ const SHOWN = 80
 
 export function Events(props: {
   readonly happenings: readonly Happening[]
+  /** Default: ms since the start. */
+  readonly timeOf?: (atMs: number) => string
   onSeek(event: number): void
 }) {
+  const { timeOf = (atMs) => `${atMs.toFixed(0)} ms` } = props
   const [details, setDetails] = useState(false)
   const some = props.happenings.filter(({ isDetail }) => details || !isDetail)
   const shown = some.slice(-SHOWN).reverse()
@@ -29,7 +32,7 @@ export function Events(props: {
               title="Go back to this moment"
               onClick={() => props.onSeek(kind === 'action' ? event + 1 : event)}
             >
-              <span class="number muted">{atMs.toFixed(0)} ms</span>{' '}
+              <span class="number muted">{timeOf(atMs)}</span>{' '}
               <span>
                 {node !== null && <b>{node}</b>} {text}
               </span>

@@ -14,12 +14,8 @@ import { Logs } from './logs.js'
 import type { Order, Report, View } from './messages.js'
 import './playground.css'
 import { Ring } from './ring.js'
+import { FRAME_MS_MAX, SPEEDS, type Speed, Time, useKeys } from './time.js'
 
-/** Simulated ms for each real one. */
-const SPEEDS = { 'Very slow': 0.02, Slow: 0.06, Normal: 0.15, Fast: 1 } as const
-type Speed = keyof typeof SPEEDS
-/** A page in the background gets no frames: time does not leap when it returns. */
-const FRAME_MS_MAX = 100
 const FIRST = 'protocol=raft&seed=1&nodes=5'
 
 function App() {
@@ -153,7 +149,10 @@ function App() {
           </div>
           <div class="side">
             <Time
-              {...{ scene, isPlaying, speed, setSpeed }}
+              {...{ isPlaying, speed, setSpeed }}
+              clock={`${(scene.atMs / 1_000).toFixed(3)} s`}
+              isAtStart={scene.event === 0}
+              hasEnded={scene.hasEnded}
               onPlay={() => setPlaying(!isPlaying)}
               onStep={() => still({ type: 'step' })}
               onBack={() => still({ type: 'back' })}
@@ -207,6 +206,9 @@ function App() {
           {scene.event} events.
         </p>
         <p>Keys: space plays and pauses, the arrows step forwards and back.</p>
+        <p>
+          <a href="#incident">Open the recordings of a real cluster</a>
+        </p>
       </footer>
     </main>
   )
@@ -342,60 +344,14 @@ function End({ scene, onEnd }: { scene: View['scene']; onEnd(): void }) {
   )
 }
 
-function Time(props: {
-  readonly scene: View['scene']
-  readonly isPlaying: boolean
-  readonly speed: Speed
-  setSpeed(speed: Speed): void
-  onPlay(): void
-  onStep(): void
-  onBack(): void
-}) {
-  const { scene, isPlaying, speed, setSpeed, onPlay, onStep, onBack } = props
-  return (
-    <fieldset class="buttons" aria-label="Time">
-      <button type="button" onClick={onBack} disabled={scene.event === 0}>
-        ◀ Back
-      </button>
-      <button type="button" class="primary" onClick={onPlay} disabled={scene.hasEnded}>
-        {isPlaying ? 'Pause' : 'Play'}
-      </button>
-      <button type="button" onClick={onStep} disabled={scene.hasEnded}>
-        Step ▶
-      </button>
-      <select
-        aria-label="Speed"
-        value={speed}
-        onChange={({ currentTarget: { value } }) => {
-          for (const one of Object.keys(SPEEDS) as Speed[]) if (one === value) setSpeed(one)
-        }}
-      >
-        {Object.keys(SPEEDS).map((one) => (
-          <option key={one}>{one}</option>
-        ))}
-      </select>
-      <span class="number clock">{(scene.atMs / 1_000).toFixed(3)} s</span>
-    </fieldset>
-  )
-}
-
-function useKeys(keys: { readonly [key: string]: () => void }): void {
-  const current = useRef(keys)
-  current.current = keys
-  useEffect(() => {
-    const onKey = (event: KeyboardEvent) => {
-      // A button uses the space bar, but not the arrows: it keeps the focus after a click.
-      const controls = event.key === ' ' ? 'button, select, input, summary' : 'select, input'
-      const isControl = event.target instanceof Element && event.target.closest(controls)
-      const run = current.current[event.key]
-      if (run === undefined || isControl || event.ctrlKey || event.metaKey || event.altKey) return
-      event.preventDefault()
-      run()
-    }
-    addEventListener('keydown', onKey)
-    return () => removeEventListener('keydown', onKey)
-  }, [])
-}
-
+const link = new URLSearchParams(location.hash.slice(1))
 applyTheme()
-render(<App />, document.body)
+addEventListener('hashchange', () => {
+  // Each of the two pages is loaded by itself.
+  if (link.has('incident') || location.hash.startsWith('#incident')) location.reload()
+})
+if (link.has('incident'))
+  import('./incident/page.js').then(({ IncidentPage }) =>
+    render(<IncidentPage link={link} />, document.body),
+  )
+else render(<App />, document.body)

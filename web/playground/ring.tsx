@@ -18,9 +18,9 @@ export function Ring(props: {
   readonly scene: Scene
   readonly selected: string | null
   onSelect(id: string): void
-  /** A line was drawn between these and the others. */
-  onPartition(groups: readonly string[]): void
-  onMessage(message: MessageScene): void
+  /** A line was drawn between these and the others. Absent: the cluster cannot be changed. */
+  readonly onPartition?: (groups: readonly string[]) => void
+  readonly onMessage?: (message: MessageScene) => void
 }) {
   const { scene, selected, onSelect, onPartition, onMessage } = props
   const svg = useRef<SVGSVGElement>(null)
@@ -33,7 +33,7 @@ export function Ring(props: {
   }
   const finish = () => {
     const groups = line === null ? [] : groupsOf(line, places)
-    if (groups.length === 2) onPartition(groups)
+    if (groups.length === 2) onPartition?.(groups)
     setLine(null)
   }
   return (
@@ -43,9 +43,9 @@ export function Ring(props: {
       class="ring"
       viewBox={`0 0 ${SIZE} ${SIZE}`}
       role="group"
-      aria-label="The cluster. Each node is a button; draw a line between nodes to cut them off from each other."
+      aria-label={`The cluster. Each node is a button${onPartition ? '; draw a line between nodes to cut them off from each other' : ''}.`}
       onPointerDown={(event) => {
-        if (event.target !== svg.current) return
+        if (event.target !== svg.current || onPartition === undefined) return
         svg.current?.setPointerCapture(event.pointerId)
         setLine([at(event), at(event)])
       }}
@@ -60,7 +60,7 @@ export function Ring(props: {
           message={message}
           nowMs={scene.atMs}
           places={places}
-          onClick={() => onMessage(message)}
+          onClick={() => onMessage?.(message)}
         />
       ))}
       {scene.nodes.map((node) => (
@@ -158,6 +158,11 @@ function Node(props: {
       <text class="role" y={NODE + 32}>
         {isFaulty ? `${roleWords(node)}, faulty` : roleWords(node)}
       </text>
+      {node.trouble !== undefined && (
+        <text class="trouble" y={NODE + 52}>
+          {node.trouble}
+        </text>
+      )}
     </g>
   )
 }

@@ -21,6 +21,8 @@ export function roleWords({ life, core }: NodeScene): string {
       return 'paused'
     case 'refused':
       return 'refuses to start'
+    case 'unrecorded':
+      return 'not recorded'
     case 'starting':
       return 'starting'
     case 'up':

@@ -1,7 +1,7 @@
 /** `serve`: runs a node until it is stopped or fails. */
 import type { NodeConfig } from '../../node/config.js'
 import { ETCD_VERSION } from '../../server/etcd/version.js'
-import { complain, exitCodeOf, lineOf } from '../errors.js'
+import { complain, EXIT, exitCodeOf, lineOf } from '../errors.js'
 import { logServing, logStart } from '../log/etcd-start.js'
 import { openLog, type ProcessLog } from '../log/open-log.js'
 import { JOURNAL } from '../log/settings.js'
@@ -49,6 +49,7 @@ async function run(config: NodeConfig, log: ProcessLog, onReady: () => void): Pr
     onReady()
     stop.ready()
   })
+  process.once('exit', (code) => code === EXIT.generic && node.writeIncidentAtExit())
   stop.whenAsked(() => node.close())
   await node.closed
   log.info({}, 'stopped')

@@ -6,6 +6,7 @@ import { addServeOptions } from '../serve-flags.js'
 import { addCluster } from './cluster.js'
 import { addEtcd } from './etcd.js'
 import { addGateway } from './gateway.js'
+import { addIncident } from './incident.js'
 import { addKeyValue } from './key-value.js'
 import { addKeys } from './keys.js'
 import { env, NODES_HERE_MAX, number, type SetExitCode } from './options.js'
@@ -35,6 +36,7 @@ const GROUPS: readonly Group[] = [
     add: addCluster,
     names: ['status', 'partition', 'heal', 'transfer-leader', 'upgrade', 'fault'],
   },
+  { add: addIncident, names: ['incident'] },
   { add: addTools, names: ['wal', 'bench', 'sim', 'check', 'explore'] },
   { add: addKeys, names: ['keygen', 'pki'] },
 ]
@@ -78,7 +80,7 @@ const ORDER: readonly string[] = [
   ...['dev', 'serve', 'gateway', 'pki', 'keygen'],
   ...['put', 'get', 'del', 'txn', 'watch', 'lease', 'lock', 'elect', 'submit'],
   ...['status', 'endpoint', 'member', 'transfer-leader', 'move-leader', 'snapshot', 'upgrade'],
-  ...['alarm', 'compaction', 'defrag', 'wal'],
+  ...['alarm', 'compaction', 'defrag', 'wal', 'incident'],
   ...['partition', 'heal', 'fault', 'sim', 'check', 'explore', 'bench'],
 ]
 
@@ -107,6 +109,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   txn: ['printf \'value("k") = "1"\\n\\nput k 2\\n\\nget k\\n\' | quorate txn'],
   watch: ['quorate watch config/ --prefix', 'quorate watch jobs/ --prefix -- ./on-change.sh'],
   lock: ['quorate lock nightly -- ./backup.sh'],
+  incident: ['quorate incident save --dir last-night --stored', 'quorate incident open last-night'],
   partition: ['quorate partition n1 n2,n3', 'quorate partition n1 n2 --one-way --ttl 30s'],
   fault: [
     'quorate fault network n1 --to n2,n3 --loss 0.1 --delay 50ms --jitter 20ms --ttl 30s',

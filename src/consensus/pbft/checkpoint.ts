@@ -5,7 +5,6 @@
  */
 
 import type { Index, NodeId } from '../ids.js'
-import { digestAt } from './digests.js'
 import { stateBytes } from './encoding.js'
 import { beganAt, checkpointDigest, endEpoch, epochAt } from './epochs.js'
 import type { Checkpoint, Digest } from './messages.js'
@@ -14,7 +13,7 @@ import { type Rules, stableProblem } from './proofs.js'
 import { quorum } from './quorum.js'
 import { forgetRest } from './slot.js'
 import { others, type PbftOut, type State } from './state.js'
-import { countOnceDurable, signCheckpoint } from './statements.js'
+import { countOnceDurable, digestOfBytes, signCheckpoint } from './statements.js'
 
 export function rulesOf(s: State): Rules {
   const { replicas, epoch, options } = s
@@ -42,7 +41,7 @@ export function onCheckpointTaken(
 ): void {
   const history = s.histories.get(at.index)
   if (at.index < s.stable.index || history === undefined) return
-  const state = digestAt(s.options.crypto.digest(stateBytes(history, at.digest)), 0)
+  const state = digestOfBytes(s, stateBytes(history, at.digest))
   if (s.ending?.index === at.index) s.ending.state = state
   const digest = checkpointDigest(s, at.index, state)
   // This is a restored snapshot. W replicas certified its file, and Q the state that it must lead

@@ -16,6 +16,7 @@ import {
   writeText,
 } from '../encoding.js'
 import type { NodeId } from '../ids.js'
+import { REQUEST_FIELDS_BYTES } from '../request-size.js'
 import { digestAt, readDigest, writeDigest } from './digests.js'
 import type {
   Batch,
@@ -143,6 +144,24 @@ export function readRequests(r: Reader, max: number): Request[] | null {
     max,
   )
   return requests && readEnabling(r, requests)
+}
+
+/** Returns `bytesOf` for a valid encoded batch, without making objects of its requests. */
+export function bytesOfEncoded(batch: Uint8Array): number {
+  const r = new Reader(batch)
+  const skipChunk = () => {
+    const length = r.varint()
+    r.at += length
+    return length
+  }
+  let bytes = 0
+  r.varint()
+  for (let left = r.varint(); left > 0; left--) {
+    for (let field = 0; field < 3; field++) r.varint()
+    bytes += REQUEST_FIELDS_BYTES + skipChunk() + skipChunk()
+    if ((r.byte() & NEW_MANIFEST) !== 0) bytes += skipChunk()
+  }
+  return bytes
 }
 
 /**

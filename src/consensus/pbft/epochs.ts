@@ -22,7 +22,7 @@ import type { Configuration, Request } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import { decodeKeyChange, encodeKeyChange, type KeyChange, uidOfKey } from '../key-change.js'
 import { rulesOf } from './checkpoint.js'
-import { digestAt, writeDigest } from './digests.js'
+import { writeDigest } from './digests.js'
 import { executeCommitted, takeSnapshot } from './execution.js'
 import type { Checkpoint, Digest, EpochEnd, EpochProof } from './messages.js'
 import { lead } from './new-view.js'
@@ -32,6 +32,7 @@ import { forwardToPrimary } from './requests/forwarding.js'
 import { enterView, forgetRest } from './slot.js'
 import { voteForSnapshot } from './snapshot.js'
 import { isPrimary, type PbftOut, type State } from './state.js'
+import { digestOfBytes } from './statements.js'
 import { newTenure } from './tenure.js'
 
 /** Maximum number of changes of a cluster. Each log segment contains their proofs. */
@@ -102,7 +103,7 @@ export function checkpointDigest(s: State, index: Index, state: Digest): Digest 
 function lastDigest(s: State, { change, state }: EpochEnd): Digest {
   const w = new Writer(1_024).text('quorate-pbft-last-state-1')
   writeDigest(w, state)
-  return digestAt(s.options.crypto.digest(w.chunk(encodeKeyChange(change)).finish()), 0)
+  return digestOfBytes(s, w.chunk(encodeKeyChange(change)).finish())
 }
 
 /** Returns why the proof does not lead from this replica's epoch to the next one, or null. */

@@ -5,7 +5,6 @@
 
 import type { Entry } from '../contract.js'
 import { sizeOf } from '../request-size.js'
-import { digestAt } from './digests.js'
 import { historyBytes } from './encoding.js'
 import { changeIn, isLastOfEpoch, noteEnding } from './epochs.js'
 import type { Digest } from './messages.js'
@@ -14,6 +13,7 @@ import { largeBytesOf, manifestBytes } from './requests/size.js'
 import { committedBatch, forgetRest, markExecuted, type Slot } from './slot.js'
 import { agreeing } from './snapshot.js'
 import { others, type PbftOut, type State } from './state.js'
+import { digestOfBytes } from './statements.js'
 import { countNew } from './tenure.js'
 
 /** Ticks after which a missing batch is requested again. */
@@ -121,7 +121,7 @@ export function fetchBatch(s: State, slot: Slot, out: PbftOut): void {
 
 function historyAfter(s: State, slot: Slot): Digest {
   const batch = slot.committed?.[0]?.digest ?? ''
-  return digestAt(s.options.crypto.digest(historyBytes(s.history, batch)), 0)
+  return digestOfBytes(s, historyBytes(s.history, batch))
 }
 
 /**

@@ -13,6 +13,11 @@ export interface Crypto {
   digest(bytes: Uint8Array): Uint8Array
   /** Signs with this replica's key. Deterministic, so that a repeated vote is identical. */
   sign(bytes: Uint8Array): Uint8Array
+  /**
+   * Gets each digest that the core computes, and returns the one to use. A recorder keeps it, and a
+   * replay, which has no commands to compute it from, returns the recorded one.
+   */
+  computed?(digest: string): string
 }
 
 export interface Options {

@@ -3,6 +3,7 @@
  * is also when it is sent. A replica whose disk lost such promises signs nothing more.
  */
 import { EMPTY } from '../../base/bytes.js'
+import { digestAt } from './digests.js'
 import { batchDigest, signedBytes } from './encoding.js'
 import type {
   Batch,
@@ -23,7 +24,14 @@ type Unsigned<S extends Statement> = Omit<S, 'sender' | 'epoch' | 'signature'>
 
 export function digestOf(s: State, batch: Batch | null): Digest {
   const { crypto, clusterId } = s.options
-  return batchDigest(crypto.digest, clusterId, batch)
+  const digest = batchDigest(crypto.digest, clusterId, batch)
+  return crypto.computed?.(digest) ?? digest
+}
+
+export function digestOfBytes(s: State, bytes: Uint8Array): Digest {
+  const { crypto } = s.options
+  const digest = digestAt(crypto.digest(bytes), 0)
+  return crypto.computed?.(digest) ?? digest
 }
 
 export function signProposed(s: State, slot: SlotId): Proposed {

@@ -5,7 +5,7 @@
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import type { KeyRange } from '../../machine/kv/store.js'
-import { faultInjection, quorate } from '../../rpc/services.js'
+import { faultInjection, incidents, quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { CallContext, Channel, Route, UnaryMethod } from '../../rpc/types.js'
 import type { ClusterAnswer, NodeReport, NodeStatus, Sample } from './answers.js'
@@ -59,6 +59,8 @@ type Fields = {
     | 'targets'
     | 'kinds'
     | 'to'
+    | 'name'
+    | 'position'
     | 'since']?: unknown
 }
 
@@ -164,11 +166,25 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<string, PageReque
     return callAt(nameOf(fields, 'node'), quorate.transferLeadership, request, context)
   }
 
+  const listIncidents = (fields: Fields, context: CallContext) =>
+    callAt(nameOf(fields, 'node'), incidents.list, {}, context)
+
+  const captureIncident = (fields: Fields, context: CallContext) =>
+    callAt(nameOf(fields, 'node'), incidents.capture, {}, context)
+
+  const readIncident = (fields: Fields, context: CallContext) => {
+    const request = { name: nameOf(fields, 'name'), position: positionOf(fields) }
+    return callAt(nameOf(fields, 'node'), incidents.read, request, context)
+  }
+
   return new Map([
     ['/dashboard/cluster', { isWrite: false, answer: cluster }],
     ['/dashboard/keys', { isWrite: false, answer: keys }],
     ['/dashboard/changes', { isWrite: false, answer: changes }],
     ['/dashboard/leases', { isWrite: false, answer: leases }],
+    ['/dashboard/incidents', { isWrite: false, answer: listIncidents }],
+    ['/dashboard/capture-incident', { isWrite: false, answer: captureIncident }],
+    ['/dashboard/read-incident', { isWrite: false, answer: readIncident }],
     ['/dashboard/partition', { isWrite: true, answer: partition }],
     ['/dashboard/faults', { isWrite: true, answer: faults }],
     ['/dashboard/byzantine', { isWrite: true, answer: byzantine }],
@@ -203,6 +219,12 @@ function textOf(fields: Fields, name: keyof Fields): string {
 function sinceOf({ since = 0 }: Fields): number {
   if (typeof since === 'number' && Number.isFinite(since)) return since
   throw new RpcError(Code.INVALID_ARGUMENT, 'since: expected a number')
+}
+
+function positionOf({ position }: Fields): number {
+  if (typeof position === 'number' && Number.isSafeInteger(position) && position >= 0)
+    return position
+  throw new RpcError(Code.INVALID_ARGUMENT, 'position: expected a whole number')
 }
 
 function nameOf(fields: Fields, name: keyof Fields): string {

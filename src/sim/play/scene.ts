@@ -22,8 +22,13 @@ export interface Scene {
 
 export interface NodeScene {
   readonly id: NodeId
-  /** `starting`: it is reading its disk. `refused`: it does not start on this disk again. */
-  readonly life: 'up' | 'starting' | 'paused' | 'down' | 'refused'
+  /**
+   * `starting`: it is reading its disk. `refused`: it does not start on this disk again.
+   * `unrecorded`: no recording of an incident has it at this time.
+   */
+  readonly life: 'up' | 'starting' | 'paused' | 'down' | 'refused' | 'unrecorded'
+  /** What holds it up, in a few words. */
+  readonly trouble?: string
   /** The behaviour of a Byzantine replica. Null: it is honest. */
   readonly byzantine: string | null
   /** Null: it is down, or still reading its disk. */

@@ -1,0 +1,82 @@
+/** `incident open`: says what recordings show, and serves the playground with them. */
+import { readdir, readFile, stat } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { EXTENSION } from '../../incident/format.js'
+import {
+  type Incident,
+  type IncidentFile,
+  openIncident,
+  replayWords,
+  UnreadableError,
+} from '../../incident/incident.js'
+import { timeOfDay } from '../../incident/words.js'
+import { CliError, EXIT, lineOf, usageError } from '../errors.js'
+import { visible } from '../format/visible.js'
+import { print } from '../output.js'
+import { servePlayground } from '../playground.js'
+
+/** All files are in memory at once, here and in the browser. */
+const BYTES_MAX = 1024 * 1024 * 1024
+
+interface OpenFlags {
+  readonly text?: boolean
+  readonly replayAll?: boolean
+}
+
+export async function openIncidentFiles(paths: readonly string[], flags: OpenFlags): Promise<void> {
+  const files = await readFiles(paths)
+  const replaysAll = flags.replayAll === true
+  try {
+    for (const line of linesOf(openIncident(files, { replaysAll }))) print(visible(line))
+  } catch (error) {
+    throw error instanceof UnreadableError
+      ? new CliError(EXIT.usage, visible(error.message))
+      : error
+  }
+  if (flags.text === true) return
+  print('')
+  const names = Buffer.from(JSON.stringify(files.map(({ name }) => name)))
+  const served = files.map(({ bytes }, i) => [`recordings/${i}`, bytes] as const)
+  await servePlayground(
+    `incident=files${replaysAll ? '&replay=all' : ''}`,
+    new Map([['recordings', names], ...served]),
+  )
+}
+
+function linesOf({ episodes, calm, caveats, tracks, twoLeaders, twoEntries }: Incident): string[] {
+  const told = episodes.map(({ fromMs, text }) => `${timeOfDay(fromMs)} UTC  ${text}`)
+  const violations = [twoLeaders, twoEntries, ...tracks.map(({ survey }) => survey.violation)]
+  return [
+    ...(told.length === 0 ? [calm] : told),
+    '',
+    ...tracks.map((track) => `${track.survey.recording.file}: ${replayWords(track)}`),
+    ...violations.flatMap((one) => (one === null ? [] : [`An invariant is violated: ${one}`])),
+    ...caveats,
+  ]
+}
+
+/** A folder stands for the recordings in it, a data directory for those in its `incidents`. */
+async function readFiles(paths: readonly string[]): Promise<IncidentFile[]> {
+  const files = new Map<string, IncidentFile>()
+  let bytes = 0
+  for (const given of paths)
+    try {
+      for (const path of await filesAt(given)) {
+        bytes += (await stat(path)).size
+        if (bytes > BYTES_MAX) throw new Error('the files have more than 1 GiB; open fewer of them')
+        files.set(path, { name: basename(path), bytes: await readFile(path) })
+      }
+    } catch (error) {
+      throw usageError(`${given}: ${lineOf(error)}`)
+    }
+  return [...files.values()]
+}
+
+async function filesAt(path: string): Promise<string[]> {
+  if (!(await stat(path)).isDirectory()) return [path]
+  const names = (await readdir(path)).sort()
+  const files = names.filter((name) => name.endsWith(EXTENSION)).map((name) => join(path, name))
+  if (files.length > 0) return files
+  if (names.includes('incidents')) return filesAt(join(path, 'incidents'))
+  throw new Error(`this folder has no files that end in ${EXTENSION}`)
+}

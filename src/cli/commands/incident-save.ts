@@ -1,0 +1,92 @@
+/** `incident save` and `incident list`: the recordings of a running cluster. */
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Client } from '../../client/client.js'
+import { EXTENSION } from '../../incident/format.js'
+import { Code } from '../../rpc/status.js'
+import {
+  type Answered,
+  answered,
+  lookAround,
+  MemberNames,
+  membersOf,
+  silence,
+} from '../cluster-view.js'
+import { CliError, complain, exitCodeOf, lineOf, usageError } from '../errors.js'
+import { table } from '../format/table.js'
+import { visible } from '../format/visible.js'
+import { note, print } from '../output.js'
+import { type ClientFlags, withClient } from '../session.js'
+
+interface SaveFlags extends ClientFlags {
+  readonly dir: string
+  readonly stored?: boolean
+}
+
+export async function saveIncident(flags: SaveFlags): Promise<void> {
+  const saved: string[] = []
+  const save = async (name: string, bytes: Uint8Array) => {
+    // The name comes from a node, and must not lead out of the folder.
+    const plain = name.replace(/[^\w.-]/g, '_')
+    const file = join(flags.dir, plain.endsWith(EXTENSION) ? plain : `${plain}${EXTENSION}`)
+    try {
+      await mkdir(flags.dir, { recursive: true })
+      await writeFile(file, bytes, { mode: 0o600 })
+    } catch (error) {
+      throw usageError(`--dir: ${lineOf(error)}`)
+    }
+    saved.push(file)
+  }
+  await askEach(flags, async (client, { endpoint }) => {
+    const { fileName, bytes } = await client.captureIncident(endpoint)
+    await save(fileName, bytes)
+    if (flags.stored === true)
+      for (const { name } of await client.incidents(endpoint))
+        await save(name, await client.readIncident(endpoint, name))
+  })
+  for (const file of saved.sort()) print(file)
+  note('see them with: quorate incident open FILE...')
+}
+
+export async function listIncidents(flags: ClientFlags): Promise<void> {
+  const rows: string[][] = []
+  await askEach(flags, async (client, { endpoint }, node) => {
+    for (const { atMs, reason, bytes, name } of await client.incidents(endpoint)) {
+      const time = new Date(Math.min(atMs, 8.64e15)).toISOString().replace(/T(.*)\..*/, ' $1')
+      rows.push([time, node, reason, `${Math.ceil(bytes / 1024)} KiB`, name].map(visible))
+    }
+  })
+  if (rows.length === 0) print('no node has written an incident')
+  else print(table(['time (UTC)', 'node', 'reason', 'size', 'file'], rows.sort().reverse()))
+}
+
+/** Names the nodes that are left out. Throws CliError if that is all of them. */
+function askEach(
+  flags: ClientFlags,
+  ask: (client: Client, node: Answered, name: string) => Promise<void>,
+): Promise<void> {
+  return withClient(flags, async (client) => {
+    const seen = await lookAround(client, flags)
+    const names = new MemberNames(seen)
+    const nodes = new Map(answered(seen).map((node) => [node.status.name, node]))
+    if (nodes.size === 0) throw silence(seen)
+    const failures: CliError[] = []
+    await Promise.all(
+      [...nodes].map(([id, node]) =>
+        ask(client, node, names.of(id)).catch((error: unknown) => {
+          failures.push(new CliError(exitCodeOf(error), `${names.of(id)}: ${whyRefused(error)}`))
+        }),
+      ),
+    )
+    for (const id of membersOf(seen).filter((one) => !nodes.has(one)))
+      complain(`${names.of(id)} is left out: it does not answer, or is not among --endpoints`)
+    const fatal = failures.length === nodes.size ? failures.pop() : undefined
+    for (const { message } of failures) complain(message)
+    if (fatal !== undefined) throw fatal
+  })
+}
+
+function whyRefused(error: unknown): string {
+  const isOld = error instanceof Error && 'code' in error && error.code === Code.UNIMPLEMENTED
+  return isOld ? 'it runs a release that records no incidents' : lineOf(error)
+}

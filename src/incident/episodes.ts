@@ -1,0 +1,155 @@
+/** Says in plain words what happened: a paragraph for each change of the leader and each fault. */
+import { type Cause, type Cluster, slowDisk, stalled, whySilent } from './causes.js'
+import type { History } from './history.js'
+import { because, endOf, type Leadership, leadershipsIn, ownEndOf } from './leader-changes.js'
+import { joined, lengthOf, overlapOf, type Span } from './spans.js'
+import { counted, duration } from './words.js'
+
+export interface Episode extends Span {
+  readonly cause: Cause
+  /** Who led afterwards. Null: nobody, as far as the recordings go. */
+  readonly leadership: Leadership | null
+  readonly isLeaderChange: boolean
+  readonly text: string
+}
+
+/** Returns them oldest first. */
+export function episodesIn(c: Cluster): Episode[] {
+  const leaderships = leadershipsIn(c)
+  const episodes = leaderChanges(c, leaderships)
+  const add = (cause: Cause, span: Span, sentence: string) => {
+    const isKnown = episodes.some(
+      (one) =>
+        overlapOf(one.cause, span) > 0 &&
+        cause.nodes.every((node) => one.cause.nodes.includes(node)),
+    )
+    if (isKnown) return
+    const leadership = leaderships.findLast(({ atMs }) => atMs <= span.toMs) ?? null
+    const stayed = leadership !== null && leadership.atMs <= span.fromMs
+    const text = stayed ? `${sentence} ${leadership.leader.name} remained ${titleOf(c)}.` : sentence
+    const { fromMs, toMs } = span
+    episodes.push({ fromMs, toMs, cause, leadership, isLeaderChange: false, text })
+  }
+  for (const [cause, span, sentence] of faultsIn(c, leaderships)) add(cause, span, sentence)
+  return withWaits(c, episodes, leaderships).sort((a, b) => a.fromMs - b.fromMs)
+}
+
+function titleOf({ protocol }: Cluster): string {
+  return protocol === 'raft' ? 'leader' : 'primary'
+}
+
+export function termWords({ protocol }: Pick<Cluster, 'protocol'>, term: number): string {
+  return `${protocol === 'raft' ? 'term' : 'view'} ${term}`
+}
+
+function leaderChanges(c: Cluster, leaderships: readonly Leadership[]): Episode[] {
+  const endMs = Math.max(...c.nodes.flatMap(({ covered }) => covered.at(-1)?.toMs ?? []))
+  const atEnd = c.nodes.filter((node) => node.isCovered(endMs - c.electionTimeoutMs))
+  const endsLed = atEnd.some((node) => node.standingAt(endMs)?.leader != null)
+  return leaderships.flatMap(({ leader, atMs }, i): Episode[] => {
+    const next = leaderships[i + 1] ?? null
+    if (next === null && endsLed) return []
+    const toMs = next?.atMs ?? endMs
+    const { cause, fromMs, sentence } = endOf(
+      c,
+      leader,
+      { fromMs: atMs, toMs },
+      next?.leader ?? null,
+    )
+    const after = duration(toMs - fromMs)
+    const outcome =
+      next === null
+        ? `No recorded node knew a ${titleOf(c)} when the recordings end, ${after} after the fault began.`
+        : `${next.leader.name} became ${titleOf(c)} in ${termWords(c, next.term)}${toMs > fromMs ? `, ${after} after the ${cause.kind === 'transfer' ? 'handover' : 'fault'} began` : ''}.`
+    const text = `${sentence} ${outcome}`
+    return [{ fromMs, toMs, cause, leadership: next, isLeaderChange: true, text }]
+  })
+}
+
+/** Finds faults whether a leader changed or not, those that explain others first. */
+function* faultsIn(
+  c: Cluster,
+  leaderships: readonly Leadership[],
+): Generator<[cause: Cause, span: Span, sentence: string]> {
+  for (const node of c.nodes) {
+    for (const stall of node.stalls) {
+      const cause = stalled(node, stall)
+      yield [cause, stall, `${cause.clause}.`]
+    }
+    // One paragraph for a disk that is slow again and again, with its longest sync.
+    for (const span of joined(node.slowSyncs, 5 * c.electionTimeoutMs)) {
+      const syncs = node.slowSyncs.filter((sync) => overlapOf(sync, span) > 0)
+      const [longest] = syncs.sort((a, b) => lengthOf(b) - lengthOf(a))
+      if (longest === undefined) continue
+      const cause = { ...slowDisk(node, longest), ...span }
+      const more = syncs.length > 1 ? `, the longest of ${syncs.length} slow syncs` : ''
+      yield [cause, span, `${cause.clause}${more}.`]
+    }
+  }
+  for (const [i, { leader, atMs }] of leaderships.entries()) {
+    const toMs = leaderships[i + 1]?.atMs ?? Number.POSITIVE_INFINITY
+    const tenure = { fromMs: atMs, toMs: ownEndOf(leader, { fromMs: atMs, toMs }) }
+    const followers = c.nodes.filter((node) => node !== leader)
+    for (const node of followers) yield* silences(c, leader, node, tenure)
+    for (const node of followers) yield* silences(c, node, leader, tenure)
+  }
+  for (const node of c.nodes) yield* alarms(node)
+}
+
+function* silences(
+  c: Cluster,
+  sender: History,
+  receiver: History,
+  tenure: Span,
+): Generator<[Cause, Span, string]> {
+  for (const whole of receiver.silencesOf(sender.id)) {
+    const fromMs = Math.max(whole.fromMs, tenure.fromMs)
+    const silence = { fromMs, toMs: whole.toMs }
+    if (overlapOf(silence, tenure) < c.electionTimeoutMs) continue
+    const cause = whySilent(c, sender, receiver, silence)
+    const time = duration(lengthOf(silence))
+    const heard = `${receiver.name} heard nothing from ${sender.name} for ${time}`
+    yield [cause, silence, `${heard}${because(cause)}.`]
+  }
+}
+
+function* alarms(node: History): Generator<[Cause, Span, string]> {
+  const diverged = node.all('note').filter(({ event }) => event === 'state-diverged')
+  for (const one of [...node.all('alarm'), ...diverged.slice(0, 1)]) {
+    const [title, clause] =
+      one.type === 'note'
+        ? [`another state at ${node.name}`, `${node.name}'s state differs from that of a quorum.`]
+        : one.reason === 'corrupt'
+          ? ['alarm CORRUPT', `${node.name} saw the alarm CORRUPT: the states of members differ.`]
+          : [`${node.name} ended with an error`, `${node.name} ended with an error; see its log.`]
+    const span = { fromMs: one.atMs, toMs: one.atMs }
+    yield [{ ...span, kind: 'state', nodes: [node], title, clause }, span, clause]
+  }
+}
+
+/** Adds to each episode the requests that waited during it, and an episode for the others. */
+function withWaits(
+  c: Cluster,
+  episodes: readonly Episode[],
+  leaderships: readonly Leadership[],
+): Episode[] {
+  let left = c.nodes
+    .flatMap((node) => node.all('waits'))
+    .map(({ atMs, ms, count }) => ({ fromMs: atMs - ms, toMs: atMs, count }))
+  const take = (span: Span): string => {
+    const waits = left.filter((wait) => overlapOf(wait, span) > 0)
+    left = left.filter((wait) => overlapOf(wait, span) <= 0)
+    const count = waits.reduce((sum, wait) => sum + wait.count, 0)
+    const longest = duration(waits.reduce((ms, wait) => Math.max(ms, lengthOf(wait)), 0))
+    const what = counted(count, c.protocol === 'raft' ? 'write' : 'request')
+    return count === 0 ? '' : `${what} waited for ${count === 1 ? '' : 'up to '}${longest}.`
+  }
+  const told = episodes.map((one) => ({ ...one, text: `${one.text} ${take(one)}`.trim() }))
+  const others = joined(left, c.electionTimeoutMs).map((span): Episode => {
+    const text = `${take(span)} The recordings show no fault at that time.`
+    const cause = { ...span, kind: 'unknown', nodes: [], title: 'long waits', clause: '' } as const
+    const leadership = leaderships.findLast(({ atMs }) => atMs <= span.toMs) ?? null
+    return { fromMs: span.fromMs, toMs: span.toMs, cause, leadership, isLeaderChange: false, text }
+  })
+  return [...told, ...others]
+}

@@ -1,0 +1,61 @@
+/** Intervals of time, in ms. Lists of them ascend and do not overlap. */
+
+export interface Span {
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+export function lengthOf({ fromMs, toMs }: Span): number {
+  return toMs - fromMs
+}
+
+/** Negative if they are apart. */
+export function overlapOf(a: Span, b: Span): number {
+  return Math.min(a.toMs, b.toMs) - Math.max(a.fromMs, b.fromMs)
+}
+
+export function includes({ fromMs, toMs }: Span, atMs: number): boolean {
+  return fromMs <= atMs && atMs <= toMs
+}
+
+export function shifted({ fromMs, toMs }: Span, ms: number): Span {
+  return { fromMs: fromMs + ms, toMs: toMs + ms }
+}
+
+/** Joins those that are at most `gapMs` apart. They may come in any order. */
+export function joined(spans: readonly Span[], gapMs = 0): Span[] {
+  const all: Span[] = []
+  for (const span of [...spans].sort((a, b) => a.fromMs - b.fromMs)) {
+    const last = all.at(-1)
+    if (last === undefined || span.fromMs > last.toMs + gapMs) all.push(span)
+    else all[all.length - 1] = { fromMs: last.fromMs, toMs: Math.max(last.toMs, span.toMs) }
+  }
+  return all
+}
+
+/** Returns the parts of `within` that `spans` leave out, if they are longer than `gapMs`. */
+export function gapsIn(within: readonly Span[], spans: readonly Span[], gapMs: number): Span[] {
+  return within.flatMap((whole) => {
+    const inside = spans.filter((span) => overlapOf(span, whole) >= 0)
+    const begins = [whole.fromMs, ...inside.map(({ toMs }) => toMs)]
+    return begins
+      .map((fromMs, i) => ({ fromMs, toMs: inside[i]?.fromMs ?? whole.toMs }))
+      .filter((gap) => lengthOf(gap) > gapMs)
+  })
+}
+
+/** Collects moments into spans. */
+export class Moments {
+  readonly spans: { fromMs: number; toMs: number }[] = []
+  readonly #gapMs: number
+
+  constructor(gapMs: number) {
+    this.#gapMs = gapMs
+  }
+
+  add(atMs: number): void {
+    const last = this.spans.at(-1)
+    if (last !== undefined && atMs - last.toMs <= this.#gapMs) last.toMs = atMs
+    else this.spans.push({ fromMs: atMs, toMs: atMs })
+  }
+}

@@ -1,0 +1,68 @@
+/** A position in one recording. It goes back by replaying from an earlier state. */
+import { Reader } from '../../../base/varint.js'
+import type { Effect, Input } from '../../../consensus/contract.js'
+import { FRAME, UNITS_PER_MS } from '../../../incident/format.js'
+import { type AnyTrack, replayableOf } from '../../../incident/incident.js'
+import { Playback } from '../../../incident/playback.js'
+import type { AnyCore, AnyMessage } from './views.js'
+
+/** So much before the position is replayed too, for the list of the last steps. */
+const LOOK_BACK_MS = 2_000
+const STEPS_KEPT = 200
+/** Less than a recorded time can show, and more than rounding changes it. */
+export const EPSILON_MS = 0.02
+
+export interface Step {
+  /** On the common clock. */
+  readonly atMs: number
+  readonly input: Input<AnyMessage>
+  readonly effects: readonly Effect<AnyMessage, unknown>[]
+}
+
+export class Cursor {
+  readonly track: AnyTrack
+  /** The last steps that were replayed, without ticks that did nothing. */
+  steps: Step[] = []
+  readonly #states: readonly { readonly block: number; readonly atMs: number }[]
+  #playback: Playback<AnyMessage, unknown> | null = null
+  #atMs = Number.NEGATIVE_INFINITY
+
+  constructor(track: AnyTrack) {
+    this.track = track
+    this.#states = track.survey.recording.blocks.flatMap(({ kind, payload }, block) => {
+      const atMs = new Reader(payload).varint() / UNITS_PER_MS + track.offsetMs
+      return kind === FRAME.state ? [{ block, atMs }] : []
+    })
+  }
+
+  /** Null where nothing is replayed. */
+  get core(): AnyCore | null {
+    return (this.#playback?.core?.core as AnyCore | undefined) ?? null
+  }
+
+  /** The time of the next record. */
+  get nextMs(): number {
+    return (this.#playback?.nextMs ?? Number.POSITIVE_INFINITY) + this.track.offsetMs
+  }
+
+  seek(atMs: number): void {
+    const { recording, isReplayed } = this.track.survey
+    if (!isReplayed) return
+    const from = this.#states.findLast((state) => state.atMs <= atMs - LOOK_BACK_MS)
+    const isFar = from !== undefined && from.atMs > this.#atMs
+    if (this.#playback === null || atMs < this.#atMs || isFar) {
+      const protocol = replayableOf(recording.header.protocol)
+      this.#playback = new Playback(recording, protocol, true, from?.block)
+      this.steps = []
+    }
+    this.#atMs = atMs
+    while (this.nextMs <= atMs + EPSILON_MS) {
+      const played = this.#playback.next()
+      if (played?.type !== 'input' || played.effects === null) continue
+      const { input, effects } = played
+      if (input.type === 'Tick' && effects.length === 0) continue
+      this.steps.push({ atMs: played.atMs + this.track.offsetMs, input, effects })
+      if (this.steps.length > 2 * STEPS_KEPT) this.steps = this.steps.slice(STEPS_KEPT)
+    }
+  }
+}

@@ -1,0 +1,27 @@
+/** The playground's words for a protocol that is known only when a recording is opened. */
+import type { Core, Note } from '../../../consensus/contract.js'
+import type { Incident } from '../../../incident/incident.js'
+import { pbftView } from '../pbft-view.js'
+import { raftView } from '../raft-view.js'
+import type { NameOf, ProtocolView } from '../view.js'
+
+export type AnyMessage = { readonly type: string }
+export type AnyCore = Core<AnyMessage, unknown>
+
+export function viewOf({ protocol }: Incident): ProtocolView<AnyMessage, unknown, AnyCore> {
+  return (protocol === 'raft' ? raftView : pbftView) as ProtocolView<AnyMessage, unknown, AnyCore>
+}
+
+/** A recording has no commands to name a request by. */
+export const nameOfRecorded: NameOf = () => 'req'
+
+export function noteWords(incident: Incident, note: Note): { text: string; rule: string } {
+  const peer = incident.nodes.find(({ id }) => id === note.peer)?.name
+  try {
+    const { text, rule } = viewOf(incident).note(peer === undefined ? note : { ...note, peer })
+    return { text, rule }
+  } catch {
+    // Another release may have notes that this one has no sentence for.
+    return { text: note.event, rule: note.rule }
+  }
+}

@@ -1,0 +1,219 @@
+/** Real clusters get faults. Their recordings are saved, replayed and shown. */
+import { spawn } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Browser, Page } from 'playwright-core'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { decodeFrames, encodeFrame, FRAME } from '../../src/incident/format.js'
+import { MAIN, quorate, type TestCluster } from '../process/support/cluster.js'
+import { openBrowser, openPage } from './support/browser.js'
+import { type Fault, SECRET, save, startCluster, strike } from './support/faults.js'
+
+const SAMPLE = join(import.meta.dirname, '../../examples/incident')
+
+let browser: Browser
+beforeAll(async () => {
+  browser = await openBrowser()
+})
+afterAll(() => browser?.close())
+
+/** Runs `quorate incident open`, and opens the address that it prints. */
+async function openFiles(...args: string[]) {
+  const server = spawn(process.execPath, [MAIN, 'incident', 'open', ...args])
+  onTestFinished(() => void server.kill())
+  let text = ''
+  const address = await new Promise<string>((resolve, reject) => {
+    server.stderr.on('data', (chunk) => reject(new Error(String(chunk))))
+    server.stdout.on('data', (chunk) => {
+      text += chunk
+      const [found] = /^http:\S+(?=\n)/m.exec(text) ?? []
+      if (found !== undefined) resolve(found)
+    })
+  })
+  const { page, errors } = await openPage(browser, address)
+  onTestFinished(() => page.close())
+  await ringOf(page).waitFor()
+  return { text, page, errors }
+}
+
+const ringOf = (page: Page) => page.getByRole('group', { name: /^The cluster/ })
+const factsOf = (page: Page) => page.getByRole('definition').allTextContents()
+
+/** Neither the texts nor their hashes, as bytes or as hex. */
+function expectNone(secrets: readonly string[], files: readonly { readonly bytes: Buffer }[]) {
+  const hashes = secrets.map((one) => createHash('sha256').update(one).digest())
+  const digests = [...hashes, ...secrets.map((one) => Buffer.from(one, 'hex'))]
+  const forms = digests.filter(({ length }) => length >= 8).map((one) => one.subarray(0, 8))
+  for (const { bytes } of files)
+    for (const form of [...secrets, ...forms, ...forms.map((one) => one.toString('hex'))])
+      expect(bytes.includes(form), String(form)).toBe(false)
+}
+
+function storedAt(cluster: TestCluster, name: string): string[] {
+  const folder = join(cluster.seat(name).dataDir, 'incidents')
+  mkdirSync(folder, { recursive: true })
+  return readdirSync(folder).filter((file) => file.endsWith('.incident'))
+}
+
+describe('an incident of a real cluster', () => {
+  it.each<['raft' | 'pbft', Fault, string, string]>([
+    ['raft', 'slow disk', 'slow disk of OLD', "because OLD's disk (took|had not finished)"],
+    ['raft', 'cut link', 'cut links from OLD', 'because the links from OLD to .* were cut'],
+    ['raft', 'killed leader', 'OLD was killed', 'heard nothing from OLD .* because OLD was killed'],
+    ['pbft', 'killed leader', 'OLD was killed', 'heard nothing from OLD .* because OLD was killed'],
+  ])(
+    '%s, %s: is replayed to the same states, and names its cause',
+    async (protocol, fault, cause, words) => {
+      const cluster = await startCluster({ protocol, extraFlags: ['--snapshot-count', '20'] })
+      const { before, after } = await strike(cluster, fault)
+      const { dir, files } = await save(cluster, 'saved')
+      const { text, page, errors } = await openFiles(dir)
+      expect(text).toMatch(new RegExp(`${words.replaceAll('OLD', before)}.* ${after} became`))
+      expect(text.match(/: \d+ steps replayed to the recorded/g)).toHaveLength(cluster.seats.length)
+      expectNone([SECRET, `${SECRET}-key-0`, `${SECRET}-value-0`, await cluster.converged()], files)
+      expect(await factsOf(page)).toEqual([
+        expect.stringContaining(cause.replace('OLD', before)),
+        expect.stringMatching(`^${after}, (term|view) \\d`),
+        expect.stringMatching(/^\d+\.\d s$/),
+      ])
+      await ringOf(page)
+        .getByRole('button', { name: new RegExp(`^${after}: (leader|primary)`) })
+        .waitFor()
+      expect(await page.getByText('holds', { exact: true }).count()).toBe(4)
+      expect(errors).toEqual([])
+    },
+  )
+
+  it('is written by the nodes, listed, and opened from the dashboard', async () => {
+    const cluster = await startCluster({ electionTimeoutMs: 600 })
+    const before = await cluster.leader()
+    const others = cluster.seats.map(({ name }) => name).filter((name) => name !== before)
+    cluster.signal(before, 'SIGUSR2')
+    expect(await cluster.exit(before)).toBe(1)
+    expect(storedAt(cluster, before)).toEqual([expect.stringContaining('-error-')])
+    const after = await cluster.leader(others)
+    cluster.startNode(before)
+    await expect.poll(() => others.flatMap((name) => storedAt(cluster, name))).toHaveLength(2)
+    const listed = await quorate(['incident', 'list', '--endpoints', cluster.endpoints.join()])
+    expect(listed.stdout.match(/ (election|error) /g)).toHaveLength(3)
+    expect((await save(cluster, 'all', ['--stored'])).files).toHaveLength(6)
+
+    const { page, errors } = await openPage(browser, `http://${cluster.endpoint(after)}/#incidents`)
+    onTestFinished(() => page.close())
+    await page.getByRole('cell', { name: 'n1, n2, n3' }).waitFor()
+    for (const name of ['Open', 'Open the last minutes']) {
+      const opened = page.waitForEvent('popup')
+      await page.getByRole('button', { name, exact: true }).click()
+      const shown = await opened
+      await ringOf(shown).waitFor()
+      const cause = name === 'Open' ? 'ended with an error' : 'was killed or crashed'
+      expect(await shown.getByRole('region', { name: 'What happened' }).textContent()).toContain(
+        `${before} ${cause}`,
+      )
+      await shown.close()
+    }
+    expect(errors).toEqual([])
+  })
+
+  it('is for root only while users are on, and has no password, token or name of a user', async () => {
+    const cluster = await startCluster({ nodes: 1 })
+    const at = ['--endpoints', cluster.endpoint('n1')]
+    const [user, password] = [`${SECRET}-user`, `${SECRET}-password`]
+    const [asRoot, asUser] = ['root', user].map((name) => ['--user', `${name}:${password}`])
+    const run = async (...args: string[]) => {
+      const ran = await quorate([...args, ...at])
+      expect(ran.code, ran.stderr).toBe(0)
+      return ran.stdout
+    }
+    await run('user', 'add', `root:${password}`)
+    await run('user', 'add', `${user}:${password}`)
+    await run('auth', 'enable')
+    await run('put', SECRET, SECRET, ...asRoot!)
+    const added = await run(
+      'member',
+      'add',
+      'n2',
+      '--learner',
+      '--peer-urls',
+      'http://127.0.0.1:1',
+      ...asRoot!,
+    )
+    for (const who of [[], asUser!])
+      for (const command of [['list'], ['save', '--dir', join(cluster.root, 'refused')]]) {
+        const { code, stdout } = await quorate(['incident', ...command, ...at, ...who])
+        expect([code === 0, stdout]).toEqual([false, ''])
+      }
+    const { dir, files } = await save(cluster, 'saved', asRoot)
+    const [, token = ''] = /JOIN_TOKEN="?([^\s"]+)/.exec(added) ?? []
+    const log = join(cluster.seat('n1').dataDir, 'wal')
+    const written = readdirSync(log)
+      .map((name) => readFileSync(join(log, name), 'latin1'))
+      .join()
+    // The log has the hash of the join token, and those of the passwords.
+    const hashes = written.match(/(?<=@)[0-9a-f]{64}|\$2[aby]\$\d\d\$.{53}/g) ?? []
+    expect(token.length).toBeGreaterThan(16)
+    expect(new Set(hashes.map(({ length }) => length))).toEqual(new Set([60, 64]))
+    expectNone([SECRET, password, token, ...hashes], files)
+    expect((await quorate(['incident', 'open', '--text', dir])).stdout).toContain(
+      'replayed to the recorded',
+    )
+  })
+})
+
+describe('the sample incident', () => {
+  const changed = (change: (header: string) => string) =>
+    readdirSync(SAMPLE).map((name) => {
+      const frames = decodeFrames(readFileSync(join(SAMPLE, name))).map((frame) => {
+        if (frame.kind !== FRAME.header) return frame
+        return { ...frame, payload: Buffer.from(change(Buffer.from(frame.payload).toString())) }
+      })
+      return {
+        name,
+        mimeType: 'application/octet-stream',
+        buffer: Buffer.concat(frames.map(encodeFrame)),
+      }
+    })
+
+  it('is stepped through, and its cursor moved', async () => {
+    const { page, errors } = await openFiles(SAMPLE, '--replay-all')
+    const [cause, leader = ''] = await factsOf(page)
+    expect(cause).toMatch(/^cut links/)
+    const elected = ringOf(page).getByRole('button', { name: `${leader.slice(0, 2)}: leader` })
+    await elected.waitFor()
+    await page.getByRole('button', { name: 'Back' }).click()
+    await elected.waitFor({ state: 'detached' })
+    await page.getByRole('button', { name: 'Step' }).click()
+    await elected.waitFor()
+    await page.getByRole('slider', { name: 'Cursor' }).fill('500')
+    await elected.waitFor({ state: 'detached' })
+    await page.getByLabel('Speed').selectOption('Fast')
+    await page.getByRole('button', { name: 'Play' }).click()
+    await elected.waitFor()
+    expect(errors).toEqual([])
+  })
+
+  it('is not run again if it is of another build, and its names are shown as text', async () => {
+    const { page, errors } = await openFiles(SAMPLE)
+    const files = changed((header) =>
+      header
+        .replace(/"build":"\w+"/, '"build":"other"')
+        .replaceAll(/"name":"(n\d)"/g, '"name":"<img src=$1>"'),
+    )
+    await page.getByLabel('Open recordings').setInputFiles(files)
+    await page
+      .getByText(/recorded by another build.*build other/)
+      .first()
+      .waitFor()
+    await ringOf(page)
+      .getByRole('button', { name: /^<img src=n\d>: leader/ })
+      .first()
+      .waitFor()
+    expect([await page.locator('img').count(), await page.locator('td .entry').count()]).toEqual([
+      0, 0,
+    ])
+    await page.getByRole('button', { name: 'Replay with this build' }).click()
+    await page.locator('td .entry').first().waitFor()
+    expect(errors).toEqual([])
+  })
+})

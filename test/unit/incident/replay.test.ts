@@ -1,0 +1,70 @@
+/** Cores of the simulator are recorded through its faults and changes of members, and replayed. */
+import { describe, expect, it } from 'vitest'
+import { type Incident, openIncident } from '../../../src/incident/incident.js'
+import { recordablePbft } from '../../../src/incident/pbft.js'
+import { recordableRaft } from '../../../src/incident/raft.js'
+import { pbftSim, raftSim, runSeed, withMemberChanges } from '../../../src/sim/index.js'
+import { IncidentPlayer } from '../../../src/sim/play/incident/player.js'
+import { NO_DEMANDS } from '../../../src/sim/run/options.js'
+import { type Recorded, recordSeed } from './support.js'
+
+const FAULTS = { forMs: 3_000, adjust: withMemberChanges }
+
+function expectExact({ tracks, twoEntries, twoLeaders }: Incident, files: readonly Recorded[]) {
+  expect(tracks.length).toBeGreaterThan(2)
+  for (const { survey } of tracks) {
+    const { comparisons, recording } = survey
+    expect(survey).toMatchObject({ thrown: null, violation: null, replayedInputs: survey.inputs })
+    expect(comparisons.map((one) => one.replayed)).toEqual(comparisons.map((one) => one.recorded))
+    expect(comparisons.at(-1)?.replayed).toBe(
+      files.find(({ name }) => name === recording.file)?.hash,
+    )
+  }
+  expect([twoEntries, twoLeaders]).toEqual([null, null])
+}
+
+describe('a replay', () => {
+  const options = { ...FAULTS, seed: 4 }
+  const raft = recordSeed(raftSim, recordableRaft, { ...options, bytes: 65_536 })
+  const incident = openIncident(raft.files)
+
+  it('ends in the state of each Raft core, through several recorded states', () => {
+    expectExact(incident, raft.files)
+    expect(incident.tracks.some(({ survey }) => survey.comparisons.length > 1)).toBe(true)
+  })
+
+  it('ends in the state of each PBFT core, whose digests are inputs', () => {
+    const { files } = recordSeed(pbftSim, recordablePbft, { ...FAULTS, seed: 12, bytes: 400_000 })
+    expectExact(openIncident(files), files)
+  })
+
+  it('is of a run that the recorder has not changed', () => {
+    const { traceHash } = runSeed({ ...options, sim: raftSim, demands: NO_DEMANDS })
+    expect(raft.traceHash).toBe(traceHash)
+  })
+
+  it('lines up clocks by messages although the wall clocks are wrong', () => {
+    const firsts = raft.files.slice(0, 3)
+    const { tracks } = openIncident(firsts)
+    const errorsMs = tracks.map(({ offsetMs }, i) => offsetMs + (firsts[i]?.aheadMs ?? 0))
+    expect(tracks.length).toBeGreaterThan(2)
+    expect(Math.max(...errorsMs) - Math.min(...errorsMs)).toBeLessThan(2)
+  })
+
+  it('shows the same moment after going back as on the way there', () => {
+    const player = new IncidentPlayer(incident)
+    const atMs = incident.fromMs + 1_500
+    player.seek(atMs)
+    const { scene } = player.moment
+    expect(scene.nodes.some(({ core }) => (core?.log.length ?? 0) > 0)).toBe(true)
+    player.seek(incident.toMs)
+    player.seek(atMs)
+    expect(player.moment.scene).toEqual(scene)
+    player.step()
+    const steppedMs = player.moment.scene.atMs
+    player.step()
+    expect(player.moment.scene.atMs).toBeGreaterThan(steppedMs)
+    player.stepBack()
+    expect(player.moment.scene.atMs).toBeCloseTo(steppedMs, 1)
+  })
+})

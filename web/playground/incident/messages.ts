@@ -1,0 +1,15 @@
+/** What the page of an incident and the worker that replays it say to each other. */
+import type { IncidentFile } from '../../../src/incident/incident.js'
+import type { Moment } from '../../../src/sim/play/incident/player.js'
+import type { Summary } from '../../../src/sim/play/incident/summary.js'
+
+export type Order =
+  | { readonly type: 'open'; readonly files: readonly IncidentFile[]; readonly replaysAll: boolean }
+  | { readonly type: 'seek'; readonly atMs: number }
+  | { readonly type: 'step' }
+  | { readonly type: 'back' }
+
+export type Report =
+  | { readonly type: 'opened'; readonly summary: Summary }
+  | { readonly type: 'moment'; readonly moment: Moment }
+  | { readonly type: 'refused'; readonly why: string }

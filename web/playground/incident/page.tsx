@@ -1,0 +1,92 @@
+/** The playground with recordings of a real cluster instead of a simulated one. */
+import { useEffect, useState } from 'preact/hooks'
+import type { IncidentFile } from '../../../src/incident/incident.js'
+import type { EpisodeSummary } from '../../../src/sim/play/incident/summary.js'
+import { ThemeButton } from '../../shared/theme.js'
+import { Account } from './account.js'
+import './incident.css'
+import { chosen, filesFrom } from './sources.js'
+import { Stage } from './stage.js'
+import { useReplay } from './use-replay.js'
+
+export function IncidentPage({ link }: { link: URLSearchParams }) {
+  const { summary, moment, problem, isOpening, send } = useReplay()
+  const [files, setFiles] = useState<readonly IncidentFile[] | null>(null)
+  const [unread, setUnread] = useState('')
+  const [episode, setEpisode] = useState<EpisodeSummary | null>(null)
+  const open = (reading: Promise<readonly IncidentFile[]>, replaysAll: boolean) =>
+    reading.then(
+      (read) => {
+        setFiles(read)
+        setUnread('')
+        if (read.length > 0) send({ type: 'open', files: read, replaysAll })
+      },
+      (error: Error) => {
+        setFiles([])
+        setUnread(error.message)
+      },
+    )
+  const show = (one: EpisodeSummary | null) => {
+    setEpisode(one)
+    // Within a fault that the leader survives, and right after an election.
+    const atMs = one?.isLeaderChange === false ? (one.fromMs + 3 * one.toMs) / 4 : one?.toMs
+    send({ type: 'seek', atMs: atMs ?? Number.POSITIVE_INFINITY })
+  }
+  useEffect(() => {
+    document.title = 'Quorate incident'
+    open(filesFrom(link.get('incident') ?? ''), link.get('replay') === 'all')
+  }, [])
+  useEffect(() => {
+    if (summary === null) return
+    const { episodes } = summary
+    show(episodes.findLast(({ isLeaderChange }) => isLeaderChange) ?? episodes.at(-1) ?? null)
+  }, [summary])
+
+  return (
+    <main class="incident">
+      <header class="top">
+        <h1>Quorate incident</h1>
+        <div class="buttons">
+          <input
+            type="file"
+            multiple
+            aria-label="Open recordings"
+            onChange={({ currentTarget }) => open(chosen(currentTarget.files), false)}
+          />
+          <ThemeButton />
+        </div>
+      </header>
+      {unread + problem !== '' && (
+        <p class="broken bad" role="alert">
+          {unread || problem}
+        </p>
+      )}
+      {(files === null || isOpening) && <p role="status">Reading the recordings …</p>}
+      {files?.length === 0 && summary === null && (
+        <p>
+          Choose the recordings of one or several nodes, such as those of{' '}
+          <code>quorate incident save</code>. They stay in this browser.
+        </p>
+      )}
+      {summary !== null && (
+        <Account
+          {...{ summary, episode }}
+          onChoose={show}
+          onReplayAll={() => open(Promise.resolve(files ?? []), true)}
+        />
+      )}
+      {summary !== null && moment !== null && <Stage {...{ summary, moment, episode, send }} />}
+      <footer class="muted">
+        {summary?.recordings.map(({ file, replay }, i) => (
+          <p key={i}>
+            <code>{file}</code>: {replay}
+          </p>
+        ))}
+        <p>
+          Messages are drawn slower than they were. Keys: space plays and pauses, the arrows step
+          forwards and back.
+        </p>
+      </footer>
+    </main>
+  )
+}

@@ -1,0 +1,163 @@
+/** The recorded cluster at the cursor: timeline, ring, events, logs and checks. */
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { Span } from '../../../src/incident/spans.js'
+import { timeOfDay } from '../../../src/incident/words.js'
+import type { Moment } from '../../../src/sim/play/incident/player.js'
+import type { Summary } from '../../../src/sim/play/incident/summary.js'
+import type { NodeScene } from '../../../src/sim/play/scene.js'
+import { Badge, Panel } from '../../shared/components.js'
+import { Events } from '../events.js'
+import { Logs } from '../logs.js'
+import { Ring } from '../ring.js'
+import { FRAME_MS_MAX, SPEEDS, type Speed, Time, useKeys } from '../time.js'
+import { roleWords } from '../words.js'
+import type { Order } from './messages.js'
+import { Timeline } from './timeline.js'
+
+/** Shown before and after an episode, at least. */
+const MARGIN_MS = 1_000
+const TONES = { holds: 'good', broken: 'bad', unknown: 'plain' } as const
+
+export function Stage(props: {
+  readonly summary: Summary
+  readonly moment: Moment
+  readonly episode: Span | null
+  send(order: Order): void
+}) {
+  const { summary, moment, episode, send } = props
+  const { scene } = moment
+  const [isPlaying, setPlaying] = useState(false)
+  const [speed, setSpeed] = useState<Speed>('Normal')
+  const [selected, setSelected] = useState<string | null>(null)
+  const [isWhole, setWhole] = useState(false)
+  const still = (order: Order) => {
+    setPlaying(false)
+    send(order)
+  }
+  const seek = (atMs: number) => still({ type: 'seek', atMs })
+  usePlay(isPlaying && !scene.hasEnded ? SPEEDS[speed] : 0, scene.atMs, send)
+  useEffect(() => setPlaying(false), [episode])
+  useKeys({
+    ' ': () => setPlaying((was) => !was),
+    ArrowRight: () => still({ type: 'step' }),
+    ArrowLeft: () => still({ type: 'back' }),
+  })
+  const node = scene.nodes.find(({ id }) => id === selected)
+  const whole = episode !== null && (
+    <label class="check">
+      <input type="checkbox" checked={isWhole} onChange={() => setWhole(!isWhole)} /> The whole
+      recording
+    </label>
+  )
+  return (
+    <>
+      <Panel title="Cluster" aside={whole}>
+        <Timeline
+          lanes={summary.lanes}
+          shown={episode === null || isWhole ? summary : around(episode, summary)}
+          atMs={scene.atMs}
+          onSeek={seek}
+        />
+        <div class="stage">
+          <div>
+            <Ring
+              scene={scene}
+              selected={selected}
+              onSelect={(id) => setSelected(id === selected ? null : id)}
+            />
+          </div>
+          <div class="side">
+            <Time
+              {...{ speed, setSpeed, isPlaying: isPlaying && !scene.hasEnded }}
+              clock={`${timeOfDay(scene.atMs, 3)} UTC`}
+              isAtStart={scene.atMs <= summary.fromMs}
+              hasEnded={scene.hasEnded}
+              onPlay={() => setPlaying(!isPlaying)}
+              onStep={() => still({ type: 'step' })}
+              onBack={() => still({ type: 'back' })}
+            />
+            <p class={node === undefined ? 'muted' : ''}>
+              {node === undefined
+                ? 'Choose a node to see its timer and its vote.'
+                : nodeWords(node)}
+            </p>
+            <section aria-labelledby="happened">
+              <h3 id="happened">Up to the cursor</h3>
+              <Events
+                happenings={happeningsAt(summary, moment)}
+                timeOf={(atMs) => timeOfDay(atMs, 3)}
+                onSeek={seek}
+              />
+            </section>
+          </div>
+        </div>
+      </Panel>
+      <div class="columns">
+        <Panel title="Logs">
+          <Logs scene={scene} protocol={summary.protocol} />
+        </Panel>
+        <Panel title="What must always hold">
+          <ul class="invariants">
+            {summary.checks.map(({ name, says, verdict }) => (
+              <li key={name}>
+                <Badge tone={TONES[verdict]}>{verdict}</Badge>
+                <span>
+                  <b>{name}.</b> <span class="muted">{says}</span>
+                </span>
+              </li>
+            ))}
+          </ul>
+        </Panel>
+      </div>
+    </>
+  )
+}
+
+function around({ fromMs, toMs }: Span, all: Span): Span {
+  const marginMs = Math.max(MARGIN_MS, (toMs - fromMs) / 2)
+  return {
+    fromMs: Math.max(all.fromMs, fromMs - marginMs),
+    toMs: Math.min(all.toMs, toMs + marginMs),
+  }
+}
+
+/** A note that was recorded is also among the steps of the replay. */
+function happeningsAt({ happenings }: Summary, { scene, details }: Moment) {
+  const keyOf = (one: (typeof details)[number]) => `${one.atMs.toFixed(1)} ${one.node} ${one.text}`
+  const news = happenings
+    .filter(({ atMs }) => atMs <= scene.atMs + 0.05)
+    .slice(-details.length - 100)
+  const recorded = new Map(news.map((one) => [keyOf(one), one]))
+  const merged = new Set([...details.map((one) => recorded.get(keyOf(one)) ?? one), ...news])
+  return [...merged].sort((a, b) => a.atMs - b.atMs)
+}
+
+function nodeWords(node: NodeScene): string {
+  const { id, core } = node
+  if (core === null) return `${id}: ${roleWords(node)}.`
+  const { timer, leader, votedFor, commitIndex } = core
+  return [
+    `${id}: ${roleWords(node)}`,
+    leader === null ? 'knows no leader' : `led by ${leader}`,
+    ...(votedFor === null ? [] : [`voted for ${votedFor}`]),
+    `committed up to ${commitIndex}`,
+    ...(timer === null ? [] : [`${timer.name} at tick ${timer.elapsed} of ${timer.of}`]),
+  ].join(', ')
+}
+
+/** Moves the cursor by so many recorded ms for each real one. */
+function usePlay(rate: number, atMs: number, send: (order: Order) => void): void {
+  const from = useRef(atMs)
+  from.current = atMs
+  useEffect(() => {
+    if (rate === 0) return
+    let [last, toMs] = [performance.now(), from.current]
+    let frame = requestAnimationFrame(function next(now) {
+      toMs += Math.min(FRAME_MS_MAX, Math.max(0, now - last)) * rate
+      last = now
+      send({ type: 'seek', atMs: toMs })
+      frame = requestAnimationFrame(next)
+    })
+    return () => cancelAnimationFrame(frame)
+  }, [rate])
+}
