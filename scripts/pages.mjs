@@ -10,6 +10,7 @@ const SIZES = {
   'CHANGELOG.md': 12,
   'docs/checking-histories.md': 9,
   'docs/client.md': 10,
+  'docs/etcd-compatibility.md': 8,
   'docs/metrics.md': 7,
   'docs/model-checking.md': 10,
   'docs/operating.md': 15,

@@ -7,7 +7,8 @@ import { usageError } from './errors.js'
 import type { Written } from './serve-written.js'
 import { readSwitch } from './switches.js'
 
-const DISCOVERY = 'there is no discovery: name the members with --initial-cluster'
+const V2_DISCOVERY = 'there is no v2 API: use --discovery-token or --discovery-srv'
+const ASKED = 'the discovery service is asked until it answers'
 const STORE = 'the store is in memory, and on disk as a log and snapshots'
 const PROXY = 'there is no proxy'
 const COMPARED = 'members compare their states every --corrupt-check-time'
@@ -66,20 +67,13 @@ const IGNORED: Readonly<Record<string, string>> = {
   'unsafe-no-fsync': 'the log is always synced before a write is acknowledged',
   'raft-read-timeout': 'silent peers are detected after an election timeout',
   'raft-write-timeout': 'silent peers are detected after an election timeout',
-  'discovery-srv-name': DISCOVERY,
-  'discovery-proxy': DISCOVERY,
-  'discovery-fallback': DISCOVERY,
-  'discovery-dial-timeout': DISCOVERY,
-  'discovery-request-timeout': DISCOVERY,
-  'discovery-keepalive-time': DISCOVERY,
-  'discovery-keepalive-timeout': DISCOVERY,
-  'discovery-insecure-transport': DISCOVERY,
-  'discovery-insecure-skip-tls-verify': DISCOVERY,
-  'discovery-cert': DISCOVERY,
-  'discovery-key': DISCOVERY,
-  'discovery-cacert': DISCOVERY,
-  'discovery-user': DISCOVERY,
-  'discovery-password': DISCOVERY,
+  'discovery-proxy': V2_DISCOVERY,
+  'discovery-fallback': V2_DISCOVERY,
+  'discovery-dial-timeout': ASKED,
+  'discovery-request-timeout': ASKED,
+  'discovery-keepalive-time': ASKED,
+  'discovery-keepalive-timeout': ASKED,
+  'discovery-insecure-transport': 'endpoints with https:// or a certificate use TLS',
   'proxy-failure-wait': PROXY,
   'proxy-refresh-interval': PROXY,
   'proxy-dial-timeout': PROXY,
@@ -105,11 +99,9 @@ const RENAMED: Readonly<Record<string, string>> = {
 
 /** Refused unless switched off or empty. */
 const REFUSED: Readonly<Record<string, string>> = {
-  discovery: DISCOVERY,
-  'discovery-config': DISCOVERY,
-  'discovery-endpoints': DISCOVERY,
-  'discovery-token': DISCOVERY,
-  'discovery-srv': DISCOVERY,
+  discovery: V2_DISCOVERY,
+  'discovery-config':
+    'write discovery-token, discovery-endpoints and the others outside of a group',
   proxy: PROXY,
 }
 

@@ -7,7 +7,6 @@ import { join, resolve } from 'node:path'
 import { present } from '../base/assert.js'
 import { parseJoinToken } from '../crypto/join-token.js'
 import {
-  type Address,
   DEFAULT_LIMITS,
   DEFAULT_SLOW,
   DEFAULT_TIMING,
@@ -377,8 +376,9 @@ function membersOf(
 }
 
 /** Returns this node's addresses for peers. One that accepts both is used with TLS. */
-function ownAddresses(listenPeers: readonly ListenAddress[]): readonly Address[] {
-  const all = listenPeers.filter((one) => 'host' in one)
+function ownAddresses(listenPeers: readonly ListenAddress[]): readonly ListenAddress[] {
+  const tcp = listenPeers.filter((one) => 'host' in one)
+  const all = tcp.length > 0 ? tcp : listenPeers
   return all.filter(
     (one) => one.secure === true || !all.some((other) => other !== one && isSame(other, one)),
   )

@@ -96,6 +96,45 @@ export const SERVE_FLAGS: readonly ServeFlag[] = [
     description: 'continue alone with the data of this node, if the majority is lost permanently',
   },
   {
+    name: 'discovery-srv',
+    heading: 'Discovery, in place of --initial-cluster:',
+    argument: 'domain',
+    description: 'domain whose SRV records list the initial members',
+  },
+  {
+    name: 'discovery-srv-name',
+    argument: 'suffix',
+    description: 'use the records _etcd-server-SUFFIX',
+  },
+  {
+    name: 'discovery-token',
+    argument: 'token',
+    description: 'name of this cluster in a discovery service',
+  },
+  {
+    name: 'discovery-endpoints',
+    argument: 'urls',
+    description: 'the discovery service, comma-separated',
+  },
+  {
+    name: 'discovery-cacert',
+    argument: 'file',
+    description: "authorities of the service's certificate",
+  },
+  { name: 'discovery-cert', argument: 'file', description: 'client certificate for the service' },
+  { name: 'discovery-key', argument: 'file', description: 'private key for --discovery-cert' },
+  {
+    name: 'discovery-insecure-skip-tls-verify',
+    argument: null,
+    description: 'accept any certificate of the service',
+  },
+  { name: 'discovery-user', argument: 'name', description: 'user in the service' },
+  {
+    name: 'discovery-password',
+    argument: 'password',
+    description: 'its password; better set ETCD_DISCOVERY_PASSWORD',
+  },
+  {
     name: 'cert-file',
     heading: 'TLS:',
     argument: 'file',

@@ -53,6 +53,10 @@ export function tlsOf(values: Values, listened: Listened, where: Where): TlsOfPo
       if (values.insecure !== true) throw usageError(problem)
       warnings.push(problem)
     }
+    if (tls === null && certificate === 'cert-file' && listened.metrics.some(isSecure))
+      throw usageError(
+        `${where('listen-metrics-urls')}: client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url`,
+      )
     if (tls === null && secure.length > 0)
       throw usageError(`${where(urls)}: https:// needs a certificate: --${certificate} is missing`)
     if (tls !== null && secure.length === 0)
@@ -90,7 +94,7 @@ function isAsked(value: unknown): boolean {
 }
 
 function isSecure(address: ListenAddress): boolean {
-  return 'host' in address && address.secure === true
+  return address.secure === true
 }
 
 /** With `--auto-tls` and `--peer-auto-tls` the node creates the files in the same place as etcd. */

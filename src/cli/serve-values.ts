@@ -14,7 +14,6 @@ import {
   parseInitialCluster,
   parseList,
   parseListenUrl,
-  parseUrl,
 } from './parse/urls.js'
 import type { Written } from './serve-written.js'
 import { readSwitch } from './switches.js'
@@ -146,7 +145,7 @@ const READERS = {
   'listen-peer-urls': listed((text) => parseListenUrl(text)),
   'listen-metrics-urls': listed((text) => parseListenUrl(text)),
   'advertise-client-urls': listed(parseAdvertised),
-  'initial-advertise-peer-urls': listed((text) => parseUrl(text)),
+  'initial-advertise-peer-urls': listed((text) => parseListenUrl(text)),
   'initial-cluster': parsedBy(parseInitialCluster),
   'initial-cluster-state': choice(['new', 'existing']),
   'initial-cluster-token': text(
@@ -154,6 +153,16 @@ const READERS = {
     ({ length }) => length >= 1 && length <= 255,
   ),
   'first-start': choice(['all', 'majority']),
+  'discovery-srv': text('a domain'),
+  'discovery-srv-name': text('a name'),
+  'discovery-token': text('a token'),
+  'discovery-endpoints': list,
+  'discovery-cacert': file,
+  'discovery-cert': file,
+  'discovery-key': file,
+  'discovery-insecure-skip-tls-verify': flag,
+  'discovery-user': text('a name'),
+  'discovery-password': text('a password'),
   'join-token': text('a token'),
   'join-token-file': file,
   'force-new-cluster': flag,

@@ -30,8 +30,12 @@ export function formatEndpoint(endpoint: Endpoint): string {
   return `${endpoint.secure === true ? SECURE : ''}${host}:${endpoint.port}`
 }
 
+export function isSocket(endpoint: string): boolean {
+  return /^unixs?:\/\/./.test(endpoint)
+}
+
 function isSecure(endpoint: string): boolean {
-  return endpoint.startsWith(SECURE)
+  return endpoint.startsWith(SECURE) || endpoint.startsWith('unixs://')
 }
 
 /**
@@ -39,6 +43,7 @@ function isSecure(endpoint: string): boolean {
  * invalid.
  */
 export function endpointOf(text: string, secure = false): string {
+  if (isSocket(text)) return text
   const endpoint = parseEndpoint(text, secure)
   if (endpoint === null)
     throw new ClientError('InvalidRequest', `not an endpoint (host:port): ${text}`)
@@ -47,13 +52,19 @@ export function endpointOf(text: string, secure = false): string {
 
 /**
  * Whether a client may follow a node's hint to that endpoint. It must not change between TLS and
- * plaintext: the one would expose its data, and the other has no certificates.
+ * plaintext: the one would expose its data, and the other has no certificates. A node on another
+ * machine must not send it to a socket of this one.
  */
 export function followsHint(endpoints: readonly string[], hint: string): boolean {
-  return endpoints.some((one) => isSecure(one) === isSecure(hint))
+  return endpoints.some(
+    (one) => isSecure(one) === isSecure(hint) && (isSocket(one) || !isSocket(hint)),
+  )
 }
 
-/** Returns the endpoints without duplicates, or the first invalid part. */
+/**
+ * Returns the endpoints without duplicates, or the first invalid part. A Unix socket is
+ * `unix://PATH`, or `unixs://PATH` with TLS.
+ */
 export function parseEndpoints(
   texts: readonly string[],
   secure = false,
@@ -62,8 +73,8 @@ export function parseEndpoints(
   for (const text of texts.flatMap((one) => one.split(','))) {
     if (text.trim() === '') continue
     const endpoint = parseEndpoint(text, secure)
-    if (endpoint === null) return { bad: text.trim() }
-    endpoints.add(formatEndpoint(endpoint))
+    if (endpoint === null && !isSocket(text.trim())) return { bad: text.trim() }
+    endpoints.add(endpoint === null ? text.trim() : formatEndpoint(endpoint))
   }
   return { endpoints: [...endpoints] }
 }

@@ -6,7 +6,7 @@
 import type { NodeId } from '../consensus/ids.js'
 import type { Result } from '../gen/quorate/v1/quorate.js'
 import { Code, codeName, NOT_EXECUTED, type RpcError } from '../rpc/status.js'
-import { formatEndpoint, parseEndpoint } from './endpoints.js'
+import { formatEndpoint, isSocket, parseEndpoint } from './endpoints.js'
 import { ClientError, type ClientErrorKind } from './errors.js'
 
 export type Verdict =
@@ -129,6 +129,7 @@ function hintOf({ trailers }: Failure): NodeId | null {
 }
 
 function normalized(text: string): NodeId | null {
+  if (isSocket(text)) return text
   const endpoint = parseEndpoint(text)
   return endpoint === null ? null : formatEndpoint(endpoint)
 }

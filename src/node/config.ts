@@ -66,9 +66,9 @@ export type ListenAddress = Address | { readonly path: string; readonly secure?:
 export interface InitialMember {
   readonly name: string
   /** The address that the other members connect to. */
-  readonly address: Address
+  readonly address: ListenAddress
   /** Further peer addresses, which are listed and not used. */
-  readonly others?: readonly Address[]
+  readonly others?: readonly ListenAddress[]
 }
 
 export interface NodeConfig {

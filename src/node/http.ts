@@ -73,8 +73,8 @@ export function httpListener(config: HttpConfig, parts: HttpParts): RequestListe
 
 export function callersOf(config: HttpConfig): CallersAllowed {
   const { http, listenClients, advertiseClients, initialCluster } = config
-  const names = initialCluster.map(({ address }) => address.host)
-  for (const address of listenClients) if ('host' in address) names.push(address.host)
+  const addresses = [...initialCluster.map(({ address }) => address), ...listenClients]
+  const names = addresses.flatMap((address) => ('host' in address ? [address.host] : []))
   for (const address of advertiseClients) names.push(address.replace(/^https:\/\/|:\d+$/g, ''))
   return {
     hosts: new Set([...names, ...http.hosts].map((name) => name.toLowerCase())),

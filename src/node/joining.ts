@@ -142,7 +142,7 @@ function trustingOnly(
   authority: Uint8Array,
   { tls, endpoints }: { readonly tls: ClientTls | null; readonly endpoints: readonly string[] },
 ): ClientTls {
-  const plain = endpoints.find((endpoint) => !endpoint.startsWith('https://'))
+  const plain = endpoints.find((endpoint) => !/^(https|unixs):/.test(endpoint))
   if (tls === null || tls.skipVerify === true || plain !== undefined)
     throw new NodeError(
       USAGE,

@@ -248,7 +248,8 @@ export async function bind(
   const opened = new Set<string>()
   for (const address of addresses) {
     try {
-      if ('path' in address) await server.listenSocket(address.path)
+      if ('path' in address)
+        await server.listenSocket(address.path, address.secure === true ? 'tls' : 'plaintext')
       else if (address.port === 0 || !opened.has(hostPort(address))) {
         opened.add(hostPort(address))
         await server.listen(address.host, address.port, securityOf(address, addresses))
@@ -256,12 +257,12 @@ export async function bind(
     } catch (error) {
       await server.close(0)
       const why = error instanceof Error ? error.message : String(error)
-      throw portTaken(what, 'path' in address ? address.path : hostPort(address), why)
+      throw portTaken(what, hostPort(address), why)
     }
   }
   const first = addresses.find((one) => 'host' in one) ?? addresses[0]
   if (first === undefined) return ''
-  if ('path' in first) return `unix:${first.path}`
+  if ('path' in first) return endpointOf(first)
   return endpointOf({ ...first, ...server.address })
 }
 
@@ -276,12 +277,15 @@ function securityOf(address: Address, all: readonly ListenAddress[]): Security {
   return 'either'
 }
 
-/** Returns the endpoint for clients: `host:port` or `https://host:port`. */
-export function endpointOf(address: Address): string {
+/** Returns the endpoint for clients: `host:port`, `https://host:port`, or the URL of a socket. */
+export function endpointOf(address: ListenAddress): string {
+  if ('path' in address) return `unix${address.secure === true ? 's' : ''}://${address.path}`
   return `${address.secure === true ? 'https://' : ''}${hostPort(address)}`
 }
 
-export function hostPort(address: Address): string {
+/** Of a Unix socket, its path. */
+export function hostPort(address: ListenAddress): string {
+  if ('path' in address) return address.path
   const { host, port } = address
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

@@ -10,7 +10,7 @@ import type { Configuration } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import { DISK_FULL, dataRefused, diskFailed } from '../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../wal/refusal.js'
-import type { Address, InitialMember, NodeConfig } from './config.js'
+import type { InitialMember, ListenAddress, NodeConfig } from './config.js'
 import { type Disk, realDisk } from './disk.js'
 import { endpointOf, hostPort } from './listen.js'
 
@@ -21,7 +21,7 @@ export interface KnownMember {
   readonly id: NodeId
   /** A label for people. */
   readonly name: string
-  /** Other members connect to the first one. */
+  /** Other members connect to the first one, and to a Unix socket only if there is no other. */
   readonly peerUrls: string[]
   readonly isLearner: boolean
   /** Whether it has ever started. */
@@ -134,7 +134,8 @@ export function findMember(members: readonly KnownMember[], text: string): Known
 export function endpointsOf(members: readonly KnownMember[], self: NodeId): Map<NodeId, string> {
   const endpoints = new Map<NodeId, string>()
   for (const { id, peerUrls } of members) {
-    const [address] = peerUrls.flatMap((url) => addressOf(url) ?? [])
+    const all = peerUrls.flatMap((url) => addressOf(url) ?? [])
+    const address = all.find((one) => 'host' in one) ?? all[0]
     if (id !== self && address !== undefined) endpoints.set(id, endpointOf(address))
   }
   return endpoints
@@ -151,8 +152,10 @@ export function endpointsToJoin(members: readonly KnownMember[], self: NodeId): 
     .map(endpointOf)
 }
 
-/** Returns null for a URL without a host and port, such as that of a Unix socket. */
-function addressOf(url: string): Address | null {
+/** Returns null for a URL that has neither a host and port nor a Unix socket. */
+function addressOf(url: string): ListenAddress | null {
+  const [, withTls, path] = /^unix(s?):\/\/(.+)$/.exec(url) ?? []
+  if (path !== undefined) return withTls === 's' ? { path, secure: true } : { path }
   const [, scheme, host = '', port] = /^(https?):\/\/(.+):([0-9]+)$/.exec(url) ?? []
   if (scheme === undefined) return null
   const address = { host: host.replace(/^\[|\]$/g, ''), port: Number(port) }
@@ -163,7 +166,8 @@ export function urlsOf({ address, others = [] }: InitialMember): string[] {
   return [address, ...others].map(urlOf)
 }
 
-function urlOf(address: Address): string {
+export function urlOf(address: ListenAddress): string {
+  if ('path' in address) return endpointOf(address)
   return `${address.secure === true ? 'https' : 'http'}://${hostPort(address)}`
 }
 

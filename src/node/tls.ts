@@ -106,7 +106,10 @@ function peersOf(tls: PeerTlsConfig, open: Open, log: Log) {
     ...port,
     objection: async (certificate, remoteAddress) =>
       nameProblem(tls, certificate) ??
-      (tls.skipAddressCheck ? null : await addressProblem(certificate, remoteAddress)),
+      // A peer on a Unix socket has no address.
+      (tls.skipAddressCheck || remoteAddress === ''
+        ? null
+        : await addressProblem(certificate, remoteAddress)),
   }
   const toPeers: ClientTls = {
     credentials: open({ ...filesOf({ ...shownFiles(tls), trustedCaFile }), ...rules }),

@@ -48,6 +48,8 @@ export interface StreamClock {
 export interface Target {
   /** `host:port` */
   readonly authority: string
+  /** A Unix socket to connect to instead. */
+  readonly path?: string
   /** Null: plaintext. */
   readonly tls: ClientTls | null
 }
@@ -75,7 +77,7 @@ export interface Port {
   /** The first TCP address. */
   readonly address: Listening | null
   listen(host: string, port: number, security: Security): Promise<Listening>
-  listenSocket(path: string): Promise<void>
+  listenSocket(path: string, security: Security): Promise<void>
   /** Accepts no new connections, and closes those without a request. */
   stopAccepting(): void
   /** Resolves when the last connection is closed. */

@@ -18,6 +18,7 @@ import type { ChannelState } from './types.js'
 
 /** Prefix of endpoints with TLS. */
 const SECURE = 'https://'
+const SOCKET = /^unix(s?):\/\/(.+)$/
 /** Maximum size of the headers of answers. */
 const HEADER_BYTES_MAX = 64 * 1024
 /** From the start of the connection until HTTP/2 is ready. */
@@ -32,6 +33,8 @@ export class Link {
   readonly isSecure: boolean
   /** `host:port` */
   readonly authority: string
+  /** Of a Unix socket, or null. */
+  readonly #path: string | null
   readonly #tls: ClientTls | null
   readonly #network: Pick<Network, 'dial'>
   readonly #limits: ChannelLimits
@@ -55,8 +58,12 @@ export class Link {
     { tls, network }: { readonly tls?: ClientTls; readonly network?: Network } = {},
   ) {
     this.endpoint = endpoint
-    this.isSecure = endpoint.startsWith(SECURE)
-    this.authority = this.isSecure ? endpoint.slice(SECURE.length) : endpoint
+    const [, withTls, path = null] = SOCKET.exec(endpoint) ?? []
+    this.#path = path
+    this.isSecure = endpoint.startsWith(SECURE) || withTls === 's'
+    // As in etcd, a socket that is named like `host:port` needs a certificate for that host.
+    if (path !== null) this.authority = /(?:^|\/)([\w.-]+:[0-9]+)$/.exec(path)?.[1] ?? 'localhost:0'
+    else this.authority = this.isSecure ? endpoint.slice(SECURE.length) : endpoint
     this.#tls = this.isSecure ? (tls ?? defaultTls()) : null
     this.#network = network ?? { dial: dialSocket }
     this.#limits = limits
@@ -105,7 +112,8 @@ export class Link {
     if (this.state === 'idle') this.state = 'connecting'
     const tls = this.#tls
     let session: Session | null = null
-    const stream = this.#network.dial({ authority: this.authority, tls }, () => {
+    const socket = this.#path === null ? {} : { path: this.#path }
+    const stream = this.#network.dial({ authority: this.authority, tls, ...socket }, () => {
       clearTimeout(connecting)
       session = this.#open(stream, timer)
     })

@@ -4,12 +4,20 @@
  * sockets that send nothing, and ends connections that outlast a close.
  */
 import { lookup } from 'node:dns/promises'
+import { lstat, rm } from 'node:fs/promises'
 import {
   createServer as createHttpServer,
   type RequestListener,
   type ServerResponse,
 } from 'node:http'
-import { createServer, type ListenOptions, type Server as NetServer, type Socket } from 'node:net'
+import {
+  connect,
+  createServer,
+  type ListenOptions,
+  type Server as NetServer,
+  type Socket,
+} from 'node:net'
+import { systemCode } from '../base/error-code.js'
 import type { Port, PortOptions } from './byte-stream.js'
 import { Pipeline } from './http/pipeline.js'
 import { hasSeveralHosts, useOriginForm } from './http/request-target.js'
@@ -71,8 +79,9 @@ export class SharedPort implements Port {
     return address
   }
 
-  async listenSocket(path: string): Promise<void> {
-    await this.#bind({ path }, 'plaintext')
+  async listenSocket(path: string, security: Security): Promise<void> {
+    if (await isAbandoned(path)) await rm(path, { force: true })
+    await this.#bind({ path }, security)
   }
 
   #bind(where: ListenOptions, security: Security): Promise<NetServer> {
@@ -236,4 +245,16 @@ export class SharedPort implements Port {
 /** HTTP/1.1 methods are upper-case words. */
 function isLetter(byte: number | undefined): boolean {
   return byte !== undefined && byte >= 0x41 && byte <= 0x5a
+}
+
+/** Whether this is a socket that nobody listens on, as a process leaves it when it is killed. */
+async function isAbandoned(path: string): Promise<boolean> {
+  if ((await lstat(path).catch(() => null))?.isSocket() !== true) return false
+  return await new Promise((resolve) => {
+    const probe = connect({ path }, () => {
+      probe.destroy()
+      resolve(false)
+    })
+    probe.once('error', (error) => resolve(systemCode(error) === 'ECONNREFUSED'))
+  })
 }

@@ -99,8 +99,8 @@ class TransportServer implements Server {
     return this.#port.listen(host, port, security)
   }
 
-  listenSocket(path: string): Promise<void> {
-    return this.#port.listenSocket(path)
+  listenSocket(path: string, security: Security = 'plaintext'): Promise<void> {
+    return this.#port.listenSocket(path, security)
   }
 
   async close(graceMs: number): Promise<void> {

@@ -18,12 +18,13 @@ const CLOCK: StreamClock = {
   after: (ms, task) => setTimeout(task, ms).unref(),
 }
 
-export function dialSocket({ authority, tls }: Target, onOpen: () => void): ByteStream {
+export function dialSocket({ authority, path, tls }: Target, onOpen: () => void): ByteStream {
   const at = authority.lastIndexOf(':')
   const host = authority.slice(0, at).replace(/^\[(.*)\]$/, '$1')
   const port = Number(authority.slice(at + 1))
-  if (tls === null) return new SocketStream(connect({ host, port, noDelay: true }, onOpen))
-  return new SocketStream(connectTls(host, port, tls).once('secureConnect', onOpen))
+  const to = path === undefined ? { host, port } : { path }
+  if (tls === null) return new SocketStream(connect({ ...to, noDelay: true }, onOpen))
+  return new SocketStream(connectTls(host, path ?? port, tls).once('secureConnect', onOpen))
 }
 
 export class SocketStream implements ByteStream {

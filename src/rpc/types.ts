@@ -207,7 +207,7 @@ export interface Server {
    */
   listen(host: string, port: number, security?: Security): Promise<Listening>
   /** Listens on a Unix socket. */
-  listenSocket(path: string): Promise<void>
+  listenSocket(path: string, security?: Security): Promise<void>
   /** The first TCP address. */
   readonly address: Listening | null
   /**

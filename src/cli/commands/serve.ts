@@ -4,38 +4,57 @@ import { ETCD_VERSION } from '../../server/etcd/version.js'
 import { complain, EXIT, exitCodeOf, lineOf } from '../errors.js'
 import { logServing, logStart } from '../log/etcd-start.js'
 import { openLog, type ProcessLog } from '../log/open-log.js'
-import { JOURNAL } from '../log/settings.js'
+import { JOURNAL, logSettingsOf } from '../log/settings.js'
 import { stopper } from '../process.js'
 import { toServeConfig } from '../serve-config.js'
-import { gather } from '../serve-written.js'
+import { valuesOf } from '../serve-values.js'
+import { gather, type Written } from '../serve-written.js'
 import { collectGarbage, tuneGarbageCollector } from '../v8-heap.js'
 
 const API_VERSION = ETCD_VERSION.replace(/\.\d+$/, '')
+
+const DISCOVERY = ['discovery-srv', 'discovery-token', 'discovery-endpoints']
 
 export async function serve(
   options: Readonly<Record<string, unknown>>,
   sourceOf: (option: string) => string,
 ): Promise<void> {
-  const written = gather(options, sourceOf, process.env)
+  const given = gather(options, sourceOf, process.env)
+  const found = DISCOVERY.some((flag) => given.has(flag)) ? await discovered(given) : null
+  const written = found?.written ?? given
   const isPbft = written.get('protocol')?.value === 'pbft'
   const keys = isPbft ? await import('../../node/key-files.js') : null
   const { node: config, log: settings, warnings } = toServeConfig(written, keys?.readKeys)
-  const log = openLog({ node: config.name }, settings)
+  const log = found?.log ?? openLog({ node: config.name }, settings)
+  const onStarted = found?.keep ?? (() => Promise.resolve())
   if (settings.format === 'quorate') {
     for (const warning of warnings) complain(warning)
-    return await run(config, log, () => {})
+    return await run(config, log, { onStarted, onReady: () => {} })
   }
   // Readers of etcd's log expect no other text between its lines.
   for (const warning of warnings) log.warn({}, warning)
   logStart(log, config, [...written.keys()])
-  await run(config, log, () => logServing(log, config)).catch((error: unknown) => {
+  const onReady = () => logServing(log, config)
+  await run(config, log, { onStarted, onReady }).catch((error: unknown) => {
     log.fatal({ error: lineOf(error) }, 'failed to start or run the server')
     if (!settings.outputs.some((one) => one === 'stderr' || one === JOURNAL)) throw error
     process.exit(exitCodeOf(error))
   })
 }
 
-async function run(config: NodeConfig, log: ProcessLog, onReady: () => void): Promise<void> {
+/** The log is opened first, since discovery may wait for long. */
+async function discovered(given: ReadonlyMap<string, Written>) {
+  const { values } = valuesOf(given)
+  const log = openLog({ node: values.name ?? 'default' }, logSettingsOf(values, String, []))
+  const { discover } = await import('../discovery/discover.js')
+  return { ...(await discover(given, values, log)), log }
+}
+
+async function run(
+  config: NodeConfig,
+  log: ProcessLog,
+  { onStarted, onReady }: { onStarted(): Promise<void>; onReady(): void },
+): Promise<void> {
   const stop = stopper(log)
   const { startNode } = await import('../../node/start-node.js')
   tuneGarbageCollector()
@@ -51,6 +70,7 @@ async function run(config: NodeConfig, log: ProcessLog, onReady: () => void): Pr
   })
   process.once('exit', (code) => code === EXIT.generic && node.writeIncidentAtExit())
   stop.whenAsked(() => node.close())
+  await onStarted()
   await node.closed
   log.info({}, 'stopped')
 }

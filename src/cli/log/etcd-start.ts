@@ -40,6 +40,6 @@ export function logStart(log: Log, config: NodeConfig, flags: readonly string[])
 export function logServing(log: Log, { listenClients }: NodeConfig): void {
   for (const one of listenClients) {
     const how = one.secure === true ? 'securely' : 'insecurely; this is strongly discouraged!'
-    log.info({ address: 'path' in one ? one.path : hostPort(one) }, `serving client traffic ${how}`)
+    log.info({ address: hostPort(one) }, `serving client traffic ${how}`)
   }
 }

@@ -5,6 +5,9 @@ import type { Address, InitialMember, ListenAddress } from '../../node/config.js
 /** The value, or a description of the problem. */
 export type Parsed<T> = { readonly value: T } | { readonly problem: string }
 
+/** Linux's limit. */
+const SOCKET_PATH_BYTES_MAX = 107
+
 export function parseUrl(
   text: string,
   options: { readonly portZero?: boolean } = {},
@@ -37,19 +40,27 @@ export function parseList<T>(text: string, parse: (one: string) => Parsed<T>): P
     : { value: values }
 }
 
-/** Also `unix:///path` and etcd's `unix://name`, a socket in the current folder. */
+/** Also `unix:///path` and etcd's `unix://name`, a socket in the current folder; `unixs` has TLS. */
 export function parseListenUrl(
   text: string,
   options: { readonly portZero?: boolean } = {},
 ): Parsed<ListenAddress> {
-  const path = /^unix:\/\/(.+)$/i.exec(text)?.[1]
-  return path === undefined ? parseUrl(text, options) : { value: { path } }
+  const [, withTls, path] = /^unix(s?):\/\/(.+)$/i.exec(text) ?? []
+  if (path === undefined) return parseUrl(text, options)
+  // Node would cut a longer path without a word.
+  if (Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX)
+    return {
+      problem: `expected a socket's path of at most ${SOCKET_PATH_BYTES_MAX} bytes, got ${path}`,
+    }
+  return { value: withTls === '' ? { path } : { path, secure: true } }
 }
 
-/** Parses an address for clients: `host:port` or `https://host:port`. */
+/** Parses an address for clients: `host:port`, `https://host:port`, or the URL of a socket. */
 export function parseAdvertised(text: string): Parsed<string> {
-  const parsed = parseUrl(text, { portZero: true })
+  const parsed = parseListenUrl(text, { portZero: true })
   if ('problem' in parsed) return parsed
+  if ('path' in parsed.value)
+    return { value: `unix${parsed.value.secure === true ? 's' : ''}://${parsed.value.path}` }
   const endpoint = hostPort(parsed.value)
   return { value: parsed.value.secure === true ? `https://${endpoint}` : endpoint }
 }
@@ -64,7 +75,7 @@ export function parseInitialCluster(text: string): Parsed<InitialMember[]> {
     const name = part.slice(0, at)
     if (!isNodeId(name))
       return { problem: `expected a name of letters, digits, . _ -, got ${JSON.stringify(name)}` }
-    const url = parseUrl(part.slice(at + 1))
+    const url = parseListenUrl(part.slice(at + 1))
     if ('problem' in url) return { problem: `${name}: ${url.problem}` }
     const twin = members.find((one) => addressesOf(one).some((own) => isSame(own, url.value)))
     if (twin !== undefined)
@@ -78,12 +89,12 @@ export function parseInitialCluster(text: string): Parsed<InitialMember[]> {
   return { value: members }
 }
 
-export function addressesOf({ address, others = [] }: InitialMember): readonly Address[] {
+export function addressesOf({ address, others = [] }: InitialMember): readonly ListenAddress[] {
   return [address, ...others]
 }
 
-export function isSame(a: Address, b: Address): boolean {
-  return a.host === b.host && a.port === b.port
+export function isSame(a: ListenAddress, b: ListenAddress): boolean {
+  return 'path' in a === 'path' in b && hostPort(a) === hostPort(b)
 }
 
 export function isLoopback(host: string): boolean {
@@ -95,7 +106,9 @@ export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }
 
-export function hostPort(address: Address): string {
+/** Of a Unix socket, its path. */
+export function hostPort(address: ListenAddress): string {
+  if ('path' in address) return address.path
   return address.host.includes(':')
     ? `[${address.host}]:${address.port}`
     : `${address.host}:${address.port}`

@@ -34,7 +34,7 @@ export class TlsAcceptor {
   readonly #handshakeMsMax: number
   /** Handshakes in progress, by the client's address. */
   readonly #handshakes = new Map<
-    string,
+    string | Socket,
     { readonly socket: Socket; readonly timer: NodeJS.Timeout }
   >()
   #context: SecureContextOptions
@@ -90,7 +90,7 @@ export class TlsAcceptor {
     for (const { socket } of this.#handshakes.values()) socket.destroy()
   }
 
-  #endHandshake(address: string): void {
+  #endHandshake(address: string | Socket): void {
     clearTimeout(this.#handshakes.get(address)?.timer)
     this.#handshakes.delete(address)
   }
@@ -134,15 +134,18 @@ export function certificateOf(socket: Socket): X509Certificate | null {
   return socket.getPeerX509Certificate() ?? null
 }
 
-function addressOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress} ${remotePort}`
+/** Clients of a Unix socket have no address, so the accepted socket stands for it. */
+function addressOf(socket: Socket): string | Socket {
+  const { remoteAddress, remotePort } = socket
+  return remoteAddress === undefined ? acceptedOf(socket) : `${remoteAddress} ${remotePort}`
 }
 
-/**
- * Once the client has closed the connection, only the accepted socket still has the address. Node's
- * types lack it.
- */
+/** Returns the socket below a TLS socket. Node's types lack it. */
+function acceptedOf(socket: Socket): Socket {
+  return '_parent' in socket && socket._parent instanceof Socket ? socket._parent : socket
+}
+
+/** Once the client has closed the connection, only the accepted socket still has the address. */
 function remoteAddressOf(socket: TLSSocket): string {
-  const accepted = '_parent' in socket && socket._parent instanceof Socket ? socket._parent : null
-  return socket.remoteAddress ?? accepted?.remoteAddress ?? 'unknown'
+  return socket.remoteAddress ?? acceptedOf(socket).remoteAddress ?? 'unknown'
 }

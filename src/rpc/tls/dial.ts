@@ -22,15 +22,15 @@ export function defaultTls(): ClientTls {
 
 /**
  * Opens a connection. The socket emits `secureConnect` when the server is verified and data can be
- * written.
+ * written. `port` may be the path of a Unix socket.
  */
-export function connectTls(host: string, port: number, tls: ClientTls): TLSSocket {
+export function connectTls(host: string, port: number | string, tls: ClientTls): TLSSocket {
   const { credentials, skipVerify = false, serverName, objection } = tls
   const name = serverName ?? host
   const socket = connect({
     ...credentials.context,
     host,
-    port,
+    ...(typeof port === 'string' ? { path: port } : { port }),
     ALPNProtocols: ['h2'],
     ...(isIP(name) === 0 ? { servername: name } : {}),
     rejectUnauthorized: !skipVerify,

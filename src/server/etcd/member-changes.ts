@@ -181,7 +181,7 @@ export function requirePeerUrls(urls: readonly string[]): void {
     throw new RpcError(Code.INVALID_ARGUMENT, 'etcdserver: given member URLs are invalid')
 }
 
-/** Whether it is a URL as etcd accepts it: a scheme, and a host with a port. */
+/** Whether it is a URL as etcd accepts it: a scheme, and a host with a port or a socket's path. */
 function isPeerUrl(text: string): boolean {
-  return /^(https?|unixs?):\/\/[^/]+:[0-9]+$/.test(text)
+  return /^(https?|unixs?):\/\/[^/]+:[0-9]+$/.test(text) || /^unixs?:\/\/\/./.test(text)
 }

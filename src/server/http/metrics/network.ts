@@ -116,6 +116,12 @@ export function readPeers(
       value: read(peer),
     }))
   to.gauges(
+    'etcd_network_known_peers',
+    'One for each other member.',
+    ['Local', 'Remote'],
+    link(() => 1),
+  )
+  to.gauges(
     'etcd_network_active_peers',
     'Whether our stream to this peer is up.',
     ['Local', 'Remote'],

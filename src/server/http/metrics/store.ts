@@ -10,6 +10,7 @@ export interface StoreNumbers {
   readonly keys: number
   readonly bytesHeld: number
   readonly counts: Readonly<Counts>
+  readonly auth: { readonly revision: number }
 }
 
 const WATCH = 'etcdserverpb.Watch'
@@ -38,6 +39,11 @@ export function readStore(
     'etcd_debugging_mvcc_compact_revision',
     'Revision of the last compaction; -1: none.',
     () => store.compactRevision,
+  )
+  to.gauge(
+    'etcd_debugging_auth_revision',
+    'Revision of the users and roles.',
+    () => store.auth.revision,
   )
   readOperations(to, () => store.counts)
   readLeases(to, () => store.counts)

@@ -10,6 +10,7 @@ export class Times {
   readonly #hashAt: Histogram
   readonly #pause: Histogram
   readonly #compaction: Histogram
+  readonly #compactedAt: Gauge
   readonly #snapshot: Histogram
   readonly #leaseTtl: Histogram
   readonly #healthy: Counter
@@ -57,6 +58,11 @@ export class Times {
       'Probes of /health that found the member unhealthy.',
     )
     const registers = [registry]
+    this.#compactedAt = new Gauge({
+      name: 'etcd_debugging_mvcc_db_compaction_last',
+      help: 'When the last compaction ended (s since 1970); 0 if none has since the start.',
+      registers,
+    })
     this.#checks = new Counter({
       name: 'etcd_server_healthchecks_total',
       help: 'Checks of /livez and /readyz, by outcome.',
@@ -89,6 +95,7 @@ export class Times {
 
   compacted(ms: number): void {
     this.#compaction.observe(ms)
+    this.#compactedAt.set(Math.floor(Date.now() / 1_000))
   }
 
   snapshotSaved(seconds: number): void {

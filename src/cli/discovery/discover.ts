@@ -1,0 +1,80 @@
+/**
+ * Finds the initial members, from DNS records or a discovery service, in place of
+ * `--initial-cluster`. The data directory keeps the result, so that later starts need neither.
+ */
+import { existsSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import type { Log } from '../../base/log.js'
+import { IDENTITY_FILE } from '../../node/data-dir.js'
+import { MEMBERS_FILE, urlOf } from '../../node/members.js'
+import { onDisk, replaceFile } from '../../node/small-file.js'
+import { usageError } from '../errors.js'
+import type { Values } from '../serve-values.js'
+import type { Written } from '../serve-written.js'
+import { fromRecords } from './dns-records.js'
+import { fromService } from './service.js'
+
+/** Two lines: this node's name, and the initial members. */
+const FILE = 'discovered'
+
+export interface Found {
+  /** This node's name among the members. */
+  readonly name: string
+  /** As for `--initial-cluster`. */
+  readonly cluster: string
+}
+
+export interface Discovered {
+  /** With the name and the members that were found. */
+  readonly written: ReadonlyMap<string, Written>
+  /** To be called once the node has its data directory. Throws NodeError. */
+  keep(): Promise<void>
+}
+
+/** Throws CliError. */
+export async function discover(
+  given: ReadonlyMap<string, Written>,
+  values: Values,
+  log: Log,
+): Promise<Discovered> {
+  const ways = ['initial-cluster', 'discovery-srv', 'discovery-token'].flatMap(
+    (flag) => given.get(flag)?.from ?? [],
+  )
+  if (ways.length > 1) throw usageError(`${ways.join(' and ')}: expected only one of them`)
+  const { name = 'default' } = values
+  const dataDir = resolve(values['data-dir'] ?? `${name}.quorate`)
+  const file = join(dataDir, FILE)
+  const has = (one: string) => existsSync(join(dataDir, one))
+  const keptAlready = () => Promise.resolve()
+  const withFound = ({ name, cluster }: Found, from: string) =>
+    // The records may name this node by its host, and the flag by its address.
+    new Map([...given].filter(([flag]) => flag !== 'initial-advertise-peer-urls'))
+      .set('name', { value: name, from })
+      .set('initial-cluster', { value: cluster, from })
+      .set('data-dir', { value: dataDir, from: '--data-dir' })
+  if (has(IDENTITY_FILE) && has(FILE)) {
+    const [name = '', cluster = ''] = readFileSync(file, 'utf8').split('\n')
+    return { written: withFound({ name, cluster }, file), keep: keptAlready }
+  }
+  if (has(IDENTITY_FILE) && has(MEMBERS_FILE)) return { written: given, keep: keptAlready }
+  const own = values['initial-advertise-peer-urls']
+  if (own === undefined) throw usageError('--initial-advertise-peer-urls: required for discovery')
+  const found =
+    values['discovery-srv'] === undefined
+      ? await fromService(
+          values,
+          { name, cluster: own.map((one) => `${name}=${urlOf(one)}`).join() },
+          log,
+        )
+      : await fromRecords(values, own)
+  log.info({ members: found.cluster }, 'discovered the initial members')
+  if (found.name !== name)
+    log.warn(
+      {},
+      `this member is called ${found.name}, not ${name}: names come from the DNS records`,
+    )
+  return {
+    written: withFound(found, ways[0] ?? 'discovery'),
+    keep: () => onDisk(file, () => replaceFile(file, `${found.name}\n${found.cluster}\n`)),
+  }
+}

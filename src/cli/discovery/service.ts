@@ -1,0 +1,88 @@
+/**
+ * The initial members in a discovery service, as of etcd 3.6: another cluster, in which each member
+ * writes a key. The first ones, up to the size that the operator has written there, are the members.
+ */
+import { createHash } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Log } from '../../base/log.js'
+import { utf8Decode } from '../../base/utf8.js'
+import { ClientError } from '../../client/errors.js'
+import { EtcdClient } from '../../client/etcd/client.js'
+import { usageError } from '../errors.js'
+import type { Values } from '../serve-values.js'
+import type { Found } from './discover.js'
+
+const PAUSE_MS = 500
+/** Errors after which the service is asked again. */
+const PASSING: readonly string[] = ['NoLeader', 'Unavailable', 'Overloaded', 'Indeterminate']
+
+/** `own`: this node as a cluster of one. Waits as long as members are missing. Throws CliError. */
+export async function fromService(values: Values, own: Found, log: Log): Promise<Found> {
+  const { 'discovery-token': token, 'discovery-endpoints': endpoints } = values
+  if (token === undefined || endpoints === undefined)
+    throw usageError('both --discovery-token and --discovery-endpoints must be set')
+  const client = clientOf(values, endpoints)
+  let logged = ''
+  try {
+    for (;;) {
+      const found = await look(client, `/_etcd/registry/${token}`, own).catch((error: unknown) => {
+        if (!(error instanceof ClientError)) throw error
+        if (PASSING.includes(error.kind)) return error.message
+        throw usageError(`--discovery-endpoints: ${error.message}`)
+      })
+      if (typeof found !== 'string') return found
+      if (found !== logged) log.info({ why: found }, 'waiting for peers from discovery service')
+      logged = found
+      await sleep(PAUSE_MS)
+    }
+  } finally {
+    client.close()
+  }
+}
+
+/** Returns the members, or why they are not known yet. */
+async function look(client: EtcdClient, prefix: string, own: Found): Promise<Found | string> {
+  const sizeKey = `${prefix}/_config/size`
+  const written = await client.get(sizeKey)
+  const size = written === null ? 0 : Number(utf8Decode(written.value))
+  if (!Number.isInteger(size) || size < 1)
+    throw usageError(`--discovery-token: expected the number of members in the key ${sizeKey}`)
+  const { kvs } = await client.range(`${prefix}/members/`, { prefix: true })
+  const members = [...kvs]
+    .sort((a, b) => a.createRevision - b.createRevision)
+    .slice(0, size)
+    .map(({ value }) => utf8Decode(value).trim())
+  const isListed = members.includes(own.cluster)
+  if (isListed && members.length === size) return { name: own.name, cluster: members.join() }
+  if (isListed) return `${members.length} of ${size} members have registered`
+  if (members.length === size)
+    throw usageError(`--discovery-token: cluster is full: its members are ${members.join()}`)
+  if (members.some((one) => one.startsWith(`${own.name}=`)))
+    throw usageError(
+      `--name: ${own.name} has registered with other URLs; each member needs its own name`,
+    )
+  const id = createHash('sha256').update(own.cluster).digest('hex').slice(0, 16)
+  await client.put(`${prefix}/members/${id}`, own.cluster)
+  return await look(client, prefix, own)
+}
+
+/** Throws ClientError. */
+function clientOf(values: Values, endpoints: readonly string[]): EtcdClient {
+  const { 'discovery-user': name, 'discovery-password': password = '' } = values
+  const {
+    'discovery-cacert': caFile,
+    'discovery-cert': certFile,
+    'discovery-key': keyFile,
+  } = values
+  const tls = {
+    ...(caFile === undefined ? {} : { caFile }),
+    ...(certFile === undefined ? {} : { certFile }),
+    ...(keyFile === undefined ? {} : { keyFile }),
+    ...(values['discovery-insecure-skip-tls-verify'] === true ? { insecureSkipVerify: true } : {}),
+  }
+  return new EtcdClient({
+    endpoints,
+    ...(Object.keys(tls).length === 0 ? {} : { tls }),
+    ...(name === undefined ? {} : { user: { name, password } }),
+  })
+}

@@ -1,0 +1,43 @@
+import { expect, it } from 'vitest'
+import { fromRecords, type Resolver } from '../../../src/cli/discovery/dns-records.js'
+
+const VALUES = { 'discovery-srv': 'Example.test.' }
+const ADDRESSES: Record<string, string[]> = {
+  'b.example.test': ['10.0.0.2'],
+  '10.0.0.2': ['10.0.0.2'],
+}
+const OWN = { host: '10.0.0.2', port: 2380 }
+
+/** A text stands for the code of an error. */
+function resolver(plain: string[] | string, secure: string[] | string = 'ENODATA'): Resolver {
+  return {
+    recordsOf: (name) => {
+      const hosts = name === '_etcd-server-ssl._tcp.example.test' ? secure : plain
+      if (typeof hosts === 'string')
+        return Promise.reject(Object.assign(new Error(), { code: hosts }))
+      return Promise.resolve(hosts.map((host) => ({ name: host, port: 2380 })))
+    },
+    addressesOf: (host) => Promise.resolve(ADDRESSES[host] ?? []),
+  }
+}
+
+it('names members after their hosts in any order, and finds this one by its address', async () => {
+  expect(
+    await fromRecords(VALUES, [OWN], resolver(['B.example.test.'], ['a.example.test'])),
+  ).toEqual({
+    name: 'b',
+    cluster: 'a=https://a.example.test:2380,b=http://b.example.test:2380',
+  })
+  const { name } = await fromRecords(VALUES, [OWN], resolver(['b.example.test', 'b.other.test']))
+  expect(name).toBe('b.example.test-2380')
+})
+
+it.each([
+  ['a resolver that fails for one name', resolver(['b.example.test'], 'ESERVFAIL'), /ESERVFAIL/],
+  ['records without this node', resolver(['a.example.test']), /expected exactly one/],
+  ['records with another scheme', resolver('ENOTFOUND', ['b.example.test']), /https:\/\/b/],
+  ['a host of another domain', resolver(['b.example.test'], ['notexample.test']), /is not in/],
+])('rejects %s', async (_, dns, message) => {
+  const values = { ...VALUES, 'peer-cert-file': 'c.crt' }
+  await expect(fromRecords(values, [OWN], dns)).rejects.toThrow(message)
+})
