@@ -23,6 +23,14 @@ const { invalidToken, userEmpty, oldRevision, notEnabled } = AUTH_ERRORS
 /** etcd's clients recognize these errors by their texts as well, since the codes are ambiguous. */
 const OUTDATED = [invalidToken.message, userEmpty.message, oldRevision.message]
 const NOT_ENABLED = notEnabled.message
+/** Failures of a login that say nothing about the user or its password. */
+const TRANSIENT: readonly Code[] = [
+  Code.UNAVAILABLE,
+  Code.DEADLINE_EXCEEDED,
+  Code.CANCELLED,
+  Code.RESOURCE_EXHAUSTED,
+  Code.INTERNAL,
+]
 
 export class Login {
   readonly #user: User
@@ -91,9 +99,10 @@ export class Login {
   async #logIn(member: LoginMember, timeoutMs: number): Promise<string> {
     try {
       this.#token = await member.authenticate(this.#user, timeoutMs)
+      this.#isRejected = false
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
-      this.#isRejected = error.code !== Code.UNAVAILABLE && error.message !== NOT_ENABLED
+      this.#isRejected = !TRANSIENT.includes(error.code) && error.message !== NOT_ENABLED
       if (error.message !== NOT_ENABLED) throw error
       this.#token = ''
     }

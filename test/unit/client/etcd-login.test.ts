@@ -82,3 +82,14 @@ test('manages users and roles', async () => {
   await root.authDisable()
   expect((await root.authStatus()).enabled).toBe(false)
 })
+
+test.each([
+  [Code.DEADLINE_EXCEEDED, true],
+  [Code.RESOURCE_EXHAUSTED, true],
+  [Code.INVALID_ARGUMENT, false],
+])('a stream logs in again unless the last login was rejected: status %i', async (code, renews) => {
+  const login = new Login({ name: 'ann', password: 'x' })
+  const member = { endpoint: 'h:1', authenticate: () => Promise.reject(new RpcError(code, 'no')) }
+  await expect(login.call(member, () => Promise.resolve())).rejects.toThrow('no')
+  expect(login.renew('etcdserver: user name is empty', member)).toBe(renews)
+})
