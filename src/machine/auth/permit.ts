@@ -51,7 +51,7 @@ export function permitRange(
   return allows(rights, access, range) ? null : AUTH_ERRORS.denied
 }
 
-function needsRoot(command: Command): boolean {
+export function needsRoot(command: Command): boolean {
   switch (command.type) {
     case 'Compact':
     case 'Auth':

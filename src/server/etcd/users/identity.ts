@@ -7,6 +7,7 @@ import type { X509Certificate } from 'node:crypto'
 import type { Features } from '../../../consensus/features.js'
 import { type Caller, callerOfKey, encodeCall, type User } from '../../../machine/auth/caller.js'
 import { AUTH_ERRORS } from '../../../machine/auth/errors.js'
+import { needsRoot } from '../../../machine/auth/permit.js'
 import { ROOT } from '../../../machine/auth/rights.js'
 import { type Command, CommandTag } from '../../../machine/kv/commands.js'
 import type { KvError } from '../../../machine/kv/errors.js'
@@ -15,7 +16,7 @@ import type { KeyRange } from '../../../machine/kv/store.js'
 import { Code, RpcError } from '../../../rpc/status.js'
 import type { CallContext } from '../../../rpc/types.js'
 import type { EtcdBackend } from '../backend.js'
-import { authError } from '../errors.js'
+import { authError, etcdError } from '../errors.js'
 import type { Jwts } from './jwts.js'
 import { digestOf, indexOf, newSecret, type SimpleTokens } from './simple-tokens.js'
 
@@ -159,7 +160,26 @@ export class Identity {
   }
 
   /** Returns the caller, who may send the command. Throws RpcError otherwise. */
-  admit(call: CallerProof, command: Command): Promise<Caller | null> {
+  async admit(call: CallerProof, command: Command): Promise<Caller | null> {
+    if (needsRoot(command)) await this.confirmToken(call)
+    return await this.#admitAs(call, command)
+  }
+
+  /**
+   * Resolves when this member knows whether a simple token has ended. Throws RpcError if it cannot
+   * find out. No log entry checks such a token again for root:
+   * 1. A member stops receiving from the leader.
+   * 2. Root's password is changed, because its token was stolen.
+   * 3. The member still accepts the token, and forwards a command that adds a user.
+   */
+  async confirmToken(call: CallerProof): Promise<void> {
+    const { backend, jwts, ownKey } = this.#parts
+    if (jwts !== undefined || ownKey !== undefined || tokenOf(call) === null) return
+    const outcome = await backend.read(backend.commandTimeoutMs)
+    if (outcome.type !== 'Ready') throw etcdError(outcome)
+  }
+
+  #admitAs(call: CallerProof, command: Command): Promise<Caller | null> {
     return this.#admit(
       () => this.callerOf(call),
       (caller) => this.#parts.machine.permit(caller, command),
@@ -182,7 +202,7 @@ export class Identity {
     if (ownKey !== undefined && tokens.userOf(tokenOf(call) ?? '') === ROOT) return
     // No log entry checks the token again, and another member may have ended it.
     if (this.#parts.jwts !== undefined) await this.#catchUp()
-    await this.admit(call, FOR_ROOT)
+    await this.#admitAs(call, FOR_ROOT)
   }
 
   /**
