@@ -112,6 +112,12 @@ export function decide(f: Formation): FormationDecision {
     return adopt(f, members, by)
   }
   const listed = (id: NodeId) => f.changed?.find((one) => one.id === id)?.uid
+  const formedWith = listed(f.self.id) || f.self.uid
+  // It would otherwise wait for initial members that are long gone.
+  if (formedWith !== f.self.uid) {
+    const by = [...f.heard].filter(([, { state }]) => state.members === f.changed)
+    return { type: 'Refuse', by: by.map(([id]) => id), formedWith }
+  }
   // The leader knows whether this directory is the member's. A second cluster must not form.
   if (f.changed !== null && (f.majority !== null || listed(f.self.id) === ''))
     return late(

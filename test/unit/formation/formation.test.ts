@@ -65,6 +65,13 @@ describe('formation', () => {
     })
   })
 
+  it('refuses a wiped data directory after the members have changed', () => {
+    const members = ['7@2', 'n1', 'n2'].map((id) => ({ id, uid: `${id}-uid` }))
+    const told = (f: Formation) => onHello(f, { id: 'n1', uid: 'n1-uid' }, formed(members))
+    expect(told(start('n2', 'new'))).toEqual({ type: 'Refuse', by: ['n1'], formedWith: 'n2-uid' })
+    expect(told(start('n2')).type).toBe('Wait')
+  })
+
   it('does not complete with a wiped member because another one has formed since', () => {
     const [a, b1, c] = IDS.map((id) => start(id)) as [Formation, Formation, Formation]
     hello(a, c) // before A knows any other member
@@ -94,12 +101,11 @@ describe('formation', () => {
     ['another', ['n1', 'n2', 'n4']],
     ['one twice', ['n1', 'n2', 'n2']],
     ['none', []],
-  ])('ignores a list of members that has %s', (_, ids) => {
-    for (const uid of ['n1-uid', 'another']) {
-      const list = formed(ids.map((id) => ({ id, uid: `${id}-uid` })))
-      const decision = onHello(start('n1', uid), { id: 'n2', uid: 'n2-uid' }, list)
-      expect(decision).toEqual({ type: 'Wait', missing: ['n3'] })
-    }
+  ])('does not form with a list of members that has %s', (_, ids) => {
+    const list = formed(ids.map((id) => ({ id, uid: `${id}-uid` })))
+    const told = (uid: string) => onHello(start('n1', uid), { id: 'n2', uid: 'n2-uid' }, list)
+    expect(told('n1-uid')).toEqual({ type: 'Wait', missing: ['n3'] })
+    expect(told('another').type).toBe(ids.length === 0 ? 'Wait' : 'Refuse')
   })
 
   it('accepts no list from a directory that is not in it', () => {
