@@ -1,10 +1,17 @@
-// Which share of a node's own lines do simulated runs load? Follows the imports of the compiled modules, so types do not
+// Which share of a node's own lines do simulated runs use and use? Follows the imports of the compiled modules, so types do not
 // count, from the start of a node and from the simulator. Generated code is left out. `--missing` lists the rest by folder.
 import { readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 
 /** It only rises. */
-const PERCENT_MIN = 49.5
+const PERCENT_MIN = 80
+/** A whole node loads these, but no run uses them: the real machine, TLS, and all that is served over HTTP/1.1. */
+const UNUSED = [
+  /^rpc\/(tls\/|http\/|port$|socket-stream$)/,
+  /^server\/(dashboard\/(?!recent)|http\/pages|fault-service|etcd\/(shut|auto-compaction|users\/bcrypt))/,
+  /^node\/(disk$|host|file-system|small-file|directory-lock|tls|self-signed|http|dashboard|force-new-cluster|byzantine-)/,
+  /^crypto\/(certificate|private-file)/,
+]
 
 const root = resolve(import.meta.dirname, '..')
 
@@ -24,7 +31,10 @@ const linesOf = (module) =>
 const sum = (modules) => modules.reduce((lines, module) => lines + linesOf(module), 0)
 
 const ofNode = loadedBy('node/start-node')
-const simulated = new Set(loadedBy('sim/index'))
+const simulated = new Set([
+  ...loadedBy('sim/index'),
+  ...loadedBy('node-sim/run').filter((module) => !UNUSED.some((one) => one.test(module))),
+])
 const missing = ofNode.filter((module) => !simulated.has(module))
 const [all, loaded] = [sum(ofNode), sum(ofNode) - sum(missing)]
 const percent = (100 * loaded) / all

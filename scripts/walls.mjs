@@ -42,6 +42,7 @@ const FLOORS = [
   ['node/directory-lock.ts', 7.65],
   ['node/disk.ts', 7.7],
   ['node', 8],
+  ['node-sim', 8.5],
   ['gateway', 8.5],
   ['restore', 8.5],
   ['cli', 9],

@@ -30,6 +30,8 @@ export interface Job {
   readonly smallLimits?: boolean
   /** Members change during the run, whatever the seed draws. */
   readonly memberChanges?: boolean
+  /** Whole nodes and their clients run, which `src/node-sim` does and a browser cannot. */
+  readonly wholeNodes?: boolean
 }
 
 /** For a single run, as the state machine's checks keep data of it. */

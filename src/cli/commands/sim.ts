@@ -5,6 +5,8 @@
 
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { NODE_MARKS, RAFT_NODE_MARKS } from '../../node-sim/marks.js'
+import { NODE_FAULTS } from '../../node-sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
 import { EXIT, usageError } from '../errors.js'
@@ -20,6 +22,7 @@ import {
   parseProtocol,
   parseSeeds,
   runJob,
+  runWholeNodes,
 } from '../sim/job.js'
 import { runPool } from '../sim/pool.js'
 import { simProgress } from '../sim/progress.js'
@@ -44,6 +47,7 @@ export interface SimFlags {
   readonly liars?: string
   readonly smallLimits?: boolean
   readonly memberChanges?: boolean
+  readonly wholeNodes?: boolean
   readonly jobs?: number
   readonly trace?: boolean
   readonly open?: boolean
@@ -68,11 +72,14 @@ interface Plan {
 }
 
 export async function sim(flags: SimFlags): Promise<number> {
+  const isWhole = flags.wholeNodes === true
+  if (isWhole) requireFlagsOfWholeNodes(flags)
   if (flags.shrink === true || flags.recipe !== undefined || flags.diagram !== undefined)
     return (await import('../sim/small.js')).small(flags)
   const plan = planned(flags)
   if (flags.open === true) return (await import('../sim/open.js')).openJob(plan.job(plan.first))
-  const summary = newSummary(plan.protocol)
+  const marks = plan.protocol === 'raft' ? RAFT_NODE_MARKS : NODE_MARKS
+  const summary = newSummary(plan.protocol, isWhole ? marks : undefined)
   const { nodes, faults, liars, smallLimits, memberChanges } = flags
   const changed = [nodes, faults, liars, smallLimits, memberChanges].some(
     (flag) => flag !== undefined,
@@ -90,7 +97,7 @@ export async function sim(flags: SimFlags): Promise<number> {
       for (const line of failureLines(report, flags)) print(line)
   }
   try {
-    if (flags.trace === true || flags.history !== undefined) runHere(plan, flags, onReport)
+    if (flags.trace === true || flags.history !== undefined) await runHere(plan, flags, onReport)
     else await runElsewhere(plan, flags, { onReport, onEnd: () => progress?.ended() })
   } finally {
     progress?.stop()
@@ -101,13 +108,48 @@ export async function sim(flags: SimFlags): Promise<number> {
   else {
     // The playground shows the same behind the same run.
     if (count === 1) print(`trace hash ${traceHash}`)
-    for (const line of summaryLines(nameOf(plan), summary)) print(line)
+    for (const line of summaryLines(nameOf(plan, isWhole), summary)) print(line)
   }
   return isGood(summary) ? EXIT.ok : EXIT.generic
 }
 
-function nameOf({ protocol, machine }: Plan): string {
+function nameOf({ protocol, machine }: Plan, isWhole: boolean): string {
+  if (isWhole) return `sim-${protocol}-whole-nodes`
   return machine === 'ledger' ? `sim-${protocol}` : `sim-${protocol}-${machine}`
+}
+
+/** How long faults strike whole nodes, whose steps cost more. */
+const WHOLE_NODES_FOR = { raft: '15s', pbft: '8s' } as const
+
+/** Throws CliError. */
+function requireFlagsOfWholeNodes(flags: SimFlags): void {
+  const { machine, liars, smallLimits, memberChanges, open, history, shrink, recipe, diagram } =
+    flags
+  const others = {
+    machine,
+    liars,
+    smallLimits,
+    memberChanges,
+    open,
+    history,
+    shrink,
+    recipe,
+    diagram,
+  }
+  const [name] = Object.entries(others).find(([, value]) => value !== undefined) ?? []
+  if (name === undefined) return
+  const flag = name.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`)
+  throw usageError(`--whole-nodes: not together with --${flag}`)
+}
+
+/** Throws CliError. */
+function parseNodeFaults(text: string): string[] {
+  const kinds = text === 'none' ? [] : text.split(',').map((kind) => kind.trim())
+  const unknown = kinds.find((kind) => !NODE_FAULTS.some((known) => known === kind))
+  if (unknown === undefined) return kinds
+  throw usageError(
+    `--faults: ${JSON.stringify(unknown)} does not strike whole nodes; expected none, or some of ${NODE_FAULTS.join()}`,
+  )
 }
 
 function planned(flags: SimFlags): Plan {
@@ -116,10 +158,17 @@ function planned(flags: SimFlags): Plan {
   if (flags.history !== undefined && machine !== 'ledger')
     throw usageError("--history: only of the simulator's own machine, without --machine")
   const { first, last } = parseSeeds(flags.seed ?? flags.seeds)
-  const faults = flags.faults === undefined ? null : parseFaults(flags.faults, protocol)
+  const wholeNodes = flags.wholeNodes === true
+  const faults =
+    flags.faults === undefined
+      ? null
+      : (wholeNodes ? parseNodeFaults : parseFaults)(flags.faults, protocol)
   const nodes = flags.nodes ?? NODES_HERE_MAX
   const liars = flags.liars === undefined ? null : parseLiars(flags.liars, protocol, nodes)
-  const forMs = parseFor(flags.for, protocol)
+  const forMs = parseFor(
+    flags.for ?? (wholeNodes ? WHOLE_NODES_FOR[protocol] : undefined),
+    protocol,
+  )
   if (flags.history !== undefined && first !== last)
     throw usageError('--history: expected one seed, as --seed 42')
   if (flags.history !== undefined && flags.doublecheck === true)
@@ -143,12 +192,13 @@ function planned(flags: SimFlags): Plan {
       liars,
       smallLimits: flags.smallLimits === true,
       memberChanges: flags.memberChanges === true,
+      ...(wholeNodes ? { wholeNodes } : {}),
     }),
   }
 }
 
 /** Runs in this process, as traces and histories are not sent between processes. */
-function runHere(plan: Plan, flags: SimFlags, onReport: OnReport): void {
+async function runHere(plan: Plan, flags: SimFlags, onReport: OnReport): Promise<void> {
   const { history } = flags
   const watch = {
     ...(flags.trace === true ? { trace: print } : {}),
@@ -159,7 +209,8 @@ function runHere(plan: Plan, flags: SimFlags, onReport: OnReport): void {
             writeFileSync(history, `${historyLines(operations).join('\n')}\n`),
         }),
   }
-  for (let seed = plan.first; seed <= plan.last; seed++) onReport(runJob(plan.job(seed), watch))
+  const run = flags.wholeNodes === true ? runWholeNodes : runJob
+  for (const job of jobs(plan)) onReport(await run(job, watch))
 }
 
 async function runElsewhere(
@@ -188,7 +239,7 @@ function asJson(summary: Summary, { first, last }: Plan, flags: SimFlags): objec
     failed: summary.failed.map((report) => ({
       ...report,
       replay: replayLine(report, flags),
-      open: openLine(report, flags),
+      ...(flags.wholeNodes === true ? {} : { open: openLine(report, flags) }),
     })),
     skipped: summary.voided,
     undecided: summary.undecided,
@@ -210,7 +261,7 @@ function failureLines(report: SeedReport, flags: SimFlags): string[] {
   return [
     `seed ${report.seed} failed at ${where}: ${failure.invariant}: ${failure.message}`,
     `replay: ${replayLine(report, flags)}`,
-    `watch: ${openLine(report, flags)}`,
+    ...(flags.wholeNodes === true ? [] : [`watch: ${openLine(report, flags)}`]),
   ]
 }
 
@@ -233,7 +284,8 @@ function seedLine({ seed }: SeedReport, flags: SimFlags): string {
   const liars = flags.liars === undefined ? '' : ` --liars ${flags.liars}`
   const limits = flags.smallLimits === true ? ' --small-limits' : ''
   const members = flags.memberChanges === true ? ' --member-changes' : ''
-  return `quorate sim --protocol ${flags.protocol}${machine} --seed ${seed}${nodes}${forMs}${faults}${liars}${limits}${members}`
+  const whole = flags.wholeNodes === true ? ' --whole-nodes' : ''
+  return `quorate sim --protocol ${flags.protocol}${whole}${machine} --seed ${seed}${nodes}${forMs}${faults}${liars}${limits}${members}`
 }
 
 function* jobs({ first, last, job }: Plan): Generator<Job> {

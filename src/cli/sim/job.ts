@@ -34,6 +34,12 @@ export function runJob(job: Job, watch: Watch = {}): SeedReport {
   return simProtocols[job.protocol].runSeed({ ...runOptionsOf(job), ...watch })
 }
 
+/** Loaded when it is needed, as it brings a whole node along. */
+export async function runWholeNodes(job: Job, watch: Watch = {}): Promise<SeedReport> {
+  const { runNodes } = await import('../../node-sim/run.js')
+  return await runNodes({ ...job, ...watch })
+}
+
 function numberOf(id: NodeId): number {
   return Number(id.slice(1))
 }

@@ -8,7 +8,8 @@ const MARKS_JUDGED_FROM_SEEDS = 1_000
 const MS_PER_HOUR = 3_600_000
 
 export interface Summary {
-  readonly protocol: SimProtocolName
+  /** The situations that a long run has to reach. */
+  readonly wanted: readonly string[]
   passed: number
   failed: SeedReport[]
   /** Seeds in which too little happened to prove anything. */
@@ -26,9 +27,12 @@ export interface Summary {
   readonly marks: Map<string, number>
 }
 
-export function newSummary(protocol: SimProtocolName = 'raft'): Summary {
+export function newSummary(
+  protocol: SimProtocolName = 'raft',
+  marks: object = simProtocols[protocol].marks,
+): Summary {
   return {
-    protocol,
+    wanted: Object.keys(marks),
     passed: 0,
     failed: [],
     voided: 0,
@@ -77,8 +81,7 @@ export function idleKinds(summary: Summary): string[] {
 }
 
 export function unreachedMarks(summary: Summary): string[] {
-  const { marks } = simProtocols[summary.protocol]
-  return Object.keys(marks).filter((mark) => !summary.marks.has(mark))
+  return summary.wanted.filter((mark) => !summary.marks.has(mark))
 }
 
 /** A long run without flags must have reached every mark. */

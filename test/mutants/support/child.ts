@@ -54,7 +54,20 @@ const blind = new Proxy({}, { get: (_, key) => (key === 'marks' ? new Map() : ()
  */
 const seenFromOutside = (sim: object) => ({ ...sim, newChecker: () => blind })
 
-process.on('message', ({ protocol: world, seed, faultFree }: Ask) => {
+/** How long faults strike whole nodes, as in `quorate sim --whole-nodes`. */
+const NODES_MS = 15_000
+
+async function runWholeNodes({ seed, faultFree }: Ask): Promise<void> {
+  const path = pathToFileURL(`${root}/dist/node-sim/run.js`).href
+  const { runNodes } = (await import(path)) as { runNodes(options: object): Promise<Report> }
+  const faults = faultFree ? [] : null
+  const { verdict, failure } = await runNodes({ seed, protocol: 'raft', forMs: NODES_MS, faults })
+  process.send?.({ seed, verdict, failure })
+}
+
+process.on('message', (ask: Ask) => {
+  const { protocol: world, seed, faultFree } = ask
+  if (world === 'raft-nodes') return void runWholeNodes(ask)
   const protocol = world.startsWith('pbft') ? 'pbft' : 'raft'
   const whole = protocol === 'pbft' ? pbftSim : raftSim
   const etcd = world.startsWith('raft-etcd')

@@ -6,6 +6,8 @@ import { type Baseline, type Outcome, Trial } from './trial.js'
 
 /** Tried if the recorded seed does not catch the mutant any more. */
 const FIRST_SEEDS = 30
+/** With whole nodes, any change of a message gives each seed another history. */
+const FIRST_SEEDS_OF_NODES = 200
 const FAULT_FREE_SEEDS = 20
 /** Far above what a search reaches, and the largest valid seed. */
 const FRESH_MIN = 1_000_000
@@ -55,7 +57,8 @@ async function killerOf(
   trial: Trial,
   { seed: recorded, protocol }: { readonly seed: number; readonly protocol: Mutant['protocol'] },
 ): Promise<{ readonly seed: number; readonly check: string } | null> {
-  const others = Array.from({ length: FIRST_SEEDS }, (_, i) => i + 1)
+  const length = protocol === 'raft-nodes' ? FIRST_SEEDS_OF_NODES : FIRST_SEEDS
+  const others = Array.from({ length }, (_, i) => i + 1)
   for (const seed of [recorded, ...others.filter((other) => other !== recorded)]) {
     const outcome = await trial.run({ seed, faultFree: false })
     if (outcome.type === 'caught' && (await baseline.passes(seed, protocol)))

@@ -5,7 +5,11 @@
 type World = 'raft' | 'pbft' | 'raft-etcd' | 'raft-members' | 'pbft-members'
 
 /** `-small`: with small limits, as `quorate sim --small-limits` draws them. */
-export type SimProtocolName = World | `${World}-small`
+export type SimProtocolName =
+  | World
+  | `${World}-small`
+  /** Whole nodes with their clients, as `quorate sim --whole-nodes` runs them. */
+  | 'raft-nodes'
 
 export interface NamedTest {
   /** A path below test/unit. */

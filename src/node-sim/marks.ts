@@ -1,0 +1,33 @@
+/** Situations that many seeds together have to reach. Otherwise a check has nothing to look at. */
+export const NODE_MARKS = {
+  'watch-resumed': 'a watch has lost its stream and gone on on another',
+  compacted: 'the history was compacted',
+  'lease-expired': 'the key of a lease that nobody renewed was deleted',
+  'lease-lost': 'a client could not renew its lease in time',
+  'lock-held': 'a client held a lock',
+  'lock-waited': 'a client asked for a lock that another held',
+  elected: 'a client won an election',
+  'backup-saved': 'a client received a whole backup',
+  'write-timed-out': 'a member answered a write at its deadline',
+  'connection-held': 'a member let a client wait until it could serve it',
+} as const
+
+export const RAFT_NODE_MARKS = {
+  ...NODE_MARKS,
+  'token-ended': 'a token was rejected after the password had changed',
+  'right-denied': "a user was denied another's keys",
+  'session-denied': "a user was denied another's session",
+  'stranger-denied': 'a caller without the secret was denied a change of the members',
+  'no-space': 'a write was rejected for the quota',
+  'slowed-down': 'a write waited for a snapshot',
+  'member-added': 'a member has joined',
+  'member-promoted': 'a learner became a voter',
+  'member-removed': 'a member was removed',
+  'member-replaced': 'a member took the place of a lost one',
+  'token-needed': 'a node without the join token was refused',
+  'wiped-refused': 'a member with an empty disk was refused',
+  'copy-refused': 'an old copy of a data directory was refused',
+  'lost-end-refused': 'a member whose log had lost its end was refused',
+} as const
+
+export type NodeMark = keyof typeof RAFT_NODE_MARKS

@@ -1,0 +1,25 @@
+/** Runs replace the timers of their thread, so they have processes of their own here. */
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { expect, test } from 'vitest'
+
+const sim = (...flags: string[]) =>
+  promisify(execFile)(process.execPath, ['bin/quorate.js', 'sim', '--whole-nodes', ...flags])
+
+test.each(['raft', 'pbft'])('a seed gives the same run in two processes: %s', async (protocol) => {
+  const flags = ['--protocol', protocol, '--seed', '7', '--for', '1s', '--doublecheck', '--json']
+  const summary = JSON.parse((await sim(...flags)).stdout)
+  expect(summary).toMatchObject({ passed: 1, failed: [] })
+  expect(summary.operations.ok).toBeGreaterThan(0)
+})
+
+test.each([
+  [['--machine', 'etcd'], 'not together with --machine'],
+  [['--small-limits'], 'not together with --small-limits'],
+  [['--faults', 'bit-rot'], '"bit-rot" does not strike whole nodes'],
+])('rejects %j', async (flags, message) => {
+  await expect(sim(...flags)).rejects.toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(message),
+  })
+})
