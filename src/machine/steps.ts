@@ -12,6 +12,17 @@ export function finish<T>(steps: Steps<T>): T {
   }
 }
 
+/** Does the first step at once, and has `soon` run each further one. */
+export function inTurns<T>(
+  steps: Steps<T>,
+  soon: (task: () => void) => void,
+  done: (result: T) => void,
+): void {
+  const { done: isOver, value } = steps.next()
+  if (isOver === true) done(value)
+  else soon(() => inTurns(steps, soon, done))
+}
+
 /** Copies at once. More takes a step for each part. */
 const COPY_BYTES = 8 * 1024 * 1024
 

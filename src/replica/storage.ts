@@ -1,6 +1,8 @@
 /** Opens and closes what a replica keeps in its directory: the log, the commit mark and the snapshots. */
+
 import type { Hasher } from '../base/sha256.js'
 import type { Member, Self } from '../consensus/contract.js'
+import { inTurns, type Steps } from '../machine/steps.js'
 import { type Hashing, TreeHasher } from '../state-transfer/tree.js'
 import type { Done, FileSystem } from '../wal/file-system.js'
 import { type Opened, openWal } from '../wal/open.js'
@@ -8,6 +10,7 @@ import type { Damage } from '../wal/recovery.js'
 import { describe, type WalError } from '../wal/refusal.js'
 import type { Identity } from '../wal/segment-header.js'
 import { SnapshotStore, type SnapshotStoreOptions } from '../wal/snapshot-store.js'
+import { STEP_BYTES } from '../wal/survey.js'
 import type { Wal } from '../wal/wal.js'
 import { CommitFile } from './commit-file.js'
 import { EndingDisk } from './ending-disk.js'
@@ -64,7 +67,13 @@ export function openStorage<M extends { readonly type: string }, R>(
 ): void {
   const { disk, logDisk = disk, directory, identity, segmentBytes, newHasher, isAlone } = setup
   const { clock, log, events } = around
-  const options = { identity, segmentBytes, newHasher, onFailure: walFailure(around) }
+  const options = {
+    identity,
+    segmentBytes,
+    newHasher,
+    soon: clock.soon,
+    onFailure: walFailure(around),
+  }
   openWal(logDisk, `${directory}/${WAL_FOLDER}`, options, (error, opened) => {
     if (opened === null) return done(walError(error, isAlone))
     const { wal, cut, damage } = opened
@@ -74,21 +83,22 @@ export function openStorage<M extends { readonly type: string }, R>(
     }
     // The log may already be preparing its next segment.
     const giveUp = (reason: NodeError): void => wal.close(() => done(reason))
-    const records = decode(opened, consensus)
-    if (records instanceof NodeError) return giveUp(records)
-    const place = { path: `${directory}/${COMMIT_FILE}`, start: setup.start }
-    CommitFile.open(disk, place, events, (commitFile) => {
-      if (commitFile instanceof NodeError) return giveUp(commitFile)
-      const snapshotDisk = new EndingDisk(disk, clock)
-      openSnapshots(
-        { ...setup, disk: snapshotDisk },
-        consensus.parts,
-        clock,
-        (failed, snapshots) =>
-          snapshots === null
-            ? commitFile.close(() => giveUp(diskFailed(String(failed?.message))))
-            : done({ wal, commitFile, snapshots, snapshotDisk, records, damage, isAlone }),
-      )
+    inTurns(decode(opened, consensus), clock.soon, (records) => {
+      if (records instanceof NodeError) return giveUp(records)
+      const place = { path: `${directory}/${COMMIT_FILE}`, start: setup.start }
+      CommitFile.open(disk, place, events, (commitFile) => {
+        if (commitFile instanceof NodeError) return giveUp(commitFile)
+        const snapshotDisk = new EndingDisk(disk, clock)
+        openSnapshots(
+          { ...setup, disk: snapshotDisk },
+          consensus.parts,
+          clock,
+          (failed, snapshots) =>
+            snapshots === null
+              ? commitFile.close(() => giveUp(diskFailed(String(failed?.message))))
+              : done({ wal, commitFile, snapshots, snapshotDisk, records, damage, isAlone }),
+        )
+      })
     })
   })
 }
@@ -104,11 +114,12 @@ function walError(error: WalError | null, isAlone: boolean): NodeError {
   return (error?.refusal.code === 'WAL_IO' ? diskFailed : dataRefused)(String(error?.message))
 }
 
-function decode<M extends { readonly type: string }, R>(
+function* decode<M extends { readonly type: string }, R>(
   opened: Opened,
   { protocol }: Consensus<M, R>,
-): R[] | NodeError {
+): Steps<R[] | NodeError> {
   const records: R[] = []
+  let bytes = 0
   for (const item of opened.records) {
     if (item.kind === 'lost') {
       const lost = protocol.lost(item.shape)
@@ -123,6 +134,10 @@ function decode<M extends { readonly type: string }, R>(
         `${file} at byte ${offset}: an intact record that this version does not know; start the version that wrote it`,
       )
     records.push(...decoded)
+    bytes += payload.length
+    if (bytes < STEP_BYTES) continue
+    bytes = 0
+    yield
   }
   return records
 }

@@ -1,6 +1,8 @@
 /** Reads a log without changing it, for `quorate wal dump` and `quorate wal verify`. */
+
 import { present } from '../base/assert.js'
 import type { Hasher } from '../base/sha256.js'
+import { finish } from '../machine/steps.js'
 import type { Done, FileSystem } from './file-system.js'
 import { heal } from './heal.js'
 import { readSegments } from './open.js'
@@ -39,7 +41,7 @@ export function inspectWal(
     }
     let result: { readonly refusal: WalError | null; readonly inspection: Inspection }
     try {
-      const surveyed = survey(files, { identity, newHasher })
+      const surveyed = finish(survey(files, { identity, newHasher }))
       const healed = heal(surveyed)
       const inspection = { recovered: recovered(surveyed, healed), identity }
       result = { refusal: healed.refusal, inspection }

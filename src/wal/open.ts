@@ -1,6 +1,8 @@
 /** Opens a log: reads all of it, removes a torn tail and syncs the rest; or begins a new log. */
 import { present } from '../base/assert.js'
 import { concat, EMPTY } from '../base/bytes.js'
+import type { Hasher } from '../base/sha256.js'
+import { inTurns, type Steps } from '../machine/steps.js'
 import type { Cut } from './damage.js'
 import {
   type Done,
@@ -17,12 +19,13 @@ import {
   type Lost,
   type Recovered,
   type RecoveredRecord,
-  recover,
+  recoverInSteps,
   type SegmentFile,
 } from './recovery.js'
 import { ioError, WalError } from './refusal.js'
 import { FORMAT_VERSION, SEGMENT_HEADER_BYTES, saltOf } from './segment-header.js'
 import { adoptSpare, createSpare, SPARE_NAME, segmentName, segmentNumber } from './segments.js'
+import { hashInSteps } from './survey.js'
 import { Wal, type WalOptions } from './wal.js'
 
 export interface Opened {
@@ -49,11 +52,10 @@ export function openWal(fs: FileSystem, dir: string, options: WalOptions, done: 
       readSegments(fs, dir, (unread, files) => {
         if (unread !== null || files === null) return failed(present(unread))
         if (files.length === 0) return beginLog(fs, dir, options, done)
-        const { identity, newHasher } = options
-        const { segmentBytes } = options
-        const recovered = attempt(() => recover(files, { identity, newHasher, segmentBytes }))
-        if (recovered instanceof WalError) return done(recovered, null)
-        goOn(fs, dir, options, { files, recovered }, done)
+        const { soon = (task) => task() } = options
+        inTurns(verify(files, options), soon, (found) =>
+          found instanceof WalError ? done(found, null) : goOn(fs, dir, options, found, done),
+        )
       })
     })
   })
@@ -133,6 +135,22 @@ function beginLog(fs: FileSystem, dir: string, options: WalOptions, done: OpenDo
 interface OpenedLog {
   readonly files: readonly SegmentFile[]
   readonly recovered: Recovered
+  /** Has the used part of the last segment. */
+  readonly hasher: Hasher
+}
+
+function* verify(files: readonly SegmentFile[], options: WalOptions): Steps<OpenedLog | WalError> {
+  const { identity, newHasher, segmentBytes } = options
+  try {
+    const recovered = yield* recoverInSteps(files, { identity, newHasher, segmentBytes })
+    const hasher = newHasher()
+    const { end } = present(recovered.segments.at(-1))
+    yield* hashInSteps(hasher, present(files.at(-1)).bytes.subarray(0, end))
+    return { files, recovered, hasher }
+  } catch (error) {
+    if (error instanceof WalError) return error
+    throw error
+  }
 }
 
 /**
@@ -146,7 +164,7 @@ function goOn(
   found: OpenedLog,
   done: OpenDone,
 ): void {
-  const { recovered, files } = found
+  const { recovered, files, hasher } = found
   const last = present(recovered.segments.at(-1))
   const bytes = present(files.at(-1)).bytes
   fs.open(`${dir}/${last.name}`, 'existing', (error, file) => {
@@ -159,8 +177,6 @@ function goOn(
         if (unsynced !== null) return failed(unsynced)
         dropSpare(fs, dir, (undropped) => {
           if (undropped !== null) return failed(undropped)
-          const hasher = options.newHasher()
-          hasher.update(bytes.subarray(0, last.end))
           hasher.update(closing.bytes)
           const wal = new Wal(fs, dir, options, {
             file,
@@ -264,13 +280,4 @@ function dropSpare(fs: FileSystem, dir: string, done: Done<void>): void {
     if (error !== null && error.code !== 'ENOENT') return done(error, null)
     fs.syncDirectory(dir, done)
   })
-}
-
-function attempt<T>(act: () => T): T | WalError {
-  try {
-    return act()
-  } catch (error) {
-    if (error instanceof WalError) return error
-    throw error
-  }
 }

@@ -4,6 +4,7 @@
  */
 import { EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
+import { finish, type Steps } from '../machine/steps.js'
 import type { Cut } from './damage.js'
 import type { SegmentFile } from './headers.js'
 import { type Damage, type Healed, heal, isShape, type Lost } from './heal.js'
@@ -52,7 +53,14 @@ export interface RecoverOptions {
 
 /** Reads all segments, given in the order of their numbers. */
 export function recover(files: readonly SegmentFile[], options: RecoverOptions): Recovered {
-  const surveyed = survey(files, options)
+  return finish(recoverInSteps(files, options))
+}
+
+export function* recoverInSteps(
+  files: readonly SegmentFile[],
+  options: RecoverOptions,
+): Steps<Recovered> {
+  const surveyed = yield* survey(files, options)
   const healed = heal(surveyed)
   if (healed.refusal !== null) throw healed.refusal
   return recovered(surveyed, healed)

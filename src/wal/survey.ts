@@ -5,6 +5,7 @@
  */
 import { equalBytes } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
+import type { Steps } from '../machine/steps.js'
 import { type Cut, damaged, intactAfter, judgeTail, type Stretch, usedBytes } from './damage.js'
 import { type Headed, type HeaderOptions, readHeaders, type SegmentFile } from './headers.js'
 import {
@@ -82,8 +83,11 @@ export interface SurveyOptions extends HeaderOptions {
   readonly newHasher: () => Hasher
 }
 
+/** How much of a segment is verified in one step. */
+export const STEP_BYTES: number = 2 * 1024 * 1024
+
 /** Throws WalError if this node cannot read the log. */
-export function survey(files: readonly SegmentFile[], options: SurveyOptions): Survey {
+export function* survey(files: readonly SegmentFile[], options: SurveyOptions): Steps<Survey> {
   const { headed, identity } = readHeaders(files, options)
   const surveyor = new Surveyor(identity === null ? 0 : saltOf(identity))
   const segments: SurveyedSegment[] = []
@@ -95,8 +99,8 @@ export function survey(files: readonly SegmentFile[], options: SurveyOptions): S
     const follows = next?.file.number === one.file.number + 1 ? next : null
     const isLast = next === null
     const breaks = surveyor.breaks
-    const hashed = follows?.header ? hashMatches(one, follows, options.newHasher) : null
-    const end = surveyor.scan(i, one, { next: follows, isLast, isOther: hashed === false })
+    const hashed = follows?.header ? yield* hashMatches(one, follows, options.newHasher) : null
+    const end = yield* surveyor.scan(i, one, { next: follows, isLast, isOther: hashed === false })
     const { number, name } = one.file
     const hasBreak = surveyor.breaks > breaks
     if (hashed === false && !hasBreak && one.error === null)
@@ -114,11 +118,18 @@ export function survey(files: readonly SegmentFile[], options: SurveyOptions): S
  * Detects changes that the records' checksums do not cover: in padding and trailers, or another
  * complete segment in this place.
  */
-function hashMatches(one: Headed, next: Headed, newHasher: () => Hasher): boolean {
+function* hashMatches(one: Headed, next: Headed, newHasher: () => Hasher): Steps<boolean> {
   if (next.header === null) return false
   const hasher = newHasher()
-  hasher.update(one.file.bytes.subarray(0, next.header.previousEnd))
+  yield* hashInSteps(hasher, one.file.bytes.subarray(0, next.header.previousEnd))
   return equalBytes(hasher.digest(), next.header.previousHash)
+}
+
+export function* hashInSteps(hasher: Hasher, bytes: Uint8Array): Steps<void> {
+  for (let at = 0; at < bytes.length; at += STEP_BYTES) {
+    if (at > 0) yield
+    hasher.update(bytes.subarray(at, at + STEP_BYTES))
+  }
 }
 
 interface Neighbours {
@@ -151,7 +162,7 @@ class Surveyor {
   }
 
   /** Returns where the used part ends. */
-  scan(segment: number, headed: Headed, { next, isLast, isOther }: Neighbours): number {
+  *scan(segment: number, headed: Headed, { next, isLast, isOther }: Neighbours): Steps<number> {
     const { file, error, capacity } = headed
     this.#lastKind = null
     const known = next?.header?.previousEnd ?? null
@@ -167,7 +178,7 @@ class Surveyor {
       return bytes.length
     }
     const at = { segment, file, bytes, isTail: isLast && !isShort, isBounded: known !== null }
-    const end = this.#records(at)
+    const end = yield* this.#records(at)
     if (error === null) return end
     const isWhole = known !== null ? end === known : this.#lastKind === 'seal'
     const hasRecords = this.parts.some((part) => part.type === 'run' && part.segment === segment)
@@ -195,14 +206,14 @@ class Surveyor {
     return false
   }
 
-  #records(at: {
+  *#records(at: {
     readonly segment: number
     readonly file: SegmentFile
     readonly bytes: Uint8Array
     readonly isTail: boolean
     /** Whether records must fill all of the bytes. */
     readonly isBounded: boolean
-  }): number {
+  }): Steps<number> {
     const { segment, file, bytes, isTail, isBounded } = at
     const { name, number } = file
     let offset = SEGMENT_HEADER_BYTES
@@ -235,6 +246,7 @@ class Surveyor {
       }
       this.#take(segment, name, { offset, found, payload })
       offset += size
+      if (Math.floor(offset / STEP_BYTES) > Math.floor((offset - size) / STEP_BYTES)) yield
     }
     return offset
   }

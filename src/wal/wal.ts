@@ -26,6 +26,8 @@ export interface WalOptions {
   /** Length of a segment's file. A batch that does not fit gets a segment of its own size. */
   readonly segmentBytes: number
   readonly newHasher: () => Hasher
+  /** Runs the next step while a long log is verified. Default: at once. */
+  readonly soon?: (task: () => void) => void
   /** Called once, with the first disk error. The node must stop. */
   readonly onFailure: (error: WalError) => void
 }

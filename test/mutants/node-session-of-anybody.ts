@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'if (session.user !== user && !mayTakeOver(session.user, user)) return false',
   replace: '',
   why: "Any user may name any session, and so reads another's answers and uses up its numbers.",
-  seed: null,
-  caughtBy: null,
+  seed: 8,
+  caughtBy: 'own-session',
   needsFaults: true,
 }

@@ -5,7 +5,7 @@ import type { Steps } from '../steps.js'
 export type Order<T> = (a: T, b: T) => number
 
 /** Length of a run, and how many items are merged in a step. */
-const RUN_ITEMS = 4_096
+const RUN_ITEMS = 1_024
 
 /**
  * Returns the first items of an order. Equal ones stay in the order in which they were added. Items
