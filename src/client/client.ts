@@ -44,6 +44,7 @@ import {
 } from './methods.js'
 import { type ClientOptions, type Dial, type Settings, settingsOf } from './options.js'
 import { LazyPbftEngine } from './pbft/lazy.js'
+import { type Failure, retried } from './retry.js'
 import { clientTls } from './tls.js'
 import { asUser } from './user-channel.js'
 import { type Verdict, verdictOfError } from './verdict.js'
@@ -291,37 +292,33 @@ export class Client {
     return (await this.#askLeader(SET_JOIN_TOKEN, { peerUrl, tokenHash }, options)).authority
   }
 
-  /** For requests that may be repeated. */
-  async #askLeader<Req, Res>(
+  /** For requests that may be repeated. Asks each node once, and the leader that one names next. */
+  #askLeader<Req, Res>(
     method: UnaryMethod<Req, Res>,
     request: Req,
     options: CallTimeout,
   ): Promise<Res> {
     const tried = new Set<string>()
-    const open: string[] = [...this.endpoints]
-    let last: unknown = new ClientError('Unavailable', 'no endpoint answered')
-    // Report the failure of a node that may have begun rather than the rejections of others.
-    let unanswered: unknown = null
-    const end = performance.now() + this.#timeoutOf(options)
-    for (let next = open.shift(); next !== undefined; next = open.shift()) {
-      if (tried.has(next)) continue
-      tried.add(next)
-      try {
-        const timeoutMs = this.#timeoutUntil(end, open.length === 0)
-        return await this.#channels.call(this.#channels.to(next), method, request, { timeoutMs })
-      } catch (thrown) {
-        const verdict = verdictOfError(asRpcError(thrown))
-        last = errorOf(verdict, next)
-        // A node that does not answer may be the leader. Repeating the request is harmless.
-        if (verdict.type === 'Indeterminate') unanswered ??= last
-        else if (verdict.type === 'NotLeader') {
-          const { leader } = verdict
+    let open: string[] = [...this.endpoints]
+    const { attemptTimeoutMs } = this.#settings
+    const timeoutMs = this.#timeoutOf(options)
+    return retried({ repeat: 'repeatable', timeoutMs, attemptTimeoutMs }, () => {
+      const node = open.find((one) => !tried.has(one))
+      if (node === undefined) return null
+      tried.add(node)
+      return {
+        isLast: open.every((one) => tried.has(one)),
+        send: (ms) =>
+          this.#channels.call(this.#channels.to(node), method, request, { timeoutMs: ms }),
+        failureOf: (thrown) => {
+          const verdict = verdictOfError(asRpcError(thrown))
+          const leader = verdict.type === 'NotLeader' ? verdict.leader : null
           const isFollowed = leader !== null && followsHint(this.endpoints, leader)
-          if (isFollowed && tried.size <= this.endpoints.length) open.unshift(leader)
-        } else if (verdict.type !== 'Unreachable') throw last
+          if (isFollowed && tried.size <= this.endpoints.length) open = [leader, ...open]
+          return { type: AT_LEADER[verdict.type], error: errorOf(verdict, node) }
+        },
       }
-    }
-    throw unanswered ?? last
+    })
   }
 
   /** Ends all calls. Those without an answer are rejected. */
@@ -335,34 +332,25 @@ export class Client {
     return options.timeoutMs ?? this.#settings.commandTimeoutMs
   }
 
-  /**
-   * Returns the time for one of several nodes that are asked until `end`, so that time is left for
-   * the others.
-   */
-  #timeoutUntil(end: number, isLast: boolean): number {
-    const left = Math.max(1, end - performance.now())
-    return isLast ? left : Math.min(left, this.#settings.attemptTimeoutMs)
-  }
-
   /** Asks each node once, and returns the first answer. */
   async #staleQuery(query: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const nodes = this.endpoints
-    const first = this.#turn++
-    const end = performance.now() + timeoutMs
-    let last: unknown
-    for (let i = 0; i < nodes.length; i++) {
-      const node = nodes[(first + i) % nodes.length]
-      if (node === undefined) continue
-      try {
-        const request = { query, consistency: Consistency.STALE }
-        const options = { timeoutMs: this.#timeoutUntil(end, i === nodes.length - 1) }
-        return (await this.#ask(node, QUERY, request, options)).answer
-      } catch (error) {
-        last = error
-        if (error instanceof ClientError && error.kind === 'InvalidRequest') throw error
+    const first = this.#turn++ % this.endpoints.length
+    const open = [...this.endpoints.slice(first), ...this.endpoints.slice(0, first)]
+    const request = { query, consistency: Consistency.STALE }
+    const { attemptTimeoutMs } = this.#settings
+    const { answer } = await retried({ repeat: 'read', timeoutMs, attemptTimeoutMs }, () => {
+      const node = open.shift()
+      if (node === undefined) return null
+      return {
+        isLast: open.length === 0,
+        send: (ms) => this.#ask(node, QUERY, request, { timeoutMs: ms }),
+        failureOf: (error): Failure => {
+          if (!(error instanceof ClientError)) throw error
+          return { type: error.kind === 'InvalidRequest' ? 'Refused' : 'NotExecuted', error }
+        },
       }
-    }
-    throw last
+    })
+    return answer
   }
 
   /** For requests that change nothing. */
@@ -393,6 +381,17 @@ export class Client {
       throw errorOf(verdictOfError(asRpcError(error)), endpoint)
     }
   }
+}
+
+/** What a node's answer means for a request that only the leader serves. */
+const AT_LEADER: { readonly [K in Verdict['type']]: Failure['type'] } = {
+  NotLeader: 'NotExecuted',
+  Unreachable: 'NotExecuted',
+  // A node that does not answer may be the leader.
+  Indeterminate: 'Unknown',
+  Overloaded: 'Refused',
+  Rejected: 'Refused',
+  Answer: 'Refused',
 }
 
 function resultOf(bytes: Uint8Array): Uint8Array {

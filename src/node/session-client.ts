@@ -5,12 +5,13 @@
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TIMER_MS_MAX } from '../base/timers.js'
+import { isUsedUp, noSession, type SessionState, seqEnded } from '../client/core/session.js'
+import { SESSIONS } from '../client/sessions.js'
 import type { Request } from '../consensus/contract.js'
 import { encodeFeatures, type Features, unreadable } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { ReadOutcome, SubmitDone, SubmitOutcome } from '../driver/outcomes.js'
 import { decodeAnswer } from '../machine/answers.js'
-import { MACHINE_LIMITS } from '../machine/limits.js'
 import type { CommandOutcome, EtcdBackend } from '../server/etcd/backend.js'
 import { Outcomes } from '../server/etcd/outcomes.js'
 import type { ServedReplica, Way } from '../server/replica.js'
@@ -21,28 +22,15 @@ import type { RequestSigner } from './request-signer.js'
  * acknowledged.
  */
 const INFLIGHT_MAX = 512
-/**
- * When so many sequence numbers wait for one that was lost, the session would soon be full, and the
- * next commands use a new one.
- */
-const SEQS_MAX = MACHINE_LIMITS.sessionAnswersMax
 const NONCE_MAX = 2 ** 47
 
 type Refusal = Exclude<SubmitOutcome, { readonly type: 'Answer' }>
 
-interface Session {
-  readonly id: number
-  nextSeq: number
-  /** All commands up to this sequence number are answered. */
-  ackedThrough: number
-  readonly answered: Set<number>
-}
-
 /** The current session and the number of commands in progress. */
 interface Lane {
-  session: Session | null
+  session: SessionState | null
   /** The current attempt, shared by all commands that wait for the session. */
-  opening: Promise<Session | Refusal> | null
+  opening: Promise<SessionState | Refusal> | null
   inflight: number
 }
 
@@ -149,31 +137,35 @@ export class SessionClient implements EtcdBackend {
   }
 
   #start(submission: Submission): void {
-    const { session } = submission.lane
-    if (session !== null) this.#send(submission, session)
+    const { lane } = submission
+    const now = performance.now()
+    if (lane.session !== null && isUsedUp(lane.session, now, SESSIONS)) lane.session = null
+    if (lane.session !== null) this.#send(submission, lane.session, now)
     else
       void this.#opened(submission).then((opened) => {
         if ('type' in opened) this.#end(submission, opened)
-        else this.#send(submission, opened)
+        else this.#send(submission, opened, performance.now())
       })
   }
 
-  #send(submission: Submission, session: Session): void {
-    const { lane, command, deadline, readOnly } = submission
-    const seq = session.nextSeq++
-    const { id, ackedThrough } = session
-    if (seq - ackedThrough >= SEQS_MAX && lane.session === session) lane.session = null
+  #send(submission: Submission, session: SessionState, now: number): void {
+    const { command, deadline, readOnly } = submission
+    const seq = ++session.lastSeq
+    const { session: id, ackedThrough } = session
     const request: Request = readOnly
       ? { session: id, seq, ackedThrough, command, readOnly }
       : { session: id, seq, ackedThrough, command }
-    this.#ask(request, msLeft(deadline), (outcome) => {
-      acknowledge(session, seq)
+    this.#ask(request, Math.max(0, deadline - now), (outcome) => {
+      // The session keeps no answer to a query, and a query does not keep it alive.
+      const isKept = outcome.type === 'Answer' && !readOnly
+      seqEnded(session, seq, isKept ? outcome.bytes.length : 0)
+      if (isKept) session.sessionAliveAt = Math.max(session.sessionAliveAt, now)
       if (outcome.type === 'Answer') this.#answered(submission, session, outcome.bytes)
       else this.#end(submission, outcome)
     })
   }
 
-  #answered(submission: Submission, session: Session, bytes: Uint8Array): void {
+  #answered(submission: Submission, session: SessionState, bytes: Uint8Array): void {
     const answer = decodeAnswer(bytes)
     switch (answer?.type) {
       case 'Ok':
@@ -207,12 +199,12 @@ export class SessionClient implements EtcdBackend {
    * Returns the session, or why the command cannot get one. An attempt that was not answered in time
    * is followed by another for as long as a command waits.
    */
-  async #opened({ lane, deadline }: Submission): Promise<Session | Refusal> {
+  async #opened({ lane, deadline }: Submission): Promise<SessionState | Refusal> {
     const late = new AbortController()
     const tooLate = sleep(Math.min(msLeft(deadline), TIMER_MS_MAX), null, {
       signal: late.signal,
     }).catch(() => null)
-    let session: Session | Refusal | null
+    let session: SessionState | Refusal | null
     do {
       lane.opening ??= this.#open(lane).finally(() => {
         lane.opening = null
@@ -224,15 +216,16 @@ export class SessionClient implements EtcdBackend {
     return session ?? { type: 'NotLeader', leader: null }
   }
 
-  async #open(lane: Lane): Promise<Session | Refusal> {
+  async #open(lane: Lane): Promise<SessionState | Refusal> {
     const nonce = randomInt(1, NONCE_MAX)
-    const command = new Uint8Array(0)
+    const sessionAliveAt = performance.now()
+    const command = SESSIONS.openCommand
     const opening = { session: 0, seq: nonce, ackedThrough: 0, command }
     const outcome = await this.#answerTo(opening, this.commandTimeoutMs, this.#way)
     if (outcome.type !== 'Answer') return outcome
-    const answer = decodeAnswer(outcome.bytes)
-    if (answer?.type !== 'SessionOpened') return { type: 'Overloaded', reason: 'no session' }
-    lane.session = { id: answer.session, nextSeq: 1, ackedThrough: 0, answered: new Set() }
+    const session = SESSIONS.opened(outcome.bytes)
+    if (session === null) return { type: 'Overloaded', reason: 'no session' }
+    lane.session = { ...noSession(), session, sessionAliveAt }
     return lane.session
   }
 
@@ -260,15 +253,4 @@ function isUnanswered(outcome: Refusal): boolean {
   return (
     outcome.type === 'Indeterminate' || (outcome.type === 'Overloaded' && outcome.timedOut === true)
   )
-}
-
-/**
- * Marks a command as answered. The next command acknowledges all answers up to the first gap,
- * because none of them is requested again.
- */
-function acknowledge(session: Session, seq: number): void {
-  if (seq === session.ackedThrough + 1) session.ackedThrough = seq
-  else session.answered.add(seq)
-  while (session.answered.size > 0 && session.answered.delete(session.ackedThrough + 1))
-    session.ackedThrough++
 }

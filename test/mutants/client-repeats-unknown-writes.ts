@@ -1,9 +1,9 @@
 import type { Mutant } from './support/mutant.js'
 
 export const mutant: Mutant = {
-  file: 'client/etcd/calls.ts',
-  find: "if (repeat === 'write') throw failure.error",
-  replace: "if (repeat === 'write' && this.closed) throw failure.error",
+  file: 'client/core/retry.ts',
+  find: "failure === 'Unknown' && repeat !== 'write'",
+  replace: "failure === 'Unknown'",
   why: 'An etcd client repeats a write with an unknown outcome, so it can be executed twice.',
   seed: null,
   caughtBy: null,

@@ -14,6 +14,7 @@ import {
   type PbftClientState,
   type PbftOperation,
 } from './pbft-state.js'
+import { backoffMs } from './retry.js'
 import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
 import {
   type ClientOutcome,
@@ -176,13 +177,12 @@ function send(c: PbftClientState, operation: PbftOperation, out: PbftClientEffec
   // The request for a session goes to all replicas at once, which also tells the client their view.
   const to = first && operation.kind !== 'open' ? believedPrimary(c) : null
   out.push({ type: 'Send', to, request })
-  const doubled = againMsMin * 2 ** Math.min(operation.sends - 1, 20)
   const onItsWayMs = Math.floor(request.command.length / BYTES_A_MS)
   operation.askAllAt =
     c.now +
     (first
       ? primaryTimeout(primaryMs + onItsWayMs, operation, c.now)
-      : Math.min(againMsMax, doubled) + onItsWayMs)
+      : backoffMs(againMsMin, againMsMax, operation.sends - 1) + onItsWayMs)
   if (first) operation.sentAt = c.now
   operation.sends++
   operation.told = true

@@ -94,9 +94,12 @@ function isFull(c: SessionState, { answersMax, answerBytesMax }: SessionCodec): 
  * rejected instead of executed later.
  */
 export function seqEnded(c: SessionState, seq: number, answerBytes: number): void {
-  c.endedBeyond.set(seq, answerBytes)
-  c.beyondBytes += answerBytes
-  for (let next = c.ackedThrough + 1; ; next++) {
+  if (seq === c.ackedThrough + 1) c.ackedThrough = seq
+  else {
+    c.endedBeyond.set(seq, answerBytes)
+    c.beyondBytes += answerBytes
+  }
+  for (let next = c.ackedThrough + 1; c.endedBeyond.size > 0; next++) {
     const bytes = c.endedBeyond.get(next)
     if (bytes === undefined) return
     c.endedBeyond.delete(next)

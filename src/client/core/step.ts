@@ -7,6 +7,7 @@ import { assert, unreachable } from '../../base/assert.js'
 import { nextInt } from '../../base/random.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
+import { backoffMs } from './retry.js'
 import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
 import {
   type Attempt,
@@ -253,7 +254,7 @@ function retryAt(c: ClientState, asked: NodeId, failures: number, outcome: Reply
     lookElsewhere(c, asked)
   }
   const { backoffMsMin, backoffMsMax } = c.options
-  const most = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(failures, 20))
+  const most = backoffMs(backoffMsMin, backoffMsMax, failures)
   return c.now + nextInt(c.random, Math.ceil(most / 2), most)
 }
 
@@ -270,10 +271,10 @@ function lookElsewhere(c: ClientState, asked: NodeId): void {
  * down further, even after the load has ended.
  */
 function newAttempt(c: ClientState, unanswered: number): Attempt {
-  const { nodes } = c.options
+  const { nodes, attemptTimeoutMs } = c.options
   const to = c.leader ?? nodes[c.rotation % nodes.length]
   assert(to !== undefined, 'a client knows a node')
-  const timeoutMs = c.options.attemptTimeoutMs * Math.min(ATTEMPT_FACTOR_MAX, 2 ** unanswered)
+  const timeoutMs = backoffMs(attemptTimeoutMs, ATTEMPT_FACTOR_MAX * attemptTimeoutMs, unanswered)
   return { number: ++c.lastAttempt, to, sentAt: c.now, timeoutMs }
 }
 

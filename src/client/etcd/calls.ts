@@ -6,28 +6,19 @@ import { Code } from '../../rpc/status.js'
 import type { Channel, StreamMethod, UnaryMethod } from '../../rpc/types.js'
 import { asRpcError } from '../attempts.js'
 import { Channels } from '../channels.js'
+import type { Repeat } from '../core/retry.js'
 import { endpointOf } from '../endpoints.js'
-import { ClientError, ofRead } from '../errors.js'
+import { ClientError } from '../errors.js'
+import { failureOf, retried } from '../retry.js'
 import { Login, type LoginMember } from './login.js'
 import { AUTHENTICATE } from './methods.js'
 import type { EtcdSettings } from './options.js'
-import { failureOf } from './retry.js'
-
-/** Pause after all endpoints were tried. It grows with each round, up to the second value. */
-const PAUSE_MS_MIN = 25
-const PAUSE_MS_MAX = 800
 
 /**
  * An endpoint that did not answer is used last for this time. A suspended process still accepts
  * connections.
  */
 const SILENT_MS = 10_000
-
-/**
- * `read`: changes nothing, so it is always repeated. `repeatable`: has the same effect if it is
- * executed twice. `write`: repeated only while it was certainly not executed.
- */
-export type Repeat = 'read' | 'repeatable' | 'write'
 
 export interface Call {
   readonly repeat: Repeat
@@ -146,42 +137,25 @@ export class Calls {
     this.#channels.close()
   }
 
-  async #attempts<Req, Res>(
+  #attempts<Req, Res>(
     method: UnaryMethod<Req, Res>,
     request: Req,
     { repeat, timeoutMs = this.#settings.requestTimeoutMs, signal }: Call,
   ): Promise<Res> {
-    const end = performance.now() + timeoutMs
+    const { attemptTimeoutMs } = this.#settings
     const round = this.endpoints.length
-    let pauseMs = PAUSE_MS_MIN
-    let unknown: ClientError | null = null
-    for (let n = 1; ; n++) {
+    return retried({ repeat, timeoutMs, attemptTimeoutMs, round, stopped: this.whyClosed }, () => {
       signal?.throwIfAborted()
-      if (this.closed && repeat !== 'read' && unknown !== null) throw unknown
-      this.#throwIfClosed()
       const channel = this.#next()
-      const left = Math.max(1, end - performance.now())
-      const attemptMs = repeat === 'write' ? left : Math.min(left, this.#settings.attemptTimeoutMs)
-      try {
-        return await this.#attempt(channel, method, request, attemptMs)
-      } catch (thrown) {
-        const error = asRpcError(thrown)
-        if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
-        const failure = failureOf(error, channel.endpoint)
-        if (failure.type === 'Refused') throw failure.error
-        if (failure.type === 'Unknown') {
-          if (repeat === 'write') throw failure.error
-          unknown = failure.error
-        }
-        if (this.closed) continue
-        const pause = n % round === 0 ? pauseMs : 0
-        if (performance.now() + pause >= end) throw lastWord(repeat, unknown, failure.error)
-        if (pause > 0) {
-          await rest(pause)
-          pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs)
-        }
+      return {
+        send: (ms) => this.#attempt(channel, method, request, ms),
+        failureOf: (thrown) => {
+          const error = asRpcError(thrown)
+          if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
+          return failureOf(error, channel.endpoint)
+        },
       }
-    }
+    })
   }
 
   #attempt<Req, Res>(
@@ -233,8 +207,12 @@ export class Calls {
     return chosen
   }
 
+  readonly whyClosed = (): ClientError | null =>
+    this.closed ? new ClientError('Closed', 'the client is closed') : null
+
   #throwIfClosed(): void {
-    if (this.closed) throw new ClientError('Closed', 'the client is closed')
+    const error = this.whyClosed()
+    if (error !== null) throw error
   }
 }
 
@@ -246,13 +224,4 @@ function withToken(
   token: string | null,
 ): Readonly<Record<string, string>> {
   return token === null ? metadata : { ...metadata, token }
-}
-
-function lastWord(repeat: Repeat, unknown: ClientError | null, last: ClientError): ClientError {
-  if (unknown === null) return last
-  return repeat === 'read' ? ofRead(unknown) : unknown
-}
-
-export function rest(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }

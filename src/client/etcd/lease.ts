@@ -15,10 +15,10 @@ import {
   waitMs,
 } from '../core/keep-alive.js'
 import { ClientError } from '../errors.js'
-import { type Calls, rest } from './calls.js'
+import { type Failure, failureOf, retried } from '../retry.js'
+import type { Calls } from './calls.js'
 import { LockQueues } from './lock-queue.js'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, LEASE_TIME_TO_LIVE } from './methods.js'
-import { failureOf } from './retry.js'
 
 export interface LeaseOptions {
   /** Any 64 bits except 0. Default: chosen by the cluster. */
@@ -192,20 +192,16 @@ interface KeepAliveResult {
  * Renews any lease once, with attempts until the client's timeout. `ttl` is 0 if the lease is
  * unknown.
  */
-export async function askKeepAlive(calls: Calls, id: string): Promise<KeepAliveResult> {
-  const { requestTimeoutMs, attemptTimeoutMs } = calls.settings
-  const end = performance.now() + requestTimeoutMs
-  for (let n = 0; ; n++) {
-    const left = end - performance.now()
-    try {
-      return await keepAlive(calls, id, Math.min(attemptTimeoutMs, left))
-    } catch (error) {
-      const pauseMs = Math.min(500, 25 * 2 ** n)
-      if (performance.now() + pauseMs >= end) throw error
-      if (error instanceof ClientError && !AGAIN.includes(error.kind)) throw error
-      await rest(pauseMs)
-    }
-  }
+export function askKeepAlive(calls: Calls, id: string): Promise<KeepAliveResult> {
+  const { requestTimeoutMs: timeoutMs, attemptTimeoutMs } = calls.settings
+  const retries = { timeoutMs, attemptTimeoutMs, round: 1, stopped: calls.whyClosed }
+  return retried({ repeat: 'repeatable', ...retries }, () => ({
+    send: (ms) => keepAlive(calls, id, ms),
+    failureOf: (error): Failure => {
+      if (!(error instanceof ClientError)) throw error
+      return { type: AGAIN.includes(error.kind) ? 'NotExecuted' : 'Refused', error }
+    },
+  }))
 }
 
 const AGAIN: readonly string[] = ['NoLeader', 'Unavailable', 'Overloaded', 'Indeterminate']

@@ -2,9 +2,9 @@
 import type { SnapshotResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { RpcError } from '../../rpc/status.js'
 import { endpointOf } from '../endpoints.js'
+import { failureOf } from '../retry.js'
 import type { Calls } from './calls.js'
 import { SNAPSHOT } from './methods.js'
-import { failureOf } from './retry.js'
 
 /** A member that sends nothing for so long is given up (ms). It measures a large store before it sends. */
 const SILENCE_MS_MAX = 60_000

@@ -6,8 +6,8 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { Repeat } from '../core/retry.js'
 import * as kv from '../kv.js'
-import type { Repeat } from './calls.js'
 
 export type Comparator = '=' | '!=' | '<' | '>'
 

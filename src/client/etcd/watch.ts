@@ -8,6 +8,7 @@ import type {
 import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ClientStream } from '../../rpc/types.js'
+import { backoffMs } from '../core/retry.js'
 import {
   readResponse,
   reopened,
@@ -17,9 +18,9 @@ import {
 } from '../core/watch-resume.js'
 import { ClientError, CompactedError, ofRead } from '../errors.js'
 import * as kv from '../kv.js'
+import { failureOf } from '../retry.js'
 import type { Calls } from './calls.js'
 import { WATCH } from './methods.js'
-import { failureOf } from './retry.js'
 
 /** Maximum number of unread batches. Beyond it the stream is paused. */
 const BATCHES_MAX = 64
@@ -85,7 +86,8 @@ export class Watch implements AsyncIterable<WatchBatch> {
   #stream: ClientStream<WatchResponse, WatchRequest> | null = null
   #waiting: { resolve: ResolveNext; reject: (error: Error) => void } | null = null
   #timer: NodeJS.Timeout | null = null
-  #pauseMs = PAUSE_MS_MIN
+  /** Streams that were lost since the watch was last created. */
+  #failures = 0
   #ended: { readonly error: Error | null } | null = null
   #settleCreated: { resolve(revision: number): void; reject(error: Error): void } | null = null
 
@@ -190,7 +192,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
   #act(heard: WatchMessage): void {
     switch (heard.type) {
       case 'Created':
-        this.#pauseMs = PAUSE_MS_MIN
+        this.#failures = 0
         this.#stopTimer()
         this.#settleCreated?.resolve(heard.revision)
         // Only after the first answer, since a paused stream would not report that the watch is
@@ -241,11 +243,11 @@ export class Watch implements AsyncIterable<WatchBatch> {
       return this.#finish(failure.error)
     this.#options.onDisconnect?.(ofRead(failure.error))
     if (this.#ended !== null) return
+    const pauseMs = backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, this.#failures++)
     this.#timer = setTimeout(() => {
       this.#timer = null
       this.#open()
-    }, this.#pauseMs)
-    this.#pauseMs = Math.min(PAUSE_MS_MAX, 2 * this.#pauseMs)
+    }, pauseMs)
   }
 
   #finish(error: Error | null): void {

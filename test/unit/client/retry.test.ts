@@ -1,7 +1,7 @@
 /** Which errors of members and of the transport allow a retry. */
 import { expect, it } from 'vitest'
-import { failureOf } from '../../../src/client/etcd/retry.js'
 import { compare, op, repeatOf, Txn } from '../../../src/client/etcd/txn.js'
+import { failureOf } from '../../../src/client/retry.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
 import { noSpace } from '../../../src/server/etcd/errors.js'
 

@@ -1,0 +1,24 @@
+/** What may be repeated, and when. All clients follow it, with sessions or without. */
+
+/**
+ * `read`: changes nothing. `repeatable`: has the same effect if it is executed twice, as a command
+ * in a session has. `write`: anything else.
+ */
+export type Repeat = 'read' | 'repeatable' | 'write'
+
+/** What is known of an attempt that has failed. */
+export type FailureType =
+  | 'NotExecuted'
+  /** It may have been executed, or may still be. */
+  | 'Unknown'
+  /** Repeating it is useless. */
+  | 'Refused'
+
+export function mayRepeat(repeat: Repeat, failure: FailureType): boolean {
+  return failure === 'NotExecuted' || (failure === 'Unknown' && repeat !== 'write')
+}
+
+/** Returns a time that doubles with each failure, up to a maximum. */
+export function backoffMs(msMin: number, msMax: number, failures: number): number {
+  return Math.min(msMax, msMin * 2 ** Math.min(failures, 20))
+}
