@@ -27,8 +27,12 @@ import {
   type BootstrapFor,
   COMMUNICATOR_LIMITS,
   type CommunicatorOptions,
+  type Introduction,
   type PeerTraffic,
 } from './types.js'
+
+/** More members than are added while one is away. */
+const NEWCOMERS_MAX = 16
 
 export class Communicator implements CommunicatorPort {
   readonly #host: Host
@@ -40,12 +44,16 @@ export class Communicator implements CommunicatorPort {
   /** One per peer, including one that is paused because the peer is blocked. */
   readonly #senders = new Map<NodeId, SnapshotSender>()
   readonly #opening = new Set<NodeId>()
+  /** Peers that have introduced themselves, and are in no list of members yet. The oldest first. */
+  readonly #newcomers = new Map<NodeId, Introduction>()
   /** Data directories of the members that formed the cluster. */
   #uids: ReadonlyMap<NodeId, string> = new Map()
   #features: Features = NO_FEATURES
   #closed = false
 
-  constructor(options: CommunicatorOptions) {
+  constructor(given: CommunicatorOptions) {
+    const labelOf = (id: NodeId) => this.#newcomers.get(id)?.label ?? given.labelOf?.(id) ?? id
+    const options = { ...given, labelOf }
     const random = seededRandom(options.seed)
     const { tls, network } = options
     this.#host = {
@@ -68,6 +76,7 @@ export class Communicator implements CommunicatorPort {
           ...(network === undefined ? {} : { network }),
           ...(tls === undefined ? {} : { tls: tlsTo(options, tls, id) }),
         }),
+      admit: (id, introduction) => this.#admit(id, introduction),
       bootstrap: options.bootstrap,
       formed: options.formed,
       readable: new Map(),
@@ -95,8 +104,10 @@ export class Communicator implements CommunicatorPort {
    */
   setPeers(peers: ReadonlyMap<NodeId, string>): void {
     if (this.#closed) return
+    for (const id of this.#newcomers.keys())
+      if (peers.has(id) || this.#host.members.wasRemoved(id)) this.#newcomers.delete(id)
     for (const [id, link] of this.#links) {
-      if (peers.get(id) === link.endpoint) continue
+      if (peers.get(id) === link.endpoint || this.#newcomers.has(id)) continue
       link.close()
       this.#links.delete(id)
     }
@@ -235,6 +246,18 @@ export class Communicator implements CommunicatorPort {
     this.#asker.close()
     this.#stateServer.close()
     this.#incoming.close()
+  }
+
+  #admit(id: NodeId, { endpoint, label }: Introduction): void {
+    const [oldest] = this.#newcomers.keys()
+    if (oldest !== undefined && this.#newcomers.size >= NEWCOMERS_MAX) {
+      this.#newcomers.delete(oldest)
+      this.#links.get(oldest)?.close()
+      this.#links.delete(oldest)
+      this.#incoming.recheck()
+    }
+    this.#newcomers.set(id, { endpoint, label })
+    this.#link(id, endpoint).start()
   }
 
   #link(id: NodeId, endpoint: string): PeerLink {

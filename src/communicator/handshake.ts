@@ -58,6 +58,8 @@ export function makeHello(
     nonce: randomBytes(NONCE_BYTES),
     features: [...READABLE],
     proves,
+    endpoint: '',
+    label: '',
   }
 }
 

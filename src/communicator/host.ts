@@ -9,7 +9,13 @@ import type { Frames } from './frames.js'
 import type { Members } from './handshake.js'
 import type { LinkFaults } from './link-faults.js'
 import type { ChangeLog } from './log.js'
-import type { BootstrapFor, CommunicatorLimits, CommunicatorOptions, Identity } from './types.js'
+import type {
+  BootstrapFor,
+  CommunicatorLimits,
+  CommunicatorOptions,
+  Identity,
+  Introduction,
+} from './types.js'
 
 export interface Host {
   readonly identity: Identity
@@ -26,6 +32,8 @@ export interface Host {
     to: { readonly id: NodeId; readonly endpoint: string },
     limits: Partial<ChannelLimits>,
   ) => Channel
+  /** Makes a caller a peer until the log says whether it is a member. */
+  readonly admit: (id: NodeId, introduction: Introduction) => void
   /** The features that each peer reported last. */
   readonly readable: Map<NodeId, Features>
   /** Both can change while the communicator runs. */

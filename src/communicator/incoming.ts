@@ -34,6 +34,10 @@ import type { Objection } from './types.js'
  */
 const FRAME_REST_BYTES = 64 * 1024
 
+const ENDPOINT = /^(?:https:\/\/)?[\w.:%[\]-]{1,255}:([0-9]{1,5})$/
+const PORT_MAX = 65_535
+const LABEL_CHARS_MAX = 253
+
 type ExchangeStream = ServerStream<ExchangeRequest, ExchangeResponse>
 
 const OBJECTIONS = {
@@ -58,7 +62,8 @@ interface Answer {
 /** Answers a Hello. A refusal is counted, and logged once. */
 export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answer {
   const { identity, members, counters, log } = host
-  const judged = refusalOf(identity, members, hello)
+  const isNew = isNewMember(host, hello)
+  const judged = refusalOf(identity, isNew ? { ...members, has: () => true } : members, hello)
   // A caller that looks for another cluster or node is told so now, because it could not answer a
   // challenge.
   const isForUs =
@@ -80,6 +85,7 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   const refusal = missing ?? judged ?? objectionTo(host, hello, proof.isGiven)
   if (refusal === null || refusal.code === RefusalCode.VERSION)
     host.readable.set(hello.nodeId, readableBy(hello))
+  if (refusal === null && isNew) host.admit(hello.nodeId, hello)
   const reply = makeReply(identity, hello, host.bootstrap, refusal)
   const peer = members.has(hello.nodeId) ? hello.nodeId : '?'
   if (refusal === null) {
@@ -91,6 +97,19 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   const text = peer === '?' ? 'by a stranger to this cluster' : refusal.text
   log.tell({ type: 'peer-refused', peer, code: refusalName(refusal), text })
   return { reply, outcome: 'refused' }
+}
+
+/**
+ * Whether the caller says that it was added, and this node cannot know. It has to prove itself as
+ * any member does. Refusing it could stop a cluster that has a majority:
+ * 1. C is down while A and B add D.
+ * 2. D becomes leader, or A fails and the others need C's vote for D.
+ * 3. C returns. Only D could send it the entry that adds D.
+ */
+function isNewMember({ members, options }: Host, { nodeId, endpoint, label }: Hello): boolean {
+  if (members.has(nodeId) || options.mayBeNew?.(nodeId) !== true) return false
+  const port = Number(ENDPOINT.exec(endpoint)?.[1])
+  return port > 0 && port <= PORT_MAX && label.length <= LABEL_CHARS_MAX
 }
 
 function objectionTo(host: Host, hello: Hello, isProven: boolean): Refusal | null {

@@ -32,7 +32,10 @@ interface Sealable {
 /** Returns the first Hello for a stream to this member. */
 export function helloTo(host: Host, id: NodeId): Hello {
   const proves = (host.options.proof?.secretWith(id) ?? null) !== null
-  return makeHello(host.identity, id, host.bootstrap, proves)
+  return {
+    ...makeHello(host.identity, id, host.bootstrap, proves),
+    ...host.options.introduction?.(),
+  }
 }
 
 /** Used by the listener: the proof of the caller. */
@@ -63,7 +66,11 @@ export class CallerProof {
   demand(hello: Hello): { readonly challenge: Uint8Array } | Refusal | null {
     const { identity, members, options } = this.#host
     const { nodeId, incarnation, nonce } = hello
-    const foreign = certificateProblem(options, this.#certificate, nodeId)
+    const names =
+      members.has(nodeId) || hello.label === ''
+        ? options
+        : { ...options, labelOf: () => hello.label }
+    const foreign = certificateProblem(names, this.#certificate, nodeId)
     if (foreign !== null) return refuse(foreign)
     if (this.#caller !== null) {
       const isSame = this.#caller.nodeId === nodeId && this.#caller.incarnation === incarnation

@@ -29,6 +29,13 @@ export interface HelloHeard {
   readonly bootstrap: Uint8Array
 }
 
+export interface Introduction {
+  /** `host:port` or `https://host:port`. */
+  readonly endpoint: string
+  /** The name in its certificate. */
+  readonly label: string
+}
+
 /** Why a caller with a valid identity is refused nevertheless. */
 export interface Objection {
   /**
@@ -101,6 +108,10 @@ export interface CommunicatorOptions {
   readonly labelOf?: (id: NodeId) => string
   /** Whether this member was permanently removed. Absent: members cannot be removed. */
   readonly wasRemoved?: (id: NodeId) => boolean
+  /** Returns how others reach this node, if they may not know it. */
+  readonly introduction?: () => Introduction | null
+  /** Whether an unknown caller with this id may have been added meanwhile. Absent: none may. */
+  readonly mayBeNew?: (id: NodeId) => boolean
   /** A peer reports that this node was removed. */
   readonly onRemoved?: () => void
   /**

@@ -8,6 +8,7 @@ import type { Log } from '../base/log.js'
 import { type RandomState, seededRandom } from '../base/random.js'
 import { Communicator } from '../communicator/communicator.js'
 import type { CommunicatorEvent, PartsHost } from '../communicator/types.js'
+import { addedAt } from '../consensus/ids.js'
 import { hasRemoved } from '../consensus/member-change.js'
 import { lieAboutParts } from '../fault-injection/byzantine/lie-about-parts.js'
 import type { Forming } from '../formation/forming.js'
@@ -82,6 +83,17 @@ export function communicatorOf(setup: PeersSetup): Communicator {
       const status = served().running?.driver.coreStatus
       return status !== undefined && hasRemoved(status, id)
     },
+    introduction: () => {
+      const own = served().members.find(({ id }) => id === config.name && addedAt(id) > 1)
+      const endpoint = endpointsOf(own === undefined ? [] : [own], '').get(config.name)
+      return own === undefined || endpoint === undefined ? null : { endpoint, label: own.name }
+    },
+    // A node that has a leader learns of new members from the log.
+    mayBeNew: (id) =>
+      config.protocol === 'raft' &&
+      addedAt(id) > 1 &&
+      served().running !== null &&
+      !served().leaderKnown,
     onRemoved: setup.onRemoved,
     openSnapshot: (snapshot, done) => {
       const snapshots = served().running?.snapshots

@@ -432,3 +432,35 @@ describe('connections', () => {
     expect(b.communicator.connected('n1')).toBe(false)
   })
 })
+
+describe('a member that was added while this node was away', () => {
+  async function meet(mayBeNew: boolean, endpoint = `127.0.0.1:${ports[1]}`) {
+    all = new Map([['n1', `127.0.0.1:${ports[0]}`]])
+    const away = await node('n1', { mayBeNew: () => mayBeNew, wasRemoved: () => isRemoved })
+    all.set('9@2', `127.0.0.1:${ports[1]}`)
+    return [away, await node('9@2', { introduction: () => ({ endpoint, label: 'n4' }) })] as const
+  }
+  let isRemoved = false
+
+  test('is a peer until the log has removed it', async () => {
+    isRemoved = false
+    const [away, added] = await meet(true)
+    await away.reaches(added)
+    away.communicator.setPeers(new Map())
+    away.send(added, 'vote')
+    await added.messages.count(1)
+    isRemoved = true
+    away.communicator.setPeers(new Map())
+    expect(away.communicator.connected(added.id)).toBe(false)
+  })
+
+  test.each([
+    ['this node has a leader', false, undefined],
+    ['its endpoint has no port', true, 'host'],
+    ['its port does not exist', true, 'host:99999'],
+  ])('is refused if %s', async (_, mayBeNew, endpoint) => {
+    isRemoved = false
+    const [, added] = await meet(mayBeNew, endpoint)
+    await added.events.until((all) => all.some((one) => 'code' in one && one.code === 'member'))
+  })
+})

@@ -162,6 +162,9 @@ export interface Hello {
   features: string[];
   /** The sender can answer a challenge. 0.1.0 cannot. */
   proves: boolean;
+  /** Of a member that was added, for a receiver whose log does not have that yet: where it listens, and its name. */
+  endpoint: string;
+  label: string;
 }
 
 export interface HelloReply {
@@ -978,6 +981,8 @@ function createBaseHello(): Hello {
     nonce: new Uint8Array(0),
     features: [],
     proves: false,
+    endpoint: "",
+    label: "",
   };
 }
 
@@ -1021,6 +1026,12 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.proves !== false) {
       writer.uint32(104).bool(message.proves);
+    }
+    if (message.endpoint !== "") {
+      writer.uint32(114).string(message.endpoint);
+    }
+    if (message.label !== "") {
+      writer.uint32(122).string(message.label);
     }
     return writer;
   },
@@ -1140,6 +1151,22 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.proves = reader.bool();
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.endpoint = reader.string();
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.label = reader.string();
             continue;
           }
         }
