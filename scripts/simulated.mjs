@@ -1,4 +1,4 @@
-// Which share of a node's own lines do simulated runs use and use? Follows the imports of the compiled modules, so types do not
+// Which share of a node's own lines do simulated runs load and use? Follows the imports of the compiled modules, so types do not
 // count, from the start of a node and from the simulator. Generated code is left out. `--missing` lists the rest by folder.
 import { readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
@@ -39,7 +39,7 @@ const missing = ofNode.filter((module) => !simulated.has(module))
 const [all, loaded] = [sum(ofNode), sum(ofNode) - sum(missing)]
 const percent = (100 * loaded) / all
 console.log(
-  `simulated runs load ${loaded} of a node's ${all} lines: ${percent.toFixed(1)} %, at least ${PERCENT_MIN}`,
+  `simulated runs use ${loaded} of a node's ${all} lines: ${percent.toFixed(1)} %, at least ${PERCENT_MIN}`,
 )
 if (process.argv.includes('--missing'))
   for (const folder of new Set(missing.map((module) => module.split('/')[0])))

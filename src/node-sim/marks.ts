@@ -21,6 +21,7 @@ export const RAFT_NODE_MARKS = {
   'no-space': 'a write was rejected for the quota',
   'slowed-down': 'a write waited for a snapshot',
   'member-added': 'a member has joined',
+  'addition-missed': 'a member was down while another was added',
   'member-promoted': 'a learner became a voter',
   'member-removed': 'a member was removed',
   'member-replaced': 'a member took the place of a lost one',

@@ -14,6 +14,8 @@ import type { Member } from './member.js'
 
 const LOG = `${DATA_DIR}/${WAL_FOLDER}/`
 
+const ABSENT_MS_MAX = 4_000
+
 export class Operator {
   readonly #cluster: Cluster
   readonly #etcd: EtcdClient
@@ -40,6 +42,7 @@ export class Operator {
         if (await cluster.one(wipe, restoreCopy, loseLogEnd)(cluster, member))
           await this.#add(member)
       } else if (members.length > 3) await this.#remove(member)
+      else if (cluster.world.chance(0.6)) await this.#addWithout(member)
       else await this.#add(null)
     }
   }
@@ -102,6 +105,24 @@ export class Operator {
     )
   }
 
+  /** A member misses the addition, and returns when the new member leads. */
+  async #addWithout(absent: Member): Promise<void> {
+    const cluster = this.#cluster
+    absent.isSupervised = false
+    absent.kill('process')
+    const added = this.#add(null)
+    const leads = added.then(async () => {
+      const name = cluster.members.at(-1)?.config.name ?? ''
+      await attempt(() => this.#quorate.transferLeadership(name))
+      cluster.mark('addition-missed')
+    })
+    // The first change waits until the leader has heard from every member.
+    await Promise.race([leads, cluster.sleep(ABSENT_MS_MAX)])
+    absent.isSupervised = true
+    absent.start()
+    await leads
+  }
+
   async #remove(member: Member): Promise<void> {
     const cluster = this.#cluster
     member.mayEnd = true
@@ -156,6 +177,8 @@ async function requireRefusal(cluster: Cluster, member: Member, why: string): Pr
 // Each of these returns whether the member is lost.
 
 async function wipe(cluster: Cluster, member: Member): Promise<boolean> {
+  // Otherwise it reaches nobody in its flags, and waits for them.
+  if (!cluster.members.some((one) => one !== member && one.config.joins !== true)) return false
   member.kill('process')
   member.disk.files.wipe()
   await requireRefusal(cluster, member, 'with an empty disk')
@@ -185,6 +208,17 @@ async function restoreCopy(cluster: Cluster, member: Member): Promise<boolean> {
 
 /** The disk loses what was appended to the log in the last second, although it was synced. */
 async function loseLogEnd(cluster: Cluster, member: Member): Promise<boolean> {
+  for (let tries = 0; tries < 3; tries++)
+    if (await loseSecond(cluster, member)) {
+      await requireRefusal(cluster, member, 'without the end of its log')
+      cluster.mark('lost-end-refused')
+      return true
+    }
+  return false
+}
+
+/** Returns false if the commit mark would not show it. */
+async function loseSecond(cluster: Cluster, member: Member): Promise<boolean> {
   const { process, node, disk } = member
   const { files } = disk
   const segments = () => files.paths().filter((path) => path.startsWith(LOG))
@@ -198,7 +232,5 @@ async function loseLogEnd(cluster: Cluster, member: Member): Promise<boolean> {
   if (!isSameLog || index <= Math.max(lastIndex, disk.snapshotIndex)) return false
   member.kill('process')
   for (const [path, bytes] of before) if (bytes !== null) files.overwrite(path, bytes)
-  await requireRefusal(cluster, member, 'without the end of its log')
-  cluster.mark('lost-end-refused')
   return true
 }

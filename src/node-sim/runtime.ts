@@ -11,6 +11,9 @@ import type { World } from '../sim/world.js'
 const EVENTS_PER_TURN = 256
 /** More events than this within a simulated second mean that something spins. */
 const EVENTS_PER_SECOND_MAX = 300_000
+/** A new process has not compiled its code yet: for so long, each of its events takes time. */
+const COLD_MS = 200
+const COLD_EVENT_MS = 0.3
 /** The date at which each run begins: 2030-01-01. */
 const FIRST_WALL_MS = 1_893_456_000_000
 /** Taken before a run replaces it. */
@@ -119,6 +122,7 @@ export class SimProcess {
     else {
       this.#runtime.current = this
       task()
+      if (this.now < COLD_MS && this !== this.#runtime.outside) this.suspend(COLD_EVENT_MS)
     }
   }
 

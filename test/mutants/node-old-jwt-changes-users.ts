@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'caller.mustBeCurrent === true && caller.revision < auth.revision',
   replace: 'false',
   why: 'A JSON Web Token of root still changes users after its password was changed, at a member that has not heard of that.',
-  seed: null,
-  caughtBy: null,
+  seed: 40,
+  caughtBy: 'token-ends',
   needsFaults: true,
 }

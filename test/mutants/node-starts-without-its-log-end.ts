@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'consensus.protocol.hasLostEnd?.(records, committed) === true',
   replace: 'false',
   why: 'A node starts and votes although its log ends before the entry in its commit mark.',
-  seed: null,
-  caughtBy: null,
+  seed: 68,
+  caughtBy: 'refused',
   needsFaults: true,
 }

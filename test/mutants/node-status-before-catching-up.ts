@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'function requireCaughtUp(',
   replace: 'function requireCaughtUp() {}\nfunction unused(',
   why: 'Status of a restarted member reports an older revision than it did before.',
-  seed: null,
-  caughtBy: null,
+  seed: 12,
+  caughtBy: 'never-older',
   needsFaults: true,
 }

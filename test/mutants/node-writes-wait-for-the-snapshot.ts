@@ -6,7 +6,7 @@ export const mutant: Mutant = {
   find: 'if (s.takingSnapshot === null) return false',
   replace: 'return false',
   why: 'Writers use all space of the log at once, and then fail until the snapshot is complete.',
-  seed: null,
-  caughtBy: null,
+  seed: 36,
+  caughtBy: 'keeps-writing',
   needsFaults: true,
 }

@@ -22,20 +22,19 @@ export async function probe(cluster: Cluster, member: Member): Promise<void> {
   const client = cluster.etcd('probe')
   let told = { revision: 0, powerLosses: 0 }
   let seen = null
-  for (let round = 0; !cluster.isOver && cluster.members.includes(member); round++) {
+  while (!cluster.isOver && cluster.members.includes(member)) {
     const { process, powerLosses } = member
-    if (process !== seen) round = 0
+    const isNew = process !== seen && process !== null
     seen = process
     // What a process has said does not bind one that stops, or the next.
     const isSame = () => member.process === process && !member.isStopping && member.isSupervised
-    if (process !== null && round === 0) {
+    if (isNew) {
       void connectAsGoDoes(cluster, member, isSame)
       void writeAtOnce(cluster, member, isSame)
       void logInOnceReady(cluster, member, isSame)
     }
-    const isEarly = round < 10 && cluster.plan.tokens === null
-    const status = await (isEarly
-      ? statusOf(cluster, member)
+    const status = await (isNew && cluster.plan.tokens === null
+      ? firstStatus(cluster, member, isSame)
       : attempt(() => client.status(member.endpoint, QUICK)))
     if (!(status instanceof Error) && isSame()) {
       const revision = status.header?.revision ?? 0
@@ -45,8 +44,21 @@ export async function probe(cluster: Cluster, member: Member): Promise<void> {
       told = { revision, powerLosses }
       cluster.history.told(revision)
     }
-    for (let n = 0; n < 10 && member.process === process; n++)
-      await cluster.sleep(Math.min(60, 2 * round))
+    for (let n = 0; n < 25 && member.process === process; n++) await cluster.sleep(20)
+  }
+}
+
+/** Asks a new process again and again, to get the first answer that it gives. */
+async function firstStatus(cluster: Cluster, { endpoint }: Member, isSame: () => boolean) {
+  let channel = cluster.dialFrom('probe')(endpoint)
+  for (let ms = 1; ; ms *= 1.1) {
+    const status = await attempt(() => channel.unary(etcd.STATUS, {}, QUICK))
+    const isOver = !(status instanceof Error) || !isSame() || cluster.isOver
+    // A channel that has failed pauses for longer.
+    if (isOver || channel.state === 'failed') channel.close()
+    if (isOver) return status
+    if (channel.state === 'closed') channel = cluster.dialFrom('probe')(endpoint)
+    await cluster.sleep(Math.min(ms, 100))
   }
 }
 
@@ -68,14 +80,6 @@ async function logInOnceReady(cluster: Cluster, member: Member, isSame: () => bo
   channel.close()
 }
 
-/** Asks on a new connection, without a login and without requiring a leader. */
-async function statusOf(cluster: Cluster, { endpoint }: Member) {
-  const channel = cluster.dialFrom('probe')(endpoint)
-  const status = await attempt(() => channel.unary(etcd.STATUS, {}, QUICK))
-  channel.close()
-  return status
-}
-
 function isNotServed(answer: unknown): boolean {
   return answer instanceof RpcError && answer.trailers[NOT_EXECUTED] === 'yes'
 }
@@ -95,7 +99,9 @@ async function connectAsGoDoes(cluster: Cluster, member: Member, isSame: () => b
     stream.destroy()
     if (isAccepted && cluster.world.now - beganAt > 1_000) cluster.mark('connection-held')
   }
-  const status = await statusOf(cluster, member)
+  const channel = cluster.dialFrom('probe')(member.endpoint)
+  const status = await attempt(() => channel.unary(etcd.STATUS, {}, QUICK))
+  channel.close()
   check(
     !isNotServed(status) || !isSame(),
     'connectable',

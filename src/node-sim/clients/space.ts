@@ -6,9 +6,9 @@ import { write } from './keys.js'
 
 /** Longer than a member waits before it clears its alarm. */
 const WATCHED_MS = 13_000
-const BULK_BYTES = 128 * 1024
+const BULK_BYTES = 32 * 1024
 /** Enough to fill the log while the second snapshot is written. */
-const BULK_WRITES = 140
+const BULK_WRITES = 400
 /** The second snapshot takes some 8 s, longer than a write waits. */
 const SNAPSHOT_BYTES_PER_MS = 1_000
 
