@@ -146,7 +146,12 @@ export class Member {
     const tell = (fields: object, message: string): void =>
       world.tell(() => `${this.label}: ${message} ${JSON.stringify(fields)}`)
     return {
-      info: tell,
+      info: (fields, message) => {
+        tell(fields, message)
+        const isNameless = 'subject' in fields && 'user' in fields && fields.user === ''
+        if (isNameless && this.config.users?.rootPassword !== undefined)
+          fail(new Violation('audit', `${this.label} names no user: ${JSON.stringify(fields)}`))
+      },
       warn: tell,
       error: (fields, message) => {
         tell(fields, message)

@@ -20,6 +20,7 @@ import { asCluster, Identity } from '../server/etcd/users/identity.js'
 import { Jwts } from '../server/etcd/users/jwts.js'
 import { Passwords } from '../server/etcd/users/passwords.js'
 import { SimpleTokens } from '../server/etcd/users/simple-tokens.js'
+import type { AuditTrail } from '../server/etcd/users/trail.js'
 import type { Times } from '../server/http/metrics/times.js'
 import { carryOut } from './change-members.js'
 import { DEFAULT_USERS, type NodeConfig, STATE_CHECK_MS } from './config.js'
@@ -68,6 +69,7 @@ interface Node {
   readonly times: Times
   readonly log: Log
   readonly host: Host
+  readonly trail: AuditTrail
   /** TLS for connections to the peer ports of other members. */
   readonly tls: ClientTls | null
 }
@@ -146,6 +148,7 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
         }
   const services: EtcdParts = {
     backend,
+    trail: parts.trail,
     backups,
     headers,
     ids,

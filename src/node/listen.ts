@@ -8,10 +8,9 @@ import { CallTally } from '../rpc/call-tally.js'
 import { CLIENT_PORT_LIMITS, limitsWithin, PEER_PORT_LIMITS } from '../rpc/limits.js'
 import { createServer } from '../rpc/server.js'
 import type { Route, Security, Server } from '../rpc/types.js'
+import { admitted } from '../server/admission.js'
 import { shutEtcdRoutes } from '../server/etcd/shut.js'
-import { audited } from '../server/etcd/users/audit.js'
 import { CommandAudit } from '../server/etcd/users/command-audit.js'
-import { guarded, signedOnly } from '../server/etcd/users/guard.js'
 import type { AuditTrail } from '../server/etcd/users/trail.js'
 import { faultRoutes } from '../server/fault-service.js'
 import { healthRoutes } from '../server/health-service.js'
@@ -89,7 +88,15 @@ export async function listenToClients(
   const etcd =
     kv === null || isShut(replica)
       ? null
-      : etcdApi(config, { replica, kv, times, log, host, tls: parts.tls.toPeers })
+      : etcdApi(config, {
+          replica,
+          kv,
+          times,
+          log,
+          host,
+          trail: parts.audit,
+          tls: parts.tls.toPeers,
+        })
   const routes = clientRoutes(config, parts, etcd)
   const { notices } = parts
   const tally = new CallTally(routes, {
@@ -165,30 +172,27 @@ function errorLog(log: Log): (error: unknown, path: string) => void {
 }
 
 function clientRoutes(config: NodeConfig, parts: ClientParts, etcd: EtcdApi | null): Route[] {
-  const { communicator, replica, log, kv, byzantine, audit } = parts
+  const { replica, kv, audit: trail } = parts
   // Over PBFT clients of `quorate.v1` sign their commands.
   const identity = config.protocol === 'raft' ? (etcd?.identity ?? null) : null
-  const checked = (all: Route[]) =>
-    identity === null ? signedOnly(all, () => kv?.auth.enabled === true) : guarded(all, identity)
-  // Unsigned calls belong to no user.
-  const unsigned = {
-    get enabled() {
-      return kv?.auth.enabled === true
-    },
-    nameOf: () => '',
-  }
-  const reported = (all: Route[]) => (kv === null ? all : audited(all, identity ?? unsigned, audit))
-  const commands = kv === null ? null : new CommandAudit(audit, kv)
-  const routes = [
-    ...reported(checked(quorateRoutes(replica, identity, commands))),
-    ...reported(checked(incidentRoutes(parts.incidents))),
-    ...(etcd === null ? [] : audited(etcd.routes, etcd.identity, audit)),
-    ...(kv === null || etcd !== null ? [] : shutEtcdRoutes()),
+  const users =
+    identity === null ? { needsSignature: () => kv?.auth.enabled === true } : { identity }
+  const commands = kv === null ? null : new CommandAudit(trail, kv)
+  const own = [
+    ...quorateRoutes(replica, identity, commands),
+    ...incidentRoutes(parts.incidents),
+    ...(config.enableFaultInjection ? faultRoutesOf(parts) : []),
+  ]
+  return [
+    ...admitted(own, kv === null ? {} : { ...users, trail }),
+    ...(etcd?.routes ?? (kv === null ? [] : shutEtcdRoutes())),
     ...healthRoutesOf(replica),
   ]
-  if (!config.enableFaultInjection) return routes
+}
+
+function faultRoutesOf({ communicator, replica, log, byzantine }: ClientParts): Route[] {
   log.warn({}, 'fault injection is enabled: every client can disconnect this node')
-  const faults = faultRoutes({
+  return faultRoutes({
     unknownNodes: (ids) => ids.filter((id) => !replica.members.some((one) => one.id === id)),
     setPartition: (blocked, ttlMs) => communicator.setPartition(blocked, ttlMs),
     setFaults: (targets, ttlMs) => communicator.setFaults(targets, ttlMs),
@@ -197,7 +201,6 @@ function clientRoutes(config: NodeConfig, parts: ClientParts, etcd: EtcdApi | nu
     setByzantine: (kinds) => byzantine.set(kinds),
     byzantine: () => byzantine.acts(),
   })
-  return [...routes, ...reported(checked(faults))]
 }
 
 function healthRoutesOf(replica: NodeReplica): Route[] {

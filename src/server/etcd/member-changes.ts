@@ -11,6 +11,7 @@ import { Code, RpcError } from '../../rpc/status.js'
 import { type CallContext, type Route, type UnaryMethod, unary } from '../../rpc/types.js'
 import type { Headers } from './header.js'
 import type { EtcdIds } from './ids.js'
+import { noLeader } from './streams.js'
 
 export interface MemberChanges {
   /** Whether this node leads and carries out changes itself. */
@@ -67,7 +68,6 @@ const REFUSALS: { readonly [K in ChangeRefusal]: readonly [Code, string] } = {
 const CHANGE_MS_MAX = 30_000
 /** Pause before a change is repeated that no leader has taken up (ms). */
 const PAUSE_MS = 50
-const NO_LEADER = 'etcdserver: no leader'
 
 export function memberChangeRoutes(parts: Parts): Route[] {
   const { headers, ids } = parts
@@ -147,11 +147,7 @@ function changing<Req, Res>(parts: Parts, { method, changeOf, answer }: Changing
 /** Whether no leader has taken the change up, as for a moment after the leader was removed. */
 function isUntouched(error: unknown): boolean {
   if (!(error instanceof RpcError)) return false
-  return error.undelivered !== undefined || error.message === NO_LEADER
-}
-
-export function noLeader(): RpcError {
-  return new RpcError(Code.UNAVAILABLE, NO_LEADER)
+  return error.undelivered !== undefined || error.message === noLeader().message
 }
 
 /** Returns the error for a change that was not made here, or perhaps not. */

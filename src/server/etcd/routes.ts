@@ -3,6 +3,7 @@ import type { NodeId } from '../../consensus/ids.js'
 import type { WatchSource } from '../../machine/watch/events.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
 import type { Route } from '../../rpc/types.js'
+import { admitted, type MemberView } from '../admission.js'
 import type { TransferRefusal } from '../replica.js'
 import { authRoutes, type UsersParts } from './auth-service.js'
 import type { EtcdBackend } from './backend.js'
@@ -13,8 +14,6 @@ import { lockRoutes } from './concurrency/lock-service.js'
 import type { Headers } from './header.js'
 import type { EtcdIds } from './ids.js'
 import { kvRoutes } from './kv-service.js'
-import { refuseLeaderless } from './leaderless.js'
-import { refuseAtLearner } from './learner.js'
 import { type LeaseParts, leaseRoutes } from './lease/lease-service.js'
 import {
   type HashTimes,
@@ -23,12 +22,11 @@ import {
   type StoreView,
 } from './maintenance-service.js'
 import type { MemberChanges } from './member-changes.js'
-import { LEADERLESS_MAX, type LeaderView, requireLeader } from './require-leader.js'
 import type { SpaceGuard } from './space-guard.js'
-import { guarded } from './users/guard.js'
+import type { AuditTrail } from './users/trail.js'
 import { watchRoutes } from './watch/watch-service.js'
 
-export interface EtcdParts extends LeaderView {
+export interface EtcdParts extends MemberView {
   readonly backend: EtcdBackend
   readonly headers: Headers
   readonly ids: EtcdIds
@@ -38,8 +36,7 @@ export interface EtcdParts extends LeaderView {
   /** Receives changes of the store. */
   readonly hub: WatchHub
   readonly members: () => readonly ListedMember[]
-  /** Whether this member is a learner, without a vote until it is promoted. Absent: it votes. */
-  readonly isLearner?: () => boolean
+  readonly trail?: AuditTrail
   /** Absent if the members cannot change. */
   readonly changes?: MemberChanges
   /** Returns `host:port`, or an empty string if it is not known yet. */
@@ -95,12 +92,5 @@ export function etcdRoutesOf(parts: EtcdParts): Route[] {
       status: () => parts.status(),
     }),
   ]
-  const checked = users === null ? routes : guarded(routes, users.identity)
-  const { isLearner, leaderlessMs } = parts
-  const voting = isLearner === undefined ? checked : refuseAtLearner(checked, isLearner)
-  const electionMsMax = LEADERLESS_MAX * parts.electionTimeoutMs
-  return requireLeader(
-    leaderlessMs === undefined ? voting : refuseLeaderless(voting, leaderlessMs, electionMsMax),
-    parts,
-  )
+  return admitted(routes, { member: parts, trail: parts.trail, ...identity })
 }

@@ -6,7 +6,7 @@ import { encodeFeatures } from '../../../src/consensus/features.js'
 import { encodeAnswer, encodeOk } from '../../../src/machine/answers.js'
 import { encodeCall } from '../../../src/machine/auth/caller.js'
 import { quorate } from '../../../src/rpc/services.js'
-import { guarded } from '../../../src/server/etcd/users/guard.js'
+import { admitted } from '../../../src/server/admission.js'
 import { ownCommand } from '../../../src/server/etcd/users/identity.js'
 import { quorateRoutes } from '../../../src/server/quorate-service.js'
 import type { ServedReplica } from '../../../src/server/replica.js'
@@ -37,7 +37,7 @@ function setup(
     query: (query) => member.kv.query(query),
     appliedIndex: () => 1,
   }
-  const routes = guarded(quorateRoutes(replica as ServedReplica, identity), identity)
+  const routes = admitted(quorateRoutes(replica as ServedReplica, identity), { identity })
   member.routes.push(...routes)
   const commandOf = (bytes: Uint8Array, session = 1) => ({
     command: { session, seq: 1, ackedThrough: 0, command: bytes, timeoutMs: 0 },

@@ -13,8 +13,7 @@ import { CommandTag, decodeCommand } from '../../../machine/kv/commands.js'
 import type { KvError } from '../../../machine/kv/errors.js'
 import type { KvMachine } from '../../../machine/kv/kv-machine.js'
 import { decodeResult } from '../../../machine/kv/replies.js'
-import { isRefusal } from './audit.js'
-import { type AuditTrail, namesIn } from './trail.js'
+import { type AuditTrail, isRefusal, namesIn } from './trail.js'
 
 /** Where a command came from. */
 export interface Source {

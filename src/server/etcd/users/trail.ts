@@ -1,4 +1,7 @@
 /** Reports changes of users, roles and members, and refused requests, which it also counts. */
+import { AUTH_ERRORS } from '../../../machine/auth/errors.js'
+import type { KvError } from '../../../machine/kv/errors.js'
+import { Code } from '../../../rpc/status.js'
 import type { CallContext } from '../../../rpc/types.js'
 import { type Refusal, Refusals } from './refusals.js'
 
@@ -63,4 +66,19 @@ export function namesIn(request: unknown): Record<string, unknown> {
 /** Returns the client's address without the port. */
 export function addressOf({ peer }: Pick<CallContext, 'peer'>): string {
   return peer.replace(/:\d+$/, '')
+}
+
+const REFUSALS: ReadonlySet<string> = new Set([
+  AUTH_ERRORS.userEmpty.message,
+  AUTH_ERRORS.loginFailed.message,
+  AUTH_ERRORS.noPasswordUser.message,
+])
+
+/**
+ * Whether the error means that the caller lacks a right or is unknown. `isUser`: false if users are
+ * on and the caller is none of them. Otherwise a missing user is one that the request names.
+ */
+export function isRefusal({ code, message }: KvError, isUser: boolean): boolean {
+  if (message === AUTH_ERRORS.userNotFound.message) return !isUser
+  return code === Code.PERMISSION_DENIED || code === Code.UNAUTHENTICATED || REFUSALS.has(message)
 }

@@ -5,7 +5,7 @@
 import type { WatchRequest, WatchResponse } from '../../../gen/etcd/api/etcdserverpb/rpc.js'
 import { RpcError } from '../../../rpc/status.js'
 import type { ServerStream } from '../../../rpc/types.js'
-import { relayed } from '../relayed.js'
+import { relayed } from '../streams.js'
 
 /** Maximum number of waiting requests. At this number the stream is paused. */
 const WAITING_MAX = 1_024

@@ -2,19 +2,27 @@ import { expect, it } from 'vitest'
 import { RangeRequest } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { etcdKv } from '../../../../src/rpc/etcd-services.js'
 import type { CallContext } from '../../../../src/rpc/types.js'
-import { refuseLeaderless } from '../../../../src/server/etcd/leaderless.js'
+import { admitted } from '../../../../src/server/admission.js'
 import { refusal } from './member.js'
 
 const GO = 'grpc-go/1.71.1'
 const linearizable = RangeRequest.decode(new Uint8Array(0))
 
-/** Returns what becomes of a read while there was no leader for so long (ms), each time it is asked. */
+/** Returns what becomes of a read while there was no leader for so long (ms), at first and after a pause. */
 function read(userAgent: string, leaderless: number[], range = linearizable): Promise<string> {
   const served = { kind: 'unary', method: etcdKv.range, handler: () => 'served' } as const
-  const [route] = refuseLeaderless([served], () => leaderless.shift() ?? 0, 3_000)
+  const [before = 0, after = 0] = leaderless
+  let leaderlessMs = before
+  const member = {
+    leaderlessMs: () => leaderlessMs,
+    leaderKnown: () => false,
+    electionTimeoutMs: 1_000,
+  }
+  const [route] = admitted([served], { member })
   if (route?.kind !== 'unary') throw new Error('no route')
   const context = { metadata: () => userAgent } as unknown as CallContext
   const answer = Promise.resolve(route.handler(RangeRequest.encode(range).finish(), context))
+  leaderlessMs = after
   return answer.then(String, () => refusal(answer))
 }
 

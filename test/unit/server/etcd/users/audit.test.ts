@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { etcdAuth } from '../../../../../src/rpc/etcd-services.js'
-import { audited } from '../../../../../src/server/etcd/users/audit.js'
+import { admitted } from '../../../../../src/server/admission.js'
 import { type Refusal, Refusals } from '../../../../../src/server/etcd/users/refusals.js'
 import { AuditTrail } from '../../../../../src/server/etcd/users/trail.js'
 import { refusal } from '../member.js'
@@ -12,7 +12,7 @@ function setup() {
   const lines: Record<string, unknown>[] = []
   const write = (fields: Readonly<Record<string, unknown>>) => lines.push(fields)
   const trail = new AuditTrail({ info: write, warn: write })
-  const routes = audited(member.routes, identity, trail)
+  const routes = admitted(member.routes, { identity, trail })
   member.routes.splice(0, member.routes.length, ...routes)
   return { ...calls, lines, trail }
 }

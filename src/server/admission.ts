@@ -1,0 +1,214 @@
+/**
+ * Applies the rules of methods.ts before a handler runs, in this order: does the member serve, has
+ * it a leader, is it a voter, may the caller do this? Refusals and changes go to the audit trail.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { assert } from '../base/assert.js'
+import { RangeRequest } from '../gen/etcd/api/etcdserverpb/rpc.js'
+import { AUTH_ERRORS } from '../machine/auth/errors.js'
+import { etcdAuth } from '../rpc/etcd-services.js'
+import { Code, isGoClient, RpcError } from '../rpc/status.js'
+import type { CallContext, Route, StreamHandler, UnaryHandler } from '../rpc/types.js'
+import { authError, notServing } from './etcd/errors.js'
+import { LEADERLESS_MAX, LeaderStreams, noLeader, openLater, relayed } from './etcd/streams.js'
+import type { Identity } from './etcd/users/identity.js'
+import { type AuditTrail, addressOf, isRefusal, namesIn } from './etcd/users/trail.js'
+import { type MethodRules, RULES } from './methods.js'
+
+/**
+ * Pause before a request is rejected for want of a leader. A client with a single endpoint tries it
+ * a hundred times, which then takes longer than a request waits for a leader.
+ */
+const PAUSE_MS = 50
+
+export interface MemberView {
+  leaderKnown(): boolean
+  readonly electionTimeoutMs: number
+  /** For how long no request could be ordered; 0 if one can be now. Absent: always 0. */
+  leaderlessMs?(): number
+  /** Returns why the member serves nothing, or null. Absent: it always serves. */
+  unavailable?(): string | null
+  /** Whether the member has known a leader and caught up since its start. Absent: it has. */
+  hasStarted?(): boolean
+  /** Absent: it votes. */
+  isLearner?(): boolean
+}
+
+/** Each part may be absent, and its rules do not apply then. */
+export interface Gate {
+  /** Only etcd's API has rules about the member. */
+  readonly member?: MemberView | undefined
+  readonly identity?: Identity | undefined
+  /** Over PBFT a signature names the user. Returns whether users are on. */
+  readonly needsSignature?: (() => boolean) | undefined
+  readonly trail?: AuditTrail | undefined
+}
+
+interface Door extends Gate {
+  readonly path: string
+  readonly rules: MethodRules
+}
+
+export function admitted(routes: readonly Route[], gate: Gate): Route[] {
+  const { member, identity, needsSignature, trail } = gate
+  const streams = member === undefined ? null : new LeaderStreams(member)
+  return routes.map((route): Route => {
+    const { path } = route.method
+    const rules = RULES.get(path)
+    assert(rules !== undefined, `${path} has no rules`)
+    const door = { member, identity, needsSignature, trail, path, rules }
+    return route.kind === 'unary'
+      ? { ...route, handler: admitCall(door, route.handler) }
+      : { ...route, handler: admitStream(door, route.handler, streams) }
+  })
+}
+
+function admitCall(door: Door, handler: UnaryHandler<unknown, unknown>): typeof handler {
+  const { rules, identity, trail, path: method } = door
+  const inSteps: typeof handler = async (request, context) => {
+    try {
+      if (isSentAway(door, request, context)) {
+        await sleep(PAUSE_MS)
+        if ((door.member?.leaderlessMs?.() ?? 0) > 0) throw notServing(noLeader().message)
+      }
+      requireServed(door, request)
+      const allowed = allow(door, context)
+      if (allowed !== null) await allowed
+      if (rules.isChange !== true) return await handler(request, context)
+      // Determined before the change, which may end the caller's own token.
+      const user = identity?.nameOf(context) ?? ''
+      const response = await handler(request, context)
+      trail?.changed({ user, address: addressOf(context), method, subject: namesIn(request) })
+      return response
+    } catch (error) {
+      report(door, error, context)
+      throw error
+    }
+  }
+  return (request, context) => {
+    requireMember(door, context)
+    if (rules.isChange === true || hasUsers(door) || isSentAway(door, request, context))
+      return inSteps(request, context)
+    // Most calls need no promise of their own.
+    requireServed(door, request)
+    return handler(request, context)
+  }
+}
+
+function admitStream(
+  door: Door,
+  handler: StreamHandler<unknown, unknown>,
+  streams: LeaderStreams | null,
+): typeof handler {
+  return (own, context) => {
+    // Users may be turned on while the stream is open.
+    const refused = (error: RpcError): void => {
+      if (hasUsers(door)) report(door, error, context)
+    }
+    const fail = (error: RpcError): void => {
+      refused(error)
+      own.fail(error)
+    }
+    try {
+      requireMember(door, context)
+      requireServed(door, null)
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error
+      return fail(error)
+    }
+    const closing = streams !== null && asksForLeader(context) ? streams.watch(own) : {}
+    const stream = relayed(own, door.trail === undefined ? closing : { fail, refused, ...closing })
+    const allowed = allow(door, context)
+    if (allowed === null) handler(stream, context)
+    else openLater(stream, allowed, (later) => handler(later, context))
+  }
+}
+
+/**
+ * Throws RpcError while the member serves nothing, or if the call requires a leader and there is
+ * none. Before the member has started, the reason is never "no leader", which etcd's clients take for
+ * the end of a watch:
+ * 1. Two of three members run. The third restarts, but cannot connect to them.
+ * 2. A client with all three endpoints asks it for a watch.
+ * 3. The client has to try another member instead of ending the watch.
+ */
+function requireMember({ member }: Door, context: CallContext): void {
+  if (member === undefined) return
+  const why = member.unavailable?.() ?? null
+  if (why !== null) throw notServing(why)
+  if (!member.leaderKnown() && asksForLeader(context))
+    throw member.hasStarted?.() === false ? notServing() : noLeader()
+}
+
+function asksForLeader(context: CallContext): boolean {
+  return context.metadata('hasleader') === 'true'
+}
+
+/**
+ * A member without a leader for longer than an election takes rejects etcd's Go clients, which then
+ * use another member by themselves. Others wait for a leader, because a rejection would be their
+ * answer.
+ */
+function isSentAway({ member, rules }: Door, request: unknown, context: CallContext): boolean {
+  if (member?.leaderlessMs === undefined || rules.isOwn === true) return false
+  if (member.leaderlessMs() < LEADERLESS_MAX * member.electionTimeoutMs) return false
+  return isGoClient(context.metadata('user-agent')) && !isSerializable(rules, request)
+}
+
+/** Throws RpcError at a learner, and until a new cluster has its first users. */
+function requireServed({ member, identity, rules }: Door, request: unknown): void {
+  if (member?.isLearner?.() === true && rules.atLearner !== true && !isSerializable(rules, request))
+    throw new RpcError(Code.FAILED_PRECONDITION, 'etcdserver: rpc not supported for learner')
+  if (identity?.serves === false && rules.needs !== 'nothing') throw notServing()
+}
+
+function isSerializable({ maySerialize }: MethodRules, request: unknown): boolean {
+  if (maySerialize !== true || !(request instanceof Uint8Array)) return false
+  try {
+    return RangeRequest.decode(request).serializable
+  } catch {
+    return false
+  }
+}
+
+function hasUsers({ identity, needsSignature }: Door): boolean {
+  return identity?.enabled ?? needsSignature?.() ?? false
+}
+
+/** Returns null if the handler can begin at once. Rejects with RpcError. */
+function allow(door: Door, context: CallContext): Promise<void> | null {
+  const { identity, rules } = door
+  if (rules.needs === 'nothing' || !hasUsers(door)) return null
+  if (identity === undefined)
+    return rules.isSigned === true ? null : Promise.reject(authError(AUTH_ERRORS.denied))
+  const known = identity.untilKnown(context)
+  return rules.needs === 'rights' && known === null
+    ? null
+    : allowLater(identity, rules, context, known)
+}
+
+async function allowLater(
+  identity: Identity,
+  { needs, isChange }: MethodRules,
+  context: CallContext,
+  known: Promise<unknown> | null,
+): Promise<void> {
+  await known
+  if (needs === 'root' && isChange === true) await identity.confirmToken(context)
+  if (needs === 'root') await identity.admitRoot(context)
+  else if (needs === 'user' && identity.callerOf(context) === null)
+    throw authError(AUTH_ERRORS.userEmpty)
+}
+
+/**
+ * Of a request only names are reported, and only if it succeeded: a wrong name may be a password
+ * that was typed into the wrong field.
+ */
+function report(door: Door, error: unknown, context: CallContext): void {
+  const { identity, trail, path: method } = door
+  if (trail === undefined || !(error instanceof RpcError)) return
+  const user = identity?.nameOf(context) ?? ''
+  if (!isRefusal(error, user !== '' || !hasUsers(door))) return
+  const isLogin = method === etcdAuth.authenticate.path
+  trail.refused({ user, address: addressOf(context), method, reason: error.message }, isLogin)
+}

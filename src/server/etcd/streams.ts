@@ -1,0 +1,130 @@
+/** Streams that are opened late, or ended for their member. */
+import { Code, RpcError } from '../../rpc/status.js'
+import type { ServerStream } from '../../rpc/types.js'
+
+type AnyStream = ServerStream<unknown, unknown>
+
+/** Returns the stream with some of its methods replaced. */
+export function relayed<In, Out>(
+  stream: ServerStream<In, Out>,
+  changes: Partial<ServerStream<In, Out>>,
+): ServerStream<In, Out> {
+  return {
+    write: (message) => stream.write(message),
+    get queuedBytes() {
+      return stream.queuedBytes
+    },
+    onDrain: (callback) => stream.onDrain(callback),
+    onMessage: (callback) => stream.onMessage(callback),
+    onEnd: (callback) => stream.onEnd(callback),
+    onClose: (callback) => stream.onClose(callback),
+    pause: () => stream.pause(),
+    resume: () => stream.resume(),
+    end: () => stream.end(),
+    fail: (error) => stream.fail(error),
+    refused: (error) => stream.refused?.(error),
+    ...changes,
+  }
+}
+
+/**
+ * Opens a stream once `ready` resolves, and fails it with its RpcError. Keeps the first messages, which are few as the stream is
+ * paused.
+ */
+export function openLater(
+  stream: AnyStream,
+  ready: Promise<void>,
+  open: (stream: AnyStream) => void,
+): void {
+  const kept: unknown[] = []
+  let hasEnded = false
+  let hasClosed = false
+  stream.onMessage((message) => kept.push(message))
+  stream.onEnd(() => {
+    hasEnded = true
+  })
+  stream.onClose(() => {
+    hasClosed = true
+  })
+  stream.pause()
+  const begin = (): void => {
+    if (hasClosed) return
+    let take: (message: unknown) => void = () => {}
+    let end: () => void = () => {}
+    open(
+      relayed(stream, {
+        onMessage: (callback) => {
+          take = callback
+          stream.onMessage(callback)
+        },
+        onEnd: (callback) => {
+          end = callback
+          stream.onEnd(callback)
+        },
+      }),
+    )
+    for (const message of kept) take(message)
+    if (hasEnded) end()
+    stream.resume()
+  }
+  ready.then(begin, (error: RpcError) => stream.fail(error))
+}
+
+/**
+ * Election timeouts without a leader after which streams end, and clients that can use another member
+ * are sent there. An election normally takes less.
+ */
+export const LEADERLESS_MAX = 3
+
+export function noLeader(): RpcError {
+  return new RpcError(Code.UNAVAILABLE, 'etcdserver: no leader')
+}
+
+interface LeaderView {
+  leaderKnown(): boolean
+  readonly electionTimeoutMs: number
+}
+
+/** Ends streams that require a leader if there is none, so that clients of an isolated member use another. */
+export class LeaderStreams {
+  readonly #view: LeaderView
+  readonly #open = new Set<AnyStream>()
+  #timer: NodeJS.Timeout | null = null
+  #leaderless = 0
+
+  constructor(view: LeaderView) {
+    this.#view = view
+  }
+
+  /** Returns the `onClose` that the handler has to use instead of the stream's. */
+  watch(stream: AnyStream): Pick<AnyStream, 'onClose'> {
+    this.#open.add(stream)
+    this.#timer ??= setInterval(() => this.#look(), this.#view.electionTimeoutMs)
+    let closed: (error: RpcError | null) => void = () => {}
+    stream.onClose((error) => {
+      this.#open.delete(stream)
+      this.#rest()
+      closed(error)
+    })
+    return {
+      onClose: (callback) => {
+        closed = callback
+      },
+    }
+  }
+
+  #look(): void {
+    this.#leaderless = this.#view.leaderKnown() ? 0 : this.#leaderless + 1
+    if (this.#leaderless < LEADERLESS_MAX) return
+    for (const stream of [...this.#open]) stream.fail(noLeader())
+    this.#open.clear()
+    this.#rest()
+  }
+
+  #rest(): void {
+    if (this.#open.size > 0 || this.#timer === null) return
+    clearInterval(this.#timer)
+    this.#timer = null
+    this.#leaderless = 0
+  }
+}

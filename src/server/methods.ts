@@ -1,0 +1,120 @@
+/** What each method of the client port requires. A method without its row does not compile. */
+import { present } from '../base/assert.js'
+import {
+  etcdAuth,
+  etcdCluster,
+  etcdElection,
+  etcdKv,
+  etcdLease,
+  etcdLock,
+  etcdMaintenance,
+  etcdWatch,
+} from '../rpc/etcd-services.js'
+import { faultInjection, incidents, quorate } from '../rpc/services.js'
+
+export interface MethodRules {
+  /** While users are on. `rights`: the handler checks them for each command or watch. */
+  readonly needs: 'nothing' | 'rights' | 'user' | 'root'
+  /** A learner serves what etcd's learners serve, so that clients use a voter for the rest. */
+  readonly atLearner?: true
+  /** It is answered from the member's own state, so a leader is not waited for. */
+  readonly isOwn?: true
+  /** The same two hold for a request that asks for a serializable read. */
+  readonly maySerialize?: true
+  /** It changes users, roles or members, and goes to the audit trail. */
+  readonly isChange?: true
+  /** Over PBFT it is served while users are on: it is signed, or tells that the cluster runs PBFT. */
+  readonly isSigned?: true
+}
+
+const RIGHTS = { needs: 'rights' } as const
+const ROOT = { needs: 'root' } as const
+const CHANGES_USERS = { needs: 'rights', isChange: true } as const
+const CHANGES_MEMBERS = { needs: 'root', isChange: true } as const
+
+function rows<S extends Record<string, { readonly path: string }>>(
+  service: S,
+  rules: Readonly<Record<keyof S, MethodRules>>,
+): [string, MethodRules][] {
+  return Object.entries(service).map(([name, { path }]) => [path, present(rules[name])])
+}
+
+/** By path. */
+export const RULES: ReadonlyMap<string, MethodRules> = new Map([
+  ...rows(etcdKv, {
+    range: { ...RIGHTS, maySerialize: true },
+    rangeStream: RIGHTS,
+    put: RIGHTS,
+    deleteRange: RIGHTS,
+    txn: RIGHTS,
+    compact: RIGHTS,
+  }),
+  ...rows(etcdWatch, { watch: RIGHTS }),
+  ...rows(etcdLease, {
+    grant: RIGHTS,
+    revoke: RIGHTS,
+    keepAlive: RIGHTS,
+    timeToLive: RIGHTS,
+    leases: RIGHTS,
+  }),
+  ...rows(etcdLock, { lock: RIGHTS, unlock: RIGHTS }),
+  ...rows(etcdElection, {
+    campaign: RIGHTS,
+    proclaim: RIGHTS,
+    leader: RIGHTS,
+    observe: RIGHTS,
+    resign: RIGHTS,
+  }),
+  ...rows(etcdCluster, {
+    memberList: { needs: 'user', isOwn: true },
+    memberAdd: CHANGES_MEMBERS,
+    memberRemove: CHANGES_MEMBERS,
+    memberUpdate: CHANGES_MEMBERS,
+    memberPromote: CHANGES_MEMBERS,
+  }),
+  ...rows(etcdAuth, {
+    authenticate: { needs: 'nothing' },
+    authStatus: RIGHTS,
+    authEnable: CHANGES_USERS,
+    authDisable: CHANGES_USERS,
+    userGet: RIGHTS,
+    userList: RIGHTS,
+    userAdd: CHANGES_USERS,
+    userDelete: CHANGES_USERS,
+    userChangePassword: CHANGES_USERS,
+    userGrantRole: CHANGES_USERS,
+    userRevokeRole: CHANGES_USERS,
+    roleGet: RIGHTS,
+    roleList: RIGHTS,
+    roleAdd: CHANGES_USERS,
+    roleDelete: CHANGES_USERS,
+    roleGrantPermission: CHANGES_USERS,
+    roleRevokePermission: CHANGES_USERS,
+  }),
+  ...rows(etcdMaintenance, {
+    alarm: RIGHTS,
+    status: { needs: 'user', isOwn: true, atLearner: true },
+    defragment: { ...ROOT, isOwn: true },
+    hash: { ...ROOT, isOwn: true },
+    hashKv: { ...ROOT, isOwn: true },
+    snapshot: { ...ROOT, atLearner: true },
+    moveLeader: ROOT,
+    downgrade: ROOT,
+  }),
+  ...rows(quorate, {
+    submitCommand: { ...RIGHTS, isSigned: true },
+    submitCommands: { ...RIGHTS, isSigned: true },
+    query: RIGHTS,
+    status: { needs: 'user', isSigned: true },
+    transferLeadership: ROOT,
+    replaceMember: CHANGES_MEMBERS,
+    setJoinToken: ROOT,
+  }),
+  ...rows(incidents, { list: ROOT, capture: ROOT, read: ROOT }),
+  ...rows(faultInjection, {
+    setPartition: ROOT,
+    setFaults: ROOT,
+    getFaults: ROOT,
+    setByzantine: ROOT,
+  }),
+])
