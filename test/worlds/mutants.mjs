@@ -55,8 +55,7 @@ process.exitCode = missed === 0 ? 0 : 1
 
 async function raftLine(tree, load, { name, world }) {
   if (values.only.length > 0 && !values.only.includes(name)) return
-  const { mutant } = await load(`${name}.js`)
-  await tree.plant({ ...mutant, name })
+  await tree.plant((await load()).find((one) => one.name === name))
   const where = values.world ?? world
   const first = searched(tree, where, [])
   if (first.includes('not found')) missed++

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 
 export const REPOSITORY = join(import.meta.dirname, '../..')
 
-/** Calls `use` with the copy and a function that loads a module of test/mutants. The copy is deleted afterwards. */
+/** Calls `use` with the copy and a function that loads the bugs of test/mutants. The copy is deleted afterwards. */
 export async function withTree(use) {
   const out = mkdtempSync(join(tmpdir(), 'quorate-planting-'))
   let tree = null
@@ -21,7 +21,8 @@ export async function withTree(use) {
     const load = (file) => import(pathToFileURL(join(out, file)).href)
     const { Tree } = await load('support/tree.js')
     tree = new Tree(REPOSITORY)
-    await use(tree, load)
+    const { loadMutants } = await load('support/catalog.js')
+    await use(tree, () => loadMutants(out))
   } finally {
     tree?.remove()
     rmSync(out, { recursive: true, force: true })

@@ -1,7 +1,7 @@
 /**
  * Attacks on real systems and bugs that they had, numbered 1 to 32: the defence against each, the test of that
- * defence, and the mutant without it, which that test must fail. README.md beside the mutants shows them as a
- * table.
+ * defence, and the mutant without it, which that test must fail. `npm run test:mutants -- --page` shows
+ * them as a table.
  */
 
 import type { NamedTest } from './mutant.js'
@@ -10,7 +10,7 @@ export interface Attack extends NamedTest {
   /** Numbers of the attacks. Empty: a rule of the protocol for which the list has no attack. */
   readonly numbers: readonly number[]
   readonly defence: string
-  /** A file in test/mutants: the sources without the defence. */
+  /** A planted bug: the sources without the defence. */
   readonly mutant: string
 }
 

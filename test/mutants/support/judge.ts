@@ -1,6 +1,6 @@
 /** Decides whether a mutant is caught by its recorded seed, and how many seeds from 1 up it takes. */
 import { randomInt } from 'node:crypto'
-import type { Mutant, Named } from './mutant.js'
+import type { Named } from './mutant.js'
 import type { Tree } from './tree.js'
 import { type Baseline, type Outcome, Trial } from './trial.js'
 
@@ -55,7 +55,7 @@ export async function confirm(bench: Bench, mutant: Named, fresh: number): Promi
 async function killerOf(
   { baseline }: Bench,
   trial: Trial,
-  { seed: recorded, protocol }: { readonly seed: number; readonly protocol: Mutant['protocol'] },
+  { seed: recorded, protocol }: { readonly seed: number; readonly protocol: Named['protocol'] },
 ): Promise<{ readonly seed: number; readonly check: string } | null> {
   const length = protocol === 'raft-nodes' ? FIRST_SEEDS_OF_NODES : FIRST_SEEDS
   const others = Array.from({ length }, (_, i) => i + 1)

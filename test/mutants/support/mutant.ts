@@ -29,18 +29,24 @@ export interface Mutant {
   readonly replace: string
   /** The broken rule and what goes wrong, in one sentence, with the systems in which it happened. */
   readonly why: string
+  /** A test that passes without the bug and fails with it. The tests of attacks are in attacks.ts. */
+  readonly killer?: NamedTest
+}
+
+/** The bugs of one subject, by name. */
+export type Bugs = Readonly<Record<string, Mutant>>
+
+/** By name, for the bugs that a seed catches: `seed`, `caughtBy` and `needsFaults` of Named. */
+export type Seeds = Readonly<Record<string, readonly [number, string, boolean]>>
+
+export interface Named extends Mutant {
+  readonly name: string
   /** The first seed, counted from 1, in which a check reported the bug. Null: no seed did. */
   readonly seed: number | null
   /** The check that reported it. */
   readonly caughtBy: string | null
   /** True if the mutant passes 20 seeds without faults. */
   readonly needsFaults: boolean
-  /** A test that passes without the bug and fails with it. The tests of attacks are in attacks.ts. */
-  readonly killer?: NamedTest
-}
-
-export interface Named extends Mutant {
-  readonly name: string
 }
 
 export function occurrences(text: string, part: string): number {

@@ -1,7 +1,7 @@
 /**
  * `npm run test:mutants`: each planted bug must be caught by its recorded seed, or by one of the first few, and by
  * its test if it names one. A bug with neither fails. --search looks for the seeds again, from 1 up, and --write
- * records them; --write alone only writes the tables.
+ * records them. --page prints all bugs and attacks as Markdown.
  */
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
@@ -10,8 +10,8 @@ import { type Bench, confirm, search, type Verdict } from './judge.js'
 import { type KillerVerdict, runKillerTests } from './killer-tests.js'
 import { killersOf } from './killers.js'
 import type { Named } from './mutant.js'
-import { recordFound, recordTables } from './record.js'
-import { totals } from './table.js'
+import { recordSeeds } from './record.js'
+import { page, totals } from './table.js'
 import { Tree } from './tree.js'
 import { Baseline } from './trial.js'
 
@@ -21,6 +21,7 @@ const { values } = parseArgs({
   options: {
     search: { type: 'boolean', default: false },
     write: { type: 'boolean', default: false },
+    page: { type: 'boolean', default: false },
     only: { type: 'string', multiple: true, default: [] },
     /** Number of random seeds for each mutant, which do not decide. */
     fresh: { type: 'string', default: '0' },
@@ -43,8 +44,10 @@ if (unknown.length > 0) {
   process.exit(2)
 }
 const wanted = all.filter(({ name }) => values.only.length === 0 || values.only.includes(name))
-if (values.write && !values.search) {
-  recordTables(repository, all)
+if (values.page) {
+  // A reader such as `head` may leave early.
+  process.stdout.on('error', () => {})
+  await new Promise((done) => process.stdout.write(page(all), done))
   process.exit(0)
 }
 const failed = values.search ? await searchAll() : await confirmAll()
@@ -87,6 +90,7 @@ function tellTests(verdicts: readonly KillerVerdict[]): void {
 
 async function searchAll(): Promise<boolean> {
   const found = new Map<string, Named>()
+  const known = () => all.map((mutant) => found.get(mutant.name) ?? mutant)
   await eachOf(async (bench, mutant) => {
     const { line, ...seen } = await search(bench, mutant, {
       firstSeed: Number(values['first-seed']),
@@ -96,11 +100,9 @@ async function searchAll(): Promise<boolean> {
     const now = { ...mutant, ...seen }
     found.set(mutant.name, now)
     console.log(`${mutant.name}: ${line}`)
-    if (values.write) recordFound(repository, now)
+    if (values.write) recordSeeds(repository, known())
   })
-  const after = all.map((mutant) => found.get(mutant.name) ?? mutant)
-  if (values.write) recordTables(repository, after)
-  const searched = after.filter(({ name }) => found.has(name))
+  const searched = known().filter(({ name }) => found.has(name))
   const caught = searched.filter(({ seed }) => seed !== null).length
   console.log(totals(searched))
   console.log(`mutants: ${caught} passed, ${wanted.length - caught} failed, 0 skipped`)

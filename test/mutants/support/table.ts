@@ -1,21 +1,7 @@
-/** The two tables of test/mutants/README.md: every planted bug, and the attack list. */
-import type { Attack } from './attacks.js'
+/** The page that `--page` prints: every planted bug, and the attack list. */
+import { ATTACKS, type Attack } from './attacks.js'
 import { killersOf } from './killers.js'
 import type { Named } from './mutant.js'
-
-interface Place {
-  readonly begin: string
-  readonly end: string
-}
-
-const MATRIX: Place = {
-  begin: '<!-- kill matrix: written by npm run test:mutants -- --write -->',
-  end: '<!-- end of kill matrix -->',
-}
-const LIST: Place = {
-  begin: '<!-- attacks: written by npm run test:mutants -- --write -->',
-  end: '<!-- end of attacks -->',
-}
 
 /** The median number of seeds. Bugs that were not caught count as more than any number. */
 export function median(seeds: readonly number[]): number {
@@ -50,40 +36,23 @@ export function markdown(mutants: readonly Named[]): string {
     const test = testOf(mutants, name)
     const check = seed === null ? null : `\`${caughtBy}\`${without}`
     const checks = [check, test].filter((one) => one !== null).join(', ')
-    const bug = `[${name}](${name}.ts)`
-    return `| ${bug} | ${why.replaceAll('|', '\\|')} |${seed === null ? '' : ` ${seed}`} | ${checks || '**not caught**'} |`
+    return `| ${name} | ${why.replaceAll('|', '\\|')} |${seed === null ? '' : ` ${seed}`} | ${checks || '**not caught**'} |`
   })
   const head = ['| bug | what it does | seeds until caught | by which check |', '|---|---|---|---|']
   return [`${totals(mutants)}.`, '', ...head, ...rows].join('\n')
 }
 
 /** A row for each attack, with its defence, the test of it, and the mutant that fails this test. */
-export function attackRows(attacks: readonly Attack[]): string {
+function attackRows(attacks: readonly Attack[]): string {
   const rows = attacks.map(({ numbers, defence, file, test, mutant }) => {
     const name = test.replaceAll('|', '\\|')
-    return (
-      `| ${numbers.join(', ')} | ${defence} | [${name}](../unit/${file}) ` +
-      `| [${mutant}](${mutant}.ts) |`
-    )
+    return `| ${numbers.join(', ')} | ${defence} | [${name}](../unit/${file}) ` + `| ${mutant} |`
   })
   return ['| attack | defence | test | the mutant without it |', '|---|---|---|---|', ...rows].join(
     '\n',
   )
 }
 
-/** Returns the page with the table of bugs replaced. */
-export function withTable(page: string, mutants: readonly Named[]): string {
-  return inPlace(page, MATRIX, markdown(mutants))
-}
-
-/** Returns the page with the table of attacks replaced. */
-export function withAttacks(page: string, attacks: readonly Attack[]): string {
-  return inPlace(page, LIST, attackRows(attacks))
-}
-
-function inPlace(page: string, { begin, end }: Place, content: string): string {
-  const from = page.indexOf(begin)
-  const to = page.indexOf(end)
-  if (from < 0 || to < from) throw new Error(`the page has no place for the table: ${begin}`)
-  return `${page.slice(0, from)}${begin}\n${content}\n${page.slice(to)}`
+export function page(mutants: readonly Named[]): string {
+  return `# Planted bugs\n\n${markdown(mutants)}\n\n## Attacks\n\n${attackRows(ATTACKS)}\n`
 }

@@ -5,13 +5,13 @@ import { ATTACKS, numbersWithout } from '../../mutants/support/attacks.js'
 import { loadMutants } from '../../mutants/support/catalog.js'
 import { killersOf } from '../../mutants/support/killers.js'
 import { mutated, type Named, occurrences } from '../../mutants/support/mutant.js'
-import { markdown, median, totals, withAttacks, withTable } from '../../mutants/support/table.js'
+import { SEEDS } from '../../mutants/support/seeds.js'
+import { markdown, median, page, totals } from '../../mutants/support/table.js'
 import { PBFT_MUTANTS } from '../../worlds/pbft-mutants.mjs'
 import { asOne } from '../../worlds/planting.mjs'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const source = (file: string) => readFileSync(`${root}/src/${file}`, 'utf8')
-const page = readFileSync(`${root}/test/mutants/README.md`, 'utf8')
 const mutants = await loadMutants(`${root}/test/mutants`)
 
 /**
@@ -72,8 +72,8 @@ describe('the planted bugs', () => {
     for (const name of OF_THE_SIMULATOR) expect(seeds.get(name), name).toBeGreaterThan(0)
   })
 
-  it('are listed in test/mutants/README.md with their seeds', () => {
-    expect(withTable(page, mutants)).toBe(page)
+  it('are all that have a recorded seed', () => {
+    expect(mutants.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(SEEDS)))
   })
 })
 
@@ -92,10 +92,6 @@ describe('the attack list', () => {
       for (const number of numbers) expect(named).toContain(number)
     },
   )
-
-  it('is the one in test/mutants/README.md', () => {
-    expect(withAttacks(page, ATTACKS)).toBe(page)
-  })
 })
 
 describe('mutated', () => {
@@ -132,11 +128,8 @@ describe('the table', () => {
     expect(totals([example, { ...lost, killer }])).toContain('1 caught by seeds, 1 by their test')
   })
 
-  it('replaces the previous table, and nothing else of the page', () => {
-    const twice = withTable(withTable(page, [example]), [example])
-    expect(twice).toContain('| 3 | `one-leader` |')
-    expect(twice).toBe(withTable(page, [example]))
-    expect(twice.slice(0, 40)).toBe(page.slice(0, 40))
-    expect(() => withTable('a page', [example])).toThrow('no place for the table')
+  it('has a row for each bug and each attack', () => {
+    expect(page([example])).toContain('| 3 | `one-leader` |')
+    expect(page([example]).match(/^\| (?!bug|attack )/gm)).toHaveLength(1 + ATTACKS.length)
   })
 })

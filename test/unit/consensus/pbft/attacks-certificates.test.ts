@@ -1,4 +1,4 @@
-/** Attacks with invalid certificates. Their numbers are those of test/mutants/README.md. */
+/** Attacks with invalid certificates. Their numbers are those of test/mutants/support/attacks.ts. */
 import { describe, expect, it } from 'vitest'
 import {
   preparedProblem,

@@ -1,6 +1,6 @@
 /**
  * Attacks with proposals and votes, by a faulty primary and by faulty backups. Their numbers are those of
- * test/mutants/README.md.
+ * test/mutants/support/attacks.ts.
  */
 import { describe, expect, it } from 'vitest'
 import { present } from '../../../../src/base/assert.js'

@@ -1,6 +1,6 @@
 /**
  * Requests with the session and sequence number of another client. Attack numbers are those of
- * test/mutants/README.md.
+ * test/mutants/support/attacks.ts.
  */
 import { expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'

@@ -1,0 +1,69 @@
+/** Bugs in Raft's reads. */
+import type { Bugs } from './support/mutant.js'
+
+export const BUGS: Bugs = {
+  'forwarded-read-does-not-wait': {
+    file: 'consensus/raft/reads.ts',
+    find: 'if (read.index === null || read.index > s.lastApplied) waiting.push(read)',
+    replace: 'if (read.index === null) waiting.push(read)',
+    why: 'A follower answers a read before it has applied entries up to the index from the leader, and so returns old data.',
+  },
+  'members-new-majority-confirms-reads': {
+    protocol: 'raft-members',
+    file: 'consensus/raft/reads.ts',
+    find: "if (voteResult(configurationOf(s), heard) !== 'won') return",
+    replace:
+      "if (voteResult({ ...configurationOf(s), votersOutgoing: [] }, heard) !== 'won') return",
+    why: 'In a joint configuration the new majority alone confirms a read, so a leader that the old one has replaced returns old data.',
+    killer: { file: 'consensus/scenario.test.ts', test: 'joint-read.txt' },
+  },
+  'members-new-majority-reads-alone': {
+    protocol: 'raft-members',
+    file: 'consensus/raft/reads.ts',
+    find: "if (voteResult(configurationOf(s), heard) !== 'won') return",
+    replace:
+      "if (voteResult({ ...configurationOf(s), votersOutgoing: [] }, heard) !== 'won') return",
+    why: 'In a joint configuration the new majority confirms a read alone, which returns old data if the old majority has elected another leader.',
+    killer: {
+      file: 'consensus/membership.test.ts',
+      test: 'a round of reads needs',
+    },
+  },
+  'read-answer-of-an-earlier-start': {
+    file: 'consensus/raft/reads.ts',
+    find: 'one.id.number === m.id.number && one.id.incarnation === m.id.incarnation',
+    replace: 'one.id.number === m.id.number',
+    why: 'The reply to a forwarded read is matched without the incarnation of the node, so an old reply answers a new read (etcd 21375).',
+    killer: {
+      file: 'consensus/paper-reads.test.ts',
+      test: 'a reply to an earlier incarnation of this node does not count',
+    },
+  },
+  'read-before-the-first-commit': {
+    file: 'consensus/raft/reads.ts',
+    find: `  if (termAt(s.log, s.commitIndex) !== s.term) return
+`,
+    replace: '',
+    why: 'A new leader answers reads before it has committed an entry of its own term, and so may return old data.',
+  },
+  'read-by-a-recent-heartbeat': {
+    file: 'consensus/raft/reads.ts',
+    find: '(progress.get(id)?.round ?? 0) >= confirming.round ? true',
+    replace: 'progress.get(id)?.recentActive === true ? true',
+    why: 'A recent reply of a follower confirms a read instead of one to a later round, so a deposed leader can return old data.',
+  },
+  'read-joins-the-round-under-way': {
+    file: 'consensus/raft/reads.ts',
+    find: 's.role.queued.push(read)',
+    replace: ';(s.role.confirming?.reads ?? s.role.queued).push(read)',
+    why: 'A read is confirmed by a round of heartbeats that was sent before it arrived, and can return old data after a pause (etcd 20418).',
+  },
+  'read-without-a-quorum': {
+    file: 'consensus/raft/reads.ts',
+    find: `  if (voteResult(configurationOf(s), heard) !== 'won') return
+`,
+    replace: `  if (heard(s.id) !== true) return
+`,
+    why: 'A leader answers reads without confirmation by a majority, so a deposed leader returns old data.',
+  },
+}

@@ -1,0 +1,98 @@
+/** Bugs in Raft's snapshots. */
+import type { Bugs } from './support/mutant.js'
+
+export const BUGS: Bugs = {
+  'failed-snapshot-never-sent-again': {
+    file: 'consensus/raft/snapshot.ts',
+    find: `  Progress.becomeProbe(p, p.matchIndex + 1)
+  // The next heartbeat`,
+    replace: '  // The next heartbeat',
+    why: 'A leader does not send a snapshot again after its delivery failed, so the follower never catches up.',
+  },
+  'log-goes-under-a-travelling-snapshot': {
+    protocol: 'raft-small',
+    file: 'consensus/raft/snapshot.ts',
+    find: 'Log.compact(s.log, Math.min(point, Math.max(held, oldestInTransit(s))))',
+    replace: 'Log.compact(s.log, point)',
+    why: 'The log after a snapshot is deleted while the snapshot is being sent, so under load a follower needs one snapshot after the other.',
+  },
+  'members-configuration-left-out-of-the-snapshot': {
+    protocol: 'raft-members',
+    file: 'consensus/raft/snapshot.ts',
+    find: 'configurationAt(s, last.index)?.configuration',
+    replace: 's.configurations[0]?.configuration',
+    why: 'A snapshot contains an older configuration than the one at its index, so a restored node counts the wrong voters.',
+    killer: {
+      file: 'consensus/member-changes.test.ts',
+      test: 'snapshots of the entries after its addition',
+    },
+  },
+  'old-snapshot-over-a-lost-one': {
+    file: 'consensus/raft/snapshot.ts',
+    find: 'if (s.log.lostBase !== null && snapshot.index < s.log.offset.index)',
+    replace: 'if (s.log.lostBase !== null && snapshot.index < 0)',
+    why: 'A lost snapshot is replaced by an older one, which drops acknowledged entries after it.',
+    killer: {
+      file: 'consensus/healing.test.ts',
+      test: 'is rejected below a lost one, as later entries were acknowledged',
+    },
+  },
+  'old-snapshot-taken-for-news': {
+    file: 'consensus/raft/snapshot.ts',
+    find: 'if (snapshot.index <= s.commitIndex) {',
+    replace: 'if (snapshot.index <= Log.snapshotIndex(s.log)) {',
+    why: 'A follower installs a snapshot that is older than its commitIndex, and loses committed entries.',
+  },
+  'snapshot-ack-vouches-for-the-tail': {
+    file: 'consensus/raft/snapshot.ts',
+    find: `    matchIndex: s.commitIndex,
+`,
+    replace: `    matchIndex: Math.max(s.commitIndex, s.log.offset.index + s.log.entries.length),
+`,
+    why: "The reply to a snapshot acknowledges later entries in the log as well, which may differ from the leader's.",
+  },
+  'snapshot-acknowledged-before-its-record': {
+    file: 'consensus/raft/snapshot.ts',
+    find: `  out.persist({ type: 'SnapshotInstalled', snapshot })
+`,
+    replace: '',
+    why: 'A node acknowledges a snapshot without recording it, so a restart does not know about it.',
+  },
+  'snapshot-keeps-a-conflicting-log': {
+    file: 'consensus/raft/snapshot.ts',
+    find: `  Log.resetTo(s.log, snapshot)
+`,
+    replace: `  const entries = s.log.entries.filter((entry) => entry.index > snapshot.index)
+  Log.resetTo(s.log, snapshot)
+  s.log.entries = entries
+  s.log.batches = entries.map(() => 0)
+`,
+    why: 'Entries after an installed snapshot are kept although the log does not match it (hashicorp/raft 697).',
+  },
+  'snapshot-lowers-the-term': {
+    file: 'consensus/raft/snapshot.ts',
+    find: `  s.commitIndex = snapshot.index
+  s.lastApplied = snapshot.index
+`,
+    replace: `  s.term = snapshot.term
+  s.commitIndex = snapshot.index
+  s.lastApplied = snapshot.index
+`,
+    why: "An installed snapshot sets the node's term back to its own, so the node can vote twice in a term (PySyncObj 166, WRaft 118.4).",
+  },
+  'snapshot-never-recorded': {
+    file: 'consensus/raft/snapshot.ts',
+    find: `  out.persist({ type: 'SnapshotTaken', snapshot })
+  out.note(`,
+    replace: '  out.note(',
+    why: 'The log is deleted up to a snapshot that no record names, so a restart finds a gap.',
+  },
+  'snapshot-with-the-term-of-the-node': {
+    file: 'consensus/raft/snapshot.ts',
+    find: `    term: last.term,
+`,
+    replace: `    term: s.term,
+`,
+    why: "A snapshot has the node's current term instead of that of its last entry, so later entries do not match it.",
+  },
+}

@@ -1,0 +1,166 @@
+/** Bugs in the store, its leases, watches and users. */
+import type { Bugs } from './support/mutant.js'
+
+export const BUGS: Bugs = {
+  'backup-with-later-users': {
+    file: 'machine/kv/frozen.ts',
+    find: `    this.users = store.auth.capture()
+`,
+    replace: `    Object.defineProperty(this, 'users', { get: () => store.auth.capture() })
+    this.users ??= store.auth.capture()
+`,
+    why: 'A backup has the keys of one revision and the users of a later one.',
+    killer: {
+      file: 'backup/users.test.ts',
+      test: 'a file of etcd has the users of its revision',
+    },
+  },
+  'expiry-forgets-the-rest': {
+    protocol: 'raft-etcd-small',
+    file: 'machine/kv/kv-machine.ts',
+    find: '    return first === null ? null : Math.max(first.deadline, this.#time)',
+    replace: '    return first === null || first.deadline <= this.#time ? null : first.deadline',
+    why: 'Leases beyond the number that one entry expires wait for the next command, in an idle cluster indefinitely.',
+  },
+  'lease-deadline-not-told': {
+    protocol: 'raft-etcd',
+    file: 'machine/kv/kv-machine.ts',
+    find: `    return first === null ? null : Math.max(first.deadline, this.#time)
+`,
+    replace: `    return first === null ? null : Number.MAX_SAFE_INTEGER
+`,
+    why: 'The machine does not report the next deadline, so in an idle cluster no lease expires.',
+  },
+  'lease-expires-early': {
+    protocol: 'raft-etcd',
+    file: 'machine/kv/lease-commands.ts',
+    find: `    if (lease === null || lease.deadline > time) return
+`,
+    replace: `    if (lease === null || lease.deadline > time + 500) return
+`,
+    why: 'A lease expires half a second before its TTL has passed.',
+  },
+  'lease-expiry-by-the-order-of-the-heap': {
+    protocol: 'raft-etcd',
+    file: 'machine/kv/deadlines.ts',
+    find: `a.deadline === b.deadline && a.number < b.number`,
+    replace: `a.deadline === b.deadline && false`,
+    why: 'Leases with the same deadline expire in the order of the heap, which differs after a snapshot, so states differ.',
+    killer: { file: 'machine/leases.test.ts', test: 'a lease expires exactly at its deadline' },
+  },
+  'lease-kept-alive-for-nothing': {
+    protocol: 'raft-etcd',
+    file: 'machine/kv/leases.ts',
+    find: `    lease.deadline = time + lease.ttl * 1000
+`,
+    replace: `    lease.deadline = Math.max(lease.deadline, time)
+`,
+    why: 'A keep-alive does not extend the lease, so it expires although its client renews it.',
+  },
+  'lease-without-its-keys-behind-a-snapshot': {
+    protocol: 'raft-etcd',
+    file: 'machine/kv/restore.ts',
+    find: `  yield* attachAll(store)
+`,
+    replace: ``,
+    why: 'A restored store does not know which keys belong to a lease, and keeps them when the lease expires.',
+  },
+  'leases-end-in-one-revision': {
+    protocol: 'raft-etcd',
+    file: 'machine/kv/lease-commands.ts',
+    find: `    yield* end(store, lease)
+    store.commit()
+`,
+    replace: `    yield* end(store, lease)
+`,
+    why: 'Leases that expire together share one revision, or that of the next command, instead of having one each.',
+  },
+  'linearizable-range-not-confirmed': {
+    protocol: 'raft-etcd',
+    file: 'etcd/requests.ts',
+    find: "  if (kind === 'linearizable') return { type: 'Confirm' }\n",
+    replace: '',
+    why: 'A member answers linearizable reads without confirmation by the leader, and so can return old data.',
+  },
+  'txn-reads-the-state-before': {
+    protocol: 'raft-etcd-small',
+    file: 'machine/kv/txn.ts',
+    find: 'runRange(store, step.request, readAt ?? store.visibleRevision)',
+    replace: 'runRange(store, { ...step.request, revision: store.revision })',
+    why: "A read in a transaction does not see the transaction's own earlier writes.",
+  },
+  'users-checked-on-arrival-alone': {
+    file: 'machine/kv/kv-machine.ts',
+    find: '    const error = checkCommand(command) ?? permit(this.#store, caller, command)\n',
+    replace: '    const error = checkCommand(command)\n',
+    why: 'Permissions are checked when a request arrives instead of when it is applied, although they may have changed since.',
+    killer: {
+      file: 'machine/auth/permit.test.ts',
+      test: 'is rejected if users have changed since it was identified',
+    },
+  },
+  'users-lease-of-others': {
+    file: 'machine/auth/permit.ts',
+    find: "      this.#lease('write', lease)\n",
+    replace: '      lease.length > 0\n',
+    why: 'A user can attach keys to any lease, whose owner can then delete them (etcd before 3.6.11).',
+    killer: {
+      file: 'machine/auth/permit.test.ts',
+      test: 'whose keys a user may not write can neither get its keys',
+    },
+  },
+  'users-nested-transaction-not-checked': {
+    file: 'machine/auth/permit.ts',
+    find: '        return this.#txn(request.value)\n',
+    replace: '        return true\n',
+    why: 'Permissions are not checked in nested transactions, which may read and write everything (CVE-2026-33343 of etcd).',
+    killer: {
+      file: 'machine/auth/permit.test.ts',
+      test: 'nested transactions are checked, in both branches',
+    },
+  },
+  'users-previous-value-not-checked': {
+    file: 'machine/auth/permit.ts',
+    find: "      (!prevKv || allows(this.#rights, 'read', range)) &&\n",
+    replace: '',
+    why: 'A write returns the previous value to a user without permission to read the key (etcd before 3.6.11).',
+    killer: { file: 'machine/auth/permit.test.ts', test: 'prev_kv needs READ too' },
+  },
+  'watch-progress-before-its-start': {
+    protocol: 'raft-etcd',
+    file: 'etcd/watch-stream.ts',
+    find: '    if (this.#parts.hub.sentRevision < start) return false\n',
+    replace: '',
+    why: 'A watch gets a progress notification from before its start revision (happened in 0.1.0).',
+  },
+  'watch-resumes-one-late': {
+    protocol: 'raft-etcd',
+    file: 'machine/watch/hub.ts',
+    find: `    const events = batchSince(this.#source, watcher.next, this.#limits)
+`,
+    replace: `    const events = batchSince(this.#source, watcher.next + 1, this.#limits)
+`,
+    why: 'A watch that resumes misses the changes of its first revision.',
+  },
+  'watch-second-compaction-drops-the-first': {
+    protocol: 'raft-etcd',
+    file: 'machine/watch/hub.ts',
+    find: 'this.#saved = [...this.#saved, ...lost]',
+    replace: 'this.#saved = lost',
+    why: 'Of two compactions before a watch is served, the second drops the changes that were kept at the first, so the watch silently misses them.',
+    killer: {
+      file: 'machine/watch-compacted.test.ts',
+      test: 'two compactions',
+    },
+  },
+  'watchers-in-step-behind-a-snapshot': {
+    protocol: 'raft-etcd',
+    file: 'machine/watch/hub.ts',
+    find: `  restored(): void {
+`,
+    replace: `  restored(): void {
+    this.#skipToCurrent()
+`,
+    why: 'Watchers do not receive the changes that a restored snapshot contains (etcd 15271).',
+  },
+}
