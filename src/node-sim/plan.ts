@@ -19,6 +19,9 @@ export const NODE_FAULTS = [
 ] as const
 export type NodeFault = (typeof NODE_FAULTS)[number]
 
+/** Among the faults, it asks for first-start.ts. No seed draws it. */
+export const FIRST_START = 'first-start'
+
 export interface Plan {
   readonly protocol: ProtocolName
   readonly members: number

@@ -20,9 +20,10 @@ import { fillStore, writeInBulk } from './clients/space.js'
 import { changePasswords, poseAsMember, trespass } from './clients/users.js'
 import { attempt, Cluster } from './cluster.js'
 import { strikeUntilHealed } from './faults.js'
+import { FIRST_START_FAULTS, FirstStart, withFirstStart } from './first-start.js'
 import { replaceGlobals } from './globals.js'
 import { Operator } from './operator.js'
-import { drawPlan } from './plan.js'
+import { drawPlan, FIRST_START } from './plan.js'
 import { Runtime } from './runtime.js'
 
 /** Keeps the plan and the nodes' entropy apart from the draws of the world. */
@@ -46,20 +47,24 @@ export interface NodesOptions {
 export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   const { seed, protocol, forMs, nodes = null, faults = null, trace = null } = options
   const world = new World(seed, trace)
-  const plan = drawPlan(seededRandom(seed ^ PLAN_STREAM), { protocol, nodes, faults })
+  const drawn = drawPlan(seededRandom(seed ^ PLAN_STREAM), { protocol, nodes, faults })
+  const isFirstStart = faults?.includes(FIRST_START) === true
+  const plan = isFirstStart ? withFirstStart(drawn) : drawn
+  const kinds = isFirstStart ? [...plan.faults, ...FIRST_START_FAULTS] : plan.faults
   world.tell(() => JSON.stringify(plan))
   const runtime = new Runtime(world)
   const struck = new Map<string, number>()
   const restore = replaceGlobals(runtime, seededRandom(seed ^ ENTROPY_STREAM))
   try {
     const cluster = new Cluster(runtime, plan)
-    await runtime.run(() => direct(cluster, forMs, struck))
+    const firstStart = isFirstStart ? new FirstStart(cluster, struck) : null
+    await runtime.run(() => direct(cluster, { forMs, struck, firstStart }))
     const failure = runtime.failure === null ? null : failureOf(runtime.failure.error, world)
     return {
       ...{ seed, protocol, failure, verdict: failure === null ? 'ok' : 'failed' },
       traceHash: world.hash.toString(16).padStart(8, '0'),
       ...{ steps: world.events, events: world.events, simulatedMs: world.now },
-      ...{ nodes: plan.members, faultFree: plan.faults.length === 0, kinds: plan.faults },
+      ...{ nodes: plan.members, faultFree: kinds.length === 0, kinds },
       faults: Object.fromEntries(struck),
       operations: cluster.history.operations,
       marks: Object.fromEntries(cluster.marks),
@@ -70,14 +75,21 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   }
 }
 
-async function direct(cluster: Cluster, forMs: number, struck: Map<string, number>): Promise<void> {
+interface Direction {
+  readonly forMs: number
+  readonly struck: Map<string, number>
+  /** If set, it starts the members. */
+  readonly firstStart: FirstStart | null
+}
+
+async function direct(cluster: Cluster, { forMs, struck, firstStart }: Direction): Promise<void> {
   const { world, plan, members, network, runtime } = cluster
-  for (const member of members) {
+  for (const member of firstStart === null ? members : []) {
     const start = () => member.isSupervised && member.start()
     void cluster.sleep(world.int(0, plan.lateMsMax)).then(start)
   }
   void observe(cluster, cluster.etcd('observer'))
-  const clients = Promise.all(clientsOf(cluster))
+  const clients = Promise.all([firstStart?.run(), ...clientsOf(cluster)])
   clients.catch(runtime.fail)
   void strikeUntilHealed(cluster, struck)
   await cluster.sleep(forMs)

@@ -6,7 +6,7 @@
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { NODE_MARKS, RAFT_NODE_MARKS } from '../../node-sim/marks.js'
-import { NODE_FAULTS } from '../../node-sim/plan.js'
+import { FIRST_START, NODE_FAULTS } from '../../node-sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
 import { EXIT, usageError } from '../errors.js'
@@ -143,12 +143,13 @@ function requireFlagsOfWholeNodes(flags: SimFlags): void {
 }
 
 /** Throws CliError. */
-function parseNodeFaults(text: string): string[] {
+function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
+  const known: readonly string[] = protocol === 'raft' ? [...NODE_FAULTS, FIRST_START] : NODE_FAULTS
   const kinds = text === 'none' ? [] : text.split(',').map((kind) => kind.trim())
-  const unknown = kinds.find((kind) => !NODE_FAULTS.some((known) => known === kind))
+  const unknown = kinds.find((kind) => !known.includes(kind))
   if (unknown === undefined) return kinds
   throw usageError(
-    `--faults: ${JSON.stringify(unknown)} does not strike whole nodes; expected none, or some of ${NODE_FAULTS.join()}`,
+    `--faults: ${JSON.stringify(unknown)} does not strike whole nodes; expected none, or some of ${known.join()}`,
   )
 }
 
