@@ -10,6 +10,7 @@ const steps = [
   ['walls', process.execPath, ['scripts/walls.mjs']],
   ['simulated share', process.execPath, ['scripts/simulated.mjs'], 'prints'],
   ['pages', process.execPath, ['scripts/pages.mjs']],
+  ['page of flags', process.execPath, ['scripts/flags.mjs', '--check']],
   ['generated code', process.execPath, ['scripts/gen.mjs', '--check']],
   ['dead code', 'knip', []],
   ['package', 'publint', ['--strict']],

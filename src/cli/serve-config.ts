@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path'
 import { present } from '../base/assert.js'
 import { parseJoinToken } from '../crypto/join-token.js'
 import {
+  checkConfig,
   DEFAULT_LIMITS,
   DEFAULT_SLOW,
   DEFAULT_TIMING,
@@ -15,8 +16,7 @@ import {
   type ListenAddress,
   type NodeConfig,
   type NodeLimits,
-  RECORDER_BYTES,
-  STATE_CHECK_MS,
+  tickOf,
   type UsersConfig,
 } from '../node/config.js'
 import type { ReadKeys, readKeys as readKeysOf } from '../node/key-files.js'
@@ -28,7 +28,7 @@ import { type LogSettings, logSettingsOf } from './log/settings.js'
 import { parseDuration } from './parse/duration.js'
 import { addressesOf, hostPort, isSame, isWildcard } from './parse/urls.js'
 import { checkReach, missingFlags, tlsOf } from './serve-tls.js'
-import { type Values, valuesOf } from './serve-values.js'
+import { sectionOf, settingOf, settingWith, type Values, valuesOf } from './serve-values.js'
 import type { Written } from './serve-written.js'
 import { decodeText } from './text-file.js'
 
@@ -56,7 +56,9 @@ export function toServeConfig(
   read: typeof readKeysOf | null = null,
 ): ServeConfig {
   const { values, warnings } = valuesOf(written)
-  const config = compose(values, (name) => written.get(name)?.from ?? `--${name}`, read)
+  const where = (name: string): string => written.get(name)?.from ?? `--${name}`
+  const config = compose(values, where, read)
+  checkConfig(config.node, (key) => where(settingWith(key)))
   return { ...config, warnings: [...warnings, ...config.warnings] }
 }
 
@@ -66,12 +68,12 @@ function compose(
   read: typeof readKeysOf | null,
 ): ServeConfig {
   const warnings: string[] = []
-  const name = values.name ?? 'default'
+  const name = settingOf(values, 'name')
   const listenClients = [
-    ...(values['listen-client-urls'] ?? [{ host: '127.0.0.1', port: 2379 }]),
+    ...settingOf(values, 'listen-client-urls'),
     ...(values['listen-client-http-urls'] ?? []),
   ]
-  const listenPeers = values['listen-peer-urls'] ?? [{ host: '127.0.0.1', port: 2380 }]
+  const listenPeers = settingOf(values, 'listen-peer-urls')
   const listenMetrics = values['listen-metrics-urls'] ?? []
   const insecure = values.insecure ?? false
   const dataDir = resolve(values['data-dir'] ?? `${name}.quorate`)
@@ -106,7 +108,7 @@ function compose(
     where,
   )
   const initialCluster = membersOf(values, name, listenPeers, where)
-  const protocol = values.protocol === 'pbft' ? 'pbft' : 'raft'
+  const protocol = settingOf(values, 'protocol')
   const pbft = protocol === 'pbft' ? pbftOf(values, initialCluster, where, read) : null
   if (protocol === 'raft') refuseKeys(values, where)
   else if (values['first-start'] === 'majority')
@@ -121,7 +123,7 @@ function compose(
         (flag) => `${where(flag)} has no effect over PBFT without --client-signing-key-file`,
       ),
     )
-  const timing = timingOf(values, where, warnings)
+  const timing = timingOf(values, warnings)
   checkDataDir(dataDir, where)
   const isJoining =
     (values['initial-cluster-state'] === 'existing' || hasJoinToken(values)) &&
@@ -143,19 +145,16 @@ function compose(
       // Later starts do not need it, and its file may be deleted.
       ...(isJoining ? joinTokenOf(values, where) : {}),
       ...(values['force-new-cluster'] === true ? { forcesNewCluster: true } : {}),
-      clusterToken: pbft?.token ?? values['initial-cluster-token'] ?? 'quorate-cluster',
-      stateCheckMs: values['corrupt-check-time'] ?? STATE_CHECK_MS,
+      clusterToken: pbft?.token ?? settingOf(values, 'initial-cluster-token'),
+      stateCheckMs: settingOf(values, 'corrupt-check-time'),
       enableFaultInjection: values['enable-fault-injection'] ?? false,
       ...tls,
-      dashboard: values.dashboard ?? 'read',
+      dashboard: settingOf(values, 'dashboard'),
       http: { hosts: values['host-whitelist'] ?? [], origins: values.cors ?? [] },
       timing,
       limits: limitsOf(values, where),
       users: usersOf(values, where),
-      slow: {
-        applyMs: values['warning-apply-duration'] || DEFAULT_SLOW.applyMs,
-        requestMs: values['warning-unary-request-duration'] || DEFAULT_SLOW.requestMs,
-      },
+      slow: sectionOf(values, 'slow', DEFAULT_SLOW),
     },
     log: logSettingsOf(values, where, warnings),
     warnings,
@@ -172,10 +171,10 @@ function missingForClients(values: Values): string[] {
 }
 
 function usersOf(values: Values, where: (name: string) => string): UsersConfig {
-  const token = readAuthToken(values['auth-token'] ?? 'simple', where('auth-token'))
+  const token = readAuthToken(settingOf(values, 'auth-token'), where('auth-token'))
   return {
-    bcryptCost: values['bcrypt-cost'] ?? DEFAULT_USERS.bcryptCost,
-    tokenTtlMs: (values['auth-token-ttl'] ?? DEFAULT_USERS.tokenTtlMs / 1_000) * 1_000,
+    ...sectionOf(values, 'users', DEFAULT_USERS),
+    tokenTtlMs: settingOf(values, 'auth-token-ttl') * 1_000,
     ...(token === null ? {} : { jwt: token }),
     ...rootPasswordOf(values, where),
   }
@@ -248,27 +247,17 @@ function refuseKeys(values: Values, where: (name: string) => string): void {
 }
 
 function limitsOf(values: Values, where: (name: string) => string): NodeConfig['limits'] {
-  const snapshotEntries = values['snapshot-count'] ?? DEFAULT_LIMITS.snapshotEntries
+  const limits = sectionOf(values, 'limits', DEFAULT_LIMITS)
   // Fewer entries are kept than a snapshot covers, otherwise none could be dropped.
-  const wanted = values['snapshot-catchup-entries'] || DEFAULT_LIMITS.keepEntries
-  const keepEntries = Math.min(wanted, Math.ceil(snapshotEntries / 2))
+  const keepEntries = Math.min(limits.keepEntries, Math.ceil(limits.snapshotEntries / 2))
   const asked = values['quota-backend-bytes'] ?? 0
   const quotaBytes = asked < 0 ? null : asked
   const autoCompaction = retentionOf(
-    values['auto-compaction-mode'] ?? 'periodic',
-    values['auto-compaction-retention'] ?? '0',
+    settingOf(values, 'auto-compaction-mode'),
+    settingOf(values, 'auto-compaction-retention'),
     where('auto-compaction-retention'),
   )
-  const watchProgressMs = values['watch-progress-notify-interval'] ?? DEFAULT_LIMITS.watchProgressMs
-  return {
-    ...DEFAULT_LIMITS,
-    ...{ snapshotEntries, keepEntries, quotaBytes, autoCompaction, watchProgressMs },
-    connectionsMax: values['max-client-connections'] ?? DEFAULT_LIMITS.connectionsMax,
-    recorderBytes: values['recorder-bytes'] ?? RECORDER_BYTES,
-    // As in etcd, 0 means the default.
-    streamsPerConnectionMax:
-      values['max-concurrent-streams'] || DEFAULT_LIMITS.streamsPerConnectionMax,
-  }
+  return { ...limits, keepEntries, quotaBytes, autoCompaction }
 }
 
 /** A number without a unit means hours or revisions, as in etcd. */
@@ -287,24 +276,13 @@ function retentionOf(mode: string, text: string, where: string): NodeLimits['aut
   )
 }
 
-function timingOf(
-  values: Values,
-  where: (name: string) => string,
-  warnings: string[],
-): NodeConfig['timing'] {
-  const electionTimeoutMs = values['election-timeout'] ?? DEFAULT_TIMING.electionTimeoutMs
-  const heartbeatMs = values['heartbeat-interval'] ?? DEFAULT_TIMING.heartbeatMs
-  if (electionTimeoutMs <= heartbeatMs)
-    throw usageError(
-      `${where('election-timeout')}: expected more than the heartbeat interval of ${heartbeatMs} ms, got ${electionTimeoutMs} ms; ten times as long is usual`,
-    )
+function timingOf(values: Values, warnings: string[]): NodeConfig['timing'] {
+  const { electionTimeoutMs, heartbeatMs } = sectionOf(values, 'timing', DEFAULT_TIMING)
   if (electionTimeoutMs < 5 * heartbeatMs)
     warnings.push(
       `an election timeout of ${electionTimeoutMs} ms is less than five heartbeats of ${heartbeatMs} ms: expect needless elections`,
     )
-  // At least one tick per heartbeat, and several per election timeout.
-  const tickMs = Math.max(1, Math.min(DEFAULT_TIMING.tickMs, heartbeatMs))
-  return { electionTimeoutMs, heartbeatMs, tickMs }
+  return { electionTimeoutMs, heartbeatMs, tickMs: tickOf(heartbeatMs) }
 }
 
 /**

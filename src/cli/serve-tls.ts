@@ -7,7 +7,7 @@ import type { ListenAddress, PeerTlsConfig, TlsConfig, TlsRules } from '../node/
 import { ciphersOf, TLS_VERSIONS } from '../rpc/tls/ciphers.js'
 import { usageError } from './errors.js'
 import { hostPort, isLoopback, isWildcard } from './parse/urls.js'
-import type { Values } from './serve-values.js'
+import { settingOf, type Values } from './serve-values.js'
 
 type Where = (name: string) => string
 
@@ -118,7 +118,7 @@ function selfSigned(
     rules,
     selfSigned: {
       hosts: [...new Set([...listened, 'localhost', '127.0.0.1', '::1'])],
-      days: DAYS_PER_YEAR * (values['self-signed-cert-validity'] ?? 1),
+      days: DAYS_PER_YEAR * settingOf(values, 'self-signed-cert-validity'),
     },
   }
 }
@@ -202,8 +202,8 @@ function peerTls(values: Values, rules: TlsRules, where: Where): PeerTlsConfig |
 }
 
 function rulesOf(values: Values, where: Where): TlsRules {
-  const minVersion = TLS_VERSIONS.get(values['tls-min-version'] ?? 'TLS1.2') ?? 'TLSv1.2'
-  const maxVersion = TLS_VERSIONS.get(values['tls-max-version'] ?? 'TLS1.3') ?? 'TLSv1.3'
+  const minVersion = TLS_VERSIONS.get(settingOf(values, 'tls-min-version')) ?? 'TLSv1.2'
+  const maxVersion = TLS_VERSIONS.get(settingOf(values, 'tls-max-version')) ?? 'TLSv1.3'
   if (minVersion > maxVersion)
     throw usageError(`${where('tls-max-version')}: expected at least that of --tls-min-version`)
   const suites = values['cipher-suites'] ?? []

@@ -1,4 +1,4 @@
-/** The configuration of a node process. The caller (command line or embedder) has validated it. */
+/** The configuration of a node process. Command line and embedder make it, and check it with `checkConfig`. */
 
 import type { SecureVersion } from 'node:tls'
 import type { NamedKey } from '../authentication/keyring.js'
@@ -6,6 +6,7 @@ import type { KeyChange } from '../consensus/key-change.js'
 import type { JoinToken } from '../crypto/join-token.js'
 import type { Signer } from '../crypto/ports.js'
 import type { ProtocolName } from '../protocols.js'
+import { NodeError, USAGE } from '../replica/errors.js'
 import type { DashboardMode } from '../server/dashboard/access.js'
 import type { Retention } from '../server/etcd/auto-compaction.js'
 import type { JwtConfig } from '../server/etcd/users/jwts.js'
@@ -236,11 +237,11 @@ export interface NodeLimits {
 }
 
 export const RECORDER_BYTES = 16 * 1024 * 1024
-export const RECORDER_BYTES_MIN = 64 * 1024
+const RECORDER_BYTES_MIN = 64 * 1024
 /** Two such recordings fit into the space that a node's incidents may take on disk. */
 export const RECORDER_BYTES_MAX = 128 * 1024 * 1024
 
-export function isRecorderSize(bytes: number): boolean {
+function isRecorderSize(bytes: number): boolean {
   if (bytes === 0) return true
   return Number.isInteger(bytes) && bytes >= RECORDER_BYTES_MIN && bytes <= RECORDER_BYTES_MAX
 }
@@ -251,6 +252,8 @@ export function isAlone({ initialCluster, remembered }: NodeConfig): boolean {
 }
 
 export const STATE_CHECK_MS = 60_000
+export const DEFAULT_CLUSTER_TOKEN = 'quorate-cluster'
+export const DEFAULT_DASHBOARD: DashboardMode = 'read'
 
 export const DEFAULT_TIMING: Timing = { electionTimeoutMs: 1_000, heartbeatMs: 100, tickMs: 20 }
 
@@ -276,4 +279,50 @@ export const DEFAULT_LIMITS: NodeLimits = {
   connectionsMax: null,
   streamsPerConnectionMax: 1_024,
   recorderBytes: RECORDER_BYTES,
+}
+
+/**
+ * Maximum size of a command. With its framing it still fits into a message between members
+ * (COMMUNICATOR_LIMITS); a larger one could never be committed and would block the log behind it.
+ */
+const REQUEST_BYTES_MAX = 6 * 1024 * 1024
+
+/** At least one tick for each heartbeat. */
+export function tickOf(heartbeatMs: number): number {
+  return Math.max(1, Math.min(DEFAULT_TIMING.tickMs, heartbeatMs))
+}
+
+/**
+ * Throws NodeError for values that no node could run with. `nameOf` returns how the caller has set
+ * a field such as `timing.heartbeatMs`.
+ */
+export function checkConfig(
+  { timing, limits }: NodeConfig,
+  nameOf: (key: string) => string = (key) => key,
+): void {
+  const { tickMs, heartbeatMs, electionTimeoutMs } = timing
+  const { requestBytesMax, recorderBytes = 0 } = limits
+  const expect = (holds: boolean, key: string, expected: string): void => {
+    if (!holds) throw new NodeError(USAGE, `${nameOf(key)}: expected ${expected}`)
+  }
+  expect(
+    tickMs >= 1 && heartbeatMs >= tickMs,
+    'timing.heartbeatMs',
+    `at least a tick of 1 ms or more, got ${heartbeatMs} ms and ticks of ${tickMs} ms`,
+  )
+  expect(
+    electionTimeoutMs > heartbeatMs,
+    'timing.electionTimeoutMs',
+    `more than the heartbeat interval of ${heartbeatMs} ms, got ${electionTimeoutMs} ms; ten times as long is usual`,
+  )
+  expect(
+    requestBytesMax >= 1 && requestBytesMax <= REQUEST_BYTES_MAX,
+    'limits.requestBytesMax',
+    `1 to ${REQUEST_BYTES_MAX}, got ${requestBytesMax}: a larger one reaches no peer`,
+  )
+  expect(
+    isRecorderSize(recorderBytes),
+    'limits.recorderBytes',
+    `0, or a number of bytes from ${RECORDER_BYTES_MIN} to ${RECORDER_BYTES_MAX}, got ${recorderBytes}`,
+  )
 }

@@ -7,24 +7,19 @@ import type { ProtocolName } from '../protocols.js'
 import { NodeError } from '../replica/errors.js'
 import {
   type Address,
+  checkConfig,
+  DEFAULT_CLUSTER_TOKEN,
+  DEFAULT_DASHBOARD,
   DEFAULT_HTTP,
   DEFAULT_LIMITS,
   DEFAULT_TIMING,
-  isRecorderSize,
   type NodeConfig,
   type NodeLimits,
-  RECORDER_BYTES_MAX,
-  RECORDER_BYTES_MIN,
   type Timing,
+  tickOf,
 } from './config.js'
 import { type PbftFiles, readKeys } from './key-files.js'
 import { readPeerAuth } from './member-proof.js'
-
-/**
- * Maximum size of a command. With its framing it still fits into a message between members
- * (COMMUNICATOR_LIMITS); a larger one could never be committed and would block the log behind it.
- */
-const REQUEST_BYTES_MAX = 6 * 1024 * 1024
 
 export interface NodeOptions {
   /**
@@ -98,17 +93,14 @@ export function toConfig(options: NodeOptions): NodeConfig {
   if (listenPeer.port === 0)
     throw usage('listenPeer: port 0 is refused, for the peers must know it')
   const { heartbeatMs, electionTimeoutMs } = withDefaults(DEFAULT_TIMING, options.timing)
-  // The same default as for `serve`: at least one tick per heartbeat.
-  const { tickMs = Math.max(1, Math.min(DEFAULT_TIMING.tickMs, heartbeatMs)) } =
-    options.timing ?? {}
-  const timing = { tickMs, heartbeatMs, electionTimeoutMs }
-  if (!(tickMs >= 1 && heartbeatMs >= tickMs && electionTimeoutMs > heartbeatMs))
-    throw usage(
-      `timing: expected 1 <= tickMs <= heartbeatMs < electionTimeoutMs, got ${tickMs}, ${heartbeatMs} and ${electionTimeoutMs} ms`,
-    )
+  const timing = {
+    tickMs: options.timing?.tickMs ?? tickOf(heartbeatMs),
+    heartbeatMs,
+    electionTimeoutMs,
+  }
   const protocol = protocolOf(options)
   const pbft = options.pbft === undefined ? null : readKeys(options.pbft, names)
-  return {
+  const config: NodeConfig = {
     name: options.name,
     protocol,
     pbft: pbft === null ? null : pbft.keys,
@@ -129,14 +121,16 @@ export function toConfig(options: NodeOptions): NodeConfig {
         ...(tls === undefined || tls.plaintext === 'prefer' ? {} : { secure: true }),
       },
     })),
-    clusterToken: pbft?.token ?? options.clusterToken ?? 'quorate-cluster',
+    clusterToken: pbft?.token ?? options.clusterToken ?? DEFAULT_CLUSTER_TOKEN,
     enableFaultInjection: false,
     ...(tls === undefined ? {} : tlsOf(tls)),
     http: DEFAULT_HTTP,
-    dashboard: 'read',
+    dashboard: DEFAULT_DASHBOARD,
     timing,
-    limits: limitsOf(options),
+    limits: withDefaults(DEFAULT_LIMITS, options.limits),
   }
+  checkConfig(config)
+  return config
 }
 
 /** One port speaks plaintext and TLS if it is listed as both. */
@@ -178,20 +172,6 @@ function protocolOf({ protocol = 'raft', pbft }: NodeOptions): ProtocolName {
   if (protocol === 'raft' && pbft !== undefined)
     throw usage("pbft: Raft has no keys; did you mean protocol: 'pbft'?")
   return protocol
-}
-
-function limitsOf(options: NodeOptions): NodeLimits {
-  const limits = withDefaults(DEFAULT_LIMITS, options.limits)
-  const { requestBytesMax, recorderBytes = 0 } = limits
-  if (!isRecorderSize(recorderBytes))
-    throw usage(
-      `limits.recorderBytes: expected 0, or ${RECORDER_BYTES_MIN} to ${RECORDER_BYTES_MAX}, got ${recorderBytes}`,
-    )
-  if (!(requestBytesMax >= 1 && requestBytesMax <= REQUEST_BYTES_MAX))
-    throw usage(
-      `limits.requestBytesMax: expected 1 to ${REQUEST_BYTES_MAX}, got ${requestBytesMax}: a larger one reaches no peer`,
-    )
-  return limits
 }
 
 /** Applies defaults; a property that is set to undefined counts as not given. */

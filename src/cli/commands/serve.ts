@@ -7,7 +7,7 @@ import { openLog, type ProcessLog } from '../log/open-log.js'
 import { JOURNAL, logSettingsOf } from '../log/settings.js'
 import { stopper } from '../process.js'
 import { toServeConfig } from '../serve-config.js'
-import { valuesOf } from '../serve-values.js'
+import { settingOf, valuesOf } from '../serve-values.js'
 import { gather, type Written } from '../serve-written.js'
 import { collectGarbage, tuneGarbageCollector } from '../v8-heap.js'
 
@@ -45,7 +45,7 @@ export async function serve(
 /** The log is opened first, since discovery may wait for long. */
 async function discovered(given: ReadonlyMap<string, Written>) {
   const { values } = valuesOf(given)
-  const log = openLog({ node: values.name ?? 'default' }, logSettingsOf(values, String, []))
+  const log = openLog({ node: settingOf(values, 'name') }, logSettingsOf(values, String, []))
   const { discover } = await import('../discovery/discover.js')
   return { ...(await discover(given, values, log)), log }
 }

@@ -7,7 +7,7 @@ import { openBackup, refused } from '../../restore/backup-file.js'
 import { type Target, writeRestored } from '../../restore/data-dir.js'
 import { complain, usageError } from '../errors.js'
 import { note, print } from '../output.js'
-import { type Values, valuesOf } from '../serve-values.js'
+import { settingOf, type Values, valuesOf } from '../serve-values.js'
 import { gather } from '../serve-written.js'
 
 interface RestoreFlags {
@@ -73,7 +73,7 @@ interface Cluster {
 }
 
 function clusterOf(values: Values, members: readonly string[]): Cluster {
-  const token = values['initial-cluster-token'] ?? 'quorate-cluster'
+  const token = settingOf(values, 'initial-cluster-token')
   return { members, clusterId: clusterIdOf(token, members) }
 }
 

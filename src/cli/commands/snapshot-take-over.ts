@@ -14,7 +14,7 @@ import { type EtcdMember, findEtcdDirectory, readEtcdDirectory } from '../../res
 import { complain, usageError } from '../errors.js'
 import { print } from '../output.js'
 import { parseInitialCluster } from '../parse/urls.js'
-import { valuesOf } from '../serve-values.js'
+import { settingOf, valuesOf } from '../serve-values.js'
 import { gather } from '../serve-written.js'
 
 interface TakeOverFlags {
@@ -49,7 +49,7 @@ export async function takeOver(
   const names = cluster.map((member) => member.name)
   if (!names.includes(name))
     throw usageError(`--name: expected one of ${names.join(', ')}, got ${JSON.stringify(name)}`)
-  const token = values['initial-cluster-token'] ?? 'quorate-cluster'
+  const token = settingOf(values, 'initial-cluster-token')
   const listed = cluster.map((member) => ({
     name: member.name,
     peerUrls: urlsOf(member),

@@ -28,6 +28,8 @@ export interface LogSettings {
   readonly rotation: Rotation | null
 }
 
+export const DEFAULT_LOG = { format: 'quorate', level: 'info' } as const
+
 const MIB = 1024 * 1024
 const DEFAULT_ROTATION: Rotation = {
   ...{ bytesMax: 100 * MIB, daysMax: 0, filesMax: 0 },
@@ -45,8 +47,8 @@ export function logSettingsOf(
   if (rotates && outputs.every((one) => STREAMS.includes(one)))
     warnings.push(`${where('enable-log-rotation')} has no effect: --log-outputs names no file`)
   return {
-    format: values['log-format'] ?? 'quorate',
-    level: values['log-level'] ?? 'info',
+    format: values['log-format'] ?? DEFAULT_LOG.format,
+    level: values['log-level'] ?? DEFAULT_LOG.level,
     outputs,
     rotation: rotates ? (values['log-rotation-config-json'] ?? DEFAULT_ROTATION) : null,
   }

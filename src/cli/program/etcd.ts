@@ -1,6 +1,6 @@
 /** etcdctl's other verbs, over etcd's API: they work against etcd as well. */
 import { type Command, Option } from 'commander'
-import { SERVE_FLAGS } from '../serve-flags.js'
+import { SERVE_FLAGS, shownDefault } from '../serve-flags.js'
 import {
   clientOptions,
   hexOption,
@@ -237,11 +237,11 @@ function addSnapshot(program: Command): void {
     .command('restore')
     .description("create a member's data directory from a backup, also of etcd")
     .argument('<file>')
-  for (const { name, argument, description, shownDefault } of RESTORE_FLAGS)
-    restore.option(
-      `--${name} <${argument}>`,
-      shownDefault === undefined ? description : `${description} (default: ${shownDefault})`,
-    )
+  for (const flag of RESTORE_FLAGS) {
+    const shown = shownDefault(flag)
+    const text = shown === '' ? flag.help : `${flag.help} (default: ${shown})`
+    restore.option(`--${flag.name} <${flag.argument}>`, text)
+  }
   restore
     .option('--wal-dir <dir>', 'no effect; the log is in --data-dir')
     .option('--skip-hash-check', "for a copy of etcd's db file, which has no checksum")

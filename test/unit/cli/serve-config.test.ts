@@ -195,7 +195,7 @@ describe('the configuration of a node', () => {
     [{ protocol: 'rft' }, 'got "rft"', 'did you mean raft?'],
     [{ initialClusterState: 'existing' }, 'there is no data in', 'has no other member'],
     [{ dataDir: import.meta.filename }, '--data-dir: expected a folder', 'got the file'],
-    [{ recorderBytes: '16' }, '--recorder-bytes: expected 0, or a number of bytes from', '"16"'],
+    [{ recorderBytes: '16' }, '--recorder-bytes: expected 0, or a number of bytes from', 'got 16'],
     [{ snapshotCount: '1.5' }, '--snapshot-count: expected a whole number of entries', '"1.5"'],
   ])('rejects %j, with the place, the expected and the actual value', (options, ...words) => {
     for (const word of words) expect(() => fromFlags(options)).toThrow(word)

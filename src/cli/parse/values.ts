@@ -1,0 +1,130 @@
+/** Readers for the values of settings. */
+import { parseGoDuration } from '../../base/go-duration.js'
+import { CIPHER_SUITES, ciphersOf, TLS_VERSIONS } from '../../rpc/tls/ciphers.js'
+import { LEVELS } from '../log/settings.js'
+import { readSwitch } from '../switches.js'
+import { parseDuration } from './duration.js'
+import { suggest } from './suggest.js'
+import { type Parsed, parseList } from './urls.js'
+
+/** Reads text, or what else YAML makes of a value. */
+export type Reader<T> = (given: unknown) => Parsed<T>
+
+function refused(expected: string, given: unknown): { readonly problem: string } {
+  return { problem: `expected ${expected}, got ${JSON.stringify(given) ?? String(given)}` }
+}
+
+/** A list with one number would otherwise read like the number. */
+function plain(given: unknown): string {
+  return typeof given === 'object' ? JSON.stringify(given) : String(given)
+}
+
+export const text =
+  (expected: string, isValid = (one: string) => one !== ''): Reader<string> =>
+  (given) =>
+    typeof given === 'string' && isValid(given) ? { value: given } : refused(expected, given)
+
+export const file = text('a file')
+
+/** Several values with commas between them, or, as partly in etcd's configuration file, a list. */
+export const parsedBy =
+  <T>(parse: (text: string) => Parsed<T>): Reader<T> =>
+  (given) => {
+    const joined = Array.isArray(given) ? given.map(String).join(',') : given
+    return typeof joined === 'string' ? parse(joined) : refused('text', given)
+  }
+
+export const listed = <T>(parse: (text: string) => Parsed<T>) =>
+  parsedBy((all) => parseList(all, parse))
+
+export const list = parsedBy((all) => ({
+  value: all
+    .split(',')
+    .map((one) => one.trim())
+    .filter((one) => one !== ''),
+}))
+
+export const cipherSuites: Reader<string[]> = (given) => {
+  const suites = list(given)
+  if ('problem' in suites || ciphersOf(suites.value) !== null) return suites
+  return refused(`names among ${CIPHER_SUITES.join(', ')}`, given)
+}
+
+export const whole =
+  (min: number, max: number, unit: string): Reader<number> =>
+  (given) => {
+    const number = Number(given)
+    const digits = typeof given === 'number' || /^[0-9]+$/.test(plain(given))
+    if (digits && Number.isInteger(number) && number >= min && number <= max)
+      return { value: number }
+    return refused(`a whole number of ${unit} from ${min} to ${max}`, given)
+  }
+
+export const choice =
+  <const T extends string>(values: readonly T[]): Reader<T> =>
+  (given) => {
+    const value = values.find((one) => one === given)
+    if (value !== undefined) return { value }
+    const { problem } = refused(values.join(' or '), given)
+    const near = suggest(String(given), values)
+    return { problem: near === null ? problem : `${problem}; did you mean ${near}?` }
+  }
+
+export const flag: Reader<boolean> = (given) => {
+  const value = typeof given === 'object' ? null : readSwitch(given)
+  return value === null ? refused('true or false', given) : { value }
+}
+
+/** As in etcd, 0 means the default and a negative number no quota. */
+export const quota: Reader<number> = (given) => {
+  const value = Number(given)
+  if (/^-?[0-9]+$/.test(plain(given)) && Number.isSafeInteger(value)) return { value }
+  return refused('a number of bytes', given)
+}
+
+/** In etcd's configuration file a duration is a number of nanoseconds. */
+function durationOf(given: unknown): string {
+  return typeof given === 'number' ? `${given / 1e6}ms` : plain(given)
+}
+
+/** More frequent reports would only cause load. */
+const PROGRESS_MS_MIN = 100
+/** As in etcd, 0 means the default. */
+export const interval: Reader<number | null> = (given) => {
+  const duration = durationOf(given)
+  if (/^0[a-z]*$/.test(duration)) return { value: null }
+  const ms = parseDuration(duration)
+  if (ms !== null && ms >= PROGRESS_MS_MIN) return { value: ms }
+  return refused(`a duration from ${PROGRESS_MS_MIN}ms to 24h, such as 5s`, duration)
+}
+
+const CHECK_MS_MIN = 1_000
+/** As in etcd, 0 means never. */
+export const checkTime: Reader<number> = (given) => {
+  const duration = durationOf(given)
+  const ms = /^0[a-z]*$/.test(duration) ? 0 : parseDuration(duration)
+  if (ms === 0 || (ms !== null && ms >= CHECK_MS_MIN)) return { value: ms }
+  return refused('a time from 1s, such as 5m, or 0 for never', duration)
+}
+
+/** In ms. */
+export const slowAfter: Reader<number> = (given) => {
+  const ms = typeof given === 'number' ? given / 1e6 : parseGoDuration(plain(given))
+  return ms !== null && ms >= 0 ? { value: ms } : refused('a duration such as 300ms', given)
+}
+
+export const retention: Reader<string> = (given) =>
+  typeof given === 'object' ? refused('a time or a number', given) : { value: String(given) }
+
+export const tlsVersion = choice([...TLS_VERSIONS.keys()])
+
+export const level: Reader<(typeof LEVELS)[number]> = (given) =>
+  choice(LEVELS)(plain(given).toLowerCase())
+
+/** As in etcd, 0 means the default. */
+export const orDefault =
+  (read: Reader<number>): Reader<number | null> =>
+  (given) => {
+    const parsed = read(given)
+    return 'value' in parsed && parsed.value === 0 ? { value: null } : parsed
+  }
