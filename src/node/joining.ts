@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { concat, EMPTY, toHex } from '../base/bytes.js'
 import type { Log } from '../base/log.js'
 import { addedAt } from '../consensus/ids.js'
-import type { ChangeRefusal } from '../consensus/member-change.js'
+import type { ChangeOutcome, ChangeRefusal } from '../consensus/member-change.js'
 import { claimOf } from '../crypto/certificate-names.js'
 import { digest } from '../crypto/hashing.js'
 import { JoinRequest, JoinResponse } from '../gen/quorate/peer/v1/peer.js'
@@ -276,13 +276,21 @@ export function joinRoute(
     const change = { type: 'Join', id: known.id, uid, name, ...shown } as const
     const outcome = await replica.changeMembers(change)
     if (outcome.type === 'Changed') return answer(known.id)
-    if (outcome.type === 'Refused' && outcome.refusal !== 'busy')
+    if (outcome.type === 'Refused' && !isPassing(outcome))
       throw new RpcError(
         Code.FAILED_PRECONDITION,
         WHY[outcome.refusal] ?? `${known.id} cannot join: ${outcome.refusal}`,
       )
     throw new RpcError(Code.UNAVAILABLE, 'the members cannot be changed now')
   })
+}
+
+/**
+ * A member was added, so changes are enabled. A leader that says otherwise still restores its
+ * snapshot, which has the features.
+ */
+function isPassing({ refusal, feature }: Extract<ChangeOutcome, { type: 'Refused' }>): boolean {
+  return refusal === 'busy' || (refusal === 'not-enabled' && feature === undefined)
 }
 
 /** Binds an initial member that the cluster has formed without. Throws RpcError. */

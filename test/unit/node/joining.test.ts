@@ -1,6 +1,6 @@
 import { createHash, type X509Certificate } from 'node:crypto'
 import { expect, it } from 'vitest'
-import type { MemberChange } from '../../../src/consensus/member-change.js'
+import type { ChangeRefusal, MemberChange } from '../../../src/consensus/member-change.js'
 import { type Role, uriOf } from '../../../src/crypto/certificate-names.js'
 import type { NodeConfig } from '../../../src/node/config.js'
 import { joinRoute } from '../../../src/node/joining.js'
@@ -14,7 +14,11 @@ const UID = 'ab'.repeat(16)
 const REQUEST = { name: 'n4', peerUrls: ['http://n4:1'], uid: UID, nonce: new Uint8Array() }
 
 /** The leader n1 of a cluster to which `9@2` was added. */
-function joining({ leader = 'n1', secret = null as Uint8Array | null } = {}) {
+function joining({
+  leader = 'n1',
+  secret = null as Uint8Array | null,
+  refusal = 'busy' as ChangeRefusal,
+} = {}) {
   const asked: MemberChange[] = []
   const replica: Partial<NodeReplica> = {
     name: 'n1',
@@ -23,7 +27,7 @@ function joining({ leader = 'n1', secret = null as Uint8Array | null } = {}) {
     uidOf: () => '',
     changeMembers: (change) => {
       asked.push(change)
-      return Promise.resolve({ type: 'Refused', refusal: 'busy' })
+      return Promise.resolve({ type: 'Refused', refusal })
     },
   }
   const config = { peerAuth: { secret, mode: null }, clusterToken: 'token' }
@@ -57,6 +61,11 @@ it('a new member joins under the id that was added with its URL', async () => {
     await expect(call({}, names)).rejects.toMatchObject({ code: Code.UNAVAILABLE })
     expect(asked).toEqual([{ type: 'Join', id: '9@2', uid: UID, name: 'n4' }])
   }
+})
+
+it('a leader that still restores its snapshot has the new member ask again', async () => {
+  const { call } = joining({ refusal: 'not-enabled' })
+  await expect(call()).rejects.toMatchObject({ code: Code.UNAVAILABLE })
 })
 
 it('the leader learns the hash of a join token', async () => {
