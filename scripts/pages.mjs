@@ -8,7 +8,6 @@ const COLUMNS_MAX = 120
 const SIZE_MAX = 6
 const SIZES = {
   'CHANGELOG.md': 12,
-  'docs/checking-histories.md': 9,
   'docs/client.md': 10,
   'docs/etcd-compatibility.md': 8,
   'docs/flags.md': 11,
@@ -17,9 +16,11 @@ const SIZES = {
   'docs/operating.md': 12,
   'docs/pbft-security.md': 8,
   'docs/pbft.md': 20,
-  'docs/raft.md': 16,
-  'docs/simulator.md': 10,
+  'docs/raft.md': 21,
+  'docs/reliability.md': 9,
+  'docs/simulator.md': 15,
   'docs/wal-format.md': 11,
+  'docs/your-own-system.md': 18,
   'scenarios/README.md': 8,
 }
 const HISTORY = /\bat commit [0-9a-f]{7}|\buntil now\b|\bfound by\b|\bno longer\b.*\bused to\b/i

@@ -516,7 +516,7 @@ export const SETTINGS = {
   'enable-fault-injection': {
     read: flag,
     help: 'let clients inject faults, for tests only',
-    page: 'fault-injection.md',
+    page: 'your-own-system.md#fault-injection',
   },
   insecure: { read: flag, help: 'accept other machines without client certificates' },
 } as const satisfies Record<string, Setting>
