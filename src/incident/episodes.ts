@@ -5,6 +5,9 @@ import { because, endOf, type Leadership, leadershipsIn, ownEndOf } from './lead
 import { joined, lengthOf, overlapOf, type Span } from './spans.js'
 import { counted, duration } from './words.js'
 
+/** After a start, so many election timeouts without a message are no fault: peers connect first. */
+const CONNECT_TIMEOUTS = 5
+
 export interface Episode extends Span {
   readonly cause: Cause
   /** Who led afterwards. Null: nobody, as far as the recordings go. */
@@ -18,20 +21,21 @@ export function episodesIn(c: Cluster): Episode[] {
   const leaderships = leadershipsIn(c)
   const episodes = leaderChanges(c, leaderships)
   const add = (cause: Cause, span: Span, sentence: string) => {
-    const isKnown = episodes.some(
-      (one) =>
-        overlapOf(one.cause, span) > 0 &&
-        cause.nodes.every((node) => one.cause.nodes.includes(node)),
-    )
-    if (isKnown) return
+    if (episodes.some((one) => explains(one.cause, cause, span))) return
     const leadership = leaderships.findLast(({ atMs }) => atMs <= span.toMs) ?? null
-    const stayed = leadership !== null && leadership.atMs <= span.fromMs
+    const stayed = cause.kind !== 'state' && leadership !== null && leadership.atMs <= span.fromMs
     const text = stayed ? `${sentence} ${leadership.leader.name} remained ${titleOf(c)}.` : sentence
     const { fromMs, toMs } = span
     episodes.push({ fromMs, toMs, cause, leadership, isLeaderChange: false, text })
   }
   for (const [cause, span, sentence] of faultsIn(c, leaderships)) add(cause, span, sentence)
   return withWaits(c, episodes, leaderships).sort((a, b) => a.fromMs - b.fromMs)
+}
+
+/** Whether a fault is part of one that has its paragraph already. */
+function explains(known: Cause, fault: Cause, span: Span): boolean {
+  if (fault.kind === 'state') return known.title === fault.title && overlapOf(known, span) >= 0
+  return overlapOf(known, span) > 0 && fault.nodes.every((node) => known.nodes.includes(node))
 }
 
 function titleOf({ protocol }: Cluster): string {
@@ -105,12 +109,22 @@ function* silences(
   for (const whole of receiver.silencesOf(sender.id)) {
     const fromMs = Math.max(whole.fromMs, tenure.fromMs)
     const silence = { fromMs, toMs: whole.toMs }
-    if (overlapOf(silence, tenure) < c.electionTimeoutMs) continue
+    const timeouts = receiver.starts.includes(whole.fromMs) ? CONNECT_TIMEOUTS : 1
+    if (overlapOf(silence, tenure) < timeouts * c.electionTimeoutMs) continue
+    if (isNoMember(c, receiver, whole)) continue
     const cause = whySilent(c, sender, receiver, silence)
     const time = duration(lengthOf(silence))
     const heard = `${receiver.name} heard nothing from ${sender.name} for ${time}`
     yield [cause, silence, `${heard}${because(cause)}.`]
   }
+}
+
+/** Whether a silence is that between a node and a member before it was added, or after it was removed. */
+function isNoMember(c: Cluster, receiver: History, silence: Span): boolean {
+  const wasNeverHeard = receiver.covered.some(({ fromMs }) => fromMs === silence.fromMs)
+  const fromMs = silence.fromMs - c.electionTimeoutMs
+  const toMs = wasNeverHeard ? silence.toMs : silence.fromMs + c.electionTimeoutMs
+  return c.nodes.some((node) => node.noted('configuration-appended', { fromMs, toMs }))
 }
 
 function* alarms(node: History): Generator<[Cause, Span, string]> {

@@ -88,12 +88,15 @@ function byPlan(c: Cluster, leader: History, tenure: Span): Ending | null {
   const over = first('tenure-over')
   if (over !== undefined)
     return planned(over.atMs, 'end of a tenure', `The tenure of ${name} was over, as planned.`)
+  const removed = leader.noted('stepped-down-removed', tenure)
+  if (removed !== undefined)
+    return planned(removed.atMs, `${name} was removed`, `${name} was removed from the cluster.`)
   const own = leader.noted('transfer-started', end)
   if (own !== undefined)
     return planned(
       own.atMs,
       `${name} handed over`,
-      `${name} was asked to hand its leadership over.`,
+      `${name} handed its leadership over, as it does on request, at a stop and with a full disk.`,
     )
   const asked = first('timeout-now', leader.id)
   if (asked !== undefined) {

@@ -56,7 +56,5 @@ function damageOf({ firstBlock, lastBlock }: Header, blocks: readonly Frame[]): 
   if (blocks.length >= all) return null
   const isPrefix = blocks.every(({ number }, i) => number === firstBlock + i)
   const missing = `${all - blocks.length} of its ${all} blocks`
-  return isPrefix
-    ? `is cut off: the last ${missing} are missing`
-    : `is damaged: it lacks ${missing}`
+  return isPrefix ? `is cut off: it lacks the last ${missing}` : `is damaged: it lacks ${missing}`
 }

@@ -1,6 +1,7 @@
 /** `incident open`: says what recordings show, and serves the playground with them. */
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { systemCode } from '../../base/error-code.js'
 import { EXTENSION } from '../../incident/format.js'
 import {
   type Incident,
@@ -67,7 +68,8 @@ async function readFiles(paths: readonly string[]): Promise<IncidentFile[]> {
         files.set(path, { name: basename(path), bytes: await readFile(path) })
       }
     } catch (error) {
-      throw usageError(`${given}: ${lineOf(error)}`)
+      const why = systemCode(error) === 'ENOENT' ? 'no such file or folder' : lineOf(error)
+      throw usageError(`${given}: ${why}`)
     }
   return [...files.values()]
 }

@@ -2,6 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Client } from '../../client/client.js'
+import { followsHint } from '../../client/endpoints.js'
 import { EXTENSION } from '../../incident/format.js'
 import { Code } from '../../rpc/status.js'
 import {
@@ -10,13 +11,14 @@ import {
   lookAround,
   MemberNames,
   membersOf,
+  type Seen,
   silence,
 } from '../cluster-view.js'
 import { CliError, complain, exitCodeOf, lineOf, usageError } from '../errors.js'
 import { table } from '../format/table.js'
 import { visible } from '../format/visible.js'
 import { note, print } from '../output.js'
-import { type ClientFlags, withClient } from '../session.js'
+import { type ClientFlags, endpointsOf, withClient, withEtcd, withPassword } from '../session.js'
 
 interface SaveFlags extends ClientFlags {
   readonly dir: string
@@ -61,12 +63,13 @@ export async function listIncidents(flags: ClientFlags): Promise<void> {
 }
 
 /** Names the nodes that are left out. Throws CliError if that is all of them. */
-function askEach(
-  flags: ClientFlags,
+async function askEach(
+  given: ClientFlags,
   ask: (client: Client, node: Answered, name: string) => Promise<void>,
 ): Promise<void> {
+  const flags = await withPassword(given)
   return withClient(flags, async (client) => {
-    const seen = await lookAround(client, flags)
+    const seen = await findAll(client, flags)
     const names = new MemberNames(seen)
     const nodes = new Map(answered(seen).map((node) => [node.status.name, node]))
     if (nodes.size === 0) throw silence(seen)
@@ -79,11 +82,30 @@ function askEach(
       ),
     )
     for (const id of membersOf(seen).filter((one) => !nodes.has(one)))
-      complain(`${names.of(id)} is left out: it does not answer, or is not among --endpoints`)
+      complain(`${names.of(id)} is left out: it does not answer`)
     const fatal = failures.length === nodes.size ? failures.pop() : undefined
     for (const { message } of failures) complain(message)
     if (fatal !== undefined) throw fatal
   })
+}
+
+/** Asks the endpoints and, if members are missing then, the addresses in the list of members. */
+async function findAll(client: Client, flags: ClientFlags): Promise<Seen[]> {
+  const seen = await lookAround(client, flags)
+  const found = new Set(answered(seen).map(({ status }) => status.name))
+  if (membersOf(seen).every((id) => found.has(id))) return seen
+  const brief = { ...flags, commandTimeout: Math.min(flags.commandTimeout, flags.dialTimeout) }
+  // A PBFT replica without a client key has no such list.
+  const list = await withEtcd(brief, (etcd) => etcd.memberList({ linearizable: false })).catch(
+    () => null,
+  )
+  const asked = seen.map(({ endpoint }) => endpoint)
+  const urls = list?.members.flatMap(({ clientURLs }) => clientURLs.slice(0, 1)) ?? []
+  const endpoints = urls.filter((url) => followsHint(asked, url)).join()
+  if (endpoints === '') return seen
+  const others = endpointsOf({ ...flags, endpoints }).filter((one) => !asked.includes(one))
+  if (others.length === 0) return seen
+  return [...seen, ...(await lookAround(client, { ...flags, endpoints: others.join() }))]
 }
 
 function whyRefused(error: unknown): string {

@@ -75,7 +75,8 @@ async function begin(cluster: TestCluster, fault: Fault, leader: string, others:
 /** Runs `quorate incident save`, and returns the folder and its files. */
 export async function save(cluster: TestCluster, name: string, flags: readonly string[] = []) {
   const dir = join(cluster.root, name)
-  const endpoints = cluster.endpoints.join()
+  // It finds the others.
+  const endpoints = cluster.endpoint('n1')
   const ran = await quorate(['incident', 'save', '--dir', dir, '--endpoints', endpoints, ...flags])
   if (ran.code !== 0) throw new Error(ran.stderr)
   const files = readdirSync(dir).map((one) => ({ name: one, bytes: readFileSync(join(dir, one)) }))

@@ -116,13 +116,29 @@ describe('the paragraph of an incident', () => {
     ])
   })
 
+  it('names an end with an error once, and the alarm CORRUPT', () => {
+    const { cluster, leader, followers, a } = begin()
+    cluster.run(40)
+    leader.recorder.alarm('error')
+    const last = leader.file
+    leader.life = 'killed'
+    cluster.run(3_000)
+    followers[0]!.recorder.alarm('corrupt')
+    expect(textsOf([last, ...cluster.files])).toEqual([
+      expect.stringContaining(`because ${a} ended with an error (`),
+      `${followers[0]!.id} saw the alarm CORRUPT: the states of members differ.`,
+    ])
+  })
+
   it('names a transfer', () => {
     const { cluster, leader, followers, a } = begin()
     const to = followers[0]!.id
     cluster.give(leader, { type: 'TransferLeadership', to })
     cluster.run(500)
     expect(textsOf(cluster.files)).toEqual([
-      expect.stringContaining(`${a} was asked to hand its leadership over. ${to} became leader`),
+      expect.stringContaining(
+        `${a} handed its leadership over, as it does on request, at a stop and with a full disk. ${to} became leader`,
+      ),
     ])
   })
 

@@ -163,7 +163,7 @@ describe('opening recordings', () => {
 
   it('replays what is left of a file that is cut off', () => {
     const { caveats, tracks } = open(bytes.subarray(0, bytes.length / 2))
-    expect(caveats.join()).toMatch(/f is cut off: the last \d+ of its \d+ blocks are missing/)
+    expect(caveats.join()).toMatch(/f is cut off: it lacks the last \d+ of its \d+ blocks/)
     expect(tracks[0]?.survey.replayedInputs).toBeGreaterThan(100)
   })
 
