@@ -1,7 +1,7 @@
-// `npm run test:upgrade -- [--protocol raft|pbft] [--built FOLDER]`: while clients write, replaces the nodes
-// of the last release one by one by this build, goes back, and upgrades again. No write that a client could
-// repeat may fail, and none may be lost or executed twice. Over Raft, a second run replaces a member during
-// the upgrade. `--built`: a checkout of that release that is already built.
+// `npm run test:upgrade -- [--protocol raft|pbft] [--from VERSION [--built FOLDER]]`: while clients write, replaces the
+// nodes of each earlier release one by one by this build, goes back, and upgrades again. No write that a client could
+// repeat may fail, and none may be lost or executed twice. One more run replaces a member during the upgrade.
+// `--built`: a checkout of that release that is already built.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,38 +13,53 @@ import { Cluster, checkOutRelease } from './cluster.mjs'
 import { replaceDuringUpgrade } from './replacement.mjs'
 import { Writer } from './writer.mjs'
 
-const RELEASE = { version: '0.1.0', commit: '7e933eec8527ac7537c01e7f243ae33eec7936ed' }
+const FIRST = { version: '0.1.0', commit: '7e933eec8527ac7537c01e7f243ae33eec7936ed' }
+const LAST = { version: '0.2.0', commit: 'd861d744cdb781110c85a2d51baefd070e2c74e8' }
 const ROOT = resolve(import.meta.dirname, '../..')
 const DATA_REFUSED = 7
 /** Longer than any exchange of a node takes: a client with a shorter timeout would give up too early. */
 const TIMEOUT_MS = 30_000
 
 const { values } = parseArgs({
-  options: { protocol: { type: 'string' }, built: { type: 'string' } },
+  options: { protocol: { type: 'string' }, from: { type: 'string' }, built: { type: 'string' } },
 })
 const RUNS = [
-  { name: 'raft', protocol: 'raft', work: upgrade },
-  { name: 'raft, with a replacement', protocol: 'raft', work: replaceDuringUpgrade },
-  { name: 'pbft', protocol: 'pbft', work: upgrade },
+  { release: FIRST, name: 'raft', protocol: 'raft', work: upgrade },
+  {
+    release: FIRST,
+    name: 'raft, with a replacement',
+    protocol: 'raft',
+    work: replaceDuringUpgrade,
+  },
+  { release: FIRST, name: 'pbft', protocol: 'pbft', work: upgrade },
+  { release: LAST, name: 'raft', protocol: 'raft', work: upgrade },
+  { release: LAST, name: 'pbft', protocol: 'pbft', work: upgrade },
 ]
-const runs = RUNS.filter(({ protocol }) => [undefined, protocol].includes(values.protocol))
+const runs = RUNS.filter(
+  ({ protocol, release }) =>
+    [undefined, protocol].includes(values.protocol) &&
+    [undefined, release.version].includes(values.from),
+)
+const built = new Map(values.built === undefined ? [] : [[values.from, values.built]])
 const scratch = mkdtempSync(join(tmpdir(), 'quorate-upgrade-'))
 let failed = 0
 try {
-  const before = values.built ?? checkOutRelease(RELEASE, join(scratch, 'before'))
-  const old = await import(join(before, 'dist/client/index.js'))
-  for (const { name, protocol, work } of runs) {
+  for (const { release, name, protocol, work } of runs) {
+    const { version } = release
+    if (!built.has(version)) built.set(version, checkOutRelease(release, join(scratch, version)))
+    const before = built.get(version)
+    const old = await import(join(before, 'dist/client/index.js'))
     const began = performance.now()
     const root = mkdtempSync(join(scratch, `${protocol}-`))
     const cluster = await Cluster.create({ protocol, root, tools: before })
-    const faults = await whileClientsWrite(cluster, { before, old, work }).catch((error) => [
-      String(error.stack),
-    ])
+    const faults = await whileClientsWrite(cluster, { before, old, work, version }).catch(
+      (error) => [String(error.stack)],
+    )
     await cluster.stop()
     faults.push(...cluster.deaths)
     const seconds = ((performance.now() - began) / 1000).toFixed(0)
     if (faults.length > 0) failed++
-    console.log(`${faults.length === 0 ? 'ok' : 'FAILED'} ${name} (${seconds} s)`)
+    console.log(`${faults.length === 0 ? 'ok' : 'FAILED'} from ${version}: ${name} (${seconds} s)`)
     for (const fault of faults.slice(0, 20)) console.log(`  ${fault}`)
   }
 } finally {
@@ -65,7 +80,7 @@ async function statusOf(client, endpoint) {
 }
 
 /** Returns a list of what was wrong. */
-async function whileClientsWrite(cluster, { before, old, work }) {
+async function whileClientsWrite(cluster, { before, old, work, version }) {
   const { names, endpoints, pbft } = cluster
   const faults = []
   const expect = (what, is, wanted) => {
@@ -77,7 +92,7 @@ async function whileClientsWrite(cluster, { before, old, work }) {
   const today = new Client(options)
   const etcd = new EtcdClient({ endpoints, requestTimeoutMs: TIMEOUT_MS })
   const writers = [
-    new Writer('of 0.1.0', new old.Client(options)),
+    new Writer(`of ${version}`, new old.Client(options)),
     new Writer('of today', today),
     new Writer("of etcd's API", etcd),
   ]
@@ -87,7 +102,7 @@ async function whileClientsWrite(cluster, { before, old, work }) {
     await Promise.all(running)
   }
   const status = (endpoint) => statusOf(today, endpoint)
-  await work(cluster, { before, now: ROOT, expect, status, stop })
+  await work(cluster, { before, now: ROOT, version, expect, status, stop })
   await stop()
   const found = new Map()
   for (const { key, version } of (await today.range('w/', { prefix: true })).kvs)
@@ -100,25 +115,29 @@ async function whileClientsWrite(cluster, { before, old, work }) {
   return faults
 }
 
-async function upgrade(cluster, { before, now, expect, status }) {
+async function upgrade(cluster, { before, now, version: from, expect, status }) {
   const { names, endpoints } = cluster
   const all = async (build) => {
     for (const name of names) await cluster.exchange(name, build)
   }
+  const finish = (build) => {
+    const words = ['upgrade', 'finish', '--endpoints', endpoints.join()]
+    const run = spawnSync(process.execPath, [join(build, 'bin/quorate.js'), ...words], {
+      encoding: 'utf8',
+    })
+    expect(`upgrade finish (${run.stdout}${run.stderr})`, run.status, 0)
+  }
+  // The cluster uses all that its release has. The first one has no such command.
+  if (from !== FIRST.version) finish(before)
   await all(now)
   for (const endpoint of endpoints) {
     const { version, upgrade } = await status(endpoint)
-    expect('what an upgraded cluster writes', upgrade?.writes, RELEASE.version)
-    expect(`${endpoint} runs the release before`, version === RELEASE.version, false)
+    expect('what an upgraded cluster writes', upgrade?.writes, from)
+    expect(`${endpoint} runs the release before`, version === from, false)
   }
   await all(before)
   await all(now)
-  const finish = spawnSync(
-    process.execPath,
-    [join(now, 'bin/quorate.js'), 'upgrade', 'finish', '--endpoints', endpoints.join()],
-    { encoding: 'utf8' },
-  )
-  expect(`upgrade finish (${finish.stdout}${finish.stderr})`, finish.status, 0)
+  finish(now)
 
   // The data directory names the release that it needs.
   const [name] = names
