@@ -35,6 +35,7 @@ import type { Objection } from './types.js'
 const FRAME_REST_BYTES = 64 * 1024
 
 const ENDPOINT = /^(?:https:\/\/)?[\w.:%[\]-]{1,255}:([0-9]{1,5})$/
+const UNIX_ENDPOINT = /^unixs?:\/\/[!-~]{1,255}$/
 const PORT_MAX = 65_535
 const LABEL_CHARS_MAX = 253
 
@@ -109,7 +110,8 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
 function isNewMember({ members, options }: Host, { nodeId, endpoint, label }: Hello): boolean {
   if (members.has(nodeId) || options.mayBeNew?.(nodeId) !== true) return false
   const port = Number(ENDPOINT.exec(endpoint)?.[1])
-  return port > 0 && port <= PORT_MAX && label.length <= LABEL_CHARS_MAX
+  const isEndpoint = (port > 0 && port <= PORT_MAX) || UNIX_ENDPOINT.test(endpoint)
+  return isEndpoint && label.length <= LABEL_CHARS_MAX
 }
 
 function objectionTo(host: Host, hello: Hello, isProven: boolean): Refusal | null {
