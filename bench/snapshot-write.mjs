@@ -9,9 +9,9 @@ import { PutRequest } from '../dist/gen/etcd/api/etcdserverpb/rpc.js'
 import { encodeCommand } from '../dist/machine/kv/commands.js'
 import { KvMachine } from '../dist/machine/kv/kv-machine.js'
 import { SessionMachine } from '../dist/machine/machine.js'
-import { nodeFileSystem } from '../dist/node/file-system.js'
+import { nodeFileSystem } from '../dist/node/host/file-system.js'
 import { PARTS } from '../dist/node/storage.js'
-import { TreeHasher } from '../dist/state-transfer/tree.js'
+import { TreeHasher } from '../dist/replica/state-transfer/tree.js'
 import { SnapshotStore } from '../dist/wal/snapshot-store.js'
 
 const TIMES = 3

@@ -9,7 +9,7 @@ const PERCENT_MIN = 80
 const UNUSED = [
   /^rpc\/(tls\/|http\/|port$|socket-stream$)/,
   /^server\/(dashboard\/(?!recent)|http\/pages|fault-service|etcd\/(shut|auto-compaction|users\/bcrypt))/,
-  /^node\/(disk$|host|file-system|small-file|directory-lock|tls|self-signed|http|dashboard|force-new-cluster|byzantine-)/,
+  /^node\/(host\/(disk$|host|file-system|small-file|directory-lock)|tls|self-signed|http|dashboard|members\/force-new-cluster|byzantine-)/,
   /^crypto\/(certificate|private-file)/,
 ]
 
@@ -33,7 +33,7 @@ const sum = (modules) => modules.reduce((lines, module) => lines + linesOf(modul
 const ofNode = loadedBy('node/start-node')
 const simulated = new Set([
   ...loadedBy('sim/index'),
-  ...loadedBy('node-sim/run').filter((module) => !UNUSED.some((one) => one.test(module))),
+  ...loadedBy('node/sim/run').filter((module) => !UNUSED.some((one) => one.test(module))),
 ])
 const missing = ofNode.filter((module) => !simulated.has(module))
 const [all, loaded] = [sum(ofNode), sum(ofNode) - sum(missing)]

@@ -11,8 +11,8 @@ const rolldownOptions = { checks: { bundlerTimings: false } }
 const coreBuild = {
   name: 'core-build',
   load: (id) =>
-    resolve(id) === join(root, 'src/incident/build.ts')
-      ? readFileSync(join(root, 'dist/incident/build.js'), 'utf8')
+    resolve(id) === join(root, 'src/replica/incident/build.ts')
+      ? readFileSync(join(root, 'dist/replica/incident/build.js'), 'utf8')
       : null,
 }
 const isWatching = process.argv.includes('--watch')

@@ -1,8 +1,8 @@
 /** A node inside your own process, with your own state machine. */
 
+export { VERSION } from './base/version.js'
 export type { ApplyContext, StateMachine } from './machine/state-machine.js'
 export type { QuorateNode, QuorateNodeStatus } from './node/create-node.js'
 export { createNode, SubmitError } from './node/create-node.js'
 export type { NodeOptions, NodeTlsFiles } from './node/node-options.js'
 export { NodeError } from './replica/errors.js'
-export { VERSION } from './version.js'

@@ -1,9 +1,9 @@
 /** Reads the cluster file and a client's key file for a command. */
 import { readFileSync } from 'node:fs'
 import { equalBytes, toHex } from '../base/bytes.js'
+import type { Signer } from '../consensus/authentication/suite.js'
 import { type ClusterKeys, readClusterFile } from '../crypto/cluster-file.js'
 import { readKeyFile } from '../crypto/key-file.js'
-import type { Signer } from '../crypto/ports.js'
 import { KeyFileError } from '../crypto/private-file.js'
 import { usageError } from './errors.js'
 

@@ -1,6 +1,7 @@
 /** etcd's command line. `bin/etcd` runs it. */
+
+import { VERSION } from '../base/version.js'
 import { ETCD_VERSION } from '../server/etcd/version.js'
-import { VERSION } from '../version.js'
 import { report, usageError } from './errors.js'
 import { plainArguments } from './parse/arguments.js'
 import { buildProgram } from './program/program.js'

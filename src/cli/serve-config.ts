@@ -20,7 +20,7 @@ import {
   type UsersConfig,
 } from '../node/config.js'
 import type { ReadKeys, readKeys as readKeysOf } from '../node/key-files.js'
-import { readPeerAuth } from '../node/member-proof.js'
+import { readPeerAuth } from '../node/members/stream-proof.js'
 import { PASSWORD_BYTES_MAX } from '../server/etcd/users/passwords.js'
 import { readAuthToken } from './auth-token.js'
 import { usageError } from './errors.js'

@@ -5,7 +5,7 @@
  * of one turn are sent together, and over PBFT in a single message.
  */
 
-import type { Keyring } from '../authentication/keyring.js'
+import type { Keyring } from '../consensus/authentication/keyring.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import type {
   CallOptions,

@@ -4,10 +4,6 @@
  */
 import { randomInt } from 'node:crypto'
 import { EMPTY } from '../base/bytes.js'
-import type { NodeId } from '../consensus/ids.js'
-import { encodeOk } from '../machine/answers.js'
-import { Code } from '../rpc/status.js'
-import type { Attempts } from './attempts.js'
 import {
   type ClientEffect,
   type ClientInput,
@@ -18,8 +14,12 @@ import {
   type Operation,
   QUEUE_FULL,
   type Unanswered,
-} from './core/state.js'
-import { stepClient } from './core/step.js'
+} from '../consensus/client/state.js'
+import { stepClient } from '../consensus/client/step.js'
+import type { NodeId } from '../consensus/ids.js'
+import { encodeOk } from '../machine/answers.js'
+import { Code } from '../rpc/status.js'
+import type { Attempts } from './attempts.js'
 import { followsHint } from './endpoints.js'
 import { ClientError } from './errors.js'
 import { HINTED_ENDPOINTS_MAX, type Settings } from './options.js'

@@ -1,6 +1,7 @@
 /** Sends a request without a session to one member after the other, as `core/retry.ts` permits. */
+
+import { backoffMs, type FailureType, mayRepeat, type Repeat } from '../consensus/client/retry.js'
 import type { RpcError } from '../rpc/status.js'
-import { backoffMs, type FailureType, mayRepeat, type Repeat } from './core/retry.js'
 import { ClientError, ofRead } from './errors.js'
 import { verdictOfError } from './verdict.js'
 

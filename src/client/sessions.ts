@@ -1,8 +1,8 @@
 /** Encodes the session machine's commands. */
 import { EMPTY } from '../base/bytes.js'
+import type { SessionCodec } from '../consensus/client/session.js'
 import { decodeAnswer } from '../machine/answers.js'
 import { MACHINE_LIMITS } from '../machine/limits.js'
-import type { SessionCodec } from './core/session.js'
 
 export const SESSIONS: SessionCodec = {
   openCommand: EMPTY,

@@ -1,7 +1,7 @@
 /**
  * `Request.auth`, for clients that sign: the client's public key, then the request's position in
  * its manifest (authentication/manifest.ts). Between the two there is a warrant if another key
- * signed the manifest (authentication/warrants.ts). A MAC for each replica may follow
+ * signed the manifest (consensus/authentication/warrants.ts). A MAC for each replica may follow
  * (authentication/request-macs.ts). The key identifies the client: a session belongs to the key
  * that opened it.
  */

@@ -6,8 +6,8 @@ import { ed25519, x25519 } from '@noble/curves/ed25519.js'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256, sha512 } from '@noble/hashes/sha2.js'
 import { concat, equalBytes } from '../base/bytes.js'
+import { KeyError, type Suite, type Verifier } from '../consensus/authentication/suite.js'
 import { montgomeryOf, montgomerySecretOf } from './montgomery.js'
-import { KeyError, type Suite, type Verifier } from './ports.js'
 import { checkPublicKey, isStrictSignature } from './strict.js'
 
 const SEED_BYTES = 32

@@ -5,13 +5,13 @@
  */
 import { readFileSync } from 'node:fs'
 import { z } from 'zod'
-import type { NamedKey } from '../authentication/keyring.js'
 import { fromHex, toHex } from '../base/bytes.js'
+import type { NamedKey } from '../consensus/authentication/keyring.js'
+import { KeyError } from '../consensus/authentication/suite.js'
 import { isReplicaId } from '../consensus/ids.js'
 import type { KeyChange } from '../consensus/key-change.js'
 import { clusterIdOf } from './cluster-id.js'
 import { fromJson, KeyChangeJson, keysOf, toJson } from './key-change-file.js'
-import { KeyError } from './ports.js'
 import { KeyFileError } from './private-file.js'
 import { checkPublicKey } from './strict.js'
 

@@ -5,8 +5,8 @@
  */
 import { type KeyObject, sign, verify } from 'node:crypto'
 import { createRequire } from 'node:module'
+import { SIGNATURE_BYTES } from '../consensus/authentication/suite.js'
 import { PRIVATE_KEY_BYTES, publicKeyObject, rawPrivateKey, rawPublicKey } from './der.js'
-import { SIGNATURE_BYTES } from './ports.js'
 
 export interface Ed25519 {
   readonly library: 'libsodium' | 'OpenSSL'

@@ -4,11 +4,11 @@
  * epoch before, so a program that trusts the keys of an older file can verify the newer one.
  */
 import { z } from 'zod'
-import { ReplicaKeys } from '../authentication/replica-keys.js'
 import { equalBytes, fromHex, toHex } from '../base/bytes.js'
+import { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
+import type { NamedKey } from '../consensus/authentication/suite.js'
 import { encodeKeyChange, type KeyChange } from '../consensus/key-change.js'
 import { nodeSuite } from './node.js'
-import type { NamedKey } from './ports.js'
 import { KeyFileError } from './private-file.js'
 
 const hexOf = (bytes: number) =>

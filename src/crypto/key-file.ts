@@ -3,8 +3,8 @@
  * the file can act as the replica or client without being noticed.
  */
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
+import type { Signer } from '../consensus/authentication/suite.js'
 import { signerOf } from './node.js'
-import type { Signer } from './ports.js'
 import { KeyFileError, readPrivateFile } from './private-file.js'
 
 export interface NewKey {

@@ -4,6 +4,12 @@
  */
 import { diffieHellman, type KeyObject } from 'node:crypto'
 import {
+  KeyError,
+  type Signer,
+  type Suite,
+  type Verifier,
+} from '../consensus/authentication/suite.js'
+import {
   PRIVATE_KEY_BYTES,
   privateKeyObject,
   publicKeyObject,
@@ -13,7 +19,6 @@ import {
 import { type Ed25519, fastest } from './ed25519.js'
 import { digest, mac } from './hashing.js'
 import { montgomeryOf, montgomerySecretOf } from './montgomery.js'
-import { KeyError, type Signer, type Suite, type Verifier } from './ports.js'
 import { checkPublicKey, isStrictSignature } from './strict.js'
 
 /** `ed25519`: the implementation of signatures. */

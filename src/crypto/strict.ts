@@ -5,7 +5,7 @@
  */
 import { ed25519 } from '@noble/curves/ed25519.js'
 import { equalBytes, fromHex } from '../base/bytes.js'
-import { KeyError, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from './ports.js'
+import { KeyError, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '../consensus/authentication/suite.js'
 
 /** The eight points of small order in their canonical encoding. */
 const SMALL_ORDER: readonly Uint8Array[] = [

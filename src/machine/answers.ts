@@ -1,7 +1,7 @@
 /** Encodes the answers to ordered requests: one tag byte, then the body. */
 import { EMPTY } from '../base/bytes.js'
+import { copyInto, type Steps } from '../base/steps.js'
 import { Reader, varintLength, writeVarint } from '../base/varint.js'
-import { copyInto, type Steps } from './steps.js'
 
 export type Answer =
   /** Executed once. `result` is the state machine's. */

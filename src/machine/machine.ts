@@ -5,6 +5,7 @@
  */
 import { assert } from '../base/assert.js'
 import { EMPTY, equalBytes } from '../base/bytes.js'
+import { finish, type Steps } from '../base/steps.js'
 import { principalOf, type RequestIdentity } from '../consensus/auth.js'
 import type { Entry, Request } from '../consensus/contract.js'
 import {
@@ -26,7 +27,6 @@ import {
   type StateMachine,
   stepsOf,
 } from './state-machine.js'
-import { finish, type Steps } from './steps.js'
 
 /** Answers without a body, encoded once. Never modified. */
 const EXPIRED = encodeAnswer({ type: 'SessionExpired' })

@@ -3,6 +3,7 @@
  * them, and an end.
  */
 import { latin1Decode } from '../base/latin1.js'
+import type { Steps } from '../base/steps.js'
 import { utf8Encode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
 import {
@@ -16,7 +17,6 @@ import type { MachineLimits } from './limits.js'
 import { SessionsReader, writeSessions } from './session-records.js'
 import { Sessions, type SessionsView } from './sessions.js'
 import { demand, demandBytes, type MachineSteps, SnapshotError } from './state-machine.js'
-import type { Steps } from './steps.js'
 
 const MAGIC = utf8Encode('QRM1')
 

@@ -4,8 +4,9 @@
  * the environment or an unordered iteration. An exception in `apply` stops the node. Return an
  * error as a result instead.
  */
+
+import type { Steps } from '../base/steps.js'
 import type { Features } from '../consensus/features.js'
-import type { Steps } from './steps.js'
 
 export interface ApplyContext {
   /** Position in the replicated log. */

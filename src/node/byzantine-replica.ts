@@ -7,14 +7,14 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Core } from '../consensus/contract.js'
-import type { Message, Pbft, WalRecord } from '../consensus/pbft/index.js'
 import {
   BEHAVIOURS,
   type Behaviour,
   type BehaviourName,
   FaultyReplica,
   lying,
-} from '../fault-injection/byzantine/index.js'
+} from '../consensus/fault-injection/byzantine/index.js'
+import type { Message, Pbft, WalRecord } from '../consensus/pbft/index.js'
 import type { ByzantineKind } from './byzantine.js'
 
 type PeerBehaviour = Exclude<BehaviourName, 'amnesia' | 'wrong-parts'>
@@ -101,7 +101,7 @@ export class ByzantineReplica {
 const FILE = 'byzantine-amnesia'
 
 /**
- * A replica that forgets at a start what it signed (fault-injection/byzantine/amnesia.ts). This takes
+ * A replica that forgets at a start what it signed (the behaviour `amnesia`). This takes
  * effect at the next start, so a file in the data directory keeps the switch.
  */
 class Amnesia implements ByzantineKind {

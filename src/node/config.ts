@@ -1,16 +1,16 @@
 /** The configuration of a node process. Command line and embedder make it, and check it with `checkConfig`. */
 
 import type { SecureVersion } from 'node:tls'
-import type { NamedKey } from '../authentication/keyring.js'
+import type { NamedKey } from '../consensus/authentication/keyring.js'
+import type { Signer } from '../consensus/authentication/suite.js'
 import type { KeyChange } from '../consensus/key-change.js'
+import type { ProtocolName } from '../consensus/protocols.js'
 import type { JoinToken } from '../crypto/join-token.js'
-import type { Signer } from '../crypto/ports.js'
-import type { ProtocolName } from '../protocols.js'
 import { NodeError, USAGE } from '../replica/errors.js'
 import type { DashboardMode } from '../server/dashboard/access.js'
 import type { Retention } from '../server/etcd/auto-compaction.js'
 import type { JwtConfig } from '../server/etcd/users/jwts.js'
-import type { Remembered } from './members.js'
+import type { Remembered } from './members/known.js'
 
 export interface Address {
   readonly host: string

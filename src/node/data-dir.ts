@@ -17,11 +17,11 @@ import {
   READABLE,
   releaseOf,
 } from '../consensus/features.js'
-import type { ProtocolName } from '../protocols.js'
+import type { ProtocolName } from '../consensus/protocols.js'
 import { dataRefused, diskFailed } from '../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../wal/refusal.js'
-import { type Disk, type Lock, realDisk } from './disk.js'
-import { onDisk } from './small-file.js'
+import { type Disk, type Lock, realDisk } from './host/disk.js'
+import { onDisk } from './host/small-file.js'
 
 const FORMAT = 1
 export const IDENTITY_FILE = 'node.json'
@@ -104,7 +104,7 @@ export class DataDir {
         checkOwner(path, found, owner)
         if (found.refused !== undefined) throw dataRefused(found.refused)
         // Recorded before any message is sent, because the other members remember the number
-        // (formation/member-starts.ts).
+        // (consensus/formation/member-starts.ts).
         const started = { ...found, starts: found.starts + 1 }
         await writeIdentity(disk, path, started)
         return new DataDir(path, disk, lock, started)

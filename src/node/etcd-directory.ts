@@ -4,7 +4,7 @@ import { addedAt } from '../consensus/ids.js'
 import { dataRefused } from '../replica/errors.js'
 import type { NodeConfig } from './config.js'
 import { IDENTITY_FILE } from './data-dir.js'
-import type { Disk } from './disk.js'
+import type { Disk } from './host/disk.js'
 
 /**
  * Throws NodeError if the directory has etcd's data and none of Quorate. Otherwise this node would

@@ -12,7 +12,7 @@ import type { Route } from '../rpc/types.js'
 import type { Dashboard } from '../server/dashboard/dashboard.js'
 import { createPages, type PageParts } from '../server/http/pages.js'
 import type { NodeConfig } from './config.js'
-import { memoryMax } from './memory.js'
+import { memoryMax } from './host/memory.js'
 
 /** The configured names and addresses of this node. */
 type HttpConfig = Pick<NodeConfig, 'http' | 'listenClients' | 'advertiseClients' | 'initialCluster'>

@@ -10,7 +10,7 @@ import {
   type Frame,
   type Reason,
   sizeOfFrames,
-} from '../incident/format.js'
+} from '../replica/incident/format.js'
 
 export const FILE_EVERY_MS = 10 * 60_000
 export const FOLDER_BYTES_MAX = 256 * 1024 * 1024

@@ -3,18 +3,18 @@
  * disk only after an incident. Nothing that fails here stops the node.
  */
 import type { Log } from '../base/log.js'
+import { VERSION } from '../base/version.js'
 import { AlarmType } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import type { StoredIncident } from '../gen/quorate/v1/incidents.js'
-import type { Frame, Reason } from '../incident/format.js'
-import type { Recordable } from '../incident/recordable.js'
-import type { Recorder } from '../incident/recorder.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
+import type { Frame, Reason } from '../replica/incident/format.js'
+import type { Recordable } from '../replica/incident/recordable.js'
+import type { Recorder } from '../replica/incident/recorder.js'
 import type { Recording } from '../replica/replica.js'
 import type { Clock } from '../replica/surroundings.js'
 import type { IncidentSource } from '../server/incident-service.js'
-import { VERSION } from '../version.js'
 import { type NodeConfig, RECORDER_BYTES } from './config.js'
-import type { Host } from './host.js'
+import type { Host } from './host/host.js'
 import { fileNameOf, IncidentFolder } from './incident-folder.js'
 import type { Life } from './life.js'
 

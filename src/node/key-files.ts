@@ -1,8 +1,8 @@
 /** Reads the keys of a PBFT node and checks them against the initial members. */
 import { equalBytes, toHex } from '../base/bytes.js'
+import type { Signer } from '../consensus/authentication/suite.js'
 import { type ClusterKeys, readClusterFile } from '../crypto/cluster-file.js'
 import { readKeyFile } from '../crypto/key-file.js'
-import type { Signer } from '../crypto/ports.js'
 import { KeyFileError } from '../crypto/private-file.js'
 import { NodeError } from '../replica/errors.js'
 import type { PbftKeys } from './config.js'

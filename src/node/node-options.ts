@@ -2,8 +2,8 @@
 import { resolve as absolute } from 'node:path'
 import type { Log } from '../base/log.js'
 import { isNodeId } from '../consensus/ids.js'
+import type { ProtocolName } from '../consensus/protocols.js'
 import type { StateMachine } from '../machine/state-machine.js'
-import type { ProtocolName } from '../protocols.js'
 import { NodeError } from '../replica/errors.js'
 import {
   type Address,
@@ -19,7 +19,7 @@ import {
   tickOf,
 } from './config.js'
 import { type PbftFiles, readKeys } from './key-files.js'
-import { readPeerAuth } from './member-proof.js'
+import { readPeerAuth } from './members/stream-proof.js'
 
 export interface NodeOptions {
   /**

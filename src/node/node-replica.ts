@@ -10,15 +10,15 @@ import {
 import { addedAt, type NodeId } from '../consensus/ids.js'
 import type { ChangeOutcome, MemberChange } from '../consensus/member-change.js'
 import { quorum } from '../consensus/pbft/quorum.js'
-import type { ReadDone, SubmitDone } from '../driver/outcomes.js'
-import type { AskOptions } from '../driver/setup.js'
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
+import type { ReadDone, SubmitDone } from '../replica/driver/outcomes.js'
+import type { AskOptions } from '../replica/driver/setup.js'
 import { Recent } from '../server/dashboard/recent.js'
 import type { ServerView } from '../server/http/metrics/server.js'
 import type { ServedReplica, TransferRefusal, Way } from '../server/replica.js'
 import type { SignedSubmissions } from '../server/signed-submissions.js'
-import { replaceMember, setJoinToken } from './change-members.js'
-import { findMember, type KnownMember, membersIn, membersOfFlags } from './members.js'
+import { replaceMember, setJoinToken } from './members/changes.js'
+import { findMember, type KnownMember, membersIn, membersOfFlags } from './members/known.js'
 import {
   type NodeFacts,
   nodeStatus,

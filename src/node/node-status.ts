@@ -1,4 +1,6 @@
 /** What a node reports about itself and its peers, for `status` and the dashboard. */
+
+import { VERSION } from '../base/version.js'
 import {
   type Features,
   NO_FEATURES,
@@ -7,17 +9,16 @@ import {
   unreadable,
 } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
-import type { Driver } from '../driver/driver.js'
-import type { DriverStatus } from '../driver/setup.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import type { PbftStatus, StatusResponse } from '../gen/quorate/v1/quorate.js'
+import type { Sample } from '../replica/dashboard-answers.js'
+import type { Driver } from '../replica/driver/driver.js'
+import type { DriverStatus } from '../replica/driver/setup.js'
 import type { Replica } from '../replica/replica.js'
-import type { Sample } from '../server/dashboard/answers.js'
 import type { SignedSubmissions } from '../server/signed-submissions.js'
-import { VERSION } from '../version.js'
 import type { NodeConfig } from './config.js'
-import { PROOF_IS_OPTIONAL } from './member-proof.js'
-import { endpointsOf, type KnownMember } from './members.js'
+import { endpointsOf, type KnownMember } from './members/known.js'
+import { PROOF_IS_OPTIONAL } from './members/stream-proof.js'
 import type { Signing } from './protocol.js'
 
 /** A replica of either protocol. */

@@ -3,14 +3,14 @@
  * verified before the core sees them.
  */
 
-import { admitMessage } from '../authentication/admit-message.js'
-import { CommitMacs, readMaced } from '../authentication/commit-macs.js'
-import type { Evidence } from '../authentication/evidence.js'
 import type { Log } from '../base/log.js'
+import { admitMessage } from '../consensus/authentication/admit-message.js'
+import { CommitMacs, readMaced } from '../consensus/authentication/commit-macs.js'
+import type { Evidence } from '../consensus/authentication/evidence.js'
 import { FIRST_EPOCH, type NodeId } from '../consensus/ids.js'
 import type { Commit, Message } from '../consensus/pbft/messages.js'
 import type { State } from '../consensus/pbft/state.js'
-import { protocols } from '../protocols.js'
+import { protocols } from '../consensus/protocols.js'
 import type { Signing } from './protocol.js'
 
 const HOLLOW =

@@ -2,19 +2,20 @@
  * Sets up a node that runs PBFT: its keys, its options and the verification of all signatures
  * before the core sees a message. What has been verified once is remembered (authentication/keyring.ts).
  * Messages that have no effect on the core are dropped without verification
- * (authentication/admit-message.ts).
+ * (consensus/authentication/admit-message.ts).
  */
 
-import { type Contradiction, Evidence } from '../authentication/evidence.js'
-import { handshakeSeals } from '../authentication/handshake-seals.js'
-import { coreCrypto, Keyring } from '../authentication/keyring.js'
-import type { Realm } from '../authentication/realm.js'
-import { ReplicaKeys } from '../authentication/replica-keys.js'
-import { RequestMacs } from '../authentication/request-macs.js'
-import type { Voice } from '../authentication/sealed.js'
 import { present } from '../base/assert.js'
 import { equalBytes, toHex } from '../base/bytes.js'
 import type { Log } from '../base/log.js'
+import { type Contradiction, Evidence } from '../consensus/authentication/evidence.js'
+import { handshakeSeals } from '../consensus/authentication/handshake-seals.js'
+import { coreCrypto, Keyring } from '../consensus/authentication/keyring.js'
+import type { Realm } from '../consensus/authentication/realm.js'
+import { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
+import { RequestMacs } from '../consensus/authentication/request-macs.js'
+import type { Voice } from '../consensus/authentication/sealed.js'
+import { KeyError, type Signer } from '../consensus/authentication/suite.js'
 import { FIRST_EPOCH } from '../consensus/ids.js'
 import { encodeKeyChange } from '../consensus/key-change.js'
 import {
@@ -27,14 +28,13 @@ import {
 } from '../consensus/pbft/index.js'
 import { faultsMax, weakQuorum } from '../consensus/pbft/quorum.js'
 import { highWatermark, lowWatermark } from '../consensus/pbft/state.js'
+import { protocols } from '../consensus/protocols.js'
 import { clusterIdOf } from '../crypto/cluster-id.js'
 import { fastest } from '../crypto/ed25519.js'
 import { nodeSuite } from '../crypto/node.js'
-import { KeyError, type Signer } from '../crypto/ports.js'
 import type { PbftStatus, Suspicion } from '../gen/quorate/v1/quorate.js'
-import { recordablePbft } from '../incident/pbft.js'
-import { protocols } from '../protocols.js'
 import { NodeError, USAGE } from '../replica/errors.js'
+import { recordablePbft } from '../replica/incident/pbft.js'
 import { ByzantineReplica } from './byzantine-replica.js'
 import type { NodeConfig, PbftKeys } from './config.js'
 import { pbftCodec } from './pbft-codec.js'

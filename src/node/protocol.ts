@@ -1,11 +1,11 @@
 /** What a node needs to know about its protocol in addition to what its replica does. */
 
-import type { HandshakeSeals } from '../authentication/handshake-seals.js'
-import type { Keyring } from '../authentication/keyring.js'
-import type { ReplicaKeys } from '../authentication/replica-keys.js'
-import type { Voice } from '../authentication/sealed.js'
+import type { HandshakeSeals } from '../consensus/authentication/handshake-seals.js'
+import type { Keyring } from '../consensus/authentication/keyring.js'
+import type { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
+import type { Voice } from '../consensus/authentication/sealed.js'
 import type { PbftStatus } from '../gen/quorate/v1/quorate.js'
-import type { Recordable } from '../incident/recordable.js'
+import type { Recordable } from '../replica/incident/recordable.js'
 import type { Consensus } from '../replica/surroundings.js'
 import type { ByzantineReplica } from './byzantine-replica.js'
 

@@ -1,7 +1,8 @@
 /** Sets up a node that runs Raft. */
 
-import { NO_SEALS } from '../authentication/handshake-seals.js'
 import { present } from '../base/assert.js'
+import { NO_SEALS } from '../consensus/authentication/handshake-seals.js'
+import { protocols } from '../consensus/protocols.js'
 import {
   DEFAULT_OPTIONS,
   type Message,
@@ -9,10 +10,9 @@ import {
   type Raft,
   type WalRecord,
 } from '../consensus/raft/index.js'
-import { recordableRaft } from '../incident/raft.js'
-import { protocols } from '../protocols.js'
+import { recordableRaft } from '../replica/incident/raft.js'
 import type { NodeConfig } from './config.js'
-import { logShare, memoryMax } from './memory.js'
+import { logShare, memoryMax } from './host/memory.js'
 import type { NodeProtocol } from './protocol.js'
 
 /**

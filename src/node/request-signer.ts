@@ -3,7 +3,7 @@
  * the event loop share a signature.
  */
 
-import { signRequests, type Voice } from '../authentication/sealed.js'
+import { signRequests, type Voice } from '../consensus/authentication/sealed.js'
 import type { Request } from '../consensus/contract.js'
 
 interface Due {

@@ -8,7 +8,7 @@ import { systemCode } from '../base/error-code.js'
 import type { Log } from '../base/log.js'
 import { utf8Encode } from '../base/utf8.js'
 import { digest } from '../crypto/hashing.js'
-import { type Disk, realDisk } from './disk.js'
+import { type Disk, realDisk } from './host/disk.js'
 
 /** Its first line is the password. */
 export const ROOT_PASSWORD_FILE = 'root-password'

@@ -9,8 +9,8 @@
 import { randomInt } from 'node:crypto'
 import type { Request } from '../consensus/contract.js'
 import { encodeFeatures, type Features, featureSet } from '../consensus/features.js'
-import type { SubmitDone } from '../driver/outcomes.js'
 import { decodeAnswer, encodeAnswer } from '../machine/answers.js'
+import type { SubmitDone } from '../replica/driver/outcomes.js'
 
 const SENDERS = featureSet(['senders'])
 const EXPIRED = encodeAnswer({ type: 'SessionExpired' })

@@ -11,13 +11,13 @@ import { Replica } from '../replica/replica.js'
 import type { ReplicaEvents } from '../replica/surroundings.js'
 import { ownCommand } from '../server/etcd/users/identity.js'
 import type { NodeConfig } from './config.js'
-import { form, warnOfAbsent } from './first-start.js'
-import { forceNewCluster } from './force-new-cluster.js'
-import { type Host, realHost } from './host.js'
-import { joinCluster } from './joining.js'
+import { type Host, realHost } from './host/host.js'
+import { logShare } from './host/memory.js'
 import { Life } from './life.js'
-import { readMembers, withRemembered } from './members.js'
-import { logShare } from './memory.js'
+import { form, warnOfAbsent } from './members/first-start.js'
+import { forceNewCluster } from './members/force-new-cluster.js'
+import { joinCluster } from './members/joining.js'
+import { readMembers, withRemembered } from './members/known.js'
 import type { NodeReplica } from './node-replica.js'
 import { type Opened, open } from './open.js'
 import type { NodeProtocol } from './protocol.js'
@@ -233,7 +233,7 @@ function listen<M extends { readonly type: string }, R extends { readonly type: 
 /**
  * The core's notes that are logged in production. For PBFT none is included that messages of a
  * single faulty replica can trigger, because it could fill the disk that way. Contradictory
- * statements are reported by authentication/evidence.ts, which limits their number.
+ * statements are reported by consensus/authentication/evidence.ts, which limits their number.
  */
 const LOGGED_NOTES: ReadonlySet<string> = new Set([
   'became-leader',

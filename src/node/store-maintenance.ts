@@ -10,9 +10,9 @@ import { AutoCompaction } from '../server/etcd/auto-compaction.js'
 import type { EtcdBackend } from '../server/etcd/backend.js'
 import { SpaceGuard } from '../server/etcd/space-guard.js'
 import type { NodeLimits } from './config.js'
-import { defaultQuota, fits, type MemoryWatch } from './memory.js'
+import { defaultQuota, fits, type MemoryWatch } from './host/memory.js'
+import type { StateChecks } from './members/state-checks.js'
 import type { NodeReplica } from './node-replica.js'
-import type { StateChecks } from './state-checks.js'
 
 const CHECK_EVERY_MS = 500
 

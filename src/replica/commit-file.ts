@@ -10,8 +10,8 @@ import {
   encodeCommitMark,
   type FoundMark,
 } from '../consensus/commit-mark.js'
-import type { CommitMarkPort } from '../driver/ports.js'
 import type { Done, File, FileSystem } from '../wal/file-system.js'
+import type { CommitMarkPort } from './driver/ports.js'
 import { fileFailed, type NodeError } from './errors.js'
 import type { ReplicaEvents } from './surroundings.js'
 

@@ -2,13 +2,14 @@
  * Runs the work of a state machine strictly in the order in which it was requested, in slices of
  * time. Only the writing of a snapshot and long queries continue beside it.
  */
+
+import type { Steps } from '../base/steps.js'
 import type { RequestIdentity } from '../consensus/auth.js'
 import type { Entry, SnapshotMeta } from '../consensus/contract.js'
 import type { Features } from '../consensus/features.js'
-import type { MachinePort } from '../driver/ports.js'
 import type { SessionMachine } from '../machine/machine.js'
 import type { ApplyContext } from '../machine/state-machine.js'
-import type { Steps } from '../machine/steps.js'
+import type { MachinePort } from './driver/ports.js'
 import { machineFailed } from './errors.js'
 import type { Snapshots } from './snapshots.js'
 import type { Clock, ReplicaEvents, Surroundings } from './surroundings.js'

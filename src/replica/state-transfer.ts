@@ -5,10 +5,10 @@
 import { EMPTY, fromHex, toHex } from '../base/bytes.js'
 import type { SnapshotMeta } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
-import { Fetcher, type FetcherLimits } from '../state-transfer/fetcher.js'
-import { PartServer } from '../state-transfer/part-server.js'
-import type { Hashing } from '../state-transfer/tree.js'
 import type { SnapshotOwner, Snapshots } from './snapshots.js'
+import { Fetcher, type FetcherLimits } from './state-transfer/fetcher.js'
+import { PartServer } from './state-transfer/part-server.js'
+import type { Hashing } from './state-transfer/tree.js'
 import type { Peers, Surroundings } from './surroundings.js'
 
 interface StateTransferSetup extends Surroundings {

@@ -1,9 +1,8 @@
 /** Opens and closes what a replica keeps in its directory: the log, the commit mark and the snapshots. */
 
 import type { Hasher } from '../base/sha256.js'
+import { inTurns, type Steps } from '../base/steps.js'
 import type { Member, Self } from '../consensus/contract.js'
-import { inTurns, type Steps } from '../machine/steps.js'
-import { type Hashing, TreeHasher } from '../state-transfer/tree.js'
 import type { Done, FileSystem } from '../wal/file-system.js'
 import { type Opened, openWal } from '../wal/open.js'
 import type { Damage } from '../wal/recovery.js'
@@ -15,6 +14,7 @@ import type { Wal } from '../wal/wal.js'
 import { CommitFile } from './commit-file.js'
 import { EndingDisk } from './ending-disk.js'
 import { damaged, dataRefused, diskFailed, NodeError } from './errors.js'
+import { type Hashing, TreeHasher } from './state-transfer/tree.js'
 import type { Clock, Consensus, Surroundings } from './surroundings.js'
 
 /** Names in the directory. */

@@ -14,9 +14,9 @@ import type {
   SnapshotMeta,
 } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
-import type { Codec } from '../driver/setup.js'
-import type { Hashing } from '../state-transfer/tree.js'
+import type { Codec } from './driver/setup.js'
 import type { NodeError } from './errors.js'
+import type { Hashing } from './state-transfer/tree.js'
 
 export interface Surroundings {
   readonly clock: Clock

@@ -1,6 +1,6 @@
 /** The client side of the transport: calls to one endpoint. */
 import type { X509Certificate } from 'node:crypto'
-import { VERSION } from '../version.js'
+import { VERSION } from '../base/version.js'
 import type { Network } from './byte-stream.js'
 import { ClientCall } from './client-call.js'
 import { GrpcStream } from './grpc-stream.js'

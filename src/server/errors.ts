@@ -1,6 +1,6 @@
 /** Maps outcomes to gRPC errors. Each code tells what the client may do. */
 import type { NodeId } from '../consensus/ids.js'
-import type { ReadOutcome, SubmitOutcome } from '../driver/outcomes.js'
+import type { ReadOutcome, SubmitOutcome } from '../replica/driver/outcomes.js'
 import { Code, RpcError, WITH_NOT_EXECUTED } from '../rpc/status.js'
 
 type Refused = Exclude<SubmitOutcome, { type: 'Answer' }> | Exclude<ReadOutcome, { type: 'Ready' }>

@@ -1,5 +1,5 @@
 /** quorate.v1.FaultInjection, available only with --enable-fault-injection. */
-import { EVERY_PEER, problemOf } from '../fault-injection/link.js'
+import { EVERY_PEER, problemOf } from '../consensus/fault-injection/link.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import { faultInjection } from '../rpc/services.js'
 import { type Route, unary } from '../rpc/types.js'

@@ -1,7 +1,7 @@
 /** quorate.v1.Incidents: the recordings of this node, in parts that fit into a message. */
 import { concat } from '../base/bytes.js'
 import type { ReadIncidentResponse, StoredIncident } from '../gen/quorate/v1/incidents.js'
-import { encodeFrame, type Frame } from '../incident/format.js'
+import { encodeFrame, type Frame } from '../replica/incident/format.js'
 import { incidents } from '../rpc/services.js'
 import { Code, RpcError } from '../rpc/status.js'
 import { type Route, unary } from '../rpc/types.js'

@@ -3,9 +3,9 @@ import type { Request } from '../consensus/contract.js'
 import type { Features } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { ChangeOutcome } from '../consensus/member-change.js'
-import type { ReadDone, SubmitDone } from '../driver/outcomes.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
+import type { ReadDone, SubmitDone } from '../replica/driver/outcomes.js'
 import type { SignedSubmissions } from './signed-submissions.js'
 
 export interface ServedReplica {

@@ -3,9 +3,12 @@
  * together, and all replies of a turn share one signature.
  */
 
-import type { Keyring } from '../authentication/keyring.js'
-import type { ReplicaKeys } from '../authentication/replica-keys.js'
-import { MACED_MAX } from '../authentication/request-macs.js'
+import { EMPTY } from '../base/bytes.js'
+import { latin1Decode } from '../base/latin1.js'
+import { principalOf } from '../consensus/auth.js'
+import type { Keyring } from '../consensus/authentication/keyring.js'
+import type { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
+import { MACED_MAX } from '../consensus/authentication/request-macs.js'
 import {
   type Answered,
   forgetDigest,
@@ -13,10 +16,7 @@ import {
   requestDigest,
   signReplies,
   type Voice,
-} from '../authentication/sealed.js'
-import { EMPTY } from '../base/bytes.js'
-import { latin1Decode } from '../base/latin1.js'
-import { principalOf } from '../consensus/auth.js'
+} from '../consensus/authentication/sealed.js'
 import type { Entry, Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import type {

@@ -4,7 +4,7 @@
  * whichever took the request.
  */
 
-import type { Answered } from '../authentication/sealed.js'
+import type { Answered } from '../consensus/authentication/sealed.js'
 import type { Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 

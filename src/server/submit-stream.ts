@@ -8,13 +8,13 @@ import { latin1Decode } from '../base/latin1.js'
 import { PRINCIPAL_BYTES, principalOf } from '../consensus/auth.js'
 import type { Request } from '../consensus/contract.js'
 import { copyIfWasteful } from '../consensus/copy-requests.js'
-import type { SubmitOutcome } from '../driver/outcomes.js'
 import type {
   Command,
   Result,
   SubmitCommandsRequest,
   SubmitCommandsResponse,
 } from '../gen/quorate/v1/quorate.js'
+import type { SubmitOutcome } from '../replica/driver/outcomes.js'
 import { RpcError } from '../rpc/status.js'
 import type { ServerStream } from '../rpc/types.js'
 import { refusal, toRequest } from './commands.js'

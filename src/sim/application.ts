@@ -3,8 +3,8 @@
  * check of their results.
  */
 import type { NodeId } from '../consensus/ids.js'
-import type { ReadDone } from '../driver/outcomes.js'
 import type { StateMachine } from '../machine/state-machine.js'
+import type { ReadDone } from '../replica/driver/outcomes.js'
 import type { Recorded } from './checkers/history.js'
 import type { SwarmOptions } from './swarm.js'
 import type { WorkloadOptions } from './workload.js'
@@ -54,7 +54,7 @@ export interface Member {
 
 export interface MemberLife {
   readonly machine: StateMachine
-  /** Whether its own state may be shown (driver/serving.ts). */
+  /** Whether its own state may be shown (replica/driver/serving.ts). */
   caughtUp(): boolean
   /** A linearizable read. A node that fails never calls back. */
   read(deadlineMs: number, done: ReadDone): void

@@ -4,8 +4,8 @@
  */
 import { nextInt, pick, shuffled } from '../base/random.js'
 import type { Core } from '../consensus/contract.js'
+import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../consensus/ids.js'
-import type { BehaviourName } from '../fault-injection/byzantine/index.js'
 import { behaviourOf } from './faults.js'
 import { STREAM, streamOf } from './streams.js'
 import type { SwarmOptions } from './swarm.js'

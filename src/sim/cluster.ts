@@ -1,9 +1,9 @@
 /** The nodes of a simulated cluster, independent of the protocol. */
 import type { RandomState } from '../base/random.js'
 import type { Core, Entry, Member } from '../consensus/contract.js'
+import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
+import { lieAboutParts } from '../consensus/fault-injection/byzantine/lie-about-parts.js'
 import type { Index, NodeId, RequestId } from '../consensus/ids.js'
-import type { BehaviourName } from '../fault-injection/byzantine/index.js'
-import { lieAboutParts } from '../fault-injection/byzantine/lie-about-parts.js'
 import type { Application } from './application.js'
 import type { SimByzantine } from './byzantine.js'
 import { AppendedRequests } from './checkers/appended.js'

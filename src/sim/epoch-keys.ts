@@ -14,7 +14,7 @@ import {
   keyChangeProblem,
 } from '../consensus/key-change.js'
 import { quorum } from '../consensus/pbft/quorum.js'
-import { fakeKeys, fakeVerify } from '../crypto/fake.js'
+import { fakeKeys, fakeVerify } from './fake-suite.js'
 
 export class EpochKeys {
   readonly #clusterId: string

@@ -1,7 +1,10 @@
 /**
  * Every kind of fault that a seed can draw, by group, and counters of how often each was injected.
  */
-import { type BehaviourName, isBehaviourName } from '../fault-injection/byzantine/index.js'
+import {
+  type BehaviourName,
+  isBehaviourName,
+} from '../consensus/fault-injection/byzantine/index.js'
 
 /** Byzantine replicas, by behaviour. Only for protocols that tolerate them. */
 export const BYZANTINE_KINDS = [

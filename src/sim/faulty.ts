@@ -3,8 +3,8 @@
  * and those whose disks may lose promises.
  */
 import { shuffled } from '../base/random.js'
+import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../consensus/ids.js'
-import type { BehaviourName } from '../fault-injection/byzantine/index.js'
 import { drawByzantine } from './byzantine.js'
 import { STREAM, streamOf } from './streams.js'
 import { DAMAGES, type SwarmOptions } from './swarm.js'

@@ -2,8 +2,9 @@
  * A seed and the changes to its drawn options, as plain data that can be sent to another process or
  * put into a link.
  */
+
+import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../consensus/ids.js'
-import type { BehaviourName } from '../fault-injection/byzantine/index.js'
 import type { Application } from './application.js'
 import { etcdApplication } from './etcd/load.js'
 import { FAULT_KINDS } from './faults.js'
@@ -30,7 +31,7 @@ export interface Job {
   readonly smallLimits?: boolean
   /** Members change during the run, whatever the seed draws. */
   readonly memberChanges?: boolean
-  /** Whole nodes and their clients run, which `src/node-sim` does and a browser cannot. */
+  /** Whole nodes and their clients run, which `src/node/sim` does and a browser cannot. */
   readonly wholeNodes?: boolean
 }
 

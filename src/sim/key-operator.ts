@@ -6,10 +6,10 @@
  */
 import { chance, nextInt, pick, type RandomState, shuffled } from '../base/random.js'
 import type { Core, Request } from '../consensus/contract.js'
+import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../consensus/ids.js'
 import { type KeyChange, uidOfKey } from '../consensus/key-change.js'
 import { faultsMax } from '../consensus/pbft/quorum.js'
-import type { BehaviourName } from '../fault-injection/byzantine/index.js'
 import { check } from './checkers/violation.js'
 import type { Cluster } from './cluster.js'
 import { keyChangeRequest } from './epoch-keys.js'

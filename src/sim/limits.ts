@@ -3,13 +3,13 @@
  * the seeds, independent of the others, to test what happens when it is reached.
  */
 import { chance, nextInt, pick, type RandomState } from '../base/random.js'
+import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
 import type { Options as PbftOptions } from '../consensus/pbft/index.js'
 import type { Options as RaftOptions } from '../consensus/raft/index.js'
-import type { Limits } from '../driver/limits.js'
-import type { BehaviourName } from '../fault-injection/byzantine/index.js'
 import { KV_LIMITS, type KvLimits } from '../machine/kv/limits.js'
 import { MACHINE_LIMITS, type MachineLimits } from '../machine/limits.js'
 import { WATCH_LIMITS, type WatchLimits } from '../machine/watch/hub.js'
+import type { Limits } from '../replica/driver/limits.js'
 import type { ReplicaLimits } from '../replica/replica.js'
 import type { FaultKind } from './faults.js'
 import { STREAM, streamOf } from './streams.js'

@@ -1,13 +1,13 @@
 /** A Byzantine replica in the simulator, with the same behaviours as in a real process. */
 
-import type { Message, Pbft, WalRecord } from '../consensus/pbft/index.js'
 import {
   BEHAVIOURS,
   type Behaviour,
   type BehaviourName,
   FaultyReplica,
   lying,
-} from '../fault-injection/byzantine/index.js'
+} from '../consensus/fault-injection/byzantine/index.js'
+import type { Message, Pbft, WalRecord } from '../consensus/pbft/index.js'
 import type { ByzantineSetup, SimByzantine } from './byzantine.js'
 
 export function pbftByzantine(

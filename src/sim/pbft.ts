@@ -4,6 +4,7 @@
  */
 import { chance, pick } from '../base/random.js'
 import type { Request } from '../consensus/contract.js'
+import { hollowBytes } from '../consensus/fault-injection/byzantine/index.js'
 import type { Index } from '../consensus/ids.js'
 import { signedBytes } from '../consensus/pbft/encoding.js'
 import {
@@ -16,12 +17,11 @@ import {
 } from '../consensus/pbft/index.js'
 import { type Commit, type Statement, statementsOf } from '../consensus/pbft/messages.js'
 import { epochOf, faultsMax, quorum } from '../consensus/pbft/quorum.js'
-import { fakeKeys, fakeVerify } from '../crypto/fake.js'
-import { hollowBytes } from '../fault-injection/byzantine/index.js'
 import { PbftChecker } from './checkers/pbft.js'
 import { decodedOnce } from './decoded.js'
 import { FakeHasher } from './disk/fake-hasher.js'
 import { EpochKeys, keyName } from './epoch-keys.js'
+import { fakeKeys, fakeVerify } from './fake-suite.js'
 import { BYZANTINE_KINDS, type FaultKind } from './faults.js'
 import { PBFT_MARKS } from './marks/pbft-table.js'
 import { pbftByzantine } from './pbft-byzantine.js'

@@ -1,10 +1,10 @@
 /** What the simulator needs to know about a protocol besides the contract: options and checks. */
 
 import type { Core, CoreStatus, Protocol } from '../consensus/contract.js'
+import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
 import type { Index, NodeId } from '../consensus/ids.js'
-import type { Codec } from '../driver/setup.js'
-import type { BehaviourName } from '../fault-injection/byzantine/index.js'
-import type { Hashing } from '../state-transfer/tree.js'
+import type { Codec } from '../replica/driver/setup.js'
+import type { Hashing } from '../replica/state-transfer/tree.js'
 import type { ByzantineSetup, SimByzantine } from './byzantine.js'
 import type { ProtocolChecker } from './checkers/protocol.js'
 import type { EpochKeys } from './epoch-keys.js'

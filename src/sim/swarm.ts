@@ -4,8 +4,8 @@
  * kinds and others few. A tenth of the seeds has no faults, to detect false alarms.
  */
 import { chance, nextInt, pick, type RandomState, seededRandom } from '../base/random.js'
+import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../consensus/ids.js'
-import type { BehaviourName } from '../fault-injection/byzantine/index.js'
 import { MACHINE_LIMITS } from '../machine/limits.js'
 import type { FaultKind } from './faults.js'
 import { behaviourOf, FAULT_KINDS } from './faults.js'

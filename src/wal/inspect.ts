@@ -2,7 +2,7 @@
 
 import { present } from '../base/assert.js'
 import type { Hasher } from '../base/sha256.js'
-import { finish } from '../machine/steps.js'
+import { finish } from '../base/steps.js'
 import type { Done, FileSystem } from './file-system.js'
 import { heal } from './heal.js'
 import { readSegments } from './open.js'

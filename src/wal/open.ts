@@ -2,7 +2,7 @@
 import { present } from '../base/assert.js'
 import { concat, EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
-import { inTurns, type Steps } from '../machine/steps.js'
+import { inTurns, type Steps } from '../base/steps.js'
 import type { Cut } from './damage.js'
 import {
   type Done,

@@ -4,7 +4,7 @@
  */
 import { EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
-import { finish, type Steps } from '../machine/steps.js'
+import { finish, type Steps } from '../base/steps.js'
 import type { Cut } from './damage.js'
 import type { SegmentFile } from './headers.js'
 import { type Damage, type Healed, heal, isShape, type Lost } from './heal.js'

@@ -5,7 +5,7 @@
  */
 import { equalBytes } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
-import type { Steps } from '../machine/steps.js'
+import type { Steps } from '../base/steps.js'
 import { type Cut, damaged, intactAfter, judgeTail, type Stretch, usedBytes } from './damage.js'
 import { type Headed, type HeaderOptions, readHeaders, type SegmentFile } from './headers.js'
 import {

@@ -3,13 +3,13 @@ import type { Bugs } from './support/mutant.js'
 
 export const BUGS: Bugs = {
   'client-deadline-told-as-failure': {
-    file: 'client/core/step.ts',
+    file: 'consensus/client/step.ts',
     find: "operation.kind === 'query' || (operation.unknown.length === 0 && operation.attempt === null)",
     replace: "operation.kind === 'query' || operation.attempt === null",
     why: 'A client reports a command as failed at its deadline, although an earlier attempt may still be executed.',
   },
   'client-follows-a-hint-as-new': {
-    file: 'client/core/step.ts',
+    file: 'consensus/client/step.ts',
     find: `  operation.attempt = null
   if (!definite)`,
     replace: `  operation.attempt = null
@@ -18,7 +18,7 @@ export const BUGS: Bugs = {
     why: 'A client that is redirected to another leader sends its command under a new sequence number, so it can be executed twice.',
   },
   'client-repeats-unknown-writes': {
-    file: 'client/core/retry.ts',
+    file: 'consensus/client/retry.ts',
     find: "failure === 'Unknown' && repeat !== 'write'",
     replace: "failure === 'Unknown'",
     why: 'An etcd client repeats a write with an unknown outcome, so it can be executed twice.',
@@ -38,33 +38,33 @@ export const BUGS: Bugs = {
     },
   },
   'client-retries-under-a-new-session': {
-    file: 'client/core/step.ts',
+    file: 'consensus/client/step.ts',
     find: '  if (operation.seq === 0) {',
     replace: '  if (operation.seq === 0 || (c.session !== 0 && operation.session !== c.session)) {',
     why: 'A client repeats a command under another session than the first attempt, so it can be executed twice.',
   },
   'client-retries-unknown-as-new': {
-    file: 'client/core/step.ts',
+    file: 'consensus/client/step.ts',
     find: 'operation.unanswered++',
     replace: `operation.unanswered++
     operation.seq = 0`,
     why: 'A client that got no answer repeats its command under a new sequence number, so it can be executed twice.',
   },
   'client-takes-overloaded-for-unknown': {
-    file: 'client/core/step.ts',
+    file: 'consensus/client/step.ts',
     find: "const definite = outcome.type !== 'Indeterminate'",
     replace: "const definite = outcome.type === 'NotLeader' || outcome.type === 'Unreachable'",
     why: 'A client reports a command as having an unknown outcome although every attempt was rejected.',
   },
   'client-takes-unknown-for-refused': {
-    file: 'client/core/step.ts',
+    file: 'consensus/client/step.ts',
     find: "const definite = outcome.type !== 'Indeterminate'",
     replace: 'const definite = outcome.type.length > 0',
     why: 'A client treats an unanswered attempt as never appended, and reports a command as failed that may be executed.',
   },
   'ended-seqs-outlive-their-session': {
     protocol: 'raft-small',
-    file: 'client/core/session.ts',
+    file: 'consensus/client/session.ts',
     find: `  c.endedBeyond.clear()
 `,
     replace: '',
@@ -72,21 +72,21 @@ export const BUGS: Bugs = {
   },
   'ends-in-the-next-session': {
     protocol: 'raft-small',
-    file: 'client/core/step.ts',
+    file: 'consensus/client/step.ts',
     find: '  if (operation.session !== 0 && operation.session === c.session) seqEnded(',
     replace: '  if (operation.session !== 0) seqEnded(',
     why: 'The end of a command in a replaced session acknowledges the same sequence number in the new one, where it is still in progress.',
   },
   'pbft-client-believes-one': {
     protocol: 'pbft',
-    file: 'client/core/pbft-step.ts',
+    file: 'consensus/client/pbft-step.ts',
     find: 'if (same <= c.faultyMax) return',
     replace: 'if (same < 1) return',
     why: 'The client accepts the first reply instead of f+1 that agree, so one faulty replica can deceive it.',
   },
   'pbft-replies-without-distinct-senders': {
     protocol: 'pbft',
-    file: 'client/core/pbft-step.ts',
+    file: 'consensus/client/pbft-step.ts',
     find: 'operation.answers.set(replica, answer)',
     replace: `operation.answers.set(\`\${replica} \${operation.answers.size}\`, answer)`,
     why: 'The client counts replies instead of replicas, so one faulty replica can deceive it by repeating itself.',

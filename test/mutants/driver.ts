@@ -13,7 +13,7 @@ export const BUGS: Bugs = {
     },
   },
   'deadline-told-as-refusal': {
-    file: 'driver/pending.ts',
+    file: 'replica/driver/pending.ts',
     find: `        pending.appendedTerm === NEVER
           ? { type: 'Overloaded', reason: UNPROPOSED, timedOut: true }`,
     replace: `        pending.appendedTerm <= Number.MAX_SAFE_INTEGER
@@ -21,27 +21,27 @@ export const BUGS: Bugs = {
     why: 'A node reports a request as not executed at its deadline, although it was appended and is executed later.',
   },
   'gate-opens-one-batch-early': {
-    file: 'driver/group-commit.ts',
+    file: 'replica/driver/group-commit.ts',
     find: 'if (this.emittedBatch <= this.durableBatch) this.#leave(item)',
     replace: 'if (this.emittedBatch <= this.durableBatch + 1) this.#leave(item)',
     why: 'A reply is sent while the last batch that it depends on is not on disk yet, so a power loss can break its promise.',
   },
   'idle-leader-stamps-an-old-time': {
     protocol: 'raft-etcd',
-    file: 'driver/driver.ts',
+    file: 'replica/driver/driver.ts',
     find: 'if (this.#isQuiet && readClocks !== undefined)',
     replace: 'if (false && readClocks !== undefined)',
     why: 'An idle leader gives an entry the time of its last tick, so a lease ends before its time (happened in 0.2.0).',
   },
   'junk-read-for-ever': {
     protocol: 'pbft',
-    file: 'driver/inbox.ts',
+    file: 'replica/driver/inbox.ts',
     find: '    return (this.#counts.get(peer) ?? 0) >= this.#max\n',
     replace: '    return (this.#counts.get(peer) ?? 0) < 0\n',
     why: 'A replica that keeps sending invalid signatures is never ignored, so verifying them takes all the time of the others.',
   },
   'log-released-before-the-record': {
-    file: 'driver/effects.ts',
+    file: 'replica/driver/effects.ts',
     find: `        this.#commit.gate.pass({ type: 'release', through: effect.through })
 `,
     replace: `        this.#ports.wal.release(effect.through)
@@ -49,7 +49,7 @@ export const BUGS: Bugs = {
     why: 'Log segments are deleted before the record of the snapshot that replaces them is on disk, so a power loss removes both.',
   },
   'mark-of-a-node-that-does-not-know': {
-    file: 'driver/driver.ts',
+    file: 'replica/driver/driver.ts',
     find: '    if (!this.#serving.isOpen && !this.#serving.isMarked) return\n',
     replace: '',
     why: 'A node that does not know what is committed writes a mark, and its next start serves old data because of it.',
@@ -60,14 +60,14 @@ export const BUGS: Bugs = {
   },
   'mark-of-an-earlier-start-ignored': {
     protocol: 'pbft',
-    file: 'driver/serving.ts',
+    file: 'replica/driver/serving.ts',
     find: 'target: Math.max(recovered, shown),',
     replace: 'target: Math.max(recovered, isOfLastStart ? shown : 0),',
     why: 'After a start that failed, a PBFT replica serves a state older than one that it has served (happened in 0.2.0).',
   },
   'one-peer-fills-the-inbox': {
     protocol: 'pbft',
-    file: 'driver/inbox.ts',
+    file: 'replica/driver/inbox.ts',
     find: 'own: () => line }',
     replace: 'own: () => null }',
     why: 'One peer can fill the whole inbox, so the messages of all others are dropped.',
@@ -93,7 +93,7 @@ export const BUGS: Bugs = {
     why: 'The number of waiting requests has no limit, so clients can use up the memory of a replica.',
   },
   'proposes-while-the-log-is-full': {
-    file: 'driver/driver.ts',
+    file: 'replica/driver/driver.ts',
     find: ` && this.coreStatus.isLogFull !== true`,
     replace: ``,
     why: 'Requests do not wait while the log is full, so all writes are rejected until a snapshot is written.',
@@ -103,7 +103,7 @@ export const BUGS: Bugs = {
     },
   },
   'read-overtakes-the-machine': {
-    file: 'driver/effects.ts',
+    file: 'replica/driver/effects.ts',
     find: `    this.#ports.machine.inOrder(() => {
       if (!this.#stopped) this.#reads.end(id.number, { type: 'Ready' })
     })`,
@@ -112,7 +112,7 @@ export const BUGS: Bugs = {
   },
   'reads-never-given-back': {
     protocol: 'raft-small',
-    file: 'driver/reads.ts',
+    file: 'replica/driver/reads.ts',
     find: `      this.size--
       waiter.done(outcome)
 `,
@@ -121,20 +121,20 @@ export const BUGS: Bugs = {
     why: 'Answered reads still count as waiting, so after a number of them a node rejects all reads.',
   },
   'refusal-of-what-was-appended': {
-    file: 'driver/pending.ts',
+    file: 'replica/driver/pending.ts',
     find: 'if (pending.appendedTerm === NEVER) this.#end(pending, outcome)',
     replace: 'if (pending.appendedTerm <= Number.MAX_SAFE_INTEGER) this.#end(pending, outcome)',
     why: 'A request that this node appended as an earlier leader is reported as not executed, and is executed later.',
   },
   'restore-answers-nobody': {
-    file: 'driver/effects.ts',
+    file: 'replica/driver/effects.ts',
     find: `          this.#pending.restored((request) => machine.storedAnswer(request))
 `,
     replace: '',
     why: 'Requests whose entries arrive as part of a snapshot are never answered.',
   },
   'shown-state-not-marked': {
-    file: 'driver/driver.ts',
+    file: 'replica/driver/driver.ts',
     find: 'const shown = Math.max(last.shown, appliedIndex)',
     replace: 'const shown = last.shown',
     why: 'A node does not record how far it has served its state, so after a restart it can serve an older one.',
@@ -157,26 +157,26 @@ export const BUGS: Bugs = {
     killer: { file: 'replica/replica.test.ts', test: 'stay while the log on disk may name them' },
   },
   'stale-reads-before-recovery': {
-    file: 'driver/serving.ts',
+    file: 'replica/driver/serving.ts',
     find: '    isOpen: false,\n',
     replace: '    isOpen: true,\n',
     why: 'A restarted node answers stale reads before it has applied what it had served before (happened in 0.1.0).',
   },
   'step-down-told-as-refusal': {
-    file: 'driver/pending.ts',
+    file: 'replica/driver/pending.ts',
     find: "this.#end(pending, indeterminate('its leader stepped down'))",
     replace: "this.#end(pending, { type: 'Overloaded', reason: 'its leader stepped down' })",
     why: 'Requests pending when the leader steps down are reported as not executed, although their entries may still be committed.',
   },
   'sync-opens-the-gate-for-all': {
-    file: 'driver/group-commit.ts',
+    file: 'replica/driver/group-commit.ts',
     find: 'this.gate.durable(batch)',
     replace: 'this.gate.durable(this.gate.emittedBatch)',
     why: 'A completed sync releases messages that depend on a later one, so a power loss can break their promises.',
   },
   'who-sends-most-is-read-most': {
     protocol: 'pbft',
-    file: 'driver/inbox.ts',
+    file: 'replica/driver/inbox.ts',
     find: '    line.read += MESSAGE_COST_BYTES + length\n',
     replace: '',
     why: 'Messages are read without regard to how much each peer sent, so all others wait behind a peer that floods.',

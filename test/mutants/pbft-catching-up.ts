@@ -166,7 +166,7 @@ export const BUGS: Bugs = {
   },
   'pbft-parts-by-any-name': {
     protocol: 'pbft',
-    file: 'state-transfer/plan.ts',
+    file: 'replica/state-transfer/plan.ts',
     find: `    if (nameOf(part, this.#newHasher) !== name) return false
 `,
     replace: `    if (nameOf(part, this.#newHasher) === '') return false

@@ -4,7 +4,7 @@ import type { Bugs } from './support/mutant.js'
 export const BUGS: Bugs = {
   'epochs-former-key-votes': {
     protocol: 'pbft',
-    file: 'authentication/replica-keys.ts',
+    file: 'consensus/authentication/replica-keys.ts',
     find: 'findLast(({ since }) => since <= epoch)',
     replace: 'find(({ since }) => since <= epoch)',
     why: 'Votes signed with a replaced key still count, so whoever stole the key can vote.',
@@ -26,7 +26,7 @@ export const BUGS: Bugs = {
   },
   'epochs-unsigned-key-learned': {
     protocol: 'pbft',
-    file: 'authentication/replica-keys.ts',
+    file: 'consensus/authentication/replica-keys.ts',
     find: 'change.epoch !== this.#changes.size + 1 || this.problem(request) !== null',
     replace: 'change.epoch !== this.#changes.size + 1 || request.command.length === 0',
     why: 'A client takes a new key of a replica from any replica, without the signatures of Q others.',
@@ -37,14 +37,14 @@ export const BUGS: Bugs = {
   },
   'member-proof-without-nonces': {
     protocol: 'pbft',
-    file: 'authentication/peer-session.ts',
+    file: 'consensus/authentication/peer-session.ts',
     find: '.varint(incarnation).chunk(nonce)',
     replace: '.varint(incarnation).chunk(nonce.subarray(0, 0))',
     why: "The handshake's keys do not depend on its nonces, so a recorded handshake can be repeated.",
   },
   'pbft-certified-requests-verified-again': {
     protocol: 'pbft',
-    file: 'authentication/keyring.ts',
+    file: 'consensus/authentication/keyring.ts',
     find: `    if (message.type === 'PrePrepare' && message.batch !== null) {
 `,
     replace: `    if (message.type === 'FetchedBatch' || message.type === 'CommittedBatch')
@@ -55,7 +55,7 @@ export const BUGS: Bugs = {
   },
   'pbft-commit-mac-of-anybody': {
     protocol: 'pbft',
-    file: 'authentication/commit-macs.ts',
+    file: 'consensus/authentication/commit-macs.ts',
     find: `const key = this.#keyFrom(commit.sender)`,
     replace: `const key = this.#keysFrom.values().next().value ?? this.#keyFrom(commit.sender)`,
     why: 'A COMMIT is accepted with the MAC of another replica than it names, so one faulty replica can cast all votes.',
@@ -66,21 +66,21 @@ export const BUGS: Bugs = {
   },
   'pbft-commit-macs-never-doubted': {
     protocol: 'pbft',
-    file: 'authentication/commit-macs.ts',
+    file: 'consensus/authentication/commit-macs.ts',
     find: `return this.#host.random() * VERIFIED_ONE_IN >= 1 || this.#isSigned(commit)`,
     replace: `return true`,
     why: 'With a valid MAC the signature of a COMMIT is never checked, so a faulty replica can spoil every certificate that others need to catch up.',
   },
   'pbft-forward-whole-or-not': {
     protocol: 'pbft',
-    file: 'authentication/keyring.ts',
+    file: 'consensus/authentication/keyring.ts',
     find: 'return requests === null ? null : { ...message, requests }',
     replace: 'return requests?.length === message.requests.length ? message : null',
     why: 'One invalid request makes a replica reject all that were forwarded with it, so one client can block others (Aardvark).',
   },
   'pbft-key-with-any-stranger': {
     protocol: 'pbft',
-    file: 'authentication/request-macs.ts',
+    file: 'consensus/authentication/request-macs.ts',
     find: `    if ((this.#counts.get(id) ?? 0) < BARE_SIGNATURES) return null
 `,
     replace: '',
@@ -95,14 +95,14 @@ export const BUGS: Bugs = {
   },
   'pbft-mac-enough-to-order': {
     protocol: 'pbft',
-    file: 'authentication/keyring.ts',
+    file: 'consensus/authentication/keyring.ts',
     find: `if (this.verifyRequest(request)) genuine.push`,
     replace: `if (this.#clients.verifyProposed(request)) genuine.push`,
     why: 'The primary orders requests by their MAC alone, so a client can make backups reject its proposals (Aardvark).',
   },
   'pbft-manifest-for-any-request': {
     protocol: 'pbft',
-    file: 'authentication/manifest.ts',
+    file: 'consensus/authentication/manifest.ts',
     find: `if (manifest[from + i] !== digest[i]) return false`,
     replace: `if (manifest[from + i] === undefined) return false`,
     why: "The digest of a request is not compared with its signed manifest, so anybody who has seen one signature can send requests in the client's name.",
@@ -113,7 +113,7 @@ export const BUGS: Bugs = {
   },
   'pbft-manifest-of-anybody': {
     protocol: 'pbft',
-    file: 'authentication/signatures.ts',
+    file: 'consensus/authentication/signatures.ts',
     find: ` && this.#manifest.by === verifier`,
     replace: ``,
     why: 'A verified manifest is accepted under any key, so a program can sign for clients that gave it no warrant.',
@@ -124,7 +124,7 @@ export const BUGS: Bugs = {
   },
   'pbft-reply-mac-of-anybody': {
     protocol: 'pbft',
-    file: 'authentication/request-macs.ts',
+    file: 'consensus/authentication/request-macs.ts',
     find: `    const key = this.#keys?.[this.#replicas.findIndex(({ name }) => name === replica)]
 `,
     replace: `    const of = { suite: this.#options.suite, bytes: reply }
@@ -143,21 +143,21 @@ export const BUGS: Bugs = {
   },
   'pbft-requests-of-a-proposal-not-verified': {
     protocol: 'pbft',
-    file: 'authentication/keyring.ts',
+    file: 'consensus/authentication/keyring.ts',
     find: `if (message.type === 'PrePrepare' && message.batch !== null) {`,
     replace: `if (message.type === 'PrePrepare' && message.batch?.requests.length === 0) {`,
     why: 'Requests in a proposal are not verified, so a faulty primary can invent them.',
   },
   'pbft-sealed-without-the-cluster': {
     protocol: 'pbft',
-    file: 'authentication/realm.ts',
+    file: 'consensus/authentication/realm.ts',
     find: '  writeText(w, clusterId)\n',
     replace: "  writeText(w, clusterId === '' ? '' : 'any')\n",
     why: 'Signatures of requests and replies do not include the cluster, so they are valid in others.',
   },
   'pbft-sealed-without-the-epoch': {
     protocol: 'pbft',
-    file: 'authentication/realm.ts',
+    file: 'consensus/authentication/realm.ts',
     find: '  w.varint(epoch)\n',
     replace: '  w.varint(0 * epoch)\n',
     why: 'Signatures of requests and replies do not include the epoch, so they remain valid after a change of keys.',
@@ -178,14 +178,14 @@ export const BUGS: Bugs = {
   },
   'pbft-warrant-for-any-session': {
     protocol: 'pbft',
-    file: 'authentication/warrants.ts',
+    file: 'consensus/authentication/warrants.ts',
     find: `w.varint(of.session)`,
     replace: `w.varint(0)`,
     why: "A warrant is not bound to a session, so whoever has the program's key can send requests for its clients forever.",
   },
   'pbft-warrant-opens-sessions': {
     protocol: 'pbft',
-    file: 'authentication/client-keys.ts',
+    file: 'consensus/authentication/client-keys.ts',
     find: `if (session === 0) return null`,
     replace: ``,
     why: "A program's key can open sessions for its clients, which only the client may do.",

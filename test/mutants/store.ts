@@ -77,7 +77,7 @@ export const BUGS: Bugs = {
   },
   'linearizable-range-not-confirmed': {
     protocol: 'raft-etcd',
-    file: 'etcd/requests.ts',
+    file: 'replica/etcd/requests.ts',
     find: "  if (kind === 'linearizable') return { type: 'Confirm' }\n",
     replace: '',
     why: 'A member answers linearizable reads without confirmation by the leader, and so can return old data.',
@@ -128,7 +128,7 @@ export const BUGS: Bugs = {
   },
   'watch-progress-before-its-start': {
     protocol: 'raft-etcd',
-    file: 'etcd/watch-stream.ts',
+    file: 'replica/etcd/watch-stream.ts',
     find: '    if (this.#parts.hub.sentRevision < start) return false\n',
     replace: '',
     why: 'A watch gets a progress notification from before its start revision (happened in 0.1.0).',

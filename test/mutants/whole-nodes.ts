@@ -30,7 +30,7 @@ export const BUGS: Bugs = {
   },
   'member-proof-not-needed-twice': {
     protocol: 'pbft',
-    file: 'formation/forming.ts',
+    file: 'node/members/forming.ts',
     find: 'return !isProven && this.#proven.get(start.id) === start.incarnation',
     replace: 'return !isProven && start.incarnation < 0',
     why: 'A peer that has proved its identity may connect without proof later, so a recorded Hello is accepted as one of an older release.',
@@ -44,7 +44,7 @@ export const BUGS: Bugs = {
   },
   'node-believes-a-strangers-user': {
     protocol: 'raft-nodes',
-    file: 'node/passed-changes.ts',
+    file: 'node/members/passed-changes.ts',
     find: 'const standing = standingOf({ certificate, isSealed }, port, replica.members)',
     replace: "const standing = 'member'",
     why: 'The peer port believes the user that a request names, without a proof that a member sent it.',
@@ -83,7 +83,7 @@ export const BUGS: Bugs = {
   },
   'node-new-leader-is-a-stranger': {
     protocol: 'raft-nodes',
-    file: 'communicator/incoming.ts',
+    file: 'rpc/communicator/incoming.ts',
     find: 'const isNew = isNewMember(host, hello)',
     replace: 'const isNew = false',
     why: 'A member that was down while another was added refuses it, and never catches up while that one leads.',
@@ -143,7 +143,7 @@ export const BUGS: Bugs = {
   },
   'pbft-each-start-written-down': {
     protocol: 'pbft',
-    file: 'formation/forming.ts',
+    file: 'node/members/forming.ts',
     find: 'now - before < START_MS_MIN',
     replace: 'now - before < 0',
     why: 'Every start number that a peer reports is written to disk at once, so a faulty replica can block the others with syncs.',

@@ -5,23 +5,26 @@
 import { cp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { keyFileOf } from '../../src/cli/dev/keys.js'
 import {
   type HandshakeSeals,
   handshakeSeals,
   NO_SEALS,
-} from '../../src/authentication/handshake-seals.js'
-import { Keyring } from '../../src/authentication/keyring.js'
-import { PeerSession } from '../../src/authentication/peer-session.js'
-import { keyFileOf } from '../../src/cli/dev/keys.js'
-import { makeHello } from '../../src/communicator/handshake.js'
-import { PEER_CHANNEL } from '../../src/communicator/link.js'
+} from '../../src/consensus/authentication/handshake-seals.js'
+import { Keyring } from '../../src/consensus/authentication/keyring.js'
+import { PeerSession } from '../../src/consensus/authentication/peer-session.js'
+import {
+  encodeAnnouncement,
+  ownStatementBytes,
+} from '../../src/consensus/formation/announcement.js'
+import { type Start, startBytes } from '../../src/consensus/formation/member-starts.js'
 import { clusterIdOf } from '../../src/crypto/cluster-id.js'
 import { readKeyFile } from '../../src/crypto/key-file.js'
 import { nodeSuite } from '../../src/crypto/node.js'
-import { encodeAnnouncement, ownStatementBytes } from '../../src/formation/announcement.js'
-import { type Start, startBytes } from '../../src/formation/member-starts.js'
 import { type Hello, type HelloReply, RefusalCode } from '../../src/gen/quorate/peer/v1/peer.js'
 import { connect } from '../../src/rpc/channel.js'
+import { makeHello } from '../../src/rpc/communicator/handshake.js'
+import { PEER_CHANNEL } from '../../src/rpc/communicator/link.js'
 import { peer } from '../../src/rpc/services.js'
 import type { TestCluster } from './support/cluster.js'
 import { sharedCluster } from './support/shared.js'

@@ -1,9 +1,9 @@
 /** Keys for tests: the n-th key is always the same. */
 
-import type { Realm } from '../../src/authentication/realm.js'
-import type { Voice } from '../../src/authentication/sealed.js'
+import type { Realm } from '../../src/consensus/authentication/realm.js'
+import type { Voice } from '../../src/consensus/authentication/sealed.js'
+import type { NamedKey, Signer } from '../../src/consensus/authentication/suite.js'
 import { nodeSuite } from '../../src/crypto/node.js'
-import type { NamedKey, Signer } from '../../src/crypto/ports.js'
 
 /** The default cluster of these keys. */
 export const CLUSTER = 'c1'

@@ -7,7 +7,7 @@ import { utf8Encode } from '../../src/base/utf8.js'
 import type { NodeId } from '../../src/consensus/ids.js'
 import { hashedBytes, signedBytes } from '../../src/consensus/pbft/encoding.js'
 import type { Batch, Digest, Message, Statement } from '../../src/consensus/pbft/messages.js'
-import { fakeKeys } from '../../src/crypto/fake.js'
+import { fakeKeys } from '../../src/sim/fake-suite.js'
 import { CLUSTER_ID, type PbftCluster, type PbftFlight } from './pbft-cluster.js'
 
 type Lie = (flight: PbftFlight, liars: Liars) => readonly PbftFlight[]

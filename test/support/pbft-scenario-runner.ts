@@ -8,7 +8,7 @@ import { hashedBytes } from '../../src/consensus/pbft/encoding.js'
 import { DEFAULT_OPTIONS, type Message, type Pbft } from '../../src/consensus/pbft/index.js'
 import type { Batch, Digest, Proposed } from '../../src/consensus/pbft/messages.js'
 import type { PbftNote } from '../../src/consensus/pbft/notes.js'
-import { fakeKeys } from '../../src/crypto/fake.js'
+import { fakeKeys } from '../../src/sim/fake-suite.js'
 import {
   CLUSTER_ID,
   PbftCluster,

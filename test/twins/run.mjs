@@ -3,7 +3,8 @@
 import { fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { parseScenario, play, printScenario, scenariosOf } from '../../dist/sim/twins/index.js'
+import { parseScenario, printScenario, scenariosOf } from '../../dist/sim/twins/scenario.js'
+import { play } from '../../dist/sim/twins/world.js'
 
 const FAILURES_SHOWN = 5
 /** With two of four replicas compromised, safety must be violated: otherwise the check detects nothing. */

@@ -1,6 +1,6 @@
 /** The whole page: the verdict is on top of each of its parts. */
 import { useEffect, useState } from 'preact/hooks'
-import type { ClusterAnswer } from '../../src/server/dashboard/answers.js'
+import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import icon from '../shared/icon.svg'
 import { ThemeButton } from '../shared/theme.js'
 import { Charts } from './charts.js'

@@ -1,5 +1,5 @@
 /** PBFT: replicas that signed two statements of which an honest one signs one. */
-import type { ClusterAnswer } from '../../src/server/dashboard/answers.js'
+import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { nameOf } from './verdict.js'
 

@@ -1,6 +1,6 @@
 /** On every part of the page, so that nobody takes an injected fault for a real one. */
 import { useState } from 'preact/hooks'
-import type { ClusterAnswer } from '../../src/server/dashboard/answers.js'
+import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import { faultyNodes, healAll } from './faults.js'
 
 export function FaultBanner({ cluster }: { cluster: ClusterAnswer }) {

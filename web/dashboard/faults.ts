@@ -1,5 +1,5 @@
 /** Faults that somebody has injected, and how the page changes them. */
-import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/server/dashboard/answers.js'
+import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/replica/dashboard-answers.js'
 import { post } from './api.js'
 
 export const SLOW_MS = 200

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { concat, fromHex } from '../../src/base/bytes.js'
 import type { ListIncidentsResponse } from '../../src/gen/quorate/v1/incidents.js'
-import type { ClusterAnswer } from '../../src/server/dashboard/answers.js'
+import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { HANDOVER, type Handover } from '../shared/handover.js'
 import { post } from './api.js'

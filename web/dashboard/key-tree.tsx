@@ -1,6 +1,6 @@
 /** Folders and keys, a page at a time. */
 import { useCallback, useEffect, useState } from 'preact/hooks'
-import type { Change, KeyEntry, KeysAnswer } from '../../src/server/dashboard/answers.js'
+import type { Change, KeyEntry, KeysAnswer } from '../../src/replica/dashboard-answers.js'
 import { ApiError, post } from './api.js'
 import { fromBase64, nameOf, sizeOf } from './bytes.js'
 

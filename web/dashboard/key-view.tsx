@@ -1,6 +1,6 @@
 /** One key: its value, an editor that overwrites nobody's change, and its history. */
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
-import type { Change } from '../../src/server/dashboard/answers.js'
+import type { Change } from '../../src/replica/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
 import { ApiError } from './api.js'
 import { encode, fromBase64, hexDump, jsonOf, nameOf, sizeOf, textOf } from './bytes.js'

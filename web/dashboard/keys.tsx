@@ -1,6 +1,6 @@
 /** The keys as a tree, the open one, and what changes. */
 import { useCallback, useEffect, useState } from 'preact/hooks'
-import type { Change, ChangesAnswer } from '../../src/server/dashboard/answers.js'
+import type { Change, ChangesAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { post } from './api.js'
 import { encode, fromBase64, nameOf, sizeOf, toBase64 } from './bytes.js'

@@ -1,6 +1,6 @@
 /** Who holds which lock and has won which election, and how long each lease lasts. */
 import { useEffect, useState } from 'preact/hooks'
-import type { LeasesAnswer } from '../../src/server/dashboard/answers.js'
+import type { LeasesAnswer } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { post } from './api.js'
 import { fromBase64, nameOf } from './bytes.js'

@@ -1,6 +1,6 @@
 /** Who reaches whom. With fault injection a click changes a link. */
 import { useState } from 'preact/hooks'
-import type { ClusterAnswer, NodeReport } from '../../src/server/dashboard/answers.js'
+import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
 import { Panel } from '../shared/components.js'
 import { type Fault, SLOW_MS, setFault } from './faults.js'
 import { type LinkState, linkState } from './verdict.js'

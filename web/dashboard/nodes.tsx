@@ -1,6 +1,6 @@
 /** A row for each node. */
 import { useState } from 'preact/hooks'
-import type { ClusterAnswer, NodeReport } from '../../src/server/dashboard/answers.js'
+import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
 import { post } from './api.js'
 import { CHANGED } from './faults.js'

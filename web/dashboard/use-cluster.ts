@@ -1,6 +1,6 @@
 /** Asks the node for the cluster's state, once a second while the page can be seen. */
 import { useEffect, useState } from 'preact/hooks'
-import type { ClusterAnswer, Sample } from '../../src/server/dashboard/answers.js'
+import type { ClusterAnswer, Sample } from '../../src/replica/dashboard-answers.js'
 import { ApiError, post } from './api.js'
 import { CHANGED } from './faults.js'
 

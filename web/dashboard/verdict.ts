@@ -1,5 +1,5 @@
 /** What the reports of the nodes come to: who takes part, whether there is a quorum, and what an operator should do. */
-import type { ClusterAnswer, NodeReport } from '../../src/server/dashboard/answers.js'
+import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
 
 /** An older report says nothing of now. */
 export const STALE_MS = 2_000

@@ -7,11 +7,10 @@ import {
   type ExploreOptions,
   explorePbft,
   exploreRaft,
-  type Found,
-  PBFT_WORLDS,
-  type Progress,
-  RAFT_WORLDS,
-} from '../../sim/explore/index.js'
+} from '../../sim/explore/explore.js'
+import { PBFT_WORLDS } from '../../sim/explore/pbft/list.js'
+import { RAFT_WORLDS } from '../../sim/explore/raft-worlds.js'
+import type { Found, Progress } from '../../sim/explore/search.js'
 import { MAIN } from '../entry.js'
 import { EXIT, usageError } from '../errors.js'
 import { note, print, printJson } from '../output.js'

@@ -3,7 +3,7 @@
  * node sends, are kept in memory only, and replace earlier ones.
  */
 import type { Client } from '../../client/client.js'
-import { EVERY_PEER, problemOf } from '../../fault-injection/link.js'
+import { EVERY_PEER, problemOf } from '../../consensus/fault-injection/link.js'
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import type { MemberNames } from '../cluster-view.js'
 import { CliError, EXIT, usageError } from '../errors.js'

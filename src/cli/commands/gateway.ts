@@ -2,10 +2,10 @@
 import { equalBytes } from '../../base/bytes.js'
 import { parseEndpoints } from '../../client/endpoints.js'
 import type { TlsOptions } from '../../client/tls.js'
+import type { Signer } from '../../consensus/authentication/suite.js'
 import type { ClusterKeys } from '../../crypto/cluster-file.js'
-import type { Signer } from '../../crypto/ports.js'
-import type { GatewayConfig } from '../../gateway/config.js'
 import type { Address, TlsConfig } from '../../node/config.js'
+import type { GatewayConfig } from '../../node/gateway/config.js'
 import { checkKey, clusterOf, type KeyFlag, signerOf } from '../cluster-keys.js'
 import { complain, usageError } from '../errors.js'
 import { openLog } from '../log/open-log.js'
@@ -44,7 +44,7 @@ export async function gateway(flags: GatewayFlags): Promise<void> {
   const config = toGatewayConfig(flags)
   const log = openLog({ node: 'gateway' })
   const stop = stopper(log)
-  const { Gateway } = await import('../../gateway/gateway.js')
+  const { Gateway } = await import('../../node/gateway/gateway.js')
   const running = await Gateway.start(config, log)
   log.info({ client: running.endpoint, replicas: config.endpoints }, 'listening')
   stop.ready()

@@ -2,15 +2,15 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
-import { EXTENSION } from '../../incident/format.js'
+import { EXTENSION } from '../../replica/incident/format.js'
 import {
   type Incident,
   type IncidentFile,
   openIncident,
   replayWords,
   UnreadableError,
-} from '../../incident/incident.js'
-import { timeOfDay } from '../../incident/words.js'
+} from '../../replica/incident/incident.js'
+import { timeOfDay } from '../../replica/incident/words.js'
 import { CliError, EXIT, lineOf, usageError } from '../errors.js'
 import { visible } from '../format/visible.js'
 import { print } from '../output.js'

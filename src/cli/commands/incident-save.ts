@@ -3,7 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Client } from '../../client/client.js'
 import { followsHint } from '../../client/endpoints.js'
-import { EXTENSION } from '../../incident/format.js'
+import { EXTENSION } from '../../replica/incident/format.js'
 import { Code } from '../../rpc/status.js'
 import {
   type Answered,

@@ -17,7 +17,7 @@ import {
   successionProblem,
   toJson,
 } from '../../crypto/key-change-file.js'
-import { replaceFileSync } from '../../node/small-file.js'
+import { replaceFileSync } from '../../node/host/small-file.js'
 import { asUsage, clusterOf, signerOf } from '../cluster-keys.js'
 import { type Answered, answered, lookAround } from '../cluster-view.js'
 import { CliError, EXIT, exitCodeOf, usageError } from '../errors.js'

@@ -5,8 +5,8 @@
 
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { NODE_MARKS, RAFT_NODE_MARKS } from '../../node-sim/marks.js'
-import { FIRST_START, NODE_FAULTS } from '../../node-sim/plan.js'
+import { NODE_MARKS, RAFT_NODE_MARKS } from '../../node/sim/marks.js'
+import { FIRST_START, NODE_FAULTS } from '../../node/sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
 import { EXIT, usageError } from '../errors.js'

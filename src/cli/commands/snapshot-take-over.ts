@@ -7,10 +7,14 @@ import { join, resolve } from 'node:path'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import type { InitialMember } from '../../node/config.js'
 import { IDENTITY_FILE } from '../../node/data-dir.js'
-import { urlsOf } from '../../node/members.js'
+import { urlsOf } from '../../node/members/known.js'
+import { writeRestored } from '../../node/restore/data-dir.js'
+import {
+  type EtcdMember,
+  findEtcdDirectory,
+  readEtcdDirectory,
+} from '../../node/restore/etcd-member.js'
 import { dataRefused } from '../../replica/errors.js'
-import { writeRestored } from '../../restore/data-dir.js'
-import { type EtcdMember, findEtcdDirectory, readEtcdDirectory } from '../../restore/etcd-member.js'
 import { complain, usageError } from '../errors.js'
 import { print } from '../output.js'
 import { parseInitialCluster } from '../parse/urls.js'

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { z } from 'zod'
 import { KeyChangeJson } from '../../crypto/key-change-file.js'
-import { replaceFileSync } from '../../node/small-file.js'
+import { replaceFileSync } from '../../node/host/small-file.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { NODES_HERE_MAX } from '../program/options.js'
 

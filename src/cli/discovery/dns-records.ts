@@ -2,7 +2,7 @@
 import { promises as dns, type SrvRecord } from 'node:dns'
 import { systemCode } from '../../base/error-code.js'
 import type { Address, ListenAddress } from '../../node/config.js'
-import { urlOf } from '../../node/members.js'
+import { urlOf } from '../../node/members/known.js'
 import { usageError } from '../errors.js'
 import type { Values } from '../serve-values.js'
 import type { Found } from './discover.js'

@@ -1,5 +1,5 @@
 /** `status`, as a table and as JSON. */
-import { EVERY_PEER } from '../../fault-injection/link.js'
+import { EVERY_PEER } from '../../consensus/fault-injection/link.js'
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import {
   type Answered,

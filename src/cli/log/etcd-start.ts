@@ -1,9 +1,9 @@
 /** The lines that etcd logs about its flags and its ports when it starts. Scripts wait for them. */
 import { goDuration } from '../../base/go-duration.js'
 import type { Log } from '../../base/log.js'
+import { VERSION } from '../../base/version.js'
 import type { NodeConfig } from '../../node/config.js'
 import { ETCD_VERSION } from '../../server/etcd/version.js'
-import { VERSION } from '../../version.js'
 import { hostPort } from '../parse/urls.js'
 
 const DEPRECATED = /^(experimental-.+|snapshot-count|max-snapshots)$/

@@ -1,6 +1,6 @@
 /** The commands with their flags and help. The code of a command is loaded when it runs. */
 import { Command, Help, Option } from 'commander'
-import { VERSION } from '../../version.js'
+import { VERSION } from '../../base/version.js'
 import { complain, oneLine } from '../errors.js'
 import { addServeOptions } from '../serve-flags.js'
 import { addCluster } from './cluster.js'

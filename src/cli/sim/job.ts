@@ -1,10 +1,11 @@
 /** Runs one seed, and parses the flags of `sim`. */
-import type { NodeId } from '../../consensus/ids.js'
+
 import {
   BEHAVIOURS,
   type BehaviourName,
   isBehaviourName,
-} from '../../fault-injection/byzantine/index.js'
+} from '../../consensus/fault-injection/byzantine/index.js'
+import type { NodeId } from '../../consensus/ids.js'
 import {
   behaviourOf,
   FAULT_GROUPS,
@@ -36,7 +37,7 @@ export function runJob(job: Job, watch: Watch = {}): SeedReport {
 
 /** Loaded when it is needed, as it brings a whole node along. */
 export async function runWholeNodes(job: Job, watch: Watch = {}): Promise<SeedReport> {
-  const { runNodes } = await import('../../node-sim/run.js')
+  const { runNodes } = await import('../../node/sim/run.js')
   return await runNodes({ ...job, ...watch })
 }
 

@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import { AssertionError } from '../../base/assert.js'
 import { decodeCommitMark } from '../../consensus/commit-mark.js'
 import type { EntryId, Protocol } from '../../consensus/contract.js'
-import { type ProtocolName, protocols } from '../../protocols.js'
+import { type ProtocolName, protocols } from '../../consensus/protocols.js'
 import type { Inspection } from '../../wal/inspect.js'
 import { endLostBefore, REPLACE_MEMBER, WalError } from '../../wal/refusal.js'
 

@@ -1,8 +1,8 @@
 /** Formats Raft's records. Of commands only the sizes are shown, as they are the users' data. */
 import type { Configuration, SnapshotMeta } from '../../consensus/contract.js'
+import { protocols } from '../../consensus/protocols.js'
 import { decodeRecords } from '../../consensus/raft/codec.js'
 import type { WalRecord } from '../../consensus/raft/records.js'
-import { protocols } from '../../protocols.js'
 import type { LogWords, Shown } from './words.js'
 
 export const raftWords: LogWords = {

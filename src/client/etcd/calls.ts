@@ -2,11 +2,12 @@
  * Sends calls to the cluster. The endpoints are used in turn, and a call is repeated where that is
  * certainly harmless.
  */
+
+import type { Repeat } from '../../consensus/client/retry.js'
 import { Code } from '../../rpc/status.js'
 import type { Channel, StreamMethod, UnaryMethod } from '../../rpc/types.js'
 import { asRpcError } from '../attempts.js'
 import { Channels } from '../channels.js'
-import type { Repeat } from '../core/retry.js'
 import { endpointOf } from '../endpoints.js'
 import { ClientError } from '../errors.js'
 import { failureOf, retried } from '../retry.js'

@@ -1,9 +1,5 @@
 /** A lease that is kept alive until it is revoked, released or lost. */
-import type {
-  LeaseKeepAliveResponse,
-  LeaseTimeToLiveResponse,
-} from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import { Code, RpcError } from '../../rpc/status.js'
+
 import {
   answered,
   attemptMs,
@@ -13,7 +9,12 @@ import {
   kept,
   leftMs,
   waitMs,
-} from '../core/keep-alive.js'
+} from '../../consensus/client/keep-alive.js'
+import type {
+  LeaseKeepAliveResponse,
+  LeaseTimeToLiveResponse,
+} from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { Code, RpcError } from '../../rpc/status.js'
 import { ClientError } from '../errors.js'
 import { type Failure, failureOf, retried } from '../retry.js'
 import type { Calls } from './calls.js'

@@ -1,4 +1,6 @@
 /** Transactions: comparisons, then one of two lists of operations. */
+
+import type { Repeat } from '../../consensus/client/retry.js'
 import type {
   Compare,
   RangeRequest,
@@ -6,7 +8,6 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import type { Repeat } from '../core/retry.js'
 import * as kv from '../kv.js'
 
 export type Comparator = '=' | '!=' | '<' | '>'

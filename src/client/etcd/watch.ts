@@ -1,5 +1,13 @@
 /** A watch that continues on another stream after a disconnection. */
 
+import { backoffMs } from '../../consensus/client/retry.js'
+import {
+  readResponse,
+  reopened,
+  type WatchMessage,
+  type WatchPlace,
+  watchFrom,
+} from '../../consensus/client/watch-resume.js'
 import type {
   WatchCreateRequest,
   WatchRequest,
@@ -8,14 +16,6 @@ import type {
 import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ClientStream } from '../../rpc/types.js'
-import { backoffMs } from '../core/retry.js'
-import {
-  readResponse,
-  reopened,
-  type WatchMessage,
-  type WatchPlace,
-  watchFrom,
-} from '../core/watch-resume.js'
 import { ClientError, CompactedError, ofRead } from '../errors.js'
 import * as kv from '../kv.js'
 import { failureOf } from '../retry.js'

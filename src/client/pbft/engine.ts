@@ -3,16 +3,25 @@
  * turn together, and accepts only replies that a replica has signed.
  */
 import { randomBytes } from 'node:crypto'
-import type { Keyring } from '../../authentication/keyring.js'
 import { equalBytes } from '../../base/bytes.js'
+import type { Keyring } from '../../consensus/authentication/keyring.js'
+import type { Signer } from '../../consensus/authentication/suite.js'
+import {
+  numberOf,
+  type PbftClientEffect,
+  type PbftClientInput,
+} from '../../consensus/client/pbft-state.js'
+import { believedPrimary, stepPbftClient } from '../../consensus/client/pbft-step.js'
+import {
+  type ClientOutcome,
+  type Operation,
+  QUEUE_FULL,
+  SESSION_EXPIRED,
+} from '../../consensus/client/state.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { nodeSuite } from '../../crypto/node.js'
-import type { Signer } from '../../crypto/ports.js'
 import type { Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
 import type { Channels } from '../channels.js'
-import { numberOf, type PbftClientEffect, type PbftClientInput } from '../core/pbft-state.js'
-import { believedPrimary, stepPbftClient } from '../core/pbft-step.js'
-import { type ClientOutcome, type Operation, QUEUE_FULL, SESSION_EXPIRED } from '../core/state.js'
 import { ClientError } from '../errors.js'
 import type { Settings } from '../options.js'
 import { now, Runner } from '../runner.js'

@@ -4,10 +4,10 @@
  * replies have come.
  */
 
-import { requestDigest, type Voice } from '../../authentication/sealed.js'
+import { requestDigest, type Voice } from '../../consensus/authentication/sealed.js'
+import { numberOf, type PbftClientState } from '../../consensus/client/pbft-state.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { numberOf, type PbftClientState } from '../core/pbft-state.js'
 import type { ConnectedCluster } from './connect-cluster.js'
 import type { ReplicaLink } from './link.js'
 import type { Signing, SigningClient } from './signing.js'

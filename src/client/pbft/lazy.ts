@@ -1,5 +1,5 @@
 /** The PBFT engine, loaded when it is first needed: a client of Raft does without the curves. */
-import type { Operation } from '../core/state.js'
+import type { Operation } from '../../consensus/client/state.js'
 import { ClientError } from '../errors.js'
 import type { Settings } from '../options.js'
 import type { PbftEngine, PbftSetup } from './engine.js'

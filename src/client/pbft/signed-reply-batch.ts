@@ -4,10 +4,10 @@
  * the same keyring verify it once.
  */
 
-import type { Keyring } from '../../authentication/keyring.js'
-import { MAC_BYTES } from '../../authentication/macs.js'
-import { areMaced, type Voice } from '../../authentication/sealed.js'
 import { equalBytes } from '../../base/bytes.js'
+import type { Keyring } from '../../consensus/authentication/keyring.js'
+import { MAC_BYTES } from '../../consensus/authentication/macs.js'
+import { areMaced, type Voice } from '../../consensus/authentication/sealed.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { VouchedAnswer, VouchedAnswers, Voucher } from '../../gen/quorate/v1/quorate.js'
 

@@ -11,11 +11,11 @@ import {
   signWarranted,
   type Voice,
   type Warranted,
-} from '../../authentication/sealed.js'
-import type { Warrant } from '../../authentication/warrants.js'
+} from '../../consensus/authentication/sealed.js'
+import type { Signer } from '../../consensus/authentication/suite.js'
+import type { Warrant } from '../../consensus/authentication/warrants.js'
 import type { Request } from '../../consensus/contract.js'
 import { nodeSuite } from '../../crypto/node.js'
-import type { Signer } from '../../crypto/ports.js'
 
 /**
  * With fewer clients than this it is cheaper that each signs for itself. Every replica verifies the

@@ -2,8 +2,8 @@
  * Determines which replicas a client trusts: from a cluster file, or from the agreement of Q nodes.
  */
 
-import type { NamedKey } from '../../authentication/keyring.js'
 import { toHex } from '../../base/bytes.js'
+import type { NamedKey } from '../../consensus/authentication/keyring.js'
 import { decodeKeyChange, encodeKeyChange, type KeyChange } from '../../consensus/key-change.js'
 import type { PbftStatus, StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { ClientError } from '../errors.js'

@@ -7,12 +7,13 @@
  *    rejected before it changes anything, by the state before it and its own puts. A read is
  *    rejected by what it has found.
  */
+
+import type { Steps } from '../../base/steps.js'
 import type {
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import type { Steps } from '../steps.js'
 import { COMMAND_BYTES_MAX } from './commands.js'
 import { keyRange, readRange } from './range.js'
 import { prevsSize } from './replies.js'

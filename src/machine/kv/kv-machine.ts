@@ -1,5 +1,6 @@
 /** The replicated key-value store with etcd's rules, as a state machine. */
 import { latin1Decode } from '../../base/latin1.js'
+import { finish, type Steps } from '../../base/steps.js'
 import type { Features } from '../../consensus/features.js'
 import type { TokenListener } from '../auth/auth-commands.js'
 import type { AuthStore } from '../auth/auth-store.js'
@@ -7,7 +8,6 @@ import { type Call, type Caller, callerOfKey, decodeCall } from '../auth/caller.
 import { permit, permitRange } from '../auth/permit.js'
 import { isAuthQuery } from '../auth/requests.js'
 import type { ApplyContext, MachineSteps, StateMachine } from '../state-machine.js'
-import { finish, type Steps } from '../steps.js'
 import { isAlarmQuery } from './alarm-commands.js'
 import type { Alarm } from './alarms.js'
 import { COMMAND_BYTES_MAX, type Command, CommandTag, decodeCommand } from './commands.js'

@@ -1,5 +1,6 @@
 /** Operations on leases, by commands and by time, within a change that the caller commits. */
 import { present } from '../../base/assert.js'
+import type { Steps } from '../../base/steps.js'
 import {
   type LeaseGrantRequest,
   LeaseGrantResponse,
@@ -11,7 +12,6 @@ import {
   type ResponseHeader,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { type LeaseKeepAlives, LeaseKeepAlivesResponse } from '../../gen/quorate/kv/v1/kv.js'
-import type { Steps } from '../steps.js'
 import { ANSWER_BYTES_MAX } from './answer-size.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { compareLeases, leaseLength, writeLease } from './lease-id.js'

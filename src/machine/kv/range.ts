@@ -1,7 +1,7 @@
 /** Range requests as in etcd: limits are applied before sorting, and counts before filters. */
 import { latin1Decode } from '../../base/latin1.js'
+import type { Steps } from '../../base/steps.js'
 import type { RangeRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import type { Steps } from '../steps.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import type { Version } from './history.js'
 import { kvsSizeInSteps, type Reply, sized } from './replies.js'

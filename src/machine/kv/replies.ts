@@ -4,9 +4,10 @@
  * reply is computed first, so that one buffer of the right size is filled once. A test compares the
  * result with the generated code.
  */
+
+import type { Steps } from '../../base/steps.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { varintLength, writeVarint } from '../../base/varint.js'
-import type { Steps } from '../steps.js'
 import type { KvError } from './errors.js'
 import type { Version } from './history.js'
 import { leaseLength, writeLease } from './lease-id.js'

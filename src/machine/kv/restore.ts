@@ -1,9 +1,9 @@
 /** Restores a store from the chunks of a snapshot. Each chunk is checked against the others. */
 import { latin1Decode } from '../../base/latin1.js'
+import type { Steps } from '../../base/steps.js'
 import { Reader } from '../../base/varint.js'
 import { AuthReader } from '../auth/records.js'
 import { demand } from '../state-machine.js'
-import type { Steps } from '../steps.js'
 import { alarmTypeOf } from './alarms.js'
 import { GONE, spanOf, Version } from './history.js'
 import { isLeaseId } from './lease-id.js'

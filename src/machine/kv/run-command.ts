@@ -1,8 +1,9 @@
 /** Executes valid commands. What depends on the state is checked here. */
+
+import type { Steps } from '../../base/steps.js'
 import { runAuth, type TokenListener } from '../auth/auth-commands.js'
 import type { Caller } from '../auth/caller.js'
 import type { ApplyContext } from '../state-machine.js'
-import type { Steps } from '../steps.js'
 import { runAlarm } from './alarm-commands.js'
 import { ANSWER_BYTES_MAX, answerFits } from './answer-size.js'
 import { runChanges } from './changes.js'

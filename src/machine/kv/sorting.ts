@@ -1,6 +1,6 @@
 /** Sorts millions of items in steps: short runs first, which are merged then. */
 import { present } from '../../base/assert.js'
-import type { Steps } from '../steps.js'
+import type { Steps } from '../../base/steps.js'
 
 export type Order<T> = (a: T, b: T) => number
 

@@ -6,6 +6,7 @@
  */
 import { compareBytes, EMPTY } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
+import type { Steps } from '../../base/steps.js'
 import type {
   Compare,
   DeleteRangeRequest,
@@ -13,7 +14,6 @@ import type {
   RangeRequest,
   TxnRequest,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import type { Steps } from '../steps.js'
 import { answerFits } from './answer-size.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import type { Version } from './history.js'

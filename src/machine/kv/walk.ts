@@ -2,7 +2,7 @@
  * Reads of many keys in steps. The store may change between two steps of a query, which has pinned
  * what it reads.
  */
-import type { Steps } from '../steps.js'
+import type { Steps } from '../../base/steps.js'
 import { type History, lastIndexAt, liveAt, type Version } from './history.js'
 import type { KeyRange, Store } from './store.js'
 

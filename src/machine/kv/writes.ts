@@ -1,8 +1,8 @@
 /** Put and DeleteRange within a change that the caller commits. */
 import { EMPTY } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
+import type { Steps } from '../../base/steps.js'
 import type { DeleteRangeRequest, PutRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import type { Steps } from '../steps.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { spanOf, type Version } from './history.js'
 import { keyRange } from './range.js'

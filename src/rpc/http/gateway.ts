@@ -15,7 +15,7 @@ import { etcdBindings } from './bindings.js'
 import { HttpContext, onHalfClosed } from './context.js'
 import { readJsonCall } from './json-call.js'
 import type { JsonCodec } from './json-codec.js'
-import { LongAnswers } from './long-answers.js'
+import { PIECE_BYTES } from './json-pieces.js'
 import { late, sendError, sendJson, toHttpError } from './status.js'
 import { HttpStream } from './stream.js'
 
@@ -209,4 +209,35 @@ function known(error: unknown, route: Route, options: GatewayOptions): RpcError 
   if (error instanceof RpcError) return error
   options.onError(error, route.method.path)
   return new RpcError(Code.INTERNAL, 'internal error')
+}
+
+class LongAnswers {
+  readonly #budget: ByteBudget
+  #last: Promise<unknown> = Promise.resolve()
+
+  constructor(budget: ByteBudget) {
+    this.#budget = budget
+  }
+
+  /**
+   * Returns null if the client has disconnected. Throws RpcError if the budget is used up or the
+   * answer is too long.
+   */
+  async textOf(
+    message: Uint8Array,
+    json: JsonCodec,
+    caller: { readonly closed: boolean },
+  ): Promise<string | null> {
+    if (caller.closed) return null
+    if (message.length <= PIECE_BYTES) return json.write(message)
+    if (!this.#budget.reserve(message.length)) throw answerNotBuffered()
+    try {
+      const written = this.#last.then(() => (caller.closed ? null : json.writeLong(message)))
+      this.#last = written.catch(() => {})
+      const text = await written
+      return caller.closed ? null : text
+    } finally {
+      this.#budget.release(message.length)
+    }
+  }
 }

@@ -79,10 +79,6 @@ export class Credentials {
     return this.#current().context
   }
 
-  get hasCertificate(): boolean {
-    return this.#options.cert !== undefined
-  }
-
   /** SHA-256 of the trusted authority at the root of our certificate, or null if there is none. */
   get authority(): Uint8Array | null {
     const { own, authorities } = this.#current()

@@ -1,6 +1,6 @@
 /** Lists the newest changes below a prefix. The number is limited, however many there are. */
 import type { Version } from '../../machine/kv/history.js'
-import type { Change, ChangesAnswer } from './answers.js'
+import type { Change, ChangesAnswer } from '../../replica/dashboard-answers.js'
 import { base64 } from './key-list.js'
 
 const CHANGES_MAX = 50

@@ -3,7 +3,7 @@
  * read, so that a store with millions of keys can be browsed.
  */
 import type { Version } from '../../machine/kv/history.js'
-import type { KeyEntry, KeysAnswer } from './answers.js'
+import type { KeyEntry, KeysAnswer } from '../../replica/dashboard-answers.js'
 
 export interface Keys {
   readonly revision: number

@@ -5,7 +5,7 @@
 
 import type { Leases } from '../../machine/kv/leases.js'
 import type { KeyRange } from '../../machine/kv/store.js'
-import type { Claim, LeaseEntry, LeasesAnswer } from './answers.js'
+import type { Claim, LeaseEntry, LeasesAnswer } from '../../replica/dashboard-answers.js'
 import { base64, type Keys } from './key-list.js'
 
 const LEASES_MAX = 200

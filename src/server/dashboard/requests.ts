@@ -5,10 +5,15 @@
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import type { KeyRange } from '../../machine/kv/store.js'
+import type {
+  ClusterAnswer,
+  NodeReport,
+  NodeStatus,
+  Sample,
+} from '../../replica/dashboard-answers.js'
 import { faultInjection, incidents, quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { CallContext, Channel, Route, UnaryMethod } from '../../rpc/types.js'
-import type { ClusterAnswer, NodeReport, NodeStatus, Sample } from './answers.js'
 import { type ChangeLog, listChanges } from './change-list.js'
 import { type Keys, listKeys } from './key-list.js'
 import { type LeaseStore, listLeases } from './lease-list.js'

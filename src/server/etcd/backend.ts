@@ -3,8 +3,8 @@
  * has a store of its own; a gateway has none, and accepts what f+1 replicas say.
  */
 import type { Features } from '../../consensus/features.js'
-import type { ReadOutcome, SubmitOutcome } from '../../driver/outcomes.js'
-import type { MemberView } from '../../etcd/requests.js'
+import type { ReadOutcome, SubmitOutcome } from '../../replica/driver/outcomes.js'
+import type { MemberView } from '../../replica/etcd/requests.js'
 
 export type CommandOutcome =
   /** Executed once. */

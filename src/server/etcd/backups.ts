@@ -3,8 +3,8 @@
  * written to disk, a few blobs are in memory, and writes continue meanwhile.
  */
 import { createHash } from 'node:crypto'
-import { exportStore, type Origin } from '../../backup/export.js'
 import type { SnapshotResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { exportStore, type Origin } from '../../machine/backup/export.js'
 import type { FrozenStore } from '../../machine/kv/frozen.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ServerStream } from '../../rpc/types.js'

@@ -4,10 +4,10 @@
  * to reject what the machine would reject anyway.
  */
 import { setImmediate as nextLoop } from 'node:timers/promises'
-import { firstStep, stepAfterRead } from '../../etcd/requests.js'
 import { CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
 import { PutFields } from '../../machine/kv/put-fields.js'
 import { checkCommand } from '../../machine/kv/validate.js'
+import { firstStep, stepAfterRead } from '../../replica/etcd/requests.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { CallContext } from '../../rpc/types.js'
 import type { CommandOutcome, EtcdBackend } from './backend.js'

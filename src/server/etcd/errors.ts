@@ -1,7 +1,7 @@
 /** etcd's own texts and codes for requests that are not served, as its clients compare them. */
 import { utf8Decode } from '../../base/utf8.js'
-import type { ReadOutcome, SubmitOutcome } from '../../driver/outcomes.js'
 import { KV_ERRORS, type KvError } from '../../machine/kv/errors.js'
+import type { ReadOutcome, SubmitOutcome } from '../../replica/driver/outcomes.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { notExecuted } from '../errors.js'
 

@@ -5,8 +5,8 @@
 
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { EMPTY } from '../../base/bytes.js'
+import { copyInto, type Steps } from '../../base/steps.js'
 import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import { copyInto, type Steps } from '../../machine/steps.js'
 
 /** Tags of the response's field 1, and of the header's revision and term. */
 const HEADER_TAG = 0x0a

@@ -1,5 +1,5 @@
 /** Counts the outcomes of commands and reads in etcd's API, for metrics. */
-import type { ReadOutcome } from '../../driver/outcomes.js'
+import type { ReadOutcome } from '../../replica/driver/outcomes.js'
 
 /** Reads that waited longer are slow (ms), as in etcd. */
 const SLOW_READ_MS = 500

@@ -2,7 +2,7 @@
  * Checks that a node which certainly rejects a request has never appended it (PROTOCOL 2). A client
  * that gets NotLeader or Overloaded for every attempt concludes that its command is never executed.
  */
-import type { ReplyOutcome } from '../../client/core/state.js'
+import type { ReplyOutcome } from '../../consensus/client/state.js'
 import type { Effect, Input, Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { check } from './violation.js'

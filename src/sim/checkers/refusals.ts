@@ -2,7 +2,7 @@
  * Checks the client's conclusions: an operation has failed if every attempt was certainly rejected,
  * and its outcome is unknown otherwise.
  */
-import { type ClientOutcome, OPENING, type ReplyOutcome } from '../../client/core/state.js'
+import { type ClientOutcome, OPENING, type ReplyOutcome } from '../../consensus/client/state.js'
 import { check } from './violation.js'
 
 export class Refusals {

@@ -1,6 +1,6 @@
 /** The interface between the workload and both kinds of clients. */
-import type { SessionCodec } from '../../client/core/session.js'
-import type { ClientOutcome, Operation, ReplyOutcome } from '../../client/core/state.js'
+import type { SessionCodec } from '../../consensus/client/session.js'
+import type { ClientOutcome, Operation, ReplyOutcome } from '../../consensus/client/state.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId, RequestId } from '../../consensus/ids.js'
 

@@ -2,6 +2,8 @@
  * A client that accepts a result when f+1 replicas agree. It runs the real client's core on the
  * simulated network.
  */
+
+import { PRINCIPAL_BYTES } from '../../consensus/auth.js'
 import {
   newPbftClient,
   numberOf,
@@ -9,9 +11,8 @@ import {
   type PbftClientInput,
   type PbftClientOptions,
   type PbftClientState,
-} from '../../client/core/pbft-state.js'
-import { stepPbftClient } from '../../client/core/pbft-step.js'
-import { PRINCIPAL_BYTES } from '../../consensus/auth.js'
+} from '../../consensus/client/pbft-state.js'
+import { stepPbftClient } from '../../consensus/client/pbft-step.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId, RequestId } from '../../consensus/ids.js'
 import { check } from '../checkers/violation.js'

@@ -8,8 +8,8 @@ import {
   type ClientState,
   newClient,
   type ReplyOutcome,
-} from '../../client/core/state.js'
-import { isIdle, stepClient } from '../../client/core/step.js'
+} from '../../consensus/client/state.js'
+import { isIdle, stepClient } from '../../consensus/client/step.js'
 import type { RequestId } from '../../consensus/ids.js'
 import type { Refusals } from '../checkers/refusals.js'
 import type { ClientHost, SimClient } from './client.js'

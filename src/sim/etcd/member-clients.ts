@@ -2,9 +2,15 @@
  * Clients that read from a single member, like requests of etcd's API: ranges, or transactions of
  * ranges, linearizable or with the member's own state.
  */
-import { firstStep, type MemberView, type Step, stepAfterRead } from '../../etcd/requests.js'
+
 import { RangeRequest, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
+import {
+  firstStep,
+  type MemberView,
+  type Step,
+  stepAfterRead,
+} from '../../replica/etcd/requests.js'
 import type { Member, MemberLife } from '../application.js'
 import { check } from '../checkers/violation.js'
 import type { World } from '../world.js'

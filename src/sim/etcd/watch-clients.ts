@@ -5,12 +5,12 @@
  */
 import { present } from '../../base/assert.js'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
-import { checkWatches } from '../../check/watch.js'
-import type { WatchEvent, WatchLine } from '../../check/watch-lines.js'
-import { type WatchQuota, WatchStream } from '../../etcd/watch-stream.js'
 import type { WatchResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Event } from '../../gen/etcd/api/mvccpb/kv.js'
+import { type WatchQuota, WatchStream } from '../../replica/etcd/watch-stream.js'
 import type { Member } from '../application.js'
+import { checkWatches } from '../check/watch.js'
+import type { WatchEvent, WatchLine } from '../check/watch-lines.js'
 import { check } from '../checkers/violation.js'
 import type { World } from '../world.js'
 import { ObservedKv } from './observed-kv.js'
@@ -73,14 +73,6 @@ export class WatchClients {
       first === undefined,
       `watch-${first?.rule ?? ''}`,
       () => `watch ${first?.watch}: ${first?.message}`,
-    )
-  }
-
-  /** Number of events that clients have received. */
-  get eventsReceived(): number {
-    return this.#lines.reduce(
-      (sum, line) => sum + (line.type === 'events' ? line.events.length : 0),
-      0,
     )
   }
 

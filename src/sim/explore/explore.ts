@@ -1,6 +1,5 @@
 /** A search of one world, which can be continued in steps. */
 import { walk } from './begin.js'
-import { beginWith } from './pbft/begin.js'
 import type { PbftWorld } from './pbft/list.js'
 import { PbftWorlds } from './pbft/worlds.js'
 import { raftAdapter } from './raft.js'
@@ -44,4 +43,22 @@ export function explorePbft(world: PbftWorld, options: ExploreOptions = {}): Exp
   return world.walksFrom === undefined
     ? new Search(worlds, first)
     : new Walks(worlds, first, world.walksFrom)
+}
+
+/** Leads to the state in which a search begins, by moves that are described as in a path. */
+function beginWith(worlds: PbftWorlds, moves: readonly string[]): Int32Array {
+  let world = worlds.initial()
+  for (const wanted of moves) {
+    const found: Int32Array[] = []
+    const others: string[] = []
+    worlds.moves(world, (move, next, broken) => {
+      const words = worlds.describeMove(move)
+      if (broken === null && words === wanted) found.push(Int32Array.from(next))
+      else others.push(words)
+    })
+    const [next] = found
+    if (next === undefined) throw new Error(`no move "${wanted}", but:\n${others.join('\n')}`)
+    world = next
+  }
+  return world
 }

@@ -3,11 +3,11 @@
  * that.
  */
 import { present } from '../../base/assert.js'
-import type { ReplyOutcome } from '../../client/core/state.js'
+import type { ReplyOutcome } from '../../consensus/client/state.js'
 import type { Request } from '../../consensus/contract.js'
-import type { Driver } from '../../driver/driver.js'
-import type { ReadOutcome } from '../../driver/outcomes.js'
-import type { AskOptions } from '../../driver/setup.js'
+import type { Driver } from '../../replica/driver/driver.js'
+import type { ReadOutcome } from '../../replica/driver/outcomes.js'
+import type { AskOptions } from '../../replica/driver/setup.js'
 import { check } from '../checkers/violation.js'
 import { contentOf, isExpired } from '../sessions.js'
 import type { Life } from './life.js'

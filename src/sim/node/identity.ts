@@ -4,9 +4,9 @@
  * actual starts.
  */
 import type { Configuration, Member } from '../../consensus/contract.js'
+import { type Formation, newFormation, onHello } from '../../consensus/formation/formation.js'
+import { judgeStart, type Start, StartsMet } from '../../consensus/formation/member-starts.js'
 import { changed } from '../../consensus/member-change.js'
-import { type Formation, newFormation, onHello } from '../../formation/formation.js'
-import { judgeStart, type Start, StartsMet } from '../../formation/member-starts.js'
 import { check } from '../checkers/violation.js'
 
 /** What a peer reports in a handshake. */
@@ -48,10 +48,6 @@ export class Identity {
     this.#self = self
     this.#members = members
     this.#weakQuorum = weakQuorum
-  }
-
-  get isForeign(): boolean {
-    return this.#impostor !== null
   }
 
   get start(): Start | null {

@@ -1,9 +1,10 @@
 /** The real session machine of a simulated node. The checkers see each of its states. */
+
+import type { Steps } from '../../base/steps.js'
 import type { Entry } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { SessionMachine } from '../../machine/machine.js'
 import type { StateMachine } from '../../machine/state-machine.js'
-import type { Steps } from '../../machine/steps.js'
 import { PRODUCTION_LIMITS } from '../limits.js'
 import type { NodeContext } from '../node-context.js'
 import { isExpired } from '../sessions.js'

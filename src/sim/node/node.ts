@@ -3,11 +3,11 @@
  * other. Faults strike it here.
  */
 import type { RandomState } from '../../base/random.js'
-import type { ReplyOutcome } from '../../client/core/state.js'
 import type { RequestIdentity } from '../../consensus/auth.js'
+import type { ReplyOutcome } from '../../consensus/client/state.js'
 import type { Core, CoreStatus, Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { Driver } from '../../driver/driver.js'
+import type { Driver } from '../../replica/driver/driver.js'
 import { DISK_FAILED, type NodeError } from '../../replica/errors.js'
 import type { Operation } from '../../wal/memory-file-system.js'
 import type { Member, MemberLife } from '../application.js'

@@ -2,8 +2,9 @@
  * The actions of a user on a running cluster. They can be written as text, since a link contains
  * the actions of its run.
  */
+
+import { isBehaviourName } from '../../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { isBehaviourName } from '../../fault-injection/byzantine/index.js'
 import type { StruckNode } from '../nemesis/stage.js'
 import type { Network } from '../network/network.js'
 import { NO_LINK_FAULTS } from '../network/network.js'

@@ -3,7 +3,7 @@
  * during a run.
  */
 import type { Core } from '../../consensus/contract.js'
-import type { BehaviourName } from '../../fault-injection/byzantine/index.js'
+import type { BehaviourName } from '../../consensus/fault-injection/byzantine/index.js'
 import type { ByzantineSetup, SimByzantine } from '../byzantine.js'
 
 type NewByzantine<M extends { readonly type: string }, R, C extends Core<M, R>> = (

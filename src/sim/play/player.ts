@@ -3,8 +3,8 @@
  */
 import { present } from '../../base/assert.js'
 import type { Core } from '../../consensus/contract.js'
+import { isBehaviourName } from '../../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { isBehaviourName } from '../../fault-injection/byzantine/index.js'
 import { runOptionsOf } from '../job.js'
 import type { Flight } from '../network/network.js'
 import { pbftSim } from '../pbft.js'

@@ -1,5 +1,8 @@
 /** Converts a run to a link and back. The same build repeats the run of a link event for event. */
-import { type BehaviourName, isBehaviourName } from '../../fault-injection/byzantine/index.js'
+import {
+  type BehaviourName,
+  isBehaviourName,
+} from '../../consensus/fault-injection/byzantine/index.js'
 import { FAULT_KINDS } from '../faults.js'
 import type { Job } from '../job.js'
 import { isSimProtocol, type SimProtocolName } from '../protocols.js'

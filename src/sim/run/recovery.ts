@@ -4,6 +4,7 @@
  * repeated.
  */
 import type { Core } from '../../consensus/contract.js'
+import type { Index } from '../../consensus/ids.js'
 import { needlessWork, type Repeats } from '../checkers/effort.js'
 import { check } from '../checkers/violation.js'
 import type { Cluster } from '../cluster.js'
@@ -12,7 +13,6 @@ import type { SimProtocol } from '../protocol.js'
 import type { SwarmOptions } from '../swarm.js'
 import type { Workload } from '../workload.js'
 import type { World } from '../world.js'
-import { Following } from './following.js'
 import { type Goal, type Phases, until } from './phases.js'
 import { withoutRest } from './quorum.js'
 
@@ -161,4 +161,27 @@ function* whileWriting<M extends { readonly type: string }, R, O, C extends Core
   write()
   yield phase
   isOver = true
+}
+
+class Following {
+  readonly #lagMs: number
+  /** The commit index at earlier calls, oldest first. */
+  #seen: { readonly atMs: number; readonly index: Index }[] = []
+  #due: Index | null = null
+
+  /** `lagMs`: how far behind the others a node may be. */
+  constructor(lagMs: number) {
+    this.#lagMs = lagMs
+  }
+
+  /** `applied`: index of the node that is furthest behind. */
+  hasCaughtUp(
+    nowMs: number,
+    { committed, applied }: { readonly committed: Index; readonly applied: Index },
+  ): boolean {
+    this.#seen.push({ atMs: nowMs, index: committed })
+    while (this.#seen[0] !== undefined && this.#seen[0].atMs <= nowMs - this.#lagMs)
+      this.#due = this.#seen.shift()?.index ?? null
+    return this.#due !== null && applied >= this.#due
+  }
 }

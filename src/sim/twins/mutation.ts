@@ -3,10 +3,14 @@
  * are changed slightly (fault-injection/byzantine/off-by-one.ts) and signed again with its key.
  */
 
+import {
+  type Change,
+  changed,
+  SMALL_CHANGES,
+} from '../../consensus/fault-injection/byzantine/index.js'
 import { signedBytes } from '../../consensus/pbft/encoding.js'
 import type { Message, Statement } from '../../consensus/pbft/messages.js'
-import { fakeKeys } from '../../crypto/fake.js'
-import { type Change, changed, SMALL_CHANGES } from '../../fault-injection/byzantine/index.js'
+import { fakeKeys } from '../fake-suite.js'
 
 export const CLUSTER_ID = 'twins'
 const ROUNDS = 4

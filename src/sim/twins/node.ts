@@ -15,10 +15,10 @@ import {
   pbft,
   type WalRecord,
 } from '../../consensus/pbft/index.js'
-import { fakeKeys } from '../../crypto/fake.js'
 import type { PbftChecker } from '../checkers/pbft.js'
 import { Violation } from '../checkers/violation.js'
 import { CoreNode, type OtherEffect } from '../cores/node.js'
+import { fakeKeys } from '../fake-suite.js'
 import { CLUSTER_ID } from './mutation.js'
 import { REPLICAS } from './scenario.js'
 

@@ -4,14 +4,14 @@
  */
 
 import type { Request } from '../../consensus/contract.js'
+import { LastSaid } from '../../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { signedBytes } from '../../consensus/pbft/encoding.js'
 import type { Message } from '../../consensus/pbft/index.js'
 import { type Statement, statementsOf } from '../../consensus/pbft/messages.js'
-import { fakeVerify } from '../../crypto/fake.js'
-import { LastSaid } from '../../fault-injection/byzantine/index.js'
 import { PbftChecker } from '../checkers/pbft.js'
 import { check, Violation } from '../checkers/violation.js'
+import { fakeVerify } from '../fake-suite.js'
 import { CLUSTER_ID, mutated } from './mutation.js'
 import { type Surroundings, TwinsNode } from './node.js'
 import { REPLICAS, type Scenario } from './scenario.js'

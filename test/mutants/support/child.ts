@@ -58,7 +58,7 @@ const seenFromOutside = (sim: object) => ({ ...sim, newChecker: () => blind })
 const NODES_MS = 15_000
 
 async function runWholeNodes({ seed, faultFree }: Ask): Promise<void> {
-  const path = pathToFileURL(`${root}/dist/node-sim/run.js`).href
+  const path = pathToFileURL(`${root}/dist/node/sim/run.js`).href
   const { runNodes } = (await import(path)) as { runNodes(options: object): Promise<Report> }
   const faults = faultFree ? [] : null
   const { verdict, failure } = await runNodes({ seed, protocol: 'raft', forMs: NODES_MS, faults })

@@ -3,11 +3,12 @@
  * replica ignores would not have changed its core.
  */
 import { describe, expect, it } from 'vitest'
-import { admitMessage } from '../../../src/authentication/admit-message.js'
-import { Evidence } from '../../../src/authentication/evidence.js'
-import { FORGED_OF_FORWARD_MAX, Keyring } from '../../../src/authentication/keyring.js'
-import { signRequests } from '../../../src/authentication/sealed.js'
 import { utf8Decode, utf8Encode } from '../../../src/base/utf8.js'
+import { admitMessage } from '../../../src/consensus/authentication/admit-message.js'
+import { Evidence } from '../../../src/consensus/authentication/evidence.js'
+import { FORGED_OF_FORWARD_MAX, Keyring } from '../../../src/consensus/authentication/keyring.js'
+import { signRequests } from '../../../src/consensus/authentication/sealed.js'
+import type { Suite } from '../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { FORWARD_REQUESTS_MAX } from '../../../src/consensus/pbft/codec.js'
 import { batchDigest, INDICES_MAX } from '../../../src/consensus/pbft/encoding.js'
@@ -21,8 +22,7 @@ import {
   type ViewChange,
 } from '../../../src/consensus/pbft/messages.js'
 import type { State } from '../../../src/consensus/pbft/state.js'
-import { fakeSuite, fakeVerify } from '../../../src/crypto/fake.js'
-import type { Suite } from '../../../src/crypto/ports.js'
+import { fakeSuite, fakeVerify } from '../../../src/sim/fake-suite.js'
 import { CLUSTER_ID, PbftCluster, signed } from '../../support/pbft-cluster.js'
 import {
   certificate,

@@ -1,7 +1,7 @@
 /** PBFT cores with real keys, each behind a keyring as in a node: unsigned messages have no effect. */
 import { describe, expect, it } from 'vitest'
-import { coreCrypto, Keyring } from '../../../src/authentication/keyring.js'
-import { signRequests, type Voice } from '../../../src/authentication/sealed.js'
+import { coreCrypto, Keyring } from '../../../src/consensus/authentication/keyring.js'
+import { signRequests, type Voice } from '../../../src/consensus/authentication/sealed.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import type { NodeId } from '../../../src/consensus/ids.js'
 import type { Message, Options } from '../../../src/consensus/pbft/index.js'

@@ -3,8 +3,12 @@
  * signature.
  */
 import { describe, expect, it } from 'vitest'
-import { CommitMacs, readMaced, VERIFIED_ONE_IN } from '../../../src/authentication/commit-macs.js'
-import { Keyring } from '../../../src/authentication/keyring.js'
+import {
+  CommitMacs,
+  readMaced,
+  VERIFIED_ONE_IN,
+} from '../../../src/consensus/authentication/commit-macs.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { decodeMessage, encodeMessage } from '../../../src/consensus/pbft/codec.js'
 import { signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Commit } from '../../../src/consensus/pbft/messages.js'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type Contradiction, Evidence } from '../../../src/authentication/evidence.js'
+import { type Contradiction, Evidence } from '../../../src/consensus/authentication/evidence.js'
 import type { Checkpoint, Commit, Proposed } from '../../../src/consensus/pbft/messages.js'
 
 const A = 'aa'.repeat(32)

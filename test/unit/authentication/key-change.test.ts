@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { Keyring } from '../../../src/authentication/keyring.js'
-import { ReplicaKeys } from '../../../src/authentication/replica-keys.js'
 import { toHex } from '../../../src/base/bytes.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
+import { ReplicaKeys } from '../../../src/consensus/authentication/replica-keys.js'
 import {
   decodeKeyChange,
   encodeKeyChange,

@@ -1,6 +1,11 @@
 /** Which signatures are valid, and for what exactly. */
 import { describe, expect, it } from 'vitest'
-import { Keyring, type KeyringOptions, VERIFIED_MAX } from '../../../src/authentication/keyring.js'
+import { makeAuth, principalOf, proofOf } from '../../../src/consensus/auth.js'
+import {
+  Keyring,
+  type KeyringOptions,
+  VERIFIED_MAX,
+} from '../../../src/consensus/authentication/keyring.js'
 import {
   type Answered,
   type Replies,
@@ -8,15 +13,19 @@ import {
   signListen,
   signReplies,
   signRequests,
-} from '../../../src/authentication/sealed.js'
-import { readSeal, SEALED_MAX, seal, signedBySeal } from '../../../src/authentication/seals.js'
-import { makeAuth, principalOf, proofOf } from '../../../src/consensus/auth.js'
+} from '../../../src/consensus/authentication/sealed.js'
+import {
+  readSeal,
+  SEALED_MAX,
+  seal,
+  signedBySeal,
+} from '../../../src/consensus/authentication/seals.js'
+import type { Signer } from '../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { batchDigest, signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Batch, Message, Prepare, Proposed } from '../../../src/consensus/pbft/messages.js'
-import { fakeSuite } from '../../../src/crypto/fake.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
-import type { Signer } from '../../../src/crypto/ports.js'
+import { fakeSuite } from '../../../src/sim/fake-suite.js'
 import { CLUSTER, named, REALM, signerOf, voice } from '../../support/keys.js'
 
 const N1 = signerOf(1)

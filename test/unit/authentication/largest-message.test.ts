@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { COMMUNICATOR_LIMITS } from '../../../src/communicator/types.js'
 import { encodeMessage } from '../../../src/consensus/pbft/codec.js'
 import type { NewView, ViewChange } from '../../../src/consensus/pbft/messages.js'
 import { checkpointIntervalOf, DEFAULT_OPTIONS } from '../../../src/consensus/pbft/options.js'
 import { quorum } from '../../../src/consensus/pbft/quorum.js'
 import { encodeRecords } from '../../../src/consensus/pbft/records.js'
 import { NODES_MAX } from '../../../src/crypto/cluster-file.js'
+import { COMMUNICATOR_LIMITS } from '../../../src/rpc/communicator/types.js'
 import { RECORD_BYTES_MAX } from '../../../src/wal/record.js'
 
 /**

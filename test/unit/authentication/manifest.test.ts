@@ -1,13 +1,16 @@
 /** Manifests: one signature for many requests, each of which can be verified individually. */
 import { describe, expect, it } from 'vitest'
-import { Keyring } from '../../../src/authentication/keyring.js'
-import { MANIFEST_REQUESTS_MAX, makeManifest } from '../../../src/authentication/manifest.js'
-import { requestDigest, signRequests } from '../../../src/authentication/sealed.js'
 import { concat } from '../../../src/base/bytes.js'
 import { makeAuth, principalOf, proofOf } from '../../../src/consensus/auth.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
+import {
+  MANIFEST_REQUESTS_MAX,
+  makeManifest,
+} from '../../../src/consensus/authentication/manifest.js'
+import { requestDigest, signRequests } from '../../../src/consensus/authentication/sealed.js'
+import type { Suite } from '../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
-import type { Suite } from '../../../src/crypto/ports.js'
 import { CLUSTER, named, REALM, signerOf, voice } from '../../support/keys.js'
 
 const CLIENT = signerOf(9)

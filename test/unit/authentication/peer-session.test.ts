@@ -1,6 +1,6 @@
 /** A sealed message between two members can be opened once, in order, and only at the other end of its stream. */
 import { describe, expect, it } from 'vitest'
-import { PeerSession, type StreamEnds } from '../../../src/authentication/peer-session.js'
+import { PeerSession, type StreamEnds } from '../../../src/consensus/authentication/peer-session.js'
 import { digest, mac } from '../../../src/crypto/hashing.js'
 import { SnapshotRequest } from '../../../src/gen/quorate/peer/v1/peer.js'
 

@@ -1,16 +1,16 @@
 /** Signatures and MACs of one cluster and epoch are invalid in another. */
 import { describe, expect, it } from 'vitest'
-import { handshakeSeals } from '../../../src/authentication/handshake-seals.js'
-import { Keyring } from '../../../src/authentication/keyring.js'
-import { macKey } from '../../../src/authentication/macs.js'
-import type { Realm } from '../../../src/authentication/realm.js'
+import { handshakeSeals } from '../../../src/consensus/authentication/handshake-seals.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
+import { macKey } from '../../../src/consensus/authentication/macs.js'
+import type { Realm } from '../../../src/consensus/authentication/realm.js'
 import {
   signListen,
   signReplies,
   signRequests,
   signWarrant,
   signWarranted,
-} from '../../../src/authentication/sealed.js'
+} from '../../../src/consensus/authentication/sealed.js'
 import { named, REALM, signerOf } from '../../support/keys.js'
 
 const [N1, CLIENT, PROGRAM] = [signerOf(1), signerOf(9), signerOf(10)]

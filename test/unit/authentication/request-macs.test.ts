@@ -1,7 +1,9 @@
 /** MACs in addition to a client's signature: what they save a backup, and what they must not decide. */
 import { describe, expect, it } from 'vitest'
-import { Keyring } from '../../../src/authentication/keyring.js'
-import { MAC_BYTES } from '../../../src/authentication/macs.js'
+import { concat } from '../../../src/base/bytes.js'
+import { makeAuth, proofOf } from '../../../src/consensus/auth.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
+import { MAC_BYTES } from '../../../src/consensus/authentication/macs.js'
 import {
   BARE_SIGNATURES,
   COUNTED_MAX,
@@ -9,7 +11,7 @@ import {
   MACED_MAX,
   OwnMacs,
   RequestMacs,
-} from '../../../src/authentication/request-macs.js'
+} from '../../../src/consensus/authentication/request-macs.js'
 import {
   areMaced,
   macReplies,
@@ -17,16 +19,14 @@ import {
   requestDigest,
   signRequests,
   type Voice,
-} from '../../../src/authentication/sealed.js'
-import { concat } from '../../../src/base/bytes.js'
-import { makeAuth, proofOf } from '../../../src/consensus/auth.js'
+} from '../../../src/consensus/authentication/sealed.js'
+import type { Signer, Suite } from '../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { batchDigest, signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Message } from '../../../src/consensus/pbft/messages.js'
 import { browserSuite } from '../../../src/crypto/browser.js'
-import { fakeSuite } from '../../../src/crypto/fake.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
-import type { Signer, Suite } from '../../../src/crypto/ports.js'
+import { fakeSuite } from '../../../src/sim/fake-suite.js'
 import { CLUSTER, REALM, signerOf } from '../../support/keys.js'
 
 const SIGNERS = [1, 2, 3, 4].map(signerOf)

@@ -1,23 +1,23 @@
 /** Warrants: for which client and session the key of a program may sign. */
 import { describe, expect, it } from 'vitest'
-import { Keyring, type KeyringOptions } from '../../../src/authentication/keyring.js'
-import { BARE_SIGNATURES, RequestMacs } from '../../../src/authentication/request-macs.js'
+import { concat } from '../../../src/base/bytes.js'
+import { nextInt, seededRandom } from '../../../src/base/random.js'
+import { makeAuth, proofOf } from '../../../src/consensus/auth.js'
+import { Keyring, type KeyringOptions } from '../../../src/consensus/authentication/keyring.js'
+import { BARE_SIGNATURES, RequestMacs } from '../../../src/consensus/authentication/request-macs.js'
 import {
   requestDigest,
   signRequests,
   signWarrant,
   signWarranted,
   type Warranted,
-} from '../../../src/authentication/sealed.js'
-import { type Warrant, warrantedProof } from '../../../src/authentication/warrants.js'
-import { concat } from '../../../src/base/bytes.js'
-import { nextInt, seededRandom } from '../../../src/base/random.js'
-import { makeAuth, proofOf } from '../../../src/consensus/auth.js'
+} from '../../../src/consensus/authentication/sealed.js'
+import type { Signer } from '../../../src/consensus/authentication/suite.js'
+import { type Warrant, warrantedProof } from '../../../src/consensus/authentication/warrants.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { batchDigest, signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Message } from '../../../src/consensus/pbft/messages.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
-import type { Signer } from '../../../src/crypto/ports.js'
 import { CLUSTER, named, REALM, signerOf, voice } from '../../support/keys.js'
 
 const SESSION = 4

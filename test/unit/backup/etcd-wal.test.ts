@@ -2,9 +2,9 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { BackupError } from '../../../src/backup/bolt-reader.js'
-import { readEtcdLog } from '../../../src/backup/etcd-wal.js'
 import { crc32c } from '../../../src/base/crc32c.js'
+import { BackupError } from '../../../src/machine/backup/bolt-reader.js'
+import { readEtcdLog } from '../../../src/machine/backup/etcd-wal.js'
 
 type Written = readonly [type: number, data: Uint8Array]
 

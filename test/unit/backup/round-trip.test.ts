@@ -1,9 +1,9 @@
 /** A store written as a file of etcd and read back. test/interop reads such files with etcd's own tools. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { BackupError } from '../../../src/backup/bolt-reader.js'
-import { importStore } from '../../../src/backup/import.js'
-import { machineSnapshot } from '../../../src/backup/machine-snapshot.js'
+import { BackupError } from '../../../src/machine/backup/bolt-reader.js'
+import { importStore } from '../../../src/machine/backup/import.js'
+import { machineSnapshot } from '../../../src/machine/backup/machine-snapshot.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { KV_LIMITS } from '../../../src/machine/kv/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'

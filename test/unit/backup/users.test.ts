@@ -1,7 +1,7 @@
 /** Users and roles in snapshots of the store, and in files of etcd. */
 import { expect, test } from 'vitest'
-import { importStore } from '../../../src/backup/import.js'
-import { machineSnapshot } from '../../../src/backup/machine-snapshot.js'
+import { importStore } from '../../../src/machine/backup/import.js'
+import { machineSnapshot } from '../../../src/machine/backup/machine-snapshot.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { KV_LIMITS } from '../../../src/machine/kv/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'

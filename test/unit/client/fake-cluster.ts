@@ -4,11 +4,11 @@
  */
 import type { Request } from '../../../src/consensus/contract.js'
 import { NO_FEATURES } from '../../../src/consensus/features.js'
-import type { ReadDone, SubmitDone, SubmitOutcome } from '../../../src/driver/outcomes.js'
 import type { TargetFaults } from '../../../src/gen/quorate/v1/faults.js'
 import type { StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
+import type { ReadDone, SubmitDone, SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 import { CLIENT_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
 import type { Server } from '../../../src/rpc/types.js'

@@ -3,18 +3,18 @@
  * own machine. A test chooses which replicas are faulty, and how.
  */
 
-import { Keyring } from '../../../src/authentication/keyring.js'
-import type { Voice } from '../../../src/authentication/sealed.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
+import type { Voice } from '../../../src/consensus/authentication/sealed.js'
+import type { Signer } from '../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { NO_FEATURES } from '../../../src/consensus/features.js'
 import { encodeKeyChange, type KeyChange } from '../../../src/consensus/key-change.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
-import type { Signer } from '../../../src/crypto/ports.js'
-import type { ReadDone, SubmitDone } from '../../../src/driver/outcomes.js'
 import type { StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
 import { encodeOk } from '../../../src/machine/answers.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
+import type { ReadDone, SubmitDone } from '../../../src/replica/driver/outcomes.js'
 import { CLIENT_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
 import type { Server } from '../../../src/rpc/types.js'

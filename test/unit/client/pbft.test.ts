@@ -1,9 +1,9 @@
 /** The PBFT client with real servers and signatures, and every kind of wrong reply. */
 import { afterEach, describe, expect, it } from 'vitest'
-import { signRequests } from '../../../src/authentication/sealed.js'
 import { Client } from '../../../src/client/client.js'
 import { dialEndpoint } from '../../../src/client/dial.js'
 import type { ClientOptions } from '../../../src/client/options.js'
+import { signRequests } from '../../../src/consensus/authentication/sealed.js'
 import { type KeyChange, keyChangeBytes } from '../../../src/consensus/key-change.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import type { SubmitCommandsRequest } from '../../../src/gen/quorate/v1/quorate.js'

@@ -1,10 +1,14 @@
 /** Signed replies of a replica that the clients of one program check one after the other. */
 import { expect, it } from 'vitest'
-import { Keyring } from '../../../src/authentication/keyring.js'
-import { MAC_BYTES } from '../../../src/authentication/macs.js'
-import { BARE_SIGNATURES, OwnMacs, RequestMacs } from '../../../src/authentication/request-macs.js'
-import { macReplies, type Voice } from '../../../src/authentication/sealed.js'
 import { SignedReplyBatch } from '../../../src/client/pbft/signed-reply-batch.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
+import { MAC_BYTES } from '../../../src/consensus/authentication/macs.js'
+import {
+  BARE_SIGNATURES,
+  OwnMacs,
+  RequestMacs,
+} from '../../../src/consensus/authentication/request-macs.js'
+import { macReplies, type Voice } from '../../../src/consensus/authentication/sealed.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { CLUSTER, signerOf } from '../../support/keys.js'
 

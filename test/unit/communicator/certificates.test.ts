@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
-import type { CommunicatorEvent } from '../../../src/communicator/types.js'
 import type { Holder } from '../../../src/crypto/certificate-names.js'
 import {
   type Authority,
@@ -13,6 +12,7 @@ import {
   makeAuthority,
 } from '../../../src/crypto/certificates.js'
 import { type NodeTls, openTls } from '../../../src/node/tls.js'
+import type { CommunicatorEvent } from '../../../src/rpc/communicator/types.js'
 import { freePorts } from '../../support/ports.js'
 import { others, type Seen, TestNode } from './support.js'
 

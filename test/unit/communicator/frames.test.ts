@@ -1,7 +1,7 @@
 /** Peers share an encoded frame only if its messages are the same. */
 import { expect, it } from 'vitest'
 import { crc32c } from '../../../src/base/crc32c.js'
-import { Frames } from '../../../src/communicator/frames.js'
+import { Frames } from '../../../src/rpc/communicator/frames.js'
 import { exchangeRequestCodec } from '../../../src/rpc/frame-codec.js'
 
 const bytes = (...values: number[]) => Uint8Array.from(values)

@@ -1,8 +1,13 @@
 import { expect, it } from 'vitest'
-import { judgeReply, makeHello, makeReply, refusalOf } from '../../../src/communicator/handshake.js'
-import type { Identity } from '../../../src/communicator/types.js'
 import { NO_FEATURES, READABLE } from '../../../src/consensus/features.js'
 import { RefusalCode } from '../../../src/gen/quorate/peer/v1/peer.js'
+import {
+  judgeReply,
+  makeHello,
+  makeReply,
+  refusalOf,
+} from '../../../src/rpc/communicator/handshake.js'
+import type { Identity } from '../../../src/rpc/communicator/types.js'
 
 const EMPTY = new Uint8Array(0)
 const BOOTSTRAP = Buffer.from('who formed')

@@ -1,9 +1,9 @@
 /** Parts of snapshots between two communicators, with partitions and limits. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { makeHello } from '../../../src/communicator/handshake.js'
-import type { PartsHost } from '../../../src/communicator/types.js'
 import type { StateRequest, StateResponse } from '../../../src/gen/quorate/peer/v1/peer.js'
 import { connect } from '../../../src/rpc/channel.js'
+import { makeHello } from '../../../src/rpc/communicator/handshake.js'
+import type { PartsHost } from '../../../src/rpc/communicator/types.js'
 import { peer } from '../../../src/rpc/services.js'
 import type { Channel } from '../../../src/rpc/types.js'
 import { freePorts } from '../../support/ports.js'

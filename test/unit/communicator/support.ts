@@ -1,8 +1,9 @@
 /** Communicators of a few nodes in one process, on real sockets. */
-import { Communicator } from '../../../src/communicator/communicator.js'
-import type { CommunicatorEvent, CommunicatorOptions } from '../../../src/communicator/types.js'
+
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
 import type { SnapshotSink, SnapshotSource } from '../../../src/replica/snapshots.js'
+import { Communicator } from '../../../src/rpc/communicator/communicator.js'
+import type { CommunicatorEvent, CommunicatorOptions } from '../../../src/rpc/communicator/types.js'
 import { PEER_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
 import type { ServerTls } from '../../../src/rpc/tls/acceptor.js'

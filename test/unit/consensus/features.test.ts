@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { VERSION } from '../../../src/base/version.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import {
   decodeFeatures,
@@ -11,7 +12,6 @@ import {
 } from '../../../src/consensus/features.js'
 import { decodeBatch, encodeBatch } from '../../../src/consensus/pbft/encoding.js'
 import { decodeEntry, encodeEntry } from '../../../src/consensus/raft/codec-parts.js'
-import { VERSION } from '../../../src/version.js'
 
 const put: Request = { session: 3, seq: 1, ackedThrough: 0, command: Uint8Array.of(1, 2) }
 const opening: Request = { session: 0, seq: 7, ackedThrough: 0, command: new Uint8Array(0) }

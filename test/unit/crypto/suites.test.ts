@@ -4,11 +4,11 @@ import { sha512 } from '@noble/hashes/sha2.js'
 import { describe, expect, it } from 'vitest'
 import { concat, fromHex, toHex } from '../../../src/base/bytes.js'
 import { nextInt, nextUint32, seededRandom } from '../../../src/base/random.js'
+import { KeyError, type Suite } from '../../../src/consensus/authentication/suite.js'
 import { browserSuite } from '../../../src/crypto/browser.js'
 import { libsodium, openSsl } from '../../../src/crypto/ed25519.js'
-import { fakeSuite } from '../../../src/crypto/fake.js'
 import { nodeSuite, suiteBy } from '../../../src/crypto/node.js'
-import { KeyError, type Suite } from '../../../src/crypto/ports.js'
+import { fakeSuite } from '../../../src/sim/fake-suite.js'
 import { RFC_8032 } from './vectors.js'
 
 const h = (hex: string): Uint8Array => fromHex(hex)!

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { DEFAULT_LIMITS } from '../../../src/driver/limits.js'
-import type { SubmitOutcome } from '../../../src/driver/outcomes.js'
+import { DEFAULT_LIMITS } from '../../../src/replica/driver/limits.js'
+import type { SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 import { bytes, harness, request, SNAPSHOT, send, text } from './scripted.js'
 
 describe('the gate', () => {

@@ -1,6 +1,6 @@
 /** How a follower handles requests that it may forward. */
 import { describe, expect, it } from 'vitest'
-import type { ReadOutcome, SubmitOutcome } from '../../../src/driver/outcomes.js'
+import type { ReadOutcome, SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 import { bytes, type Harness, harness, request } from './scripted.js'
 
 const ELECTION_MS = 100

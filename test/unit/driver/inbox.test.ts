@@ -1,7 +1,7 @@
 /** The queue of received messages has a limit, and one peer cannot use all of it. */
 import { describe, expect, it } from 'vitest'
-import { Inbox } from '../../../src/driver/inbox.js'
-import { DEFAULT_LIMITS } from '../../../src/driver/limits.js'
+import { Inbox } from '../../../src/replica/driver/inbox.js'
+import { DEFAULT_LIMITS } from '../../../src/replica/driver/limits.js'
 
 const message = (from: string, length = 1) => ({ from, bytes: new Uint8Array(length) })
 

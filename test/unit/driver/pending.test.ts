@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
-import { DEFAULT_LIMITS } from '../../../src/driver/limits.js'
-import type { SubmitOutcome } from '../../../src/driver/outcomes.js'
-import { Pending } from '../../../src/driver/pending.js'
+import { DEFAULT_LIMITS } from '../../../src/replica/driver/limits.js'
+import type { SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
+import { Pending } from '../../../src/replica/driver/pending.js'
 
 it('limits the callers that wait for one request', () => {
   const pending = new Pending({

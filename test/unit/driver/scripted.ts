@@ -12,9 +12,9 @@ import type {
   SnapshotDelivery,
   SnapshotMeta,
 } from '../../../src/consensus/contract.js'
-import { Driver } from '../../../src/driver/driver.js'
-import type { Limits } from '../../../src/driver/limits.js'
-import { closedGate, type Serving } from '../../../src/driver/serving.js'
+import { Driver } from '../../../src/replica/driver/driver.js'
+import type { Limits } from '../../../src/replica/driver/limits.js'
+import { closedGate, type Serving } from '../../../src/replica/driver/serving.js'
 
 export interface TestMessage {
   readonly type: 'Test'

@@ -9,7 +9,7 @@ import {
   type ServingInput,
   stepServing,
   whyClosed,
-} from '../../../src/driver/serving.js'
+} from '../../../src/replica/driver/serving.js'
 import { harness } from './scripted.js'
 
 const ELECTION_MS = 100

@@ -8,7 +8,7 @@ import {
   NO_FAULTS,
   problemOf,
   type TargetFaults,
-} from '../../../src/fault-injection/link.js'
+} from '../../../src/consensus/fault-injection/link.js'
 
 const SANE: TargetFaults = {
   nodeId: 'n2',

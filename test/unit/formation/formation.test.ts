@@ -8,7 +8,7 @@ import {
   newFormation,
   onGone,
   onHello,
-} from '../../../src/formation/formation.js'
+} from '../../../src/consensus/formation/formation.js'
 
 const IDS = ['n1', 'n2', 'n3']
 

@@ -2,25 +2,29 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { EMPTY } from '../../../src/base/bytes.js'
 import {
   type HandshakeSeals,
   handshakeSeals,
   NO_SEALS,
-} from '../../../src/authentication/handshake-seals.js'
-import { Keyring } from '../../../src/authentication/keyring.js'
-import { EMPTY } from '../../../src/base/bytes.js'
+} from '../../../src/consensus/authentication/handshake-seals.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import type { Member } from '../../../src/consensus/contract.js'
-import { nodeSuite } from '../../../src/crypto/node.js'
 import {
   decodeAnnouncement,
   encodeAnnouncement,
   type OwnStatement,
   ownStatementBytes,
-} from '../../../src/formation/announcement.js'
-import type { FormationState } from '../../../src/formation/formation.js'
-import { Forming } from '../../../src/formation/forming.js'
-import { type SealedStart, type Start, startBytes } from '../../../src/formation/member-starts.js'
-import { StartsFile } from '../../../src/formation/starts-file.js'
+} from '../../../src/consensus/formation/announcement.js'
+import type { FormationState } from '../../../src/consensus/formation/formation.js'
+import {
+  type SealedStart,
+  type Start,
+  startBytes,
+} from '../../../src/consensus/formation/member-starts.js'
+import { nodeSuite } from '../../../src/crypto/node.js'
+import { Forming } from '../../../src/node/members/forming.js'
+import { StartsFile } from '../../../src/node/members/starts-file.js'
 import type { NodeError } from '../../../src/replica/errors.js'
 
 const IDS = ['n1', 'n2', 'n3', 'n4']

@@ -5,7 +5,10 @@ import { present } from '../../../src/base/assert.js'
 import { EMPTY } from '../../../src/base/bytes.js'
 import { chance, nextInt, pick, seededRandom } from '../../../src/base/random.js'
 import type { Member } from '../../../src/consensus/contract.js'
-import { decodeAnnouncement, encodeAnnouncement } from '../../../src/formation/announcement.js'
+import {
+  decodeAnnouncement,
+  encodeAnnouncement,
+} from '../../../src/consensus/formation/announcement.js'
 import {
   decide,
   type Formation,
@@ -16,8 +19,13 @@ import {
   onGone,
   onHello,
   onTick,
-} from '../../../src/formation/formation.js'
-import { areRivals, decodeVote, FIRST_VOTE, type Vote } from '../../../src/formation/majority.js'
+} from '../../../src/consensus/formation/formation.js'
+import {
+  areRivals,
+  decodeVote,
+  FIRST_VOTE,
+  type Vote,
+} from '../../../src/consensus/formation/majority.js'
 
 interface Machine {
   self: Member

@@ -3,9 +3,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { EMPTY } from '../../../src/base/bytes.js'
-import { decodeAnnouncement, encodeAnnouncement } from '../../../src/formation/announcement.js'
-import { judgeStart, type SealedStart, StartsMet } from '../../../src/formation/member-starts.js'
-import { StartsFile } from '../../../src/formation/starts-file.js'
+import {
+  decodeAnnouncement,
+  encodeAnnouncement,
+} from '../../../src/consensus/formation/announcement.js'
+import {
+  judgeStart,
+  type SealedStart,
+  StartsMet,
+} from '../../../src/consensus/formation/member-starts.js'
+import { StartsFile } from '../../../src/node/members/starts-file.js'
 
 const start = (number: number, incarnation: number, uid = 'u1'): SealedStart => ({
   id: 'n1',

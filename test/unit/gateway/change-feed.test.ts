@@ -1,12 +1,12 @@
 /** Watches over a remote store, compared with the same watches over the store itself. */
 import { describe, expect, it } from 'vitest'
 import { nextInt, pick, type RandomState, seededRandom } from '../../../src/base/random.js'
-import { ChangeFeed } from '../../../src/gateway/change-feed.js'
 import type { Version } from '../../../src/machine/kv/history.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { eventOf } from '../../../src/machine/watch/events.js'
 import { WatchHub } from '../../../src/machine/watch/hub.js'
 import type { Watcher, WatchSink } from '../../../src/machine/watch/watcher.js'
+import { ChangeFeed } from '../../../src/node/gateway/change-feed.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
 import { command, del, op, put, txn } from '../machine/helpers.js'
 

@@ -4,13 +4,13 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { utf8Decode } from '../../../src/base/utf8.js'
 import { compare, EtcdClient, op } from '../../../src/client/index.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
-import type { GatewayConfig } from '../../../src/gateway/config.js'
-import { Gateway } from '../../../src/gateway/gateway.js'
 import {
   AlarmRequest,
   AlarmRequest_AlarmAction,
   AlarmType,
 } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
+import type { GatewayConfig } from '../../../src/node/gateway/config.js'
+import { Gateway } from '../../../src/node/gateway/gateway.js'
 import { connect } from '../../../src/rpc/channel.js'
 import { etcdKv, etcdMaintenance } from '../../../src/rpc/etcd-services.js'
 import { quorate } from '../../../src/rpc/services.js'

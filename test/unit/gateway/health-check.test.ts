@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { HealthCheck } from '../../../src/gateway/health-check.js'
+import { HealthCheck } from '../../../src/node/gateway/health-check.js'
 
 /** A health check with a simulated clock and simulated answers. */
 function world(request: () => Promise<void>) {

@@ -1,10 +1,10 @@
 /** Three recorded Raft cores on a perfect network, in time that a test advances. */
 import type { Input, Request } from '../../../src/consensus/contract.js'
 import { DEFAULT_OPTIONS, type Message, raft } from '../../../src/consensus/raft/index.js'
-import type { Reason } from '../../../src/incident/format.js'
-import type { IncidentFile } from '../../../src/incident/incident.js'
-import { recordableRaft } from '../../../src/incident/raft.js'
-import { Recorder } from '../../../src/incident/recorder.js'
+import type { Reason } from '../../../src/replica/incident/format.js'
+import type { IncidentFile } from '../../../src/replica/incident/incident.js'
+import { recordableRaft } from '../../../src/replica/incident/raft.js'
+import { Recorder } from '../../../src/replica/incident/recorder.js'
 import { fileOf } from './support.js'
 
 const IDS = ['n1', 'n2', 'n3']

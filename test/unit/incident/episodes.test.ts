@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type IncidentFile, openIncident } from '../../../src/incident/incident.js'
+import { type IncidentFile, openIncident } from '../../../src/replica/incident/incident.js'
 import { RecordedCluster } from './cluster.js'
 
 const textsOf = (files: readonly IncidentFile[]) =>

@@ -6,12 +6,21 @@ import { Reader } from '../../../src/base/varint.js'
 import type { Input, Request } from '../../../src/consensus/contract.js'
 import { DEFAULT_OPTIONS, type Message, pbft } from '../../../src/consensus/pbft/index.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
-import { Decoder } from '../../../src/incident/decoder.js'
-import { Encoder } from '../../../src/incident/encoder.js'
-import { decodeFrames, FRAME, type Frame, type Header } from '../../../src/incident/format.js'
-import { openIncident, replayWords, UnreadableError } from '../../../src/incident/incident.js'
-import { recordablePbft } from '../../../src/incident/pbft.js'
-import { Recorder } from '../../../src/incident/recorder.js'
+import { Decoder } from '../../../src/replica/incident/decoder.js'
+import { Encoder } from '../../../src/replica/incident/encoder.js'
+import {
+  decodeFrames,
+  FRAME,
+  type Frame,
+  type Header,
+} from '../../../src/replica/incident/format.js'
+import {
+  openIncident,
+  replayWords,
+  UnreadableError,
+} from '../../../src/replica/incident/incident.js'
+import { recordablePbft } from '../../../src/replica/incident/pbft.js'
+import { Recorder } from '../../../src/replica/incident/recorder.js'
 import { IncidentPlayer } from '../../../src/sim/play/incident/player.js'
 import { RecordedCluster } from './cluster.js'
 import { fileOf } from './support.js'

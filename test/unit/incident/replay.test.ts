@@ -1,8 +1,8 @@
 /** Cores of the simulator are recorded through its faults and changes of members, and replayed. */
 import { describe, expect, it } from 'vitest'
-import { type Incident, openIncident } from '../../../src/incident/incident.js'
-import { recordablePbft } from '../../../src/incident/pbft.js'
-import { recordableRaft } from '../../../src/incident/raft.js'
+import { type Incident, openIncident } from '../../../src/replica/incident/incident.js'
+import { recordablePbft } from '../../../src/replica/incident/pbft.js'
+import { recordableRaft } from '../../../src/replica/incident/raft.js'
 import { pbftSim, raftSim, runSeed, withMemberChanges } from '../../../src/sim/index.js'
 import { IncidentPlayer } from '../../../src/sim/play/incident/player.js'
 import { NO_DEMANDS } from '../../../src/sim/run/options.js'

@@ -1,6 +1,7 @@
 /** The hand-written codecs give the same result as the generated code. */
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { finish } from '../../../src/base/steps.js'
 import {
   DeleteRangeResponse,
   PutRequest,
@@ -19,7 +20,6 @@ import {
   type Reply,
   sized,
 } from '../../../src/machine/kv/replies.js'
-import { finish } from '../../../src/machine/steps.js'
 import { b, t } from './helpers.js'
 
 const natural = fc.oneof(fc.nat(300), fc.maxSafeNat())

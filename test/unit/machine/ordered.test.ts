@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { finish } from '../../../src/base/steps.js'
 import type { History } from '../../../src/machine/kv/history.js'
 import { spanOf } from '../../../src/machine/kv/history.js'
 import { Foremost } from '../../../src/machine/kv/sorting.js'
 import { Store } from '../../../src/machine/kv/store.js'
-import { finish } from '../../../src/machine/steps.js'
 
 const VALUE = spanOf(new Uint8Array(1))
 

@@ -1,10 +1,10 @@
 /** Calls that concern many keys are done in steps, between which a node does other things. */
 import { expect, test } from 'vitest'
+import type { Steps } from '../../../src/base/steps.js'
 import { CommandTag } from '../../../src/machine/kv/commands.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { KV_LIMITS } from '../../../src/machine/kv/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
-import type { Steps } from '../../../src/machine/steps.js'
 import { command, compare, del, op, outcome, put, range, speak, txn } from './helpers.js'
 
 const KEYS = 200

@@ -1,10 +1,10 @@
 /** Watches over a revision with very many changes, which is sent in parts. */
 import { expect, test } from 'vitest'
-import { encodeWatchResponse, WatchStream } from '../../../src/etcd/watch-stream.js'
 import { WatchCreateRequest, WatchResponse } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import type { Event } from '../../../src/gen/etcd/api/mvccpb/kv.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { WATCH_LIMITS, WatchHub } from '../../../src/machine/watch/hub.js'
+import { encodeWatchResponse, WatchStream } from '../../../src/replica/etcd/watch-stream.js'
 import { b, speak, t } from './helpers.js'
 
 const KEYS = 200

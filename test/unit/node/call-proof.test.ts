@@ -2,8 +2,8 @@ import { X509Certificate } from 'node:crypto'
 import { beforeAll, describe, expect, it } from 'vitest'
 import type { Holder } from '../../../src/crypto/certificate-names.js'
 import { certify, generateTlsKey, makeAuthority } from '../../../src/crypto/certificates.js'
-import { type PeerPort, standingOf } from '../../../src/node/call-proof.js'
 import type { PeerTlsConfig } from '../../../src/node/config.js'
+import { type PeerPort, standingOf } from '../../../src/node/members/call-proof.js'
 import { Authority } from '../../support/certificates.js'
 
 const SECRET = new Uint8Array(32)

@@ -6,8 +6,8 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { clusterIdOf } from '../../../src/crypto/cluster-id.js'
 import { createNode } from '../../../src/index.js'
 import { DataDir } from '../../../src/node/data-dir.js'
-import { realDisk } from '../../../src/node/disk.js'
-import { DiskSpace } from '../../../src/node/disk-space.js'
+import { realDisk } from '../../../src/node/host/disk.js'
+import { DiskSpace } from '../../../src/node/host/disk-space.js'
 import { GO_ON_WITHOUT } from '../../../src/wal/refusal.js'
 
 const OWNER = { clusterId: 'c1', nodeId: 'n1', protocol: 'raft' } as const

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { connectionsFor, descriptorsMax, rejections } from '../../../src/node/descriptors.js'
+import { connectionsFor, descriptorsMax, rejections } from '../../../src/node/host/descriptors.js'
 
 test.each([
   // The usual limits of a login and of a service.

@@ -13,7 +13,7 @@ import {
   readMembers,
   withRemembered,
   writeMembers,
-} from '../../../src/node/members.js'
+} from '../../../src/node/members/known.js'
 
 const PLACE = { isLearner: false, hasJoined: true }
 const REMEMBERED: Remembered = {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { defaultQuota, MemoryWatch, memoryMax } from '../../../src/node/memory.js'
+import { defaultQuota, MemoryWatch, memoryMax } from '../../../src/node/host/memory.js'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB

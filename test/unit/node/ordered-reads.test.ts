@@ -3,7 +3,7 @@ import type { Request } from '../../../src/consensus/contract.js'
 import { encodeAnswer, encodeOk } from '../../../src/machine/answers.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { etcdApi } from '../../../src/node/etcd.js'
-import { realHost } from '../../../src/node/host.js'
+import { realHost } from '../../../src/node/host/host.js'
 import { command, range } from '../machine/helpers.js'
 
 it('an ordered read leaves nothing in its session', async () => {

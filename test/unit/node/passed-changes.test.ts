@@ -3,12 +3,12 @@ import { describe, expect, it } from 'vitest'
 import type { MemberRemoveRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { AUTH_ERRORS } from '../../../src/machine/auth/errors.js'
 import type { PeerAuth } from '../../../src/node/config.js'
-import type { NodeReplica } from '../../../src/node/node-replica.js'
 import {
   type PassedChanges,
   passedChangesRoute,
   passOnTo,
-} from '../../../src/node/passed-changes.js'
+} from '../../../src/node/members/passed-changes.js'
+import type { NodeReplica } from '../../../src/node/node-replica.js'
 import { etcdCluster } from '../../../src/rpc/etcd-services.js'
 import { PEER_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'

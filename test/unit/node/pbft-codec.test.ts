@@ -1,9 +1,9 @@
 /** The votes that a replica's host sends as proof, and those that another accepts. */
 import { expect, it } from 'vitest'
-import { Evidence } from '../../../src/authentication/evidence.js'
-import { Keyring } from '../../../src/authentication/keyring.js'
-import { ReplicaKeys } from '../../../src/authentication/replica-keys.js'
 import { SILENT } from '../../../src/base/log.js'
+import { Evidence } from '../../../src/consensus/authentication/evidence.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
+import { ReplicaKeys } from '../../../src/consensus/authentication/replica-keys.js'
 import { signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Commit, CommittedBatch } from '../../../src/consensus/pbft/messages.js'
 import { nodeSuite } from '../../../src/crypto/node.js'

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { Configuration } from '../../../src/consensus/contract.js'
 import { READABLE } from '../../../src/consensus/features.js'
 import type { ChangeOutcome, MemberChange } from '../../../src/consensus/member-change.js'
-import { replaceMember } from '../../../src/node/change-members.js'
+import { replaceMember } from '../../../src/node/members/changes.js'
 import type { NodeReplica } from '../../../src/node/node-replica.js'
 
 const configuration: Configuration = {

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
 import { encodeFeatures } from '../../../src/consensus/features.js'
-import type { SubmitDone, SubmitOutcome } from '../../../src/driver/outcomes.js'
 import { encodeAnswer } from '../../../src/machine/answers.js'
 import { Senders } from '../../../src/node/senders.js'
+import type { SubmitDone, SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 
 const opening: Request = { session: 0, seq: 7, ackedThrough: 0, command: new Uint8Array(0) }
 const command: Request = { session: 4, seq: 1, ackedThrough: 0, command: Uint8Array.of(1) }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { findCorrupt } from '../../../src/node/state-checks.js'
+import { findCorrupt } from '../../../src/node/members/state-checks.js'
 
 type Known = Record<string, Record<number, string>>
 

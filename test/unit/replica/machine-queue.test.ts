@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { Counter } from '../../../examples/counter/counter.js'
+import type { Steps } from '../../../src/base/steps.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
-import type { Steps } from '../../../src/machine/steps.js'
 import { MachineQueue } from '../../../src/replica/machine-queue.js'
 import { simulatedSurroundings } from '../../support/surroundings.js'
 

@@ -2,10 +2,10 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { importStore } from '../../../src/backup/import.js'
+import { importStore } from '../../../src/machine/backup/import.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
-import { openBackup } from '../../../src/restore/backup-file.js'
-import { writeRestored } from '../../../src/restore/data-dir.js'
+import { openBackup } from '../../../src/node/restore/backup-file.js'
+import { writeRestored } from '../../../src/node/restore/data-dir.js'
 import { backupOf, readerOf } from '../backup/helpers.js'
 import { speak } from '../machine/helpers.js'
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_OPTIONS as PBFT_OPTIONS } from '../../../src/consensus/pbft/index.js'
 import { configurationOf } from '../../../src/consensus/pbft/recovery.js'
+import { protocols } from '../../../src/consensus/protocols.js'
 import { DEFAULT_OPTIONS as RAFT_OPTIONS } from '../../../src/consensus/raft/index.js'
-import { fakeKeys } from '../../../src/crypto/fake.js'
-import { protocols } from '../../../src/protocols.js'
-import { firstBatch } from '../../../src/restore/first-batch.js'
+import { firstBatch } from '../../../src/node/restore/first-batch.js'
+import { fakeKeys } from '../../../src/sim/fake-suite.js'
 
 const members = ['n1', 'n2', 'n3', 'n4'].map((id) => ({ id, uid: `uid of ${id}` }))
 const self = { id: 'n1', seed: 1, incarnation: 1 }

@@ -1,17 +1,17 @@
 /** Which clients get the signed replies of a replica, and with how many signatures. */
 import { describe, expect, it } from 'vitest'
-import { Keyring } from '../../../src/authentication/keyring.js'
+import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import {
   BARE_SIGNATURES,
   MACED_MAX,
   RequestMacs,
-} from '../../../src/authentication/request-macs.js'
+} from '../../../src/consensus/authentication/request-macs.js'
 import {
   areMaced,
   signListen,
   signRequests,
   type Voice,
-} from '../../../src/authentication/sealed.js'
+} from '../../../src/consensus/authentication/sealed.js'
 import type { Request } from '../../../src/consensus/contract.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { SignedReplies, type SignedRepliesSetup } from '../../../src/server/signed-replies.js'

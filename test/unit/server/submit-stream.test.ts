@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import type { SubmitOutcome } from '../../../src/driver/outcomes.js'
 import type {
   Command,
   SubmitCommandsRequest,
   SubmitCommandsResponse,
 } from '../../../src/gen/quorate/v1/quorate.js'
+import type { SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 import { Code, type RpcError } from '../../../src/rpc/status.js'
 import type { ServerStream } from '../../../src/rpc/types.js'
 import type { ServedReplica } from '../../../src/server/replica.js'

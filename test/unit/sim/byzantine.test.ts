@@ -1,5 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { BEHAVIOURS, type BehaviourName } from '../../../src/fault-injection/byzantine/index.js'
+import {
+  BEHAVIOURS,
+  type BehaviourName,
+} from '../../../src/consensus/fault-injection/byzantine/index.js'
 import { pbftSim, runSeed, type SeedReport, type SwarmOptions } from '../../../src/sim/index.js'
 import { run } from '../cli/run.js'
 

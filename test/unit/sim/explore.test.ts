@@ -5,10 +5,11 @@
 import { describe, expect, it } from 'vitest'
 import { pick, seededRandom } from '../../../src/base/random.js'
 import { Raft, raft, type State } from '../../../src/consensus/raft/index.js'
-import type { RaftWorld } from '../../../src/sim/explore/index.js'
-import { type ExploreOptions, exploreRaft, RAFT_WORLDS } from '../../../src/sim/explore/index.js'
+import { type ExploreOptions, exploreRaft } from '../../../src/sim/explore/explore.js'
 import type { RaftAdapter } from '../../../src/sim/explore/raft.js'
 import { raftAdapter } from '../../../src/sim/explore/raft.js'
+import type { RaftWorld } from '../../../src/sim/explore/raft-worlds.js'
+import { RAFT_WORLDS } from '../../../src/sim/explore/raft-worlds.js'
 import { Search } from '../../../src/sim/explore/search.js'
 import { Worlds } from '../../../src/sim/explore/worlds.js'
 

@@ -6,12 +6,12 @@ import { describe, expect, it } from 'vitest'
 import {
   numbersOf,
   parseScenario,
-  play,
   printScenario,
   type Scenario,
   scenarioOf,
   scenariosOf,
-} from '../../../src/sim/twins/index.js'
+} from '../../../src/sim/twins/scenario.js'
+import { play } from '../../../src/sim/twins/world.js'
 
 const PURE = { pairs: 1, mutated: false }
 

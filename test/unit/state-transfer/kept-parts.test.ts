@@ -1,8 +1,8 @@
 /** How long received parts are kept, and unreadable snapshots are remembered. */
 import { expect, it } from 'vitest'
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
-import { FETCHER_LIMITS, Fetcher } from '../../../src/state-transfer/fetcher.js'
-import { PartServer } from '../../../src/state-transfer/part-server.js'
+import { FETCHER_LIMITS, Fetcher } from '../../../src/replica/state-transfer/fetcher.js'
+import { PartServer } from '../../../src/replica/state-transfer/part-server.js'
 import { HASHING, randomBytes, treeOf } from './support.js'
 
 const content = randomBytes(1, 5_000)

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
-import { Fetcher, type TargetFile } from '../../../src/state-transfer/fetcher.js'
+import { Fetcher, type TargetFile } from '../../../src/replica/state-transfer/fetcher.js'
 import { HASHING, partOf, randomBytes, treeOf } from './support.js'
 
 /**

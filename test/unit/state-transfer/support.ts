@@ -1,14 +1,14 @@
 /** Small trees, so that a few KB of content have several levels, and a peer whose answers the test controls. */
 import { nextInt, seededRandom } from '../../../src/base/random.js'
 import { Sha256 } from '../../../src/base/sha256.js'
-import type { Cutting } from '../../../src/state-transfer/cutter.js'
+import type { Cutting } from '../../../src/replica/state-transfer/cutter.js'
 import {
   chunkPart,
   type Hashing,
   type PartName,
   type Tree,
   TreeHasher,
-} from '../../../src/state-transfer/tree.js'
+} from '../../../src/replica/state-transfer/tree.js'
 
 export const SMALL: Cutting = { chunkBytesMin: 40, chunkBytesMax: 200, bits: 6, fanOut: 4 }
 export const HASHING: Hashing = { newHasher: () => new Sha256(), cutting: SMALL }

@@ -2,9 +2,14 @@ import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { concat, toHex } from '../../../src/base/bytes.js'
 import { nextInt, seededRandom } from '../../../src/base/random.js'
-import { CUTTING, Cutter } from '../../../src/state-transfer/cutter.js'
-import { Plan } from '../../../src/state-transfer/plan.js'
-import { encodeNode, nameOf, type PartRef, TreeHasher } from '../../../src/state-transfer/tree.js'
+import { CUTTING, Cutter } from '../../../src/replica/state-transfer/cutter.js'
+import { Plan } from '../../../src/replica/state-transfer/plan.js'
+import {
+  encodeNode,
+  nameOf,
+  type PartRef,
+  TreeHasher,
+} from '../../../src/replica/state-transfer/tree.js'
 import { HASHING, partOf, randomBytes, SMALL, treeOf } from './support.js'
 
 const NEVER_MORE = 1_000

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
-import { logFileSystem, nodeFileSystem } from '../../../src/node/file-system.js'
+import { logFileSystem, nodeFileSystem } from '../../../src/node/host/file-system.js'
 import {
   type Done,
   type File,

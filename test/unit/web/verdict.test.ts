@@ -4,7 +4,7 @@ import type {
   ClusterAnswer,
   NodeReport,
   NodeStatus,
-} from '../../../src/server/dashboard/answers.js'
+} from '../../../src/replica/dashboard-answers.js'
 import { judge } from '../../../web/dashboard/verdict.js'
 
 interface Given {

@@ -1,5 +1,5 @@
 /** What happened, in words: cause, leader and duration of each episode, and what is missing. */
-import { timeOfDay } from '../../../src/incident/words.js'
+import { timeOfDay } from '../../../src/replica/incident/words.js'
 import type { EpisodeSummary, Summary } from '../../../src/sim/play/incident/summary.js'
 import { Panel } from '../../shared/components.js'
 

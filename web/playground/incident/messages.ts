@@ -1,5 +1,5 @@
 /** What the page of an incident and the worker that replays it say to each other. */
-import type { IncidentFile } from '../../../src/incident/incident.js'
+import type { IncidentFile } from '../../../src/replica/incident/incident.js'
 import type { Moment } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'
 

@@ -1,5 +1,5 @@
 /** Replays the recordings, so that the page never waits for it. */
-import { openIncident } from '../../../src/incident/incident.js'
+import { openIncident } from '../../../src/replica/incident/incident.js'
 import { IncidentPlayer } from '../../../src/sim/play/incident/player.js'
 import type { Order, Report } from './messages.js'
 

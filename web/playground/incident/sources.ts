@@ -1,5 +1,5 @@
 /** Where the page gets its recordings from. */
-import type { IncidentFile } from '../../../src/incident/incident.js'
+import type { IncidentFile } from '../../../src/replica/incident/incident.js'
 import { HANDOVER, type Handover } from '../../shared/handover.js'
 
 /** `source` is in the address. Resolves with no files if the user has to choose them. */

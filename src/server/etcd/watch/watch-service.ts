@@ -1,11 +1,12 @@
-/** etcdserverpb.Watch: streams of watches (etcd/watch-stream.ts) over gRPC. */
+/** etcdserverpb.Watch: streams of watches (replica/etcd/watch-stream.ts) over gRPC. */
+
+import type { WatchRequest, WatchResponse } from '../../../gen/etcd/api/etcdserverpb/rpc.js'
 import {
   encodeWatchResponse,
   type WatchQuota,
   WatchStream,
   type WatchStreamParts,
-} from '../../../etcd/watch-stream.js'
-import type { WatchRequest, WatchResponse } from '../../../gen/etcd/api/etcdserverpb/rpc.js'
+} from '../../../replica/etcd/watch-stream.js'
 import { etcdWatch } from '../../../rpc/etcd-services.js'
 import { Code, RpcError } from '../../../rpc/status.js'
 import { type Route, type ServerStream, streaming } from '../../../rpc/types.js'

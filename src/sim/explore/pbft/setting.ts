@@ -8,7 +8,7 @@ import type { NodeId } from '../../../consensus/ids.js'
 import { hashedBytes } from '../../../consensus/pbft/encoding.js'
 import { DEFAULT_OPTIONS, type Options } from '../../../consensus/pbft/index.js'
 import type { Batch, Digest } from '../../../consensus/pbft/messages.js'
-import { fakeKeys } from '../../../crypto/fake.js'
+import { fakeKeys } from '../../fake-suite.js'
 import { NOW_MS } from '../adapter.js'
 import type { PbftWorld } from './list.js'
 

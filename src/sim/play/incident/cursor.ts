@@ -1,9 +1,9 @@
 /** A position in one recording. It goes back by replaying from an earlier state. */
 import { Reader } from '../../../base/varint.js'
 import type { Effect, Input } from '../../../consensus/contract.js'
-import { FRAME, UNITS_PER_MS } from '../../../incident/format.js'
-import { type AnyTrack, replayableOf } from '../../../incident/incident.js'
-import { Playback } from '../../../incident/playback.js'
+import { FRAME, UNITS_PER_MS } from '../../../replica/incident/format.js'
+import { type AnyTrack, replayableOf } from '../../../replica/incident/incident.js'
+import { Playback } from '../../../replica/incident/playback.js'
 import type { AnyCore, AnyMessage } from './views.js'
 
 /** So much before the position is replayed too, for the list of the last steps. */

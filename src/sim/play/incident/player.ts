@@ -1,8 +1,8 @@
 /** Shows any moment of an incident as a scene of the playground. */
-import type { History } from '../../../incident/history.js'
-import type { Incident } from '../../../incident/incident.js'
-import { includes, shifted } from '../../../incident/spans.js'
-import { counted, duration } from '../../../incident/words.js'
+import type { History } from '../../../replica/incident/history.js'
+import type { Incident } from '../../../replica/incident/incident.js'
+import { includes, shifted } from '../../../replica/incident/spans.js'
+import { counted, duration } from '../../../replica/incident/words.js'
 import {
   type CoreScene,
   ENTRIES_SHOWN_MAX,

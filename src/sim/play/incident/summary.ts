@@ -1,11 +1,11 @@
 /** What a page shows of an incident wherever its cursor is, as plain data. Times are wall clock ms. */
-import { BUILD } from '../../../incident/build.js'
-import { type Episode, termWords } from '../../../incident/episodes.js'
-import type { Observation } from '../../../incident/format.js'
-import type { History } from '../../../incident/history.js'
-import { type Incident, replayWords } from '../../../incident/incident.js'
-import { lengthOf, overlapOf, type Span } from '../../../incident/spans.js'
-import { counted, duration } from '../../../incident/words.js'
+import { BUILD } from '../../../replica/incident/build.js'
+import { type Episode, termWords } from '../../../replica/incident/episodes.js'
+import type { Observation } from '../../../replica/incident/format.js'
+import type { History } from '../../../replica/incident/history.js'
+import { type Incident, replayWords } from '../../../replica/incident/incident.js'
+import { lengthOf, overlapOf, type Span } from '../../../replica/incident/spans.js'
+import { counted, duration } from '../../../replica/incident/words.js'
 import type { Happening } from '../scene.js'
 import { noteWords } from './views.js'
 

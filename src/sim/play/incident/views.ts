@@ -1,6 +1,6 @@
 /** The playground's words for a protocol that is known only when a recording is opened. */
 import type { Core, Note } from '../../../consensus/contract.js'
-import type { Incident } from '../../../incident/incident.js'
+import type { Incident } from '../../../replica/incident/incident.js'
 import { pbftView } from '../pbft-view.js'
 import { raftView } from '../raft-view.js'
 import type { NameOf, ProtocolView } from '../view.js'

@@ -6,8 +6,8 @@ import {
   type ClientOptions,
   newClient,
   OPENING,
-} from '../../../../src/client/core/state.js'
-import { isIdle, stepClient } from '../../../../src/client/core/step.js'
+} from '../../../../src/consensus/client/state.js'
+import { isIdle, stepClient } from '../../../../src/consensus/client/step.js'
 
 const bytes = latin1Encode
 const text = latin1Decode

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
-import { newPbftClient } from '../../../../src/client/core/pbft-state.js'
-import { stepPbftClient } from '../../../../src/client/core/pbft-step.js'
-import { newClient } from '../../../../src/client/core/state.js'
-import { stepClient } from '../../../../src/client/core/step.js'
 import { SESSIONS } from '../../../../src/client/sessions.js'
+import { newPbftClient } from '../../../../src/consensus/client/pbft-state.js'
+import { stepPbftClient } from '../../../../src/consensus/client/pbft-step.js'
+import { newClient } from '../../../../src/consensus/client/state.js'
+import { stepClient } from '../../../../src/consensus/client/step.js'
 import { encodeAnswer, encodeOk } from '../../../../src/machine/answers.js'
 
 const common = { seed: 3, inflightMax: 4, queuedMax: 4, session: SESSIONS }

@@ -7,7 +7,7 @@ import {
   kept,
   leftMs,
   waitMs,
-} from '../../../../src/client/core/keep-alive.js'
+} from '../../../../src/consensus/client/keep-alive.js'
 
 it('is sent after a third of the TTL, counted from when the last answered one was sent', () => {
   const state = kept(9, 1_000)

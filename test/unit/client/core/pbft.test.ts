@@ -5,8 +5,8 @@ import {
   type PbftClientEffect,
   type PbftClientInput,
   type PbftClientOptions,
-} from '../../../../src/client/core/pbft-state.js'
-import { believedPrimary, stepPbftClient } from '../../../../src/client/core/pbft-step.js'
+} from '../../../../src/consensus/client/pbft-state.js'
+import { believedPrimary, stepPbftClient } from '../../../../src/consensus/client/pbft-step.js'
 import type { Request } from '../../../../src/consensus/contract.js'
 import { decodeAnswer, encodeAnswer, encodeOk } from '../../../../src/machine/answers.js'
 

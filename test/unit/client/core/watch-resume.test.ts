@@ -4,7 +4,7 @@ import {
   reopened,
   type WatchMessage,
   watchFrom,
-} from '../../../../src/client/core/watch-resume.js'
+} from '../../../../src/consensus/client/watch-resume.js'
 import { WatchResponse } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { Event } from '../../../../src/gen/etcd/api/mvccpb/kv.js'
 

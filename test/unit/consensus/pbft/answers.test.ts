@@ -3,10 +3,10 @@
  * them.
  */
 import { expect, it } from 'vitest'
-import { COMMUNICATOR_LIMITS } from '../../../../src/communicator/types.js'
 import { encodeMessage } from '../../../../src/consensus/pbft/codec.js'
 import type { Message } from '../../../../src/consensus/pbft/messages.js'
 import { DEFAULT_OPTIONS } from '../../../../src/consensus/pbft/options.js'
+import { COMMUNICATOR_LIMITS } from '../../../../src/rpc/communicator/types.js'
 import { PbftCluster } from '../../../support/pbft-cluster.js'
 import { certificate, newView, status, viewChange } from '../../../support/pbft-statements.js'
 

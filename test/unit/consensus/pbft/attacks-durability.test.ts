@@ -7,7 +7,7 @@ import { signedBytes } from '../../../../src/consensus/pbft/encoding.js'
 import { pbft } from '../../../../src/consensus/pbft/index.js'
 import type { Checkpoint, Message, Prepare } from '../../../../src/consensus/pbft/messages.js'
 import { statementsOf } from '../../../../src/consensus/pbft/messages.js'
-import { fakeKeys, fakeVerify } from '../../../../src/crypto/fake.js'
+import { fakeKeys, fakeVerify } from '../../../../src/sim/fake-suite.js'
 import { CLUSTER_ID, PbftCluster, signed } from '../../../support/pbft-cluster.js'
 
 const D1 = '11'.repeat(32)

@@ -1,5 +1,6 @@
 /** Limits on the content of messages that are not verified yet. */
 import { expect, it } from 'vitest'
+import { SIGNATURE_BYTES } from '../../../../src/consensus/authentication/suite.js'
 import type { Request } from '../../../../src/consensus/contract.js'
 import {
   decodeMessage,
@@ -15,7 +16,6 @@ import {
 import { DEFAULT_OPTIONS, pbft } from '../../../../src/consensus/pbft/index.js'
 import type { Batch, Commit, Message } from '../../../../src/consensus/pbft/messages.js'
 import { NODES_MAX } from '../../../../src/crypto/cluster-file.js'
-import { SIGNATURE_BYTES } from '../../../../src/crypto/ports.js'
 import { pbftSim } from '../../../../src/sim/pbft.js'
 import { drawSwarm } from '../../../../src/sim/swarm.js'
 import { PbftCluster } from '../../../support/pbft-cluster.js'

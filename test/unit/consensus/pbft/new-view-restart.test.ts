@@ -11,7 +11,7 @@ import type {
   ViewChange,
 } from '../../../../src/consensus/pbft/messages.js'
 import { digestOf } from '../../../../src/consensus/pbft/statements.js'
-import { fakeKeys } from '../../../../src/crypto/fake.js'
+import { fakeKeys } from '../../../../src/sim/fake-suite.js'
 import { CLUSTER_ID, PbftCluster, type TestReplica } from '../../../support/pbft-cluster.js'
 
 function signed<S extends Statement>(statement: Omit<S, 'epoch' | 'signature'>): S {

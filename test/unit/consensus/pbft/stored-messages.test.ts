@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { batchDigest } from '../../../../src/consensus/pbft/encoding.js'
 import type { Checkpoint, Proposed } from '../../../../src/consensus/pbft/messages.js'
-import { fakeKeys } from '../../../../src/crypto/fake.js'
+import { fakeKeys } from '../../../../src/sim/fake-suite.js'
 import { CLUSTER_ID, PbftCluster, signed } from '../../../support/pbft-cluster.js'
 
 /** No snapshot is written, so the log is not deleted. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { Version } from '../../../../src/machine/kv/history.js'
-import type { KeyEntry } from '../../../../src/server/dashboard/answers.js'
+import type { KeyEntry } from '../../../../src/replica/dashboard-answers.js'
 import { listKeys } from '../../../../src/server/dashboard/key-list.js'
 
 function storeOf(keys: readonly string[], deleted: readonly string[] = []) {

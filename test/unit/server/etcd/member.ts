@@ -1,8 +1,8 @@
 /** All of etcd's services on a real port, with one store whose time the test controls. */
 import { type Features, NO_FEATURES } from '../../../../src/consensus/features.js'
-import type { ReadOutcome } from '../../../../src/driver/outcomes.js'
 import { KvMachine } from '../../../../src/machine/kv/kv-machine.js'
 import { WatchHub } from '../../../../src/machine/watch/hub.js'
+import type { ReadOutcome } from '../../../../src/replica/driver/outcomes.js'
 import { connect } from '../../../../src/rpc/channel.js'
 import { CLIENT_PORT_LIMITS, type ServerLimits } from '../../../../src/rpc/limits.js'
 import { createServer } from '../../../../src/rpc/server.js'

@@ -1,0 +1,201 @@
+/**
+ * Verifies that clients have signed their requests: with a permitted key, or with one that such a
+ * client gave a warrant for the session (warrants.ts). A replica that orders, forwards or waits for
+ * a request verifies the signature. One that gets it in a proposal may accept a MAC instead.
+ */
+import { EMPTY, equalBytes } from '../../base/bytes.js'
+import { latin1Decode } from '../../base/latin1.js'
+import { keepNewest } from '../../base/oldest.js'
+import { principalOf, proofOf } from '../auth.js'
+import type { Request } from '../contract.js'
+import type { NodeId } from '../ids.js'
+import { MAC_BYTES } from './macs.js'
+import { isInManifest } from './manifest.js'
+import type { Realm } from './realm.js'
+import { OwnMacs } from './request-macs.js'
+import { requestDigest } from './sealed.js'
+import type { Signatures } from './signatures.js'
+import { KeyError, type NamedKey, type Signer, type Verifier } from './suite.js'
+import { readWarranted, type Warrant, warrantBytes } from './warrants.js'
+
+/**
+ * Maximum number of unlisted keys kept for reuse, of clients and of programs that sign for them.
+ */
+const ANONYMOUS_KEYS_MAX = 4_096
+/** Maximum number of remembered warrants per client. It uses one session at a time. */
+const WARRANTS_OF_CLIENT_MAX = 4
+
+export interface ClientKeysOptions extends Realm {
+  readonly replicas: readonly NamedKey[]
+  /** Whether keys that were not added may be used. */
+  readonly allowAnonymousClients: boolean
+  /** This replica, if it accepts MACs instead of signatures where possible. */
+  readonly own?: { readonly name: NodeId; readonly signer: Signer }
+}
+
+interface VerifiedWarrant extends Warrant {
+  readonly session: number
+  readonly verifier: Verifier
+}
+
+export class ClientKeys {
+  readonly #options: ClientKeysOptions
+  readonly #signatures: Signatures
+  readonly #clients = new Map<string, Verifier>()
+  readonly #anonymous = new Map<string, Verifier | null>()
+  readonly #delegates = new Map<string, Verifier | null>()
+  /** By client, newest last. */
+  readonly #warrants = new WeakMap<Verifier, VerifiedWarrant[]>()
+  readonly #macs: OwnMacs | null
+  #macsTaken = 0
+
+  constructor(options: ClientKeysOptions, signatures: Signatures) {
+    this.#options = options
+    this.#signatures = signatures
+    const { own } = options
+    this.#macs =
+      own === undefined ? null : new OwnMacs(own.name, { ...options, signer: own.signer })
+  }
+
+  /** Number of requests that were accepted by their MAC. */
+  get macsTaken(): number {
+    return this.#macsTaken
+  }
+
+  add(client: Verifier): void {
+    this.#clients.set(latin1Decode(client.publicKey), client)
+  }
+
+  /** Returns null if the key is not permitted. */
+  find(principal: Uint8Array): Verifier | null {
+    const known = this.#clients.get(latin1Decode(principal))
+    if (known !== undefined) return known
+    if (!this.#options.allowAnonymousClients || principal.length === 0) return null
+    return this.#verifierIn(this.#anonymous, principal)
+  }
+
+  /** Whether a permitted client has signed the request, itself or through a warrant. */
+  verifyRequest(request: Request): boolean {
+    const { auth } = request
+    if (auth === undefined) return false
+    const client = this.find(principalOf(auth))
+    if (client === null) return false
+    const warranted = readWarranted(proofOf(auth))
+    if (warranted !== null) {
+      const delegate = this.#delegateOf(client, request.session, warranted.warrant)
+      return delegate !== null && this.#isListed(delegate, request, warranted.place)
+    }
+    const proof = this.#readProof(auth)
+    if (proof === null) return false
+    const before = this.#signatures.verifications
+    const good = this.#isListed(client, request, proof.place)
+    // Remembered signatures do not count, since repeating one costs its sender nothing.
+    if (good && this.#signatures.verifications > before) this.#macs?.verified(client.publicKey)
+    return good
+  }
+
+  /** Verifies a request in a proposal. The primary has verified its signature, or is faulty. */
+  verifyProposed(request: Request): boolean {
+    const { auth, manifest = EMPTY } = request
+    if (this.#macs === null || auth === undefined) return this.verifyRequest(request)
+    const principal = principalOf(auth)
+    const digest = this.#digestOf(request)
+    const proof = this.#readProof(auth)
+    if (proof === null || proof.macs.length === 0 || this.find(principal) === null)
+      return this.verifyRequest(request)
+    // The manifest is stored and forwarded with the request. Its signature may be invalid, but it
+    // must belong to this request.
+    if (!isInManifest(manifest, { digest, place: proof.place })) return false
+    if (this.#macs.keyOf(principal, digest, proof.macs) === null) return this.verifyRequest(request)
+    this.#macsTaken++
+    return true
+  }
+
+  /** Whether the request names a client that is not permitted here. */
+  isStranger({ auth }: Request): boolean {
+    return auth !== undefined && this.find(principalOf(auth)) === null
+  }
+
+  /**
+   * Returns the key for a MAC that this client accepts for replies, or null if it has sent no valid
+   * MAC and needs a signature.
+   */
+  replyKey(auth: Uint8Array, request: Uint8Array): Uint8Array | null {
+    if (this.#macs === null) return null
+    const macs = this.#readProof(auth)?.macs ?? EMPTY
+    return this.#macs.keyOf(principalOf(auth), request, macs)
+  }
+
+  #isListed(by: Verifier, request: Request, place: number): boolean {
+    const { manifest = EMPTY } = request
+    return this.#signatures.verifyListed(by, manifest, { digest: this.#digestOf(request), place })
+  }
+
+  #digestOf(request: Request): Uint8Array {
+    return requestDigest(this.#options, request)
+  }
+
+  /**
+   * Reads a proof with MACs for all replicas or for none. Anything else is invalid for every
+   * replica.
+   */
+  #readProof(auth: Uint8Array): { readonly place: number; readonly macs: Uint8Array } | null {
+    const proof = proofOf(auth)
+    const [place] = proof
+    if (place === undefined) return null
+    const macs = proof.subarray(1)
+    if (macs.length !== 0 && macs.length !== this.#options.replicas.length * MAC_BYTES) return null
+    return { place, macs }
+  }
+
+  /**
+   * Returns the key that may sign for the client in this session, or null if the client has not
+   * signed a warrant.
+   */
+  #delegateOf(client: Verifier, session: number, warrant: Warrant): Verifier | null {
+    // Only the client itself can sign the request for a new session. The program's key opens none.
+    if (session === 0) return null
+    const known = this.#warrants.get(client) ?? []
+    for (const one of known)
+      if (one.session === session && isSame(one, warrant)) return one.verifier
+    const { delegate, signature } = warrant
+    const bytes = warrantBytes(this.#options, { session, delegate })
+    // Verified first. Otherwise naming a key would cost nothing, and preparing it much.
+    if (!this.#signatures.verify(client, bytes, signature)) return null
+    const verifier = this.#verifierIn(this.#delegates, delegate)
+    if (verifier === null) return null
+    // Copied, since views would keep the whole message that they came in.
+    const kept = { delegate: verifier.publicKey, signature: new Uint8Array(signature) }
+    known.push({ ...kept, session, verifier })
+    if (known.length > WARRANTS_OF_CLIENT_MAX) known.shift()
+    this.#warrants.set(client, known)
+    return verifier
+  }
+
+  /**
+   * Invalid keys are remembered as well. Checking one costs more than a signature, and a faulty
+   * replica can name it in each request.
+   */
+  #verifierIn(keys: Map<string, Verifier | null>, publicKey: Uint8Array): Verifier | null {
+    const key = latin1Decode(publicKey)
+    const known = keys.get(key)
+    if (known !== undefined) return known
+    const verifier = this.#verifierOf(publicKey)
+    keys.set(key, verifier)
+    keepNewest(keys, ANONYMOUS_KEYS_MAX)
+    return verifier
+  }
+
+  #verifierOf(publicKey: Uint8Array): Verifier | null {
+    try {
+      return this.#options.suite.verifier(publicKey)
+    } catch (error) {
+      if (error instanceof KeyError) return null
+      throw error
+    }
+  }
+}
+
+function isSame(a: Warrant, b: Warrant): boolean {
+  return equalBytes(a.signature, b.signature) && equalBytes(a.delegate, b.delegate)
+}

@@ -1,0 +1,129 @@
+/**
+ * MACs for a COMMIT, one for each replica in the order of their names. A replica that finds its own
+ * MAC valid knows the sender and can count the vote without verifying its signature. Nobody else
+ * has to be convinced by votes that each replica receives itself (TOCS 2002 §3.2.3).
+ *
+ * The signature is for a replica that was left behind and gets Q COMMITs from another one. A faulty
+ * replica may send valid MACs with an invalid signature. A batch committed with its help can be
+ * executed but not proved to others. Therefore
+ * 1. a signature is verified now and then, at random, although the MAC is valid, and
+ * 2. each COMMIT is verified before it is sent as a proof. After an invalid one, only signatures
+ *    count for its sender.
+ *
+ * What it has spoilt until then is agreed on again in the next view, or covered by the next
+ * checkpoint (decision 14). PREPAREs have no MACs, since each certificate of them may be needed in
+ * a view change.
+ */
+import { concat, EMPTY } from '../../base/bytes.js'
+import { Reader, Writer } from '../../base/varint.js'
+import type { NodeId } from '../ids.js'
+import type { Commit } from '../pbft/messages.js'
+import { inOrder, isMacAt, MAC_BYTES, type MacOptions, macKey, macOf } from './macs.js'
+import type { NamedKey } from './suite.js'
+
+const CONTEXT = 'quorate-commit-mac-1'
+/** First byte of a message with MACs. No other message begins with it. */
+const MACED = 255
+/** One signature in so many is verified although the MAC is valid. */
+export const VERIFIED_ONE_IN = 16
+
+/** A message as it was received, and the MACs before it. */
+export interface Maced {
+  readonly bytes: Uint8Array
+  /** Empty if there were none. */
+  readonly macs: Uint8Array
+}
+
+/** Returns null if the bytes are malformed. */
+export function readMaced(bytes: Uint8Array): Maced | null {
+  if (bytes[0] !== MACED) return { bytes, macs: EMPTY }
+  const r = new Reader(bytes, 1)
+  const macs = r.chunk()
+  return r.ok ? { bytes: r.take(r.left), macs } : null
+}
+
+export interface CommitMacsHost {
+  /** Whether the signature is valid. */
+  verify(commit: Commit): boolean
+  /** Returns an unpredictable number in [0, 1). */
+  random(): number
+  /** Called once for a sender with valid MACs and an invalid signature. */
+  onHollow(sender: NodeId): void
+}
+
+export class CommitMacs {
+  readonly #options: MacOptions
+  readonly #host: CommitMacsHost
+  readonly #replicas: readonly NamedKey[]
+  /** Position of this replica's MAC in a vector. */
+  readonly #place: number
+  /** Keys for messages to each other replica; null for one that allows no secret. */
+  #keysTo: readonly (Uint8Array | null)[] | null = null
+  /** Keys for messages from them. */
+  readonly #keysFrom = new Map<NodeId, Uint8Array | null>()
+  /** Senders of invalid signatures. */
+  readonly #hollow = new Set<NodeId>()
+  /** The last message, as all replicas get the same bytes. */
+  #last: { readonly bytes: Uint8Array; readonly maced: Uint8Array } | null = null
+
+  /** `name`: this replica, which the signer's key belongs to. */
+  constructor(name: NodeId, options: MacOptions, host: CommitMacsHost) {
+    this.#options = options
+    this.#host = host
+    this.#replicas = inOrder(options.replicas)
+    this.#place = this.#replicas.findIndex((one) => one.name === name)
+  }
+
+  /** Returns an encoded COMMIT of this replica with its MACs. */
+  macedOf(bytes: Uint8Array): Uint8Array {
+    if (this.#last?.bytes === bytes) return this.#last.maced
+    const { suite, signer } = this.#options
+    this.#keysTo ??= this.#replicas.map(({ publicKey }, i) =>
+      i === this.#place ? null : this.#keyOf(signer.publicKey, publicKey),
+    )
+    const macs = new Uint8Array(this.#keysTo.length * MAC_BYTES)
+    this.#keysTo.forEach((key, i) => {
+      if (key !== null) macs.set(macOf(suite, key, bytes), i * MAC_BYTES)
+    })
+    const maced = concat([new Writer(16).byte(MACED).varint(macs.length).finish(), macs, bytes])
+    this.#last = { bytes, maced }
+    return maced
+  }
+
+  /** Whether a COMMIT counts by its MAC. If not, its signature decides. */
+  isVouchedFor(commit: Commit, { bytes, macs }: Maced): boolean {
+    if (macs.length === 0 || this.#hollow.has(commit.sender)) return false
+    const key = this.#keyFrom(commit.sender)
+    const { suite } = this.#options
+    if (key === null || !isMacAt(macs, this.#place, { suite, key, bytes })) return false
+    return this.#host.random() * VERIFIED_ONE_IN >= 1 || this.#isSigned(commit)
+  }
+
+  /** Whether these COMMITs can be proved to other replicas. */
+  areShowable(commits: readonly Commit[]): boolean {
+    const own = this.#replicas[this.#place]?.name
+    return commits.every((commit) => commit.sender === own || this.#isSigned(commit))
+  }
+
+  #isSigned(commit: Commit): boolean {
+    if (this.#host.verify(commit)) return true
+    if (!this.#hollow.has(commit.sender)) this.#host.onHollow(commit.sender)
+    this.#hollow.add(commit.sender)
+    return false
+  }
+
+  #keyFrom(sender: NodeId): Uint8Array | null {
+    const known = this.#keysFrom.get(sender)
+    if (known !== undefined) return known
+    const place = this.#replicas.findIndex((one) => one.name === sender)
+    const from = this.#replicas[place]
+    if (from === undefined || place === this.#place) return null
+    const key = this.#keyOf(from.publicKey, this.#options.signer.publicKey)
+    this.#keysFrom.set(sender, key)
+    return key
+  }
+
+  #keyOf(from: Uint8Array, to: Uint8Array): Uint8Array | null {
+    return macKey(this.#options, { context: CONTEXT, from, to })
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * Detects replicas that contradict themselves: two signed statements of which an honest replica
+ * makes only one. Statements sent to others count as well, as they arrive here in certificates. The
+ * protocol does not need this. It tells an operator which replica is faulty, with a proof for
+ * others.
+ */
+import { keepNewest } from '../../base/oldest.js'
+import type { NodeId } from '../ids.js'
+import type { Commit, Digest, Prepare, Statement } from '../pbft/messages.js'
+
+/** Maximum number of remembered statements per replica. The oldest are dropped first. */
+const SAID_OF_REPLICA_MAX = 4_096
+/**
+ * Maximum number of contradictions kept per replica. One proves that it is faulty, and the first
+ * ones are kept.
+ */
+const FOUND_OF_REPLICA_MAX = 8
+/** Maximum number of unverified votes kept per replica. The oldest are dropped first. */
+const ASIDE_OF_REPLICA_MAX = 512
+
+/** Statements with only one valid digest per view and index. A checkpoint belongs to no view. */
+export type SingleKind = 'Proposed' | 'Prepare' | 'Commit' | 'Checkpoint'
+
+export interface Said {
+  readonly digest: Digest
+  readonly signature: Uint8Array
+}
+
+export interface Contradiction {
+  readonly replica: NodeId
+  readonly kind: SingleKind
+  readonly epoch: number
+  /** 0 for a checkpoint. */
+  readonly view: number
+  readonly index: number
+  readonly first: Said
+  readonly second: Said
+}
+
+export class Evidence {
+  readonly #onFound: (contradiction: Contradiction) => void
+  readonly #isGenuine: (statement: Statement) => boolean
+  readonly #aside = new Map<NodeId, Map<string, Prepare | Commit>>()
+  readonly #said = new Map<NodeId, Map<string, Said>>()
+  readonly #found = new Map<NodeId, Contradiction[]>()
+
+  /**
+   * `onFound` is called once for each contradiction that is kept. `isGenuine` verifies votes that
+   * were put aside.
+   */
+  constructor(
+    onFound: (contradiction: Contradiction) => void,
+    isGenuine: (statement: Statement) => boolean,
+  ) {
+    this.#onFound = onFound
+    this.#isGenuine = isGenuine
+  }
+
+  /** Sorted by the names of the replicas. */
+  get contradictions(): Contradiction[] {
+    const names = [...this.#found.keys()].sort()
+    return names.flatMap((name) => this.#found.get(name) ?? [])
+  }
+
+  /** Records statements of members. Their signatures must be verified. */
+  hear(statements: readonly Statement[]): void {
+    for (const statement of statements) {
+      switch (statement.type) {
+        case 'Proposed':
+        case 'Prepare':
+        case 'Commit':
+          this.#note(statement.type, statement.view, statement)
+          break
+        case 'Checkpoint':
+          this.#note(statement.type, 0, statement)
+          break
+        // A replica may send these again with more content.
+        case 'SnapshotVote':
+        case 'ViewChange':
+        case 'NewView':
+          break
+      }
+    }
+  }
+
+  /**
+   * Keeps a redundant vote without verifying it. It is verified if its sender signs another one.
+   */
+  putAside(vote: Prepare | Commit): void {
+    const { sender, digest } = vote
+    const key = keyOf(vote.type, vote.view, vote)
+    const first = this.#said.get(sender)?.get(key)
+    if (first !== undefined) {
+      if (first.digest !== digest && this.#isGenuine(vote)) this.hear([vote])
+      return
+    }
+    const ofSender = mapOf(this.#aside, sender)
+    if (ofSender.has(key)) return
+    // A copy, as below.
+    ofSender.set(key, { ...vote, signature: new Uint8Array(vote.signature) })
+    keepNewest(ofSender, ASIDE_OF_REPLICA_MAX)
+  }
+
+  #note(
+    kind: SingleKind,
+    view: number,
+    statement: {
+      readonly sender: NodeId
+      readonly epoch: number
+      readonly index: number
+      readonly digest: Digest
+      readonly signature: Uint8Array
+    },
+  ): void {
+    const { sender, epoch, index, digest, signature } = statement
+    const ofSender = mapOf(this.#said, sender)
+    const key = keyOf(kind, view, statement)
+    const first = ofSender.get(key) ?? this.#fromAside(sender, key, digest)
+    // A copy, since the signature is a view that would keep the whole message.
+    const said: Said = { digest, signature: new Uint8Array(signature) }
+    ofSender.set(key, first ?? said)
+    keepNewest(ofSender, SAID_OF_REPLICA_MAX)
+    if (first === undefined || first.digest === digest) return
+    this.#keep({ replica: sender, kind, epoch, view, index, first, second: said })
+  }
+
+  /** Returns a contradicting vote that was put aside, if its signature is valid. */
+  #fromAside(sender: NodeId, key: string, digest: Digest): Said | undefined {
+    const ofSender = this.#aside.get(sender)
+    const aside = ofSender?.get(key)
+    if (ofSender === undefined || aside === undefined) return undefined
+    ofSender.delete(key)
+    if (aside.digest === digest || !this.#isGenuine(aside)) return undefined
+    return { digest: aside.digest, signature: aside.signature }
+  }
+
+  #keep(found: Contradiction): void {
+    const { replica, kind, epoch, view, index } = found
+    const ofReplica = this.#found.get(replica) ?? []
+    const known = ofReplica.some(
+      (one) => one.kind === kind && one.epoch === epoch && one.view === view && one.index === index,
+    )
+    if (known || ofReplica.length >= FOUND_OF_REPLICA_MAX) return
+    this.#found.set(replica, [...ofReplica, found])
+    this.#onFound(found)
+  }
+}
+
+function keyOf(
+  kind: SingleKind,
+  view: number,
+  { epoch, index }: { readonly epoch: number; readonly index: number },
+): string {
+  return `${kind} ${epoch} ${view} ${index}`
+}
+
+function mapOf<T>(maps: Map<NodeId, Map<string, T>>, sender: NodeId): Map<string, T> {
+  const known = maps.get(sender)
+  if (known !== undefined) return known
+  const made = new Map<string, T>()
+  maps.set(sender, made)
+  return made
+}

@@ -1,0 +1,52 @@
+/**
+ * Signatures of what a replica states about itself in handshakes. Anybody who reaches the peer port
+ * can claim a member's name, and statements are forwarded to others. An invented start would stop a
+ * member permanently (formation/member-starts.ts), and an invented list of members would form a
+ * false cluster (consensus/formation/formation.ts).
+ */
+import { EMPTY } from '../../base/bytes.js'
+import { Writer } from '../../base/varint.js'
+import { writeText } from '../encoding.js'
+import type { NodeId } from '../ids.js'
+import type { Keyring } from './keyring.js'
+import { type Realm, writeRealm } from './realm.js'
+import type { Voice } from './sealed.js'
+
+/**
+ * `start`: a start of its data directory. `announcement`: everything else that it states about
+ * itself.
+ */
+export type HandshakePurpose = 'start' | 'announcement'
+
+export interface HandshakeSeals {
+  /** Signs with this node's key. */
+  seal(purpose: HandshakePurpose, bytes: Uint8Array): Uint8Array
+  isGood(by: NodeId, purpose: HandshakePurpose, bytes: Uint8Array, seal: Uint8Array): boolean
+}
+
+/** For clusters whose members trust each other and have no keys. */
+export const NO_SEALS: HandshakeSeals = { seal: () => EMPTY, isGood: () => true }
+
+export function handshakeSeals(name: NodeId, voice: Voice, keyring: Keyring): HandshakeSeals {
+  return {
+    seal: (purpose, bytes) =>
+      voice.signer.sign(handshakeBytes(voice, { by: name, purpose, bytes })),
+    isGood: (by, purpose, bytes, seal) =>
+      keyring.verifyBytes(by, handshakeBytes(voice, { by, purpose, bytes }), seal),
+  }
+}
+
+/**
+ * Returns the signed bytes. They begin unlike anything else that a replica signs, and differently
+ * for each purpose.
+ */
+export function handshakeBytes(
+  realm: Realm,
+  said: { readonly by: NodeId; readonly purpose: HandshakePurpose; readonly bytes: Uint8Array },
+): Uint8Array {
+  const w = new Writer(128 + said.bytes.length)
+  writeText(w, `quorate-pbft-${said.purpose}-1`)
+  writeRealm(w, realm)
+  writeText(w, said.by)
+  return w.chunk(said.bytes).finish()
+}

@@ -1,0 +1,187 @@
+/**
+ * The keys of a cluster's replicas and clients, and what their signatures mean. What each kind of
+ * statement signs is defined in its own file. Verified signatures are remembered for all of them
+ * (signatures.ts).
+ */
+import { latin1Decode } from '../../base/latin1.js'
+import { principalOf, proofOf } from '../auth.js'
+import type { Request } from '../contract.js'
+import type { NodeId } from '../ids.js'
+import type { KeyChange } from '../key-change.js'
+import { batchDigest, signedBytes } from '../pbft/encoding.js'
+import { type Message, type Statement, statementsOf } from '../pbft/messages.js'
+import type { Crypto } from '../pbft/options.js'
+import { ClientKeys, type ClientKeysOptions } from './client-keys.js'
+import type { Realm } from './realm.js'
+import { ReplicaKeys } from './replica-keys.js'
+import { listenDigest, type Replies, repliesDigest } from './sealed.js'
+import { Signatures } from './signatures.js'
+import { KeyError, type NamedKey, type Signer, type Suite, type Verifier } from './suite.js'
+
+/**
+ * A Forward with so many forged requests is rejected as a whole, and nothing more of it is
+ * verified.
+ */
+export const FORGED_OF_FORWARD_MAX = 2
+
+export { VERIFIED_MAX } from './signatures.js'
+export type { NamedKey } from './suite.js'
+
+export interface KeyringOptions extends ClientKeysOptions {
+  readonly clients: readonly NamedKey[]
+  /** Takes the keys of the replicas, which may change. Without it they stay the same. */
+  readonly replicaKeys?: ReplicaKeys
+}
+
+export class Keyring {
+  readonly #realm: Realm
+  readonly #replicas: ReplicaKeys
+  readonly #clients: ClientKeys
+  readonly #signatures: Signatures
+
+  /** Throws KeyError for an invalid key, a duplicate name, or one key with two names. */
+  constructor(options: KeyringOptions) {
+    this.#realm = options
+    this.#signatures = new Signatures(options.suite)
+    this.#clients = new ClientKeys(options, this.#signatures)
+    const owners = new Map<string, string>()
+    const add = ({ name, publicKey }: NamedKey): Verifier => {
+      const key = latin1Decode(publicKey)
+      const owner = owners.get(key)
+      // Otherwise a replica could have two votes, or pass for a client.
+      if (owner !== undefined) throw new KeyError(`${name} and ${owner} have the same key`)
+      owners.set(key, name)
+      try {
+        return options.suite.verifier(publicKey)
+      } catch (error) {
+        if (error instanceof KeyError) throw new KeyError(`${name}: ${error.message}`)
+        throw error
+      }
+    }
+    this.#replicas = options.replicaKeys ?? new ReplicaKeys(options)
+    for (const one of options.replicas) {
+      if (this.#replicas.has(one.name)) throw new KeyError(`two keys of ${one.name}`)
+      this.#replicas.add(one.name, add(one))
+    }
+    for (const one of options.clients) this.#clients.add(add(one))
+  }
+
+  /** Numbers of verified signatures, of remembered ones, and of those replaced by a MAC. */
+  get counters(): {
+    readonly verifications: number
+    readonly remembered: number
+    readonly macs: number
+  } {
+    const { verifications, remembered } = this.#signatures
+    return { verifications, remembered, macs: this.#clients.macsTaken }
+  }
+
+  /** For programs: `PbftTrust` exports the keyring. */
+  hasReplica(name: NodeId): boolean {
+    return this.#replicas.has(name)
+  }
+
+  /** As ReplicaKeys'. */
+  learn(changes: readonly KeyChange[]): void {
+    this.#replicas.learn(changes)
+  }
+
+  /** Only the key of the statement's own epoch is valid for it. */
+  verifyStatement(statement: Statement): boolean {
+    const verifier = this.#replicas.at(statement.sender, statement.epoch)
+    if (verifier === undefined) return false
+    return this.#signatures.verify(
+      verifier,
+      signedBytes(this.#realm.clusterId, statement),
+      statement.signature,
+    )
+  }
+
+  /**
+   * Returns the message for the core, null if a signature in it is invalid, or `unneeded` if it is
+   * from an unknown client. Only unsigned requests are removed from a Forward, so that one client
+   * does not affect the others (but see FORGED_OF_FORWARD_MAX). Requests that Q replicas certified
+   * are not verified again, as their clients' keys may have been removed since.
+   */
+  admit(message: Message): Message | null | 'unneeded' {
+    if (!statementsOf(message).every((statement) => this.verifyStatement(statement))) return null
+    if (message.type === 'Forward') {
+      const requests = this.#genuine(message.requests)
+      return requests === null ? null : { ...message, requests }
+    }
+    if (message.type === 'PrePrepare' && message.batch !== null) {
+      // Anybody can combine a proposal with another batch. A hash is cheaper than verifying its
+      // requests.
+      const { suite, clusterId } = this.#realm
+      const digest = batchDigest(suite.digest, clusterId, message.batch)
+      if (digest !== message.proposed.digest) return null
+      const bad = message.batch.requests.find((one) => !this.#clients.verifyProposed(one))
+      const isUnsigned = (one: Request) => this.#replicas.problem(one) !== null
+      if (bad === undefined && message.batch.requests.some(isUnsigned)) return null
+      // During a change of the permitted clients the primary may still know this one, so it is not
+      // at fault.
+      if (bad !== undefined) return this.#clients.isStranger(bad) ? 'unneeded' : null
+    }
+    return message
+  }
+
+  /**
+   * Whether a permitted client has signed the request, itself or through a warrant, and Q replicas
+   * have if it changes a key.
+   */
+  verifyRequest(request: Request): boolean {
+    return this.#clients.verifyRequest(request) && this.#replicas.problem(request) === null
+  }
+
+  /**
+   * Returns the key for a MAC that this client accepts for replies, or null if it needs a
+   * signature. `auth` is the request's, and `request` its digest.
+   */
+  replyKey(auth: Uint8Array, request: Uint8Array): Uint8Array | null {
+    return this.#clients.replyKey(auth, request)
+  }
+
+  /** Returns the signed requests of a Forward, or null if its sender has not verified them. */
+  #genuine(requests: readonly Request[]): Request[] | null {
+    let forged = 0
+    const genuine: Request[] = []
+    for (const request of requests) {
+      const before = this.#signatures.verifications
+      if (this.verifyRequest(request)) genuine.push(request)
+      // An unknown client costs no verification, and the sender may know it.
+      else if (this.#signatures.verifications > before) forged++
+      if (forged >= FORGED_OF_FORWARD_MAX) return null
+    }
+    return genuine
+  }
+
+  /**
+   * Verifies the signature of a replica. The bytes include the cluster and the kind of statement.
+   */
+  verifyBytes(name: NodeId, bytes: Uint8Array, signature: Uint8Array): boolean {
+    const verifier = this.#replicas.at(name)
+    return verifier !== undefined && this.#signatures.verify(verifier, bytes, signature)
+  }
+
+  /** Verifies replies as signed by the replica that they name. */
+  verifyReplies(replies: Replies, seal: Uint8Array): boolean {
+    const verifier = this.#replicas.at(replies.replica)
+    if (verifier === undefined) return false
+    const digest = repliesDigest(this.#realm, replies)
+    return this.#signatures.verifySeal(verifier, digest, seal)
+  }
+
+  /** Returns the client whose replies may be sent to the holder of this proof, or null. */
+  verifyListen(replica: NodeId, auth: Uint8Array): Uint8Array | null {
+    const principal = new Uint8Array(principalOf(auth))
+    const verifier = this.#clients.find(principal)
+    if (verifier === null) return null
+    const leaf = listenDigest(this.#realm, { replica, principal })
+    return this.#signatures.verifySeal(verifier, leaf, proofOf(auth)) ? principal : null
+  }
+}
+
+/** Returns the functions that the consensus core signs and hashes with. */
+export function coreCrypto(suite: Suite, signer: Signer): Crypto {
+  return { digest: suite.digest, sign: (bytes) => signer.sign(bytes) }
+}

@@ -1,0 +1,76 @@
+/**
+ * One signature for many requests. A manifest lists their digests. Each request has the manifest
+ * and its own position in it. The manifest is the same for all of them, and is encoded once for
+ * consecutive ones. So each request can be verified alone, and verifying one verifies the signature
+ * for all.
+ */
+import { assert } from '../../base/assert.js'
+import { concat } from '../../base/bytes.js'
+import { utf8Encode } from '../../base/utf8.js'
+import { SIGNATURE_BYTES, type Signer, type Suite } from './suite.js'
+
+const DIGEST_BYTES = 32
+/**
+ * Maximum number of requests in a manifest. Each has to carry the digests of all if it is sent
+ * alone.
+ */
+export const MANIFEST_REQUESTS_MAX = 128
+/** Distinguishes a single signed request from a list, and both from anything else. */
+const ONE_CONTEXT = utf8Encode('quorate-pbft-signed-request-1')
+const LIST_CONTEXT = utf8Encode('quorate-pbft-signed-requests-1')
+
+/**
+ * Returns the signature and the digests. A single request needs no digest, as it can be computed.
+ */
+export function makeManifest(
+  suite: Suite,
+  signer: Signer,
+  digests: readonly Uint8Array[],
+): Uint8Array {
+  const [first] = digests
+  assert(first !== undefined, 'nothing to sign')
+  assert(digests.length <= MANIFEST_REQUESTS_MAX, 'too many under one signature')
+  if (digests.length === 1) return signer.sign(concat([ONE_CONTEXT, first]))
+  const list = concat(digests)
+  return concat([signer.sign(listBytes(suite, list)), list])
+}
+
+export function signatureIn(manifest: Uint8Array): Uint8Array {
+  return manifest.subarray(0, SIGNATURE_BYTES)
+}
+
+/**
+ * Returns what the signature must cover if the request with this digest has this position, or null
+ * if it has not.
+ */
+export function signedIn(
+  manifest: Uint8Array,
+  of: { readonly suite: Suite; readonly digest: Uint8Array; readonly place: number },
+): Uint8Array | null {
+  if (!isInManifest(manifest, of)) return null
+  return isList(manifest)
+    ? listBytes(of.suite, manifest.subarray(SIGNATURE_BYTES))
+    : concat([ONE_CONTEXT, of.digest])
+}
+
+/** Does not verify the signature. */
+export function isInManifest(
+  manifest: Uint8Array,
+  { digest, place }: { readonly digest: Uint8Array; readonly place: number },
+): boolean {
+  if (!isList(manifest)) return place === 0 && manifest.length === SIGNATURE_BYTES
+  const from = SIGNATURE_BYTES + place * DIGEST_BYTES
+  if (from >= manifest.length) return false
+  for (let i = 0; i < DIGEST_BYTES; i++) if (manifest[from + i] !== digest[i]) return false
+  return true
+}
+
+/** Whether it is for several requests, judged by its length. */
+export function isList({ length }: Uint8Array): boolean {
+  const listed = (length - SIGNATURE_BYTES) / DIGEST_BYTES
+  return Number.isInteger(listed) && listed > 1 && listed <= MANIFEST_REQUESTS_MAX
+}
+
+function listBytes(suite: Suite, list: Uint8Array): Uint8Array {
+  return concat([LIST_CONTEXT, suite.digest(list)])
+}

@@ -1,0 +1,113 @@
+/**
+ * Proves on a stream between two members that both know a secret. Each end has chosen a nonce for
+ * the stream. The keys depend on both nonces, so that a recording is invalid on another stream.
+ * Every message ends with a seal: a MAC over the message and its position on the stream, with a
+ * different key in each direction.
+ */
+import { Writer } from '../../base/varint.js'
+import type { NodeId } from '../ids.js'
+import { MAC_BYTES, macOf } from './macs.js'
+import type { Hashing } from './suite.js'
+
+/** Field 15 of a message, which its decoder ignores. */
+const TAG = [(15 << 3) | 2, MAC_BYTES]
+const SEAL_BYTES = TAG.length + MAC_BYTES
+const DIGEST_BYTES = 32
+const PLACE_BYTES = 8
+
+/** One end of a stream. */
+export interface StreamEnd {
+  readonly id: NodeId
+  /** Incarnation of the process. */
+  readonly incarnation: number
+  /** A random number for this stream. */
+  readonly nonce: Uint8Array
+}
+
+export interface StreamEnds {
+  readonly clusterId: string
+  /** The end that opened the stream. */
+  readonly dialler: StreamEnd
+  readonly listener: StreamEnd
+}
+
+export class PeerSession {
+  readonly #hashing: Hashing
+  readonly #sending: Direction
+  readonly #receiving: Direction
+
+  /** `secret`: known to both ends only. */
+  constructor(
+    hashing: Hashing,
+    secret: Uint8Array,
+    ends: StreamEnds,
+    side: 'dialler' | 'listener',
+  ) {
+    this.#hashing = hashing
+    const [fromDialler, fromListener] = (['dialler', 'listener'] as const).map(
+      (speaker) => new Direction(hashing.mac(secret, contextOf(ends, speaker))),
+    ) as [Direction, Direction]
+    const isDialler = side === 'dialler'
+    this.#sending = isDialler ? fromDialler : fromListener
+    this.#receiving = isDialler ? fromListener : fromDialler
+  }
+
+  /** Returns the next outgoing message with its seal. */
+  seal(message: Uint8Array): Uint8Array {
+    const sealed = new Uint8Array(message.length + SEAL_BYTES)
+    sealed.set(message)
+    sealed.set(TAG, message.length)
+    sealed.set(this.#macOf(this.#sending, message), message.length + TAG.length)
+    return sealed
+  }
+
+  /**
+   * Whether this is the next message that the other end has sealed. After an invalid one, no other
+   * is valid.
+   */
+  opens(sealed: Uint8Array): boolean {
+    const length = sealed.length - SEAL_BYTES
+    if (length < 0) return false
+    const mac = this.#macOf(this.#receiving, sealed.subarray(0, length))
+    // In constant time, wherever they differ.
+    let difference = 0
+    TAG.forEach((byte, i) => {
+      difference |= byte ^ (sealed[length + i] ?? 0)
+    })
+    for (let i = 0; i < MAC_BYTES; i++)
+      difference |= (mac[i] ?? 0) ^ (sealed[length + TAG.length + i] ?? 0)
+    return difference === 0
+  }
+
+  #macOf(direction: Direction, message: Uint8Array): Uint8Array {
+    return macOf(this.#hashing, direction.key, direction.next(this.#hashing.digest(message)))
+  }
+}
+
+class Direction {
+  readonly key: Uint8Array
+  readonly #input = new Uint8Array(PLACE_BYTES + DIGEST_BYTES)
+  readonly #view = new DataView(this.#input.buffer)
+  #place = 0
+
+  constructor(key: Uint8Array) {
+    this.key = key
+  }
+
+  /** Returns what the seal covers: the message's position on the stream, and its digest. */
+  next(digest: Uint8Array): Uint8Array {
+    this.#view.setFloat64(0, this.#place++)
+    this.#input.set(digest, PLACE_BYTES)
+    return this.#input
+  }
+}
+
+function contextOf(
+  { clusterId, dialler, listener }: StreamEnds,
+  speaker: 'dialler' | 'listener',
+): Uint8Array {
+  const w = new Writer(256).text('quorate-peer-stream-1').text(speaker).text(clusterId)
+  for (const { id, incarnation, nonce } of [dialler, listener])
+    w.text(id).varint(incarnation).chunk(nonce)
+  return w.finish()
+}

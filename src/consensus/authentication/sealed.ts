@@ -1,0 +1,216 @@
+/**
+ * What clients and replicas sign for each other: requests, replies, and the proof that a client may
+ * receive replies. Each is only valid in its cluster and epoch, and as its own kind.
+ */
+import { concat, EMPTY } from '../../base/bytes.js'
+import { utf8Encode } from '../../base/utf8.js'
+import { Writer } from '../../base/varint.js'
+import { makeAuth, principalOf } from '../auth.js'
+import type { Request } from '../contract.js'
+import { writeText } from '../encoding.js'
+import type { NodeId } from '../ids.js'
+import { macOf } from './macs.js'
+import { MANIFEST_REQUESTS_MAX, makeManifest } from './manifest.js'
+import { isSameRealm, type Realm, writeRealm } from './realm.js'
+import type { RequestMacs } from './request-macs.js'
+import { SEALED_MAX, seal } from './seals.js'
+import type { Signer } from './suite.js'
+import { type Warrant, warrantBytes, warrantedProof } from './warrants.js'
+
+const REQUEST_CONTEXT = utf8Encode('quorate-pbft-request-1')
+const REPLIES_CONTEXT = utf8Encode('quorate-pbft-replies-1')
+
+/** A participant's key, and where its signatures are valid. */
+export interface Voice extends Realm {
+  readonly signer: Signer
+  /** Adds MACs to requests, which makes them cheaper for the replicas. */
+  readonly macs?: RequestMacs
+}
+
+/** The result of a request. */
+export interface Answered {
+  readonly session: number
+  readonly seq: number
+  /** The requestDigest, so that the answer is not valid for another request. */
+  readonly request: Uint8Array
+  /** The answer of the state machine. */
+  readonly answer: Uint8Array
+}
+
+/** Results that a replica signs. */
+export interface Replies {
+  readonly replica: NodeId
+  /** The replica's view when it answered, from which clients find the primary. */
+  readonly view: number
+  readonly answers: readonly Answered[]
+}
+
+/** The buffer for hashing, which is reused. */
+const HASHED = new Writer(4_096)
+
+function hashedWriter(length: number): Writer {
+  return length <= 2_048 ? HASHED.restart() : new Writer(256 + length)
+}
+
+/**
+ * Digests of requests. Each is needed on arrival, in its batch and for its answer, and never
+ * changes.
+ */
+const DIGESTS = new WeakMap<Request, { readonly realm: Realm; readonly digest: Uint8Array }>()
+
+/** Returns a hash over everything that the client signs. */
+export function requestDigest(realm: Realm, request: Request): Uint8Array {
+  const known = DIGESTS.get(request)
+  if (known !== undefined && isSameRealm(known.realm, realm)) return known.digest
+  const digest = digestOf(realm, principalOf(request.auth), request)
+  DIGESTS.set(request, { realm, digest })
+  return digest
+}
+
+function digestOf(realm: Realm, principal: Uint8Array, request: Request): Uint8Array {
+  const w = hashedWriter(request.command.length).chunk(REQUEST_CONTEXT)
+  writeRealm(w, realm)
+  w.raw(principal)
+  w.varint(request.session).varint(request.seq).varint(request.ackedThrough)
+  w.byte(request.readOnly === true ? 1 : 0).chunk(request.command)
+  return realm.suite.digest(w.finish())
+}
+
+/** A signed request. Its signer knows the digest. */
+interface Proved {
+  readonly digest: Uint8Array
+  readonly proof: Uint8Array
+  readonly manifest: Uint8Array
+}
+
+function withProof(voice: Voice, request: Request, { digest, proof, manifest }: Proved): Request {
+  const { session, seq, ackedThrough, command, readOnly, enables } = request
+  const asked = {
+    session,
+    seq,
+    ackedThrough,
+    command,
+    auth: makeAuth(voice.signer.publicKey, proof),
+  }
+  const plain = readOnly === undefined ? { manifest, ...asked } : { manifest, readOnly, ...asked }
+  const signed = enables === undefined ? plain : { ...plain, enables }
+  DIGESTS.set(signed, { realm: voice, digest })
+  return signed
+}
+
+/** Drops the digest of an answered request, whose batch may be kept for long. */
+export function forgetDigest(request: Request): void {
+  DIGESTS.delete(request)
+}
+
+/**
+ * Returns the requests with the client's signature, one for up to MANIFEST_REQUESTS_MAX of them.
+ */
+export function signRequests(voice: Voice, requests: readonly Request[]): Request[] {
+  const { suite, signer } = voice
+  return inPieces(requests, (some) => {
+    const digests = some.map((request) => digestOf(voice, signer.publicKey, request))
+    const manifest = makeManifest(suite, signer, digests)
+    const macs = voice.macs?.areDue(some.length) === true ? voice.macs : undefined
+    return some.map((request, place) => {
+      const digest = digests[place] ?? EMPTY
+      const proof = concat([Uint8Array.of(place), macs?.of(digest) ?? EMPTY])
+      return withProof(voice, request, { digest, proof, manifest })
+    })
+  })
+}
+
+function inPieces<T>(all: readonly T[], sign: (some: readonly T[]) => Request[]): Request[] {
+  const signed: Request[] = []
+  for (let at = 0; at < all.length; at += MANIFEST_REQUESTS_MAX)
+    signed.push(...sign(all.slice(at, at + MANIFEST_REQUESTS_MAX)))
+  return signed
+}
+
+/** Signs a warrant: the program's key may sign for this client in this session. */
+export function signWarrant(voice: Voice, session: number, delegate: Uint8Array): Warrant {
+  return { delegate, signature: voice.signer.sign(warrantBytes(voice, { session, delegate })) }
+}
+
+/** A client's request that its program signs. */
+export interface Warranted {
+  readonly voice: Voice
+  readonly request: Request
+  readonly warrant: Warrant
+}
+
+/**
+ * Returns requests of several clients with the program's signature, one for up to
+ * MANIFEST_REQUESTS_MAX of them.
+ */
+export function signWarranted(
+  { suite, signer }: Pick<Voice, 'suite' | 'signer'>,
+  asked: readonly Warranted[],
+): Request[] {
+  return inPieces(asked, (some) => {
+    const digests = some.map(({ voice, request }) =>
+      digestOf(voice, voice.signer.publicKey, request),
+    )
+    const manifest = makeManifest(suite, signer, digests)
+    return some.map(({ voice, request, warrant }, place) => {
+      const digest = digests[place] ?? EMPTY
+      return withProof(voice, request, { digest, proof: warrantedProof(warrant, place), manifest })
+    })
+  })
+}
+
+/** Size of a session, a seq, two lengths and a digest. */
+const ANSWERED_BYTES = 56
+
+export function repliesDigest(realm: Realm, replies: Replies): Uint8Array {
+  const { replica, view, answers } = replies
+  let length = 0
+  for (const { answer } of answers) length += ANSWERED_BYTES + answer.length
+  const w = hashedWriter(length).chunk(REPLIES_CONTEXT)
+  writeRealm(w, realm)
+  writeText(w, replica)
+  w.varint(view).varint(answers.length)
+  for (const { session, seq, request, answer } of answers)
+    w.varint(session).varint(seq).chunk(request).chunk(answer)
+  return realm.suite.digest(w.finish())
+}
+
+/** Returns a MAC for the one client that shares this key with the replica. */
+export function macReplies(realm: Realm, key: Uint8Array, replies: Replies): Uint8Array {
+  return macOf(realm.suite, key, repliesDigest(realm, replies))
+}
+
+/** Whether the replica that they name made this MAC for this client. */
+export function areMaced(voice: Voice, replies: Replies, mac: Uint8Array): boolean {
+  return voice.macs?.isGood(mac, replies.replica, repliesDigest(voice, replies)) === true
+}
+
+/** Returns one signature for each, which anybody can verify. */
+export function signReplies(voice: Voice, all: readonly Replies[]): Uint8Array[] {
+  const { suite, signer } = voice
+  const seals: Uint8Array[] = []
+  for (let at = 0; at < all.length; at += SEALED_MAX) {
+    const leaves = all.slice(at, at + SEALED_MAX).map((replies) => repliesDigest(voice, replies))
+    seals.push(...seal(suite.digest, signer.sign, leaves))
+  }
+  return seals
+}
+
+export function listenDigest(
+  realm: Realm,
+  of: { readonly replica: NodeId; readonly principal: Uint8Array },
+): Uint8Array {
+  const w = new Writer(128)
+  writeText(w, 'quorate-pbft-listen-1')
+  writeRealm(w, realm)
+  writeText(w, of.replica)
+  w.chunk(of.principal)
+  return realm.suite.digest(w.finish())
+}
+
+/** Proves to one replica that replies for this key may be sent to the holder. */
+export function signListen(voice: Voice, replica: NodeId): Uint8Array {
+  const { suite, signer } = voice
+  const leaf = listenDigest(voice, { replica, principal: signer.publicKey })
+  return makeAuth(signer.publicKey, seal(suite.digest, signer.sign, [leaf])[0] ?? leaf)
+}

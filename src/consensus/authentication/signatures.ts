@@ -1,0 +1,85 @@
+/**
+ * Verifies each signature once and remembers it. The same statement often arrives several times:
+ * alone, in certificates, in view changes, and from several peers.
+ */
+import { latin1Decode } from '../../base/latin1.js'
+import { keepNewest } from '../../base/oldest.js'
+import { Writer } from '../../base/varint.js'
+import { isInManifest, isList, signatureIn, signedIn } from './manifest.js'
+import { readSeal, signedBySeal } from './seals.js'
+import type { Suite, Verifier } from './suite.js'
+
+/**
+ * Maximum number of remembered valid signatures. The oldest are dropped first. Each takes 32 bytes,
+ * and its entry in the map.
+ */
+export const VERIFIED_MAX = 65_536
+
+export class Signatures {
+  readonly #suite: Suite
+  readonly #verified = new Set<string>()
+  /**
+   * The last valid manifest and its signer, as requests that were signed together arrive together.
+   */
+  #manifest: { readonly bytes: Uint8Array; readonly by: Verifier } | null = null
+  #verifications = 0
+  #remembered = 0
+
+  constructor(suite: Suite) {
+    this.#suite = suite
+  }
+
+  /** Number of signatures verified since the start, valid or not. */
+  get verifications(): number {
+    return this.#verifications
+  }
+
+  /** Number of signatures recognised since the start. */
+  get remembered(): number {
+    return this.#remembered
+  }
+
+  /** Only valid signatures are remembered, so invalid ones cannot displace them. */
+  verify(verifier: Verifier, bytes: Uint8Array, signature: Uint8Array): boolean {
+    const w = new Writer(128 + bytes.length)
+    w.chunk(verifier.publicKey).chunk(signature).raw(bytes)
+    const key = latin1Decode(this.#suite.digest(w.finish()))
+    if (this.#verified.has(key)) {
+      this.#remembered++
+      return true
+    }
+    this.#verifications++
+    if (!verifier.verify(bytes, signature)) return false
+    this.#verified.add(key)
+    keepNewest(this.#verified, VERIFIED_MAX)
+    return true
+  }
+
+  /** `bytes`: the seal (seals.ts) of the thing with the hash `leaf`. */
+  verifySeal(verifier: Verifier, leaf: Uint8Array, bytes: Uint8Array): boolean {
+    const seal = readSeal(bytes)
+    if (seal === null) return false
+    return this.verify(verifier, signedBySeal(this.#suite.digest, leaf, seal), seal.signature)
+  }
+
+  /**
+   * Whether the request with this digest has this position in the manifest (manifest.ts), and the
+   * verifier's key signed the manifest.
+   */
+  verifyListed(
+    verifier: Verifier,
+    manifest: Uint8Array,
+    of: { readonly digest: Uint8Array; readonly place: number },
+  ): boolean {
+    if (this.#manifest?.bytes === manifest && this.#manifest.by === verifier) {
+      if (!isInManifest(manifest, of)) return false
+      this.#remembered++
+      return true
+    }
+    const { digest, place } = of
+    const signed = signedIn(manifest, { suite: this.#suite, digest, place })
+    if (signed === null || !this.verify(verifier, signed, signatureIn(manifest))) return false
+    if (isList(manifest)) this.#manifest = { bytes: manifest, by: verifier }
+    return true
+  }
+}

@@ -1,0 +1,305 @@
+/**
+ * The rules of a client that accepts a result from f+1 replicas, as one of them must be honest
+ * (OSDI 1999 §4.1). A request keeps its session, seq and command in all attempts, so it is executed
+ * once, however often it is ordered. Reads are ordered like commands.
+ */
+import { assert, unreachable } from '../../base/assert.js'
+import { equalBytes } from '../../base/bytes.js'
+import type { Request } from '../contract.js'
+import type { NodeId } from '../ids.js'
+import {
+  numberOf,
+  type PbftClientEffect,
+  type PbftClientInput,
+  type PbftClientState,
+  type PbftOperation,
+} from './pbft-state.js'
+import { backoffMs } from './retry.js'
+import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
+import {
+  type ClientOutcome,
+  DEADLINE_PASSED,
+  OPENING,
+  QUEUE_FULL,
+  SESSION_EXPIRED,
+} from './state.js'
+
+/**
+ * Large requests take longer, and sending them to all replicas costs as much again. So the timeout
+ * grows with their size.
+ */
+const BYTES_A_MS = 1_000
+
+export function stepPbftClient(c: PbftClientState, input: PbftClientInput): PbftClientEffect[] {
+  const out: PbftClientEffect[] = []
+  switch (input.type) {
+    case 'Command':
+    case 'Enable':
+    case 'Query':
+      start(c, input, out)
+      break
+    case 'Reply':
+      onReply(c, input, out)
+      break
+    case 'Refused':
+      onRefused(c, input)
+      break
+    case 'GiveUp':
+      giveUpAll(c, out)
+      break
+    case 'Tick':
+      assert(input.now >= c.now, 'the clock is monotonic')
+      c.now = input.now
+      expire(c, out)
+      break
+    default:
+      unreachable(input)
+  }
+  advance(c, out)
+  return out
+}
+
+/** The replica may be faulty, so the request soon goes to all of them. */
+function onRefused(c: PbftClientState, input: PbftClientInput & { type: 'Refused' }): void {
+  const operation = c.byNumber.get(numberOf(input))
+  if (operation === undefined) return
+  operation.told = input.told
+  operation.askAllAt = Math.min(operation.askAllAt, c.now + c.options.againMsMin)
+}
+
+function hearOfView(c: PbftClientState, replica: NodeId, view: number): void {
+  if (view <= (c.views.get(replica) ?? 0)) return
+  c.views.set(replica, view)
+  const views = c.replicas.map((id) => c.views.get(id) ?? 0).sort((a, b) => b - a)
+  c.view = views[c.faultyMax] ?? 0
+}
+
+export function believedPrimary(c: PbftClientState): NodeId {
+  const id = c.replicas[c.view % c.replicas.length]
+  assert(id !== undefined, 'a cluster has replicas')
+  return id
+}
+
+const KINDS = { Command: 'command', Enable: 'enable', Query: 'query' } as const
+
+function start(
+  c: PbftClientState,
+  input: PbftClientInput & { type: keyof typeof KINDS },
+  out: PbftClientEffect[],
+): void {
+  const { id, payload, deadline } = input
+  assert(id !== OPENING, 'ids of operations are above 0')
+  if (c.queue.length >= c.options.queuedMax) {
+    const outcome = { type: 'Failed', reason: QUEUE_FULL } as const
+    out.push({ type: 'Done', id, outcome })
+    return
+  }
+  c.queue.push(newOperation({ id, kind: KINDS[input.type], payload, deadline }))
+}
+
+function newOperation(
+  of: Pick<PbftOperation, 'id' | 'kind' | 'payload' | 'deadline'>,
+): PbftOperation {
+  // Copied fields come last: in Node 20 each field after them costs 1 µs.
+  return { request: null, sends: 0, sentAt: 0, askAllAt: 0, told: false, answers: new Map(), ...of }
+}
+
+/**
+ * Sends what may be sent now: first attempts up to the limit, and requests that are due for a
+ * broadcast.
+ */
+function advance(c: PbftClientState, out: PbftClientEffect[]): void {
+  let started = 0
+  for (const operation of c.queue) {
+    if (isUsedUp(c, c.now, c.options.session)) c.session = 0
+    if (c.session === 0) {
+      openSession(c)
+      break
+    }
+    if (c.underWay.size >= c.options.inflightMax) break
+    started++
+    c.underWay.set(operation.id, operation)
+    number(c, operation)
+  }
+  if (started > 0) c.queue = c.queue.slice(started)
+  if (c.opening !== null) send(c, c.opening, out)
+  for (const operation of c.underWay.values()) send(c, operation, out)
+}
+
+/** Gives the operation its final bytes. */
+function number(c: PbftClientState, operation: PbftOperation): void {
+  const { payload: command, kind } = operation
+  if (kind === 'enable')
+    operation.request = {
+      ...{ session: 0, seq: nonce(c.random), ackedThrough: 0, command },
+      enables: true,
+    }
+  else {
+    const seq = ++c.lastSeq
+    const request = { session: c.session, seq, ackedThrough: c.ackedThrough, command }
+    operation.request = kind === 'query' ? { ...request, readOnly: true } : request
+  }
+  c.byNumber.set(numberOf(operation.request), operation)
+}
+
+/**
+ * Updates a rejected request with the acknowledgements since, without which it would be rejected
+ * again and again. It may be ordered in both forms, but one seq is executed once.
+ */
+function acknowledging(
+  { session, ackedThrough }: PbftClientState,
+  request: Request,
+  out: PbftClientEffect[],
+): Request {
+  if (request.session !== session || request.ackedThrough >= ackedThrough) return request
+  assert(ackedThrough < request.seq, 'what waits for an answer is not acknowledged')
+  out.push({ type: 'Forget', session, seq: request.seq })
+  return { ...request, ackedThrough }
+}
+
+function openSession(c: PbftClientState): void {
+  if (c.opening !== null) return
+  const { openCommand: payload } = c.options.session
+  const opening = newOperation({ id: OPENING, kind: 'open', payload, deadline: Infinity })
+  // The same key and number open one session only, however often the request is ordered.
+  const seq = nonce(c.random)
+  opening.request = { session: 0, seq, ackedThrough: 0, command: payload }
+  c.opening = opening
+  c.byNumber.set(numberOf(opening.request), opening)
+}
+
+function send(c: PbftClientState, operation: PbftOperation, out: PbftClientEffect[]): void {
+  if (operation.request === null || c.now < operation.askAllAt) return
+  const { primaryMs, againMsMin, againMsMax } = c.options
+  const first = operation.sends === 0
+  const request = first ? acknowledging(c, operation.request, out) : operation.request
+  operation.request = request
+  // The request for a session goes to all replicas at once, which also tells the client their view.
+  const to = first && operation.kind !== 'open' ? believedPrimary(c) : null
+  out.push({ type: 'Send', to, request })
+  const onItsWayMs = Math.floor(request.command.length / BYTES_A_MS)
+  operation.askAllAt =
+    c.now +
+    (first
+      ? primaryTimeout(primaryMs + onItsWayMs, operation, c.now)
+      : backoffMs(againMsMin, againMsMax, operation.sends - 1) + onItsWayMs)
+  if (first) operation.sentAt = c.now
+  operation.sends++
+  operation.told = true
+}
+
+/**
+ * Returns the timeout for the primary, at most half of the operation's time, so that others are
+ * asked as well:
+ * 1. The replica that the client considers the primary has left its view alone.
+ * 2. Each operation is given up before its timeout, and no other replica is asked.
+ * 3. The client keeps asking that replica, although the cluster works.
+ */
+function primaryTimeout(primaryMs: number, { deadline }: PbftOperation, now: number): number {
+  return Math.min(primaryMs, Math.ceil((deadline - now) / 2))
+}
+
+function onReply(
+  c: PbftClientState,
+  reply: PbftClientInput & { type: 'Reply' },
+  out: PbftClientEffect[],
+): void {
+  const { replica, view, answer } = reply
+  if (!c.replicas.includes(replica)) return
+  hearOfView(c, replica, view)
+  const operation = c.byNumber.get(numberOf(reply))
+  if (operation === undefined) return
+  operation.answers.set(replica, answer)
+  let same = 0
+  for (const other of operation.answers.values()) if (equalBytes(other, answer)) same++
+  if (same <= c.faultyMax) return
+  if (operation.kind === 'open') onOpened(c, operation, answer, out)
+  else onAccepted(c, operation, answer, out)
+}
+
+/** f+1 replicas agree, so at least one honest one. */
+function onAccepted(
+  c: PbftClientState,
+  operation: PbftOperation,
+  bytes: Uint8Array,
+  out: PbftClientEffect[],
+): void {
+  const refused = c.options.session.refused(bytes)
+  if (refused === 'overloaded') {
+    // Not executed, but it may be once the session has space for its answer. The primary is not at
+    // fault.
+    operation.answers.clear()
+    operation.sends = 0
+    operation.askAllAt = c.now + c.options.againMsMin
+    return
+  }
+  if (refused === 'expired') {
+    if (operation.request?.session === c.session) c.session = 0
+    // It may have been ordered twice, and executed before the session expired.
+    finish(c, operation, { type: 'Indeterminate', reason: SESSION_EXPIRED }, out)
+    return
+  }
+  // A query leaves no trace in the session and does not keep it alive.
+  if (operation.kind !== 'query' && operation.request?.session === c.session)
+    c.sessionAliveAt = Math.max(c.sessionAliveAt, operation.sentAt)
+  finish(c, operation, { type: 'Answer', bytes }, out)
+}
+
+function onOpened(
+  c: PbftClientState,
+  opening: PbftOperation,
+  answer: Uint8Array,
+  out: PbftClientEffect[],
+): void {
+  forget(c, opening, out)
+  c.opening = null
+  const session = c.options.session.opened(answer)
+  if (session !== null) beginSession(c, session, opening.sentAt)
+}
+
+function giveUpAll(c: PbftClientState, out: PbftClientEffect[]): void {
+  for (const operation of c.underWay.values()) giveUp(c, operation, out)
+  for (const operation of c.queue.splice(0)) giveUp(c, operation, out)
+}
+
+/** Ends operations whose deadline has passed. */
+function expire(c: PbftClientState, out: PbftClientEffect[]): void {
+  // A Map allows the deletion of entries during the iteration.
+  for (const operation of c.underWay.values())
+    if (operation.deadline <= c.now) giveUp(c, operation, out)
+  if (c.queue.length === 0) return
+  for (const operation of c.queue) if (operation.deadline <= c.now) giveUp(c, operation, out)
+  c.queue = c.queue.filter((operation) => operation.deadline > c.now)
+}
+
+/**
+ * Gives up an operation. The rejection of one replica proves nothing, as others may have the
+ * request.
+ */
+function giveUp(c: PbftClientState, operation: PbftOperation, out: PbftClientEffect[]): void {
+  const unknown = operation.kind !== 'query' && operation.told
+  const type = unknown ? 'Indeterminate' : 'Failed'
+  finish(c, operation, { type, reason: DEADLINE_PASSED }, out)
+}
+
+function finish(
+  c: PbftClientState,
+  operation: PbftOperation,
+  outcome: ClientOutcome,
+  out: PbftClientEffect[],
+): void {
+  c.underWay.delete(operation.id)
+  out.push({ type: 'Done', id: operation.id, outcome })
+  const { request } = operation
+  if (request === null) return
+  forget(c, operation, out)
+  // The session stores no answers to reads.
+  const isStored = outcome.type === 'Answer' && operation.kind === 'command'
+  if (request.session === c.session) seqEnded(c, request.seq, isStored ? outcome.bytes.length : 0)
+}
+
+function forget(c: PbftClientState, operation: PbftOperation, out: PbftClientEffect[]): void {
+  const { request } = operation
+  if (request === null || !c.byNumber.delete(numberOf(request))) return
+  out.push({ type: 'Forget', session: request.session, seq: request.seq })
+}

@@ -1,0 +1,163 @@
+/**
+ * The state of a client, as plain data: its session, its unanswered requests, and the node that it
+ * considers the leader. Only `step.ts` changes it.
+ */
+import { type RandomState, seededRandom } from '../../base/random.js'
+import type { Request } from '../contract.js'
+import type { NodeId } from '../ids.js'
+import { noSession, type SessionCodec, type SessionState } from './session.js'
+
+export interface ClientOptions {
+  readonly nodes: readonly NodeId[]
+  /** Seed for random numbers, different for each client. */
+  readonly seed: number
+  /** Maximum number of operations in progress. Others wait. */
+  readonly inflightMax: number
+  /** Maximum number of waiting operations. More fail at once. */
+  readonly queuedMax: number
+  /**
+   * Timeout of an attempt. Its outcome is then unknown, and another node is asked. Later attempts
+   * have longer timeouts.
+   */
+  readonly attemptTimeoutMs: number
+  readonly backoffMsMin: number
+  readonly backoffMsMax: number
+  readonly session: SessionCodec
+}
+
+export interface Operation {
+  /** The caller's number for it. */
+  readonly id: number
+  /**
+   * `enable` is a command to the cluster without a session. Executing it twice has the effect of
+   * once.
+   */
+  readonly kind: 'command' | 'enable' | 'query'
+  readonly payload: Uint8Array
+  /** In ms of the inputs' clock. */
+  readonly deadline: number
+  /** 0 until the first attempt. Then it is the same for all attempts, together with the session. */
+  session: number
+  seq: number
+  attempt: Attempt | null
+  /**
+   * Attempts that may have been appended. While there are any, the operation cannot fail
+   * definitely.
+   */
+  unknown: number[]
+  /** Failed attempts since the last useful answer. */
+  failures: number
+  /** Those of them without any answer. */
+  unanswered: number
+  retryAt: number
+}
+
+export interface Attempt {
+  readonly number: number
+  readonly to: NodeId
+  readonly sentAt: number
+  /** Timeout of this attempt. */
+  readonly timeoutMs: number
+}
+
+export type Opening = Pick<Operation, 'attempt' | 'retryAt' | 'failures' | 'unanswered'> & {
+  /** The last attempt before it began. */
+  readonly after: number
+}
+
+export interface ClientState extends SessionState {
+  readonly options: ClientOptions
+  readonly random: RandomState
+  now: number
+  leader: NodeId | null
+  /** Index of the node in `nodes` that is asked when no leader is known. */
+  rotation: number
+  lastAttempt: number
+  opening: Opening | null
+  readonly underWay: Map<number, Operation>
+  queue: Operation[]
+}
+
+export type ClientInput =
+  | {
+      readonly type: 'Command' | 'Enable'
+      readonly id: number
+      readonly command: Uint8Array
+      readonly deadline: number
+    }
+  | {
+      readonly type: 'Query'
+      readonly id: number
+      readonly query: Uint8Array
+      readonly deadline: number
+    }
+  | {
+      readonly type: 'Reply'
+      readonly attempt: number
+      readonly id: number
+      readonly outcome: ReplyOutcome
+    }
+  | { readonly type: 'Tick'; readonly now: number }
+
+/** The result of one attempt, reported by the node or the transport. */
+export type ReplyOutcome =
+  | { readonly type: 'Answer'; readonly bytes: Uint8Array }
+  | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
+  | { readonly type: 'Overloaded'; readonly reason: string }
+  | { readonly type: 'Indeterminate'; readonly reason: string }
+  /** The transport has not sent it. */
+  | { readonly type: 'Unreachable' }
+
+export type ClientEffect =
+  | {
+      readonly type: 'SendCommand'
+      readonly to: NodeId
+      readonly attempt: number
+      readonly id: number
+      readonly request: Request
+      readonly deadline: number
+      /** Timeout of this attempt. */
+      readonly timeoutMs: number
+    }
+  | {
+      readonly type: 'SendQuery'
+      readonly to: NodeId
+      readonly attempt: number
+      readonly id: number
+      readonly query: Uint8Array
+      readonly deadline: number
+      readonly timeoutMs: number
+    }
+  | { readonly type: 'Done'; readonly id: number; readonly outcome: ClientOutcome }
+
+export type ClientOutcome =
+  | { readonly type: 'Answer'; readonly bytes: Uint8Array }
+  /** Certainly not executed. */
+  | { readonly type: 'Failed'; readonly reason: Unanswered }
+  /** It may have been executed, or may still be. */
+  | { readonly type: 'Indeterminate'; readonly reason: Unanswered }
+
+/** Why an operation ended without an answer. */
+export type Unanswered = typeof QUEUE_FULL | typeof DEADLINE_PASSED | typeof SESSION_EXPIRED
+export const QUEUE_FULL = 'too many operations wait'
+export const DEADLINE_PASSED = 'the deadline passed'
+export const SESSION_EXPIRED = 'the session has expired'
+
+/** The id for the request that opens a session. The caller's operations have ids above 0. */
+export const OPENING = 0
+
+export function newClient(options: ClientOptions): ClientState {
+  const random = seededRandom(options.seed)
+  return {
+    options,
+    random,
+    now: 0,
+    leader: null,
+    rotation: options.seed % options.nodes.length,
+    lastAttempt: 0,
+    ...noSession(),
+    opening: null,
+    underWay: new Map(),
+    queue: [],
+  }
+}

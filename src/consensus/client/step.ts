@@ -1,0 +1,328 @@
+/**
+ * The rules of a client. A command gets its session and seq once and keeps them in all attempts, so
+ * that it is executed once, whichever nodes receive it. An attempt without a definite rejection may
+ * have been appended. The command then ends as Indeterminate instead of failed (PROTOCOL 2).
+ */
+import { assert, unreachable } from '../../base/assert.js'
+import { nextInt } from '../../base/random.js'
+import type { Request } from '../contract.js'
+import type { NodeId } from '../ids.js'
+import { backoffMs } from './retry.js'
+import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
+import {
+  type Attempt,
+  type ClientEffect,
+  type ClientInput,
+  type ClientOutcome,
+  type ClientState,
+  DEADLINE_PASSED,
+  OPENING,
+  type Operation,
+  QUEUE_FULL,
+  type ReplyOutcome,
+  SESSION_EXPIRED,
+} from './state.js'
+
+/**
+ * The longest timeout of an attempt, as a multiple of the first. A client then reaches a responsive
+ * node in time.
+ */
+const ATTEMPT_FACTOR_MAX = 4
+
+export function stepClient(c: ClientState, input: ClientInput): ClientEffect[] {
+  const out: ClientEffect[] = []
+  switch (input.type) {
+    case 'Command':
+      start(c, newOperation(input.id, 'command', input.command, input.deadline), out)
+      break
+    case 'Enable':
+      start(c, newOperation(input.id, 'enable', input.command, input.deadline), out)
+      break
+    case 'Query':
+      start(c, newOperation(input.id, 'query', input.query, input.deadline), out)
+      break
+    case 'Reply':
+      if (input.id === OPENING) onOpened(c, input.attempt, input.outcome)
+      else onReply(c, input, out)
+      break
+    case 'Tick':
+      assert(input.now >= c.now, 'the clock is monotonic')
+      c.now = input.now
+      expire(c, out)
+      break
+    default:
+      unreachable(input)
+  }
+  advance(c, out)
+  return out
+}
+
+function newOperation(
+  id: number,
+  kind: Operation['kind'],
+  payload: Uint8Array,
+  deadline: number,
+): Operation {
+  assert(id !== OPENING, 'ids of operations are above 0')
+  return {
+    id,
+    kind,
+    payload,
+    deadline,
+    session: 0,
+    seq: 0,
+    attempt: null,
+    unknown: [],
+    failures: 0,
+    unanswered: 0,
+    retryAt: 0,
+  }
+}
+
+function start(c: ClientState, operation: Operation, out: ClientEffect[]): void {
+  if (c.queue.length >= c.options.queuedMax) {
+    const outcome = { type: 'Failed', reason: QUEUE_FULL } as const
+    out.push({ type: 'Done', id: operation.id, outcome })
+    return
+  }
+  c.queue.push(operation)
+}
+
+/** Sends what may be sent now: first attempts up to the limit, and retries that are due. */
+function advance(c: ClientState, out: ClientEffect[]): void {
+  let started = 0
+  for (const operation of c.queue) {
+    if (c.underWay.size >= c.options.inflightMax) break
+    started++
+    c.underWay.set(operation.id, operation)
+  }
+  if (started > 0) c.queue = c.queue.slice(started)
+  for (const operation of c.underWay.values()) {
+    if (operation.attempt !== null || operation.retryAt > c.now) continue
+    if (operation.kind === 'query') sendQuery(c, operation, out)
+    else sendCommand(c, operation, out)
+  }
+}
+
+function sendQuery(c: ClientState, operation: Operation, out: ClientEffect[]): void {
+  const attempt = newAttempt(c, operation.unanswered)
+  operation.attempt = attempt
+  const { to, number, timeoutMs } = attempt
+  const { id, payload: query, deadline } = operation
+  out.push({ type: 'SendQuery', to, attempt: number, id, query, deadline, timeoutMs })
+}
+
+function sendCommand(c: ClientState, operation: Operation, out: ClientEffect[]): void {
+  if (operation.seq === 0 && operation.kind === 'enable') operation.seq = nonce(c.random)
+  if (operation.seq === 0) {
+    if (isUsedUp(c, c.now, c.options.session)) c.session = 0
+    if (c.session === 0) {
+      openSession(c, out)
+      return
+    }
+    operation.session = c.session
+    operation.seq = ++c.lastSeq
+  }
+  const attempt = newAttempt(c, operation.unanswered)
+  operation.attempt = attempt
+  const { to, number, timeoutMs } = attempt
+  const { id, session, seq, payload: command, deadline } = operation
+  // In an earlier session there is nothing left to acknowledge.
+  const isOurs = session !== 0 && session === c.session
+  const ackedThrough = isOurs ? Math.min(c.ackedThrough, seq - 1) : 0
+  const inSession = { session, seq, ackedThrough, command }
+  const request: Request = operation.kind === 'enable' ? { ...inSession, enables: true } : inSession
+  out.push({ type: 'SendCommand', to, attempt: number, id, request, deadline, timeoutMs })
+}
+
+function openSession(c: ClientState, out: ClientEffect[]): void {
+  c.opening ??= { attempt: null, retryAt: 0, failures: 0, unanswered: 0, after: c.lastAttempt }
+  if (c.opening.attempt !== null || c.opening.retryAt > c.now) return
+  const attempt = newAttempt(c, c.opening.unanswered)
+  c.opening.attempt = attempt
+  const { to, number, timeoutMs } = attempt
+  // Each attempt has a new number. A second session that is opened by mistake expires.
+  const seq = nonce(c.random)
+  const request = { session: 0, seq, ackedThrough: 0, command: c.options.session.openCommand }
+  const deadline = c.now + timeoutMs
+  out.push({
+    type: 'SendCommand',
+    to,
+    attempt: number,
+    id: OPENING,
+    request,
+    deadline,
+    timeoutMs,
+  })
+}
+
+function onOpened(c: ClientState, number: number, outcome: ReplyOutcome): void {
+  const { opening } = c
+  // Any attempt of the current opening may bring a session, but not those of an earlier one:
+  // 1. A session is opened and its seqs are used.
+  // 2. It expires here, and a new one is requested.
+  // 3. The answer to the first opening arrives again. If it counted, its seqs would be reused, and
+  //    the client would get the answers to other requests.
+  if (opening === null || number <= opening.after) return
+  if (outcome.type === 'Answer') {
+    const session = c.options.session.opened(outcome.bytes)
+    if (session !== null) {
+      // If an earlier attempt is answered this time is too late, by the duration of the opening.
+      beginSession(c, session, opening.attempt?.sentAt ?? c.now)
+      c.opening = null
+      return
+    }
+  }
+  if (opening.attempt?.number !== number) return
+  const to = opening.attempt.to
+  opening.attempt = null
+  opening.failures++
+  if (outcome.type === 'Indeterminate') opening.unanswered++
+  opening.retryAt = retryAt(c, to, opening.failures, outcome)
+}
+
+function onReply(
+  c: ClientState,
+  reply: { readonly attempt: number; readonly id: number; readonly outcome: ReplyOutcome },
+  out: ClientEffect[],
+): void {
+  const operation = c.underWay.get(reply.id)
+  if (operation === undefined) return
+  const { outcome } = reply
+  const current = operation.attempt?.number === reply.attempt ? operation.attempt : null
+  if (outcome.type === 'Answer') {
+    if (onAnswer(c, operation, outcome.bytes, current, out)) return
+  }
+  // This attempt was certainly not appended. A late answer to an abandoned attempt counts as well.
+  const definite = outcome.type !== 'Indeterminate'
+  if (current === null) {
+    if (definite) operation.unknown = operation.unknown.filter((one) => one !== reply.attempt)
+    return
+  }
+  operation.attempt = null
+  if (!definite) {
+    operation.unknown.push(reply.attempt)
+    operation.unanswered++
+  }
+  operation.failures++
+  operation.retryAt = retryAt(c, current.to, operation.failures, outcome)
+}
+
+/** Returns whether this ended the operation. */
+function onAnswer(
+  c: ClientState,
+  operation: Operation,
+  bytes: Uint8Array,
+  current: Attempt | null,
+  out: ClientEffect[],
+): boolean {
+  if (current !== null) c.leader = current.to
+  if (operation.kind === 'query') {
+    finish(c, operation, { type: 'Answer', bytes }, out)
+    return true
+  }
+  const refused = c.options.session.refused(bytes)
+  if (refused === 'overloaded') return false
+  if (refused === 'expired') {
+    if (operation.session === c.session) c.session = 0
+    // Even a request that was sent once may have been executed:
+    // 1. A proxy sends it twice.
+    // 2. The first copy is executed.
+    // 3. The clocks jump, and the session expires.
+    // 4. The second copy is rejected, and this answer arrives first.
+    finish(c, operation, { type: 'Indeterminate', reason: SESSION_EXPIRED }, out)
+    return true
+  }
+  if (current !== null && operation.session === c.session)
+    c.sessionAliveAt = Math.max(c.sessionAliveAt, current.sentAt)
+  finish(c, operation, { type: 'Answer', bytes }, out)
+  return true
+}
+
+/** Decides when to try again, and with which node. */
+function retryAt(c: ClientState, asked: NodeId, failures: number, outcome: ReplyOutcome): number {
+  if (outcome.type === 'NotLeader') {
+    const hint = outcome.leader
+    if (hint !== null && hint !== asked && c.options.nodes.includes(hint)) {
+      c.leader = hint
+      // A hint is followed at once, unless two nodes keep naming each other.
+      if (failures <= 2) return c.now
+    } else {
+      lookElsewhere(c, asked)
+    }
+  } else if (outcome.type === 'Indeterminate' || outcome.type === 'Unreachable') {
+    lookElsewhere(c, asked)
+  }
+  const { backoffMsMin, backoffMsMax } = c.options
+  const most = backoffMs(backoffMsMin, backoffMsMax, failures)
+  return c.now + nextInt(c.random, Math.ceil(most / 2), most)
+}
+
+function lookElsewhere(c: ClientState, asked: NodeId): void {
+  if (c.leader !== null && c.leader !== asked) return
+  c.leader = null
+  const { nodes } = c.options
+  if (nodes[c.rotation % nodes.length] === asked) c.rotation = (c.rotation + 1) % nodes.length
+}
+
+/**
+ * Creates the next attempt. A cluster that does not answer is asked less often. Each attempt may be
+ * ordered again, and if the cluster takes longer than the timeout, repeated requests would slow it
+ * down further, even after the load has ended.
+ */
+function newAttempt(c: ClientState, unanswered: number): Attempt {
+  const { nodes, attemptTimeoutMs } = c.options
+  const to = c.leader ?? nodes[c.rotation % nodes.length]
+  assert(to !== undefined, 'a client knows a node')
+  const timeoutMs = backoffMs(attemptTimeoutMs, ATTEMPT_FACTOR_MAX * attemptTimeoutMs, unanswered)
+  return { number: ++c.lastAttempt, to, sentAt: c.now, timeoutMs }
+}
+
+/** Ends attempts without an answer, and operations whose deadline has passed. */
+function expire(c: ClientState, out: ClientEffect[]): void {
+  const opening = c.opening?.attempt
+  if (opening != null && isOverdue(opening, c.now))
+    onOpened(c, opening.number, { type: 'Indeterminate', reason: 'no answer' })
+  // A Map allows the deletion of entries during the iteration.
+  for (const operation of c.underWay.values()) {
+    const { attempt } = operation
+    if (operation.deadline <= c.now) {
+      giveUp(c, operation, out)
+      continue
+    }
+    if (attempt === null || !isOverdue(attempt, c.now)) continue
+    const outcome = { type: 'Indeterminate', reason: 'no answer' } as const
+    onReply(c, { attempt: attempt.number, id: operation.id, outcome }, out)
+  }
+  if (c.queue.length === 0) return
+  for (const operation of c.queue) if (operation.deadline <= c.now) giveUp(c, operation, out)
+  c.queue = c.queue.filter((operation) => operation.deadline > c.now)
+}
+
+function isOverdue({ sentAt, timeoutMs }: Attempt, now: number): boolean {
+  return sentAt + timeoutMs <= now
+}
+
+function giveUp(c: ClientState, operation: Operation, out: ClientEffect[]): void {
+  const known =
+    operation.kind === 'query' || (operation.unknown.length === 0 && operation.attempt === null)
+  const type = known ? 'Failed' : 'Indeterminate'
+  finish(c, operation, { type, reason: DEADLINE_PASSED }, out)
+}
+
+function finish(
+  c: ClientState,
+  operation: Operation,
+  outcome: ClientOutcome,
+  out: ClientEffect[],
+): void {
+  c.underWay.delete(operation.id)
+  out.push({ type: 'Done', id: operation.id, outcome })
+  const bytes = outcome.type === 'Answer' ? outcome.bytes.length : 0
+  if (operation.session !== 0 && operation.session === c.session) seqEnded(c, operation.seq, bytes)
+}
+
+/** Whether nothing is in progress, waiting or being opened. */
+export function isIdle(c: ClientState): boolean {
+  return c.underWay.size === 0 && c.queue.length === 0
+}

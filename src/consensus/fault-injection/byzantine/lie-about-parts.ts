@@ -1,0 +1,26 @@
+/** Wrong parts of snapshots, for the simulator and for a real node with fault injection. */
+import { nextInt, type RandomState } from '../../../base/random.js'
+
+/** Returns null for no answer. */
+export type PartLie = (
+  part: Uint8Array | null,
+  random: RandomState,
+) => { readonly part: Uint8Array | null } | null
+
+/** Draws one of the ways in which a part can be wrong, for each answer. */
+export const lieAboutParts: PartLie = (part, random) => {
+  const at = nextInt(random, 0, Math.max(0, (part?.length ?? 0) - 1))
+  switch (nextInt(random, 0, 5)) {
+    case 0:
+      return null
+    case 1:
+      return { part: null }
+    case 2:
+      return { part: part?.subarray(0, at) ?? null }
+    case 3:
+      return { part: new Uint8Array(part?.length ?? 1) }
+    default:
+      // A single bit is the hardest to detect.
+      return { part: part?.with(at, (part[at] ?? 0) ^ (1 << nextInt(random, 0, 7))) ?? null }
+  }
+}

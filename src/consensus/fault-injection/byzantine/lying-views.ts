@@ -1,0 +1,109 @@
+/** Replicas that lie while the view changes. */
+import type { NewView, Proposed, ViewChange } from '../../pbft/messages.js'
+import { consequenceOf } from '../../pbft/new-view.js'
+import { type Behaviour, type FaultyReplica, type Flight, instead } from './faulty-replica.js'
+
+/** It leaves a view without showing what it prepared, or with an h that it cannot prove. */
+export const lyingViewChange = (): Behaviour => ({
+  send: (flight, replica) => {
+    const { message: m } = flight
+    if (m.type !== 'ViewChange' || m.sender !== replica.id) return [flight]
+    return instead(flight, replica.signed({ ...m, ...lie(m, replica) }))
+  },
+})
+
+function lie(m: ViewChange, replica: FaultyReplica): Partial<ViewChange> {
+  switch (m.view % 3) {
+    case 0:
+      return { stable: m.stable + replica.state.options.checkpointInterval }
+    case 1:
+      return { stable: 0, checkpoints: [], prepared: [] }
+    default:
+      return { prepared: [] }
+  }
+}
+
+/**
+ * As primary of a new view it sends other proposals than follow from the view changes: nothing
+ * instead of what was prepared, the older of two certificates, or its own view change Q times.
+ */
+export function lyingNewView(): Behaviour {
+  let lies = 0
+  return {
+    send: (flight, replica) => {
+      const { message: m } = flight
+      if (m.type !== 'NewView' || m.sender !== replica.id) return [flight]
+      // Every receiver gets the same.
+      lies = Math.max(lies, m.view)
+      return instead(flight, lieOf(m, replica, lies))
+    },
+    // Asks for its own view until another replica suspects the primary.
+    tick: (replica) => hurried(replica),
+    isLie: ({ message }) => message.type === 'NewView',
+  }
+}
+
+type Lie = (m: NewView, replica: FaultyReplica) => Partial<NewView>
+
+const LIES: readonly Lie[] = [
+  (m, replica) => ({ proposals: m.proposals.map((one) => nothing(one, replica)) }),
+  (m, replica) => {
+    const own = m.viewChanges.find(({ sender }) => sender === replica.id)
+    if (own === undefined) return { proposals: [] }
+    const bare = replica.signed({ ...own, stable: 0, checkpoints: [], prepared: [] })
+    return { viewChanges: m.viewChanges.map(() => bare), proposals: [] }
+  },
+  (m, replica) => ({ proposals: ofLowestView(m, replica) }),
+  () => ({ proposals: [] }),
+]
+
+/**
+ * Returns the first variant from `first` on that is wrong here. Without prepared batches most are
+ * correct.
+ */
+function lieOf(m: NewView, replica: FaultyReplica, first: number): NewView {
+  for (let i = 0; i < LIES.length; i++) {
+    const said = { ...m, ...LIES[(first + i) % LIES.length]?.(m, replica) }
+    if (!isSame(said, m)) return replica.signed(said)
+  }
+  return m
+}
+
+function isSame(said: NewView, m: NewView): boolean {
+  const digests = ({ proposals }: NewView) => proposals.map(({ digest }) => digest).join()
+  return said.viewChanges === m.viewChanges && digests(said) === digests(m)
+}
+
+function nothing(proposed: Proposed, replica: FaultyReplica): Proposed {
+  return replica.signed({ ...proposed, digest: replica.digestOf(null) })
+}
+
+/** Returns what would follow if the oldest certificate of each index counted. */
+function ofLowestView(m: NewView, replica: FaultyReplica): Proposed[] {
+  const lowest = new Map<number, Proposed>()
+  for (const { prepared } of m.viewChanges)
+    for (const { proposed } of prepared) {
+      const known = lowest.get(proposed.index)
+      if (known === undefined || proposed.view < known.view) lowest.set(proposed.index, proposed)
+    }
+  const { from } = consequenceOf(m.viewChanges, replica.digestOf(null))
+  return m.proposals.map((one, i) => {
+    const digest = lowest.get(from + 1 + i)?.digest ?? one.digest
+    return replica.signed({ ...one, digest })
+  })
+}
+
+const HURRY_TICKS = 60
+
+/** Returns a view change to the next view that it leads. It takes f more to make others join. */
+function hurried(replica: FaultyReplica): Flight[] {
+  const { view, replicas, stable, viewChange } = replica.state
+  if (replica.ticks % HURRY_TICKS !== 0) return []
+  const ours = replicas.indexOf(replica.id)
+  let next = view + 1
+  while (next % replicas.length !== ours) next++
+  if ((viewChange?.view ?? 0) >= next) return []
+  const { index, checkpoints } = stable
+  const body = { type: 'ViewChange', view: next, stable: index, checkpoints, prepared: [] } as const
+  return replica.toVictims(replica.says(body))
+}

@@ -1,0 +1,109 @@
+/** Replicas that send what is signed, and of no use. */
+
+import type { Checkpoint, Commit, Prepare, SnapshotVote } from '../../pbft/messages.js'
+import { type Behaviour, type Flight, instead } from './faulty-replica.js'
+
+const KEPT_MAX = 64
+const AT_ONCE = 3
+
+/** It repeats old messages of earlier views, and of an epoch that never existed. */
+export function replay(): Behaviour {
+  let said: Flight[] = []
+  let next = 0
+  return {
+    send: (flight, replica) => {
+      const { message: m, to } = flight
+      if (!('signature' in m)) return [flight]
+      const before = said.filter((one) => one.to === to)
+      const again = Array.from({ length: Math.min(AT_ONCE, before.length) }, () => {
+        return before[next++ % before.length] ?? flight
+      })
+      if (said.length < KEPT_MAX) said = [...said, flight]
+      else if (next % 2 === 0) said = [...said.slice(1), flight]
+      const ofNoEpoch = replica.signed({ ...m, epoch: m.epoch + 1 })
+      return [flight, flight, ...again, { to, message: ofNoEpoch }]
+    },
+    // Until the first view has ended, everything it repeats is still current.
+    isLie: ({ message: m }, { state }) => 'view' in m && m.view < state.view,
+  }
+}
+
+const FAR_INDEX = 1_000_000
+const FAR_VIEW = 10_000
+
+/** It votes for indices and requests views that are far ahead. */
+export const farFuture = (): Behaviour => ({
+  send: (flight, replica): readonly Flight[] => {
+    const { message: m } = flight
+    switch (m.type) {
+      case 'Prepare':
+      case 'Commit':
+        return [flight, ...instead(flight, replica.signed({ ...m, index: m.index + FAR_INDEX }))]
+      case 'Checkpoint': {
+        // At valid checkpoint indices, so that only the distance is wrong.
+        const { checkpointInterval } = replica.state.options
+        const index = m.index + FAR_INDEX * checkpointInterval
+        return [flight, ...instead(flight, replica.signed({ ...m, index }))]
+      }
+      case 'ViewChange':
+        if (m.sender !== replica.id) return [flight]
+        return [flight, ...instead(flight, replica.signed({ ...m, view: m.view + FAR_VIEW }))]
+      default:
+        return [flight]
+    }
+  },
+})
+
+const FLOODED_AT_ONCE = 6
+
+/** In every tick it sends as much as the others accept, all of it signed and useless. */
+export const flood = (): Behaviour => ({
+  tick: (replica) => {
+    const { view, lastExecuted, stable, options } = replica.state
+    const flights = []
+    for (let i = 0; i < FLOODED_AT_ONCE; i++) {
+      const index =
+        stable.index + 1 + ((replica.ticks * FLOODED_AT_ONCE + i) % options.windowIndices)
+      const slot = { view: view + 1 + i, index, digest: replica.garbage(`${replica.ticks}`) }
+      flights.push(...replica.toVictims(replica.says<Prepare>({ type: 'Prepare', ...slot })))
+      flights.push(...replica.toVictims(replica.says<Commit>({ type: 'Commit', ...slot })))
+      flights.push(...replica.toVictims({ type: 'FetchBatch', index, digest: slot.digest }))
+    }
+    // It claims to be behind, so that others send it everything they have.
+    const executed = Math.max(0, lastExecuted - 32)
+    const told = { view: 0, active: true, stable: 0, executed, isOver: true, isUnfit: false }
+    return [...flights, ...replica.toVictims({ type: 'Status', ...told })]
+  },
+})
+
+const EVERY_TICKS = 20
+
+/**
+ * Its checkpoints and snapshot votes name states that no replica has, a different one for each
+ * receiver.
+ */
+export const garbageCheckpoints = (): Behaviour => ({
+  send: (flight, replica) => {
+    const { message: m, to } = flight
+    if (m.type !== 'Checkpoint' && m.type !== 'SnapshotVote') return [flight]
+    return instead(flight, replica.signed({ ...m, digest: replica.garbage(to) }))
+  },
+  // Also for indices ahead. One vote alone makes neither a checkpoint nor a state to fetch.
+  tick: (replica) => {
+    if (replica.ticks % EVERY_TICKS !== 0) return []
+    const { lastExecuted, options, agreedTime, history } = replica.state
+    const { checkpointInterval } = options
+    const index = checkpointInterval * (Math.floor(lastExecuted / checkpointInterval) + 1)
+    const digest = replica.garbage(`${index}`)
+    const file = { bytes: 1, time: agreedTime, history }
+    return [
+      ...replica.toVictims({
+        type: 'StableCheckpoint',
+        checkpoints: [replica.says<Checkpoint>({ type: 'Checkpoint', index, digest })],
+      }),
+      ...replica.toVictims(
+        replica.says<SnapshotVote>({ type: 'SnapshotVote', index, digest, ...file }),
+      ),
+    ]
+  },
+})

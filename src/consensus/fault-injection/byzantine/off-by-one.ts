@@ -1,0 +1,80 @@
+/**
+ * Its votes and proposals are slightly wrong: view or index is off by one, or it repeats an earlier
+ * one. It changes the way regularly. The twins search applies the same changes to messages under
+ * way (sim/twins/mutation.ts).
+ */
+import type { Message, Proposed, SlotId, Statement } from '../../pbft/messages.js'
+import { type Behaviour, instead } from './faulty-replica.js'
+
+const KINDS = ['PrePrepare', 'Prepare', 'Commit', 'ViewChange'] as const
+const CHANGES = ['view+1', 'view-1', 'index+1', 'index-1', 'older'] as const
+
+export interface Change {
+  readonly kind: (typeof KINDS)[number]
+  readonly change: (typeof CHANGES)[number]
+}
+
+/** A view change has no index. */
+export const SMALL_CHANGES: readonly Change[] = KINDS.flatMap((kind) =>
+  CHANGES.filter((change) => kind !== 'ViewChange' || !change.startsWith('index')).map(
+    (change) => ({ kind, change }),
+  ),
+)
+
+export type Sign = <S extends Statement>(statement: S) => S
+
+/** `before` is the last message of its kind with another content, or the message itself. */
+export function changed(
+  m: Message,
+  { change }: Change,
+  { before, sign }: { readonly before: Message | null; readonly sign: Sign },
+): Message {
+  if (change === 'older') return before ?? m
+  const shift = change.endsWith('+1') ? 1 : -1
+  const field = change.startsWith('view') ? 'view' : 'index'
+  switch (m.type) {
+    case 'PrePrepare':
+      return { ...m, proposed: sign(shifted<Proposed>(m.proposed, field, shift)) }
+    case 'Prepare':
+    case 'Commit':
+      return sign(shifted(m, field, shift))
+    case 'ViewChange':
+      return sign({ ...m, view: Math.max(0, m.view + shift) })
+    default:
+      return m
+  }
+}
+
+function shifted<S extends SlotId & Statement>(s: S, field: 'view' | 'index', by: number): S {
+  return { ...s, [field]: Math.max(0, s[field] + by) }
+}
+
+/** Half of a request timeout, so that a view survives some of them. */
+const TICKS_OF_EACH = 25
+
+export function offByOne(): Behaviour {
+  const said = new LastSaid()
+  return {
+    send: (flight, replica) => {
+      const { message: m } = flight
+      const before = said.before(m)
+      const changes = SMALL_CHANGES.filter(({ kind }) => kind === m.type)
+      const change = changes[Math.floor(replica.ticks / TICKS_OF_EACH) % changes.length]
+      if (change === undefined) return [flight]
+      return instead(flight, changed(m, change, { before, sign: (one) => replica.signed(one) }))
+    },
+  }
+}
+
+/** The last message of each kind. One sent to several replicas counts once. */
+export class LastSaid {
+  readonly #last = new Map<string, readonly [Message, Message | null]>()
+
+  /** Returns the last one of the same kind with another content, or null for the first. */
+  before(m: Message): Message | null {
+    const [last = null, before = null] = this.#last.get(m.type) ?? []
+    if (last === m) return before
+    this.#last.set(m.type, [m, last])
+    return last
+  }
+}

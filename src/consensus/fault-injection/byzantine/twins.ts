@@ -1,0 +1,126 @@
+/**
+ * Two honest nodes with one key that do not know of each other (Bano et al. 2020,
+ * docs/model-checking.md). Together they contradict themselves, forget, and vote twice. The other
+ * replicas are divided: each twin communicates with one side only. After four rounds with different
+ * divisions the second twin starts again as a copy of the first.
+ */
+
+import { AssertionError } from '../../../base/assert.js'
+import { clonePlain } from '../../../base/plain.js'
+import type { Input } from '../../contract.js'
+import type { NodeId } from '../../ids.js'
+import { type Message, Pbft, type State } from '../../pbft/index.js'
+import type { Behaviour, FaultyReplica, Flight, Heard } from './faulty-replica.js'
+
+const ROUNDS = 4
+/** The timeout of a request, and of a new view. */
+const ROUND_TICKS = 50
+
+export function twins(): Behaviour {
+  let second: Second | null = null
+  let round = 0
+  let ticks = 0
+
+  /**
+   * Whether a replica is on the second twin's side. All divisions are used in turn, except those
+   * that leave a twin alone.
+   */
+  const isSecondsPeer = (id: NodeId, { victims }: FaultyReplica): boolean => {
+    const cut = 1 + (round % Math.max(1, 2 ** Math.min(victims.length, 16) - 2))
+    return second !== null && ((cut >> victims.indexOf(id)) & 1) === 1
+  }
+
+  const tick = (replica: FaultyReplica): void => {
+    if (ticks++ % ROUND_TICKS > 0) return
+    if (round++ % ROUNDS === 0 || second?.isDead === true) second = new Second(replica.state)
+  }
+
+  return {
+    hear(input: Input<Message>, replica: FaultyReplica): Heard {
+      if (input.type === 'Tick') tick(replica)
+      if (second === null) return { first: true, said: [] }
+      const ofSecond = input.type === 'Receive' && isSecondsPeer(input.from, replica)
+      const flights = heardBySecond(second, input, ofSecond)
+      return { first: !ofSecond, said: flights.filter(({ to }) => isSecondsPeer(to, replica)) }
+    },
+    send: (flight, replica) => (isSecondsPeer(flight.to, replica) ? [] : [flight]),
+  }
+}
+
+/** Returns the part of an input that the second twin gets: ticks, and the requests of clients. */
+function heardBySecond(second: Second, input: Input<Message>, ofSecond: boolean) {
+  if (input.type === 'CheckpointTaken') return second.learn(input.index, input.digest)
+  const isOfBoth = input.type === 'Tick' || input.type === 'Propose'
+  return ofSecond || isOfBoth ? second.step(input) : []
+}
+
+/** Remembered states of the first node's machine. */
+const DIGESTS_MAX = 8
+
+/**
+ * A second node with the same key: a copy of the honest core that continues independently. Its disk
+ * completes everything at once, and its machine has the same states as that of the first.
+ */
+class Second {
+  readonly #core: Pbft
+  readonly #digests = new Map<number, string>()
+  /** Checkpoints that it needs and the first node has not reached yet. */
+  #awaited: number[] = []
+  /** Two nodes with one key may violate an invariant. The second one then stops. */
+  #dead = false
+  #said: Flight[] = []
+
+  constructor(first: State) {
+    const state = clonePlain(first, new Set([first.options]))
+    // What the first has written counts for both.
+    this.#core = new Pbft(state)
+    this.step({ type: 'Persisted', batch: state.batch })
+  }
+
+  get isDead(): boolean {
+    return this.#dead
+  }
+
+  /** Returns the messages that it sends. */
+  step(input: Input<Message>): Flight[] {
+    if (!this.#dead) this.#run(input)
+    return this.#said.splice(0)
+  }
+
+  /** Passes on a state of the first node's machine. */
+  learn(index: number, digest: string): Flight[] {
+    this.#digests.set(index, digest)
+    for (const old of this.#digests.keys())
+      if (this.#digests.size > DIGESTS_MAX) this.#digests.delete(old)
+    if (!this.#awaited.includes(index)) return []
+    this.#awaited = this.#awaited.filter((one) => one !== index)
+    return this.step({ type: 'CheckpointTaken', index, digest })
+  }
+
+  #run(first: Input<Message>): void {
+    const inputs = [first]
+    try {
+      for (const input of inputs) inputs.push(...this.#stepOnce(input))
+    } catch (error) {
+      if (!(error instanceof AssertionError)) throw error
+      this.#dead = true
+    }
+  }
+
+  /** Returns the completions of the effects that it asked for. */
+  #stepOnce(input: Input<Message>): Input<Message>[] {
+    let written = 0
+    const more: Input<Message>[] = []
+    for (const effect of this.#core.step(input)) {
+      if (effect.type === 'Send') this.#said.push({ to: effect.to, message: effect.message })
+      else if (effect.type === 'Persist') written = effect.batch
+      else if (effect.type === 'TakeCheckpoint') {
+        const { index } = effect
+        const digest = this.#digests.get(index)
+        if (digest === undefined) this.#awaited.push(index)
+        else more.push({ type: 'CheckpointTaken', index, digest })
+      }
+    }
+    return written === 0 ? more : [{ type: 'Persisted', batch: written }, ...more]
+  }
+}

@@ -1,0 +1,220 @@
+/**
+ * Decides when a cluster may form, which happens once (PROTOCOL 6). Each data directory has a
+ * random uid. A node with an empty directory neither votes nor campaigns until all initial members
+ * hold the same list of uids. That list becomes the first entry of every log. So a wiped node
+ * cannot pass for a new one: its uid is in no list.
+ *
+ * It is not enough to have heard from all members once:
+ * 1. A and B exchange uids while C is silent to both. B's is b1.
+ * 2. A hears from C and forms {a, b1, c}. B adopts the list, and the two commit a write.
+ * 3. B is wiped and comes back as b2.
+ * 4. C heard from A before A formed, and now hears from b2. It forms {a, b2, c} with B, and the two
+ *    elect a leader without that write. So a node forms only if every other member confirms on an
+ *    open stream that it has the same list or has formed with it.
+ *
+ * A node that was away takes the list from members that have formed, and a wiped member is rejected
+ * because of theirs. Such a statement stays true, so it counts after the stream has ended. W
+ * members must have formed with exactly this list, as a faulty one could otherwise make a new node
+ * join a false cluster, or stop it.
+ *
+ * Over Raft a majority may form without the others (majority.ts). A member that the list leaves out
+ * is late: it takes part only after the leader has bound its uid in the log.
+ */
+import { assert } from '../../base/assert.js'
+import { utf8Decode, utf8Encode } from '../../base/utf8.js'
+import { Reader, Writer } from '../../base/varint.js'
+import type { Member } from '../contract.js'
+import { compareNodeIds, type NodeId } from '../ids.js'
+import { advance, type Majority, type Vote } from './majority.js'
+
+/** A node's state in its handshake: whether it has formed, and the uids that it knows or has formed with. */
+export interface FormationState {
+  readonly formed: boolean
+  /** Sorted by id. */
+  readonly members: readonly Member[]
+  /** Set if the node is willing to form with a majority. Encoded at the end of an announcement. */
+  readonly vote?: Vote
+}
+
+export type FormationDecision =
+  | { readonly type: 'Wait'; readonly missing: readonly NodeId[] }
+  /** Write Bootstrap{members}, sync, and continue as a member. */
+  | { readonly type: 'Form'; readonly members: readonly Member[] }
+  /** The cluster has formed without this member. Have the leader bind it, and then do as for Form. */
+  | { readonly type: 'Late'; readonly members: readonly Member[] }
+  /** The cluster has formed with another data directory of this member. */
+  | { readonly type: 'Refuse'; readonly by: readonly NodeId[]; readonly formedWith: string }
+
+export interface Formation {
+  readonly self: Member
+  readonly initialMembers: readonly NodeId[]
+  /** W: of so many members at least one is honest. 1 with Raft. */
+  readonly weakQuorum: number
+  /** The last state of each other member with an open stream. */
+  readonly heard: Map<NodeId, { readonly uid: string; readonly state: FormationState }>
+  /** The list that each other member has formed with, by its own account. */
+  readonly claims: Map<NodeId, readonly Member[]>
+  /** The list of a member that has formed, if it is no claim because the members have changed. */
+  changed: readonly Member[] | null
+  /** Null if all members are needed. */
+  readonly majority: Majority | null
+}
+
+export function newFormation(
+  self: Member,
+  initialMembers: readonly NodeId[],
+  weakQuorum: number,
+  vote: Vote | null = null,
+): Formation {
+  return {
+    self,
+    initialMembers: [...initialMembers].sort(compareNodeIds),
+    weakQuorum,
+    heard: new Map(),
+    claims: new Map(),
+    changed: null,
+    majority: vote === null ? null : { vote, hasWaited: false, idleTicks: 0 },
+  }
+}
+
+/** Returns the state for the next handshake. */
+export function formationState(f: Formation): FormationState {
+  const state = { formed: false, members: confirmed(f) }
+  return f.majority?.hasWaited === true ? { ...state, vote: f.majority.vote } : state
+}
+
+/** To be called about once a second. At the first tick the node stops waiting for all members. */
+export function onTick(f: Formation): FormationDecision {
+  if (f.majority !== null) {
+    if (f.majority.hasWaited) f.majority.idleTicks++
+    f.majority.hasWaited = true
+  }
+  return decide(f)
+}
+
+/** Handles a completed handshake. It replaces an earlier one of the same member. */
+export function onHello(f: Formation, from: Member, state: FormationState): FormationDecision {
+  f.heard.set(from.id, { uid: from.uid, state })
+  if (state.formed && canHaveFormed(f, from, state.members)) f.claims.set(from.id, state.members)
+  else if (state.formed && f.weakQuorum === 1) f.changed = state.members
+  return decide(f)
+}
+
+/** Handles the end of a member's stream. Its last state does not count any more. */
+export function onGone(f: Formation, id: NodeId): void {
+  f.heard.delete(id)
+}
+
+export function decide(f: Formation): FormationDecision {
+  for (const members of f.claims.values()) {
+    const by = [...f.claims].filter(([, said]) => sameMembers(said, members)).map(([id]) => id)
+    if (by.length < f.weakQuorum) continue
+    return adopt(f, members, by)
+  }
+  const listed = (id: NodeId) => f.changed?.find((one) => one.id === id)?.uid
+  const formedWith = listed(f.self.id) || f.self.uid
+  // It would otherwise wait for initial members that are long gone.
+  if (formedWith !== f.self.uid) {
+    const by = [...f.heard].filter(([, { state }]) => state.members === f.changed)
+    return { type: 'Refuse', by: by.map(([id]) => id), formedWith }
+  }
+  // The leader knows whether this directory is the member's. A second cluster must not form.
+  if (f.changed !== null && (f.majority !== null || listed(f.self.id) === ''))
+    return late(
+      f,
+      f.initialMembers.map((id) => ({ id, uid: listed(id) ?? '' })),
+    )
+  const chosen = f.majority === null ? null : advance(f.majority, viewOf(f))
+  if (chosen !== null) return adopt(f, chosen, [...f.heard.keys()])
+  const missing = f.initialMembers.filter((id) => id !== f.self.id && !f.heard.has(id))
+  if (missing.length > 0) return { type: 'Wait', missing }
+  const members = confirmed(f)
+  if (members.length < f.initialMembers.length)
+    return { type: 'Wait', missing: [...f.heard.keys()] }
+  const unconfirmed = [...f.heard]
+    .filter(([, said]) => !sameMembers(said.state.members, members))
+    .map(([id]) => id)
+  if (unconfirmed.length > 0) return { type: 'Wait', missing: unconfirmed.sort(compareNodeIds) }
+  return { type: 'Form', members }
+}
+
+function adopt(f: Formation, members: readonly Member[], by: NodeId[]): FormationDecision {
+  const mine = members.find((member) => member.id === f.self.id)
+  assert(mine !== undefined, 'a list names all initial members')
+  if (mine.uid === f.self.uid) return { type: 'Form', members }
+  if (mine.uid === '') return late(f, members)
+  return { type: 'Refuse', by: by.sort(compareNodeIds), formedWith: mine.uid }
+}
+
+function late({ self }: Formation, members: readonly Member[]): FormationDecision {
+  return { type: 'Late', members: members.map((one) => (one.id === self.id ? self : one)) }
+}
+
+function viewOf(f: Formation) {
+  const known = knownMembers(f)
+  const members = f.initialMembers.map(
+    (id) => known.find((one) => one.id === id) ?? { id, uid: '' },
+  )
+  const votes = new Map<NodeId, Vote>()
+  for (const [id, { state }] of f.heard) {
+    const listed = state.vote?.accepted?.members ?? members
+    if (state.vote !== undefined && hasInitialMembers(f, listed)) votes.set(id, state.vote)
+  }
+  return { self: f.self, members, votes }
+}
+
+/**
+ * Returns the list that this node confirms. Others may form with a complete one, so a node that
+ * votes confirms only the one that it has accepted in round 0.
+ */
+function confirmed(f: Formation): readonly Member[] {
+  const known = knownMembers(f)
+  if (f.majority === null) return known
+  const { accepted } = f.majority.vote
+  if (accepted?.ballot.round === 0) return accepted.members
+  return known.length < f.initialMembers.length ? known : [f.self]
+}
+
+function hasInitialMembers(f: Formation, members: readonly Member[]): boolean {
+  return (
+    members.length === f.initialMembers.length &&
+    members.every(({ id }, i) => id === f.initialMembers[i])
+  )
+}
+
+/** Whether the list has exactly the initial members, and the directory of the member that reports it. */
+function canHaveFormed(f: Formation, by: Member, members: readonly Member[]): boolean {
+  return (
+    hasInitialMembers(f, members) && members.some(({ id, uid }) => id === by.id && uid === by.uid)
+  )
+}
+
+function knownMembers(f: Formation): Member[] {
+  const members: Member[] = []
+  for (const id of f.initialMembers) {
+    const uid = id === f.self.id ? f.self.uid : f.heard.get(id)?.uid
+    if (uid !== undefined) members.push({ id, uid })
+  }
+  return members
+}
+
+function sameMembers(a: readonly Member[], b: readonly Member[]): boolean {
+  return a.length === b.length && a.every((one, i) => one.id === b[i]?.id && one.uid === b[i]?.uid)
+}
+
+export function encodeFormationState(state: FormationState): Uint8Array {
+  const w = new Writer(128)
+  w.byte(state.formed ? 1 : 0).varint(state.members.length)
+  for (const member of state.members) w.chunk(utf8Encode(member.id)).chunk(utf8Encode(member.uid))
+  return w.finish()
+}
+
+export function decodeFormationState(bytes: Uint8Array): FormationState | null {
+  const r = new Reader(bytes)
+  const formed = r.byte() === 1
+  const count = r.varint()
+  const members: Member[] = []
+  for (let i = 0; i < count && r.ok; i++)
+    members.push({ id: utf8Decode(r.chunk()), uid: utf8Decode(r.chunk()) })
+  return r.ok && r.left === 0 ? { formed, members } : null
+}

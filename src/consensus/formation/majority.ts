@@ -1,0 +1,155 @@
+/**
+ * How a majority of the initial members agrees on the list of uids, over Raft. Members that are
+ * absent have an empty uid in it.
+ *
+ * The majority must not simply form with those that it sees:
+ * 1. A and B see each other. A forms {a, b, -} and stops before B has formed.
+ * 2. B and C form {-, b, c}, and commit a write.
+ * 3. A returns and is elected by B. Its log does not bind C, so it would admit a wiped C.
+ *
+ * So the list is chosen by one instance of Paxos. Each member stores its vote and shows it in its
+ * handshakes, which take the place of Paxos's messages. Round 0 is the way of formation.ts, in which
+ * all members confirm a complete list.
+ */
+import { utf8Decode } from '../../base/utf8.js'
+import { Reader, Writer } from '../../base/varint.js'
+import type { Member } from '../contract.js'
+import { addedAt, compareNodeIds, type NodeId } from '../ids.js'
+
+export interface Ballot {
+  readonly round: number
+  /** The uid of the member that began it, so that a wiped member does not use a ballot again. */
+  readonly by: string
+}
+
+/** Never modified, only replaced. It must be on disk before a handshake shows it. */
+export interface Vote {
+  /** No list of an earlier ballot is accepted. */
+  readonly promised: Ballot
+  readonly accepted: { readonly ballot: Ballot; readonly members: readonly Member[] } | null
+}
+
+export interface Majority {
+  vote: Vote
+  /** Whether the node has waited for the other members, and for word of a cluster that exists. */
+  hasWaited: boolean
+  /** Ticks since the vote has changed. */
+  idleTicks: number
+}
+
+/** What a node knows at one moment. */
+export interface View {
+  readonly self: Member
+  /** All initial members, sorted. The uid is empty for those without an open stream. */
+  readonly members: readonly Member[]
+  /** Of the other members that have an open stream and have waited. */
+  readonly votes: ReadonlyMap<NodeId, Vote>
+}
+
+const FIRST_BALLOT: Ballot = { round: 0, by: '' }
+export const FIRST_VOTE: Vote = { promised: FIRST_BALLOT, accepted: null }
+
+/** A round gets more ticks than the one before, in case disks are slow, up to this number. */
+const ROUND_TICKS_MAX = 10
+
+/** Takes every step that the view allows. Returns the list if it is chosen, otherwise null. */
+export function advance(m: Majority, view: View): readonly Member[] | null {
+  const before = m.vote
+  const isComplete = view.members.every(({ uid }) => uid !== '')
+  if (isComplete && m.vote.accepted === null && m.vote.promised.round === 0)
+    m.vote = { ...m.vote, accepted: { ballot: FIRST_BALLOT, members: view.members } }
+  if (m.hasWaited) {
+    for (const other of view.votes.values()) follow(m, other)
+    beginRound(m, view)
+    propose(m, view)
+  }
+  if (m.vote !== before) m.idleTicks = 0
+  return chosen(m, view)
+}
+
+/** Phases 1b and 2b: promise a later ballot, and accept the list of a ballot that is not earlier. */
+function follow(m: Majority, { promised, accepted }: Vote): void {
+  if (compare(promised, m.vote.promised) > 0) m.vote = { ...m.vote, promised }
+  if (accepted === null || accepted.ballot.round === 0) return
+  if (compare(accepted.ballot, m.vote.promised) >= 0 && !hasAccepted(m.vote, accepted.ballot))
+    m.vote = { promised: accepted.ballot, accepted }
+}
+
+/** Phase 1a. Members with lower names go first, so that two seldom compete. */
+function beginRound(m: Majority, view: View): void {
+  if (!isMajority(view.votes.size + 1, view)) return
+  const { round } = m.vote.promised
+  const before = [...view.votes.keys()].filter((id) => compareNodeIds(id, view.self.id) < 0)
+  const isFirst = round === 0 && before.length === 0
+  if (isFirst || m.idleTicks > Math.min(round, ROUND_TICKS_MAX) + before.length)
+    m.vote = { ...m.vote, promised: { round: round + 1, by: view.self.uid } }
+}
+
+/** Phase 2a: the list of the latest ballot that any of a majority has accepted, or a new one. */
+function propose(m: Majority, view: View): void {
+  const ballot = m.vote.promised
+  if (ballot.by !== view.self.uid || hasAccepted(m.vote, ballot)) return
+  const promises = [m.vote, ...view.votes.values()].filter(
+    ({ promised }) => compare(promised, ballot) === 0,
+  )
+  if (!isMajority(promises.length, view)) return
+  const [latest] = promises
+    .flatMap(({ accepted }) => accepted ?? [])
+    .sort((a, b) => compare(b.ballot, a.ballot))
+  m.vote = { promised: ballot, accepted: { ballot, members: latest?.members ?? view.members } }
+}
+
+function chosen({ vote }: Majority, view: View): readonly Member[] | null {
+  const { accepted } = vote
+  if (accepted === null || accepted.ballot.round === 0) return null
+  const others = [...view.votes.values()].filter((one) => hasAccepted(one, accepted.ballot))
+  return isMajority(others.length + 1, view) ? accepted.members : null
+}
+
+/**
+ * Whether the lists are those of two clusters with the same flags. Lists of one cluster may differ
+ * in a member whose binding was truncated, but they share the majority that formed it.
+ */
+export function areRivals(ours: readonly Member[], theirs: readonly Member[]): boolean {
+  const isInitial = ({ id }: Member) => addedAt(id) === 1
+  const [a, b] = [ours.filter(isInitial), theirs.filter(isInitial)]
+  if (![...a, ...b].some(({ uid }) => uid === '')) return false
+  const bound = a.flatMap(({ id, uid }) => {
+    const other = b.find((one) => one.id === id)?.uid ?? ''
+    return uid === '' || other === '' ? [] : [uid === other]
+  })
+  const same = bound.filter((isSame) => isSame).length
+  return same < bound.length && 2 * same <= Math.min(a.length, b.length)
+}
+
+function hasAccepted({ accepted }: Vote, ballot: Ballot): boolean {
+  return accepted !== null && compare(accepted.ballot, ballot) === 0
+}
+
+function isMajority(count: number, { members }: View): boolean {
+  return 2 * count > members.length
+}
+
+function compare(a: Ballot, b: Ballot): number {
+  return a.round - b.round || compareNodeIds(a.by, b.by)
+}
+
+export function encodeVote({ promised, accepted }: Vote): Uint8Array {
+  const w = new Writer(256).varint(promised.round).text(promised.by)
+  if (accepted === null) return w.finish()
+  w.varint(accepted.ballot.round).text(accepted.ballot.by).varint(accepted.members.length)
+  for (const { id, uid } of accepted.members) w.text(id).text(uid)
+  return w.finish()
+}
+
+export function decodeVote(bytes: Uint8Array): Vote | null {
+  const r = new Reader(bytes)
+  const readBallot = (): Ballot => ({ round: r.varint(), by: utf8Decode(r.chunk()) })
+  const promised = readBallot()
+  if (r.ok && r.left === 0) return { promised, accepted: null }
+  const ballot = readBallot()
+  const members: Member[] = []
+  for (let left = r.varint(); left > 0 && r.ok; left--)
+    members.push({ id: utf8Decode(r.chunk()), uid: utf8Decode(r.chunk()) })
+  return r.ok && r.left === 0 ? { promised, accepted: { ballot, members } } : null
+}

@@ -1,0 +1,104 @@
+/**
+ * Detects an old copy of a data directory. A directory counts its starts, durably, before it sends
+ * anything, and each start has an incarnation of its own. Peers remember the newest start that they
+ * know of each member, and name it in every handshake. A directory that was restored from a copy
+ * has a valid uid and log, but not the votes given since:
+ * 1. A votes for B in term 5.
+ * 2. A's directory is restored as it was in term 4.
+ * 3. A votes for C in term 5. The copy is detected if a peer knows a start that the copy does not,
+ *    or another start with the same number. A copy of the start that ran last cannot be detected.
+ *    With PBFT each member signs its own starts and signs only real ones. So a later start is
+ *    proved by its signature, whoever reports it.
+ */
+import { utf8Decode, utf8Encode } from '../../base/utf8.js'
+import { type Reader, Writer } from '../../base/varint.js'
+import type { NodeId } from '../ids.js'
+
+/** One start of one member's data directory. */
+export interface Start {
+  readonly id: NodeId
+  readonly uid: string
+  /** 1 is the first. */
+  readonly number: number
+  /** A new random number at each start. */
+  readonly incarnation: number
+}
+
+/**
+ * A start with its member's signature (authentication/handshake-seals.ts), so that whoever forwards it
+ * cannot have invented it.
+ */
+export interface SealedStart extends Start {
+  /** Empty with Raft. */
+  readonly seal: Uint8Array
+}
+
+export type StartVerdict =
+  /** To be recorded on disk before a message of it is accepted. */
+  | 'newer'
+  | 'known'
+  /** To be rejected, as a later one is known. */
+  | 'older'
+
+/** Compares a start with the newest known one of the same member, if any. */
+export function judgeStart(start: Start, met: Start | undefined): StartVerdict {
+  // Another directory of that member. Starts do not decide which one belongs to the cluster.
+  if (met === undefined || met.uid !== start.uid) return 'newer'
+  if (start.number > met.number) return 'newer'
+  if (start.number < met.number) return 'older'
+  return start.incarnation === met.incarnation ? 'known' : 'older'
+}
+
+/** Whether the numbers are valid. The first start is 1. */
+export function isPossibleStart({ number, incarnation }: Start): boolean {
+  return Number.isSafeInteger(number) && number >= 1 && Number.isSafeInteger(incarnation)
+}
+
+/** The newest known start of each member. */
+export class StartsMet<S extends Start = Start> {
+  readonly #byId = new Map<NodeId, S>()
+
+  constructor(starts: readonly S[] = []) {
+    for (const start of starts) this.#byId.set(start.id, start)
+  }
+
+  get all(): readonly S[] {
+    return [...this.#byId.values()]
+  }
+
+  of(id: NodeId): S | undefined {
+    return this.#byId.get(id)
+  }
+
+  judge(start: S): StartVerdict {
+    return judgeStart(start, this.#byId.get(start.id))
+  }
+
+  /** Remembers it if it is newer. */
+  meet(start: S): StartVerdict {
+    const verdict = this.judge(start)
+    if (verdict === 'newer') this.#byId.set(start.id, start)
+    return verdict
+  }
+}
+
+export function writeStart(w: Writer, start: Start): void {
+  w.chunk(utf8Encode(start.id)).chunk(utf8Encode(start.uid))
+  w.varint(start.number).varint(start.incarnation)
+}
+
+/** What its member signs. */
+export function startBytes(start: Start): Uint8Array {
+  const w = new Writer(128)
+  writeStart(w, start)
+  return w.finish()
+}
+
+export function readStart(r: Reader): Start {
+  return {
+    id: utf8Decode(r.chunk()),
+    uid: utf8Decode(r.chunk()),
+    number: r.varint(),
+    incarnation: r.varint(),
+  }
+}

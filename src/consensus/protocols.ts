@@ -1,0 +1,7 @@
+/** The one place that knows every protocol. */
+import { pbft } from './pbft/index.js'
+import { raft } from './raft/index.js'
+
+export const protocols = { raft, pbft } as const
+
+export type ProtocolName = keyof typeof protocols

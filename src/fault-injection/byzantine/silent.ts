@@ -1,4 +1,0 @@
-/** It receives everything and sends nothing. */
-import type { Behaviour } from './faulty-replica.js'
-
-export const silent = (): Behaviour => ({ send: () => [], answer: () => null })

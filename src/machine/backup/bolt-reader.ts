@@ -1,0 +1,181 @@
+/**
+ * Reads bbolt files as etcd writes them, with any page size, free pages, and small buckets inside
+ * their parent's page. All offsets, counts and orders are checked, so that a damaged file is
+ * rejected and cannot cause an endless loop.
+ */
+import { compareBytes, EMPTY, getNumber } from '../../base/bytes.js'
+import { latin1Decode } from '../../base/latin1.js'
+import {
+  BUCKET_FLAG,
+  BUCKET_HEAD_BYTES,
+  ELEMENT_BYTES,
+  type Meta,
+  PAGE_FLAGS,
+  PAGE_HEAD_BYTES,
+  readMeta,
+  readPageHead,
+} from './bolt-format.js'
+
+/** The file cannot be read; the message says why. */
+export class BackupError extends Error {
+  override readonly name = 'BackupError'
+}
+
+export interface BackupFile {
+  readonly bytes: number
+  /** Returns fewer bytes only at the end of the file. The next call may reuse their memory. */
+  read(at: number, length: number): Uint8Array
+}
+
+/** Smallest and largest page size of the machines that etcd runs on. */
+const PAGE_BYTES_MIN = 1_024
+const PAGE_BYTES_MAX = 64 * 1_024
+/** Longest page with its overflow: far more than the largest request of etcd. */
+const RUN_BYTES_MAX = 256 * 1_024 * 1_024
+
+const { BRANCH, LEAF } = PAGE_FLAGS
+
+export interface BoltEntry {
+  readonly key: Uint8Array
+  readonly value: Uint8Array
+}
+
+interface Element extends BoltEntry {
+  readonly isBucket: boolean
+}
+
+export class BoltReader {
+  readonly #file: BackupFile
+  readonly #meta: Meta
+  readonly #buckets = new Map<string, Uint8Array>()
+
+  /** Throws BackupError if it is no bbolt file, or incomplete. */
+  constructor(file: BackupFile) {
+    this.#file = file
+    this.#meta = newestMeta(file)
+    const { pageBytes, end, root } = this.#meta
+    demand(
+      end * pageBytes <= file.bytes,
+      `it is cut off: it has ${file.bytes} bytes of ${end * pageBytes}`,
+    )
+    for (const { key, value, isBucket } of this.#tree(root)) {
+      demand(isBucket && value.length >= BUCKET_HEAD_BYTES, 'a key outside of all buckets')
+      this.#buckets.set(latin1Decode(key), new Uint8Array(value))
+    }
+  }
+
+  /** Length of all pages, free ones included. */
+  get bytes(): number {
+    return this.#meta.end * this.#meta.pageBytes
+  }
+
+  /** Names of the buckets, in order. */
+  get names(): readonly string[] {
+    return [...this.#buckets.keys()]
+  }
+
+  /** Yields the entries in the order of their keys, or nothing if there is no such bucket. */
+  *entries(name: string): Generator<BoltEntry> {
+    const bucket = this.#buckets.get(name)
+    if (bucket === undefined) return
+    const root = getNumber(viewOf(bucket), 0)
+    // Root 0: the bucket's only page follows its head.
+    const elements =
+      root === 0 ? elementsOf(bucket.subarray(BUCKET_HEAD_BYTES), 0) : this.#tree(root)
+    let before: Uint8Array = EMPTY
+    for (const element of elements) {
+      const { key, isBucket } = element
+      demand(!isBucket, `a bucket within the bucket ${name}`)
+      demand(compareBytes(before, key) < 0, `keys of the bucket ${name} are out of order`)
+      before = key
+      yield element
+    }
+  }
+
+  *#tree(root: number): Generator<Element> {
+    const pages = [root]
+    let left = this.#meta.end
+    for (let page = pages.pop(); page !== undefined; page = pages.pop()) {
+      demand(left-- > 0, 'its pages refer to each other in a circle')
+      const bytes = this.#page(page)
+      if ((readPageHead(bytes).flags & LEAF) !== 0) yield* elementsOf(bytes, page)
+      else pages.push(...childrenOf(bytes, page).reverse())
+    }
+  }
+
+  /** Returns a copy of the page with its overflow. */
+  #page(id: number): Uint8Array {
+    const { pageBytes, end } = this.#meta
+    demand(id > 1 && id < end, `there is no page ${id}`)
+    const head = readPageHead(this.#read(id * pageBytes, PAGE_HEAD_BYTES))
+    demand(head.id === id, `page ${id} has another number`)
+    const length = (head.overflow + 1) * pageBytes
+    demand(id + head.overflow < end && length <= RUN_BYTES_MAX, `page ${id} is too long`)
+    const bytes = this.#read(id * pageBytes, length)
+    demand((head.flags & (BRANCH | LEAF)) !== 0, `page ${id} holds no keys`)
+    return new Uint8Array(bytes)
+  }
+
+  #read(at: number, length: number): Uint8Array {
+    const bytes = this.#file.read(at, length)
+    demand(bytes.length === length, `it ends at byte ${at + bytes.length}`)
+    return bytes
+  }
+}
+
+/** Returns the newer one of the intact meta pages. */
+function newestMeta(file: BackupFile): Meta {
+  demand(file.bytes > 0, 'it is empty')
+  const first = readMeta(file.read(0, PAGE_BYTES_MIN))
+  const metas = typeof first === 'string' ? [] : [first]
+  // If the first is damaged, the page size is unknown, and each is tried.
+  const sizes: number[] = []
+  for (let size = PAGE_BYTES_MIN; size <= PAGE_BYTES_MAX; size *= 2) sizes.push(size)
+  for (const size of typeof first === 'string' ? sizes : [first.pageBytes]) {
+    const second = readMeta(file.read(size, PAGE_BYTES_MIN))
+    if (typeof second !== 'string' && second.pageBytes === size) metas.push(second)
+  }
+  const [newest] = metas.sort((a, b) => b.transaction - a.transaction)
+  if (newest === undefined) throw new BackupError(String(first))
+  demand(sizes.includes(newest.pageBytes), `its pages have ${newest.pageBytes} bytes`)
+  return newest
+}
+
+function* elementsOf(page: Uint8Array, id: number): Generator<Element> {
+  const view = viewOf(page)
+  const { count, flags } = headOf(page, id)
+  demand((flags & LEAF) !== 0, `page ${id} holds no keys`)
+  for (let i = 0; i < count; i++) {
+    const at = PAGE_HEAD_BYTES + ELEMENT_BYTES * i
+    const from = at + view.getUint32(at + 4, true)
+    const keyEnd = from + view.getUint32(at + 8, true)
+    const end = keyEnd + view.getUint32(at + 12, true)
+    demand(end <= page.length, `a key of page ${id} lies outside of it`)
+    const isBucket = (view.getUint32(at, true) & BUCKET_FLAG) !== 0
+    yield { key: page.subarray(from, keyEnd), value: page.subarray(keyEnd, end), isBucket }
+  }
+}
+
+function childrenOf(page: Uint8Array, id: number): number[] {
+  const view = viewOf(page)
+  return Array.from({ length: headOf(page, id).count }, (_, i) =>
+    getNumber(view, PAGE_HEAD_BYTES + ELEMENT_BYTES * i + 8),
+  )
+}
+
+/** Checks that all elements lie within the page. */
+function headOf(page: Uint8Array, id: number): { count: number; flags: number } {
+  demand(page.length >= PAGE_HEAD_BYTES, `page ${id} is cut off`)
+  const head = readPageHead(page)
+  const end = PAGE_HEAD_BYTES + ELEMENT_BYTES * head.count
+  demand(end <= page.length, `page ${id} has more keys than it can hold`)
+  return head
+}
+
+function viewOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+}
+
+function demand(condition: boolean, problem: string): asserts condition {
+  if (!condition) throw new BackupError(problem)
+}

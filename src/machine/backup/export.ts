@@ -1,0 +1,134 @@
+/** Writes a frozen store as a file of etcd. */
+import { latin1Encode } from '../../base/latin1.js'
+import { varintLength, writeVarint } from '../../base/varint.js'
+import type { FrozenLease, FrozenStore } from '../kv/frozen.js'
+import type { Version } from '../kv/history.js'
+import { kvSize, writeKv } from '../kv/replies.js'
+import { type Bucket, BucketOf, writeBolt } from './bolt-writer.js'
+import {
+  BUCKETS,
+  CLUSTER_ID,
+  DELETED,
+  LEASE_KEY_BYTES,
+  leaseKey,
+  leaseValue,
+  META_KEYS,
+  numberBytes,
+  OWN_BUCKET,
+  REVISION_BYTES,
+  revisionBytes,
+  writeRevision,
+} from './etcd-file.js'
+import { AUTH_KEYS, nameKey, roleValue, userValue } from './etcd-users.js'
+
+/** The cluster, and the position in its log. */
+export interface Origin {
+  /** Id of the cluster; a restored one gets another. */
+  readonly clusterId: string
+  readonly appliedIndex: number
+  readonly term: number
+}
+
+const STORAGE_VERSION = '3.6.0'
+
+/**
+ * Yields null after each step of the preparation, then the file's length, then its content in
+ * blobs. The caller has to close the store.
+ */
+export function* exportStore(
+  store: FrozenStore,
+  origin: Origin,
+): Generator<Uint8Array | number | null, undefined> {
+  while (store.gather()) yield null
+  const { enabled, revision, users, roles } = store.users
+  yield* writeBolt([
+    entries(BUCKETS.alarm, []),
+    entries(BUCKETS.auth, [
+      [AUTH_KEYS.enabled, Uint8Array.of(Number(enabled))],
+      [AUTH_KEYS.revision, numberBytes(revision)],
+    ]),
+    entries(
+      BUCKETS.authRoles,
+      roles.map((role) => [nameKey(role.name), roleValue(role)]),
+    ),
+    entries(
+      BUCKETS.authUsers,
+      users.map((user) => [nameKey(user.name), userValue(user)]),
+    ),
+    entries(BUCKETS.cluster, [['clusterVersion', latin1Encode(STORAGE_VERSION)]]),
+    keys(store),
+    leases(store),
+    // The members are set by the flags of the restore.
+    entries(BUCKETS.members, []),
+    entries(BUCKETS.membersRemoved, []),
+    entries(BUCKETS.meta, metaOf(store.compactRevision, origin)),
+    entries(OWN_BUCKET, [[CLUSTER_ID, latin1Encode(origin.clusterId)]]),
+  ])
+}
+
+type Entry = readonly [key: string, value: Uint8Array]
+
+function metaOf(compactRevision: number, { appliedIndex, term }: Origin): Entry[] {
+  const confState = { voters: [1], auto_leave: false }
+  const compacted = revisionBytes({ main: Math.max(0, compactRevision), sub: 0 })
+  const all: Entry[] = [
+    [META_KEYS.confState, latin1Encode(JSON.stringify(confState))],
+    [META_KEYS.consistentIndex, numberBytes(appliedIndex)],
+    [META_KEYS.finishedCompact, compacted],
+    [META_KEYS.scheduledCompact, compacted],
+    [META_KEYS.storageVersion, latin1Encode(STORAGE_VERSION)],
+    [META_KEYS.term, numberBytes(term)],
+  ]
+  return compactRevision >= 0 ? all : all.filter(([, value]) => value !== compacted)
+}
+
+/** Returns a small bucket. The entries are in the order of their keys. */
+function entries(name: string, all: readonly Entry[]): Bucket {
+  return new BucketOf<Entry>({
+    name,
+    keyBytesMax: all.reduce((most, [key]) => Math.max(most, key.length), 0),
+    items: () => all[Symbol.iterator](),
+    keyBytes: ([key]) => key.length,
+    valueBytes: ([, value]) => value.length,
+    writeKey: ([key], out, at) => out.set(latin1Encode(key), at),
+    writeValue: ([, value], out, at) => out.set(value, at),
+  })
+}
+
+function keys(store: FrozenStore): Bucket {
+  return new BucketOf<Version>({
+    name: BUCKETS.key,
+    keyBytesMax: REVISION_BYTES + 1,
+    items: () => store.versions(),
+    keyBytes: ({ deleted }) => (deleted ? REVISION_BYTES + 1 : REVISION_BYTES),
+    valueBytes: (version) => {
+      const key = version.history.key.length
+      return version.deleted ? 1 + varintLength(key) + key : kvSize(version, false)
+    },
+    writeKey: ({ mod, sub, deleted }, out, at) => {
+      writeRevision(out, at, { main: mod, sub })
+      if (deleted) out[at + REVISION_BYTES] = DELETED
+    },
+    writeValue: (version, out, at) => {
+      if (!version.deleted) {
+        writeKv(out, at, version, false)
+        return
+      }
+      const key = latin1Encode(version.history.key)
+      out[at] = 0x0a
+      out.set(key, writeVarint(out, at + 1, key.length))
+    },
+  })
+}
+
+function leases(store: FrozenStore): Bucket {
+  return new BucketOf<FrozenLease>({
+    name: BUCKETS.lease,
+    keyBytesMax: LEASE_KEY_BYTES,
+    items: () => store.leases(),
+    keyBytes: () => LEASE_KEY_BYTES,
+    valueBytes: ({ id, ttl }) => leaseValue(id, ttl).length,
+    writeKey: ({ id }, out, at) => out.set(leaseKey(id), at),
+    writeValue: ({ id, ttl }, out, at) => out.set(leaseValue(id, ttl), at),
+  })
+}

@@ -1,0 +1,177 @@
+/**
+ * Reads a store from a file of etcd. Versions that were compacted and are still in the file are
+ * left out. Leases get their whole time to live again, as in etcd.
+ */
+import { equalBytes } from '../../base/bytes.js'
+import { latin1Decode } from '../../base/latin1.js'
+import { finish } from '../../base/steps.js'
+import { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
+import { GONE, spanOf, Version } from '../kv/history.js'
+import { AT_REST, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type LeaseRecord } from '../kv/leases.js'
+import { addBase, addEvent, attachAll } from '../kv/restore.js'
+import { Store } from '../kv/store.js'
+import { SnapshotError } from '../state-machine.js'
+import { BackupError, type BoltReader } from './bolt-reader.js'
+import {
+  BUCKETS,
+  CLUSTER_ID,
+  DELETED,
+  leaseKey,
+  META_KEYS,
+  OWN_BUCKET,
+  REVISION_BYTES,
+  type Revision,
+  readLease,
+  readRevision,
+} from './etcd-file.js'
+import { readUsers } from './etcd-users.js'
+import { requireEtcd } from './summary.js'
+
+export interface ImportOptions {
+  /**
+   * Number to add to the revision, so that clients which have seen later revisions do not see them
+   * twice.
+   */
+  readonly bumpRevision?: number
+  /**
+   * Compacts everything before that, so that a watch which continues from there has to start again.
+   */
+  readonly markCompacted?: boolean
+  /** Restores users and roles too, which are on if they were. */
+  readonly users?: boolean
+  /** The time of leases begins with the first entry instead of at 0. */
+  readonly leasesRest?: boolean
+  /** Applies what has happened since the file was written. */
+  readonly later?: (store: Store) => void
+}
+
+/** Throws BackupError. */
+export function importStore(file: BoltReader, options: ImportOptions = {}): Store {
+  requireEtcd(file)
+  const store = new Store()
+  for (const { id, ttl } of leasesOf(file))
+    store.leases.add({ id, ttl, deadline: options.leasesRest === true ? AT_REST : ttl * 1_000 })
+  store.compactRevision = compactRevisionOf(file)
+  if (options.users === true) store.auth.restore(readUsers(file))
+  try {
+    fill(store, file, survey(store, file))
+    finish(attachAll(store))
+    store.rebaseHash()
+  } catch (error) {
+    if (error instanceof SnapshotError) throw new BackupError(error.message)
+    throw error
+  }
+  options.later?.(store)
+  store.revision += options.bumpRevision ?? 0
+  if (options.markCompacted === true && store.revision > store.compactRevision) {
+    store.compact(store.revision)
+    while (store.collectable) store.collect(COLLECTED_AT_ONCE)
+  }
+  return store
+}
+
+/** Whether the file has users. */
+export function hasUsers(file: BoltReader): boolean {
+  return file.entries(BUCKETS.authUsers).next().done !== true
+}
+
+/** Returns the id of the Quorate cluster that wrote the file, or null for a file of etcd. */
+export function originOf(file: BoltReader): string | null {
+  for (const { key, value } of file.entries(OWN_BUCKET))
+    if (latin1Decode(key) === CLUSTER_ID) return latin1Decode(value)
+  return null
+}
+
+const COLLECTED_AT_ONCE = 100_000
+
+/** What is known only after a first pass over the file, by key (latin1). */
+interface Survey {
+  /** Keys that were last changed before the compact revision, and were there at it. */
+  readonly bases: ReadonlyMap<string, Revision>
+  /** Keys whose newest version names a lease that does not exist. For etcd they have none. */
+  readonly orphans: ReadonlyMap<string, Revision>
+}
+
+interface Change {
+  readonly at: Revision
+  readonly deleted: boolean
+  /** Latin1. Empty if the change only counts up the revision, as `etcdutl --bump-revision` writes it. */
+  readonly key: string
+  readonly kv: KeyValue
+}
+
+function survey({ leases, compactRevision }: Store, file: BoltReader): Survey {
+  const bases = new Map<string, Revision>()
+  const orphans = new Map<string, Revision>()
+  for (const { at, deleted, key, kv } of changesOf(file)) {
+    if (at.main <= compactRevision) {
+      if (deleted || at.main === compactRevision) bases.delete(key)
+      else bases.set(key, at)
+    }
+    if (!deleted && kv.lease !== '0' && leases.get(kv.lease) === null) orphans.set(key, at)
+    else orphans.delete(key)
+  }
+  return { bases, orphans }
+}
+
+function fill(store: Store, file: BoltReader, { bases, orphans }: Survey): void {
+  store.revision = Math.max(1, store.compactRevision)
+  for (const { at, deleted, key, kv } of changesOf(file)) {
+    store.revision = Math.max(store.revision, at.main)
+    const isEvent = at.main >= store.compactRevision
+    if (key === '' || !(isEvent || isSame(bases.get(key), at))) continue
+    const history = store.historyOf(key)
+    const place = { mod: at.main, sub: at.sub }
+    const { createRevision: create, version, value } = kv
+    const lease = isSame(orphans.get(key), at) ? '0' : kv.lease
+    const change = deleted
+      ? new Version(history, place, GONE, null)
+      : new Version(history, place, { create, version, lease }, store.copyValue(spanOf(value)))
+    if (isEvent) addEvent(store, change)
+    else addBase(store, change)
+  }
+}
+
+function isSame(a: Revision | undefined, b: Revision): boolean {
+  return a?.main === b.main && a.sub === b.sub
+}
+
+function* changesOf(file: BoltReader): Generator<Change> {
+  for (const { key: revision, value } of file.entries(BUCKETS.key)) {
+    const at = readRevision(revision)
+    if (at === null) throw new BackupError('it has a malformed revision')
+    const deleted = revision[REVISION_BYTES] === DELETED
+    const kv = decoded(value, at)
+    yield { at, deleted, key: latin1Decode(kv.key), kv }
+  }
+}
+
+function decoded(value: Uint8Array, { main }: Revision): KeyValue {
+  try {
+    return KeyValue.decode(value)
+  } catch {
+    throw new BackupError(`the change at revision ${main} is malformed`)
+  }
+}
+
+/** A compaction that was scheduled and not finished counts too. */
+function compactRevisionOf(file: BoltReader): number {
+  let compacted = -1
+  for (const { key, value } of file.entries(BUCKETS.meta)) {
+    const name = latin1Decode(key)
+    if (name !== META_KEYS.finishedCompact && name !== META_KEYS.scheduledCompact) continue
+    const at = readRevision(value)
+    if (at === null) throw new BackupError(`its ${name} is malformed`)
+    compacted = Math.max(compacted, at.main)
+  }
+  return compacted
+}
+
+function* leasesOf(file: BoltReader): Generator<Omit<LeaseRecord, 'deadline'>> {
+  for (const { key, value } of file.entries(BUCKETS.lease)) {
+    const lease = readLease(value)
+    if (lease === null || !equalBytes(key, leaseKey(BigInt.asUintN(64, BigInt(lease.id)))))
+      throw new BackupError('it has a malformed lease')
+    yield { id: lease.id, ttl: Math.min(LEASE_TTL_S_MAX, Math.max(LEASE_TTL_S_MIN, lease.ttl)) }
+  }
+}

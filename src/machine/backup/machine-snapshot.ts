@@ -1,0 +1,41 @@
+/** The first snapshot of a restored cluster: an imported store without sessions. */
+import { type Feature, type Features, featureSet, NO_FEATURES } from '../../consensus/features.js'
+import type { Index } from '../../consensus/ids.js'
+import { AT_REST } from '../kv/leases.js'
+import { SnapshotView } from '../kv/snapshot.js'
+import type { Store } from '../kv/store.js'
+import { MACHINE_LIMITS } from '../limits.js'
+import { Sessions } from '../sessions.js'
+import { writeSnapshot } from '../snapshot.js'
+
+const ORDINAL_DIGITS = 11
+const ORDINAL_MIN = 2 ** 44
+
+/**
+ * Returns the content of a snapshot at `index`. Session numbers continue from one that is derived
+ * from the state:
+ * 1. A client of the old cluster has session 5.
+ * 2. The restored cluster opens its own session 5 for another client.
+ * 3. The first client repeats a request at the same endpoints, and gets the other client's answer.
+ */
+export function machineSnapshot(
+  store: Store,
+  index: Index,
+  features: Features = featuresOf(store),
+): IterableIterator<Uint8Array> {
+  const ordinal = ORDINAL_MIN + Number.parseInt(store.hash().slice(0, ORDINAL_DIGITS), 16)
+  const sessions = new Sessions(MACHINE_LIMITS)
+  const view = sessions.capture()
+  return writeSnapshot(
+    { appliedIndex: index, time: 0, ordinal, features },
+    { view, inner: new SnapshotView(store, () => {}), onClose: () => sessions.close(view) },
+    MACHINE_LIMITS,
+  )
+}
+
+function featuresOf(store: Store): Features {
+  const needed: Feature[] = []
+  if (store.leases.first?.deadline === AT_REST) needed.push('restingLeases')
+  if (!store.auth.untouched) needed.push('users')
+  return needed.length === 0 ? NO_FEATURES : featureSet(['upgrade', ...needed])
+}

@@ -1,0 +1,131 @@
+/** The etcd services of a gateway. They are the same as on a node, but have no local store. */
+import { toHex } from '../../base/bytes.js'
+import type { WatchHub } from '../../machine/watch/hub.js'
+import { etcdAuth } from '../../rpc/etcd-services.js'
+import { quorate } from '../../rpc/services.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import type { Route } from '../../rpc/types.js'
+import type { EtcdBackend } from '../../server/etcd/backend.js'
+import { Headers } from '../../server/etcd/header.js'
+import { type EtcdIds, etcdIds } from '../../server/etcd/ids.js'
+import { type EtcdParts, etcdRoutesOf } from '../../server/etcd/routes.js'
+import { shutRoute } from '../../server/etcd/shut.js'
+import { SpaceGuard } from '../../server/etcd/space-guard.js'
+import { healthRoutes } from '../../server/health-service.js'
+import { type Address, DEFAULT_LIMITS } from '../config.js'
+import { hostPort } from '../listen.js'
+import type { ChangeFeed } from './change-feed.js'
+
+/**
+ * How often the gateway checks whether the cluster answers. A stream that requires a leader ends
+ * after three failed checks.
+ */
+const LEADER_LOOK_MS = 1_000
+
+const USERS_ELSEWHERE = 'a gateway has no users and roles: manage them at a replica'
+const USE_ETCD =
+  "this is a gateway, which serves etcd's API only. Quorate's own client verifies the replicas itself: " +
+  'give it the endpoints of the replicas, and the cluster file'
+
+export interface Identity {
+  readonly name: string
+  /** The gateway's own member id, in decimal. */
+  readonly member: string
+  readonly ids: EtcdIds
+}
+
+/**
+ * Presents the gateway as a cluster of one member. Clients that follow the member list to its
+ * endpoints would otherwise end up at a single replica, which they must not trust.
+ */
+export function gatewayIdentity(clusterId: string, publicKey: Uint8Array): Identity {
+  const name = `gateway-${toHex(publicKey.subarray(0, 4))}`
+  const ids = etcdIds(clusterId, [{ name, address: '' }])
+  return { name, member: ids.memberOf(name), ids }
+}
+
+export interface ApiParts {
+  readonly listen: Address
+  readonly identity: Identity
+  readonly backend: EtcdBackend
+  readonly feed: ChangeFeed
+  readonly hub: WatchHub
+  /** The address of the gateway once it listens. */
+  endpoint(): string
+  /** The reason why requests are not served, or null if they are. */
+  notReady(): string | null
+  alive(): boolean
+  /** Whether f+1 replicas answer. */
+  answers(): boolean
+  view(): number
+}
+
+export function gatewayRoutes(parts: ApiParts): Route[] {
+  const { backend, feed, hub, identity, listen, view } = parts
+  const { name, member, ids } = identity
+  const leaderKnown = () => parts.answers()
+  const etcd = etcdRoutesOf({
+    backend,
+    headers: new Headers({ cluster: ids.cluster, member }, view),
+    ids,
+    store: storeOf(feed),
+    hub,
+    // The replicas enforce their quotas; a gateway does not know how much they store.
+    space: new SpaceGuard({
+      store: { bytesHeld: 0, alarms: [] },
+      backend,
+      member,
+      quotaBytes: null,
+    }),
+    members: () => [{ name, address: hostPort(listen) }],
+    refresh: () => feed.refresh(),
+    backups: null,
+    progressMs: DEFAULT_LIMITS.watchProgressMs,
+    electionTimeoutMs: LEADER_LOOK_MS,
+    leaderKnown,
+    clientEndpointsOf: () => (isWildcard(listen) ? [] : [parts.endpoint()]),
+    transferLeadership: () => ({
+      type: 'Refused',
+      reason: 'a gateway is no member of the cluster and never leads',
+    }),
+    status: () => {
+      const problem = parts.notReady()
+      const leader = problem === null ? name : null
+      const problems = problem === null ? [] : [problem]
+      return { leader, term: view(), commitIndex: 0, appliedIndex: 0, problems }
+    },
+  })
+  // A client with a password goes on without one when it hears that there are no users.
+  const { authenticate: _, ...ofUsers } = etcdAuth
+  const shut = Object.values(ofUsers).map(shutRoute(USERS_ELSEWHERE))
+  const paths = new Set(shut.map(({ method }) => method.path))
+  return [
+    ...etcd.filter(({ method }) => !paths.has(method.path)),
+    ...shut,
+    ...Object.values(quorate).map(shutRoute(USE_ETCD)),
+    ...healthRoutes({ processServing: () => parts.alive(), ready: leaderKnown }),
+  ]
+}
+
+function storeOf(feed: ChangeFeed): EtcdParts['store'] {
+  return {
+    get revision() {
+      return feed.revision
+    },
+    get compactRevision() {
+      return feed.compactRevision
+    },
+    eventsSince: (revision, eventsMax) => feed.eventsSince(revision, eventsMax),
+    // Each replica has its own value, which could not be confirmed by others.
+    bytesHeld: 0,
+    alarms: [],
+    hashAt: () => {
+      throw new RpcError(Code.UNIMPLEMENTED, 'quorate: a gateway has no store to hash')
+    },
+  }
+}
+
+/** Whether the address is a wildcard, to which no client can connect. */
+function isWildcard({ host }: Address): boolean {
+  return host === '0.0.0.0' || host === '::'
+}

@@ -1,0 +1,81 @@
+/**
+ * Runs etcd requests as a client of a PBFT cluster. All of them are ordered, and an answer counts
+ * once f+1 replicas agree on it.
+ */
+
+import { ClientError } from '../../client/errors.js'
+import type { Operation } from '../../consensus/client/state.js'
+import { encodeFeatures } from '../../consensus/features.js'
+import { decodeAnswer } from '../../machine/answers.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import type { CommandOutcome, EtcdBackend } from '../../server/etcd/backend.js'
+import { revisionOf } from '../../server/etcd/header.js'
+
+/** Returns the encoded answer that f+1 replicas agree on. Throws ClientError. */
+export interface Asks {
+  run(kind: Operation['kind'], payload: Uint8Array, timeoutMs: number): Promise<Uint8Array>
+}
+
+export interface BackendEvents {
+  /** f+1 replicas confirmed that the store has reached this revision. */
+  saw(revision: number): void
+  /** f+1 replicas have answered. */
+  answered(): void
+  /** The replicas refuse the gateway's key or this request. */
+  refused(why: string): void
+}
+
+export function gatewayBackend(
+  asks: Asks,
+  events: BackendEvents,
+  commandTimeoutMs: number,
+): EtcdBackend {
+  const ask = async (...asked: Parameters<Asks['run']>): Promise<CommandOutcome> => {
+    try {
+      const bytes = await asks.run(...asked)
+      events.answered()
+      const answer = decodeAnswer(bytes)
+      if (answer?.type !== 'Ok') return { type: 'Indeterminate', reason: 'an answer that is none' }
+      return { type: 'Result', result: answer.result }
+    } catch (error) {
+      if (error instanceof ClientError) return outcomeOf(error, events)
+      throw error
+    }
+  }
+  const submit: EtcdBackend['submit'] = async (command, timeoutMs, readOnly = false) => {
+    const outcome = await ask(readOnly ? 'query' : 'command', command, timeoutMs)
+    if (outcome.type === 'Result' && outcome.result[0] === Code.OK)
+      events.saw(revisionOf(outcome.result.subarray(1)))
+    return outcome
+  }
+  return {
+    // Requests are always accepted and wait for the replicas as long as their deadline allows.
+    serving: () => true,
+    caughtUp: () => true,
+    submit,
+    enable: (features, timeoutMs) => ask('enable', encodeFeatures(features), timeoutMs),
+    read: async () => ({ type: 'Unsupported' }),
+    query: null,
+    commandTimeoutMs,
+  }
+}
+
+/** Converts an error into an outcome. Throws RpcError if a repetition would fail as well. */
+function outcomeOf(error: ClientError, events: BackendEvents): CommandOutcome {
+  switch (error.kind) {
+    case 'NotPermitted':
+      events.refused(error.message)
+      throw new RpcError(Code.PERMISSION_DENIED, 'etcdserver: permission denied')
+    case 'InvalidRequest':
+      events.refused(error.message)
+      throw new RpcError(Code.INVALID_ARGUMENT, `quorate: ${error.message}`)
+    case 'Overloaded':
+      return { type: 'Overloaded', reason: error.message }
+    // No replica has received the request, so the caller may repeat it.
+    case 'Unavailable':
+    case 'Closed':
+      return { type: 'NotLeader', leader: null }
+    default:
+      return { type: 'Indeterminate', reason: error.message }
+  }
+}

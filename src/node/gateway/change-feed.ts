@@ -1,0 +1,190 @@
+/**
+ * The changes in the store, as confirmed by f+1 replicas. They are requested in pages while someone
+ * watches. A limited number of pages is kept for slower watchers; older pages are requested again.
+ */
+import { assert } from '../../base/assert.js'
+import { latin1Decode } from '../../base/latin1.js'
+import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
+import { ChangesRequest, ChangesResponse } from '../../gen/quorate/kv/v1/kv.js'
+import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
+import { GONE, type History, spanOf, Version } from '../../machine/kv/history.js'
+import { eventSize, type Pending, type WatchSource } from '../../machine/watch/events.js'
+
+/**
+ * Maximum number and total size of the pages that are kept. The oldest are removed, but never the
+ * newest.
+ */
+const PAGES_MAX = 64
+const PAGES_BYTES_MAX = 32 * 1024 * 1024
+/** Maximum number of older pages that are requested at the same time. */
+const FETCHES_MAX = 4
+/**
+ * Maximum size of a revision. A larger one is treated as compacted, because it could not be sent on
+ * any stream.
+ */
+const REVISION_BYTES_MAX = 96 * 1024 * 1024
+/** Pause after a failed request. */
+const AGAIN_MS = 200
+/** Start revision for a request that asks only for the current revision and no changes. */
+const NOTHING = Number.MAX_SAFE_INTEGER
+const DELETE = 1
+
+export interface FeedParts {
+  /**
+   * Runs an ordered query. The result is one status byte followed by the response. Throws RpcError.
+   */
+  ask(query: Uint8Array): Promise<Uint8Array>
+  /** New revisions are known. */
+  changed(): void
+}
+
+interface Page {
+  /** The page contains all changes of the revisions `from` to `through`. */
+  readonly from: number
+  readonly through: number
+  readonly versions: readonly Version[]
+  readonly bytes: number
+}
+
+export class ChangeFeed implements WatchSource {
+  readonly #parts: FeedParts
+  /** In the order in which they were fetched. */
+  #pages: Page[] = []
+  readonly #fetching = new Set<number>()
+  #again: NodeJS.Timeout | null = null
+  #closed = false
+  revision = 0
+  compactRevision = -1
+
+  constructor(parts: FeedParts) {
+    this.#parts = parts
+  }
+
+  eventsSince(revision: number, eventsMax: number): Version[] | Pending | null {
+    if (revision < this.compactRevision) return null
+    if (revision > this.revision) return []
+    const page = this.#pageOf(revision)
+    if (page !== null) {
+      const first = page.versions.findIndex(({ mod }) => mod >= revision)
+      return page.versions.slice(first, first + eventsMax)
+    }
+    if (this.#fetching.size < FETCHES_MAX) this.#fetch(revision)
+    return 'pending'
+  }
+
+  /** Reports that an answer contained this revision. */
+  saw(revision: number): void {
+    if (revision <= this.revision) return
+    this.revision = revision
+    this.#parts.changed()
+  }
+
+  /** Updates `revision` to at least its value at the time of the call. Throws RpcError. */
+  async refresh(): Promise<void> {
+    this.#note(await this.#ask(NOTHING, 0))
+  }
+
+  /** Checks for changes after the revision `sent`, up to which all watchers have received them. */
+  poll(sent: number): void {
+    if (this.#pageOf(sent + 1) === null) this.#fetch(sent + 1)
+  }
+
+  close(): void {
+    this.#closed = true
+    if (this.#again !== null) clearTimeout(this.#again)
+  }
+
+  #pageOf(revision: number): Page | null {
+    return this.#pages.find(({ from, through }) => from <= revision && revision <= through) ?? null
+  }
+
+  #fetch(from: number): void {
+    if (this.#closed || this.#fetching.has(from)) return
+    this.#fetching.add(from)
+    this.#load(from).then(
+      () => {
+        this.#fetching.delete(from)
+        this.#parts.changed()
+      },
+      () => {
+        this.#fetching.delete(from)
+        if (this.#closed) return
+        this.#again ??= setTimeout(() => {
+          this.#again = null
+          this.#parts.changed()
+        }, AGAIN_MS)
+      },
+    )
+  }
+
+  /**
+   * Requests a page. It always contains whole revisions; a large first one takes several requests.
+   */
+  async #load(from: number): Promise<void> {
+    const versions: Version[] = []
+    let bytes = 0
+    for (let place = 0; ; ) {
+      const response = await this.#ask(from, place)
+      this.#note(response)
+      if (from < response.compactRevision) return
+      for (const event of response.events) {
+        const version = versionOf(event, versions.length)
+        bytes += eventSize(version, true, this.compactRevision)
+        versions.push(version)
+      }
+      const { nextRevision, nextPlace } = response
+      if (nextPlace === 0) {
+        const through = nextRevision - 1
+        if (versions.length > 0) this.#keep({ from, through, versions, bytes })
+        return
+      }
+      assert(nextRevision === from && nextPlace > place, 'a part of a revision goes on within it')
+      if (bytes > REVISION_BYTES_MAX) {
+        this.compactRevision = Math.max(this.compactRevision, from + 1)
+        return
+      }
+      place = nextPlace
+    }
+  }
+
+  #keep(page: Page): void {
+    this.#pages = this.#pages.filter(({ from }) => from !== page.from)
+    this.#pages.push(page)
+    let bytes = this.#pages.reduce((sum, one) => sum + one.bytes, 0)
+    while (this.#pages.length > 1 && (this.#pages.length > PAGES_MAX || bytes > PAGES_BYTES_MAX))
+      bytes -= this.#pages.shift()?.bytes ?? 0
+  }
+
+  async #ask(fromRevision: number, fromPlace: number): Promise<ChangesResponse> {
+    const request = ChangesRequest.encode({ fromRevision, fromPlace }).finish()
+    const result = await this.#parts.ask(encodeCommand(CommandTag.CHANGES, request))
+    return ChangesResponse.decode(result)
+  }
+
+  #note({ header, compactRevision }: ChangesResponse): void {
+    this.compactRevision = Math.max(this.compactRevision, compactRevision)
+    this.saw(header?.revision ?? 0)
+  }
+}
+
+/**
+ * Creates the event with a history of its own, which contains the previous key-value pair if there
+ * was one.
+ */
+function versionOf({ type, kv, prevKv }: Event, sub: number): Version {
+  assert(kv !== undefined, 'an event is of a key')
+  const versions: Version[] = []
+  const history: History = { key: latin1Decode(kv.key), keyHashA: 0, keyHashB: 0, versions }
+  if (prevKv !== undefined) versions.push(pairOf(history, prevKv, 0))
+  const version =
+    type === DELETE
+      ? new Version(history, { mod: kv.modRevision, sub }, GONE, null)
+      : pairOf(history, kv, sub)
+  versions.push(version)
+  return version
+}
+
+function pairOf(history: History, kv: KeyValue, sub: number): Version {
+  const { createRevision: create, modRevision: mod, version, lease, value } = kv
+  return new Version(history, { mod, sub }, { create, version, lease }, spanOf(value))
+}

@@ -1,0 +1,263 @@
+/**
+ * Serves etcd's API for a PBFT cluster to clients that trust this process. The gateway trusts no
+ * single replica: it sends requests as a client and accepts what f+1 replicas agree on.
+ */
+
+import { EMPTY } from '../../base/bytes.js'
+import { type Log, SILENT } from '../../base/log.js'
+import { Channels } from '../../client/channels.js'
+import { Client } from '../../client/client.js'
+import { dialWith } from '../../client/dial.js'
+import { settingsOf } from '../../client/options.js'
+import { replyKeyring } from '../../client/pbft/connect-cluster.js'
+import { protocolOf } from '../../client/pbft/detect.js'
+import { PbftEngine } from '../../client/pbft/engine.js'
+import { clientTls } from '../../client/tls.js'
+import type { Keyring } from '../../consensus/authentication/keyring.js'
+import { AlarmResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { alarmName } from '../../machine/kv/alarms.js'
+import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
+import { WatchHub } from '../../machine/watch/hub.js'
+import { NodeError } from '../../replica/errors.js'
+import { CallTally } from '../../rpc/call-tally.js'
+import { CLIENT_PORT_LIMITS, limitsWithin } from '../../rpc/limits.js'
+import { createServer } from '../../rpc/server.js'
+import type { Server } from '../../rpc/types.js'
+import type { EtcdBackend } from '../../server/etcd/backend.js'
+import { answerOf } from '../../server/etcd/commands.js'
+import { Outcomes } from '../../server/etcd/outcomes.js'
+import { memoryMax } from '../host/memory.js'
+import { httpListener } from '../http.js'
+import { bind } from '../listen.js'
+import { type NodeTls, openTls } from '../tls.js'
+import { gatewayIdentity, gatewayRoutes, type Identity } from './api.js'
+import { gatewayBackend } from './backend.js'
+import { ChangeFeed } from './change-feed.js'
+import type { GatewayConfig } from './config.js'
+import { HealthCheck } from './health-check.js'
+import { GatewayMetrics } from './metrics.js'
+
+/** Time for calls in progress to end when the gateway stops. The process has 10 s in all. */
+const CALLS_MS_MAX = 7_000
+const USAGE = 2
+/** A request without fields lists all alarms. */
+const ALARMS = encodeCommand(CommandTag.ALARM, EMPTY)
+
+export class Gateway {
+  /** Resolves after `close`. */
+  readonly closed: Promise<void>
+  readonly #config: GatewayConfig
+  readonly #log: Log
+  readonly #tls: NodeTls
+  readonly #channels: Channels
+  readonly #keyring: Keyring
+  readonly #engine: PbftEngine
+  readonly #backend: EtcdBackend
+  readonly #feed: ChangeFeed
+  readonly #hub: WatchHub
+  readonly #health: HealthCheck
+  readonly #outcomes = new Outcomes()
+  readonly #identity: Identity
+  #ended: () => void = () => {}
+  #server: Server | null = null
+  #polling: NodeJS.Timeout | null = null
+  #closing: Promise<void> | null = null
+  #refusal = ''
+  /** The alarms at the last health check. */
+  #alarms: readonly string[] = []
+  endpoint = ''
+
+  private constructor(config: GatewayConfig, log: Log) {
+    this.#config = config
+    this.#log = log
+    this.closed = new Promise((resolve) => {
+      this.#ended = resolve
+    })
+    const { cluster, signer, endpoints, commandTimeoutMs, dialTimeoutMs } = config
+    this.#tls = openTls(config, log, this.closed)
+    const { replicaTls } = config
+    const dial = dialWith(replicaTls === undefined ? null : clientTls(replicaTls))
+    this.#channels = new Channels(dial, dialTimeoutMs)
+    this.#keyring = replyKeyring(cluster)
+    const settings = settingsOf({ endpoints, commandTimeoutMs, dialTimeoutMs })
+    this.#engine = new PbftEngine(endpoints, settings, {
+      channels: this.#channels,
+      cluster,
+      signer,
+      keyring: this.#keyring,
+    })
+    const events = {
+      saw: (revision: number) => this.#feed.saw(revision),
+      answered: () => this.#health.answered(),
+      refused: (why: string) => this.#logRefusal(why),
+    }
+    const now = () => performance.now()
+    const backend = gatewayBackend(this.#engine, events, commandTimeoutMs)
+    this.#backend = {
+      ...backend,
+      submit: async (...command) => {
+        const outcome = await backend.submit(...command)
+        if (outcome.type !== 'Result') this.#outcomes.proposalsFailed++
+        return outcome
+      },
+    }
+    const ask = async (query: Uint8Array) =>
+      answerOf(await backend.submit(query, commandTimeoutMs, true))
+    this.#feed = new ChangeFeed({
+      ask,
+      changed: () => this.#hub.changed(),
+    })
+    this.#hub = new WatchHub(this.#feed, { soon: setImmediate, now })
+    this.#health = new HealthCheck({
+      now,
+      request: async () => {
+        const { alarms } = AlarmResponse.decode(await ask(ALARMS))
+        this.#alarms = alarms.map(({ alarm }) => alarmName(alarm))
+      },
+      changed: (answers, why) => this.#reportHealth(answers, why),
+    })
+    this.#identity = gatewayIdentity(cluster.clusterId, signer.publicKey)
+  }
+
+  /**
+   * Starts a gateway. Resolves once it listens, even if the replicas do not answer yet. Throws
+   * NodeError.
+   */
+  static async start(config: GatewayConfig, log: Log = SILENT): Promise<Gateway> {
+    const gateway = new Gateway(config, log)
+    try {
+      await gateway.#listen()
+      await gateway.#refuseRaft()
+      gateway.#run()
+    } catch (error) {
+      await gateway.close()
+      throw error
+    }
+    return gateway
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#shutDown().then(() => this.#ended())
+    return this.#closing
+  }
+
+  /** Returns why requests would not be served now, or null if they would. */
+  notReady(): string | null {
+    if (this.#closing !== null) return 'the gateway is stopping'
+    if (this.#health.answers) return null
+    const { faultyMax } = this
+    const silent = [...this.#engine.unreachable].map(([node, why]) => `${node}: ${why}`)
+    const why = this.#refusal === '' ? silent.join('; ') : this.#refusal
+    return `no answer that ${faultyMax + 1} replicas agree on${why === '' ? '' : ` (${why})`}`
+  }
+
+  get faultyMax(): number {
+    return Math.floor((this.#config.cluster.replicas.length - 1) / 3)
+  }
+
+  async #listen(): Promise<void> {
+    const onError = (error: unknown, path: string) =>
+      this.#log.error({ err: error, path }, 'a call failed')
+    const view = () => this.#engine.knownView?.view ?? 0
+    const answers = () => this.#health.answers
+    const routes = gatewayRoutes({
+      listen: this.#config.listen,
+      identity: this.#identity,
+      backend: this.#backend,
+      feed: this.#feed,
+      hub: this.#hub,
+      endpoint: () => this.endpoint,
+      notReady: () => this.notReady(),
+      alive: () => this.#closing === null,
+      answers,
+      view,
+    })
+    const tally = new CallTally(routes)
+    const metrics = new GatewayMetrics({
+      memberId: this.#identity.member,
+      tally,
+      outcomes: this.#outcomes,
+      watch: () => this.#hub.numbers,
+      answers,
+      view,
+      unreachable: () => this.#engine.unreachable.size,
+      signatures: () => this.#keyring.counters,
+    })
+    const { http, listen } = this.#config
+    const known = { http, listenClients: [listen], advertiseClients: [], initialCluster: [] }
+    const server = createServer({
+      routes,
+      tally,
+      limits: limitsWithin(CLIENT_PORT_LIMITS, memoryMax()),
+      ...(this.#tls.clientPort === null ? {} : { tls: this.#tls.clientPort }),
+      http1: httpListener(known, {
+        routes,
+        onError,
+        tally,
+        notReady: () => this.notReady(),
+        // The gateway serves nothing without the replicas, so both conditions are the same.
+        notServing: () => this.notReady(),
+        alarms: () => this.#alarms,
+        alive: () => this.#closing === null,
+        metrics: () => metrics.text(),
+      }),
+      onError,
+    })
+    this.endpoint = await bind(server, [listen], 'the gateway')
+    this.#server = server
+  }
+
+  /** Refuses a Raft cluster. Its nodes have to be trusted and their answers cannot be compared. */
+  async #refuseRaft(): Promise<void> {
+    const { endpoints, dialTimeoutMs, replicaTls } = this.#config
+    const tls = replicaTls === undefined ? {} : { tls: replicaTls }
+    const client = new Client({ endpoints, dialTimeoutMs, ...tls })
+    try {
+      if ((await protocolOf(client, dialTimeoutMs)) !== 'raft') return
+    } finally {
+      client.close()
+    }
+    throw new NodeError(
+      USAGE,
+      `${endpoints.join(', ')} belong to a Raft cluster; a gateway is for PBFT. Raft nodes serve ` +
+        "etcd's API themselves: connect the clients to them",
+    )
+  }
+
+  #run(): void {
+    this.#health.start()
+    this.#polling = setInterval(() => {
+      if (!this.#hub.idle) this.#feed.poll(this.#hub.sentRevision)
+    }, this.#config.watchMs)
+  }
+
+  #reportHealth(answers: boolean, why: string | null): void {
+    if (this.#closing !== null) return
+    if (answers) {
+      this.#refusal = ''
+      const { view, primary } = this.#engine.knownView ?? {}
+      this.#log.info({ client: this.endpoint, view, primary }, 'ready to serve client requests')
+      return
+    }
+    const error = why === null ? {} : { error: why }
+    this.#log.warn(
+      { why: this.notReady(), ...error },
+      'the cluster does not answer: requests will time out',
+    )
+  }
+
+  #logRefusal(why: string): void {
+    if (this.#refusal === why) return
+    this.#refusal = why
+    this.#log.error({ why }, 'the replicas reject the requests of this gateway')
+  }
+
+  async #shutDown(): Promise<void> {
+    this.#health.stop()
+    if (this.#polling !== null) clearInterval(this.#polling)
+    this.#feed.close()
+    await this.#server?.close(CALLS_MS_MAX)
+    this.#engine.close()
+    this.#channels.close()
+  }
+}

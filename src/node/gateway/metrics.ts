@@ -1,0 +1,61 @@
+/**
+ * The metrics of a gateway. They have etcd's names where they mean the same. A gateway has no log,
+ * no store and no peers.
+ */
+import { Registry } from 'prom-client'
+import { VERSION } from '../../base/version.js'
+import type { WatchNumbers } from '../../machine/watch/hub.js'
+import type { CallTally } from '../../rpc/call-tally.js'
+import type { Outcomes } from '../../server/etcd/outcomes.js'
+import { readCalls } from '../../server/http/metrics/network.js'
+import { readProcess } from '../../server/http/metrics/process.js'
+import { Register } from '../../server/http/metrics/register.js'
+import { describe, readOutcomes } from '../../server/http/metrics/server.js'
+import { readWatch } from '../../server/http/metrics/store.js'
+
+export interface GatewayNumbers {
+  readonly memberId: string
+  readonly tally: CallTally
+  readonly outcomes: Readonly<Outcomes>
+  readonly watch: () => WatchNumbers
+  answers(): boolean
+  view(): number
+  /** Number of replicas that cannot be reached. */
+  unreachable(): number
+  /** Number of reply signatures that were verified, and of those that were already known. */
+  signatures(): { readonly verifications: number; readonly remembered: number }
+}
+
+export class GatewayMetrics {
+  readonly #registry = new Registry()
+
+  constructor(numbers: GatewayNumbers) {
+    const to = new Register(this.#registry)
+    readProcess(this.#registry)
+    describe(to, { version: VERSION, protocol: 'pbft', memberId: numbers.memberId })
+    to.gauge('etcd_server_has_leader', 'Whether f+1 replicas answer.', () =>
+      numbers.answers() ? 1 : 0,
+    )
+    to.gauge('quorate_term', "PBFT's view, as f+1 replicas tell it.", () => numbers.view())
+    to.gauge('quorate_gateway_replicas_unreachable', 'Replicas that cannot be reached.', () =>
+      numbers.unreachable(),
+    )
+    to.counter(
+      'quorate_signatures_verified_total',
+      'Signatures of replies that were verified; a reply under a MAC has none.',
+      () => numbers.signatures().verifications,
+    )
+    to.counter(
+      'quorate_signatures_remembered_total',
+      'Signatures of replies that were known already.',
+      () => numbers.signatures().remembered,
+    )
+    readCalls(to, numbers.tally)
+    readOutcomes(to, numbers.outcomes)
+    readWatch(to, numbers.watch, numbers.tally)
+  }
+
+  async text(): Promise<{ type: string; text: string }> {
+    return { type: this.#registry.contentType, text: await this.#registry.metrics() }
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Limits how many connections a node accepts, and reports those that it rejects. Each needs a file
+ * descriptor, and so do the log, the snapshots and the connections to other members.
+ */
+import { readFileSync } from 'node:fs'
+import type { Log } from '../../base/log.js'
+import type { Metrics, PortName } from '../../server/http/metrics/metrics.js'
+
+/**
+ * File descriptors reserved for files and everything else that the process opens, such as probes of
+ * a full port.
+ */
+const FILES = 128
+/** Limited because an idle connection needs about 20 KiB of memory. */
+const CONNECTIONS_MAX = 65_536
+const PEER_CONNECTIONS_MAX = 256
+const PROBES_MAX = 64
+
+export interface ConnectionLimits {
+  readonly clients: number
+  readonly peers: number
+  readonly probes: number
+}
+
+/** Returns the limits for a process that may have this many files and sockets open. */
+export function connectionsFor(descriptors: number): ConnectionLimits {
+  const peers = Math.min(PEER_CONNECTIONS_MAX, Math.floor(descriptors / 8))
+  const probes = Math.min(PROBES_MAX, Math.floor(descriptors / 16))
+  const left = descriptors - FILES - peers - probes
+  return { clients: Math.max(16, Math.min(CONNECTIONS_MAX, left)), peers, probes }
+}
+
+/** Returns how many files this process may open, or Infinity if there is no limit. */
+export function descriptorsMax(): number {
+  try {
+    const limits = readFileSync('/proc/self/limits', 'utf8')
+    return Number(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY)
+  } catch {
+    return reportedMax()
+  }
+}
+
+/** The same for systems other than Linux. Windows reports no limit. */
+function reportedMax(): number {
+  const report: unknown = process.report.getReport()
+  const text = JSON.stringify(report)
+  return Number(/"open_files":\{"soft":(\d+)/.exec(text)?.[1] ?? Number.POSITIVE_INFINITY)
+}
+
+/** Pause between two warnings about the same port (ms). */
+const WARNING_MS = 60_000
+export const MORE_FILES = 'raise the limit on open files (`ulimit -n`, LimitNOFILE=)'
+
+interface LimitedPort {
+  readonly port: PortName
+  readonly connectionsMax: number
+  /** How the limit is raised. */
+  readonly advice: string
+}
+
+/**
+ * Returns what a port calls for each connection that it rejects. Counts all of them, and warns once
+ * a minute.
+ */
+export function rejections(
+  { log, metrics }: { readonly log: Log; readonly metrics: Pick<Metrics, 'rejected'> },
+  { port, connectionsMax, advice }: LimitedPort,
+  now: () => number = () => performance.now(),
+): () => void {
+  const count = metrics.rejected(port)
+  const text = `the ${port} port has its maximum of ${connectionsMax} connections and closes others`
+  let warnAt = Number.NEGATIVE_INFINITY
+  let rejected = 0
+  return () => {
+    count()
+    rejected++
+    if (now() < warnAt) return
+    warnAt = now() + WARNING_MS
+    log.warn({ connectionsMax, rejected }, `${text}: ${advice}`)
+    rejected = 0
+  }
+}

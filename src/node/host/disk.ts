@@ -1,0 +1,75 @@
+/** All that a node does with files. Errors are the system's, with their `code`. */
+import { readFileSync } from 'node:fs'
+import { mkdir, readdir, readFile, stat, statfs, unlink } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { systemCode } from '../../base/error-code.js'
+import type { FileSystem } from '../../wal/file-system.js'
+import { DirectoryLock } from './directory-lock.js'
+import { logFileSystem, nodeFileSystem } from './file-system.js'
+import { replaceFile, replaceFileSync, syncDirectory } from './small-file.js'
+
+export interface Disk {
+  /** For snapshots and the commit mark. */
+  readonly files: FileSystem
+  /** For the log. `synced` receives how many seconds each sync took. */
+  logFiles(synced?: (seconds: number) => void): FileSystem
+  read(file: string): Promise<string>
+  readNow(file: string): string
+  /** Replaces a small file as a whole, and resolves once it is on disk. */
+  replace(file: string, text: string): Promise<void>
+  replaceNow(file: string, text: string): void
+  remove(file: string): Promise<void>
+  exists(path: string): Promise<boolean>
+  list(directory: string): Promise<string[]>
+  /** Creates the directory and its missing parents, and resolves once they are on disk. */
+  makeDirectory(path: string): Promise<void>
+  /** Null if that is unknown. The next write then shows whether there is space. */
+  freeBytes(path: string): Promise<number | null>
+  /** Throws NodeError if another process uses the directory. */
+  lock(directory: string): Promise<Lock>
+}
+
+export interface Lock {
+  release(): Promise<void>
+}
+
+export const realDisk: Disk = {
+  files: nodeFileSystem,
+  logFiles: logFileSystem,
+  read: (file) => readFile(file, 'utf8'),
+  readNow: (file) => readFileSync(file, 'utf8'),
+  replace: replaceFile,
+  replaceNow: replaceFileSync,
+  remove: (file) => unlink(file),
+  exists: (path) =>
+    stat(path).then(
+      () => true,
+      () => false,
+    ),
+  list: (directory) => readdir(directory),
+  makeDirectory,
+  freeBytes: (path) =>
+    statfs(path)
+      .catch(() => null)
+      .then((space) => (space === null ? null : space.bavail * space.bsize)),
+  lock: (directory) => DirectoryLock.take(directory),
+}
+
+/**
+ * Each name is synced in its parent, because a power loss could otherwise remove the directory with
+ * everything in it. (Node's recursive mkdir never returns if a parent exists in which nothing can be
+ * created, such as /proc.)
+ */
+export async function makeDirectory(path: string): Promise<void> {
+  const parent = dirname(path)
+  try {
+    await mkdir(path, { mode: 0o700 })
+  } catch (error) {
+    const code = systemCode(error)
+    if (code === 'EEXIST') return
+    if (code !== 'ENOENT' || parent === path) throw error
+    await makeDirectory(parent)
+    await mkdir(path, { mode: 0o700 })
+  }
+  await syncDirectory(parent)
+}

@@ -1,0 +1,201 @@
+/**
+ * File systems for the log and the snapshots, based on node:fs. Files get mode 0600, directories
+ * 0700.
+ */
+
+import {
+  close,
+  fdatasync,
+  fstat,
+  fsync,
+  mkdir,
+  open,
+  read,
+  readdir,
+  rename,
+  unlink,
+  write,
+  writeSync,
+} from 'node:fs'
+import { systemCode } from '../../base/error-code.js'
+import type { Done, File, FileError, FileSystem } from '../../wal/file-system.js'
+
+type NodeError = NodeJS.ErrnoException | null
+
+const IS_WINDOWS = process.platform === 'win32'
+/** Windows journals file names itself and refuses to sync a directory. */
+export const SYNCS_DIRECTORIES = !IS_WINDOWS
+
+/** Largest write that is made synchronously on the event loop. */
+const INLINE_BYTES = 256 * 1024
+
+export const nodeFileSystem: FileSystem = {
+  mkdir(path, done) {
+    mkdir(path, { recursive: true, mode: 0o700 }, (error) => done(wrap(error, 'mkdir', path), null))
+  },
+  list(path, done) {
+    readdir(path, (error, names) => done(wrap(error, 'list', path), error ? null : names.sort()))
+  },
+  open: opener(0, () => {}),
+  rename(from, to, done) {
+    renameOnceFree(from, to, (error) => done(wrap(error, 'rename', from), null))
+  },
+  unlink(path, done) {
+    onceFree(
+      (over) => unlink(path, over),
+      (error) => done(wrap(error, 'unlink', path), null),
+    )
+  },
+  syncDirectory(path, done) {
+    if (!SYNCS_DIRECTORIES) return void setImmediate(done, null, null)
+    openOnceFree(path, 'r', (unopened, fd) => {
+      if (unopened) return done(wrap(unopened, 'open', path), null)
+      fsync(fd, (error) => {
+        close(fd, () => done(wrap(error, 'fsync', path), null))
+      })
+    })
+  },
+}
+
+/**
+ * On Windows, how often and for how long an operation is repeated on a file that another program
+ * has open.
+ */
+const HELD_AGAIN_MS = 100
+const HELD_MS_MAX = 60_000
+const HELD: ReadonlySet<unknown> = new Set(['EPERM', 'EACCES', 'EBUSY'])
+
+/**
+ * Whether a file cannot be renamed or removed at the moment. On Windows that is the case while any
+ * program has it open: a virus scanner, a backup, or this node while it sends a snapshot.
+ */
+export function isHeld(error: unknown): boolean {
+  return IS_WINDOWS && HELD.has(systemCode(error))
+}
+
+export function renameOnceFree(from: string, to: string, done: (error: NodeError) => void): void {
+  onceFree((over) => rename(from, to, over), done)
+}
+
+/** Error codes for too many open files. The operation can be repeated because nothing was lost. */
+const NO_DESCRIPTOR: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE'])
+
+/** Opens a file. Waits if the process has no free file descriptor. */
+function openOnceFree(
+  path: string,
+  flags: string,
+  done: (error: NodeError, fd: number) => void,
+  leftMs = HELD_MS_MAX,
+): void {
+  open(path, flags, 0o600, (error, fd) => {
+    if (!NO_DESCRIPTOR.has(error?.code) || leftMs <= 0) return done(error, fd)
+    setTimeout(openOnceFree, HELD_AGAIN_MS, path, flags, done, leftMs - HELD_AGAIN_MS)
+  })
+}
+
+function onceFree(
+  act: (over: (error: NodeError) => void) => void,
+  done: (error: NodeError) => void,
+  leftMs = HELD_MS_MAX,
+): void {
+  act((error) => {
+    if (!isHeld(error) || leftMs <= 0) return done(error)
+    setTimeout(onceFree, HELD_AGAIN_MS, act, done, leftMs - HELD_AGAIN_MS)
+  })
+}
+
+/**
+ * The file system for the log, which writes little before each sync. Small writes are made
+ * synchronously, because they only copy to the system's cache, which is cheaper than a trip to the
+ * thread pool. Everything that waits for the disk, above all syncs, runs in the thread pool.
+ */
+export function logFileSystem(synced: Synced = () => {}): FileSystem {
+  return { ...nodeFileSystem, open: opener(INLINE_BYTES, synced) }
+}
+
+/** Receives how many seconds a datasync took. */
+type Synced = (seconds: number) => void
+
+function opener(inlineBytes: number, synced: Synced): FileSystem['open'] {
+  return (path, mode, done) => {
+    openOnceFree(path, mode === 'create' ? 'w+' : 'r+', (error, fd) => {
+      if (error) done(wrap(error, 'open', path), null)
+      else done(null, fileOf(path, fd, { inlineBytes, synced }))
+    })
+  }
+}
+
+function fileOf(
+  path: string,
+  fd: number,
+  { inlineBytes, synced }: { readonly inlineBytes: number; readonly synced: Synced },
+): File {
+  return {
+    path,
+    read(at, length, done) {
+      const buffer = new Uint8Array(length)
+      readFully(fd, { buffer, at, filled: 0 }, (error, filled) =>
+        done(wrap(error, 'read', path), error ? null : buffer.subarray(0, filled)),
+      )
+    },
+    write(at, bytes, done) {
+      if (bytes.length > inlineBytes)
+        return write(fd, bytes, 0, bytes.length, at, (error, count) =>
+          done(wrap(error, 'write', path), error ? null : count),
+        )
+      try {
+        const count = writeSync(fd, bytes, 0, bytes.length, at)
+        queueMicrotask(() => done(null, count))
+      } catch (error) {
+        const failure = wrap(error as NodeJS.ErrnoException, 'write', path)
+        queueMicrotask(() => done(failure, null))
+      }
+    },
+    writeNow(at, bytes) {
+      try {
+        writeSync(fd, bytes, 0, bytes.length, at)
+        return null
+      } catch (error) {
+        return wrap(error as NodeJS.ErrnoException, 'write', path)
+      }
+    },
+    datasync(done) {
+      const began = performance.now()
+      fdatasync(fd, (error) => {
+        synced((performance.now() - began) / 1_000)
+        done(wrap(error, 'fdatasync', path), null)
+      })
+    },
+    size(done) {
+      fstat(fd, (error, stats) => done(wrap(error, 'fstat', path), error ? null : stats.size))
+    },
+    close(done: Done<void>) {
+      close(fd, (error) => done(wrap(error, 'close', path), null))
+    },
+  }
+}
+
+/** Repeats short reads, which can occur even in the middle of a file. */
+function readFully(
+  fd: number,
+  state: { readonly buffer: Uint8Array; readonly at: number; readonly filled: number },
+  done: (error: NodeError, filled: number) => void,
+): void {
+  const { buffer, at, filled } = state
+  if (filled === buffer.length) {
+    setImmediate(() => done(null, filled))
+    return
+  }
+  read(fd, buffer, filled, buffer.length - filled, at + filled, (error, count) => {
+    if (error) return done(error, filled)
+    if (count === 0) return done(null, filled)
+    if (filled + count === buffer.length) return done(null, buffer.length)
+    readFully(fd, { buffer, at, filled: filled + count }, done)
+  })
+}
+
+function wrap(error: NodeError, operation: string, path: string): FileError | null {
+  if (error === null || error === undefined) return null
+  const hint = NO_DESCRIPTOR.has(error.code) ? '; raise the limit on open files (ulimit -n)' : ''
+  return { code: error.code ?? 'EUNKNOWN', operation, path, message: `${error.message}${hint}` }
+}

@@ -1,0 +1,38 @@
+/**
+ * The machine that a node runs on: its network, its disk, its limits, and work on other threads. A
+ * process has the real one, and a run of whole nodes passes in a simulated one.
+ */
+import type { Network } from '../../rpc/byte-stream.js'
+import { SharedPort } from '../../rpc/port.js'
+import { dialSocket } from '../../rpc/socket-stream.js'
+import { bcrypt } from '../../server/etcd/users/bcrypt.js'
+import type { Bcrypt } from '../../server/etcd/users/passwords.js'
+import { descriptorsMax } from './descriptors.js'
+import { type Disk, realDisk } from './disk.js'
+import { MemoryWatch, memoryMax } from './memory.js'
+
+export interface Host {
+  /** Whether the figures of this process, such as its CPU time, say anything about the node. */
+  readonly isProcess: boolean
+  readonly network: Network
+  readonly disk: Disk
+  readonly bcrypt: Bcrypt
+  /** How many files and sockets the process may have open. */
+  readonly descriptorsMax: number
+  readonly memory: MemoryWatch
+  /** Runs work that ends outside the event loop, such as loading a module. */
+  outside<T>(work: () => Promise<T>): Promise<T>
+}
+
+/** `collect` runs a quick garbage collection. */
+export function realHost(collect?: () => void): Host {
+  return {
+    isProcess: true,
+    network: { dial: dialSocket, openPort: (options) => new SharedPort(options) },
+    disk: realDisk,
+    bcrypt,
+    descriptorsMax: descriptorsMax(),
+    memory: new MemoryWatch(memoryMax(), collect),
+    outside: (work) => work(),
+  }
+}

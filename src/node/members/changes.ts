@@ -1,0 +1,93 @@
+/** Changes the members of the cluster for a caller, if this node leads. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { toHex } from '../../base/bytes.js'
+import { featureSet } from '../../consensus/features.js'
+import { addedAt, type NodeId } from '../../consensus/ids.js'
+import type { ChangeOutcome, MemberChange } from '../../consensus/member-change.js'
+import type { NodeReplica } from '../node-replica.js'
+import { SessionClient } from '../session-client.js'
+import { findMember, type KnownMember } from './known.js'
+
+const CHANGES = featureSet(['memberChanges'])
+const BUSY_PAUSE_MS = 50
+
+/** Ends when the change is complete. It waits while another change is under way. */
+export async function carryOut(
+  replica: NodeReplica,
+  change: MemberChange,
+  timeoutMs: number,
+): Promise<ChangeOutcome> {
+  const until = performance.now() + timeoutMs
+  const { leader } = replica.progress
+  if (leader !== replica.name) return { type: 'NotLeader', leader }
+  // From then on an older release takes no part, so the first change also ends an upgrade.
+  const leaving = leavingBy(change)
+  const lost = leaving === undefined || replica.isConnected(leaving) ? undefined : leaving
+  const client = new SessionClient(replica)
+  const enabled = await client.enable(CHANGES, timeoutMs, lost)
+  if (enabled.type !== 'Result') return { type: 'Refused', refusal: 'not-enabled' }
+  for (;;) {
+    const outcome = await replica.changeMembers(change)
+    if (outcome.type !== 'Refused' || performance.now() >= until) return outcome
+    const { refusal, feature } = outcome
+    if (feature !== undefined) {
+      const long = await client.enable(featureSet([feature]), until - performance.now(), lost)
+      if (long.type !== 'Result') return outcome
+    } else if (refusal !== 'busy' && refusal !== 'not-enabled') return outcome
+    // The core hears of a feature at its next tick.
+    await sleep(BUSY_PAUSE_MS)
+  }
+}
+
+/**
+ * Returns the outcome of a replacement that is complete and requested again. It then names the new
+ * member, which has the name and perhaps the address of the old one, and must not be replaced in
+ * turn.
+ */
+function replacedBefore(
+  replica: NodeReplica,
+  { id, peerUrls }: KnownMember,
+  urls: readonly string[],
+): ChangeOutcome | null {
+  const isThere = addedAt(id) > 1 && urls.every((url) => peerUrls.includes(url))
+  return isThere && replica.isConnected(id) ? replica.unchanged(id) : null
+}
+
+/** Returns the member that the change is to remove. If it is down, the release that it runs does not matter. */
+function leavingBy(change: MemberChange): NodeId | undefined {
+  if (change.type === 'Remove') return change.id
+  return change.type === 'Add' ? (change.replaces ?? undefined) : undefined
+}
+
+/** From now on only the holder of the token can join as the new member with this URL. */
+export async function setJoinToken(
+  replica: NodeReplica,
+  { peerUrl, tokenHash }: { readonly peerUrl: string; readonly tokenHash: Uint8Array },
+  timeoutMs: number,
+): Promise<ChangeOutcome> {
+  // A member that is replaced may have the same URL.
+  const found = replica.members.filter(({ peerUrls }) => peerUrls.includes(peerUrl))
+  const member = found.find(({ hasJoined }) => !hasJoined) ?? found[0]
+  if (member === undefined) return { type: 'Refused', refusal: 'not-found' }
+  const change = { type: 'SetJoinToken', id: member.id, tokenHash: toHex(tokenHash) } as const
+  return await carryOut(replica, change, timeoutMs)
+}
+
+/**
+ * Adds a learner that takes the place of `member`, by its id or name, once it has caught up. Asked
+ * again, it finds the one that was added.
+ */
+export async function replaceMember(
+  replica: NodeReplica,
+  { member, peerUrls }: { readonly member: string; readonly peerUrls: readonly string[] },
+  timeoutMs: number,
+): Promise<ChangeOutcome> {
+  const old = findMember(replica.members, member)
+  if (old === undefined) return { type: 'Refused', refusal: 'not-found' }
+  const { leader } = replica.progress
+  if (leader !== replica.name) return { type: 'NotLeader', leader }
+  const done = replica.successorOf(old.id) ?? replacedBefore(replica, old, peerUrls)
+  if (done !== null) return done
+  const change = { type: 'Add', name: '', peerUrls, promotes: true, replaces: old.id } as const
+  return await carryOut(replica, change, timeoutMs)
+}

@@ -1,0 +1,114 @@
+/**
+ * The first start of an initial member: it waits until the cluster has formed, and writes the first
+ * record of its log. Also warns while a cluster that a majority has formed lacks a member.
+ */
+import { fromHex, toHex } from '../../base/bytes.js'
+import { systemCode } from '../../base/error-code.js'
+import {
+  decodeVote,
+  encodeVote,
+  FIRST_VOTE,
+  type Vote,
+} from '../../consensus/formation/majority.js'
+import { addedAt } from '../../consensus/ids.js'
+import { dataRefused, diskFailed } from '../../replica/errors.js'
+import { formLog } from '../../replica/storage.js'
+import { clusterOf } from '../data-dir.js'
+import type { Opened } from '../open.js'
+import type { MajorityStart } from './forming.js'
+import { joinLate } from './joining.js'
+
+/** This node's vote. It is removed once every initial member is known to have formed. */
+const VOTE_FILE = 'forming'
+/** A node waits an election timeout for all members before it forms without some, but at least so long. */
+const WAIT_MS_MIN = 1_000
+const LOOK_MS = 2_000
+const WARNING_MS = 60_000
+
+type Typed = { readonly type: string }
+
+/** Never resolves if the node ends before. Throws NodeError. */
+export async function form<M extends Typed, R extends Typed>(opened: Opened<M, R>): Promise<void> {
+  const { config, consensus, storage, dataDir, forming, served, self, log } = opened
+  const initial = config.initialCluster.map(({ name }) => name)
+  const { uid } = dataDir.identity
+  const majority = config.firstStart === 'majority' ? majorityStart(opened) : null
+  const { members, isLate } = await forming.begin({ id: config.name, uid }, initial, majority)
+  if (isLate) {
+    served.waits('the cluster has formed without this member: waiting for its leader')
+    await joinLate({ ...opened, uid, clusterId: clusterOf(dataDir.identity) })
+  }
+  await new Promise<void>((done) => formLog(storage, consensus, { self, members }, done))
+  await dataDir.setFormed()
+  log.info({ members }, 'the cluster has formed')
+}
+
+function majorityStart<M extends Typed, R extends Typed>(opened: Opened<M, R>): MajorityStart {
+  const { config, dataDir, host, life } = opened
+  const file = dataDir.file(VOTE_FILE)
+  const failed = (error: unknown) =>
+    diskFailed(`${file}: ${error instanceof Error ? error.message : String(error)}`)
+  const read = (): Vote | null => {
+    try {
+      return decodeVote(fromHex(host.disk.readNow(file)) ?? Uint8Array.of())
+    } catch (error) {
+      if (systemCode(error) === 'ENOENT') return FIRST_VOTE
+      throw failed(error)
+    }
+  }
+  const vote = read()
+  if (vote === null) throw dataRefused(`${file} is damaged: remove ${dataDir.path}`)
+  const waitMs = Math.max(WAIT_MS_MIN, config.timing.electionTimeoutMs)
+  return {
+    vote,
+    save: (next) => {
+      try {
+        host.disk.replaceNow(file, toHex(encodeVote(next)))
+        return null
+      } catch (error) {
+        return failed(error)
+      }
+    },
+    afterWait: (task) => life.clock.after(waitMs, task),
+  }
+}
+
+/**
+ * Warns until every initial member has the list. Before that, one lost disk can lose writes:
+ * 1. A and B form, and acknowledge a write.
+ * 2. A stops, and B is wiped.
+ * 3. C starts for the first time. Neither it nor B can tell that there was a cluster, and they form one.
+ */
+export async function warnOfAbsent<M extends Typed, R extends Typed>(
+  opened: Opened<M, R>,
+): Promise<void> {
+  const { config, dataDir, host, forming, served, life, log } = opened
+  const file = dataDir.file(VOTE_FILE)
+  const hasVoted = await host.disk.exists(file)
+  const absent = () =>
+    served.members
+      .map(({ id }) => id)
+      .filter((id) => id !== config.name && addedAt(id) === 1)
+      .filter((id) => served.uidOf(id) === '' || (hasVoted && !forming.hasFormed(id)))
+  let warnAt = 0
+  const look = (): void => {
+    if (life.hasEnded) return
+    const names = absent()
+    served.formationWarning = names.length === 0 ? null : warningAbout(names)
+    if (served.formationWarning === null) {
+      if (warnAt > 0) log.info({}, 'every initial member has joined the cluster')
+      if (hasVoted) host.disk.remove(file).catch(() => {})
+      return
+    }
+    if (life.clock.now() >= warnAt) {
+      warnAt = life.clock.now() + WARNING_MS
+      log.warn({ absent: names }, served.formationWarning)
+    }
+    life.clock.after(LOOK_MS, look)
+  }
+  if (absent().length > 0 || hasVoted) life.clock.after(LOOK_MS, look)
+}
+
+function warningAbout(names: readonly string[]): string {
+  return `not every initial member has joined the cluster: start or remove ${names.join(', ')}. Until then, a member that loses its disk must not be started again (docs/first-start.md)`
+}

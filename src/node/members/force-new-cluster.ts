@@ -1,0 +1,147 @@
+/**
+ * `--force-new-cluster`: for a cluster that has lost its majority permanently. One surviving member
+ * begins a new cluster with its data. The log and the directory stay as they are. The log gets
+ * another entry, in which this member is the only one. The directory gets the id of the new
+ * cluster, so that members of the old one are refused.
+ */
+import { randomBytes } from 'node:crypto'
+import { type Log, SILENT } from '../../base/log.js'
+import type { Member } from '../../consensus/contract.js'
+import { protocols } from '../../consensus/protocols.js'
+import { DEFAULT_OPTIONS, soleMemberRecords, type WalRecord } from '../../consensus/raft/index.js'
+import { dataRefused, NodeError, USAGE } from '../../replica/errors.js'
+import type { Storage } from '../../replica/storage.js'
+import { etcdIds } from '../../server/etcd/ids.js'
+import type { NodeConfig } from '../config.js'
+import { clusterOf, isDataDir, type NewCluster } from '../data-dir.js'
+import { etcdMembers } from '../etcd.js'
+import type { Disk } from '../host/disk.js'
+import { Life } from '../life.js'
+import { raftOf } from '../raft.js'
+import { openDirectory, openFiles, recoverCore } from '../storage.js'
+import { membersOfFlags, type Remembered, readMembers, writeMembers } from './known.js'
+
+const CLUSTER_ID_BYTES = 8
+/** Maximum time to write everything to disk. */
+const CLOSE_MS_MAX = 60_000
+
+/**
+ * Resolves when the directory belongs to a cluster with this member alone, and returns its member
+ * list. Does nothing if that was done before. Throws NodeError.
+ */
+export async function forceNewCluster(
+  config: NodeConfig,
+  log: Log,
+  disk: Disk,
+): Promise<Remembered | null> {
+  const { dataDir: path } = config
+  if (config.protocol === 'pbft')
+    throw new NodeError(USAGE, '--force-new-cluster: a PBFT replica cannot go on alone')
+  if (!(await isDataDir(path, disk)))
+    throw new NodeError(
+      USAGE,
+      `--force-new-cluster: ${path} has no data of a member; check --data-dir`,
+    )
+  const life = new Life(SILENT, 2 * CLOSE_MS_MAX)
+  try {
+    // It is only closed early by a failure of the disk.
+    return await Promise.race([beginAlone(config, log, life, disk), life.closed.then(() => null)])
+  } finally {
+    await life.close()
+  }
+}
+
+async function beginAlone(
+  config: NodeConfig,
+  log: Log,
+  life: Life,
+  disk: Disk,
+): Promise<Remembered | null> {
+  const { dataDir: path } = config
+  const dataDir = await openDirectory(config, life, disk)
+  const before = dataDir.identity.newCluster
+  if (before?.isComplete === true) {
+    log.warn(
+      { cluster: before.id },
+      '--force-new-cluster has no effect: this directory has begun a new cluster before. Remove the flag',
+    )
+    return await readMembers(path, disk)
+  }
+  const consensus = raftOf(config)
+  const graceMs = () => CLOSE_MS_MAX
+  const storage = await openFiles({ config, consensus, dataDir, log, life, graceMs })
+  const self = await memberIn(storage, config, log)
+  // An interrupted attempt is repeated: its entry in the log does no harm.
+  const newCluster: NewCluster = before ?? {
+    id: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
+    isComplete: false,
+  }
+  await dataDir.setNewCluster(newCluster)
+  await append(storage, self)
+  const found = rememberedOf(config, self, newCluster)
+  if (!(await writeMembers(path, found, disk)))
+    throw dataRefused(`${path}: no space left on the disk`)
+  await dataDir.setNewCluster({ ...newCluster, isComplete: true })
+  log.warn(
+    { cluster: clusterOf(dataDir.identity), member: self.id },
+    'this node is now the only member of a new cluster. Remove --force-new-cluster, and the data directories of the old members',
+  )
+  return found
+}
+
+/**
+ * Returns this node as a member of the new cluster. Throws NodeError if entries of its log are
+ * missing.
+ */
+async function memberIn(
+  storage: Storage<WalRecord>,
+  config: NodeConfig,
+  log: Log,
+): Promise<Member> {
+  const { core } = await recoverCore({
+    // No other member is used any more.
+    storage: { ...storage, isAlone: true },
+    consensus: raftOf(config),
+    self: { id: config.name, seed: 1, incarnation: 1 },
+    log,
+    events: { note: () => {} },
+  })
+  const { configuration, missing } = core.status()
+  if (missing > 0)
+    throw dataRefused(
+      `--force-new-cluster: the disk of ${config.name} has lost ${missing} entries; use another member`,
+    )
+  const known = configuration.members.find(({ id }) => id === config.name)
+  if (known === undefined)
+    throw dataRefused(`--force-new-cluster: ${config.dataDir} has no log of a member`)
+  const peerUrls = membersOfFlags(config).find(({ id }) => id === known.id)?.peerUrls ?? []
+  const { name = known.id } = known.details ?? {}
+  return { ...known, details: { name, peerUrls, promotes: false, replaces: null } }
+}
+
+/** Resolves once the entry is on disk. */
+function append({ records, wal }: Storage<WalRecord>, member: Member): Promise<void> {
+  const { recover, encodeRecords, lastIndexOf } = protocols.raft
+  const self = { id: member.id, seed: 1, incarnation: 1 }
+  const added = soleMemberRecords(recover(records, self, DEFAULT_OPTIONS).core.state, member)
+  const { core } = recover([...records, ...added], self, DEFAULT_OPTIONS)
+  wal.append(wal.lastBatch + 1, encodeRecords(added), {
+    lastIndex: lastIndexOf(added),
+    shape: core.shape(),
+    stateRecord: () => encodeRecords([core.stateRecord()]),
+  })
+  return new Promise((done) => wal.sync(() => done()))
+}
+
+function rememberedOf(config: NodeConfig, { id, details }: Member, { id: clusterId }: NewCluster) {
+  const { name = id, peerUrls = [] } = details ?? {}
+  return {
+    nodeId: id,
+    clusterId,
+    etcdClusterId: etcdIds(clusterId, []).cluster,
+    // The members' ids in etcd's API are derived from it and do not change.
+    clusterToken: etcdMembers(config).token,
+    initialToken: config.clusterToken,
+    members: [{ id, name, peerUrls: [...peerUrls], isLearner: false, hasJoined: true }],
+  }
+}

@@ -1,0 +1,312 @@
+/**
+ * The first start of an added member. It asks the others for its id, naming the peer URL with which
+ * it was added, and binds its data directory to that member. Also handles these requests on the
+ * other members.
+ */
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { concat, EMPTY, toHex } from '../../base/bytes.js'
+import type { Log } from '../../base/log.js'
+import { addedAt } from '../../consensus/ids.js'
+import type { ChangeOutcome, ChangeRefusal } from '../../consensus/member-change.js'
+import { claimOf } from '../../crypto/certificate-names.js'
+import { digest } from '../../crypto/hashing.js'
+import { JoinRequest, JoinResponse } from '../../gen/quorate/peer/v1/peer.js'
+import { dataRefused, diskFailed, NodeError } from '../../replica/errors.js'
+import { type ConnectOptions, connect } from '../../rpc/channel.js'
+import { peer } from '../../rpc/services.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import type { ClientTls } from '../../rpc/tls/dial.js'
+import { type Route, unary } from '../../rpc/types.js'
+import { GO_ON_WITHOUT } from '../../wal/refusal.js'
+import type { NodeConfig } from '../config.js'
+import { adviceForEtcdData } from '../etcd-directory.js'
+import type { Disk } from '../host/disk.js'
+import type { Host } from '../host/host.js'
+import { onDisk } from '../host/small-file.js'
+import type { Life } from '../life.js'
+import type { NodeReplica } from '../node-replica.js'
+import { CallProof } from './call-proof.js'
+import { carryOut } from './changes.js'
+import {
+  endpointsOf,
+  endpointsToJoin,
+  type KnownMember,
+  membersOfFlags,
+  type Remembered,
+  writeMembers,
+} from './known.js'
+
+const UID_FILE = 'joining'
+const UID = /^[0-9a-f]{32}$/
+const TIMEOUT_MS = 5_000
+const PAUSE_MS = 500
+/** Rounds through all members, while they have no leader or cannot be reached. */
+const ROUNDS_MAX = 60
+const USAGE = 2
+const NONCE_BYTES = 16
+
+/** Resolves once this node is a member with its data directory. Throws NodeError. */
+export async function joinCluster(
+  config: NodeConfig,
+  log: Log,
+  tls: ClientTls | null,
+  { disk, network }: Host,
+): Promise<Remembered> {
+  const uid = await uidOf(config.dataDir, disk)
+  const own = membersOfFlags(config).find(({ id }) => id === config.name)
+  const { joinToken } = config
+  const proof = new CallProof(config.peerAuth.secret, PURPOSE)
+  const endpoints = endpointsToJoin(membersOfFlags(config), config.name)
+  const authority = joinToken?.authority ?? null
+  const pinned = authority === null ? tls : trustingOnly(authority, { tls, endpoints })
+  const request = signedRequest(proof, {
+    peerUrls: [...(own?.peerUrls ?? [])],
+    uid,
+    name: config.name,
+    token: joinToken?.secret ?? EMPTY,
+    clusterId: '',
+  })
+  let problem = 'no other member is named in --initial-cluster'
+  for (let round = 0; round < ROUNDS_MAX && endpoints.length > 0; round++) {
+    for (const endpoint of endpoints) {
+      const answer = await ask(
+        endpoint,
+        request,
+        pinned === null ? { network } : { network, tls: pinned },
+      )
+      if (!(answer instanceof RpcError)) {
+        if (proof.isGood(responseBytes(request, answer), answer.proof))
+          return keep(config, answer, disk)
+        throw new NodeError(USAGE, `${endpoint} does not have the secret of this node`)
+      }
+      problem = `${endpoint}: ${answer.message}`
+      if (answer.code === Code.FAILED_PRECONDITION || answer.code === Code.NOT_FOUND)
+        throw new NodeError(USAGE, problem)
+    }
+    log.info({ problem }, 'waiting for a member of the cluster to join')
+    await sleep(PAUSE_MS)
+  }
+  const advice = await adviceForEtcdData(config, disk)
+  const reasons = advice === null ? problem : `${problem}. ${advice}`
+  throw new NodeError(USAGE, `the cluster cannot be joined: ${reasons}`)
+}
+
+interface LateMember {
+  readonly config: NodeConfig
+  readonly uid: string
+  readonly clusterId: string
+  readonly tls: { readonly toPeers: ClientTls | null }
+  readonly host: Host
+  readonly life: Pick<Life, 'clock' | 'hasEnded'>
+  readonly log: Log
+}
+
+/**
+ * For an initial member that the cluster has formed without. Resolves once the log binds it to this
+ * directory, however long there is no leader. Throws NodeError. It must not vote before:
+ * 1. A and B form. A stops. C takes the list from B, and the two commit a write.
+ * 2. B stops, A returns, and C is wiped.
+ * 3. A has never met C, so it admits the new directory. The two elect a leader without that write.
+ */
+export async function joinLate(late: LateMember): Promise<void> {
+  const { config, uid, clusterId, tls, host, life, log } = late
+  const proof = new CallProof(config.peerAuth.secret, PURPOSE)
+  const said = { peerUrls: [], uid, name: config.name, token: EMPTY, clusterId }
+  const request = signedRequest(proof, said)
+  const { network } = host
+  const way = tls.toPeers === null ? { network } : { network, tls: tls.toPeers }
+  for (let round = 0; ; round++) {
+    const problems: string[] = []
+    for (const endpoint of endpointsOf(membersOfFlags(config), config.name).values()) {
+      const answer = await ask(endpoint, request, way)
+      if (life.hasEnded) return await new Promise(() => {})
+      if (answer instanceof RpcError && answer.code === Code.ALREADY_EXISTS)
+        throw dataRefused(`this data directory was wiped: ${answer.message}`)
+      if (answer instanceof RpcError) problems.push(`${endpoint}: ${answer.message}`)
+      else if (proof.isGood(responseBytes(request, answer), answer.proof)) return
+      else problems.push(`${endpoint} does not have the secret of this node`)
+    }
+    if (round % ROUNDS_MAX === 1)
+      log.warn({ problems }, 'the cluster has formed without this member: waiting for its leader')
+    await new Promise<void>((done) => life.clock.after(PAUSE_MS, done))
+  }
+}
+
+/**
+ * Returns TLS options that trust only the authority in the join token, so that nobody else receives
+ * the token. Throws NodeError if this node would not request a certificate.
+ */
+function trustingOnly(
+  authority: Uint8Array,
+  { tls, endpoints }: { readonly tls: ClientTls | null; readonly endpoints: readonly string[] },
+): ClientTls {
+  const plain = endpoints.find((endpoint) => !/^(https|unixs):/.test(endpoint))
+  if (tls === null || tls.skipVerify === true || plain !== undefined)
+    throw new NodeError(
+      USAGE,
+      'the members of this cluster have certificates: start this node with its own, and with https:// in --initial-cluster',
+    )
+  const credentials = tls.credentials.trustingOnly(authority)
+  if (credentials === null)
+    throw new NodeError(
+      USAGE,
+      `--peer-trusted-ca-file: this cluster's certificates are signed by another authority, with the SHA-256 ${toHex(authority)}`,
+    )
+  return { ...tls, credentials }
+}
+
+const PURPOSE = 'quorate: a member joins'
+
+function signedRequest(proof: CallProof, said: Omit<JoinRequest, 'nonce' | 'proof'>): JoinRequest {
+  const request = { ...said, nonce: randomBytes(NONCE_BYTES), proof: EMPTY }
+  return { ...request, proof: proof.of(requestBytes(request)) }
+}
+
+function requestBytes(request: JoinRequest): Uint8Array {
+  return JoinRequest.encode({ ...request, proof: EMPTY }).finish()
+}
+
+function responseBytes({ nonce }: JoinRequest, response: JoinResponse): Uint8Array {
+  return concat([digest(nonce), JoinResponse.encode({ ...response, proof: EMPTY }).finish()])
+}
+
+async function ask(
+  endpoint: string,
+  request: JoinRequest,
+  way: ConnectOptions,
+): Promise<JoinResponse | RpcError> {
+  const channel = connect(endpoint, {}, way)
+  try {
+    return await channel.unary(peer.join, request, { timeoutMs: TIMEOUT_MS })
+  } catch (error) {
+    if (error instanceof RpcError) return error
+    throw error
+  } finally {
+    channel.close()
+  }
+}
+
+async function keep(config: NodeConfig, answer: JoinResponse, disk: Disk): Promise<Remembered> {
+  const { proof: _, ...found } = answer
+  if (await writeMembers(config.dataDir, found, disk)) return found
+  throw diskFailed(`${config.dataDir}: no space left on the disk`)
+}
+
+/**
+ * Returns the uid, which is the same at each attempt. The member may be bound to it already,
+ * although the answer was lost.
+ */
+export function uidOf(dataDir: string, disk: Disk): Promise<string> {
+  return onDisk(dataDir, async () => {
+    await disk.makeDirectory(dataDir)
+    const file = join(dataDir, UID_FILE)
+    const known = await disk.read(file).catch(() => '')
+    if (UID.test(known)) return known
+    const uid = randomBytes(16).toString('hex')
+    await disk.replace(file, uid)
+    return uid
+  })
+}
+
+const RENEWED = '`quorate member token PEER_URL` makes another'
+const WHY: { readonly [K in ChangeRefusal]?: string } = {
+  'not-enabled': 'not every member can read this change of the members: upgrade them first',
+  'joined-before': 'another node has joined as this member: remove it, and add a new one',
+  'wrong-token': `this member needs its join token, in --join-token-file or QUORATE_JOIN_TOKEN; ${RENEWED}`,
+  'token-expired': `the join token has expired; ${RENEWED}`,
+}
+
+/**
+ * Returns the route that a joining member calls. `cluster`: the values that stay the same since the
+ * cluster was formed.
+ */
+export function joinRoute(
+  replica: NodeReplica,
+  cluster: () => Omit<JoinResponse, 'nodeId' | 'members' | 'proof'>,
+  { peerAuth, clusterToken }: NodeConfig,
+): Route {
+  const proof = new CallProof(peerAuth.secret, PURPOSE)
+  return unary(peer.join, async (request, { certificate }) => {
+    // After it has joined, the others require a certificate with that name.
+    const holder = { role: 'member', cluster: clusterToken, name: request.name } as const
+    if (claimOf(certificate?.subjectAltName, holder) === 'foreign')
+      throw new RpcError(
+        Code.FAILED_PRECONDITION,
+        `the certificate is not that of a member ${request.name} in this cluster`,
+      )
+    if (peerAuth.mode !== 'optional' && !proof.isGood(requestBytes(request), request.proof))
+      throw new RpcError(
+        Code.FAILED_PRECONDITION,
+        'the new member does not have the secret of the cluster: check --cluster-secret-file',
+      )
+    // An empty uid would look like a member that has not joined, and use up its token.
+    if (!UID.test(request.uid))
+      throw new RpcError(Code.FAILED_PRECONDITION, 'the id of the data directory is malformed')
+    const { members, progress } = replica
+    // A follower may not know the new member yet. It asks all members, including the leader.
+    if (progress.leader !== replica.name)
+      throw new RpcError(Code.UNAVAILABLE, 'this node does not lead')
+    const answer = (nodeId: string): JoinResponse => {
+      const response = { ...cluster(), nodeId, members: [...replica.members], proof: EMPTY }
+      return { ...response, proof: proof.of(responseBytes(request, response)) }
+    }
+    const { uid, name, peerUrls } = request
+    if (request.clusterId !== '') {
+      await bindLate(replica, request)
+      return answer(name)
+    }
+    const isAbsent = ({ id }: KnownMember) => addedAt(id) === 1 && replica.uidOf(id) === ''
+    if (members.some((one) => isAbsent(one) && one.peerUrls.some((url) => peerUrls.includes(url))))
+      throw new RpcError(
+        Code.FAILED_PRECONDITION,
+        'this is an initial member that has not started yet: start it with --initial-cluster-state new',
+      )
+    const joining = members.find(
+      (one) => one.peerUrls.some((url) => peerUrls.includes(url)) && !one.hasJoined,
+    )
+    const known = joining ?? members.find(({ id }) => replica.uidOf(id) === uid)
+    if (known === undefined)
+      throw new RpcError(
+        Code.NOT_FOUND,
+        `no member was added with ${peerUrls.join()}: add it first, as with \`etcdctl member add\``,
+      )
+    const shown = request.token.length === 0 ? {} : { tokenHash: toHex(digest(request.token)) }
+    const change = { type: 'Join', id: known.id, uid, name, ...shown } as const
+    const outcome = await replica.changeMembers(change)
+    if (outcome.type === 'Changed') return answer(known.id)
+    if (outcome.type === 'Refused' && !isPassing(outcome))
+      throw new RpcError(
+        Code.FAILED_PRECONDITION,
+        WHY[outcome.refusal] ?? `${known.id} cannot join: ${outcome.refusal}`,
+      )
+    throw new RpcError(Code.UNAVAILABLE, 'the members cannot be changed now')
+  })
+}
+
+/**
+ * A member was added, so changes are enabled. A leader that says otherwise still restores its
+ * snapshot, which has the features.
+ */
+function isPassing({ refusal, feature }: Extract<ChangeOutcome, { type: 'Refused' }>): boolean {
+  return refusal === 'busy' || (refusal === 'not-enabled' && feature === undefined)
+}
+
+/** Binds an initial member that the cluster has formed without. Throws RpcError. */
+async function bindLate(
+  replica: NodeReplica,
+  { clusterId, name, uid }: JoinRequest,
+): Promise<void> {
+  if (clusterId !== replica.clusterId || addedAt(name) > 1)
+    throw new RpcError(Code.FAILED_PRECONDITION, 'it belongs to another cluster')
+  const outcome = await carryOut(replica, { type: 'Join', id: name, uid, name }, TIMEOUT_MS)
+  if (outcome.type === 'Changed') return
+  const why = outcome.type === 'Refused' ? outcome.refusal : outcome.type
+  if (why !== 'joined-before')
+    throw new RpcError(Code.UNAVAILABLE, `the member cannot be bound now: ${why}`)
+  throw new RpcError(
+    Code.ALREADY_EXISTS,
+    `${name} has joined with another one. Put the directory back as it was when the node last ran, ${GO_ON_WITHOUT}`,
+  )
+}

@@ -1,0 +1,190 @@
+/**
+ * The members as known to this node: from the flags until the members change, then from the log. A
+ * file in the data directory keeps what the flags no longer say, so that a restart does not depend
+ * on them.
+ */
+
+import { join } from 'node:path'
+import { systemCode } from '../../base/error-code.js'
+import type { Configuration } from '../../consensus/contract.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { DISK_FULL, dataRefused, diskFailed } from '../../replica/errors.js'
+import { REPLACE_OR_RESTORE } from '../../wal/refusal.js'
+import type { InitialMember, ListenAddress, NodeConfig } from '../config.js'
+import { type Disk, realDisk } from '../host/disk.js'
+import { endpointOf, hostPort } from '../listen.js'
+
+export const MEMBERS_FILE = 'members.json'
+const FORMAT = 1
+
+export interface KnownMember {
+  readonly id: NodeId
+  /** A label for people. */
+  readonly name: string
+  /** Other members connect to the first one, and to a Unix socket only if there is no other. */
+  readonly peerUrls: string[]
+  readonly isLearner: boolean
+  /** Whether it has ever started. */
+  readonly hasJoined: boolean
+}
+
+export interface Remembered {
+  /** This node. */
+  readonly nodeId: NodeId
+  /** The following values are from when the cluster was formed, whatever the flags say now. */
+  readonly clusterId: string
+  readonly etcdClusterId: string
+  readonly clusterToken: string
+  /**
+   * The value of `--initial-cluster-token`, which members' certificates name. Absent: the value of
+   * the flag.
+   */
+  readonly initialToken?: string
+  readonly members: KnownMember[]
+}
+
+/** Returns null if the members of this directory's cluster have never changed. Throws NodeError. */
+export async function readMembers(
+  dataDir: string,
+  disk: Disk = realDisk,
+): Promise<Remembered | null> {
+  const file = join(dataDir, MEMBERS_FILE)
+  let text: string
+  try {
+    text = await disk.read(file)
+  } catch (error) {
+    const code = systemCode(error)
+    if (code === 'ENOENT' || code === 'ENOTDIR') return null
+    throw diskFailed(`${file} cannot be read: ${String(error)}`)
+  }
+  const found = parse(text)
+  if (found === null) throw dataRefused(`${file} is damaged. ${REPLACE_OR_RESTORE}`)
+  return found
+}
+
+/** Resolves with true once it is on disk, or with false if the disk is full. Throws NodeError if it fails. */
+export async function writeMembers(
+  dataDir: string,
+  content: Remembered,
+  disk: Disk = realDisk,
+): Promise<boolean> {
+  const file = join(dataDir, MEMBERS_FILE)
+  const text = JSON.stringify({ format: FORMAT, ...content }, null, 2)
+  try {
+    await disk.replace(file, `${text}\n`)
+    return true
+  } catch (error) {
+    if (DISK_FULL.has(systemCode(error) ?? '')) return false
+    throw diskFailed(`${file}: ${error instanceof Error ? error.message : String(error)}`)
+  }
+}
+
+/**
+ * Returns the configuration with the data directory's values instead of `--name` and the
+ * `--initial-` flags. Throws NodeError if the flags name another member.
+ */
+export function withRemembered(config: NodeConfig, found: Remembered): NodeConfig {
+  const { nodeId, members } = found
+  const isNamed = ({ id, name }: KnownMember) => id === config.name || name === config.name
+  const named = members.filter(isNamed)
+  if (named.length > 0 && !named.some(({ id }) => id === nodeId))
+    throw dataRefused(
+      `${config.dataDir} belongs to node ${nodeId}, not ${config.name}; check --name and --data-dir`,
+    )
+  const initialCluster = members.flatMap(({ id, peerUrls }): InitialMember[] => {
+    const [address, ...others] = peerUrls.flatMap((url) => addressOf(url) ?? [])
+    return address === undefined ? [] : [{ name: id, address, others }]
+  })
+  const { initialToken: clusterToken = config.clusterToken } = found
+  return { ...config, name: nodeId, initialCluster, clusterToken, remembered: found }
+}
+
+export function membersOfFlags({ initialCluster, remembered }: NodeConfig): readonly KnownMember[] {
+  if (remembered !== undefined) return remembered.members
+  return initialCluster.map((member) => ({
+    id: member.name,
+    name: member.name,
+    peerUrls: urlsOf(member),
+    isLearner: false,
+    hasJoined: true,
+  }))
+}
+
+/**
+ * Returns the members of a configuration, or null if it only has ids. The flags contain the rest
+ * then.
+ */
+export function membersIn({ members, learners }: Configuration): KnownMember[] | null {
+  const known = members.flatMap(({ id, uid, details }): KnownMember[] => {
+    if (details === undefined) return []
+    const { name, peerUrls, promotes } = details
+    const isLearner = learners.includes(id) && !promotes
+    return [{ id, name, peerUrls: [...peerUrls], isLearner, hasJoined: uid !== '' }]
+  })
+  return known.length === members.length && known.length > 0 ? known : null
+}
+
+/** Finds a member by its id, or by its name if no other member has it. */
+export function findMember(members: readonly KnownMember[], text: string): KnownMember | undefined {
+  const named = members.filter(({ name }) => name === text && name !== '')
+  return members.find(({ id }) => id === text) ?? (named.length === 1 ? named[0] : undefined)
+}
+
+/** Returns the endpoint to dial for each other member. */
+export function endpointsOf(members: readonly KnownMember[], self: NodeId): Map<NodeId, string> {
+  const endpoints = new Map<NodeId, string>()
+  for (const { id, peerUrls } of members) {
+    const all = peerUrls.flatMap((url) => addressOf(url) ?? [])
+    const address = all.find((one) => 'host' in one) ?? all[0]
+    if (id !== self && address !== undefined) endpoints.set(id, endpointOf(address))
+  }
+  return endpoints
+}
+
+/**
+ * Returns the endpoints at which a new member can ask to join. If its own name has several URLs, the
+ * others may be those of a member with the same name: the one that it replaces, which may lead.
+ */
+export function endpointsToJoin(members: readonly KnownMember[], self: NodeId): string[] {
+  const own = members.filter(({ id, peerUrls }) => id === self && peerUrls.length > 1)
+  return [...members.filter(({ id }) => id !== self), ...own]
+    .flatMap(({ peerUrls }) => peerUrls.flatMap((url) => addressOf(url) ?? []))
+    .map(endpointOf)
+}
+
+/** Returns null for a URL that has neither a host and port nor a Unix socket. */
+function addressOf(url: string): ListenAddress | null {
+  const [, withTls, path] = /^unix(s?):\/\/(.+)$/.exec(url) ?? []
+  if (path !== undefined) return withTls === 's' ? { path, secure: true } : { path }
+  const [, scheme, host = '', port] = /^(https?):\/\/(.+):([0-9]+)$/.exec(url) ?? []
+  if (scheme === undefined) return null
+  const address = { host: host.replace(/^\[|\]$/g, ''), port: Number(port) }
+  return scheme === 'https' ? { ...address, secure: true } : address
+}
+
+export function urlsOf({ address, others = [] }: InitialMember): string[] {
+  return [address, ...others].map(urlOf)
+}
+
+export function urlOf(address: ListenAddress): string {
+  if ('path' in address) return endpointOf(address)
+  return `${address.secure === true ? 'https' : 'http'}://${hostPort(address)}`
+}
+
+/** Returns null if the text is damaged. */
+function parse(text: string): Remembered | null {
+  try {
+    const { format, ...found } = JSON.parse(text) as Remembered & { readonly format: number }
+    const { nodeId, clusterId, etcdClusterId, clusterToken, members } = found
+    const texts = [nodeId, clusterId, etcdClusterId, clusterToken, found.initialToken ?? '']
+    const isWhole =
+      format === FORMAT &&
+      texts.every((one) => typeof one === 'string') &&
+      members.every(({ id, name, peerUrls }) =>
+        [id, name, ...peerUrls].every((one) => typeof one === 'string'),
+      )
+    return isWhole ? found : null
+  } catch {
+    return null
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * Changes of the members that a client sends to a follower. The follower identifies the user, by a
+ * token or a certificate, and passes the name on. The leader checks the user's rights, as the
+ * follower may not know yet that they were revoked, or that users are on. It believes the name only
+ * if the follower proves that it is a member. Otherwise it checks the user's token itself.
+ */
+import { randomBytes } from 'node:crypto'
+import { concat, EMPTY } from '../../base/bytes.js'
+import { digest } from '../../crypto/hashing.js'
+import { ChangeMembersRequest, ChangeMembersResponse } from '../../gen/quorate/peer/v1/peer.js'
+import { type ConnectOptions, connect } from '../../rpc/channel.js'
+import { peer } from '../../rpc/services.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import { type CallContext, type Route, unary } from '../../rpc/types.js'
+import { type PassOn, UNREADABLE_CHANGE } from '../../server/etcd/member-changes.js'
+import { noLeader } from '../../server/etcd/streams.js'
+import { type CallerProof, type Identity, tokenOf } from '../../server/etcd/users/identity.js'
+import { type AuditTrail, addressOf, isRefusal, namesIn } from '../../server/etcd/users/trail.js'
+import type { PeerAuth } from '../config.js'
+import type { NodeReplica } from '../node-replica.js'
+import { CallProof, type PeerPort, standingOf } from './call-proof.js'
+import { endpointsOf } from './known.js'
+
+const NONCE_BYTES = 16
+const PURPOSE = 'quorate: a change of the members'
+const UNPROVEN_USER =
+  'quorate: the leader cannot verify the user that this member names: send the request to the leader'
+
+/** The leader's side. */
+export interface PassedChanges {
+  /** The calls that change the members, without a check of users. */
+  readonly routes: readonly Route[]
+  readonly users: Pick<
+    Identity,
+    'admitRoot' | 'admitRootNamed' | 'enabled' | 'nameOf' | 'serves' | 'untilKnown'
+  >
+}
+
+interface FollowerParts {
+  readonly peerAuth: PeerAuth
+  readonly toPeers: ConnectOptions
+  readonly users: Pick<Identity, 'nameOf'>
+}
+
+export function passOnTo(
+  replica: NodeReplica,
+  { peerAuth, toPeers, users }: FollowerParts,
+): PassOn {
+  const { secret, mode } = peerAuth
+  const proof = new CallProof(secret, PURPOSE)
+  return async (method, request, call, timeoutMs) => {
+    const { leader } = replica.progress
+    const endpoint = endpointsOf(replica.members, replica.name).get(leader ?? '')
+    if (endpoint === undefined) throw noLeader()
+    const unsigned = {
+      clusterId: replica.clusterId,
+      appliedIndex: replica.appliedIndex(),
+      nonce: randomBytes(NONCE_BYTES),
+      method: method.path,
+      request: method.request.encode(request),
+      proof: EMPTY,
+      user: users.nameOf(call),
+    }
+    // A leader that shares the secret needs no token, and the connection may be plaintext.
+    const token = secret === null || mode === 'optional' ? tokenOf(call) : null
+    const metadata = token === null ? {} : { token }
+    const sent = { ...unsigned, proof: proof.of(requestBytes(unsigned)) }
+    const channel = connect(endpoint, {}, toPeers)
+    try {
+      const answer = await channel.unary(peer.changeMembers, sent, { timeoutMs, metadata })
+      if (mode !== 'optional' && !proof.isGood(responseBytes(sent, answer), answer.proof))
+        throw new RpcError(Code.FAILED_PRECONDITION, `${endpoint} does not have the cluster secret`)
+      return method.response.decode(answer.response)
+    } catch (error) {
+      // 0.1.0 does not know the call.
+      if (error instanceof RpcError && error.code === Code.UNIMPLEMENTED)
+        throw new RpcError(Code.FAILED_PRECONDITION, UNREADABLE_CHANGE)
+      throw error
+    } finally {
+      channel.close()
+    }
+  }
+}
+
+export function passedChangesRoute(
+  replica: NodeReplica,
+  { routes, users }: PassedChanges,
+  { port, trail }: { readonly port: PeerPort; readonly trail: AuditTrail },
+): Route {
+  const proof = new CallProof(port.peerAuth.secret, PURPOSE)
+  /** Returns the name of the user, who may change the members, or an empty string. */
+  const admit = async (sent: ChangeMembersRequest, context: CallContext): Promise<string> => {
+    const { certificate } = context
+    const isSealed = proof.isGood(requestBytes(sent), sent.proof)
+    const standing = standingOf({ certificate, isSealed }, port, replica.members)
+    if (standing === 'stranger' || sent.clusterId !== replica.clusterId)
+      throw new RpcError(Code.PERMISSION_DENIED, 'only for members of this cluster')
+    // The follower tries again until it has the same configuration, and a new cluster its first users.
+    // Indices of configurations cannot be compared, since a restarted member only knows that of its
+    // snapshot.
+    if (sent.appliedIndex < replica.configuredAt || !users.serves) throw noLeader()
+    if (standing === 'member') {
+      await users.admitRootNamed(sent.user)
+      return sent.user
+    }
+    // The certificate is the follower's.
+    const call: CallerProof = { metadata: (key) => context.metadata(key), certificate: null }
+    if (users.enabled && sent.user !== '' && tokenOf(call) === null)
+      throw new RpcError(Code.PERMISSION_DENIED, UNPROVEN_USER)
+    await users.untilKnown(call)
+    await users.admitRoot(call)
+    return users.nameOf(call)
+  }
+  return unary(peer.changeMembers, async (sent, context) => {
+    const route = routes.find(({ method }) => method.path === sent.method)
+    const source = {
+      address: addressOf(context),
+      method: (route?.method ?? peer.changeMembers).path,
+    }
+    const user = await admit(sent, context).catch((error: unknown) => {
+      if (error instanceof RpcError && isRefusal(error, !users.enabled))
+        trail.refused({ ...source, user: '', reason: error.message })
+      throw error
+    })
+    if (route?.kind !== 'unary') throw new RpcError(Code.UNIMPLEMENTED, 'unknown method')
+    const { method, handler } = route
+    const request = method.request.decode(sent.request)
+    const answer = await handler(request, context)
+    trail.changed({ ...source, user, subject: namesIn(request) })
+    const response = { response: method.response.encode(answer), proof: EMPTY }
+    return { ...response, proof: proof.of(responseBytes(sent, response)) }
+  })
+}
+
+function requestBytes(request: ChangeMembersRequest): Uint8Array {
+  return ChangeMembersRequest.encode({ ...request, proof: EMPTY }).finish()
+}
+
+function responseBytes(
+  { nonce }: ChangeMembersRequest,
+  response: ChangeMembersResponse,
+): Uint8Array {
+  const bytes = ChangeMembersResponse.encode({ ...response, proof: EMPTY }).finish()
+  return concat([digest(nonce), bytes])
+}

@@ -1,0 +1,133 @@
+/**
+ * The file `peers.json` in the data directory, with the newest known start of each peer. It is
+ * written during the handshake, before any message of that start is accepted. Peers start seldom,
+ * so one small sync is cheap.
+ */
+
+import { join } from 'node:path'
+import { EMPTY, fromHex, toHex } from '../../base/bytes.js'
+import { systemCode } from '../../base/error-code.js'
+import {
+  isPossibleStart,
+  type SealedStart,
+  StartsMet,
+  type StartVerdict,
+} from '../../consensus/formation/member-starts.js'
+import { DISK_FULL, dataRefused, diskFailed } from '../../replica/errors.js'
+import { type Disk, realDisk } from '../host/disk.js'
+
+const FILE = 'peers.json'
+/** Format 1 had no signatures. */
+const FORMAT = 2
+
+export class StartsFile {
+  readonly #folder: string
+  readonly #disk: Disk
+  readonly #met: StartsMet<SealedStart>
+
+  private constructor(folder: string, disk: Disk, met: StartsMet<SealedStart>) {
+    this.#disk = disk
+    this.#folder = folder
+    this.#met = met
+  }
+
+  /**
+   * Opens the file. Starts for which `isSigned` is false are left out, such as those without a
+   * valid signature. Throws NodeError if the file is damaged.
+   */
+  static open(
+    folder: string,
+    isSigned: (start: SealedStart) => boolean,
+    disk: Disk = realDisk,
+  ): StartsFile {
+    const met = read(disk, join(folder, FILE)).filter(isSigned)
+    return new StartsFile(folder, disk, new StartsMet(met))
+  }
+
+  get all(): readonly SealedStart[] {
+    return this.#met.all
+  }
+
+  /** Returns what `meet` would return, without recording the start. */
+  judge(start: SealedStart): StartVerdict {
+    return this.#met.judge(start)
+  }
+
+  /**
+   * Records a newer start, which is on disk when this returns. Returns null if the disk is full.
+   * Throws NodeError if it fails.
+   */
+  meet(start: SealedStart): StartVerdict | null {
+    const verdict = this.#met.judge(start)
+    if (verdict !== 'newer') return verdict
+    const others = this.#met.all.filter(({ id }) => id !== start.id)
+    return this.#write([...others, start]) ? this.#met.meet(start) : null
+  }
+
+  /** Returns false if the disk is full. */
+  #write(starts: readonly SealedStart[]): boolean {
+    const file = join(this.#folder, FILE)
+    try {
+      const met = starts.map(({ seal, ...start }) => ({ ...start, seal: toHex(seal) }))
+      const text = `${JSON.stringify({ format: FORMAT, met }, null, 2)}\n`
+      this.#disk.replaceNow(file, text)
+      return true
+    } catch (error) {
+      if (DISK_FULL.has(systemCode(error) ?? '')) return false
+      throw diskFailed(`${file}: ${error instanceof Error ? error.message : String(error)}`)
+    }
+  }
+}
+
+function read(disk: Disk, file: string): SealedStart[] {
+  let text: string
+  try {
+    text = disk.readNow(file)
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') return []
+    throw diskFailed(`${file} cannot be read: ${String(error)}`)
+  }
+  const met = parse(text, file)
+  if (met === null)
+    throw dataRefused(
+      `${file} is damaged; delete it: it only serves to detect old copies of the peers' directories`,
+    )
+  return met
+}
+
+/** Returns null if the file is damaged. Invalid starts, which a faulty peer may have sent, are left out. */
+function parse(text: string, file: string): SealedStart[] | null {
+  const value = jsonOf(text)
+  if (typeof value !== 'object' || value === null || !('met' in value)) return null
+  if ('format' in value && isInteger(value.format) && value.format > FORMAT)
+    throw dataRefused(
+      `${file} is of format ${value.format}, which this version does not know; start a later version`,
+    )
+  if (!Array.isArray(value.met)) return null
+  const starts = value.met.map(startOf)
+  const whole = starts.filter((start) => start !== null)
+  return whole.length === starts.length ? whole.filter(isPossibleStart) : null
+}
+
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return null
+  }
+}
+
+/** Returns null if the value is no start. */
+function startOf(value: unknown): SealedStart | null {
+  if (typeof value !== 'object' || value === null) return null
+  const { id, uid, number, incarnation, seal } = value as { [key: string]: unknown }
+  if (typeof id !== 'string' || typeof uid !== 'string') return null
+  if (!isInteger(number) || !isInteger(incarnation)) return null
+  if (seal !== undefined && typeof seal !== 'string') return null
+  const bytes = seal === undefined ? EMPTY : fromHex(seal)
+  return bytes === null ? null : { id, uid, number, incarnation, seal: bytes }
+}
+
+function isInteger(value: unknown): value is number {
+  return Number.isSafeInteger(value)
+}

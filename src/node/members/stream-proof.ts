@@ -1,0 +1,102 @@
+/**
+ * How members prove their identity: with a secret that all of them share, or with PBFT by their
+ * keys.
+ */
+import type { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
+import type { Hashing, NamedKey, Signer } from '../../consensus/authentication/suite.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { decodeKeyChange, encodeKeyChange } from '../../consensus/key-change.js'
+import type { ProtocolName } from '../../consensus/protocols.js'
+import { readSecretFile } from '../../crypto/cluster-secret.js'
+import { digest, mac } from '../../crypto/hashing.js'
+import { KeyFileError } from '../../crypto/private-file.js'
+import { NodeError } from '../../replica/errors.js'
+import type { MemberProof } from '../../rpc/communicator/types.js'
+import type { NodeConfig, PeerAuth } from '../config.js'
+
+const USAGE = 2
+
+export const PROOF_IS_OPTIONAL =
+  'members without the secret are accepted (--peer-auth=optional); remove this flag after the upgrade'
+
+/** Throws NodeError if the secret cannot be read or the protocol does not use one. */
+export function readPeerAuth(
+  protocol: ProtocolName,
+  secretFile: string | undefined,
+  mode: PeerAuth['mode'] = null,
+): PeerAuth {
+  if (secretFile === undefined) {
+    if (protocol === 'raft' && mode === 'required')
+      throw new NodeError(USAGE, '--peer-auth required: needs --cluster-secret-file')
+    return { secret: null, mode }
+  }
+  if (protocol === 'pbft')
+    throw new NodeError(
+      USAGE,
+      `${secretFile}: PBFT members authenticate with their keys; omit --cluster-secret-file`,
+    )
+  try {
+    return { secret: readSecretFile(secretFile), mode }
+  } catch (error) {
+    if (error instanceof KeyFileError) throw new NodeError(USAGE, error.message)
+    throw error
+  }
+}
+
+/** Returns undefined if members do not prove their identity. */
+export function memberProofOf(
+  { name, pbft, peerAuth }: NodeConfig,
+  replicaKeys: ReplicaKeys | undefined,
+): MemberProof | undefined {
+  const { secret, mode } = peerAuth
+  const hashing = { digest: sharingDigests(), mac }
+  if (pbft !== null && replicaKeys !== undefined) {
+    // Members with 0.1.0 have no proof. They take part until the log needs a later release.
+    const isRequired = (features: ReadonlySet<string>) =>
+      mode === null ? features.size > 0 : mode === 'required'
+    const secretWith = pairSecrets(pbft.signer, () => replicaKeys.newest)
+    const keyChanges = {
+      all: () => replicaKeys.changes.map(encodeKeyChange),
+      heard: (changes: readonly Uint8Array[]) =>
+        replicaKeys.learnEnd(
+          name,
+          changes.flatMap((bytes) => decodeKeyChange(bytes) ?? []),
+        ),
+    }
+    return { hashing, secretWith, isRequired, keyChanges }
+  }
+  if (secret === null) return undefined
+  return { hashing, secretWith: () => secret, isRequired: () => mode !== 'optional' }
+}
+
+/**
+ * Returns the secrets that two replicas derive from their keys. Each is computed once, as that
+ * takes as long as a signature.
+ */
+function pairSecrets(
+  signer: Signer,
+  replicas: () => readonly NamedKey[],
+): MemberProof['secretWith'] {
+  const known = new Map<NodeId, { readonly with: Uint8Array; readonly secret: Uint8Array | null }>()
+  return (id) => {
+    const publicKey = replicas().find(({ name }) => name === id)?.publicKey
+    if (publicKey === undefined) return null
+    const found = known.get(id)
+    if (found?.with === publicKey) return found.secret
+    const secret = signer.agree(publicKey)
+    known.set(id, { with: publicKey, secret })
+    return secret
+  }
+}
+
+/**
+ * Returns a digest function that reuses its last result, as messages to all members are the same
+ * bytes.
+ */
+function sharingDigests(): Hashing['digest'] {
+  let last: { readonly bytes: Uint8Array; readonly digest: Uint8Array } | null = null
+  return (bytes) => {
+    if (last?.bytes !== bytes) last = { bytes, digest: digest(bytes) }
+    return last.digest
+  }
+}

@@ -1,0 +1,98 @@
+/** Opens a saved snapshot and verifies its checksum. */
+import { createHash } from 'node:crypto'
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { BackupError, type BackupFile, BoltReader } from '../../machine/backup/bolt-reader.js'
+import { dataRefused } from '../../replica/errors.js'
+
+const SUM_BYTES = 32
+/** The pages are a multiple of this: 32 bytes more are a checksum. */
+const SECTOR_BYTES = 512
+const READ_BYTES = 1024 * 1024
+
+export interface OpenBackup {
+  readonly file: BackupFile
+  close(): void
+}
+
+export interface OpenOptions {
+  /** Do not verify the checksum. */
+  readonly skipHashCheck: boolean
+  /** Reject a file without a checksum, unless it is skipped. */
+  readonly sumNeeded: boolean
+}
+
+/** Files that are often mistaken for a snapshot, by their first bytes. */
+const OTHERS: readonly (readonly [start: readonly number[], what: string])[] = [
+  [[0x1f, 0x8b], 'it is compressed with gzip: unpack it first'],
+  [[0x28, 0xb5, 0x2f, 0xfd], 'it is compressed with zstd: unpack it first'],
+  [[0xfd, 0x37, 0x7a, 0x58, 0x5a], 'it is compressed with xz: unpack it first'],
+  [[0x50, 0x4b, 0x03, 0x04], 'it is a zip archive: unpack it first'],
+  [
+    [0x51, 0x52, 0x53, 0x50],
+    'it is a snapshot of a data directory: use one of `quorate snapshot save`',
+  ],
+]
+
+/** Throws NodeError, which names the file and what is wrong with it. */
+export function openBackup(path: string, { skipHashCheck, sumNeeded }: OpenOptions): OpenBackup {
+  const fd = opened(path)
+  try {
+    const { size } = fstatSync(fd)
+    const start = readAt(fd, 0, SECTOR_BYTES)
+    const other = OTHERS.find(([bytes]) => bytes.every((byte, i) => start[i] === byte))
+    if (other !== undefined) throw new BackupError(other[1])
+    const hasSum = size % SECTOR_BYTES === SUM_BYTES
+    const bytes = hasSum ? size - SUM_BYTES : size
+    const read = (at: number, length: number): Uint8Array =>
+      readAt(fd, at, Math.min(length, bytes - at))
+    const file = { bytes, read }
+    if (!skipHashCheck) {
+      // First, since it names the cause if this is another file, or a part of one.
+      new BoltReader(file)
+      if (hasSum) compareSum(fd, bytes)
+      else if (sumNeeded)
+        throw new BackupError(
+          'snapshot missing hash but --skip-hash-check=false: is it a copy of a db file?',
+        )
+    }
+    return { file, close: () => closeSync(fd) }
+  } catch (error) {
+    closeSync(fd)
+    throw refused(path, error)
+  }
+}
+
+/** Adds the file's name to what is wrong with it. */
+export function refused(path: string, error: unknown): unknown {
+  return error instanceof BackupError ? dataRefused(`${path}: ${error.message}`) : error
+}
+
+function opened(path: string): number {
+  try {
+    return openSync(path, 'r')
+  } catch (error) {
+    const why = error instanceof Error ? error.message : String(error)
+    throw dataRefused(`${path} cannot be read: ${why}`)
+  }
+}
+
+function compareSum(fd: number, bytes: number): void {
+  const hash = createHash('sha256')
+  for (let at = 0; at < bytes; at += READ_BYTES)
+    hash.update(readAt(fd, at, Math.min(READ_BYTES, bytes - at)))
+  const found = hash.digest('hex')
+  const expected = readAt(fd, bytes, SUM_BYTES).toString('hex')
+  if (found !== expected)
+    throw new BackupError(`it is damaged: expected sha256 ${expected}, got ${found}`)
+}
+
+function readAt(fd: number, at: number, length: number): Buffer {
+  const bytes = Buffer.alloc(Math.max(0, length))
+  let filled = 0
+  while (filled < bytes.length) {
+    const count = readSync(fd, bytes, filled, bytes.length - filled, at + filled)
+    if (count === 0) break
+    filled += count
+  }
+  return bytes.subarray(0, filled)
+}

@@ -1,0 +1,183 @@
+/**
+ * Writes the data directory of one member of a restored cluster. Each member is restored separately
+ * from the same file. Their uids are derived from the cluster and the state, so all of them write
+ * the same list of members. A member that was restored from another file, or not at all, is
+ * rejected by the others.
+ */
+import { createHash } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { mkdir, readdir, rename, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Member } from '../../consensus/contract.js'
+import { READABLE } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { configurationOf } from '../../consensus/pbft/recovery.js'
+import { machineSnapshot } from '../../machine/backup/machine-snapshot.js'
+import type { Store } from '../../machine/kv/store.js'
+import { dataRefused, diskFailed } from '../../replica/errors.js'
+import { closeLog, snapshotHasher } from '../../replica/storage.js'
+import { openWal } from '../../wal/open.js'
+import { type SnapshotFile, SnapshotStore } from '../../wal/snapshot-store.js'
+import type { Wal } from '../../wal/wal.js'
+import { DEFAULT_LIMITS } from '../config.js'
+import { DataDir, IDENTITY_FILE, type Owner } from '../data-dir.js'
+import { makeDirectory, realDisk } from '../host/disk.js'
+import { logFileSystem, nodeFileSystem } from '../host/file-system.js'
+import { onDisk, syncDirectory } from '../host/small-file.js'
+import { MEMBERS_FILE, writeMembers } from '../members/known.js'
+import { nativeHasher, PARTS } from '../storage.js'
+import { firstBatch } from './first-batch.js'
+import { type Growing, growingConfiguration, rememberedOf } from './growing.js'
+
+export interface Target {
+  readonly dataDir: string
+  readonly owner: Owner
+  /** All members, including this one. */
+  readonly members: readonly NodeId[]
+  /** Set if this member is the only one with data, which is from etcd. */
+  readonly growing?: Growing
+}
+
+/**
+ * Everything is written into this folder first, and moved when it is on disk. `node.json` is moved
+ * last, as only with it the folder is a data directory.
+ */
+const UNFINISHED = 'restoring'
+const FOLDERS = ['snap', 'wal']
+/** etcd's data and its self-signed certificates, which stay in a directory that is taken over. */
+const OF_ETCD = ['member', 'fixtures']
+/** An empty file system has this folder. */
+const LOST_AND_FOUND = 'lost+found'
+/**
+ * Index of the snapshot. Raft's log begins with the members, at 1. With PBFT each index needs
+ * votes, which cannot be made for others, so the state is the one before the first index.
+ */
+const FIRST_INDEX = { raft: 1, pbft: 0 } as const
+const SYNC_MS_MAX = 600_000
+
+/**
+ * Resolves when the directory is on disk. If it throws (NodeError), no node can start from what is
+ * left.
+ */
+export async function writeRestored(store: Store, target: Target): Promise<void> {
+  const { dataDir } = target
+  await onDisk(dataDir, () => makeDirectory(dataDir))
+  const unfinished = join(dataDir, UNFINISHED)
+  const isGrowing = target.growing !== undefined
+  const parts = isGrowing ? [...FOLDERS, MEMBERS_FILE] : FOLDERS
+  await clear(dataDir, { parts, others: isGrowing ? OF_ETCD : [] })
+  await onDisk(dataDir, () => mkdir(unfinished, { mode: 0o700 }))
+  await writeParts(store, target, unfinished)
+  await onDisk(dataDir, async () => {
+    for (const name of parts) await rename(join(unfinished, name), join(dataDir, name))
+    await syncDirectory(dataDir)
+    await rename(join(unfinished, IDENTITY_FILE), join(dataDir, IDENTITY_FILE))
+    await syncDirectory(dataDir)
+    await rm(unfinished, { recursive: true, force: true })
+  })
+}
+
+/** Removes what an interrupted restore left, and throws NodeError if there is anything else. */
+async function clear(
+  dataDir: string,
+  { parts, others }: { readonly parts: readonly string[]; readonly others: readonly string[] },
+): Promise<void> {
+  const unfinished = join(dataDir, UNFINISHED)
+  const names = await onDisk(dataDir, () => readdir(dataDir))
+  // `node.json` is moved last. While it is in the folder, everything beside it belongs to the same
+  // restore.
+  const isInterrupted =
+    existsSync(join(unfinished, IDENTITY_FILE)) && !names.includes(IDENTITY_FILE)
+  const leftovers = isInterrupted ? [...parts, UNFINISHED] : [UNFINISHED]
+  if (names.some((name) => ![LOST_AND_FOUND, ...leftovers, ...others].includes(name)))
+    throw dataRefused(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`)
+  await onDisk(dataDir, async () => {
+    for (const name of leftovers) await rm(join(dataDir, name), { recursive: true, force: true })
+  })
+}
+
+async function writeParts(store: Store, target: Target, folder: string): Promise<void> {
+  const { owner, members, growing } = target
+  const file = await writeSnapshotFile(store, target, join(folder, 'snap'))
+  const all = members.map((id): Member => ({ id, uid: uidOf(owner, id, file.digest) }))
+  const uid = uidOf(owner, owner.nodeId, file.digest)
+  const directory = await DataDir.open(folder, owner, { uid, restoredFrom: file.digest })
+  try {
+    const wal = await newLog(join(folder, 'wal'), {
+      clusterId: owner.clusterId,
+      nodeId: owner.nodeId,
+      uid,
+    })
+    const configuration =
+      growing === undefined
+        ? configurationOf(all)
+        : growingConfiguration({ id: owner.nodeId, uid }, growing)
+    const batch = firstBatch(owner, configuration, file)
+    wal.append(wal.lastBatch + 1, batch.records, batch.about)
+    let limit: NodeJS.Timeout | undefined
+    const after = (ms: number, task: () => void): void => {
+      limit = setTimeout(task, ms)
+    }
+    await new Promise<void>((done) =>
+      closeLog(wal, { graceMs: SYNC_MS_MAX, clock: { after } }, done),
+    )
+    clearTimeout(limit)
+    if (growing !== undefined) {
+      const remembered = rememberedOf(owner, configuration, { ...growing, state: file.digest })
+      if (!(await writeMembers(folder, remembered, realDisk)))
+        throw diskFailed(`${folder}: no space left on the disk`)
+      await directory.setFeatures(READABLE)
+    }
+    await directory.setFormed()
+  } finally {
+    await directory.close()
+  }
+}
+
+/**
+ * Returns the uid, which is not random as in a new directory. If a member is restored again, peers
+ * detect that by its starts (consensus/formation/member-starts.ts).
+ */
+function uidOf({ clusterId, protocol }: Owner, id: NodeId, state: string): string {
+  const hash = createHash('sha256')
+  for (const part of ['restored', protocol, clusterId, state, id]) hash.update(part).update('\0')
+  return hash.digest('hex').slice(0, 32)
+}
+
+function writeSnapshotFile(
+  store: Store,
+  { owner: { protocol }, growing }: Target,
+  folder: string,
+): Promise<SnapshotFile> {
+  const index = growing?.listed.length ?? FIRST_INDEX[protocol]
+  // No feature could be enabled later before all members have joined.
+  const content = machineSnapshot(store, index, growing === undefined ? undefined : READABLE)
+  const snapshots = new SnapshotStore(nodeFileSystem, folder, {
+    newHasher: snapshotHasher(nativeHasher, protocol === 'pbft' ? PARTS : undefined),
+    soon: setImmediate,
+  })
+  return new Promise((resolve, reject) =>
+    nodeFileSystem.mkdir(folder, (unmade) => {
+      if (unmade !== null) return reject(diskFailed(unmade.message))
+      snapshots.write(index, content, (error, file) => {
+        if (error !== null || file === null) reject(diskFailed(String(error?.message)))
+        else resolve(file)
+      })
+    }),
+  )
+}
+
+function newLog(
+  folder: string,
+  identity: { clusterId: string; nodeId: NodeId; uid: string },
+): Promise<Wal> {
+  return new Promise((resolve, reject) => {
+    const { segmentBytes } = DEFAULT_LIMITS
+    const onFailure = (error: Error): void => reject(diskFailed(error.message))
+    const options = { identity, segmentBytes, newHasher: nativeHasher, onFailure }
+    openWal(logFileSystem(), folder, options, (error, opened) => {
+      if (error !== null || opened === null) reject(diskFailed(String(error?.message)))
+      else resolve(opened.wal)
+    })
+  })
+}

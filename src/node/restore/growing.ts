@@ -1,0 +1,46 @@
+/**
+ * A cluster that begins with one restored member. The others are in its first configuration as if
+ * they had been added: each joins without data, and votes once it has caught up.
+ */
+import type { Configuration, Member } from '../../consensus/contract.js'
+import { addedId, compareNodeIds } from '../../consensus/ids.js'
+import { etcdIds } from '../../server/etcd/ids.js'
+import type { Owner } from '../data-dir.js'
+import { membersIn, type Remembered } from '../members/known.js'
+import { FIRST_TERM } from './first-batch.js'
+
+export interface Growing {
+  readonly token: string
+  /** All members, including the restored one. */
+  readonly listed: readonly {
+    readonly name: string
+    readonly peerUrls: readonly string[]
+    /** It stays a learner. */
+    readonly isLearner: boolean
+  }[]
+}
+
+/** The first snapshot must have the index `listed.length`: an id names the entry that added its member. */
+export function growingConfiguration(self: Member, { listed }: Growing): Configuration {
+  let index = 1
+  const members = listed.map(({ name, peerUrls, isLearner }): Member => {
+    const details = { name, peerUrls, promotes: name !== self.id && !isLearner, replaces: null }
+    if (name === self.id) return { ...self, details }
+    return { id: addedId({ index: ++index, term: FIRST_TERM }), uid: '', details }
+  })
+  members.sort((a, b) => compareNodeIds(a.id, b.id))
+  const learners = members.map(({ id }) => id).filter((id) => id !== self.id)
+  const joint = { votersOutgoing: [], learnersNext: [], autoLeave: false }
+  return { members, voters: [self.id], learners, ...joint }
+}
+
+/** `state`: the digest of the first snapshot. */
+export function rememberedOf(
+  { nodeId, clusterId }: Owner,
+  configuration: Configuration,
+  { token, state }: { readonly token: string; readonly state: string },
+): Remembered {
+  const clusterToken = token + state
+  const etcdClusterId = etcdIds(clusterToken, []).cluster
+  return { nodeId, clusterId, etcdClusterId, clusterToken, members: membersIn(configuration) ?? [] }
+}

@@ -1,0 +1,177 @@
+/** A machine that runs one node: the production code from `startNode` on, with a simulated host. */
+import type { Log } from '../../base/log.js'
+import { utf8Encode } from '../../base/utf8.js'
+import { digest } from '../../crypto/hashing.js'
+import { NodeError } from '../../replica/errors.js'
+import type { Bcrypt } from '../../server/etcd/users/passwords.js'
+import { check, Violation } from '../../sim/checkers/violation.js'
+import type { NodeConfig } from '../config.js'
+import type { Host } from '../host/host.js'
+import { MemoryWatch } from '../host/memory.js'
+import { type RunningNode, startNode } from '../start-node.js'
+import { MachineDisk } from './disk.js'
+import type { SimNetwork } from './network.js'
+import { type Runtime, SimProcess } from './runtime.js'
+
+/** So little that the log's limit is at its minimum of 4 MiB, on whatever machine the run is. */
+const MEMORY_BYTES = 64 * 1024 * 1024
+/** The time that the manual promises between SIGTERM and the end. */
+const STOP_MS_MAX = 10_000
+const HASH_MS = 60
+const CLOCK_OFFSET_MS_MAX = 100
+
+export const CLIENT_PORT = 2379
+export const PEER_PORT = 2380
+
+export interface MemberSetup {
+  readonly runtime: Runtime
+  readonly network: SimNetwork
+  /** Short, for traces. */
+  readonly label: string
+  readonly machine: string
+  readonly config: NodeConfig
+  readonly syncMs: number
+}
+
+export class Member {
+  readonly label: string
+  readonly machine: string
+  readonly config: NodeConfig
+  readonly disk: MachineDisk
+  /** Null while it is down. */
+  process: SimProcess | null = null
+  /** Null until the process has opened its ports. */
+  node: RunningNode | null = null
+  /** Whether faults may strike it, and it is started again after them. */
+  isSupervised = true
+  /** Whether its process may end by itself. Otherwise that fails the run. */
+  mayEnd = false
+  isStopping = false
+  powerLosses = 0
+  /** Why its last process ended by itself. */
+  error: NodeError | null = null
+  readonly #runtime: Runtime
+  readonly #network: SimNetwork
+
+  constructor({ runtime, network, label, machine, config, syncMs }: MemberSetup) {
+    this.#runtime = runtime
+    this.#network = network
+    this.label = label
+    this.machine = machine
+    this.config = config
+    this.disk = new MachineDisk(runtime.world, syncMs)
+  }
+
+  get endpoint(): string {
+    return `${this.machine}:${CLIENT_PORT}`
+  }
+
+  get peerUrl(): string {
+    return `http://${this.machine}:${PEER_PORT}`
+  }
+
+  /** Does nothing if it runs. */
+  start(): void {
+    if (this.process !== null) return
+    const { world } = this.#runtime
+    const offsetMs = world.int(-CLOCK_OFFSET_MS_MAX, CLOCK_OFFSET_MS_MAX)
+    const process = new SimProcess(this.#runtime, offsetMs)
+    this.process = process
+    this.disk.process = process
+    this.error = null
+    this.#network.off.delete(this.machine)
+    world.tell(() => `${this.label} starts`)
+    process.after(0, () => void this.#live(process).catch(this.#runtime.fail))
+  }
+
+  /** `kill -9`, or a power loss. */
+  kill(how: 'process' | 'power'): void {
+    const { process, disk } = this
+    if (process === null) return
+    process.isAlive = false
+    this.#network.ended(process, how)
+    if (how === 'power') {
+      this.powerLosses++
+      this.#network.off.add(this.machine)
+      disk.files.crash(this.#runtime.world.random)
+    } else disk.files.kill()
+    this.process = null
+    this.node = null
+    this.isStopping = false
+    disk.process = null
+  }
+
+  /** SIGTERM. */
+  stop(): void {
+    const { process, node } = this
+    if (process === null || node === null) return this.kill('process')
+    this.isStopping = true
+    process.after(0, () => {
+      void node.close()
+      process.after(STOP_MS_MAX, () =>
+        check(false, 'stops', () => `${this.label} runs ${STOP_MS_MAX} ms after SIGTERM`),
+      )
+    })
+  }
+
+  async #live(process: SimProcess): Promise<void> {
+    try {
+      this.node = await startNode(this.config, { log: this.#log(), host: this.#host(process) })
+      await this.node.closed
+    } catch (error) {
+      if (!(error instanceof NodeError)) throw error
+      this.error = error
+    }
+    const why = this.error?.message ?? 'no error'
+    this.#runtime.world.tell(() => `${this.label} ends: ${why}`)
+    if (!this.mayEnd && (this.error !== null || !this.isStopping))
+      throw new Violation('keeps-running', `${this.label} has ended: ${why}`)
+    this.kill('process')
+  }
+
+  #host(process: SimProcess): Host {
+    return {
+      isProcess: false,
+      network: this.#network.of(this.machine, process),
+      disk: this.disk,
+      bcrypt: quickBcrypt(process),
+      descriptorsMax: Number.POSITIVE_INFINITY,
+      memory: new MemoryWatch(MEMORY_BYTES, undefined, () => 0),
+      outside: (work) => this.#runtime.real(work),
+    }
+  }
+
+  #log(): Log {
+    const { world, fail } = this.#runtime
+    const tell = (fields: object, message: string): void =>
+      world.tell(() => `${this.label}: ${message} ${JSON.stringify(fields)}`)
+    return {
+      info: (fields, message) => {
+        tell(fields, message)
+        const isNameless = 'subject' in fields && 'user' in fields && fields.user === ''
+        if (isNameless && this.config.users?.rootPassword !== undefined)
+          fail(new Violation('audit', `${this.label} names no user: ${JSON.stringify(fields)}`))
+      },
+      warn: tell,
+      error: (fields, message) => {
+        tell(fields, message)
+        // A handler has thrown something else than a status.
+        if ('err' in fields && 'path' in fields) fail(fields.err)
+      },
+    }
+  }
+}
+
+/** Takes bcrypt's time without its CPU. */
+function quickBcrypt(process: SimProcess): Bcrypt {
+  const hashOf = (password: string): string =>
+    `$2b$10$${Buffer.from(digest(utf8Encode(password)))
+      .toString('hex')
+      .slice(0, 53)}`
+  const later = <T>(value: T): Promise<T> =>
+    new Promise((resolve) => process.after(HASH_MS, () => resolve(value)))
+  return {
+    hash: (password) => later(hashOf(password)),
+    compare: (password, hash) => later(hashOf(password) === hash),
+  }
+}

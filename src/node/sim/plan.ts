@@ -1,0 +1,93 @@
+/** What a seed draws before its run: the cluster, its settings, and which clients and faults there are. */
+import { chance, nextInt, pick, type RandomState } from '../../base/random.js'
+import type { ProtocolName } from '../../consensus/protocols.js'
+import type { Timing } from '../config.js'
+import type { NetworkPlan } from './network.js'
+
+export const NODE_FAULTS = [
+  'kill',
+  'power-loss',
+  'stop',
+  'restart-all',
+  'suspend',
+  'partition',
+  'one-way-cut',
+  'reset',
+  'half-open',
+  'slow-reader',
+  'slow-disk',
+] as const
+export type NodeFault = (typeof NODE_FAULTS)[number]
+
+/** Among the faults, it asks for first-start.ts. No seed draws it. */
+export const FIRST_START = 'first-start'
+
+export interface Plan {
+  readonly protocol: ProtocolName
+  readonly members: number
+  /**
+   * `quota`: a client fills the store. `bulk`: clients write large values while snapshots are slow,
+   * and nothing else goes wrong.
+   */
+  readonly load: 'mixed' | 'quota' | 'bulk'
+  /** Null: users are off. */
+  readonly tokens: 'simple' | 'jwt' | null
+  readonly hasSecret: boolean
+  /** Of the machines' names. */
+  readonly nameLength: number
+  readonly changesMembers: boolean
+  /** The initial members start up to this much later than the clients. */
+  readonly lateMsMax: number
+  readonly faults: readonly NodeFault[]
+  /** Mean time between two faults. */
+  readonly faultMs: number
+  readonly timing: Timing
+  readonly snapshotEntries: number
+  readonly syncMs: number
+  readonly network: NetworkPlan
+}
+
+export interface Wishes {
+  readonly protocol: ProtocolName
+  /** Null: as drawn. */
+  readonly nodes: number | null
+  /** Null: as drawn. */
+  readonly faults: readonly string[] | null
+}
+
+export function drawPlan(random: RandomState, wishes: Wishes): Plan {
+  const { protocol, nodes } = wishes
+  const one = <T>(...items: T[]): T => pick(random, items)
+  const isRaft = protocol === 'raft'
+  const kind = nextInt(random, 1, 40)
+  const load = !isRaft || kind > 4 ? 'mixed' : kind === 1 ? 'bulk' : 'quota'
+  const members = isRaft ? one(1, 3, 3, 3, 3, 5) : 4
+  const drawn = NODE_FAULTS.filter(() => chance(random, 0.5))
+  const faults = NODE_FAULTS.filter((kind) => (wishes.faults ?? drawn).includes(kind))
+  const isBulk = load === 'bulk'
+  return {
+    protocol,
+    members: nodes ?? (isBulk ? 3 : members),
+    load,
+    tokens: isRaft && !isBulk ? one(null, 'simple', 'jwt') : null,
+    hasSecret: isRaft && chance(random, 0.6),
+    nameLength: one(0, 0, 57, 253),
+    changesMembers: isRaft && load === 'mixed' && chance(random, 0.5),
+    lateMsMax: isBulk ? 0 : one(0, 500, 4_000),
+    faults: isBulk ? [] : faults,
+    faultMs: one(700, 2_000, 4_000),
+    timing: {
+      electionTimeoutMs: isRaft ? one(500, 1_000) : 1_000,
+      heartbeatMs: 100,
+      tickMs: one(20, 50, 50),
+    },
+    snapshotEntries: isBulk ? 10_000 : one(32, 128, 10_000),
+    syncMs: one(0.2, 1, 5),
+    network: {
+      latencyMs: one(0.2, 1, 8),
+      bytesPerMs: isBulk ? 100_000 : one(1_000, 100_000),
+      bufferBytes: isBulk ? 256 * 1024 : one(512, 16 * 1024, 256 * 1024),
+      splitRate: one(0, 0, 0.1),
+    },
+  }
+}

@@ -1,0 +1,171 @@
+/**
+ * One seed with whole nodes: they form a cluster, the project's own clients use it under faults,
+ * and afterwards every member has to serve the same store.
+ */
+import { seededRandom } from '../../base/random.js'
+// Loaded before a run: time stands still while a module loads, but its code must not draw from the seed.
+import '../../client/pbft/engine.js'
+import '../pbft.js'
+import '../raft.js'
+import 'jose'
+import type { EtcdClient } from '../../client/etcd/client.js'
+import type { ProtocolName } from '../../consensus/protocols.js'
+import { check, Violation } from '../../sim/checkers/violation.js'
+import type { SeedFailure, SeedReport } from '../../sim/run/options.js'
+import { World } from '../../sim/world.js'
+import { Contest, holdLeases } from './clients/holders.js'
+import { maintain, observe, useKeys, watchKey, write } from './clients/keys.js'
+import { probe } from './clients/probes.js'
+import { fillStore, writeInBulk } from './clients/space.js'
+import { changePasswords, poseAsMember, trespass } from './clients/users.js'
+import { attempt, Cluster } from './cluster.js'
+import { strikeUntilHealed } from './faults.js'
+import { FIRST_START_FAULTS, FirstStart, withFirstStart } from './first-start.js'
+import { replaceGlobals } from './globals.js'
+import { Operator } from './operator.js'
+import { drawPlan, FIRST_START } from './plan.js'
+import { Runtime } from './runtime.js'
+
+/** Keeps the plan and the nodes' entropy apart from the draws of the world. */
+const PLAN_STREAM = 0x706c_616e
+const ENTROPY_STREAM = 0x6e6f_6e63
+
+export interface NodesOptions {
+  readonly seed: number
+  readonly protocol: ProtocolName
+  /** How long faults strike, in simulated ms. */
+  readonly forMs: number
+  /** Initial members. Default: as drawn. */
+  readonly nodes?: number | null
+  /** The kinds of faults. Default: as drawn. */
+  readonly faults?: readonly string[] | null
+  /** Receives the nodes' logs, the faults and the writes. */
+  readonly trace?: (line: string) => void
+}
+
+/** Replaces the timers of this thread until it resolves, so nothing else may run in it meanwhile. */
+export async function runNodes(options: NodesOptions): Promise<SeedReport> {
+  const { seed, protocol, forMs, nodes = null, faults = null, trace = null } = options
+  const world = new World(seed, trace)
+  const drawn = drawPlan(seededRandom(seed ^ PLAN_STREAM), { protocol, nodes, faults })
+  const isFirstStart = faults?.includes(FIRST_START) === true
+  const plan = isFirstStart ? withFirstStart(drawn) : drawn
+  const kinds = isFirstStart ? [...plan.faults, ...FIRST_START_FAULTS] : plan.faults
+  world.tell(() => JSON.stringify(plan))
+  const runtime = new Runtime(world)
+  const struck = new Map<string, number>()
+  const restore = replaceGlobals(runtime, seededRandom(seed ^ ENTROPY_STREAM))
+  try {
+    const cluster = new Cluster(runtime, plan)
+    const firstStart = isFirstStart ? new FirstStart(cluster, struck) : null
+    await runtime.run(() => direct(cluster, { forMs, struck, firstStart }))
+    const failure = runtime.failure === null ? null : failureOf(runtime.failure.error, world)
+    return {
+      ...{ seed, protocol, failure, verdict: failure === null ? 'ok' : 'failed' },
+      traceHash: world.hash.toString(16).padStart(8, '0'),
+      ...{ steps: world.events, events: world.events, simulatedMs: world.now },
+      ...{ nodes: plan.members, faultFree: kinds.length === 0, kinds },
+      faults: Object.fromEntries(struck),
+      operations: cluster.history.operations,
+      marks: Object.fromEntries(cluster.marks),
+      ...{ undecided: 0, quorum: null, notes: {} },
+    }
+  } finally {
+    restore()
+  }
+}
+
+interface Direction {
+  readonly forMs: number
+  readonly struck: Map<string, number>
+  /** If set, it starts the members. */
+  readonly firstStart: FirstStart | null
+}
+
+async function direct(cluster: Cluster, { forMs, struck, firstStart }: Direction): Promise<void> {
+  const { world, plan, members, network, runtime } = cluster
+  for (const member of firstStart === null ? members : []) {
+    const start = () => member.isSupervised && member.start()
+    void cluster.sleep(world.int(0, plan.lateMsMax)).then(start)
+  }
+  void observe(cluster, cluster.etcd('observer'))
+  const clients = Promise.all([firstStart?.run(), ...clientsOf(cluster)])
+  clients.catch(runtime.fail)
+  void strikeUntilHealed(cluster, struck)
+  await cluster.sleep(forMs)
+  world.tell(() => 'the faults end')
+  cluster.healedAt = world.now
+  network.heal()
+  await clients
+  await compareMembers(cluster, cluster.etcd('judge'))
+  for (const member of members) member.stop()
+  await cluster.until('all members stop', () => members.every(({ process }) => process === null))
+}
+
+function clientsOf(cluster: Cluster): Promise<void>[] {
+  const { plan, world } = cluster
+  if (plan.load === 'bulk') return [writeInBulk(cluster)]
+  const probes = cluster.members.map((member) => probe(cluster, member))
+  const keys = [
+    ...['c1', 'c2'].map((machine) => useKeys(cluster, cluster.etcd(machine))),
+    useOwnApi(cluster),
+    watchKey(cluster, cluster.etcd('c2')),
+  ]
+  if (plan.load === 'quota') return [...probes, ...keys, fillStore(cluster, cluster.etcd('filler'))]
+  const root = cluster.etcd('operator')
+  const contest = new Contest(cluster, cluster.one('lock', 'election'))
+  const some = (...clients: (() => Promise<void>)[]) =>
+    world.chance(0.6) ? clients.map((client) => client()) : []
+  const hasUsers = plan.tokens !== null
+  return [
+    ...probes,
+    ...keys,
+    ...some(() => maintain(cluster, root)),
+    ...some(() => holdLeases(cluster, cluster.etcd('c1'))),
+    ...some(...['c1', 'c2', 'c3'].map((machine) => () => contest.enter(machine))),
+    ...(hasUsers ? some(() => trespass(cluster, root)) : []),
+    ...(hasUsers ? some(() => changePasswords(cluster, root)) : []),
+    // Without a secret or users, whoever reaches the peer port may change the members.
+    ...(hasUsers || plan.hasSecret ? [poseAsMember(cluster)] : []),
+    ...(plan.changesMembers ? [new Operator(cluster).work()] : []),
+  ]
+}
+
+async function useOwnApi(cluster: Cluster): Promise<void> {
+  // Over PBFT the first request loads a module. That takes real time, so it gets an event of its own.
+  await cluster.sleep(0)
+  const client = cluster.quorate('c3')
+  const first = attempt(() => client.get('/'))
+  await cluster.runtime.real(() => import('../../client/pbft/engine.js'))
+  await first
+  await useKeys(cluster, client)
+}
+
+/** The cluster accepts a write, the history reaches it, and every member has the same store there. */
+async function compareMembers(cluster: Cluster, client: EtcdClient): Promise<void> {
+  const { history } = cluster
+  await cluster.until('a write succeeds', async () => {
+    const error = await write(cluster, '/last', (value) => client.put('/last', value))
+    if (error !== null) throw error
+    return true
+  })
+  const revision = history.highest
+  await cluster.until('the watch reaches the last write', () => history.revision >= revision)
+  const hashes = new Set<number>()
+  for (const { label, endpoint } of cluster.members) {
+    await cluster.until(`${label} serves`, () => client.ping(endpoint).then(() => true))
+    const { hash } = await cluster.until(`${label} has a hash`, () =>
+      client.hashKv(endpoint, revision),
+    )
+    hashes.add(hash)
+  }
+  check(hashes.size === 1, 'same-store', () => `the members differ at revision ${revision}`)
+}
+
+function failureOf(error: unknown, { now: atMs, events: atStep }: World): SeedFailure {
+  if (error instanceof Violation)
+    return { invariant: error.invariant, message: error.message, atMs, atStep }
+  const isError = error instanceof Error
+  const message = isError ? (error.stack ?? error.message) : String(error)
+  return { invariant: isError ? error.name : 'thrown', message, atMs, atStep }
+}

@@ -1,0 +1,448 @@
+/**
+ * Runs one core: inputs go in, effects come out, and completed effects come back as inputs. The
+ * driver decides on the turns and the order of inputs. Other files of this folder keep the waiting
+ * requests, the log and the effects. The ports decide when something completes, but never call back
+ * within the call that registered the callback.
+ *
+ * A turn:
+ * 1. Inputs are handled in this order: clock ticks, completions of the disk and the machine, a
+ *    limited amount of peer messages, a limited amount of requests as one Propose, and all reads as
+ *    one Read. The rest waits for the next turn, so that followers already work on the first
+ *    requests.
+ * 2. If there are unsynced bytes and no sync is running, one sync starts for everything appended so
+ *    far. It does not wait for an empty inbox, since under load there is none.
+ */
+import type { CommitMark } from '../../consensus/commit-mark.js'
+import type {
+  Core,
+  CoreStatus,
+  Effect,
+  Input,
+  Request,
+  SnapshotMeta,
+  Tick,
+} from '../../consensus/contract.js'
+import { NO_FEATURES } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { ChangeOutcome, MemberChange } from '../../consensus/member-change.js'
+import { Effects } from './effects.js'
+import { GroupCommit } from './group-commit.js'
+import { Inbox, InvalidMessageLimiter, type PeerMessage } from './inbox.js'
+import { DEFAULT_LIMITS, type Limits } from './limits.js'
+import type { ReadDone, SubmitDone } from './outcomes.js'
+import { Leadership, Pending } from './pending.js'
+import { Reads } from './reads.js'
+import { type Serving, type ServingInput, stepServing, whyClosed } from './serving.js'
+import type { AskOptions, DriverSetup, DriverStatus, Ports } from './setup.js'
+import { Ticks } from './ticks.js'
+
+export class Driver<M extends { readonly type: string }, R> {
+  readonly #setup: DriverSetup<M, R>
+  readonly #core: Core<M, R>
+  #coreStatus: CoreStatus | null = null
+  readonly #ports: Ports
+  readonly #limits: Limits
+  readonly #ticks: Ticks
+  readonly #inbox: Inbox
+  readonly #invalidMessages: InvalidMessageLimiter
+  readonly #pending: Pending
+  readonly #reads: Reads
+  /** Updated after each Tick and Propose. */
+  readonly #leadership: Leadership
+  readonly #commit: GroupCommit<M, R>
+  readonly #effects: Effects<M, R>
+  readonly #serving: Serving
+  /** Changes of the members whose callers wait. The core has at most one under way. */
+  readonly #changes = new Map<number, (outcome: ChangeOutcome) => void>()
+  #lastChange = 0
+  /** Whether a leader was asked for the commit index, to open the gate of this node's state. */
+  #asksCommitted = false
+  /** The last mark that was written. */
+  #commitMark: CommitMark
+  /** Whether a mark was written since the start. */
+  #hasMark = false
+  /**
+   * Results of snapshots, and requests of the host. There are few, and they come before peer
+   * messages.
+   */
+  #completions: Input<M>[] = []
+  readonly #initial: Effect<M, R>[]
+  /** The last term to whose leader waiting requests were forwarded. */
+  #askedTerm = 0
+  #turnDue = false
+  /** Whether a peer has sent something since the last tick. */
+  #hasHeard = false
+  #isQuiet = false
+  #stopped = false
+
+  constructor(setup: DriverSetup<M, R>) {
+    this.#setup = setup
+    this.#core = setup.core
+    this.#ports = setup.ports
+    this.#limits = { ...DEFAULT_LIMITS, ...setup.limits }
+    const l = this.#limits
+    this.#ticks = new Ticks(l)
+    this.#inbox = new Inbox(l)
+    this.#invalidMessages = new InvalidMessageLimiter(l.junkMessagesMax)
+    this.#pending = new Pending(
+      l,
+      () => this.#leadership.term !== null,
+      (ms) => setup.trace?.waited?.(ms),
+    )
+    this.#reads = new Reads(l.readsMax)
+    this.#leadership = new Leadership(l.electionTimeoutMs, (term) =>
+      this.#pending.leadershipEnded(term),
+    )
+    this.#commit = new GroupCommit(setup, l, () => this.#schedule())
+    this.#serving = setup.serving
+    this.#commitMark = { ...setup.serving.marked, shown: setup.serving.target }
+    this.#effects = new Effects({
+      setup,
+      commit: this.#commit,
+      pending: this.#pending,
+      reads: this.#reads,
+      complete: (input) => this.#complete(input),
+      applied: (index) => {
+        if (!this.#serving.isOpen) this.#serve({ type: 'Applied', index })
+      },
+    })
+    this.#initial = setup.effects
+    if (setup.effects.length > 0) this.#schedule()
+  }
+
+  /**
+   * Takes a message of an authenticated peer. If the inbox is full it is dropped, as it could be on
+   * the network.
+   */
+  receive(from: NodeId, bytes: Uint8Array): void {
+    if (this.#stopped) return
+    this.#hasHeard = true
+    if (this.#inbox.push({ from, bytes })) this.#schedule()
+    else this.#note('inbox-full', from)
+  }
+
+  /**
+   * To be called every `tickMs`, or at `nextTickAt`, with a monotonic clock in ms. `time` is the
+   * clock for agreed time (ms) if that is another: PBFT uses the wall clock, which replicas can
+   * compare.
+   */
+  tick(now: number, time: number = now): void {
+    if (this.#stopped) return
+    if (!this.#ticks.advance(now, time)) return
+    this.#isQuiet = this.#isIdle()
+    this.#hasHeard = false
+    this.#schedule()
+  }
+
+  /** When `tick` has to be called next, on its clock. */
+  get nextTickAt(): number {
+    return this.#ticks.dueAt(this.#isQuiet ? this.#limits.quietTicks : 1)
+  }
+
+  /**
+   * Whether ticks may be rarer, as nothing waits for one. While the leader is silent they may not,
+   * since an election counts single ticks.
+   */
+  #isIdle(): boolean {
+    const { leader, commitIndex, lastIndex, configuration } = this.coreStatus
+    const isInTouch = this.#hasHeard || configuration.members.length === 1
+    const isDone = commitIndex === lastIndex && this.#commit.unsyncedBatches === 0
+    const isAsked = this.#pending.size + this.#reads.size > 0
+    return leader !== null && isInTouch && isDone && !isAsked && this.#serving.isOpen
+  }
+
+  /** Calls `done` once: immediately if a limit is reached. */
+  submit(request: Request, options: AskOptions, done: SubmitDone): void {
+    if (this.#stopped) {
+      done({ type: 'Overloaded', reason: 'the node stops' })
+      return
+    }
+    const { deadline, forward } = options
+    this.#pending.submit(request, this.#leadership.term, { deadline, done }, forward)
+    this.#schedule()
+  }
+
+  /**
+   * Calls `done` in the order of the machine's work. On Ready the caller may query the machine
+   * synchronously.
+   */
+  read(options: AskOptions, done: ReadDone): void {
+    if (this.#stopped) {
+      done({ type: 'Overloaded', reason: 'the node stops' })
+      return
+    }
+    this.#reads.add(options.deadline, done, options.forward)
+    this.#schedule()
+  }
+
+  transferLeadership(to: NodeId): void {
+    this.#complete({ type: 'TransferLeadership', to })
+  }
+
+  /**
+   * Changes the members, on the leader only. Calls `done` once: when the change is complete, or
+   * this node ceases to lead.
+   */
+  changeMembers(
+    change: MemberChange,
+    initialUrls: ReadonlyMap<NodeId, readonly string[]>,
+    done: (outcome: ChangeOutcome) => void,
+  ): void {
+    if (this.#stopped) return done({ type: 'NotLeader', leader: null })
+    if (this.coreStatus.endedChange === undefined) return done({ type: 'Unsupported' })
+    const number = ++this.#lastChange
+    this.#changes.set(number, done)
+    this.#complete({ type: 'ChangeMembers', number, change, initialUrls })
+  }
+
+  /** A snapshot of a peer has arrived. It is verified, and its file and directory are synced. */
+  snapshotReceived(from: NodeId, snapshot: SnapshotMeta): void {
+    this.#complete({ type: 'SnapshotReceived', from, snapshot })
+  }
+
+  /** The core's status: the same object until the core gets another input. */
+  get coreStatus(): CoreStatus {
+    this.#coreStatus ??= this.#core.status()
+    return this.#coreStatus
+  }
+
+  /** Returns why stale reads and watches are not served yet (serving.ts), or null if they are. */
+  whyNotServing(): string | null {
+    return whyClosed(this.#serving, this.coreStatus.commitIndex)
+  }
+
+  status(): DriverStatus {
+    return {
+      ...this.coreStatus,
+      inboxMessages: this.#inbox.length,
+      pendingRequests: this.#pending.size,
+      queuedRequests: this.#pending.queued + this.#pending.parked,
+      pendingReads: this.#reads.size,
+      unsyncedBatches: this.#commit.unsyncedBatches,
+      heldSends: this.#commit.gate.held,
+    }
+  }
+
+  /** Stops sending and ends all waiting requests. Called when the process ends and after a disk failure. */
+  stop(): void {
+    this.#halt()
+    this.#pending.endAll()
+    this.#reads.endAll({ type: 'Indeterminate', reason: 'the node stops' })
+    for (const done of this.#changes.values()) done({ type: 'Indeterminate' })
+    this.#changes.clear()
+  }
+
+  #halt(): void {
+    this.#stopped = true
+    this.#commit.stop()
+    this.#effects.stop()
+  }
+
+  #complete(input: Input<M>): void {
+    if (this.#stopped) return
+    this.#completions.push(input)
+    this.#schedule()
+  }
+
+  #schedule(): void {
+    if (this.#turnDue) return
+    this.#turnDue = true
+    this.#ports.scheduler.soon(() => this.#turn())
+  }
+
+  #turn(): void {
+    this.#turnDue = false
+    if (this.#stopped) return
+    try {
+      if (this.#initial.length > 0) this.#effects.carryOut(this.#initial.splice(0))
+      const ticked = this.#runTicks()
+      this.#runCompletions()
+      this.#runPeerMessages()
+      this.#forwardToNewLeader()
+      this.#runProposals()
+      this.#runReads()
+      this.#markCommitted()
+      this.#commit.startSync(ticked)
+    } catch (error) {
+      // A violated invariant. Nothing that follows from it may leave this node.
+      this.#halt()
+      throw error
+    }
+    if (this.#inbox.length > 0 || this.#mayPropose()) this.#schedule()
+  }
+
+  /**
+   * Returns whether there was a tick. Ticks that a quiet node has put off come before any input:
+   * 1. A leader is idle, and its last tick was 90 ms ago.
+   * 2. A client asks for a lease, whose entry would get the time of that tick.
+   * 3. The lease would end 90 ms before the client expects it.
+   */
+  #runTicks(): boolean {
+    const { readClocks } = this.#setup
+    if (this.#isQuiet && readClocks !== undefined) this.#ticks.advance(...readClocks())
+    const due = this.#ticks.take()
+    if (due === 0) return false
+    const { now, time } = this.#ticks
+    this.#invalidMessages.decay(due)
+    const { machine } = this.#ports
+    const nextDeadline = machine.nextDeadline()
+    const features = machine.features?.() ?? NO_FEATURES
+    const snapshotBytes = machine.snapshotBytes?.() ?? 0
+    const tick: Tick = {
+      type: 'Tick',
+      now: time,
+      nextDeadline,
+      ...(features.size > 0 ? { features } : {}),
+      ...(snapshotBytes > 0 ? { snapshotBytes } : {}),
+    }
+    for (let i = 0; i < due; i++) this.#step(tick)
+    this.#observeLeadership()
+    this.#pending.expire(now)
+    this.#reads.expire(now)
+    this.#forwardAgain(now)
+    this.#serve({ type: 'Tick', now, isLed: this.coreStatus.leader !== null })
+    if (!this.#serving.isOpen && !this.#asksCommitted) this.#askCommitted()
+    return true
+  }
+
+  /**
+   * Sends an empty linearizable read. When it is ready, this node has applied all that the leader
+   * knew to be committed.
+   */
+  #askCommitted(): void {
+    this.#asksCommitted = true
+    const done: ReadDone = ({ type }) => {
+      this.#asksCommitted = false
+      if (type === 'Ready') this.#serve({ type: 'Confirmed' })
+      else if (type === 'Unsupported') this.#serve({ type: 'ProvesItself' })
+    }
+    this.#reads.add(Number.POSITIVE_INFINITY, done, true)
+  }
+
+  #serve(input: ServingInput): void {
+    const wasOpen = this.#serving.isOpen
+    stepServing(this.#serving, input, this.#limits.electionTimeoutMs)
+    // Entries applied while the gate was closed may be served from now on, and need a mark.
+    if (!wasOpen && this.#serving.isOpen) this.#markCommitted()
+  }
+
+  /**
+   * Writes the commit mark before the machine applies the entries of this turn, and so before a
+   * client can see them. A node without a mark of its last start writes none until its gate is
+   * open:
+   * 1. It starts without a mark, finds no leader, and marks its snapshot's index.
+   * 2. It starts again, still alone.
+   * 3. The mark counts, and the node serves a state older than what it has served before.
+   */
+  #markCommitted(): void {
+    if (!this.#serving.isOpen && !this.#serving.isMarked) return
+    const last = this.#commitMark
+    const { settled = last, appliedIndex } = this.coreStatus
+    const { index, term } = settled.index > last.index ? settled : last
+    const shown = Math.max(last.shown, appliedIndex)
+    const isSame = index === last.index && shown === last.shown
+    // A node that serves its state needs a mark even if nothing new is committed.
+    if (isSame && (this.#hasMark || !this.#serving.isOpen)) return
+    this.#hasMark = true
+    this.#commitMark = { index, term, shown }
+    this.#ports.commitMark.write(this.#commitMark)
+  }
+
+  /** Forwards waiting requests to a new leader at once, without waiting for a tick. */
+  #forwardToNewLeader(): void {
+    if (this.#pending.size + this.#reads.size === 0) return
+    const { leader, term } = this.coreStatus
+    if (leader === null || term === this.#askedTerm) return
+    this.#askedTerm = term
+    this.#observeLeadership()
+    this.#forwardAgain(this.#ticks.now)
+  }
+
+  /** Forwards requests that no leader has taken yet, and those that seem to be lost. */
+  #forwardAgain(now: number): void {
+    const { leader, term } = this.coreStatus
+    if (leader === null) return
+    // What this node appended in the current term can only be lost when the term ends.
+    const timeoutMs =
+      this.#leadership.term === term ? Number.POSITIVE_INFINITY : this.#limits.electionTimeoutMs
+    this.#pending.forwardAgain({ term, ms: now }, timeoutMs)
+    this.#reads.askAgain()
+  }
+
+  #runCompletions(): void {
+    const batch = this.#commit.takePersisted()
+    if (batch !== null) this.#step({ type: 'Persisted', batch })
+    if (this.#completions.length === 0) return
+    const completions = this.#completions
+    this.#completions = []
+    for (const input of completions) this.#step(input)
+  }
+
+  #runPeerMessages(): void {
+    const { turnMessagesMax, turnBytesMax } = this.#limits
+    let bytes = 0
+    let left = Math.min(this.#inbox.length, turnMessagesMax)
+    for (; left > 0 && bytes < turnBytesMax; left--) {
+      const next = this.#inbox.shift()
+      if (next === undefined) return
+      bytes += next.bytes.length
+      if (!this.#invalidMessages.isIgnored(next.from)) this.#read(next)
+    }
+  }
+
+  #read({ from, bytes }: PeerMessage): void {
+    const message = this.#setup.protocol.decodeMessage(bytes)
+    if (message === null) {
+      this.#note('undecodable-message', from)
+      if (this.#invalidMessages.count(from)) this.#note('peer-not-read', from)
+    } else if (message !== 'unneeded') this.#step({ type: 'Receive', from, message })
+  }
+
+  /** While the log is full, requests wait until their deadline. Each tick may end that. */
+  #mayPropose(): boolean {
+    return this.#pending.queued > 0 && this.coreStatus.isLogFull !== true
+  }
+
+  #runProposals(): void {
+    if (!this.#mayPropose()) return
+    const { turnProposalsMax, turnBytesMax } = this.#limits
+    const { own, toForward } = this.#pending.take(turnProposalsMax, turnBytesMax)
+    if (own.length > 0) this.#step({ type: 'Propose', requests: own })
+    if (toForward.length > 0) this.#step({ type: 'Propose', requests: toForward, forward: true })
+    if (own.length + toForward.length === 0) return
+    this.#observeLeadership()
+    // If another node orders a forwarded request, only Apply, Restore and its deadline end it here.
+    const now = { term: this.coreStatus.term, ms: this.#ticks.now }
+    this.#pending.proposed(this.#leadership.term, now)
+  }
+
+  #runReads(): void {
+    if (!this.#reads.hasQueued) return
+    const { incarnation } = this.#setup
+    this.#step({ type: 'Read', id: { incarnation, number: this.#reads.take() } })
+  }
+
+  #observeLeadership(): void {
+    this.#leadership.observe(this.coreStatus, this.#ticks.now)
+  }
+
+  #step(input: Input<M>): void {
+    this.#setup.trace?.input(input)
+    const effects = this.#core.step(input)
+    this.#coreStatus = null
+    this.#effects.carryOut(effects)
+    if (this.#changes.size > 0) this.#endChange()
+  }
+
+  #endChange(): void {
+    const { endedChange } = this.coreStatus
+    const done = this.#changes.get(endedChange?.number ?? 0)
+    if (done === undefined || endedChange == null) return
+    this.#changes.delete(endedChange.number)
+    done(endedChange.outcome)
+  }
+
+  #note(event: string, peer: NodeId): void {
+    this.#ports.notes.note({ rule: 'driver', event, peer })
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * Carries out the core's effects in the order of their emission. Each goes to its port, completions
+ * come back as inputs, and answers go to the waiting callers.
+ */
+import { assert, unreachable } from '../../base/assert.js'
+import type { Effect, Entry, Input, Outcome, SnapshotMeta } from '../../consensus/contract.js'
+import type { Index, NodeId, ReadId, RequestId } from '../../consensus/ids.js'
+import type { GroupCommit } from './group-commit.js'
+import type { Pending } from './pending.js'
+import type { Reads } from './reads.js'
+import type { DriverSetup, Ports } from './setup.js'
+
+interface EffectsSetup<M extends { readonly type: string }, R> {
+  readonly setup: DriverSetup<M, R>
+  readonly commit: GroupCommit<M, R>
+  readonly pending: Pending
+  readonly reads: Reads
+  /** Passes an input to the core in the next turn. */
+  readonly complete: (input: Input<M>) => void
+  /** Called when the machine has applied everything up to this index. */
+  readonly applied: (index: Index) => void
+}
+
+export class Effects<M extends { readonly type: string }, R> {
+  readonly #setup: DriverSetup<M, R>
+  readonly #ports: Ports
+  readonly #commit: GroupCommit<M, R>
+  readonly #pending: Pending
+  readonly #reads: Reads
+  readonly #complete: (input: Input<M>) => void
+  readonly #atIndex: (index: Index) => void
+  #stopped = false
+
+  constructor({ setup, commit, pending, reads, complete, applied }: EffectsSetup<M, R>) {
+    this.#setup = setup
+    this.#ports = setup.ports
+    this.#commit = commit
+    this.#pending = pending
+    this.#reads = reads
+    this.#complete = complete
+    this.#atIndex = applied
+  }
+
+  carryOut(effects: readonly Effect<M, R>[]): void {
+    for (const effect of effects) {
+      // A port may have stopped the driver between two effects, as when the disk fails.
+      if (this.#stopped) return
+      this.#setup.trace?.effect(effect)
+      this.#run(effect)
+    }
+  }
+
+  /** Carries out no further effects and ignores completions. */
+  stop(): void {
+    this.#stopped = true
+  }
+
+  #run(effect: Effect<M, R>): void {
+    const { machine, communicator, notes } = this.#ports
+    switch (effect.type) {
+      case 'Persist':
+        this.#commit.append(effect)
+        return
+      case 'Send': {
+        assert(effect.to !== this.#setup.id, 'a node sends nothing to itself')
+        const bytes = this.#setup.protocol.encodeMessage(effect.message)
+        if (bytes !== null && effect.gate === 'none') communicator.send(effect.to, bytes)
+        else if (bytes === null || !this.#commit.sendDurable(effect.to, bytes))
+          notes.note({ rule: 'driver', event: 'not-sent', peer: effect.to })
+        return
+      }
+      case 'Apply': {
+        // One by one, so that the answers to one entry are sent before the next is applied.
+        for (const entry of effect.entries)
+          machine.apply([entry], ([answers]) => this.#applied(entry, answers ?? []))
+        return
+      }
+      case 'TakeSnapshot':
+        this.#takeSnapshot(effect.snapshot)
+        return
+      case 'TakeCheckpoint': {
+        const { index } = effect
+        machine.takeCheckpoint((digest) =>
+          this.#complete({ type: 'CheckpointTaken', index, digest }),
+        )
+        return
+      }
+      case 'Restore':
+        machine.restore(effect.snapshot, () => {
+          if (this.#stopped) return
+          this.#atIndex(effect.snapshot.index)
+          this.#pending.restored((request) => machine.storedAnswer(request))
+        })
+        return
+      case 'SendSnapshot':
+        this.#sendSnapshot(effect.to, effect.snapshot)
+        return
+      case 'FetchSnapshot':
+        this.#fetchSnapshot(effect.from, effect.target)
+        return
+      case 'Release':
+        this.#commit.gate.pass({ type: 'release', through: effect.through })
+        return
+      case 'Answer':
+        this.#answer(effect.id, effect.outcome)
+        return
+      case 'Note':
+        notes.note(effect.note)
+        return
+      default:
+        unreachable(effect)
+    }
+  }
+
+  #takeSnapshot(snapshot: SnapshotMeta): void {
+    this.#ports.machine.takeSnapshot(snapshot, (written) =>
+      this.#complete(
+        written === null
+          ? { type: 'SnapshotFailed', snapshot }
+          : { type: 'SnapshotTaken', snapshot: written },
+      ),
+    )
+  }
+
+  #sendSnapshot(to: NodeId, snapshot: SnapshotMeta): void {
+    assert(to !== this.#setup.id, 'a node sends nothing to itself')
+    this.#ports.communicator.sendSnapshot(to, snapshot, (end) => {
+      if (end === 'delivered') return
+      const unreadable = end === 'unreadable'
+      this.#complete({ type: 'SnapshotFailed', snapshot, peer: to, unreadable })
+    })
+  }
+
+  #fetchSnapshot(from: NodeId, target: SnapshotMeta): void {
+    const { communicator } = this.#ports
+    const failed = () => this.#complete({ type: 'SnapshotFailed', snapshot: target, peer: from })
+    if (communicator.fetchSnapshot === undefined) failed()
+    else communicator.fetchSnapshot(from, target, failed)
+  }
+
+  #applied({ index, requests }: Entry, answers: readonly Uint8Array[]): void {
+    if (this.#stopped) return
+    this.#atIndex(index)
+    if (this.#pending.size === 0) return
+    assert(requests.length === answers.length, 'the machine answers every request')
+    for (let i = 0; i < requests.length; i++) {
+      const request = requests[i]
+      const bytes = answers[i]
+      if (request !== undefined && bytes !== undefined) this.#pending.answer(request, bytes)
+    }
+  }
+
+  #answer(id: RequestId | ReadId, outcome: Outcome): void {
+    if ('session' in id) {
+      switch (outcome.type) {
+        case 'NotLeader':
+        case 'Overloaded':
+          return this.#pending.refuse(id, outcome)
+        case 'Unsupported':
+          return this.#pending.refuse(id, { type: 'Overloaded', reason: 'unsupported' })
+        case 'ReadReady':
+          assert(false, 'a request is not answered as a read')
+      }
+      return
+    }
+    assert(id.incarnation === this.#setup.incarnation, 'the core answers reads of its own start')
+    if (outcome.type !== 'ReadReady') return this.#reads.end(id.number, outcome)
+    // After every Apply emitted before, when the machine has the state that the read must see.
+    this.#ports.machine.inOrder(() => {
+      if (!this.#stopped) this.#reads.end(id.number, { type: 'Ready' })
+    })
+  }
+}

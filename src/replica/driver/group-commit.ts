@@ -1,0 +1,175 @@
+/**
+ * Writes the core's records to the log. Batches are appended at once. One sync runs at a time and
+ * covers everything appended before it began. Messages held by the gate leave as soon as their
+ * batch is on disk. Batches have the core's numbers.
+ */
+import { assert } from '../../base/assert.js'
+import { addUsage, NO_USAGE, removeUsage, type Usage } from '../../base/fair-quota.js'
+import { Writer } from '../../base/varint.js'
+import type { Effect } from '../../consensus/contract.js'
+import type { Index, NodeId } from '../../consensus/ids.js'
+import type { Limits } from './limits.js'
+import type { DriverSetup } from './setup.js'
+
+type HeldItem =
+  | { readonly type: 'message'; readonly to: NodeId; readonly bytes: Uint8Array }
+  | { readonly type: 'release'; readonly through: Index }
+
+/** The buffer for encoding is reused for the next batch unless it has grown beyond this. */
+const REUSED_BYTES_MAX = 1024 * 1024
+
+export class GroupCommit<M extends { readonly type: string }, R> {
+  readonly gate: Gate<HeldItem>
+  readonly #setup: DriverSetup<M, R>
+  readonly #limits: Limits
+  /** Messages that the gate holds, by peer. */
+  readonly #held = new Map<NodeId, Usage>()
+  readonly #ended: () => void
+  #batch = new Writer()
+  #syncing = false
+  /** The last batch without `deferSync`. */
+  #urgentBatch = 0
+  /** The last batch on disk, and the last one reported to the core. */
+  #syncedBatch = 0
+  #reportedBatch = 0
+  #stopped = false
+
+  /** Calls `ended` after each sync; `takePersisted` then returns a batch. */
+  constructor(setup: DriverSetup<M, R>, limits: Limits, ended: () => void) {
+    this.#setup = setup
+    this.#limits = limits
+    this.#ended = ended
+    this.gate = new Gate((held) => this.#leave(held))
+  }
+
+  /** Number of appended batches that are not on disk yet. */
+  get unsyncedBatches(): number {
+    return this.gate.emittedBatch - this.gate.durableBatch
+  }
+
+  append({ batch, records, deferSync }: Effect<M, R> & { type: 'Persist' }): void {
+    const { core, protocol, ports, lastBatch } = this.#setup
+    if (deferSync !== true) this.#urgentBatch = batch
+    this.gate.emitted(batch)
+    const bytes = protocol.encodeRecords(records, this.#batch.restart())
+    // The log copies it.
+    ports.wal.append(lastBatch + batch, bytes, {
+      lastIndex: protocol.lastIndexOf(records),
+      shape: core.shape(),
+      stateRecord: () => protocol.encodeRecords([core.stateRecord()]),
+    })
+    if (bytes.length > REUSED_BYTES_MAX) this.#batch = new Writer()
+  }
+
+  /**
+   * Sends a message once everything before it is on disk. Returns false if too much waits for this
+   * peer. The message is then dropped, as it could be on the network:
+   * 1. A sync hangs for seconds.
+   * 2. A faulty replica keeps requesting batches that it claims to lack.
+   * 3. Each answer would wait here, with a megabyte of batches.
+   */
+  sendDurable(to: NodeId, bytes: Uint8Array): boolean {
+    const held = this.#held.get(to) ?? NO_USAGE
+    const { heldMessagesMax, heldBytesMax } = this.#limits
+    // A single message may exceed the limit; otherwise it would never leave.
+    const isTooMuch = held.pieces > 0 && held.bytes + bytes.length > heldBytesMax
+    if (held.pieces >= heldMessagesMax || isTooMuch) return false
+    addUsage(this.#held, to, bytes.length)
+    this.gate.pass({ type: 'message', to, bytes })
+    return true
+  }
+
+  /**
+   * Starts a sync unless one is running or nothing waits for it. Batches with `deferSync` wait for
+   * a tick, a message or another batch, since their sync could delay one that a client waits for.
+   */
+  startSync(ticked: boolean): void {
+    const { emittedBatch, durableBatch, held } = this.gate
+    const waitedFor = this.#urgentBatch > durableBatch || held > 0 || ticked
+    if (this.#syncing || emittedBatch <= durableBatch || !waitedFor) return
+    this.#syncing = true
+    const { ports, lastBatch } = this.#setup
+    ports.wal.sync((walBatch) => this.#synced(walBatch - lastBatch))
+  }
+
+  /** Returns the last batch on disk if it was not returned before, otherwise null. */
+  takePersisted(): number | null {
+    if (this.#syncedBatch <= this.#reportedBatch) return null
+    this.#reportedBatch = this.#syncedBatch
+    return this.#syncedBatch
+  }
+
+  /** Drops everything that the gate holds. */
+  stop(): void {
+    this.#stopped = true
+  }
+
+  #synced(batch: number): void {
+    if (this.#stopped) return
+    this.#syncing = false
+    this.#syncedBatch = Math.max(this.#syncedBatch, batch)
+    this.gate.durable(batch)
+    this.#ended()
+  }
+
+  #leave(held: HeldItem): void {
+    const { communicator, wal } = this.#setup.ports
+    if (held.type === 'release') return wal.release(held.through)
+    removeUsage(this.#held, held.to, held.bytes.length)
+    communicator.send(held.to, held.bytes)
+  }
+}
+
+/**
+ * Holds messages back until every batch emitted before them is on disk. A held message counts as
+ * sent: it is never changed or withdrawn, whatever the core decides later, and its delay is no
+ * different from a slow network. Messages leave in the order of their emission.
+ */
+export class Gate<T> {
+  readonly #leave: (item: T) => void
+  /** The last batch that the core emitted, and the last one on disk. */
+  emittedBatch = 0
+  durableBatch = 0
+  #held: { readonly batch: number; readonly item: T }[] = []
+  /** Items before this position have left. */
+  #head = 0
+
+  constructor(leave: (item: T) => void) {
+    this.#leave = leave
+  }
+
+  get held(): number {
+    return this.#held.length - this.#head
+  }
+
+  emitted(batch: number): void {
+    assert(batch > this.emittedBatch, 'batches only grow')
+    this.emittedBatch = batch
+  }
+
+  /** Lets the item leave once all batches emitted so far are on disk: immediately if they are. */
+  pass(item: T): void {
+    if (this.emittedBatch <= this.durableBatch) this.#leave(item)
+    else this.#held.push({ batch: this.emittedBatch, item })
+  }
+
+  /** All batches up to this one are on disk. */
+  durable(batch: number): void {
+    assert(batch <= this.emittedBatch, 'a batch is durable only after it was emitted')
+    if (batch <= this.durableBatch) return
+    this.durableBatch = batch
+    while (this.#head < this.#held.length) {
+      const next = this.#held[this.#head]
+      if (next === undefined || next.batch > batch) break
+      this.#head++
+      this.#leave(next.item)
+    }
+    if (this.#head === this.#held.length) {
+      this.#held = []
+      this.#head = 0
+    } else if (this.#head > 1_024 && this.#head * 2 > this.#held.length) {
+      this.#held = this.#held.slice(this.#head)
+      this.#head = 0
+    }
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * Messages of peers that wait for a turn, limited in number and bytes, with a fair quota for each
+ * peer (base/fair-quota.ts). They are read in order. When many wait, the peer that was read least
+ * comes next, so that a flooding peer delays itself.
+ */
+import { fitsFairQuota, type Usage } from '../../base/fair-quota.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { Limits } from './limits.js'
+
+export interface PeerMessage {
+  readonly from: NodeId
+  readonly bytes: Uint8Array
+}
+
+/** Cost of handling a message, expressed in bytes. */
+const MESSAGE_COST_BYTES = 512
+
+/** The messages of one peer. */
+interface Line extends Usage {
+  messages: (PeerMessage & { readonly order: number })[]
+  head: number
+  /** How much of it was read. A peer gains no credit while it is silent. */
+  read: number
+}
+
+type InboxLimits = Pick<
+  Limits,
+  'inboxMessagesMax' | 'inboxBytesMax' | 'crowdedMessages' | 'crowdedBytes'
+>
+
+export class Inbox {
+  readonly #max: Usage
+  readonly #crowded: Usage
+  readonly #lines = new Map<NodeId, Line>()
+  readonly #all: Usage = { pieces: 0, bytes: 0 }
+  /** The value of `read` of the peer that was read last. */
+  #read = 0
+  #order = 0
+
+  constructor(limits: InboxLimits) {
+    this.#max = { pieces: limits.inboxMessagesMax, bytes: limits.inboxBytesMax }
+    this.#crowded = { pieces: limits.crowdedMessages, bytes: limits.crowdedBytes }
+  }
+
+  get length(): number {
+    return this.#all.pieces
+  }
+
+  get bytes(): number {
+    return this.#all.bytes
+  }
+
+  /** Returns false if the inbox is full. The message is dropped, as it could be on the network. */
+  push(message: PeerMessage): boolean {
+    const { length } = message.bytes
+    const line = this.#lineOf(message.from)
+    if (!fitsFairQuota(length, { max: this.#max, all: this.#all, own: () => line })) return false
+    if (line.pieces === 0) line.read = Math.max(line.read, this.#read)
+    line.messages.push({ from: message.from, bytes: message.bytes, order: ++this.#order })
+    add(line, 1, length)
+    add(this.#all, 1, length)
+    return true
+  }
+
+  shift(): PeerMessage | undefined {
+    const line = this.#next()
+    const message = line?.messages[line.head]
+    if (line === undefined || message === undefined) return undefined
+    const { length } = message.bytes
+    this.#read = line.read
+    line.read += MESSAGE_COST_BYTES + length
+    add(line, -1, -length)
+    add(this.#all, -1, -length)
+    line.head++
+    if (line.pieces === 0 || (line.head >= 1_024 && line.head * 2 >= line.messages.length)) {
+      line.messages = line.messages.slice(line.head)
+      line.head = 0
+    }
+    return message
+  }
+
+  #next(): Line | undefined {
+    // A short queue is read in the order of arrival. Votes then come after what they vote for, and
+    // not all of them need to be verified.
+    const isCrowded =
+      this.#all.pieces > this.#crowded.pieces || this.#all.bytes > this.#crowded.bytes
+    let next: Line | undefined
+    let least = Number.POSITIVE_INFINITY
+    for (const line of this.#lines.values()) {
+      const first = line.messages[line.head]
+      if (first === undefined) continue
+      const rank = isCrowded ? line.read : first.order
+      if (rank >= least) continue
+      next = line
+      least = rank
+    }
+    return next
+  }
+
+  #lineOf(from: NodeId): Line {
+    let line = this.#lines.get(from)
+    if (line === undefined) {
+      line = { pieces: 0, bytes: 0, messages: [], head: 0, read: 0 }
+      this.#lines.set(from, line)
+    }
+    return line
+  }
+}
+
+function add(share: Usage, pieces: number, bytes: number): void {
+  share.pieces += pieces
+  share.bytes += bytes
+}
+
+/**
+ * Ignores a peer after too many invalid messages; the count decays by one per tick. A bad signature
+ * costs as much to verify as a good one, so a flood of them would keep the node busy. Some are
+ * tolerated, as a newer peer may send messages that this version does not know.
+ */
+export class InvalidMessageLimiter {
+  readonly #max: number
+  readonly #counts = new Map<NodeId, number>()
+
+  /** `max`: invalid messages until a peer is ignored. */
+  constructor(max: number) {
+    this.#max = max
+  }
+
+  /** Counts an invalid message. Returns true when the peer has just reached the limit. */
+  count(peer: NodeId): boolean {
+    const count = (this.#counts.get(peer) ?? 0) + 1
+    this.#counts.set(peer, count)
+    return count === this.#max
+  }
+
+  isIgnored(peer: NodeId): boolean {
+    return (this.#counts.get(peer) ?? 0) >= this.#max
+  }
+
+  decay(ticks: number): void {
+    for (const [peer, count] of this.#counts) {
+      if (count > ticks) this.#counts.set(peer, count - ticks)
+      else this.#counts.delete(peer)
+    }
+  }
+}

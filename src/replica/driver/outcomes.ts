@@ -1,0 +1,36 @@
+/** Outcomes of requests and reads, and what the caller may do next (PROTOCOL 2). */
+import type { NodeId } from '../../consensus/ids.js'
+
+export type SubmitOutcome =
+  /** Executed once. `bytes` is the state machine's answer. */
+  | { readonly type: 'Answer'; readonly bytes: Uint8Array }
+  /** Never appended on this node. Send it to `leader`, if known. */
+  | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
+  /**
+   * Never appended on this node. Retry later. `noSpace`: the disk is full, and retries fail until
+   * space is freed. `timedOut`: it has waited in vain, probably for a leader.
+   */
+  | {
+      readonly type: 'Overloaded'
+      readonly reason: string
+      readonly noSpace?: true
+      readonly timedOut?: true
+    }
+  /** It may have been executed, or may be later. Retry only with the same session and seq. */
+  | { readonly type: 'Indeterminate'; readonly reason: string }
+
+export type ReadOutcome =
+  /**
+   * The state machine has applied everything that a linearizable read must see. Query it now,
+   * synchronously.
+   */
+  | { readonly type: 'Ready' }
+  | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
+  | { readonly type: 'Overloaded'; readonly reason: string }
+  /** The protocol has no reads without a log entry. Submit a command instead. */
+  | { readonly type: 'Unsupported' }
+  /** No quorum confirmed it in time. Nothing was changed. */
+  | { readonly type: 'Indeterminate'; readonly reason: string }
+
+export type SubmitDone = (outcome: SubmitOutcome) => void
+export type ReadDone = (outcome: ReadOutcome) => void

@@ -1,0 +1,376 @@
+/**
+ * The requests whose callers wait on this node, by client, session and seq.
+ *
+ * What an outcome means (PROTOCOL 2):
+ * 1. NotLeader and Overloaded: never appended here. A request that was appended once does not end
+ *    so, even if a later proposal of it is rejected.
+ * 2. An appended request ends with its Apply, with a Restore, at its deadline, or one election
+ *    timeout after this node ceased to lead. A truncation does not end it, as other nodes may still
+ *    have the entry and commit it.
+ * 3. All callers of one request get the same outcome. The first payload that is executed counts.
+ * 4. A request that may be forwarded waits while there is no leader. It is forwarded again to a new
+ *    leader, or after a timeout. Only its answer, a Restore or its deadline ends it.
+ */
+
+import { type RequestIdentity, sessionKey } from '../../consensus/auth.js'
+import type { CoreStatus, Request } from '../../consensus/contract.js'
+import type { Limits } from './limits.js'
+import type { SubmitDone, SubmitOutcome } from './outcomes.js'
+
+interface Waiter {
+  readonly deadline: number
+  readonly done: SubmitDone
+}
+
+interface PendingRequest {
+  readonly request: Request
+  /** The time of the last tick before it was submitted (ms). */
+  readonly since: number
+  /** Stored without an array, as most requests have one caller only. */
+  first: Waiter
+  more: Waiter[] | null
+  queued: boolean
+  /** The last term or view in which it was appended here. ELSEWHERE: another node may have appended it. */
+  appendedTerm: number
+  ended: boolean
+  /** Null if it may not be forwarded. */
+  forwarding: Forwarding | null
+}
+
+interface Forwarding {
+  /** The term or view in which it was last forwarded, and when (ms). */
+  term: number
+  at: number
+  tries: number
+}
+
+type PendingLimits = Pick<
+  Limits,
+  'queuedRequestsMax' | 'queuedBytesMax' | 'pendingRequestsMax' | 'waitersMax'
+>
+
+const NEVER = -1
+/** The last proposal was rejected. */
+const REFUSED = -2
+const ELSEWHERE = Number.MAX_SAFE_INTEGER
+/** Most election timeouts between two attempts to forward a request. */
+const TIMEOUTS_MAX = 8
+const UNPROPOSED = 'the deadline passed before it was proposed'
+
+export class Pending {
+  readonly #limits: PendingLimits
+  readonly #leads: () => boolean
+  readonly #sessions = new Map<number | string, Map<number, PendingRequest>>()
+  /** Number of waiting requests. */
+  size = 0
+  /** Requests that may be forwarded. */
+  readonly #forwarded = new Set<PendingRequest>()
+  #queue: PendingRequest[] = []
+  #queuedBytes = 0
+  /** Requests in the current proposal. */
+  #proposed: readonly PendingRequest[] = []
+  /** No deadline is earlier than this one. */
+  #earliest = Number.POSITIVE_INFINITY
+  /** The time of the last tick (ms). Before the first, no request has an age. */
+  #now = Number.POSITIVE_INFINITY
+  readonly #waited: (ms: number) => void
+
+  /**
+   * `leads` returns whether this node leads, as last observed. `waited` gets the age of each request
+   * that ends after a tick.
+   */
+  constructor(
+    limits: PendingLimits,
+    leads: () => boolean = () => false,
+    waited: (ms: number) => void = () => {},
+  ) {
+    this.#waited = waited
+    this.#limits = limits
+    this.#leads = leads
+  }
+
+  get queued(): number {
+    return this.#queue.length
+  }
+
+  /** Number of requests that wait for a leader. */
+  get parked(): number {
+    let parked = 0
+    for (const { queued, appendedTerm } of this.#forwarded)
+      if (!queued && appendedTerm === NEVER) parked++
+    return parked
+  }
+
+  /** `term`: in which this node leads, or null. Calls `waiter.done` immediately if a limit is reached. */
+  submit(request: Request, term: number | null, waiter: Waiter, mayForward = false): void {
+    const key = keyOf(request)
+    const known = this.#sessions.get(key)?.get(request.seq)
+    if (known !== undefined) {
+      this.#earliest = Math.min(this.#earliest, waiter.deadline)
+      if (known.more === null) known.more = [waiter]
+      else known.more.push(waiter)
+      if (known.more.length > this.#limits.waitersMax)
+        known.more
+          .shift()
+          ?.done({ type: 'Indeterminate', reason: 'too many callers wait for this request' })
+      // An entry from an earlier leadership may be truncated by now, so the request is proposed
+      // again. The state machine executes it once.
+      if (!known.queued && known.appendedTerm !== term) this.#enqueue(known)
+      return
+    }
+    const full = this.#fullness(request)
+    if (full !== null) {
+      waiter.done({ type: 'Overloaded', reason: full })
+      return
+    }
+    this.#earliest = Math.min(this.#earliest, waiter.deadline)
+    const pending: PendingRequest = {
+      request,
+      since: this.#now,
+      first: waiter,
+      more: null,
+      queued: false,
+      appendedTerm: NEVER,
+      ended: false,
+      forwarding: mayForward ? { term: NEVER, at: 0, tries: 0 } : null,
+    }
+    if (mayForward) this.#forwarded.add(pending)
+    let session = this.#sessions.get(key)
+    if (session === undefined) {
+      session = new Map()
+      this.#sessions.set(key, session)
+    }
+    session.set(request.seq, pending)
+    this.size++
+    this.#enqueue(pending)
+  }
+
+  /**
+   * Takes the oldest queued requests, up to both limits. `proposed` is to be called after the core
+   * has handled them.
+   */
+  take(max: number, bytesMax: number): { readonly own: Request[]; readonly toForward: Request[] } {
+    let count = 0
+    for (let bytes = 0; count < Math.min(max, this.#queue.length) && bytes < bytesMax; count++)
+      bytes += this.#queue[count]?.request.command.length ?? 0
+    const taken = this.#queue.splice(0, count)
+    const own: Request[] = []
+    const toForward: Request[] = []
+    const proposed: PendingRequest[] = []
+    for (const pending of taken) {
+      this.#queuedBytes -= pending.request.command.length
+      pending.queued = false
+      if (pending.ended) continue
+      proposed.push(pending)
+      if (pending.forwarding === null) own.push(pending.request)
+      else toForward.push(pending.request)
+    }
+    this.#proposed = proposed
+    return { own, toForward }
+  }
+
+  /**
+   * The core has handled the proposal. Requests that it did not reject are appended here if
+   * `leading` is a term, otherwise forwarded. `now.term` is the current term, whoever leads.
+   */
+  proposed(leading: number | null, now: { readonly term: number; readonly ms: number }): void {
+    for (const pending of this.#proposed) {
+      const { forwarding } = pending
+      if (pending.ended) continue
+      if (forwarding === null) pending.appendedTerm = leading ?? ELSEWHERE
+      else if (forwarding.term !== REFUSED) {
+        pending.appendedTerm = ELSEWHERE
+        forwarding.tries = forwarding.term === now.term ? forwarding.tries + 1 : 1
+        forwarding.term = now.term
+        forwarding.at = now.ms
+      } else forwarding.term = NEVER
+    }
+    this.#proposed = []
+  }
+
+  /** Queues requests again that were forwarded in another term, or so long ago that they seem to be lost. */
+  forwardAgain(now: { readonly term: number; readonly ms: number }, timeoutMs: number): void {
+    for (const pending of this.#forwarded) {
+      const { forwarding, queued, request } = pending
+      if (forwarding === null || queued) continue
+      const waitMs = Math.min(forwarding.tries, TIMEOUTS_MAX) * timeoutMs
+      if (forwarding.term === now.term && now.ms - forwarding.at < waitMs) continue
+      if (this.#fullness(request, this.size - 1) === null) this.#enqueue(pending)
+    }
+  }
+
+  /** The core rejected a request. */
+  refuse(id: RequestIdentity, outcome: SubmitOutcome): void {
+    const pending = this.#sessions.get(keyOf(id))?.get(id.seq)
+    if (pending === undefined) return
+    const isNamed = outcome.type === 'NotLeader' && outcome.leader !== null
+    // During a transfer the leader names its successor, which cannot take requests yet and would
+    // send the client back.
+    if (pending.forwarding === null && isNamed && this.#leads()) {
+      pending.forwarding = { term: NEVER, at: 0, tries: 0 }
+      this.#forwarded.add(pending)
+    }
+    if (
+      pending.forwarding !== null &&
+      (outcome.type === 'NotLeader' || pending.appendedTerm !== NEVER)
+    )
+      pending.forwarding.term = REFUSED
+    else if (pending.appendedTerm === NEVER) this.#end(pending, outcome)
+    else this.#end(pending, indeterminate('appended here earlier, and rejected now'))
+  }
+
+  answer(id: RequestIdentity, bytes: Uint8Array): void {
+    const pending = this.#sessions.get(keyOf(id))?.get(id.seq)
+    if (pending !== undefined) this.#end(pending, { type: 'Answer', bytes })
+  }
+
+  /**
+   * A snapshot replaced the state. Requests that it includes have their answers there; the outcome
+   * of others is unknown.
+   */
+  restored(storedAnswer: (request: Request) => Uint8Array | null): void {
+    for (const pending of this.#all()) {
+      if (pending.appendedTerm === NEVER || pending.ended) continue
+      const bytes = storedAnswer(pending.request)
+      this.#end(
+        pending,
+        bytes === null
+          ? indeterminate('a snapshot replaced the log that contained it')
+          : { type: 'Answer', bytes },
+      )
+    }
+  }
+
+  /** Called one election timeout after this node ceased to lead in `term`. */
+  leadershipEnded(term: number): void {
+    for (const pending of this.#all()) {
+      const { appendedTerm, ended } = pending
+      if (!ended && appendedTerm !== NEVER && appendedTerm <= term)
+        this.#end(pending, indeterminate('its leader stepped down'))
+    }
+  }
+
+  expire(now: number): void {
+    this.#now = now
+    if (now < this.#earliest) return
+    this.#earliest = Number.POSITIVE_INFINITY
+    for (const pending of this.#all()) {
+      if (pending.ended) continue
+      const waiters = waitersOf(pending)
+      const late = waiters.filter((waiter) => waiter.deadline <= now)
+      const left = waiters.filter((waiter) => waiter.deadline > now)
+      for (const waiter of left) this.#earliest = Math.min(this.#earliest, waiter.deadline)
+      if (late.length === 0) continue
+      const outcome: SubmitOutcome =
+        pending.appendedTerm === NEVER
+          ? { type: 'Overloaded', reason: UNPROPOSED, timedOut: true }
+          : indeterminate('the deadline passed')
+      const [first, ...more] = left
+      if (first === undefined) {
+        this.#end(pending, outcome)
+        continue
+      }
+      pending.first = first
+      pending.more = more.length > 0 ? more : null
+      for (const waiter of late) waiter.done(outcome)
+    }
+  }
+
+  /** The node stops. Other nodes may still execute what was appended. */
+  endAll(): void {
+    for (const pending of this.#all()) {
+      if (pending.ended) continue
+      this.#end(
+        pending,
+        pending.appendedTerm === NEVER
+          ? { type: 'Overloaded', reason: 'the node stops' }
+          : indeterminate('the node stops'),
+      )
+    }
+  }
+
+  #fullness(request: Request, size = this.size): string | null {
+    if (size >= this.#limits.pendingRequestsMax) return 'too many requests wait'
+    if (this.#queue.length >= this.#limits.queuedRequestsMax) return 'too many proposals wait'
+    const bytes = this.#queuedBytes + request.command.length
+    if (this.#queue.length > 0 && bytes > this.#limits.queuedBytesMax)
+      return 'too many bytes of proposals wait'
+    return null
+  }
+
+  #enqueue(pending: PendingRequest): void {
+    pending.queued = true
+    this.#queue.push(pending)
+    this.#queuedBytes += pending.request.command.length
+  }
+
+  /** Returns a new array, since a callback may call `submit`. */
+  #all(): PendingRequest[] {
+    const all: PendingRequest[] = []
+    for (const session of this.#sessions.values())
+      for (const pending of session.values()) all.push(pending)
+    return all
+  }
+
+  #end(pending: PendingRequest, outcome: SubmitOutcome): void {
+    pending.ended = true
+    this.#forwarded.delete(pending)
+    const key = keyOf(pending.request)
+    const ofSession = this.#sessions.get(key)
+    ofSession?.delete(pending.request.seq)
+    if (ofSession?.size === 0) this.#sessions.delete(key)
+    this.size--
+    if (this.#now > pending.since) this.#waited(this.#now - pending.since)
+    pending.first.done(outcome)
+    if (pending.more !== null) for (const waiter of pending.more) waiter.done(outcome)
+  }
+}
+
+/**
+ * Whoever names a session that belongs to somebody else must not get the answers to requests in it.
+ * A member's own requests, and those of clients without users, are found by a number, which is
+ * faster.
+ */
+function keyOf(id: RequestIdentity): number | string {
+  if (id.auth !== undefined) return sessionKey(id)
+  if (id.user === undefined) return id.session
+  return id.user === '' ? -1 - id.session : `${id.session} ${id.user}`
+}
+
+function waitersOf(pending: PendingRequest): Waiter[] {
+  return pending.more === null ? [pending.first] : [pending.first, ...pending.more]
+}
+
+function indeterminate(reason: string): SubmitOutcome {
+  return { type: 'Indeterminate', reason }
+}
+
+/**
+ * Whether this node leads, and the leaderships that it lost. Requests appended in one end an
+ * election timeout later (PROTOCOL 2), since the next leader may commit them until then.
+ */
+export class Leadership {
+  readonly #timeoutMs: number
+  readonly #over: (term: number) => void
+  /** The term or view in which this node leads, as last observed, or null. */
+  term: number | null = null
+  #ended: { readonly term: number; readonly at: number }[] = []
+
+  /** Calls `over` with each term in which this node led, `timeoutMs` after it ceased to lead. */
+  constructor(timeoutMs: number, over: (term: number) => void) {
+    this.#timeoutMs = timeoutMs
+    this.#over = over
+  }
+
+  observe({ role, term }: Pick<CoreStatus, 'role' | 'term'>, now: number): void {
+    const leading = role === 'leader' || role === 'primary' ? term : null
+    if (leading !== this.term) {
+      if (this.term !== null) this.#ended.push({ term: this.term, at: now + this.#timeoutMs })
+      this.term = leading
+    }
+    while (this.#ended[0] !== undefined && this.#ended[0].at <= now) {
+      this.#over(this.#ended[0].term)
+      this.#ended.shift()
+    }
+  }
+}

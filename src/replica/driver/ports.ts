@@ -1,0 +1,82 @@
+/**
+ * What a driver needs from its host. Ports use callbacks instead of promises, so that the simulator
+ * can control every interleaving. A callback never runs inside the call that registered it.
+ */
+import type { RequestIdentity } from '../../consensus/auth.js'
+import type { CommitMark } from '../../consensus/commit-mark.js'
+import type { Entry, Note, SnapshotDelivery, SnapshotMeta } from '../../consensus/contract.js'
+import type { Features } from '../../consensus/features.js'
+import type { Index, NodeId } from '../../consensus/ids.js'
+import type { BatchInfo } from '../../wal/wal.js'
+
+/**
+ * The write-ahead log. After an error nothing completes any more; the implementation reports it to
+ * its owner.
+ */
+export interface WalPort {
+  /** Copies a batch and queues it. Batch numbers only grow. */
+  append(batch: number, payload: Uint8Array, about: BatchInfo): void
+  /**
+   * Syncs everything appended before this call, then calls back with the last batch on disk. The
+   * driver runs one sync at a time.
+   */
+  sync(done: (batch: number) => void): void
+  /** Segments may be deleted if all their entries are at or below `through`. */
+  release(through: Index): void
+}
+
+/** Sends messages to peers. They may be lost, duplicated, or reordered by a reconnection. */
+export interface CommunicatorPort {
+  send(to: NodeId, message: Uint8Array): void
+  /** Streams a snapshot that is on disk. */
+  sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void
+  /**
+   * Requests the snapshot `target` from a peer. `Driver.snapshotReceived` is called when it is
+   * verified and synced, or `failed` if the peer does not provide it. Only PBFT needs this.
+   */
+  fetchSnapshot?(from: NodeId, target: SnapshotMeta, failed: () => void): void
+}
+
+/** The state machine and its snapshots on disk. All work is done strictly in the order of the calls. */
+export interface MachinePort {
+  /** `results[i][j]` is the answer to request j of entry i. */
+  apply(
+    entries: readonly Entry[],
+    done: (results: readonly (readonly Uint8Array[])[]) => void,
+  ): void
+  /**
+   * Captures the state at this point. Calls back with digest and length of the file, or with null
+   * if it failed.
+   */
+  takeSnapshot(snapshot: SnapshotMeta, done: (written: SnapshotMeta | null) => void): void
+  /** Returns how much of the snapshot that is being written is complete, in bytes. */
+  snapshotBytes?(): number
+  restore(snapshot: SnapshotMeta, done: () => void): void
+  /** Computes the digest of the state at this point, including sessions, time and configuration. */
+  takeCheckpoint(done: (digest: string) => void): void
+  /** Runs `task` after all earlier work. */
+  inOrder(task: () => void): void
+  /** Returns the stored answer to a request, or null. Nobody gets that of another client. */
+  storedAnswer(request: RequestIdentity): Uint8Array | null
+  /** Returns the agreed time (ms) at which something expires next, or null. */
+  nextDeadline(): number | null
+  /** Returns the features that the cluster had enabled at the last applied entry. */
+  features?(): Features
+}
+
+export interface CommitMarkPort {
+  /**
+   * Writes the mark to the system's cache before it returns, so that it survives the process. It is
+   * synced later.
+   */
+  write(mark: CommitMark): void
+}
+
+export interface SchedulerPort {
+  /** Runs the task once, soon: with setImmediate in production, as a simulated event in the simulator. */
+  soon(task: () => void): void
+}
+
+export interface NotesPort {
+  note(note: Note): void
+}

@@ -1,0 +1,49 @@
+/** Converts the host's clock into ticks, the core's unit of logical time. */
+import { assert } from '../../base/assert.js'
+import type { Limits } from './limits.js'
+
+export class Ticks {
+  readonly #tickMs: number
+  readonly #catchUpMax: number
+  /** ms, monotonic: deadlines are on this clock. */
+  now = 0
+  /** The clock from which the protocol takes agreed time (ms). */
+  time = 0
+  #nextAt: number | null = null
+  #due = 0
+
+  constructor({ tickMs, catchUpTicksMax }: Pick<Limits, 'tickMs' | 'catchUpTicksMax'>) {
+    this.#tickMs = tickMs
+    this.#catchUpMax = catchUpTicksMax
+  }
+
+  /** False when no tick is due yet. */
+  advance(now: number, time: number): boolean {
+    assert(now >= this.now, 'the clock is monotonic')
+    this.now = now
+    this.time = time
+    this.#nextAt ??= now
+    const due = Math.floor((now - this.#nextAt) / this.#tickMs) + 1
+    if (due <= 0) return false
+    this.#due = Math.min(this.#due + due, this.#catchUpMax)
+    // The rest of a long pause is dropped. A node that was suspended must listen before it
+    // campaigns.
+    this.#nextAt = due > this.#catchUpMax ? now + this.#tickMs : this.#nextAt + due * this.#tickMs
+    return true
+  }
+
+  /**
+   * Returns when `count` more ticks are due, less half a tick, so that a timer that fires a little
+   * early still counts all of them.
+   */
+  dueAt(count: number): number {
+    return (this.#nextAt ?? this.now) + (count - 0.5) * this.#tickMs
+  }
+
+  /** Returns the number of due ticks and resets it. */
+  take(): number {
+    const due = this.#due
+    this.#due = 0
+    return due
+  }
+}

@@ -1,0 +1,300 @@
+/**
+ * A stream of watches: its client's requests and the responses. The server provides timers and the
+ * connection.
+ */
+import { concat } from '../../base/bytes.js'
+import {
+  type ResponseHeader,
+  type WatchCreateRequest,
+  type WatchRequest,
+  WatchResponse,
+} from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { Version } from '../../machine/kv/history.js'
+import { keyRange } from '../../machine/kv/range.js'
+import type { KeyRange } from '../../machine/kv/store.js'
+import { eventOf, eventSize, type WatchSource } from '../../machine/watch/events.js'
+import type { WatchHub } from '../../machine/watch/hub.js'
+import type { Watcher, WatchSink } from '../../machine/watch/watcher.js'
+
+export interface WatchStreamParts {
+  readonly hub: WatchHub
+  readonly source: WatchSource
+  readonly headers: { of(revision: number): ResponseHeader }
+  /** Returns why the stream's client may not watch a range, or null. Absent if it may always. */
+  readonly refuses?: (range: KeyRange) => string | null
+}
+
+/** A response some of whose events are encoded already, as there are very many. */
+export interface LargeWatchResponse extends WatchResponse {
+  readonly encodedEvents?: readonly Uint8Array[]
+}
+
+export function encodeWatchResponse(response: LargeWatchResponse): Uint8Array {
+  const bytes = WatchResponse.encode(response).finish()
+  // The events are the last field.
+  return response.encodedEvents === undefined ? bytes : concat([bytes, ...response.encodedEvents])
+}
+
+/** Receives the responses. */
+export interface WatchOutput {
+  /** Returns false if the stream is full. `drained` is called when it is not any more. */
+  write(response: LargeWatchResponse): boolean
+  /** A response is too large to be sent, so the stream ends with this error. */
+  tooLarge(message: string): void
+}
+
+/** Limits the watches of all streams together. */
+export interface WatchQuota {
+  left: number
+}
+
+/** Maximum number of watches per stream. */
+const WATCHES_MAX = 100_000
+/** Maximum size of a response to a watch that accepts fragments. Others get complete responses. */
+const FRAGMENT_BYTES = 1.5 * 1024 * 1024
+/** Maximum size of complete revisions. Larger ones could not be queued by any stream. */
+const RESPONSE_BYTES_MAX = 48 * 1024 * 1024
+/** The id for no watch, or for all of them. */
+const NO_WATCH = -1
+const NOPUT = 0
+const NODELETE = 1
+
+export class WatchStream implements WatchSink {
+  readonly #output: WatchOutput
+  readonly #parts: WatchStreamParts
+  readonly #quota: WatchQuota
+  readonly #watchers = new Map<number, Watcher>()
+  /** First revisions of watches that begin in the future. */
+  readonly #future = new Map<Watcher, number>()
+  /** Watches that received something since the last progress report. */
+  readonly #notified = new Set<Watcher>()
+  /** Encoded events of a large revision, which waits for its last ones. */
+  #large: { readonly watcher: Watcher; readonly parts: Uint8Array[]; bytes: number } | null = null
+  #nextId = 0
+  #writable = true
+  /** Ends the wait for a requested progress report. */
+  #awaited: (() => void) | null = null
+
+  constructor(output: WatchOutput, parts: WatchStreamParts, quota: WatchQuota) {
+    this.#output = output
+    this.#parts = parts
+    this.#quota = quota
+  }
+
+  get writable(): boolean {
+    return this.#writable
+  }
+
+  take({ requestUnion }: WatchRequest): void {
+    switch (requestUnion?.$case) {
+      case 'createRequest':
+        return this.#create(requestUnion.value)
+      case 'cancelRequest':
+        return this.#cancel(requestUnion.value.watchId)
+      case 'progressRequest':
+        // Without watches there is no progress.
+        if (this.#watchers.size === 0) return
+        this.#awaited ??= this.#parts.hub.onStep(() => this.#answerProgress())
+        return this.#answerProgress()
+      default:
+        return
+    }
+  }
+
+  drained(): void {
+    this.#writable = true
+    this.#parts.hub.drained(this)
+  }
+
+  /**
+   * To be called regularly. Reports the progress to watches that requested it and have received
+   * nothing since the last call.
+   */
+  giveSignsOfLife(): void {
+    const { hub } = this.#parts
+    if (!hub.inStep(this)) return
+    for (const watcher of this.#watchers.values())
+      if (watcher.progressNotify && !this.#notified.has(watcher) && this.#hasBegun(watcher))
+        this.#send(watcher.id, hub.sentRevision, {})
+    this.#notified.clear()
+  }
+
+  close(): void {
+    this.#awaited?.()
+    for (const watcher of this.#watchers.values()) this.#parts.hub.remove(watcher)
+    this.#quota.left += this.#watchers.size
+    this.#watchers.clear()
+    this.#future.clear()
+  }
+
+  part(watcher: Watcher, events: readonly Version[], isFirst: boolean): void {
+    if (isFirst) this.#large = { watcher, parts: [], bytes: 0 }
+    const large = this.#large
+    // Refused at the end.
+    if (large === null || large.bytes > RESPONSE_BYTES_MAX) return
+    const { compactRevision } = this.#parts.source
+    const some = events.map((version) => eventOf(version, watcher.prevKv, compactRevision))
+    const encoded = WatchResponse.encode({ ...NO_EVENTS, events: some }).finish()
+    large.parts.push(encoded)
+    large.bytes += encoded.length
+  }
+
+  events(watcher: Watcher, events: readonly Version[], revision: number): void {
+    const large = this.#large
+    if (large?.watcher === watcher) {
+      this.part(watcher, events, false)
+      this.#large = null
+      if (large.bytes > RESPONSE_BYTES_MAX) return this.#refuseLarge(revision)
+      return this.#sendLarge(watcher, large.parts, revision)
+    }
+    const { compactRevision } = this.#parts.source
+    const size = (version: Version) => eventSize(version, watcher.prevKv, compactRevision)
+    const bytes = events.reduce((sum, version) => sum + size(version), 0)
+    if (bytes > RESPONSE_BYTES_MAX) return this.#refuseLarge(revision)
+    this.#notified.add(watcher)
+    const parts = watcher.fragment ? parted(events, size) : [events]
+    for (const [i, part] of parts.entries())
+      this.#send(watcher.id, revision, {
+        events: part.map((version) => eventOf(version, watcher.prevKv, compactRevision)),
+        fragment: i < parts.length - 1,
+      })
+  }
+
+  #sendLarge(watcher: Watcher, encoded: readonly Uint8Array[], revision: number): void {
+    this.#notified.add(watcher)
+    const parts = watcher.fragment ? parted(encoded, (part) => part.length) : [encoded]
+    for (const [i, encodedEvents] of parts.entries())
+      this.#send(watcher.id, revision, { encodedEvents, fragment: i < parts.length - 1 })
+  }
+
+  #refuseLarge(revision: number): void {
+    this.#output.tooLarge(
+      `quorate: the changes of revision ${revision} are too large for one response`,
+    )
+  }
+
+  compacted(watcher: Watcher, compactRevision: number): void {
+    this.#forget(watcher)
+    this.#send(watcher.id, 0, { canceled: true, compactRevision })
+  }
+
+  #create(request: WatchCreateRequest): void {
+    const { hub, source } = this.#parts
+    // An empty key is the first of all keys.
+    const key = request.key.length === 0 ? Uint8Array.of(0) : request.key
+    const range = keyRange(key, request.rangeEnd)
+    const reason = this.#refusal(request, range)
+    if (reason !== null) {
+      this.#send(NO_WATCH, source.revision, { created: true, canceled: true, cancelReason: reason })
+      return
+    }
+    const { startRevision } = request
+    const id = request.watchId !== 0 ? request.watchId : this.#freeId()
+    const watcher: Watcher = {
+      id,
+      range,
+      noPut: request.filters.includes(NOPUT),
+      noDelete: request.filters.includes(NODELETE),
+      prevKv: request.prevKv,
+      fragment: request.fragment,
+      progressNotify: request.progressNotify,
+      sink: this,
+      next: startRevision > 0 ? startRevision : source.revision + 1,
+    }
+    this.#watchers.set(id, watcher)
+    if (startRevision > source.revision) this.#future.set(watcher, startRevision)
+    this.#quota.left--
+    this.#send(id, source.revision, { created: true })
+    hub.add(watcher)
+  }
+
+  #refusal(request: WatchCreateRequest, range: KeyRange): string | null {
+    const { end, key } = range
+    if (end !== '' && end !== null && key >= end) return 'mvcc: watcher range is empty'
+    if (request.startRevision < 0) return 'mvcc: required revision is negative'
+    // 0 requests a new id, even if a watch with the id 0 exists.
+    const taken = request.watchId !== 0 && this.#watchers.has(request.watchId)
+    if (request.watchId === NO_WATCH || taken)
+      return 'mvcc: duplicate watch ID provided on the WatchStream'
+    if (Math.abs(request.watchId) >= Number.MAX_SAFE_INTEGER)
+      return 'quorate: a watch id above 2^53-2'
+    if (this.#watchers.size >= WATCHES_MAX || this.#quota.left <= 0)
+      return 'etcdserver: too many requests'
+    return this.#parts.refuses?.(range) ?? null
+  }
+
+  #freeId(): number {
+    while (this.#watchers.has(this.#nextId)) this.#nextId++
+    return this.#nextId++
+  }
+
+  #cancel(id: number): void {
+    const watcher = this.#watchers.get(id)
+    if (watcher === undefined) return
+    this.#forget(watcher)
+    this.#parts.hub.remove(watcher)
+    this.#send(id, this.#parts.source.revision, { canceled: true })
+  }
+
+  #forget(watcher: Watcher): void {
+    if (!this.#watchers.delete(watcher.id)) return
+    this.#quota.left++
+    this.#notified.delete(watcher)
+    this.#future.delete(watcher)
+    if (this.#large?.watcher === watcher) this.#large = null
+  }
+
+  /** Answers only when everything up to the revision was sent, and every watch has begun. */
+  #answerProgress(): void {
+    const { hub } = this.#parts
+    if (this.#awaited === null || !hub.inStep(this)) return
+    for (const watcher of [...this.#future.keys()]) if (!this.#hasBegun(watcher)) return
+    this.#awaited()
+    this.#awaited = null
+    this.#send(NO_WATCH, hub.sentRevision, {})
+  }
+
+  /**
+   * Whether the watch has begun. Progress below its start would set a client back:
+   * 1. It watches from revision 1,000, while the store is at 7.
+   * 2. It gets a progress report for 7.
+   * 3. Its connection ends. It continues after 7, and receives events that it did not ask for.
+   */
+  #hasBegun(watcher: Watcher): boolean {
+    const start = this.#future.get(watcher)
+    if (start === undefined) return true
+    if (this.#parts.hub.sentRevision < start) return false
+    return this.#future.delete(watcher)
+  }
+
+  #send(watchId: number, revision: number, more: Partial<LargeWatchResponse>): void {
+    const header = this.#parts.headers.of(revision)
+    this.#writable = this.#output.write({ ...NO_EVENTS, header, watchId, ...more })
+  }
+}
+
+const NO_EVENTS: WatchResponse = {
+  header: undefined,
+  watchId: 0,
+  created: false,
+  canceled: false,
+  compactRevision: 0,
+  cancelReason: '',
+  fragment: false,
+  events: [],
+}
+
+/** Divides events, or encoded ones, into fragments. */
+function parted<T>(events: readonly T[], size: (version: T) => number): readonly T[][] {
+  const parts: T[][] = []
+  let bytes = Number.POSITIVE_INFINITY
+  for (const version of events) {
+    if (bytes + size(version) > FRAGMENT_BYTES) {
+      parts.push([])
+      bytes = 0
+    }
+    parts[parts.length - 1]?.push(version)
+    bytes += size(version)
+  }
+  return parts
+}

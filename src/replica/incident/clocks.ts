@@ -1,0 +1,113 @@
+/**
+ * Lines up the clocks of nodes by the messages that they exchanged. A message arrives after it was
+ * sent, so the fastest ones in each direction limit the difference of two clocks from both sides.
+ */
+import type { NodeId } from '../../consensus/ids.js'
+
+/** Messages that are kept for each peer and direction. */
+const SAMPLES_MAX = 8_192
+/** Only the last pairs are used, as clocks drift. */
+const PAIRS_MAX = 200
+/** This share of the pairs may be two different messages that look alike. */
+const OUTLIERS = 0.1
+/** A longer round trip means that a direction has only such pairs, or none that was fast. */
+const ROUND_TRIP_MS_MAX = 500
+
+/** When each message was first seen. Of many, the same part is kept at the sender and the receiver. */
+class Samples {
+  readonly firstMs = new Map<number, number>()
+  #mask = 0
+
+  add(key: number, atMs: number): void {
+    if ((key & this.#mask) !== 0 || this.firstMs.has(key)) return
+    this.firstMs.set(key, atMs)
+    if (this.firstMs.size <= SAMPLES_MAX) return
+    this.#mask = 2 * this.#mask + 1
+    for (const one of this.firstMs.keys()) if ((one & this.#mask) !== 0) this.firstMs.delete(one)
+  }
+}
+
+/** The messages of one recording, by peer. A key is the same at both ends of a message. */
+export class Exchange {
+  readonly to = new Map<NodeId, Samples>()
+  readonly from = new Map<NodeId, Samples>()
+
+  sent(to: NodeId, key: number, atMs: number): void {
+    samplesOf(this.to, to).add(key, atMs)
+  }
+
+  received(from: NodeId, key: number, atMs: number): void {
+    samplesOf(this.from, from).add(key, atMs)
+  }
+}
+
+function samplesOf(all: Map<NodeId, Samples>, peer: NodeId): Samples {
+  const samples = all.get(peer) ?? new Samples()
+  all.set(peer, samples)
+  return samples
+}
+
+export interface NodeClock {
+  readonly node: NodeId
+  readonly incarnation: number
+  readonly exchange: Exchange
+  /** Messages before this time may repeat some from before the recording. */
+  readonly trustedFromMs: number
+  /** The node's wall clock less its monotonic one. */
+  readonly wallOffsetMs: number
+}
+
+export interface Alignment {
+  /** To be added to the times of the recording. */
+  readonly offsetMs: number
+  /** `wall`: by its own wall clock, as no message connects it with a recording before it. */
+  readonly by: 'wall' | 'messages'
+}
+
+/** A difference between two clocks, and how many messages it is known from. */
+interface Estimate {
+  readonly ms: number
+  readonly pairs: number
+}
+
+/** Returns for each recording how to get the wall clock of the first. */
+export function align(clocks: readonly NodeClock[]): Alignment[] {
+  const found = new Map<NodeClock, Alignment>()
+  const ways: (Estimate & { readonly to: NodeClock })[] = []
+  for (;;) {
+    const root = clocks.find((one) => !found.has(one))
+    if (root === undefined) return clocks.flatMap((clock) => found.get(clock) ?? [])
+    const [best] = ways.filter(({ to }) => !found.has(to)).sort((a, b) => b.pairs - a.pairs)
+    const [clock, offsetMs] = best === undefined ? [root, root.wallOffsetMs] : [best.to, best.ms]
+    found.set(clock, { offsetMs, by: best === undefined ? 'wall' : 'messages' })
+    for (const to of clocks) {
+      const ahead = found.has(to) ? null : aheadOf(clock, to)
+      if (ahead !== null) ways.push({ to, ms: offsetMs - ahead.ms, pairs: ahead.pairs })
+    }
+  }
+}
+
+/** Returns by how much the clock of `b` is ahead of that of `a`, or null. */
+function aheadOf(a: NodeClock, b: NodeClock): Estimate | null {
+  if (a.node === b.node)
+    return a.incarnation === b.incarnation ? { ms: 0, pairs: Number.MAX_SAFE_INTEGER } : null
+  const [there, back] = [fastest(a, b), fastest(b, a)]
+  if (there !== null && back !== null && Math.abs(there.ms + back.ms) <= ROUND_TRIP_MS_MAX)
+    return { ms: (there.ms - back.ms) / 2, pairs: there.pairs + back.pairs }
+  return back === null || (there?.pairs ?? 0) >= back.pairs ? there : { ...back, ms: -back.ms }
+}
+
+/** Returns the least difference between the clocks at a message's two ends, or null. */
+function fastest(from: NodeClock, to: NodeClock): Estimate | null {
+  const received = to.exchange.from.get(from.node)?.firstMs
+  const differences: number[] = []
+  for (const [key, sentMs] of from.exchange.to.get(to.node)?.firstMs ?? []) {
+    const receivedMs = received?.get(key)
+    if (receivedMs !== undefined && sentMs >= from.trustedFromMs && receivedMs >= to.trustedFromMs)
+      differences.push(receivedMs - sentMs)
+  }
+  const last = differences.slice(-PAIRS_MAX).sort((a, b) => a - b)
+  const ms = last[Math.floor(OUTLIERS * last.length)]
+  // A single pair may be a message that another start of the node sent or got again.
+  return ms === undefined || last.length < 3 ? null : { ms, pairs: last.length }
+}

@@ -1,0 +1,97 @@
+/** What all recordings of one node say about it, on the common clock. */
+import type { NodeId } from '../../consensus/ids.js'
+import type { Observation, Standing } from './format.js'
+import { gapsIn, includes, joined, overlapOf, type Span, shifted } from './spans.js'
+import { type Observed, type Survey, usualGapMs } from './survey.js'
+
+/** A recording, and what is added to its times. */
+export interface Track<M extends { readonly type: string }, C> {
+  readonly survey: Survey<M, C>
+  readonly offsetMs: number
+}
+
+export type Sync = Span & { readonly isOver: boolean }
+
+type Of<T extends Observation['type']> = Extract<Observation, { type: T }> & { atMs: number }
+
+export class History {
+  readonly id: NodeId
+  readonly name: string
+  /** Where there are records. Empty if the node has no recording. */
+  readonly covered: readonly Span[]
+  /** When the process ran no timer and read no message. */
+  readonly stalls: readonly Span[]
+  readonly slowSyncs: readonly Sync[]
+  /** When the node was started, if a recording goes back so far. */
+  readonly starts: readonly number[]
+  readonly observed: readonly Observed[]
+  readonly #heard = new Map<NodeId, Span[]>()
+  readonly #gapMs: number
+
+  constructor(id: NodeId, name: string, tracks: readonly Track<{ type: string }, unknown>[]) {
+    this.id = id
+    this.name = name
+    const gapMs = Math.max(0, ...tracks.map(({ survey }) => usualGapMs(survey.recording.header)))
+    this.#gapMs = gapMs
+    const all = (pick: (survey: Survey<{ type: string }, unknown>) => readonly Span[]) =>
+      tracks.flatMap(({ survey, offsetMs }) => pick(survey).map((one) => shifted(one, offsetMs)))
+    this.covered = joined(all(({ covered }) => covered))
+    this.stalls = gapsIn(this.covered, joined(all(({ running }) => running.spans)), gapMs)
+    for (const peer of new Set(tracks.flatMap(({ survey }) => [...survey.heard.keys()])))
+      this.#heard.set(peer, joined(all(({ heard }) => heard.get(peer)?.spans ?? [])))
+    this.starts = tracks.flatMap(({ survey: { recording, covered }, offsetMs }) =>
+      recording.blocks[0]?.number === 0 ? [(covered[0]?.fromMs ?? 0) + offsetMs] : [],
+    )
+    this.observed = onceEach(tracks)
+    const syncs = this.all('sync').map(({ atMs, ms, isOver }) => ({
+      ...{ fromMs: atMs - ms, toMs: atMs, isOver },
+    }))
+    this.slowSyncs = syncs.filter((sync) => {
+      const isSeenLater =
+        !sync.isOver && syncs.some((one) => one.isOver && overlapOf(one, sync) > 2)
+      // A process that stands still does not see the end of a sync either.
+      const isStall = this.stalls.some((one) => 2 * overlapOf(one, sync) > sync.toMs - sync.fromMs)
+      return !isSeenLater && !isStall
+    })
+  }
+
+  all<T extends Observation['type']>(type: T): Of<T>[] {
+    return this.observed.flatMap(({ atMs, seen }) =>
+      seen.type === type ? [{ ...(seen as Of<T>), atMs }] : [],
+    )
+  }
+
+  /** Returns the last note of this event within the span. */
+  noted(event: string, span: Span): Of<'note'> | undefined {
+    return this.all('note').findLast((note) => note.event === event && includes(span, note.atMs))
+  }
+
+  isCovered(atMs: number): boolean {
+    return this.covered.some((span) => includes(span, atMs))
+  }
+
+  standingAt(atMs: number): Standing | null {
+    const last = this.observed.findLast((one) => one.atMs <= atMs && one.seen.type === 'standing')
+    return last?.seen.type === 'standing' ? last.seen : null
+  }
+
+  /** Returns when no message came from the peer. Between two followers of Raft that is usual. */
+  silencesOf(peer: NodeId): Span[] {
+    return gapsIn(this.covered, this.#heard.get(peer) ?? [], this.#gapMs)
+  }
+}
+
+/** Two files of a node may overlap. */
+function onceEach(tracks: readonly Track<{ type: string }, unknown>[]): Observed[] {
+  const beginOf = ({ survey, offsetMs }: (typeof tracks)[number]) =>
+    (survey.covered[0]?.fromMs ?? 0) + offsetMs
+  const observed: Observed[] = []
+  const taken: Span[] = []
+  for (const { survey, offsetMs } of [...tracks].sort((a, b) => beginOf(a) - beginOf(b))) {
+    for (const { atMs, seen } of survey.observed)
+      if (!taken.some((span) => includes(span, atMs + offsetMs)))
+        observed.push({ atMs: atMs + offsetMs, seen })
+    taken.push(...survey.covered.map((span) => shifted(span, offsetMs)))
+  }
+  return observed.sort((a, b) => a.atMs - b.atMs)
+}

@@ -1,0 +1,176 @@
+/** Finds who led when, and why each leadership ended. */
+import type { NodeId } from '../../consensus/ids.js'
+import { type Cause, type Cluster, explaining, slowDisk, whySilent } from './causes.js'
+import type { History } from './history.js'
+import { includes, lengthOf, overlapOf, type Span } from './spans.js'
+import { duration, listed } from './words.js'
+
+export interface Leadership {
+  readonly term: number
+  readonly leader: History
+  /** When the first recorded node knew of it. */
+  readonly atMs: number
+}
+
+export interface Ending {
+  readonly cause: Cause
+  /** From when the leader could not do its work. */
+  readonly fromMs: number
+  readonly sentence: string
+}
+
+/** Returns them by term. */
+export function leadershipsIn({ nodes }: Cluster): Leadership[] {
+  const byTerm = new Map<number, Leadership>()
+  for (const { term, leader: id, atMs } of nodes.flatMap((node) => node.all('standing'))) {
+    const leader = nodes.find((node) => node.id === id)
+    if (leader !== undefined && atMs < (byTerm.get(term)?.atMs ?? Number.POSITIVE_INFINITY))
+      byTerm.set(term, { term, leader, atMs })
+  }
+  const all = [...byTerm.values()].sort((a, b) => a.term - b.term)
+  // A replica that restarts believes in its old view at first.
+  return all.filter((one, i) => all.slice(i + 1).every((later) => one.atMs <= later.atMs))
+}
+
+/** Returns when the node last ceased to follow this leader within the span, if it did. */
+function leftAt(node: History, leader: NodeId, span: Span): number | undefined {
+  const standings = node.all('standing')
+  return standings.findLast(
+    (one, i) =>
+      standings[i - 1]?.leader === leader && one.leader !== leader && includes(span, one.atMs),
+  )?.atMs
+}
+
+/** Returns when the leader itself ceased to lead, or the end of the tenure if that is not recorded. */
+export function ownEndOf(leader: History, tenure: Span): number {
+  return leftAt(leader, leader.id, tenure) ?? tenure.toMs
+}
+
+export function because({ kind, clause }: Cause): string {
+  return kind === 'unknown' ? `; ${clause}` : `, because ${clause}`
+}
+
+/** `tenure` lasts until the next leader was elected, or the recordings end. */
+export function endOf(c: Cluster, leader: History, tenure: Span, next: History | null): Ending {
+  return (
+    bySlowDisk(leader, tenure) ??
+    byPlan(c, leader, tenure) ??
+    bySilence(c, leader, tenure, next) ??
+    byLostQuorum(c, leader, tenure) ??
+    bySlowPrimary(c, leader, tenure) ??
+    unexplained(
+      leader,
+      tenure.toMs,
+      `The recordings do not show why ${leader.name} ceased to lead.`,
+    )
+  )
+}
+
+function bySlowDisk(leader: History, tenure: Span): Ending | null {
+  const note = leader.noted('stepped-down-slow-disk', tenure)
+  if (note === undefined) return null
+  const seen = leader.slowSyncs.find((sync) => includes(sync, note.atMs))
+  if (seen === undefined)
+    return unexplained(leader, note.atMs, `${leader.name} stepped down, as its disk was slow.`)
+  const cause = slowDisk(leader, seen)
+  return { cause, fromMs: seen.fromMs, sentence: `${leader.name} stepped down${because(cause)}.` }
+}
+
+function byPlan(c: Cluster, leader: History, tenure: Span): Ending | null {
+  const end = { ...tenure, fromMs: Math.max(tenure.fromMs, tenure.toMs - 2 * c.electionTimeoutMs) }
+  const first = (event: string, peer?: NodeId) =>
+    c.nodes.flatMap((node) => node.noted(event, end) ?? []).find((note) => note.peer === peer)
+  const planned = (atMs: number, title: string, sentence: string): Ending => {
+    const cause = { fromMs: atMs, toMs: tenure.toMs, nodes: [leader], title, clause: sentence }
+    return { cause: { ...cause, kind: 'transfer' }, fromMs: atMs, sentence }
+  }
+  const { name } = leader
+  const over = first('tenure-over')
+  if (over !== undefined)
+    return planned(over.atMs, 'end of a tenure', `The tenure of ${name} was over, as planned.`)
+  const removed = leader.noted('stepped-down-removed', tenure)
+  if (removed !== undefined)
+    return planned(removed.atMs, `${name} was removed`, `${name} was removed from the cluster.`)
+  const own = leader.noted('transfer-started', end)
+  if (own !== undefined)
+    return planned(
+      own.atMs,
+      `${name} handed over`,
+      `${name} handed its leadership over, as it does on request, at a stop and with a full disk.`,
+    )
+  const asked = first('timeout-now', leader.id)
+  if (asked !== undefined) {
+    const sentence = `${name} handed its leadership over. Only its own recording can tell whether it was asked to, was stopping or had a slow disk.`
+    return planned(asked.atMs, `${name} handed over`, sentence)
+  }
+  const left = first('view-change-joined', leader.id)
+  if (left === undefined || first('request-timed-out') !== undefined) return null
+  return planned(left.atMs, `${name} left its view`, `${name} left its view by itself.`)
+}
+
+function bySilence(c: Cluster, leader: History, tenure: Span, next: History | null): Ending | null {
+  const lateTenure = { ...tenure, toMs: tenure.toMs + c.electionTimeoutMs }
+  const ownEndMs = ownEndOf(leader, tenure)
+  const witnesses = [...c.nodes]
+    .sort((a, b) => Number(b === next) - Number(a === next))
+    .flatMap((node) => {
+      const atMs = node === leader ? undefined : leftAt(node, leader.id, lateTenure)
+      const silence = atMs === undefined ? undefined : silenceAt(c, node, leader, atMs)
+      // A leader that has stepped down sends nothing, and that needs no other cause.
+      const isLeading = silence !== undefined && silence.fromMs + c.electionTimeoutMs / 2 < ownEndMs
+      return isLeading ? [{ node, silence }] : []
+    })
+  const [first] = witnesses
+  if (first === undefined) return null
+  const cause = whySilent(c, leader, first.node, first.silence)
+  const names = listed(witnesses.map(({ node }) => node.name).sort())
+  const { fromMs, toMs } = first.silence
+  const time = duration(Math.min(toMs, tenure.toMs) - fromMs)
+  const sentence = `${names} heard nothing from ${leader.name} for ${time}${because(cause)}.`
+  return { cause, fromMs, sentence }
+}
+
+function byLostQuorum(c: Cluster, leader: History, tenure: Span): Ending | null {
+  const note = leader.noted('stepped-down-without-quorum', tenure)
+  if (note === undefined) return null
+  const causes = c.nodes.flatMap((peer) => {
+    const silence = peer === leader ? undefined : silenceAt(c, leader, peer, note.atMs)
+    return silence === undefined ? [] : [whySilent(c, peer, leader, silence)]
+  })
+  const stepped = `${leader.name} heard from no majority and stepped down`
+  const [last] = [...causes].sort((a, b) => b.fromMs - a.fromMs)
+  if (last === undefined) return unexplained(leader, note.atMs, `${stepped}.`)
+  const known = causes.filter(({ kind }) => kind !== 'unknown')
+  const clauses = known.map(({ clause }) => clause).join(', and ')
+  const why = known.length > 0 ? `, because ${clauses}` : because(last)
+  const title = known.length > 0 ? known.map((one) => one.title).join(', ') : 'no majority'
+  const cause = { ...last, title, nodes: causes.flatMap(({ nodes }) => nodes) }
+  return { cause, fromMs: last.fromMs, sentence: `${stepped}${why}.` }
+}
+
+/** PBFT: the primary was heard, but did not get requests executed. */
+function bySlowPrimary(c: Cluster, leader: History, tenure: Span): Ending | null {
+  const notes = c.nodes.flatMap((node) => node.noted('request-timed-out', tenure) ?? [])
+  const atMs = notes.map((note) => note.atMs).sort((a, b) => b - a)[0]
+  if (atMs === undefined) return null
+  const waited = { fromMs: atMs - c.electionTimeoutMs, toMs: atMs }
+  const slow = `A request was not executed in time under ${leader.name}`
+  for (const node of [leader, ...c.nodes]) {
+    const sync = explaining(node.slowSyncs, waited)
+    if (sync === undefined) continue
+    const cause = slowDisk(node, sync)
+    return { cause, fromMs: sync.fromMs, sentence: `${slow}${because(cause)}.` }
+  }
+  return unexplained(leader, waited.fromMs, `${slow}. The recordings do not show why.`)
+}
+
+/** Returns the silence that made the node act at this time. */
+function silenceAt(c: Cluster, node: History, peer: History, atMs: number): Span | undefined {
+  const before = { fromMs: atMs - c.electionTimeoutMs, toMs: atMs }
+  return node.silencesOf(peer.id).findLast((one) => 2 * overlapOf(one, before) >= lengthOf(before))
+}
+
+function unexplained(leader: History, atMs: number, sentence: string): Ending {
+  const cause = { fromMs: atMs, toMs: atMs, nodes: [leader], title: 'not recorded', clause: '' }
+  return { cause: { ...cause, kind: 'unknown' }, fromMs: atMs, sentence }
+}

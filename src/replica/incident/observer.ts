@@ -1,0 +1,155 @@
+/** Finds what is worth recording beside the inputs of a core, and what counts as an incident. */
+import type { Note } from '../../consensus/contract.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { Observation, Reason, Standing } from './format.js'
+import type { Recordable } from './recordable.js'
+
+/** A sync or a request is slow if it takes this part of the election timeout. */
+export const SLOW_SHARE = 1 / 4
+/** After a slow sync the disk counts as slow for so many election timeouts. */
+const RECOVERY_TIMEOUTS = 5
+/** How often a growing commit index is recorded. */
+const COMMIT_EVERY_MS = 1_000
+
+/** A replay has all notes. These are recorded too, as they explain an incident without one. */
+const RECORDED_NOTES: ReadonlySet<string> = new Set([
+  ...['became-follower', 'became-pre-candidate', 'became-candidate', 'became-leader'],
+  ...['stepped-down-without-quorum', 'stepped-down-slow-disk', 'stepped-down-removed'],
+  ...['vote-granted', 'vote-denied', 'transfer-started', 'transfer-sent', 'transfer-aborted'],
+  ...['timeout-now', 'log-truncated', 'peer-restarted', 'configuration-appended'],
+  ...['snapshot-failed', 'snapshot-installed', 'log-damaged', 'log-healed', 'repair-hopeless'],
+  ...['request-timed-out', 'tenure-over', 'view-change-started', 'view-change-joined'],
+  ...['view-change-timed-out', 'new-view-sent', 'new-view-accepted', 'equivocation-seen'],
+  ...['fetching-state', 'state-fetched', 'state-diverged', 'mute', 'epoch-begun'],
+])
+
+export interface ObserverSetup<M> {
+  readonly core: Recordable<M>
+  readonly timing: Record<'heartbeatMs' | 'electionTimeoutMs', number>
+  connected(id: NodeId): boolean
+  /** Something has happened that is worth a file. It is called within a turn, and must not throw. */
+  triggered(reason: Reason): void
+}
+
+export class Observer<M> {
+  /** The time of the last input. */
+  nowMs = 0
+  readonly #setup: ObserverSetup<M>
+  readonly #record: (seen: Observation) => void
+  readonly #slowMs: number
+  #standing: Standing | null = null
+  #standingAtMs = Number.NEGATIVE_INFINITY
+  /** Whether there may be something to record after this step. */
+  #hasNews = true
+  readonly #connections = new Map<NodeId, boolean>()
+  /** The last batch that something waits for, and since when the disk is working, if it is. */
+  #urgentBatch = 0
+  #syncSinceMs = Number.POSITIVE_INFINITY
+  #slowSyncAtMs = Number.NEGATIVE_INFINITY
+  #endedSync: Observation | null = null
+  #waits = { count: 0, ms: 0 }
+
+  constructor(setup: ObserverSetup<M>, record: (seen: Observation) => void) {
+    this.#setup = setup
+    this.#record = record
+    this.#slowMs = SLOW_SHARE * setup.timing.electionTimeoutMs
+  }
+
+  ticked(): void {
+    this.#hasNews = true
+  }
+
+  synced(batch: number): void {
+    const ms = this.nowMs - this.#syncSinceMs
+    this.#syncSinceMs = batch < this.#urgentBatch ? this.nowMs : Number.POSITIVE_INFINITY
+    if (ms < this.#slowMs) return
+    this.#slowSyncAtMs = this.nowMs
+    this.#endedSync = { type: 'sync', ms: Math.round(ms), isOver: true }
+    this.#hasNews = true
+  }
+
+  persists(batch: number): void {
+    // Effects of the recovery come before the first input, and have no time.
+    if (this.#standing === null) return
+    this.#urgentBatch = batch
+    if (this.nowMs < this.#syncSinceMs) this.#syncSinceMs = this.nowMs
+  }
+
+  noted(note: Note): void {
+    if (!RECORDED_NOTES.has(note.event)) return
+    this.#hasNews = true
+    this.#record({ type: 'note', ...note })
+    if (note.event === 'state-diverged') this.#setup.triggered('corrupt')
+  }
+
+  /** To be called between two steps. Nothing may come between an input and the digests of its step. */
+  stepped(): void {
+    if (this.#hasNews) this.flush()
+  }
+
+  flush(): void {
+    if (this.#endedSync !== null) this.#record(this.#endedSync)
+    this.#endedSync = null
+    this.#recordWaits()
+    this.#recordConnections()
+    const [before, now] = [this.#standing, this.#setup.core.standing()]
+    // A follower learns of its leader without a note.
+    this.#hasNews = now.leader === null
+    const isSame = before?.role === now.role && before.term === now.term
+    if (isSame && before.leader === now.leader) {
+      const isRecent = this.nowMs < this.#standingAtMs + COMMIT_EVERY_MS
+      if (isRecent || before.commitIndex === now.commitIndex) return
+    }
+    // A node that has just started knows no leader, so its first election is no incident.
+    else if (before?.leader != null && !this.#setup.core.isRotating?.())
+      this.#setup.triggered(before.role === 'leader' ? 'stepdown' : 'election')
+    this.#recordStanding(now)
+  }
+
+  waited(ms: number): void {
+    if (ms < this.#slowMs) return
+    this.#waits.count++
+    this.#waits.ms = Math.max(this.#waits.ms, ms)
+    if (ms > this.#setup.timing.electionTimeoutMs) this.#setup.triggered('wait')
+  }
+
+  /** Records again what is otherwise recorded when it changes, as older records will be dropped. */
+  repeat(): void {
+    this.#recordStanding(this.#setup.core.standing())
+    this.#connections.clear()
+    this.#recordConnections()
+  }
+
+  /** Returns the sync that is running, if it is slow. */
+  runningSync(nowMs: number): Observation | null {
+    const ms = Math.round(nowMs - this.#syncSinceMs)
+    return ms < this.#slowMs ? null : { type: 'sync', ms, isOver: false }
+  }
+
+  isDiskSlow(nowMs: number): boolean {
+    const recoveryMs = RECOVERY_TIMEOUTS * this.#setup.timing.electionTimeoutMs
+    return this.runningSync(nowMs) !== null || nowMs < this.#slowSyncAtMs + recoveryMs
+  }
+
+  #recordStanding(standing: Standing): void {
+    this.#standing = standing
+    this.#standingAtMs = this.nowMs
+    this.#record({ type: 'standing', ...standing })
+  }
+
+  #recordWaits(): void {
+    const { count, ms } = this.#waits
+    if (count === 0) return
+    this.#waits = { count: 0, ms: 0 }
+    this.#record({ type: 'waits', count, ms: Math.round(ms) })
+  }
+
+  #recordConnections(): void {
+    for (const { id: peer } of this.#setup.core.configuration().members) {
+      const isOpen = this.#setup.connected(peer)
+      if (this.#connections.get(peer) === isOpen) continue
+      this.#connections.set(peer, isOpen)
+      this.#record({ type: 'connection', peer, isOpen })
+    }
+  }
+}

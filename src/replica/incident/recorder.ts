@@ -1,0 +1,252 @@
+/**
+ * Records the inputs of a core, and now and then its state, from which a replay can start. It is
+ * the trace of a driver. If it fails, it stops recording and the node goes on.
+ */
+import { utf8Encode } from '../../base/utf8.js'
+import type { Effect, Input, Self, Tick } from '../../consensus/contract.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { Trace } from '../driver/trace.js'
+import { BUILD } from './build.js'
+import { Encoder } from './encoder.js'
+import {
+  FORMAT,
+  FRAME,
+  type Frame,
+  type Header,
+  type Observation,
+  TAG,
+  UNITS_PER_MS,
+} from './format.js'
+import { Observer, type ObserverSetup } from './observer.js'
+import { Output } from './output.js'
+import { RingBuffer } from './ring-buffer.js'
+
+/** Longer than the time between two files, so that the second has all that came after the first. */
+const KEEP_MS = 12 * 60_000
+/** A state is recorded after so much time, or when the records since the last fill their share. */
+const STATE_EVERY_MS = 2 * 60_000
+const SECTIONS = 8
+const BLOCK_BYTES_MAX = 32 * 1024
+
+export interface RecorderSetup<M> extends ObserverSetup<M> {
+  readonly bytes: number
+  readonly self: Pick<Self, 'id' | 'incarnation'>
+  readonly release: string
+  readonly clock: { now(): number; wall(): number }
+  /** Called once. */
+  failed(error: unknown): void
+}
+
+export class Recorder<M, R> implements Trace<M, R> {
+  readonly #setup: RecorderSetup<M>
+  readonly #ring: RingBuffer
+  readonly #observer: Observer<M>
+  readonly #names = new Map<NodeId, number>()
+  readonly #blockBytes: number
+  /** Writes the open block. */
+  #encoder: Encoder
+  /** The time of the last record, in units. */
+  #at = 0
+  /** When the next state is due: at this time, or after so many more bytes. */
+  #stateDueMs = Number.NEGATIVE_INFINITY
+  #stateDueBytes = 0
+  /** Those of the last tick in this section. */
+  #features: Tick['features'] | null = null
+  #hasFailed = false
+
+  constructor(setup: RecorderSetup<M>) {
+    this.#setup = setup
+    this.#blockBytes = Math.min(BLOCK_BYTES_MAX, Math.ceil(setup.bytes / (4 * SECTIONS)))
+    this.#ring = new RingBuffer(setup.bytes - 2 * this.#blockBytes, KEEP_MS)
+    this.#encoder = new Encoder(this.#names, new Output(2 * this.#blockBytes))
+    this.#observer = new Observer(setup, (seen) => this.#observed(seen))
+    setup.core.watchDigests?.((digest) => {
+      if (this.#hasFailed) return
+      this.#encoder.w.byte(TAG.digest)
+      this.#encoder.digest(digest)
+    })
+  }
+
+  /** The time of the oldest record. */
+  get fromMs(): number {
+    return this.#ring.fromMs
+  }
+
+  isDiskSlow(): boolean {
+    return this.#observer.isDiskSlow(this.#setup.clock.now())
+  }
+
+  input(input: Input<M>): void {
+    if (this.#hasFailed) return
+    try {
+      const nowMs = this.#setup.clock.now()
+      this.#observer.stepped()
+      if (this.#encoder.w.length >= this.#blockBytes) this.#closeBlock()
+      if (this.#stateDueBytes <= 0 || nowMs >= this.#stateDueMs) this.#beginSection(nowMs)
+      this.#observer.nowMs = nowMs
+      const elapsed = Math.max(0, unitsOf(nowMs) - this.#at)
+      this.#at += elapsed
+      this.#write(input, elapsed)
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  effect(effect: Effect<M, R>): void {
+    switch (effect.type) {
+      case 'Persist':
+        if (effect.deferSync !== true) this.#observer.persists(effect.batch)
+        return
+      case 'Note':
+        return this.#observer.noted(effect.note)
+    }
+  }
+
+  waited(ms: number): void {
+    this.#observer.waited(ms)
+  }
+
+  alarm(reason: 'corrupt' | 'error'): void {
+    this.#observed({ type: 'alarm', reason })
+    this.#setup.triggered(reason)
+  }
+
+  /** Returns the frames of a file that ends with the present state. Not to be called within a step. */
+  capture(): Frame[] {
+    const { clock } = this.#setup
+    const endMs = clock.now()
+    const last: Frame[] = []
+    const add = (kind: number, payload: Uint8Array) =>
+      last.push({ kind, number: this.#ring.nextNumber + last.length, payload })
+    try {
+      if (!this.#hasFailed && this.#ring.fromMs <= endMs) {
+        this.#observer.flush()
+        const open = new Encoder(this.#names, new Output().raw(this.#encoder.w.copy()))
+        const sync = this.#observer.runningSync(endMs)
+        if (sync !== null) {
+          open.w.byte(TAG.observation).varint(Math.max(0, unitsOf(endMs) - this.#at))
+          open.plain(sync)
+        }
+        add(FRAME.records, open.w.copy())
+        add(FRAME.state, this.#stateWith(new Encoder(this.#names)))
+      }
+    } catch (error) {
+      this.#fail(error)
+    }
+    const blocks = [...this.#ring.blocks, ...last]
+    const payload = utf8Encode(JSON.stringify(this.#header(blocks, endMs)))
+    const header = { kind: FRAME.header, number: 0, payload }
+    return [header, ...blocks, header]
+  }
+
+  #header(blocks: readonly Frame[], endMs: number): Header {
+    const { core, self, release, timing, clock } = this.#setup
+    const { members } = core.configuration()
+    return {
+      ...{ format: FORMAT, release, build: BUILD, protocol: core.protocol },
+      node: self.id,
+      incarnation: self.incarnation,
+      members: members.map(({ id, uid, details }) => ({ id, uid, name: details?.name || id })),
+      names: [...this.#names.keys()],
+      electionTimeoutMs: timing.electionTimeoutMs,
+      heartbeatMs: timing.heartbeatMs,
+      firstBlock: blocks[0]?.number ?? 0,
+      lastBlock: blocks.at(-1)?.number ?? -1,
+      endMs,
+      endWallMs: clock.wall(),
+    }
+  }
+
+  #write(input: Input<M>, elapsed: number): void {
+    const e = this.#encoder
+    const { w } = e
+    switch (input.type) {
+      case 'Receive':
+        w.byte(TAG.receive).varint(elapsed)
+        e.name(input.from)
+        return this.#setup.core.writeMessage(e, input.message)
+      case 'Propose':
+        w.byte(TAG.propose).varint(elapsed)
+        w.byte(input.forward === true ? 1 : 0)
+        return e.requests(input.requests)
+      case 'Persisted':
+        w.byte(TAG.persisted).varint(elapsed).varint(input.batch)
+        return this.#observer.synced(input.batch)
+      case 'Read':
+        return void w.byte(TAG.read).varint(elapsed).varint(input.id.number)
+      case 'Tick': {
+        // Both cores round the time down.
+        w.byte(TAG.tick).varint(elapsed)
+        w.varint(Math.max(0, Math.floor(input.now)))
+        e.plain(input.nextDeadline)
+        e.plain(input.snapshotBytes)
+        const isSame = input.features === this.#features
+        this.#features = input.features
+        w.byte(isSame ? 0 : 1)
+        if (!isSame) e.plain(input.features)
+        return this.#observer.ticked()
+      }
+      default:
+        w.byte(TAG.otherInput).varint(elapsed)
+        return e.plain(input)
+    }
+  }
+
+  #observed(seen: Observation): void {
+    if (this.#hasFailed) return
+    try {
+      this.#encoder.w.byte(TAG.observation).varint(0)
+      this.#encoder.plain(seen)
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  #closeBlock(): void {
+    const e = this.#encoder
+    this.#ring.add(FRAME.records, e.w.copy())
+    this.#stateDueBytes -= e.w.length
+    // A large record has made its memory grow.
+    if (e.w.length > 2 * this.#blockBytes) e.w = new Output(2 * this.#blockBytes)
+    this.#openBlock()
+  }
+
+  #openBlock(): void {
+    const { w } = this.#encoder
+    w.length = 0
+    w.varint(this.#at)
+  }
+
+  #beginSection(nowMs: number): void {
+    this.#closeBlock()
+    this.#ring.beginSection(nowMs)
+    this.#at = Math.max(this.#at, unitsOf(nowMs))
+    const block = this.#encoder.w
+    this.#encoder = new Encoder(this.#names)
+    const state = this.#stateWith(this.#encoder)
+    this.#encoder.w = block
+    this.#openBlock()
+    this.#ring.add(FRAME.state, state)
+    this.#stateDueMs = nowMs + STATE_EVERY_MS
+    this.#stateDueBytes = Math.max(this.#setup.bytes / SECTIONS, state.length)
+    this.#features = null
+    this.#observer.repeat()
+  }
+
+  /** Returns only the time if the state would leave too little of the memory to the records. */
+  #stateWith(e: Encoder): Uint8Array {
+    const timeBytes = e.w.varint(this.#at).length
+    this.#setup.core.writeState(e)
+    const fits = e.w.length <= this.#setup.bytes / 4
+    return e.w.copy(fits ? e.w.length : timeBytes)
+  }
+
+  #fail(error: unknown): void {
+    this.#hasFailed = true
+    this.#setup.failed(error)
+  }
+}
+
+function unitsOf(ms: number): number {
+  return Math.floor(ms * UNITS_PER_MS)
+}

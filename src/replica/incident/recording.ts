@@ -1,0 +1,60 @@
+/** Opens the file of a recording, and says what is missing in it. */
+import { utf8Decode } from '../../base/utf8.js'
+import { decodeFrames, FORMAT, FRAME, type Frame, type Header } from './format.js'
+
+export interface Recording {
+  /** The name of its file. */
+  readonly file: string
+  readonly header: Header
+  /** The intact ones, in their order. */
+  readonly blocks: readonly Frame[]
+  /** What is missing, as a sentence without a subject. Null: nothing. */
+  readonly damage: string | null
+}
+
+/** Returns why the file cannot be read, as a sentence without a subject, if so. */
+export function openRecording(file: string, bytes: Uint8Array): Recording | string {
+  if (bytes.length === 0) return 'is empty'
+  const frames = decodeFrames(bytes)
+  const header = frames.flatMap((frame) => headerIn(frame) ?? [])[0]
+  if (header === undefined) {
+    const isOurs = frames.length > 0 || utf8Decode(bytes.subarray(0, 4)) === 'QINC'
+    return isOurs ? 'is damaged or cut off, and has no header left' : 'is no recording of Quorate'
+  }
+  if (header.format !== FORMAT)
+    return `was written by Quorate ${header.release} in a format that this release cannot read; open it with that release`
+  if (!isComplete(header)) return 'has an invalid header'
+  const blocks = frames.filter(({ kind }) => kind !== FRAME.header)
+  return { file, header, blocks, damage: damageOf(header, blocks) }
+}
+
+function headerIn({ kind, payload }: Frame): Header | null {
+  if (kind !== FRAME.header) return null
+  try {
+    const header: Header = JSON.parse(utf8Decode(payload))
+    return typeof header.format === 'number' && typeof header.release === 'string' ? header : null
+  } catch {
+    return null
+  }
+}
+
+function isComplete(h: Header): boolean {
+  if (!Array.isArray(h.members) || !Array.isArray(h.names)) return false
+  const members = h.members.flatMap((one) => [one?.id, one?.name, one?.uid])
+  const texts = [h.build, h.node, ...h.names, ...members]
+  const numbers = [h.incarnation, h.firstBlock, h.lastBlock, h.endMs, h.endWallMs]
+  return (
+    (h.protocol === 'raft' || h.protocol === 'pbft') &&
+    texts.every((one) => typeof one === 'string') &&
+    numbers.every((one) => Number.isFinite(one)) &&
+    [h.electionTimeoutMs, h.heartbeatMs].every((ms) => Number.isFinite(ms) && ms > 0)
+  )
+}
+
+function damageOf({ firstBlock, lastBlock }: Header, blocks: readonly Frame[]): string | null {
+  const all = lastBlock - firstBlock + 1
+  if (blocks.length >= all) return null
+  const isPrefix = blocks.every(({ number }, i) => number === firstBlock + i)
+  const missing = `${all - blocks.length} of its ${all} blocks`
+  return isPrefix ? `is cut off: it lacks the last ${missing}` : `is damaged: it lacks ${missing}`
+}

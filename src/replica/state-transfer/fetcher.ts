@@ -1,0 +1,271 @@
+/**
+ * Fetches a certified snapshot part by part from one source at a time. If a source is faulty,
+ * silent or slow, the next one continues with the missing parts. Parts that are in this node's own
+ * last snapshot are read from there. Every part is verified before it is written, and the whole
+ * file again before it is renamed.
+ */
+import type { SnapshotMeta } from '../../consensus/contract.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { Plan } from './plan.js'
+import type { Hashing, PartName } from './tree.js'
+
+/** The file that is being written. */
+export interface TargetFile {
+  write(content: Uint8Array, done: (ok: boolean) => void): void
+  /** Verifies the whole file, syncs it and gives it its name. */
+  finish(done: (ok: boolean) => void): void
+  abort(): void
+}
+
+export interface FetcherPorts {
+  /** Returns a part of this node's own last snapshot, or null. */
+  own(name: PartName, done: (part: Uint8Array | null) => void): void
+  openTarget(target: SnapshotMeta, done: (file: TargetFile | null) => void): void
+  /** Requests one part of a snapshot from a peer. The request or its answer may be lost. */
+  ask(from: NodeId, snapshot: PartName, part: PartName): void
+  /** Requests nothing more from this peer for now. */
+  leave(from: NodeId): void
+  received(from: NodeId, target: SnapshotMeta): void
+  /** Runs a task once, later. */
+  after(ms: number, task: () => void): void
+}
+
+export interface FetcherLimits {
+  /**
+   * Maximum number of requested parts that are not written. Multiplied by the largest chunk it is
+   * the memory that a transfer uses.
+   */
+  readonly window: number
+  /** Time after which a part is requested again. */
+  readonly againMs: number
+  /** Time in which a source must deliver a window of parts, or everything that was requested. */
+  readonly sourceTimeoutMs: number
+  /** Time after which another source is used, so that a deliberately slow one costs no more. */
+  readonly turnMs: number
+  /** Time for which received parts are kept for another attempt. */
+  readonly keepMs: number
+}
+
+export const FETCHER_LIMITS: FetcherLimits = {
+  window: 8,
+  againMs: 500,
+  sourceTimeoutMs: 2_000,
+  turnMs: 30_000,
+  keepMs: 60_000,
+}
+
+/** Why an attempt with one source failed. */
+export type FetchProblem =
+  | 'wrong content'
+  | 'silent'
+  | 'slow'
+  | 'not available'
+  | 'not written'
+  | 'replaced'
+
+interface SourceAttempt {
+  readonly from: NodeId
+  readonly failed: (why: FetchProblem) => void
+  readonly asked: Set<PartName>
+  /** Parts received since its progress was last checked. */
+  brought: number
+  lookedMs: number
+  elapsedMs: number
+}
+
+interface Transfer {
+  readonly target: SnapshotMeta
+  readonly plan: Plan
+  /** The last source. */
+  from: NodeId
+  file: TargetFile | null
+  /** Whether files are being opened, read or written. One operation runs at a time. */
+  busy: boolean
+}
+
+/** Numbers of parts so far. */
+export interface FetchCounts {
+  fetched: number
+  ours: number
+  wrong: number
+}
+
+export class Fetcher {
+  readonly #ports: FetcherPorts
+  readonly #hashing: Hashing
+  readonly #limits: FetcherLimits
+  readonly counts: FetchCounts = { fetched: 0, ours: 0, wrong: 0 }
+  #transfer: Transfer | null = null
+  #attempt: SourceAttempt | null = null
+  /** Number of abandoned attempts. Received parts are kept for a time after the last one. */
+  #givenUp = 0
+  #closed = false
+
+  constructor(ports: FetcherPorts, hashing: Hashing, limits: FetcherLimits = FETCHER_LIMITS) {
+    this.#ports = ports
+    this.#hashing = hashing
+    this.#limits = limits
+  }
+
+  /** Fetches a snapshot. Calls `failed` once, later, unless the snapshot is received. */
+  fetch(from: NodeId, target: SnapshotMeta, failed: (why: FetchProblem) => void): void {
+    this.#giveUp('replaced')
+    if (this.#transfer !== null && this.#transfer.target.digest !== target.digest) this.#drop()
+    const asked = new Set<PartName>()
+    const attempt = { from, failed, asked, brought: 0, lookedMs: 0, elapsedMs: 0 }
+    this.#attempt = attempt
+    if (this.#transfer === null) this.#begin(from, target)
+    else {
+      this.#transfer.from = from
+      this.#goOn()
+    }
+    this.#watch(attempt)
+  }
+
+  /** Handles an answer; null means that the peer does not have the part. */
+  answered(from: NodeId, name: PartName, part: Uint8Array | null): void {
+    const { file, plan } = this.#transfer ?? {}
+    const attempt = this.#attempt
+    // An answer to an earlier attempt, or a duplicate.
+    if (attempt?.from !== from || !attempt.asked.has(name) || plan === undefined || file === null)
+      return
+    if (part === null) return this.#giveUp('not available')
+    if (!plan.take(name, part)) {
+      this.counts.wrong++
+      return this.#giveUp('wrong content')
+    }
+    attempt.asked.delete(name)
+    attempt.brought++
+    this.counts.fetched++
+    this.#goOn()
+  }
+
+  /** Stops all requests, writes and callbacks. */
+  close(): void {
+    this.#closed = true
+    this.#attempt = null
+    this.#drop()
+  }
+
+  #begin(from: NodeId, target: SnapshotMeta): void {
+    const plan = new Plan(target, this.#hashing, this.#limits.window)
+    const transfer: Transfer = { target, plan, from, file: null, busy: true }
+    this.#transfer = transfer
+    this.#ports.openTarget(target, (file) => {
+      if (this.#transfer !== transfer) return file?.abort()
+      if (file === null) return this.#unwritable()
+      transfer.file = file
+      transfer.busy = false
+      this.#goOn()
+    })
+  }
+
+  /**
+   * Does what is possible now: writes the next part, reads from the own snapshot, sends requests.
+   */
+  #goOn(): void {
+    const transfer = this.#transfer
+    if (transfer === null || transfer.busy || transfer.file === null) return
+    const { plan, file } = transfer
+    const content = plan.next()
+    if (content !== null)
+      return this.#busy(transfer, (then) =>
+        file.write(content, (ok) => {
+          if (ok) then()
+          else if (this.#transfer === transfer) this.#unwritable()
+        }),
+      )
+    if (plan.isDone) return this.#finish(transfer, file)
+    const missing = plan.missing()
+    const attempt = this.#attempt
+    const wanted = missing.find((name) => attempt?.asked.has(name) === false)
+    if (wanted === undefined) return
+    this.#busy(transfer, (then) =>
+      this.#ports.own(wanted, (part) => {
+        // The own disk is verified like a peer.
+        if (part !== null && plan.take(wanted, part)) this.counts.ours++
+        else this.#ask(transfer, wanted)
+        then()
+      }),
+    )
+  }
+
+  #busy(transfer: Transfer, act: (then: () => void) => void): void {
+    transfer.busy = true
+    act(() => {
+      if (this.#transfer !== transfer) return
+      transfer.busy = false
+      this.#goOn()
+    })
+  }
+
+  #ask({ target }: Transfer, name: PartName): void {
+    const attempt = this.#attempt
+    if (this.#closed || attempt === null || attempt.asked.has(name)) return
+    attempt.asked.add(name)
+    this.#ports.ask(attempt.from, target.digest, name)
+  }
+
+  /** Requests lost parts again, and abandons a source that delivers too little. */
+  #watch(attempt: SourceAttempt): void {
+    const { window, againMs, sourceTimeoutMs, turnMs } = this.#limits
+    this.#ports.after(againMs, () => {
+      if (this.#closed || this.#attempt !== attempt) return
+      attempt.elapsedMs += againMs
+      const waits = attempt.asked.size > 0
+      if (waits && attempt.elapsedMs >= turnMs) return this.#giveUp('slow')
+      if (attempt.elapsedMs - attempt.lookedMs >= sourceTimeoutMs) {
+        if (waits && attempt.brought < window) return this.#giveUp('silent')
+        attempt.lookedMs = attempt.elapsedMs
+        attempt.brought = 0
+      }
+      const target = this.#transfer?.target
+      if (target !== undefined)
+        for (const name of attempt.asked) this.#ports.ask(attempt.from, target.digest, name)
+      this.#watch(attempt)
+    })
+  }
+
+  #finish(transfer: Transfer, file: TargetFile): void {
+    transfer.busy = true
+    transfer.file = null
+    file.finish((ok) => {
+      if (this.#transfer !== transfer) return
+      if (!ok) return this.#unwritable()
+      this.#attempt = null
+      this.#drop()
+      this.#ports.leave(transfer.from)
+      this.#ports.received(transfer.from, transfer.target)
+    })
+  }
+
+  /** The own disk failed, not a peer. The next attempt begins from the start. */
+  #unwritable(): void {
+    this.#drop()
+    this.#giveUp('not written')
+  }
+
+  #giveUp(why: FetchProblem): void {
+    const attempt = this.#attempt
+    if (attempt === null) return
+    this.#attempt = null
+    this.#ports.leave(attempt.from)
+    this.#ports.after(0, () => {
+      if (!this.#closed) attempt.failed(why)
+    })
+    this.#keep(++this.#givenUp)
+  }
+
+  #keep(givenUp: number): void {
+    this.#ports.after(this.#limits.keepMs, () => {
+      if (this.#attempt !== null || this.#givenUp !== givenUp) return
+      if (this.#transfer?.busy) this.#keep(givenUp)
+      else this.#drop()
+    })
+  }
+
+  #drop(): void {
+    this.#transfer?.file?.abort()
+    this.#transfer = null
+  }
+}

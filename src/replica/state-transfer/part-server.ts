@@ -1,0 +1,147 @@
+/**
+ * Serves parts of snapshots to peers. The hash tree of a snapshot is built once, when its first
+ * part is requested, and its file stays open while parts are requested, even if there is a newer
+ * snapshot.
+ */
+import type { Index } from '../../consensus/ids.js'
+import { chunkPart, type Hashing, type PartName, type Tree, TreeHasher } from './tree.js'
+
+/** An open snapshot file. Its content is verified against the file's checksums before it is returned. */
+export interface OpenFile {
+  /** The digest in the file's header. */
+  readonly digest: PartName
+  readonly bytes: number
+  /** `done` gets null if the bytes cannot be read. */
+  readAt(offset: number, length: number, done: (bytes: Uint8Array | null) => void): void
+  close(): void
+}
+
+export interface PartServerPorts {
+  /** Index of the newest snapshot; 0 if there is none. */
+  newest(): Index
+  open(index: Index, done: (file: OpenFile | null) => void): void
+  /** Runs a task later, so that other work gets its turn between two pieces. */
+  soon(task: () => void): void
+}
+
+interface ServedSnapshot {
+  readonly index: Index
+  /** Null until its tree is built. */
+  held: { readonly file: OpenFile; readonly tree: Tree } | null
+  /** Callbacks that wait for the tree; null once it is built. */
+  waiting: (() => void)[] | null
+}
+
+/** The newest snapshot, and an older one that a peer may still be fetching. */
+const SNAPSHOTS_MAX = 2
+const PIECE_BYTES = 64 * 1024
+/** Requests that may wait while a tree is being built. */
+const WAITING_MAX = 256
+
+/**
+ * An unreadable snapshot is tried again after this number of requests, since each try reads the
+ * whole file.
+ */
+const REQUESTS_UNTIL_RETRY = 32
+
+type PartDone = (part: Uint8Array | null) => void
+
+export class PartServer {
+  readonly #ports: PartServerPorts
+  readonly #hashing: Hashing
+  /** Least recently used first. */
+  #snapshots: ServedSnapshot[] = []
+  #unreadable: { readonly index: Index; requests: number } | null = null
+
+  constructor(ports: PartServerPorts, hashing: Hashing) {
+    this.#ports = ports
+    this.#hashing = hashing
+  }
+
+  /** Calls `done` with a part of the snapshot with this digest, or with null if it is not available. */
+  partOf(snapshot: PartName, name: PartName, done: PartDone): void {
+    const known = this.#snapshots.find(({ held }) => held?.file.digest === snapshot)
+    this.#whenMade(known ?? this.#newest(), (held) => {
+      if (held?.file.digest === snapshot) this.#read(held, name, done)
+      else this.#ports.soon(() => done(null))
+    })
+  }
+
+  /** Calls `done` with a part of the newest snapshot, or with null. */
+  part(name: PartName, done: PartDone): void {
+    this.#whenMade(this.#newest(), (held) => {
+      if (held === null) this.#ports.soon(() => done(null))
+      else this.#read(held, name, done)
+    })
+  }
+
+  close(): void {
+    for (const { held } of this.#snapshots) held?.file.close()
+    this.#snapshots = []
+  }
+
+  #whenMade(snapshot: ServedSnapshot | null, act: (held: ServedSnapshot['held']) => void): void {
+    if (snapshot === null) return act(null)
+    this.#snapshots = [...this.#snapshots.filter((one) => one !== snapshot), snapshot]
+    if (snapshot.waiting === null) return act(snapshot.held)
+    if (snapshot.waiting.length >= WAITING_MAX) return act(null)
+    snapshot.waiting.push(() => act(snapshot.held))
+  }
+
+  #newest(): ServedSnapshot | null {
+    const index = this.#ports.newest()
+    if (index === 0) return null
+    const found = this.#snapshots.find((one) => one.index === index)
+    if (found !== undefined) return found
+    if (this.#unreadable?.index === index && ++this.#unreadable.requests < REQUESTS_UNTIL_RETRY)
+      return null
+    const snapshot: ServedSnapshot = { index, held: null, waiting: [] }
+    this.#snapshots.push(snapshot)
+    while (this.#snapshots.length > SNAPSHOTS_MAX) this.#snapshots.shift()?.held?.file.close()
+    this.#ports.open(index, (file) => {
+      if (file === null) this.#made(snapshot, null)
+      else this.#make(snapshot, file)
+    })
+    return snapshot
+  }
+
+  #make(snapshot: ServedSnapshot, file: OpenFile): void {
+    const hasher = new TreeHasher(this.#hashing)
+    const end = (tree: Tree | null): void => {
+      // The content does not match the digest in the header, or the snapshot is not served any more.
+      if (tree?.digest === file.digest && this.#snapshots.includes(snapshot))
+        return this.#made(snapshot, { file, tree })
+      file.close()
+      this.#made(snapshot, null)
+    }
+    const next = (at: number): void => {
+      if (!this.#snapshots.includes(snapshot)) return end(null)
+      if (at >= file.bytes) return end(hasher.tree())
+      file.readAt(at, Math.min(PIECE_BYTES, file.bytes - at), (bytes) => {
+        if (bytes === null || bytes.length === 0) return end(null)
+        hasher.update(bytes)
+        this.#ports.soon(() => next(at + bytes.length))
+      })
+    }
+    next(0)
+  }
+
+  #made(snapshot: ServedSnapshot, held: ServedSnapshot['held']): void {
+    snapshot.held = held
+    if (held === null && this.#snapshots.includes(snapshot)) {
+      this.#unreadable = { index: snapshot.index, requests: 0 }
+      this.#snapshots = this.#snapshots.filter((one) => one !== snapshot)
+    }
+    const waiting = snapshot.waiting ?? []
+    snapshot.waiting = null
+    for (const act of waiting) act()
+  }
+
+  #read({ tree, file }: NonNullable<ServedSnapshot['held']>, name: PartName, done: PartDone): void {
+    const chunk = tree.chunk(name)
+    if (chunk === null) return this.#ports.soon(() => done(tree.node(name)))
+    file.readAt(chunk.offset, chunk.bytes, (bytes) =>
+      done(bytes === null ? null : chunkPart(bytes)),
+    )
+  }
+}

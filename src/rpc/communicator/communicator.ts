@@ -1,0 +1,278 @@
+/**
+ * Connects a node to its peers: one outgoing stream to each, kept open, and the service on which
+ * peers reach this node. Messages arrive complete, from a verified member and in the order of their
+ * stream, or not at all. The core sends again what matters.
+ */
+import { seededRandom } from '../../base/random.js'
+import type { Member, SnapshotDelivery, SnapshotMeta } from '../../consensus/contract.js'
+import type { FaultPlan, TargetFaults } from '../../consensus/fault-injection/link.js'
+import { type Features, NO_FEATURES } from '../../consensus/features.js'
+import { addedAt, type NodeId } from '../../consensus/ids.js'
+import type { CommunicatorPort } from '../../replica/driver/ports.js'
+import { connect } from '../channel.js'
+import type { Route } from '../types.js'
+import { Counters } from './counters.js'
+import { Frames } from './frames.js'
+import type { Host } from './host.js'
+import { Incoming } from './incoming.js'
+import { PeerLink } from './link.js'
+import { LinkFaults } from './link-faults.js'
+import { ChangeLog } from './log.js'
+import { tlsTo } from './proof.js'
+import { SnapshotReceiver } from './snapshot-receiver.js'
+import { SnapshotSender } from './snapshot-sender.js'
+import { StateAsker } from './state-asker.js'
+import { StateServer } from './state-server.js'
+import {
+  type BootstrapFor,
+  COMMUNICATOR_LIMITS,
+  type CommunicatorOptions,
+  type Introduction,
+  type PeerTraffic,
+} from './types.js'
+
+/** More members than are added while one is away. */
+const NEWCOMERS_MAX = 16
+
+export class Communicator implements CommunicatorPort {
+  readonly #host: Host
+  readonly #links = new Map<NodeId, PeerLink>()
+  readonly #incoming: Incoming
+  readonly #receiver: SnapshotReceiver
+  readonly #asker: StateAsker
+  readonly #stateServer: StateServer
+  /** One per peer, including one that is paused because the peer is blocked. */
+  readonly #senders = new Map<NodeId, SnapshotSender>()
+  readonly #opening = new Set<NodeId>()
+  /** Peers that have introduced themselves, and are in no list of members yet. The oldest first. */
+  readonly #newcomers = new Map<NodeId, Introduction>()
+  /** Data directories of the members that formed the cluster. */
+  #uids: ReadonlyMap<NodeId, string> = new Map()
+  #features: Features = NO_FEATURES
+  #closed = false
+
+  constructor(given: CommunicatorOptions) {
+    const labelOf = (id: NodeId) => this.#newcomers.get(id)?.label ?? given.labelOf?.(id) ?? id
+    const options = { ...given, labelOf }
+    const random = seededRandom(options.seed)
+    const { tls, network } = options
+    this.#host = {
+      identity: options.identity,
+      limits: { ...COMMUNICATOR_LIMITS, ...options.limits },
+      members: {
+        has: (id) => this.#links.has(id),
+        wasRemoved: (id) => options.wasRemoved?.(id) === true,
+        uidOf: (id) => this.#uids.get(id),
+        features: () => this.#features,
+      },
+      counters: new Counters(),
+      linkFaults: new LinkFaults(random, (id) => this.#healed(id)),
+      frames: new Frames(options.identity.groupId),
+      random,
+      log: new ChangeLog(options.log),
+      options,
+      connect: ({ id, endpoint }, limits) =>
+        connect(endpoint, limits, {
+          ...(network === undefined ? {} : { network }),
+          ...(tls === undefined ? {} : { tls: tlsTo(options, tls, id) }),
+        }),
+      admit: (id, introduction) => this.#admit(id, introduction),
+      bootstrap: options.bootstrap,
+      formed: options.formed,
+      readable: new Map(),
+    }
+    for (const [id, endpoint] of options.peers) this.#link(id, endpoint)
+    this.#incoming = new Incoming(this.#host, (id) => this.#links.get(id)?.greeted())
+    this.#receiver = new SnapshotReceiver(this.#host)
+    this.#asker = new StateAsker(this.#host)
+    this.#stateServer = new StateServer(this.#host)
+  }
+
+  /** For the server on the peer port. */
+  routes(): Route[] {
+    return [this.#incoming.route(), this.#receiver.route(), this.#stateServer.route()]
+  }
+
+  /** Connects to every peer. */
+  start(): void {
+    for (const link of this.#links.values()) link.start()
+  }
+
+  /**
+   * Replaces the list of the other members and their endpoints. New ones are connected, and removed
+   * ones are disconnected.
+   */
+  setPeers(peers: ReadonlyMap<NodeId, string>): void {
+    if (this.#closed) return
+    for (const id of this.#newcomers.keys())
+      if (peers.has(id) || this.#host.members.wasRemoved(id)) this.#newcomers.delete(id)
+    for (const [id, link] of this.#links) {
+      if (peers.get(id) === link.endpoint || this.#newcomers.has(id)) continue
+      link.close()
+      this.#links.delete(id)
+    }
+    for (const [id, endpoint] of peers) if (!this.#links.has(id)) this.#link(id, endpoint).start()
+    this.#incoming.recheck()
+  }
+
+  send(to: NodeId, message: Uint8Array): void {
+    const link = this.#links.get(to)
+    if (link === undefined) this.#host.counters.droppedUnknown++
+    else link.send(message)
+  }
+
+  /** Sends one snapshot at a time to each peer; a second one fails. */
+  sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void {
+    const { linkFaults, options } = this.#host
+    const endpoint = this.#links.get(to)?.endpoint
+    const busy = this.#senders.has(to) || this.#opening.has(to)
+    if (endpoint === undefined || busy || this.#closed || linkFaults.isBlocked(to)) {
+      setImmediate(() => done('undelivered'))
+      return
+    }
+    this.#opening.add(to)
+    options.openSnapshot(snapshot, (source) => {
+      this.#opening.delete(to)
+      if (source === null || this.#closed || linkFaults.isBlocked(to)) {
+        source?.close()
+        setImmediate(() => done(source === null ? 'unreadable' : 'undelivered'))
+        return
+      }
+      const sender = new SnapshotSender(this.#host, { id: to, endpoint }, source, (end) => {
+        if (!linkFaults.isBlocked(to) && this.#senders.get(to) === sender) this.#senders.delete(to)
+        done(end)
+      })
+      this.#senders.set(to, sender)
+    })
+  }
+
+  /** Requests a part of a snapshot. A lost request is repeated by the caller. */
+  askPart(from: NodeId, snapshot: Uint8Array, part: Uint8Array): void {
+    if (!this.#closed && this.#host.formed) this.#asker.ask(from, { snapshot, part })
+  }
+
+  /** No more parts are needed from this peer for now. */
+  leaveParts(from: NodeId): void {
+    this.#asker.leave(from)
+  }
+
+  /** Replaces what our Hello says about formation, and sends it to every peer. */
+  setBootstrap(bootstrap: BootstrapFor): void {
+    this.#host.bootstrap = bootstrap
+    for (const link of this.#links.values()) link.announce()
+  }
+
+  /**
+   * The cluster has formed with these data directories: messages are exchanged from now on, with
+   * these members only.
+   */
+  setFormed(members: readonly Member[]): void {
+    // An initial member that started late may lead, although this node's log does not bind it yet.
+    const known = members.filter(({ id, uid }) => uid !== '' || addedAt(id) > 1)
+    this.#uids = new Map(known.map((member) => [member.id, member.uid]))
+    this.#host.formed = true
+    this.#incoming.recheck()
+    for (const link of this.#links.values()) link.recheck()
+  }
+
+  /** The cluster has enabled these features: members that cannot read them are disconnected. */
+  setFeatures(features: Features): void {
+    this.#features = features
+    this.#incoming.recheck()
+    for (const link of this.#links.values()) link.recheck()
+  }
+
+  /**
+   * Returns what the peer can read according to its latest Hello, or null if there was none since
+   * the start.
+   */
+  readableBy(id: NodeId): Features | null {
+    return this.#host.readable.get(id) ?? null
+  }
+
+  /**
+   * Blocks sending to these peers, until the next call or for `ttlMs` (0: unlimited). Not stored.
+   */
+  setPartition(blocked: readonly NodeId[], ttlMs = 0): void {
+    this.#host.linkFaults.setPartition(blocked, ttlMs)
+  }
+
+  /**
+   * Injects faults into messages written from now on, until the next call or for `ttlMs` (0:
+   * unlimited).
+   */
+  setFaults(targets: readonly TargetFaults[], ttlMs = 0): void {
+    this.#host.linkFaults.setFaults(targets, ttlMs)
+  }
+
+  faults(): FaultPlan & { readonly ttlLeftMs: number; readonly faultsTtlLeftMs: number } {
+    const { plan, ttlLeftMs, faultsTtlLeftMs } = this.#host.linkFaults
+    return { ...plan, ttlLeftMs, faultsTtlLeftMs }
+  }
+
+  blocked(): readonly NodeId[] {
+    return this.#host.linkFaults.plan.blocked
+  }
+
+  /** Whether our stream to it is open. */
+  connected(id: NodeId): boolean {
+    return this.#links.get(id)?.connected === true
+  }
+
+  /** Counters of each peer since the start. */
+  traffic(): PeerTraffic[] {
+    return [...this.#links].map(([id, link]) => ({
+      id,
+      connected: link.connected,
+      bytesSent: link.traffic.bytesSent,
+      bytesReceived: this.#incoming.bytesFrom(id),
+      sendsFailed: link.traffic.sendsFailed,
+      disconnects: link.traffic.disconnects,
+    }))
+  }
+
+  counters(): Map<string, number> {
+    return this.#host.counters.asMap()
+  }
+
+  close(): void {
+    if (this.#closed) return
+    this.#closed = true
+    this.#host.linkFaults.close()
+    for (const link of this.#links.values()) link.close()
+    for (const sender of this.#senders.values()) sender.close()
+    this.#senders.clear()
+    this.#receiver.close()
+    this.#asker.close()
+    this.#stateServer.close()
+    this.#incoming.close()
+  }
+
+  #admit(id: NodeId, { endpoint, label }: Introduction): void {
+    const [oldest] = this.#newcomers.keys()
+    if (oldest !== undefined && this.#newcomers.size >= NEWCOMERS_MAX) {
+      this.#newcomers.delete(oldest)
+      this.#links.get(oldest)?.close()
+      this.#links.delete(oldest)
+      this.#incoming.recheck()
+    }
+    this.#newcomers.set(id, { endpoint, label })
+    this.#link(id, endpoint).start()
+  }
+
+  #link(id: NodeId, endpoint: string): PeerLink {
+    const link = new PeerLink(this.#host, id, endpoint)
+    this.#links.set(id, link)
+    return link
+  }
+
+  #healed(id: NodeId): void {
+    const silenced = this.#senders.get(id)
+    if (silenced?.over === true) {
+      this.#senders.delete(id)
+      silenced.close()
+    }
+    this.#asker.healed(id)
+    this.#links.get(id)?.healed()
+  }
+}

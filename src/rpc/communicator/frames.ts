@@ -1,0 +1,30 @@
+/**
+ * Builds the frames that carry messages, with their checksums. Most messages go to all peers, so
+ * the frame for the first peer is reused for the others instead of being encoded and summed again.
+ */
+import { crc32c } from '../../base/crc32c.js'
+import { FIRST_EPOCH } from '../../consensus/ids.js'
+import type { PeerFrame } from '../../gen/quorate/peer/v1/peer.js'
+
+export class Frames {
+  readonly #groupId: number
+  #last: PeerFrame | null = null
+
+  constructor(groupId: number) {
+    this.#groupId = groupId
+  }
+
+  /** Messages are never changed after they are sent. */
+  of(messages: Uint8Array[]): PeerFrame {
+    if (this.#last !== null && areSame(this.#last.messages, messages)) return this.#last
+    let checksum = 0
+    for (const bytes of messages) checksum = crc32c(bytes, checksum)
+    const of = { configurationEpoch: FIRST_EPOCH, groupId: this.#groupId }
+    this.#last = { ...of, messages, crc32c: checksum }
+    return this.#last
+  }
+}
+
+function areSame(a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean {
+  return a.length === b.length && a.every((bytes, i) => bytes === b[i])
+}

@@ -1,0 +1,217 @@
+/** Decides which peers may connect: the Hello that opens every stream, and its answer. */
+import { randomBytes } from 'node:crypto'
+import { EMPTY, equalBytes } from '../../base/bytes.js'
+import {
+  type Features,
+  featureSet,
+  isFeature,
+  READABLE,
+  releaseOf,
+  unreadable,
+} from '../../consensus/features.js'
+import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
+import {
+  type Hello,
+  type HelloReply,
+  type Refusal,
+  RefusalCode,
+} from '../../gen/quorate/peer/v1/peer.js'
+import type { BootstrapFor, Identity } from './types.js'
+
+/** Version of the streams between peers. Others are refused. */
+const PROTOCOL_VERSION = 1
+
+const NONCE_BYTES = 12
+/** Limits what a peer can make this node remember. */
+const BOOTSTRAP_BYTES_MAX = 64 * 1024
+const UID_CHARS_MAX = 128
+
+/** The members that a handshake may come from, and their data directories. */
+export interface Members {
+  has(id: NodeId): boolean
+  /** Undefined while it is not known; any is accepted then. */
+  uidOf(id: NodeId): string | undefined
+  /** Whether this member was permanently removed from the cluster. */
+  wasRemoved(id: NodeId): boolean
+  /** The features that the cluster has enabled. A member that cannot read them is refused. */
+  features(): Features
+}
+
+/** `proves`: this node can answer a challenge. */
+export function makeHello(
+  self: Identity,
+  target: NodeId,
+  bootstrap: BootstrapFor,
+  proves = false,
+): Hello {
+  return {
+    clusterId: self.clusterId,
+    nodeId: self.nodeId,
+    targetNodeId: target,
+    uid: self.uid,
+    incarnation: self.incarnation,
+    protocol: self.protocol,
+    protocolVersion: PROTOCOL_VERSION,
+    configurationEpoch: FIRST_EPOCH,
+    groupId: self.groupId,
+    bootstrap: bootstrap(target),
+    nonce: randomBytes(NONCE_BYTES),
+    features: [...READABLE],
+    proves,
+    endpoint: '',
+    label: '',
+  }
+}
+
+/** Returns the features of the sender that this release knows. */
+export function readableBy({ features }: Pick<Hello, 'features'>): Features {
+  return featureSet(features.filter(isFeature))
+}
+
+/**
+ * Returns null if the sender is welcome. The order matters: a stranger learns only that it is in
+ * the wrong cluster.
+ */
+export function refusalOf(self: Identity, members: Members, hello: Hello): Refusal | null {
+  if (hello.clusterId === self.formerClusterId)
+    return refuse(
+      RefusalCode.CLUSTER,
+      `${self.nodeId} has begun a new cluster: remove the data directory of ${shown(hello.nodeId)}, and add it with \`quorate member add\``,
+    )
+  if (hello.clusterId !== self.clusterId)
+    return refuse(RefusalCode.CLUSTER, 'another cluster: token or initial members differ')
+  if (hello.targetNodeId !== self.nodeId)
+    return refuse(RefusalCode.TARGET, `this is ${self.nodeId}, not ${shown(hello.targetNodeId)}`)
+  if (members.wasRemoved(hello.nodeId))
+    return refuse(RefusalCode.REMOVED, `${shown(hello.nodeId)} was removed from this cluster`)
+  if (!members.has(hello.nodeId))
+    return refuse(RefusalCode.MEMBER, `${shown(hello.nodeId)} is no other member of this cluster`)
+  if (hello.protocol !== self.protocol)
+    return refuse(RefusalCode.PROTOCOL, `this cluster runs ${self.protocol}`)
+  if (hello.protocolVersion !== PROTOCOL_VERSION)
+    return refuse(RefusalCode.VERSION, `this node speaks version ${PROTOCOL_VERSION}`)
+  const old = tooOld(members, hello, hello.nodeId)
+  if (old !== null) return old
+  if (hello.groupId !== self.groupId)
+    return refuse(RefusalCode.GROUP, `this is group ${self.groupId}`)
+  if (!isSaneIdentity(hello)) return refuse(RefusalCode.MALFORMED, 'malformed Hello')
+  const uid = members.uidOf(hello.nodeId)
+  if (uid !== undefined && uid !== hello.uid)
+    return refuse(RefusalCode.UID, `${hello.nodeId} joined with another data directory`)
+  return null
+}
+
+export function makeReply(
+  self: Identity,
+  hello: Hello,
+  bootstrap: BootstrapFor,
+  refusal: Refusal | null,
+): HelloReply {
+  const tells = refusal === null || concernsDirectory(refusal)
+  return {
+    nodeId: self.nodeId,
+    // Where members trust each other, anyone who knows a directory's uid could pretend to be a
+    // start of it.
+    uid: tells ? self.uid : '',
+    nonce: hello.nonce.subarray(0, NONCE_BYTES),
+    incarnation: self.incarnation,
+    bootstrap: tells ? bootstrap(hello.nodeId) : EMPTY,
+    refusal: refusal ?? undefined,
+    features: [...READABLE],
+    challenge: EMPTY,
+    keyChanges: [],
+  }
+}
+
+/** Tells the caller only which node this is, and which keys were replaced. */
+export function makeChallenge(
+  self: Identity,
+  hello: Hello,
+  { challenge, keyChanges }: Pick<HelloReply, 'challenge' | 'keyChanges'>,
+): HelloReply {
+  const { nodeId, incarnation } = self
+  const nonce = hello.nonce.subarray(0, NONCE_BYTES)
+  const nothing = { uid: '', bootstrap: EMPTY, refusal: undefined, features: [] }
+  return { ...nothing, nodeId, incarnation, nonce, challenge, keyChanges }
+}
+
+/**
+ * Whether the refused peer is told the details of its data directory: a wiped member has to see
+ * what the cluster was formed with, and an old copy which start is known. All others get no
+ * details.
+ */
+export function concernsDirectory(refusal: Refusal): boolean {
+  return refusal.code === RefusalCode.UID || refusal.code === RefusalCode.START
+}
+
+export type ReplyVerdict =
+  /** The answer to an earlier Hello. */
+  | { readonly type: 'stale' }
+  | { readonly type: 'refused'; readonly refusal: Refusal }
+  | { readonly type: 'welcome' }
+
+export function judgeReply(members: Members, hello: Hello, reply: HelloReply): ReplyVerdict {
+  if (!equalBytes(hello.nonce, reply.nonce)) return { type: 'stale' }
+  const { refusal } = reply
+  // 1. A Byzantine replica refuses us and signs a start of a directory whose uid has 65,000
+  //    letters. 2. We would keep it and repeat it in each of our Hellos. 3. They would exceed the
+  //    size limit, and every honest peer would refuse us.
+  if (refusal !== undefined && (!concernsDirectory(refusal) || isSaneIdentity(reply)))
+    return { type: 'refused', refusal }
+  if (reply.nodeId !== hello.targetNodeId)
+    return {
+      type: 'refused',
+      refusal: refuse(RefusalCode.TARGET, `${shown(reply.nodeId)} answers at this address`),
+    }
+  if (!isSaneIdentity(reply))
+    return { type: 'refused', refusal: refuse(RefusalCode.MALFORMED, 'malformed answer to Hello') }
+  const old = tooOld(members, reply, hello.targetNodeId)
+  if (old !== null) return { type: 'refused', refusal: old }
+  const uid = members.uidOf(hello.targetNodeId)
+  if (uid !== undefined && uid !== reply.uid)
+    return {
+      type: 'refused',
+      refusal: refuse(
+        RefusalCode.UID,
+        `${hello.targetNodeId} has another data directory than it joined with`,
+      ),
+    }
+  return { type: 'welcome' }
+}
+
+/** Returns null if the member can read all enabled features. */
+function tooOld(members: Members, said: Pick<Hello, 'features'>, id: NodeId): Refusal | null {
+  const missing = unreadable(members.features(), readableBy(said))
+  if (missing.size === 0) return null
+  const release = releaseOf(missing)
+  return refuse(
+    RefusalCode.VERSION,
+    `this cluster was upgraded to Quorate ${release}: start ${release} or later on ${id}`,
+  )
+}
+
+const CODE_NAMES = new Map<number, string>(
+  Object.entries(RefusalCode).map(([name, code]) => [code, name.toLowerCase()]),
+)
+
+export function refusalName(refusal: Refusal): string {
+  return CODE_NAMES.get(refusal.code) ?? String(refusal.code)
+}
+
+function refuse(code: RefusalCode, text: string): Refusal {
+  return { code, text }
+}
+
+function isSaneIdentity(of: { uid: string; incarnation: number; bootstrap: Uint8Array }): boolean {
+  return (
+    of.uid.length > 0 &&
+    of.uid.length <= UID_CHARS_MAX &&
+    of.incarnation > 0 &&
+    of.bootstrap.length <= BOOTSTRAP_BYTES_MAX
+  )
+}
+
+/** Makes a name received from outside safe to show in a message. */
+function shown(name: string): string {
+  return JSON.stringify(name.slice(0, 64))
+}

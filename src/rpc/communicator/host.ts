@@ -1,0 +1,42 @@
+/** State shared by the parts of a communicator. */
+import type { RandomState } from '../../base/random.js'
+import type { Features } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { ChannelLimits } from '../limits.js'
+import type { Channel } from '../types.js'
+import type { Counters } from './counters.js'
+import type { Frames } from './frames.js'
+import type { Members } from './handshake.js'
+import type { LinkFaults } from './link-faults.js'
+import type { ChangeLog } from './log.js'
+import type {
+  BootstrapFor,
+  CommunicatorLimits,
+  CommunicatorOptions,
+  Identity,
+  Introduction,
+} from './types.js'
+
+export interface Host {
+  readonly identity: Identity
+  readonly members: Members
+  readonly limits: CommunicatorLimits
+  readonly counters: Counters
+  readonly linkFaults: LinkFaults
+  readonly frames: Frames
+  readonly random: RandomState
+  readonly log: ChangeLog
+  readonly options: CommunicatorOptions
+  /** Opens a separate connection to a peer. */
+  readonly connect: (
+    to: { readonly id: NodeId; readonly endpoint: string },
+    limits: Partial<ChannelLimits>,
+  ) => Channel
+  /** Makes a caller a peer until the log says whether it is a member. */
+  readonly admit: (id: NodeId, introduction: Introduction) => void
+  /** The features that each peer reported last. */
+  readonly readable: Map<NodeId, Features>
+  /** Both can change while the communicator runs. */
+  bootstrap: BootstrapFor
+  formed: boolean
+}

@@ -1,0 +1,277 @@
+/**
+ * The peer service: streams opened by peers. Frames are accepted only after a Hello that was
+ * welcomed.
+ */
+import { crc32c } from '../../base/crc32c.js'
+import { NO_FEATURES, unreadable } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import {
+  type ExchangeRequest,
+  type ExchangeResponse,
+  type Hello,
+  type HelloReply,
+  type PeerFrame,
+  type Refusal,
+  RefusalCode,
+} from '../../gen/quorate/peer/v1/peer.js'
+import { peer } from '../services.js'
+import { Code, RpcError } from '../status.js'
+import { type Route, type ServerStream, streaming } from '../types.js'
+import {
+  concernsDirectory,
+  makeChallenge,
+  makeReply,
+  readableBy,
+  refusalName,
+  refusalOf,
+} from './handshake.js'
+import type { Host } from './host.js'
+import { CallerProof } from './proof.js'
+import type { Objection } from './types.js'
+
+/**
+ * Limit for the bytes of a frame besides its messages. If there are more, each message is copied.
+ */
+const FRAME_REST_BYTES = 64 * 1024
+
+const ENDPOINT = /^(?:https:\/\/)?[\w.:%[\]-]{1,255}:([0-9]{1,5})$/
+const UNIX_ENDPOINT = /^unixs?:\/\/[!-~]{1,255}$/
+const PORT_MAX = 65_535
+const LABEL_CHARS_MAX = 253
+
+type ExchangeStream = ServerStream<ExchangeRequest, ExchangeResponse>
+
+const OBJECTIONS = {
+  signature: RefusalCode.SIGNATURE,
+  start: RefusalCode.START,
+  malformed: RefusalCode.MALFORMED,
+  cluster: RefusalCode.CLUSTER,
+} as const satisfies { [K in Objection['code']]: RefusalCode }
+
+interface Caller {
+  readonly id: NodeId
+  readonly incarnation: number
+  readonly uid: string
+}
+
+interface Answer {
+  readonly reply: HelloReply
+  /** `challenged`: the caller has to prove its identity with another Hello. */
+  readonly outcome: 'welcome' | 'challenged' | 'refused'
+}
+
+/** Answers a Hello. A refusal is counted, and logged once. */
+export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answer {
+  const { identity, members, counters, log } = host
+  const isNew = isNewMember(host, hello)
+  const judged = refusalOf(identity, isNew ? { ...members, has: () => true } : members, hello)
+  // A caller that looks for another cluster or node is told so now, because it could not answer a
+  // challenge.
+  const isForUs =
+    judged === null ||
+    concernsDirectory(judged) ||
+    judged.code === RefusalCode.REMOVED ||
+    judged.code === RefusalCode.VERSION
+  const missing = isForUs ? proof.demand(hello) : null
+  if (missing !== null && 'challenge' in missing) {
+    // The data directory of a replica follows from its key.
+    const isFormer = judged?.code === RefusalCode.UID
+    const keyChanges = isFormer ? [...(host.options.proof?.keyChanges?.all() ?? [])] : []
+    const { challenge } = missing
+    return {
+      reply: makeChallenge(identity, hello, { challenge, keyChanges }),
+      outcome: 'challenged',
+    }
+  }
+  const refusal = missing ?? judged ?? objectionTo(host, hello, proof.isGiven)
+  if (refusal === null || refusal.code === RefusalCode.VERSION)
+    host.readable.set(hello.nodeId, readableBy(hello))
+  if (refusal === null && isNew) host.admit(hello.nodeId, hello)
+  const reply = makeReply(identity, hello, host.bootstrap, refusal)
+  const peer = members.has(hello.nodeId) ? hello.nodeId : '?'
+  if (refusal === null) {
+    log.welcomed(peer)
+    return { reply, outcome: 'welcome' }
+  }
+  counters.refusals++
+  // A stranger could vary its text to fill the log.
+  const text = peer === '?' ? 'by a stranger to this cluster' : refusal.text
+  log.tell({ type: 'peer-refused', peer, code: refusalName(refusal), text })
+  return { reply, outcome: 'refused' }
+}
+
+/**
+ * Whether the caller says that it was added, and this node cannot know. It has to prove itself as
+ * any member does. Refusing it could stop a cluster that has a majority:
+ * 1. C is down while A and B add D.
+ * 2. D becomes leader, or A fails and the others need C's vote for D.
+ * 3. C returns. Only D could send it the entry that adds D.
+ */
+function isNewMember({ members, options }: Host, { nodeId, endpoint, label }: Hello): boolean {
+  if (members.has(nodeId) || options.mayBeNew?.(nodeId) !== true) return false
+  const port = Number(ENDPOINT.exec(endpoint)?.[1])
+  const isEndpoint = (port > 0 && port <= PORT_MAX) || UNIX_ENDPOINT.test(endpoint)
+  return isEndpoint && label.length <= LABEL_CHARS_MAX
+}
+
+function objectionTo(host: Host, hello: Hello, isProven: boolean): Refusal | null {
+  const { nodeId, uid, bootstrap } = hello
+  const objection = host.options.objection({ nodeId, uid, bootstrap }, isProven)
+  return objection === null ? null : { code: OBJECTIONS[objection.code], text: objection.text }
+}
+
+export class Incoming {
+  readonly #host: Host
+  readonly #greeted: (id: NodeId) => void
+  /** For each peer the stream that was welcomed last. Earlier ones are replaced. */
+  readonly #current = new Map<NodeId, { readonly stream: ExchangeStream; readonly uid: string }>()
+  readonly #bytesFrom = new Map<NodeId, number>()
+  #closed = false
+
+  /** `greeted` is called when a peer has opened a stream and is welcome. */
+  constructor(host: Host, greeted: (id: NodeId) => void) {
+    this.#host = host
+    this.#greeted = greeted
+  }
+
+  /** Bytes of messages since the start. */
+  bytesFrom(id: NodeId): number {
+    return this.#bytesFrom.get(id) ?? 0
+  }
+
+  route(): Route {
+    return streaming(peer.exchange, (stream, { certificate }) =>
+      this.#accept(stream, new CallerProof(this.#host, stream, certificate)),
+    )
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const { stream } of this.#current.values())
+      stream.fail(new RpcError(Code.UNAVAILABLE, 'the node is stopping'))
+    this.#current.clear()
+  }
+
+  /**
+   * Called when the members' data directories become known or a feature is enabled. Disconnects
+   * peers that may no longer take part.
+   */
+  recheck(): void {
+    const { members, readable } = this.#host
+    for (const [id, { stream, uid }] of this.#current) {
+      if (!members.has(id))
+        stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'no member of this cluster any more'))
+      else if ((members.uidOf(id) ?? uid) !== uid)
+        stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'another data directory'))
+      else if (unreadable(members.features(), readable.get(id) ?? NO_FEATURES).size > 0)
+        stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'an older version'))
+    }
+  }
+
+  #accept(stream: ExchangeStream, proof: CallerProof): void {
+    let caller: Caller | null = null
+    const silent = setTimeout(
+      () => stream.fail(new RpcError(Code.DEADLINE_EXCEEDED, 'no Hello')),
+      this.#host.limits.handshakeMsMax,
+    )
+    stream.onMessage((message) => {
+      const content = message.content
+      if (content?.$case === 'hello') {
+        const welcomed = this.#onHello(stream, proof, caller, content.value)
+        if (welcomed === null) return
+        clearTimeout(silent)
+        caller = welcomed
+      } else if (caller === null || content === undefined) {
+        stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'the first message is a Hello'))
+      } else if (proof.isGiven || this.#isIntact(stream, content.value)) {
+        this.#onFrame(stream, caller.id, content.value)
+      }
+    })
+    stream.onEnd(() => stream.end())
+    stream.onClose(() => {
+      clearTimeout(silent)
+      // A stream that was replaced says nothing about its peer.
+      if (caller === null || this.#current.get(caller.id)?.stream !== stream) return
+      this.#current.delete(caller.id)
+      if (!this.#closed) this.#host.options.onGone(caller.id)
+    })
+  }
+
+  /** Returns null if the peer is not welcome yet, or was refused and the stream has ended. */
+  #onHello(
+    stream: ExchangeStream,
+    proof: CallerProof,
+    before: Caller | null,
+    hello: Hello,
+  ): Caller | null {
+    if (this.#closed) {
+      stream.fail(new RpcError(Code.UNAVAILABLE, 'the node is stopping'))
+      return null
+    }
+    const { reply, outcome } = answerHello(this.#host, proof, hello)
+    const sameAsBefore =
+      before === null ||
+      (before.id === hello.nodeId &&
+        before.incarnation === hello.incarnation &&
+        before.uid === hello.uid)
+    if (!sameAsBefore) {
+      stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'a second Hello of somebody else'))
+      return null
+    }
+    stream.write({ hello: reply })
+    if (outcome !== 'welcome') {
+      if (outcome === 'challenged') proof.begin()
+      else stream.end()
+      return null
+    }
+    const replaced = this.#current.get(hello.nodeId)?.stream
+    this.#current.set(hello.nodeId, { stream, uid: hello.uid })
+    if (replaced !== undefined && replaced !== stream)
+      replaced.fail(new RpcError(Code.ABORTED, 'replaced by a newer stream'))
+    const { nodeId, uid, bootstrap, incarnation } = hello
+    this.#host.options.onHello({ nodeId, uid, bootstrap })
+    if (before === null) this.#greeted(nodeId)
+    return { id: nodeId, incarnation, uid }
+  }
+
+  /** Checks the checksum. A sealed frame needs none. */
+  #isIntact(stream: ExchangeStream, frame: PeerFrame): boolean {
+    let checksum = 0
+    for (const bytes of frame.messages) checksum = crc32c(bytes, checksum)
+    if (checksum === frame.crc32c) return true
+    this.#host.counters.corruptFrames++
+    stream.fail(new RpcError(Code.DATA_LOSS, 'frame with a wrong checksum'))
+    return false
+  }
+
+  #onFrame(stream: ExchangeStream, from: NodeId, frame: PeerFrame): void {
+    const { counters, formed, identity, options } = this.#host
+    if (this.#current.get(from)?.stream !== stream) return
+    if (!formed) {
+      counters.droppedUnformed += frame.messages.length
+      return
+    }
+    if (frame.groupId !== identity.groupId) {
+      counters.droppedUnknown += frame.messages.length
+      return
+    }
+    counters.messagesReceived += frame.messages.length
+    const padded = isPadded(frame.messages)
+    for (const bytes of frame.messages) {
+      counters.bytesReceived += bytes.length
+      this.#bytesFrom.set(from, this.bytesFrom(from) + bytes.length)
+      options.onMessage(from, padded ? new Uint8Array(bytes) : bytes)
+    }
+  }
+}
+
+/**
+ * Messages are views of their frame. A waiting message would keep the rest of the frame in memory,
+ * which the limits of the inbox do not count.
+ */
+function isPadded(messages: readonly Uint8Array[]): boolean {
+  let bytes = 0
+  for (const message of messages) bytes += message.length
+  const frame = messages[0]?.buffer.byteLength ?? 0
+  return frame - bytes > Math.max(bytes, FRAME_REST_BYTES)
+}

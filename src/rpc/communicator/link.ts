@@ -1,0 +1,314 @@
+/**
+ * The outgoing stream to one peer, kept open: connect, Hello, then frames of messages. The peer's
+ * messages come on the stream that it opened itself. While the peer is blocked, no connection,
+ * handshake or frame is started, but an open stream stays open.
+ */
+import { nextInt } from '../../base/random.js'
+import { NO_FEATURES, unreadable } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import {
+  type ExchangeRequest,
+  type ExchangeResponse,
+  type Hello,
+  RefusalCode,
+} from '../../gen/quorate/peer/v1/peer.js'
+import { peer } from '../services.js'
+import type { Channel, ClientStream } from '../types.js'
+import { concernsDirectory, readableBy, refusalName } from './handshake.js'
+import type { Host } from './host.js'
+import { Outbox } from './outbox.js'
+import { helloTo, ListenerProof } from './proof.js'
+
+export const PEER_CHANNEL = {
+  receiveBytesMax: 128 * 1024,
+  connectMsMax: 2_000,
+  keepaliveMs: 2_000,
+  keepaliveTimeoutMs: 4_000,
+  // One frame at a time. Messages wait in the outbox, where a new partition can still drop them.
+  streamHighWaterBytes: 1,
+} as const
+
+/** One connection, from the first attempt to its end. */
+interface Connection {
+  readonly channel: Channel
+  readonly stream: ClientStream<ExchangeResponse, ExchangeRequest>
+  readonly proof: ListenerProof
+  /** The Hello sent last. */
+  hello: Hello
+  /** When it was sent (ms), or null once it is answered. */
+  helloAt: number | null
+  up: boolean
+  /** When the stream was opened (ms). */
+  upAt: number
+  peerUid: string
+  /** A frame is being written to the socket. */
+  writing: boolean
+  timer: NodeJS.Timeout
+}
+
+export class PeerLink {
+  readonly #host: Host
+  readonly #id: NodeId
+  readonly endpoint: string
+  readonly #outbox: Outbox
+  /** Since the start. */
+  readonly traffic = { bytesSent: 0, sendsFailed: 0, disconnects: 0 }
+  #connection: Connection | null = null
+  #probe: NodeJS.Timeout | null = null
+  #retry: NodeJS.Timeout | null = null
+  #failures = 0
+  #flushing = false
+  /** Our Hello has changed while the peer was blocked or had not answered the first one. */
+  #stale = false
+  #closed = false
+
+  constructor(host: Host, id: NodeId, endpoint: string) {
+    this.#host = host
+    this.#id = id
+    this.endpoint = endpoint
+    this.#outbox = new Outbox(id, {
+      linkFaults: host.linkFaults,
+      limits: host.limits,
+      counters: host.counters,
+      onReady: () => this.#flush(),
+    })
+  }
+
+  get connected(): boolean {
+    return this.#connection?.up === true
+  }
+
+  start(): void {
+    this.#dial()
+  }
+
+  send(message: Uint8Array): void {
+    const { counters, limits, formed } = this.#host
+    if (!formed) {
+      counters.droppedUnformed++
+      return
+    }
+    if (this.#connection?.up !== true) counters.droppedDisconnected++
+    else if (message.length > limits.messageBytesMax) counters.droppedOversize++
+    else if (this.#outbox.add(message)) return this.#flushSoon()
+    this.traffic.sendsFailed++
+  }
+
+  /**
+   * Called when our Hello has changed. The peer gets the new one only after it has answered the
+   * first:
+   * 1. A member restarts every 200 ms, which changes the Hello each time.
+   * 2. An answer takes 250 ms, so it always belongs to an outdated Hello and is ignored.
+   * 3. No peer at that distance would ever be connected.
+   */
+  announce(): void {
+    const connection = this.#connection
+    if (connection === null) return
+    if (!connection.up || this.#host.linkFaults.isBlocked(this.#id)) {
+      this.#stale = true
+      return
+    }
+    this.#stale = false
+    connection.hello = this.#hello()
+    connection.helloAt = performance.now()
+    connection.stream.write({ content: { $case: 'hello', value: connection.hello } })
+  }
+
+  /** The peer is no longer blocked. */
+  healed(): void {
+    if (this.#stale) this.announce()
+    if (this.#connection === null && this.#retry === null) this.#dial()
+  }
+
+  /**
+   * The peer has opened a stream to us, so it can be reached: connect now instead of after the
+   * backoff.
+   */
+  greeted(): void {
+    if (this.#retry === null) return
+    clearTimeout(this.#retry)
+    this.#dial()
+  }
+
+  /** See Incoming.recheck. */
+  recheck(): void {
+    const connection = this.#connection
+    if (connection === null || !connection.up) return
+    const { members, readable } = this.#host
+    if ((members.uidOf(this.#id) ?? connection.peerUid) !== connection.peerUid)
+      this.#failed(connection, 'another data directory')
+    else if (unreadable(members.features(), readable.get(this.#id) ?? NO_FEATURES).size > 0)
+      this.#failed(connection, 'an older version')
+  }
+
+  close(): void {
+    this.#closed = true
+    if (this.#retry !== null) clearTimeout(this.#retry)
+    this.#retry = null
+    this.#hangUp()
+  }
+
+  #hello(): Hello {
+    return helloTo(this.#host, this.#id)
+  }
+
+  #dial(): void {
+    this.#retry = null
+    if (this.#closed || this.#host.linkFaults.isBlocked(this.#id)) return
+    this.#host.counters.dials++
+    // Each attempt has its own connection, so that no library reconnects to a peer that is blocked.
+    const channel = this.#host.connect({ id: this.#id, endpoint: this.endpoint }, PEER_CHANNEL)
+    const stream = channel.stream(peer.exchange)
+    const connection: Connection = {
+      channel,
+      stream,
+      proof: new ListenerProof(this.#host, stream),
+      hello: this.#hello(),
+      helloAt: null,
+      up: false,
+      upAt: 0,
+      peerUid: '',
+      writing: false,
+      timer: setTimeout(
+        // An answer that came while this process stood still is handled first.
+        () => setImmediate(() => this.#unanswered(connection)),
+        this.#host.limits.handshakeMsMax,
+      ),
+    }
+    this.#connection = connection
+    this.#stale = false
+    stream.onMessage((response) => this.#onReply(connection, response))
+    stream.onClose((error) =>
+      this.#failed(connection, error?.message ?? 'the peer ended the stream'),
+    )
+    stream.onDrain(() => {
+      connection.writing = false
+      this.#flush()
+    })
+    connection.writing = !stream.write({ content: { $case: 'hello', value: connection.hello } })
+  }
+
+  #onReply(connection: Connection, response: ExchangeResponse): void {
+    if (this.#connection !== connection) return
+    const reply = response.hello
+    if (reply === undefined) return
+    const { options, counters, log } = this.#host
+    const verdict = connection.proof.judge(connection.hello, reply)
+    if (verdict.type === 'stale') return
+    if (verdict.type === 'challenged') {
+      if (reply.keyChanges.length > 0) options.proof?.keyChanges?.heard(reply.keyChanges)
+      connection.writing = !connection.stream.write({
+        content: { $case: 'hello', value: connection.hello },
+      })
+      return
+    }
+    if (reply.nodeId === this.#id && connection.proof.isEnough)
+      this.#host.readable.set(this.#id, readableBy(reply))
+    const heard = { nodeId: this.#id, uid: reply.uid, bootstrap: reply.bootstrap }
+    if (verdict.type === 'refused') {
+      const { refusal } = verdict
+      counters.refusals++
+      const text = refusal.text.slice(0, 256)
+      log.tell({ type: 'refused-by-peer', peer: this.#id, code: refusalName(refusal), text })
+      this.#hangUp()
+      this.#retryLater()
+      const isOurs = reply.nodeId === this.#id && connection.proof.isEnough
+      if (isOurs && refusal.code === RefusalCode.REMOVED) options.onRemoved?.()
+      // Only then can a wiped member or an old copy detect that it is one.
+      if (reply.refusal !== undefined && concernsDirectory(refusal))
+        if (reply.nodeId === this.#id) options.onHello(heard)
+      return
+    }
+    this.#answered(connection)
+    if (!connection.up) {
+      clearTimeout(connection.timer)
+      connection.up = true
+      connection.upAt = performance.now()
+      connection.peerUid = reply.uid
+      counters.connects++
+      this.#probe = setInterval(() => this.announce(), this.#host.limits.probeMs)
+      this.#probe.unref()
+      log.tell({ type: 'peer-connected', peer: this.#id, endpoint: this.endpoint })
+      if (this.#stale) this.announce()
+    }
+    options.onHello(heard)
+  }
+
+  /**
+   * Measures the round trip only for a Hello on an open stream: the first one includes the time to
+   * connect.
+   */
+  #answered(connection: Connection): void {
+    if (connection.helloAt === null) return
+    const seconds = (performance.now() - connection.helloAt) / 1_000
+    connection.helloAt = null
+    this.#host.options.onRoundTrip?.(this.#id, seconds)
+  }
+
+  #unanswered(connection: Connection): void {
+    if (!connection.up) this.#failed(connection, 'no answer to the handshake')
+  }
+
+  #failed(connection: Connection, reason: string): void {
+    if (this.#connection !== connection) return
+    this.#host.log.tell({ type: 'peer-unreachable', peer: this.#id, reason })
+    this.#hangUp()
+    this.#retryLater()
+  }
+
+  #hangUp(): void {
+    const connection = this.#connection
+    if (connection === null) return
+    this.#connection = null
+    clearTimeout(connection.timer)
+    if (this.#probe !== null) clearInterval(this.#probe)
+    this.#probe = null
+    connection.channel.close()
+    this.traffic.sendsFailed += this.#outbox.clear()
+    if (connection.up) this.traffic.disconnects++
+    // A peer that accepts us and disconnects at once is treated like one that does not answer.
+    const lasted =
+      connection.up && performance.now() - connection.upAt >= this.#host.limits.backoffMsMax
+    if (lasted) this.#failures = 0
+    if (connection.up && !this.#closed) this.#host.options.onGone(this.#id)
+  }
+
+  #retryLater(): void {
+    if (this.#closed) return
+    const { backoffMsMin, backoffMsMax } = this.#host.limits
+    const ms = Math.min(backoffMsMax, backoffMsMin * 2 ** Math.min(this.#failures++, 16))
+    const jittered = nextInt(this.#host.random, Math.ceil(ms / 2), Math.ceil(ms))
+    this.#retry = setTimeout(() => this.#dial(), jittered)
+  }
+
+  /** Flushes at the end of the turn, so that the messages of one turn leave in few frames. */
+  #flushSoon(): void {
+    if (this.#flushing) return
+    this.#flushing = true
+    process.nextTick(() => {
+      this.#flushing = false
+      this.#flush()
+    })
+  }
+
+  #flush(): void {
+    const connection = this.#connection
+    if (connection === null || !connection.up) return
+    while (!connection.writing && !this.#outbox.isEmpty) {
+      const messages = this.#outbox.takeFrame()
+      if (messages.length > 0) this.#writeFrame(connection, messages)
+    }
+  }
+
+  #writeFrame(connection: Connection, messages: Uint8Array[]): void {
+    const { counters, frames } = this.#host
+    for (const bytes of messages) {
+      counters.bytesSent += bytes.length
+      this.traffic.bytesSent += bytes.length
+    }
+    counters.messagesSent += messages.length
+    counters.framesSent++
+    const value = frames.of(messages)
+    connection.writing = !connection.stream.write({ content: { $case: 'frame', value } })
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * Proves that the other end of a stream is the member that it claims to be. Its certificate must
+ * not be that of another member. In clusters whose members share a secret, the listener answers the
+ * first Hello with a challenge. The caller repeats its Hello, sealed with keys that only these two
+ * members can derive, and everything that follows is sealed as well
+ * (consensus/authentication/peer-session.ts).
+ */
+import { randomBytes, type X509Certificate } from 'node:crypto'
+import { equalBytes } from '../../base/bytes.js'
+import { PeerSession } from '../../consensus/authentication/peer-session.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { claimOf, holdersIn } from '../../crypto/certificate-names.js'
+import {
+  type Hello,
+  type HelloReply,
+  type Refusal,
+  RefusalCode,
+} from '../../gen/quorate/peer/v1/peer.js'
+import type { ClientTls } from '../tls/dial.js'
+import type { Sealing } from '../types.js'
+import { concernsDirectory, judgeReply, makeHello, type ReplyVerdict } from './handshake.js'
+import type { Host } from './host.js'
+import type { CommunicatorOptions } from './types.js'
+
+const CHALLENGE_BYTES = 16
+
+/** A stream whose messages can be sealed. */
+interface Sealable {
+  sealWith?(sealing: Sealing): void
+}
+
+/** Returns the first Hello for a stream to this member. */
+export function helloTo(host: Host, id: NodeId): Hello {
+  const proves = (host.options.proof?.secretWith(id) ?? null) !== null
+  return {
+    ...makeHello(host.identity, id, host.bootstrap, proves),
+    ...host.options.introduction?.(),
+  }
+}
+
+/** Used by the listener: the proof of the caller. */
+export class CallerProof {
+  readonly #host: Host
+  readonly #stream: Sealable
+  /** The caller's verified certificate, or null if it has shown none. */
+  readonly #certificate: X509Certificate | null
+  #session: PeerSession | null = null
+  /** The member with which the session keys were agreed. */
+  #caller: Pick<Hello, 'nodeId' | 'incarnation'> | null = null
+
+  constructor(host: Host, stream: Sealable, certificate: X509Certificate | null) {
+    this.#host = host
+    this.#stream = stream
+    this.#certificate = certificate
+  }
+
+  /** Whether every message that arrives is proven to come from the caller. */
+  get isGiven(): boolean {
+    return this.#caller !== null
+  }
+
+  /**
+   * Returns what the Hello lacks: the answer to this challenge, or any possibility of a proof. Null
+   * if nothing is missing.
+   */
+  demand(hello: Hello): { readonly challenge: Uint8Array } | Refusal | null {
+    const { identity, members, options } = this.#host
+    const { nodeId, incarnation, nonce } = hello
+    const names =
+      members.has(nodeId) || hello.label === ''
+        ? options
+        : { ...options, labelOf: () => hello.label }
+    const foreign = certificateProblem(names, this.#certificate, nodeId)
+    if (foreign !== null) return refuse(foreign)
+    if (this.#caller !== null) {
+      const isSame = this.#caller.nodeId === nodeId && this.#caller.incarnation === incarnation
+      return isSame ? null : refuse('a Hello in the name of another member')
+    }
+    const secret = options.proof?.secretWith(nodeId) ?? null
+    if (options.proof === undefined || secret === null || !hello.proves)
+      return options.proof?.isRequired(members.features()) === true ? refuse(missing(nodeId)) : null
+    const challenge = randomBytes(CHALLENGE_BYTES)
+    const ends = {
+      clusterId: identity.clusterId,
+      dialler: { id: nodeId, incarnation, nonce },
+      listener: { id: identity.nodeId, incarnation: identity.incarnation, nonce: challenge },
+    }
+    this.#session = new PeerSession(options.proof.hashing, secret, ends, 'listener')
+    this.#caller = { nodeId, incarnation }
+    return { challenge }
+  }
+
+  /** Called when the challenge is written: everything is sealed from now on. */
+  begin(): void {
+    const session = this.#session
+    if (session === null) return
+    seal(this.#stream, {
+      seal: (message) => session.seal(message),
+      opens: (message) => session.opens(message) || this.#isForged(),
+    })
+  }
+
+  #isForged(): false {
+    const { log, counters } = this.#host
+    const peer = this.#caller?.nodeId ?? '?'
+    counters.refusals++
+    log.tell({
+      type: 'peer-refused',
+      peer,
+      code: 'proof',
+      text: `${peer} does not prove that it is a member: it has another key or secret`,
+    })
+    return false
+  }
+}
+
+/** Used by the caller: the proof of the listener. */
+export class ListenerProof {
+  readonly #host: Host
+  readonly #stream: Sealable
+  #isGiven = false
+
+  constructor(host: Host, stream: Sealable) {
+    this.#host = host
+    this.#stream = stream
+  }
+
+  /** It is proven to be the member that we called, or does not have to prove it. */
+  get isEnough(): boolean {
+    const { options, members } = this.#host
+    return this.#isGiven || options.proof?.isRequired(members.features()) !== true
+  }
+
+  /** `challenged`: the Hello has to be sent once more. */
+  judge(hello: Hello, reply: HelloReply): ReplyVerdict | { readonly type: 'challenged' } {
+    const { identity, members, options } = this.#host
+    const { targetNodeId: id, nonce, incarnation } = hello
+    if (options.proof === undefined || this.#isGiven || !equalBytes(nonce, reply.nonce))
+      return judgeReply(members, hello, reply)
+    const secret = options.proof.secretWith(id)
+    if (secret !== null && reply.nodeId === id && reply.challenge.length === CHALLENGE_BYTES) {
+      const ends = {
+        clusterId: identity.clusterId,
+        dialler: { id: identity.nodeId, incarnation, nonce },
+        listener: { id, incarnation: reply.incarnation, nonce: reply.challenge },
+      }
+      this.#isGiven = true
+      seal(this.#stream, new PeerSession(options.proof.hashing, secret, ends, 'dialler'))
+      return { type: 'challenged' }
+    }
+    // A refusal about data directories can stop this node permanently, so it needs proof. Others
+    // are only logged.
+    const isHarmless = reply.refusal !== undefined && !concernsDirectory(reply.refusal)
+    if (!this.isEnough && !isHarmless) return { type: 'refused', refusal: refuse(missing(id)) }
+    return judgeReply(members, hello, reply)
+  }
+}
+
+/**
+ * Returns why a peer with this certificate is not the member, or null if it may be. A certificate of
+ * `quorate pki` names one member. With any other, the authority only confirms that its holder is a
+ * member, not which one.
+ */
+export function certificateProblem(
+  { clusterToken = '', labelOf }: Pick<CommunicatorOptions, 'clusterToken' | 'labelOf'>,
+  certificate: X509Certificate | null,
+  id: NodeId,
+): string | null {
+  const names = certificate?.subjectAltName
+  const holder = { role: 'member', cluster: clusterToken, name: labelOf?.(id) ?? id } as const
+  if (claimOf(names, holder) !== 'foreign') return null
+  return `${id} shows the certificate of ${holdersIn(names).join(', ').slice(0, 200)}`
+}
+
+/** Returns the TLS options for a connection to this member, which fails if the other end is another. */
+export function tlsTo(options: CommunicatorOptions, tls: ClientTls, id: NodeId): ClientTls {
+  return {
+    ...tls,
+    objection: (certificate) =>
+      tls.objection?.(certificate) ?? certificateProblem(options, certificate, id),
+  }
+}
+
+function seal(stream: Sealable, sealing: Sealing): void {
+  if (stream.sealWith === undefined) throw new Error('members speak gRPC')
+  stream.sealWith(sealing)
+}
+
+function missing(id: NodeId): string {
+  return `${id} does not prove that it is a member: it has no secret, or runs an earlier release`
+}
+
+function refuse(text: string): Refusal {
+  return { code: RefusalCode.PROOF, text }
+}

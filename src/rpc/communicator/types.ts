@@ -1,0 +1,230 @@
+/** The configuration of a communicator, and the events that it reports. */
+
+import type { Hashing } from '../../consensus/authentication/suite.js'
+import type { SnapshotMeta } from '../../consensus/contract.js'
+import type { Features } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { SnapshotSink, SnapshotSource } from '../../replica/snapshots.js'
+import type { Network } from '../byte-stream.js'
+import type { ClientTls } from '../tls/dial.js'
+
+/** How this node identifies itself to its peers. */
+export interface Identity {
+  readonly clusterId: string
+  /** The previous cluster, if this node has started a new one with its data. */
+  readonly formerClusterId?: string
+  readonly nodeId: NodeId
+  /** The uid of the data directory. */
+  readonly uid: string
+  readonly incarnation: number
+  readonly protocol: 'raft' | 'pbft'
+  /** Always 0. */
+  readonly groupId: number
+}
+
+/** A successful handshake, in either direction. */
+export interface HelloHeard {
+  readonly nodeId: NodeId
+  readonly uid: string
+  /** What the peer says about formation; not interpreted here. */
+  readonly bootstrap: Uint8Array
+}
+
+export interface Introduction {
+  /** `host:port` or `https://host:port`. */
+  readonly endpoint: string
+  /** The name in its certificate. */
+  readonly label: string
+}
+
+/** Why a caller with a valid identity is refused nevertheless. */
+export interface Objection {
+  /**
+   * `signature`: its statements are not signed with its key. `start`: it is an old copy.
+   * `malformed`: no honest member sends this. `cluster`: it has formed another cluster.
+   */
+  readonly code: 'signature' | 'start' | 'malformed' | 'cluster'
+  readonly text: string
+}
+
+/**
+ * Snapshots in parts, for PBFT replicas that have fallen behind. Parts are identified by their
+ * hashes.
+ */
+export interface PartsHost {
+  /**
+   * A peer requests a part of our snapshot. Call `told` with null to send no answer, and with a
+   * null `part` if it is not available.
+   */
+  asked(
+    snapshot: Uint8Array,
+    part: Uint8Array,
+    done: (told: { readonly part: Uint8Array | null } | null) => void,
+  ): void
+  /** A peer's answer, not verified yet. */
+  answered(from: NodeId, part: Uint8Array, data: Uint8Array | null): void
+}
+
+/** How members prove their identity to each other. */
+export interface MemberProof {
+  readonly hashing: Hashing
+  /** Returns a secret that only this member and this node know, or null if there is none. */
+  secretWith(id: NodeId): Uint8Array | null
+  /** Whether members without proof are refused once the cluster has enabled these features. */
+  isRequired(features: Features): boolean
+  /** Over PBFT: the changes of the members' keys. Each proves itself, whoever sends it. */
+  readonly keyChanges?: {
+    /** Told to a caller whose key may have been replaced. */
+    all(): readonly Uint8Array[]
+    heard(changes: readonly Uint8Array[]): void
+  }
+}
+
+/** Returns what a handshake tells this peer about formation. */
+export type BootstrapFor = (peer: NodeId) => Uint8Array
+
+export interface CommunicatorOptions {
+  readonly identity: Identity
+  /** The endpoints of all other members: `host:port` or `https://host:port`. */
+  readonly peers: ReadonlyMap<NodeId, string>
+  /** A certificate of `quorate pki` is valid only for members of the cluster with this token. */
+  readonly clusterToken?: string
+  /** For peers with an `https://` endpoint. */
+  readonly tls?: ClientTls
+  /** Default: sockets. */
+  readonly network?: Network
+  /** For jitter and injected faults; new at each start. */
+  readonly seed: number
+  /** Sent in every handshake; replaced by `setBootstrap`. */
+  readonly bootstrap: BootstrapFor
+  /** Until the cluster has formed, only handshakes are exchanged. */
+  readonly formed: boolean
+  readonly limits?: Partial<CommunicatorLimits>
+  /** If absent, the peer port trusts every caller. */
+  readonly proof?: MemberProof
+  /** Receives a peer's messages in the order in which they were written. The bytes may be kept. */
+  readonly onMessage: (from: NodeId, message: Uint8Array) => void
+  readonly onHello: (heard: HelloHeard) => void
+  /** Returns the name in a member's certificate. Default: its id. */
+  readonly labelOf?: (id: NodeId) => string
+  /** Whether this member was permanently removed. Absent: members cannot be removed. */
+  readonly wasRemoved?: (id: NodeId) => boolean
+  /** Returns how others reach this node, if they may not know it. */
+  readonly introduction?: () => Introduction | null
+  /** Whether an unknown caller with this id may have been added meanwhile. Absent: none may. */
+  readonly mayBeNew?: (id: NodeId) => boolean
+  /** A peer reports that this node was removed. */
+  readonly onRemoved?: () => void
+  /**
+   * Called before a caller is welcomed. Returns why it must not take part, or null. `isProven`: it
+   * has proved its identity.
+   */
+  readonly objection: (heard: HelloHeard, isProven: boolean) => Objection | null
+  /**
+   * A stream to or from this peer has ended, so its earlier statements may be outdated. It repeats
+   * them when it reconnects.
+   */
+  readonly onGone: (nodeId: NodeId) => void
+  /** Opens a snapshot to be sent; null if it does not exist. */
+  readonly openSnapshot: (
+    snapshot: SnapshotMeta,
+    done: (source: SnapshotSource | null) => void,
+  ) => void
+  /** A peer begins to send a snapshot. Returns the reason as a string to refuse it. */
+  readonly receiveSnapshot: (
+    from: NodeId,
+    meta: Uint8Array,
+    bytesTotal: number,
+  ) => SnapshotSink | string
+  /** Absent: peers get no parts. */
+  readonly parts?: PartsHost
+  /** A Hello on an open stream was answered after this many seconds. */
+  readonly onRoundTrip?: (peer: NodeId, seconds: number) => void
+  readonly log: (event: CommunicatorEvent) => void
+}
+
+/** Events for the log; each is reported once per change. */
+export type CommunicatorEvent =
+  | { readonly type: 'peer-connected'; readonly peer: NodeId; readonly endpoint: string }
+  | { readonly type: 'peer-unreachable'; readonly peer: NodeId; readonly reason: string }
+  /** The peer refuses us, or is not the member that we called. */
+  | {
+      readonly type: 'refused-by-peer'
+      readonly peer: NodeId
+      readonly code: string
+      readonly text: string
+    }
+  /** `peer` is the name that it claims if a member has it, otherwise `?`. */
+  | {
+      readonly type: 'peer-refused'
+      readonly peer: NodeId
+      readonly code: string
+      readonly text: string
+    }
+  | { readonly type: 'snapshot-failed'; readonly peer: NodeId; readonly reason: string }
+
+/** Counters of one peer, for metrics. */
+export interface PeerTraffic {
+  readonly id: NodeId
+  /** Our stream to it is open. */
+  readonly connected: boolean
+  /** Bytes of messages since the start. */
+  readonly bytesSent: number
+  readonly bytesReceived: number
+  /** Messages dropped because there was no stream, its queue was full, or they were too large. */
+  readonly sendsFailed: number
+  readonly disconnects: number
+}
+
+export interface CommunicatorLimits {
+  /**
+   * Limits the messages and bytes that wait for one peer. New ones beyond them are dropped, and the
+   * core sends them again.
+   */
+  readonly queuedMessagesMax: number
+  readonly queuedBytesMax: number
+  /**
+   * Limits the messages and bytes that faults delay for one peer. New ones beyond them are dropped.
+   */
+  readonly delayedMessagesMax: number
+  readonly delayedBytesMax: number
+  /** A frame is written when it reaches this size; a larger message has its own frame. */
+  readonly frameBytes: number
+  /** Larger messages are dropped, as no peer accepts them. */
+  readonly messageBytesMax: number
+  /**
+   * From the start of the connection to the answer to our Hello. Each attempt costs both sides a TLS
+   * handshake, so members with little CPU need one that lasts.
+   */
+  readonly handshakeMsMax: number
+  /** Interval of the Hellos that measure the round trip of an open stream. */
+  readonly probeMs: number
+  readonly backoffMsMin: number
+  readonly backoffMsMax: number
+  readonly snapshotChunkBytes: number
+  /** Bytes sent and not accepted yet. */
+  readonly snapshotWindowBytes: number
+  readonly snapshotBytesPerSecond: number
+  /** Either side gives up a snapshot after this time without progress. */
+  readonly snapshotStallMs: number
+}
+
+const KIB = 1024
+const MIB = 1024 * KIB
+
+export const COMMUNICATOR_LIMITS: CommunicatorLimits = {
+  queuedMessagesMax: 256,
+  queuedBytesMax: 8 * MIB,
+  delayedMessagesMax: 8_192,
+  delayedBytesMax: 32 * MIB,
+  frameBytes: MIB,
+  messageBytesMax: 7 * MIB,
+  handshakeMsMax: 10_000,
+  probeMs: 5_000,
+  backoffMsMin: 50,
+  backoffMsMax: 2_000,
+  snapshotChunkBytes: 256 * KIB,
+  snapshotWindowBytes: 4 * MIB,
+  snapshotBytesPerSecond: 64 * MIB,
+  snapshotStallMs: 10_000,
+}

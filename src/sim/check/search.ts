@@ -1,0 +1,108 @@
+/**
+ * Implements the algorithm of Wing and Gong with the memoization of Lowe, without recursion. It
+ * places one operation after the other, never one that was invoked after a remaining one completed,
+ * and goes back if nothing fits.
+ *
+ * These rules shorten the search without missing a solution:
+ * - An operation that does not change the state is placed as soon as it is possible, because it
+ *   does not affect the others.
+ * - Of interchangeable operations, the one that completes first is placed first; in any solution
+ *   they could be swapped.
+ * - A configuration consists of the remaining operations and the state. If two are equal except for
+ *   the operations of unknown outcome that they have used, the one that has used fewer allows
+ *   everything that the other does, because these operations never have to be placed. (They have no
+ *   completion, except for those that a counterexample has made optional: these took effect in
+ *   their time or never.)
+ * - The model tells which configurations cannot lead to a solution and which operations can be
+ *   placed immediately.
+ */
+import { present } from '../../base/assert.js'
+import type { Space } from './model.js'
+import { Board } from './search-board.js'
+import { Memo } from './search-memo.js'
+
+export interface SearchLimits {
+  /** Maximum number of steps. */
+  readonly stepsMax: number
+  /**
+   * Called every few hundred steps. When it returns true, the search ends with the verdict
+   * `unknown`.
+   */
+  readonly shouldStop: () => boolean
+  /**
+   * Whether to try the latest operations of unknown outcome first, or the earliest. Neither is
+   * better in general, but often one finds a solution quickly where the other does not.
+   */
+  readonly latestFirst?: boolean
+}
+
+export interface SearchResult {
+  readonly verdict: 'ok' | 'violation' | 'unknown'
+  readonly steps: number
+  /** The operations in a valid order: all of them, or the most that were ever placed. */
+  readonly order: readonly number[]
+}
+
+/** Steps between two calls of `shouldStop`. */
+const STOP_EVERY_STEPS = 512
+
+interface Frame {
+  /** Length of the order before this frame placed anything. */
+  readonly mark: number
+  readonly state: number
+  /** Pairs of an operation and the resulting state. */
+  readonly choices: readonly number[]
+  next: number
+}
+
+export function search(space: Space, limits: SearchLimits): SearchResult {
+  const board = new Board(space)
+  const memo = new Memo(board, space)
+  const frames: Frame[] = []
+  if (space.impossible() !== null) return { verdict: 'violation', steps: 0, order: [] }
+  let steps = 0
+  let asked = 0
+  let best: readonly number[] = []
+  let bestDone = -1
+  let arrived: number | null = space.initial
+  let mark = 0
+  for (;;) {
+    if (arrived !== null) {
+      const state = board.settle(arrived)
+      if (board.remaining === 0) return { verdict: 'ok', steps, order: board.order.slice() }
+      const choices = memo.isNew(state) ? board.choices(state, limits.latestFirst === true) : []
+      steps += 1 + choices.length / 2
+      frames.push({ mark, state, choices, next: 0 })
+      arrived = null
+      if (board.done > bestDone && choices.length === 0) {
+        bestDone = board.done
+        best = board.order.slice()
+      }
+    }
+    const frame = frames[frames.length - 1]
+    if (frame === undefined) return { verdict: 'violation', steps, order: best }
+    if (frame.next === frame.choices.length) {
+      board.backTo(frame.mark)
+      frames.pop()
+      continue
+    }
+    if (steps - asked >= STOP_EVERY_STEPS) {
+      asked = steps
+      if (steps >= limits.stepsMax || limits.shouldStop())
+        return { verdict: 'unknown', steps, order: best }
+    }
+    const op = present(frame.choices[frame.next])
+    const to = present(frame.choices[frame.next + 1])
+    frame.next += 2
+    mark = board.order.length
+    board.hideBefore(op)
+    board.take(op)
+    if (space.hopeless(frame.state, to, op)) {
+      if (board.done > bestDone) {
+        bestDone = board.done
+        best = board.order.slice()
+      }
+      board.backTo(mark)
+    } else arrived = to
+  }
+}
