@@ -1,5 +1,6 @@
 /** The byte stream of a process: a socket of Node, with or without TLS. */
 import type { X509Certificate } from 'node:crypto'
+import { writeSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import type { ByteStream, StreamClock, Target } from './byte-stream.js'
 import { certificateOf } from './tls/acceptor.js'
@@ -12,6 +13,9 @@ import { connectTls } from './tls/dial.js'
 const COPIED_BYTES_MAX = 16 * 1024
 /** If a write over TLS takes longer than this, the system's buffer was full. */
 const TLS_WRITE_MS = 100
+
+/** Bun and Deno imitate Node's sockets, but not their descriptors. */
+const IS_NODE = !('bun' in process.versions || 'deno' in process.versions)
 
 const CLOCK: StreamClock = {
   now: () => performance.now(),
@@ -62,7 +66,10 @@ export class SocketStream implements ByteStream {
     return this.#socket.destroyed
   }
 
-  write(bytes: Buffer): boolean {
+  write(all: Buffer): boolean {
+    const written = IS_NODE && !this.#isTls ? writeDirectly(this.#socket, all) : 0
+    if (written === all.length) return true
+    const bytes = all.subarray(written)
     const isCopied = bytes.length <= COPIED_BYTES_MAX
     this.#socket.write(isCopied ? Buffer.from(bytes) : bytes, this.#onWritten)
     this.isBlocked = this.#socket.writableLength > 0
@@ -102,5 +109,20 @@ export class SocketStream implements ByteStream {
     if (!this.#isTls || performance.now() - this.#blockedAt > TLS_WRITE_MS) this.drains++
     this.isBlocked = false
     this.#onDrain()
+  }
+}
+
+/**
+ * Writes past Node's stream, which makes objects and a callback for each write. Returns how many
+ * bytes the system took. The descriptor is internal to Node, and Windows has none: the stream then
+ * writes everything. It also reports the errors.
+ */
+function writeDirectly(socket: Socket, bytes: Buffer): number {
+  if (!socket.writable || socket.connecting || socket.writableLength > 0) return 0
+  const fd = (socket as { _handle?: { fd?: number } })._handle?.fd ?? -1
+  try {
+    return fd < 0 ? 0 : writeSync(fd, bytes)
+  } catch {
+    return 0
   }
 }
