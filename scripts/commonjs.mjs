@@ -19,7 +19,7 @@ const dir = join(dist, `commonjs.${process.pid}`)
 const input = {
   index: join(dist, 'index.js'),
   client: join(dist, 'client/index.js'),
-  check: join(dist, 'sim/check/index.js'),
+  check: join(dist, 'check/index.js'),
   sim: join(dist, 'sim/index.js'),
 }
 

@@ -20,11 +20,10 @@ const ROOT = resolve(import.meta.dirname, '..')
 const RELEASED = join(ROOT, 'test/released')
 const typesOf = (release) => join(RELEASED, release, 'types.json.br')
 
-const today = declarations(ROOT)
 const folder = mkdtempSync(join(tmpdir(), 'quorate-types-'))
 try {
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
-  unpack('today', today.files)
+  unpack('today', declarations(ROOT).files)
   const releases = readdirSync(RELEASED).filter((name) => existsSync(typesOf(name)))
   for (const release of releases) {
     const text = brotliDecompressSync(readFileSync(typesOf(release))).toString()
@@ -67,10 +66,7 @@ function program({ release, entry, i, text }) {
       isType: allTypes !== undefined || one.startsWith('type '),
     })),
   )
-  // An entry may have moved into another folder.
-  const now = today.entries.find((one) => `/${one}`.endsWith(`/${entry}`))
-  const from = (build) =>
-    `from './${build}/${(build === 'today' ? now : entry).replace(/\.d\.ts$/, '.js')}'`
+  const from = (build) => `from './${build}/${entry.replace(/\.d\.ts$/, '.js')}'`
   const types = names.filter(({ isType }) => isType).map(({ name }) => `${name} as ${name}${i}`)
   const values = names.filter(({ isType }) => !isType)
   return [

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 
 /** The folders of src/, from the lowest floor to the highest. */
-const PURE = ['gen', 'base', 'consensus', 'machine', 'wal', 'replica', 'sim']
+const PURE = ['gen', 'base', 'consensus', 'machine', 'wal', 'replica', 'check', 'sim']
 const FLOORS = [...PURE, 'crypto', 'rpc', 'client', 'server', 'node', 'cli', 'index.ts']
 /** The one npm package that pure floors may import. */
 const PURE_PACKAGE = '@bufbuild/protobuf/wire'

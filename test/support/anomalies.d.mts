@@ -1,4 +1,4 @@
-import type { HistoryEvent } from '../../src/sim/check/index.js'
+import type { HistoryEvent } from '../../src/check/index.js'
 import type { GenerateOptions, Random } from './histories.mjs'
 
 export type AnomalyKind =

@@ -1,4 +1,4 @@
-import type { HistoryEvent } from '../../src/sim/check/index.js'
+import type { HistoryEvent } from '../../src/check/index.js'
 
 export interface GenerateOptions {
   readonly seed?: number

@@ -32,7 +32,7 @@ import {
   readWatchHistory,
   register,
   type Value,
-} from '../../sim/check/index.js'
+} from '../../check/index.js'
 import { EXIT, usageError } from '../errors.js'
 import { table } from '../format/table.js'
 import { note, print, printJson } from '../output.js'

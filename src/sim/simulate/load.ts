@@ -3,12 +3,12 @@
  * history and checks it.
  */
 import { present } from '../../base/assert.js'
+import { checkLinearizable } from '../../check/check.js'
+import type { Operation } from '../../check/history.js'
+import { counterexampleWords } from '../../check/report.js'
+import type { Value } from '../../check/value.js'
 import type { StateMachine } from '../../machine/state-machine.js'
 import type { Asked, Load } from '../application.js'
-import { checkLinearizable } from '../check/check.js'
-import type { Operation } from '../check/history.js'
-import { counterexampleWords } from '../check/report.js'
-import type { Value } from '../check/value.js'
 import type { Recorded } from '../checkers/history.js'
 import { check } from '../checkers/violation.js'
 import type { World } from '../world.js'

@@ -1,8 +1,8 @@
 /** The options and the report of `simulate`, the public API of the simulator. */
 
+import type { Model } from '../../check/model.js'
+import type { Value } from '../../check/value.js'
 import type { StateMachine } from '../../machine/state-machine.js'
-import type { Model } from '../check/model.js'
-import type { Value } from '../check/value.js'
 import type { FaultGroup, FaultKind } from '../faults.js'
 import type { SeedFailure } from '../run/options.js'
 

@@ -14,7 +14,7 @@ import {
   type Step,
   stepModel,
   type Value,
-} from '../../../src/sim/check/index.js'
+} from '../../../src/check/index.js'
 import { randomFrom } from '../../support/histories.mjs'
 
 /** One after the other, without an overlap. */

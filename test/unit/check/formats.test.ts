@@ -8,7 +8,7 @@ import {
   pairEvents,
   readHistory,
   register,
-} from '../../../src/sim/check/index.js'
+} from '../../../src/check/index.js'
 import { generate, toLines } from '../../support/histories.mjs'
 
 const JEPSEN = [

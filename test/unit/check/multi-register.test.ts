@@ -5,7 +5,7 @@ import {
   hasOnlyTransactions,
   multiRegister,
   readHistory,
-} from '../../../src/sim/check/index.js'
+} from '../../../src/check/index.js'
 
 const history = (...transactions: [asked: string, answered: string][]) =>
   readHistory(

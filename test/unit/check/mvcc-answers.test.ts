@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { checkLinearizable, type HistoryEvent, multiVersion } from '../../../src/sim/check/index.js'
+import { checkLinearizable, type HistoryEvent, multiVersion } from '../../../src/check/index.js'
 
 type Fields = Omit<HistoryEvent, 'process' | 'type' | 'f'>
 const one = (f: string, asked: Fields, answered: Fields): HistoryEvent[] => [

@@ -6,7 +6,7 @@ import {
   type Operation,
   pairEvents,
   type Value,
-} from '../../../src/sim/check/index.js'
+} from '../../../src/check/index.js'
 import { generate, randomFrom } from '../../support/histories.mjs'
 import { tryEveryOrder } from './oracle.js'
 

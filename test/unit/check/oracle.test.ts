@@ -10,7 +10,7 @@ import {
   pairEvents,
   register,
   type Value,
-} from '../../../src/sim/check/index.js'
+} from '../../../src/check/index.js'
 import { type Random, randomFrom } from '../../support/histories.mjs'
 import { stepCell, tryEveryOrder } from './oracle.js'
 

@@ -1,5 +1,5 @@
 /** Decides linearizability by trying every order: slow, but simple enough to be correct. */
-import type { Operation } from '../../../src/sim/check/index.js'
+import type { Operation } from '../../../src/check/index.js'
 
 /** Returns undefined if the operation is impossible in this state. */
 export type Step<S> = (state: S, operation: Operation) => S | undefined

@@ -8,7 +8,7 @@ import {
   multiVersion,
   pictureOf,
   register,
-} from '../../../src/sim/check/index.js'
+} from '../../../src/check/index.js'
 import { ANOMALIES, type AnomalyKind, plant } from '../../support/anomalies.mjs'
 import { generate, randomFrom } from '../../support/histories.mjs'
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { checkWatches, readWatchHistory } from '../../../src/sim/check/index.js'
+import { checkWatches, readWatchHistory } from '../../../src/check/index.js'
 
 const put = (key: string, mod: number, version = 1, create = mod) => ({
   type: 'put',

@@ -2,7 +2,7 @@
  * Reduces a history that is not linearizable to a small part that still is not, and determines how
  * far an explanation gets.
  */
-import { present } from '../../base/assert.js'
+import { present } from '../base/assert.js'
 import type { Operation } from './history.js'
 import type { Contradiction, Model, Precedence, Space } from './model.js'
 import { search } from './search.js'

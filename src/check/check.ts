@@ -2,7 +2,7 @@
  * Checks whether a history is linearizable. Each partition is checked on its own, the easy ones
  * first, within a limited number of steps.
  */
-import { present } from '../../base/assert.js'
+import { present } from '../base/assert.js'
 import { type Counterexample, explain, explainPlain } from './counterexample.js'
 import { type HistoryEvent, type Operation, pairEvents } from './history.js'
 import type { Model } from './model.js'

@@ -2,7 +2,7 @@
  * A multi-version store as a tree of possible histories. Each node is a revision, and each branch a
  * possible next change.
  */
-import { present } from '../../../base/assert.js'
+import { present } from '../../base/assert.js'
 import { compareKeys, isInRange } from '../key-order.js'
 
 export interface Version {

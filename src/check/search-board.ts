@@ -2,7 +2,7 @@
  * The state of a search: which operations are placed, which can follow, and in what order to try
  * them.
  */
-import { present } from '../../base/assert.js'
+import { present } from '../base/assert.js'
 import { IMPOSSIBLE, type Space } from './model.js'
 
 interface Choice {

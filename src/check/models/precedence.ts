@@ -2,7 +2,7 @@
  * Operations that must come before others, because of what they answered or of their times. A cycle
  * is a contradiction.
  */
-import { present } from '../../../base/assert.js'
+import { present } from '../../base/assert.js'
 import type { Operation } from '../history.js'
 import type { Contradiction, Precedence } from '../model.js'
 

@@ -16,7 +16,7 @@
  * - The model tells which configurations cannot lead to a solution and which operations can be
  *   placed immediately.
  */
-import { present } from '../../base/assert.js'
+import { present } from '../base/assert.js'
 import type { Space } from './model.js'
 import { Board } from './search-board.js'
 import { Memo } from './search-memo.js'
