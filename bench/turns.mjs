@@ -174,7 +174,7 @@ await measure('a transaction that compares all keys', () =>
 await measure('watch from the first revision', () => watched(2, keys))
 await measure('hash of the state', () => channel.unary(etcdMaintenance.hash, {}))
 await measure('hash of an old revision', () =>
-  channel.unary(etcdMaintenance.hashKv, { revision: half }),
+  channel.unary(etcdMaintenance.hashKV, { revision: half }),
 )
 await measure('status', () => channel.unary(etcdMaintenance.status, {}))
 await measure('metrics', () =>
@@ -207,13 +207,13 @@ await measure('DeleteRange of all keys, watched', async () => {
   await deleteRange({})()
   await seen
 })
-await call(etcdLease.grant, rpc.LeaseGrantRequest, { ID: LEASE, TTL: '100000' })
+await call(etcdLease.leaseGrant, rpc.LeaseGrantRequest, { ID: LEASE, TTL: '100000' })
 await measure('Puts with one lease', () => fill(LEASE))
 await measure('keys of the lease', () =>
-  call(etcdLease.timeToLive, rpc.LeaseTimeToLiveRequest, { ID: LEASE, keys: true }),
+  call(etcdLease.leaseTimeToLive, rpc.LeaseTimeToLiveRequest, { ID: LEASE, keys: true }),
 )
 await measure('revocation of the lease', () =>
-  call(etcdLease.revoke, rpc.LeaseRevokeRequest, { ID: LEASE }),
+  call(etcdLease.leaseRevoke, rpc.LeaseRevokeRequest, { ID: LEASE }),
 )
 await fill('0')
 await measure('DeleteRange of all keys, with their values', deleteRange({ prevKv: true }))

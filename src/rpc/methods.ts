@@ -19,6 +19,26 @@ interface ServiceDefinition {
   readonly fullName: string
 }
 
+type MethodOf<D> =
+  D extends MethodDefinition<infer Req, infer Res>
+    ? D extends { readonly requestStream: false; readonly responseStream: false }
+      ? UnaryMethod<Req, Res>
+      : StreamMethod<Req, Res>
+    : never
+
+/** All methods of a service, under their names in the proto. */
+export function methodsOf<M extends Record<string, MethodDefinition<unknown, unknown>>>(
+  service: ServiceDefinition & { readonly methods: M },
+): { readonly [K in keyof M]: MethodOf<M[K]> } {
+  const entries = Object.entries(service.methods).map(([name, method]) => [
+    name,
+    method.requestStream || method.responseStream
+      ? streamMethod(service, method)
+      : { kind: 'unary', ...describe(service, method, {}) },
+  ])
+  return Object.fromEntries(entries)
+}
+
 export interface Codecs<Req, Res> {
   readonly request?: Codec<Req>
   readonly response?: Codec<Res>
@@ -39,12 +59,9 @@ export function unaryMethod<Req, Res>(
 export function streamMethod<Req, Res>(
   service: ServiceDefinition,
   method: MethodDefinition<Req, Res>,
-  options: Codecs<Req, Res> &
-    Partial<Pick<StreamMethod<Req, Res>, 'joins' | 'firstBytesMax' | 'isOnePerCaller'>> = {},
+  options: Codecs<Req, Res> & { readonly joins?: boolean } = {},
 ): StreamMethod<Req, Res> {
-  const { joins = false, isOnePerCaller = false, firstBytesMax } = options
-  const described = { ...describe(service, method, options), joins, isOnePerCaller }
-  return { kind: 'stream', ...described, ...(firstBytesMax === undefined ? {} : { firstBytesMax }) }
+  return { kind: 'stream', ...describe(service, method, options), joins: options.joins ?? false }
 }
 
 export function isEndless({ kind, isEndless = kind === 'stream' }: Route['method']): boolean {

@@ -6,60 +6,41 @@ import { IncidentsDefinition } from '../gen/quorate/v1/incidents.js'
 import { QuorateDefinition } from '../gen/quorate/v1/quorate.js'
 import { commandBatchCodec, submitCommandRequestCodec } from './command-codec.js'
 import { exchangeRequestCodec, HELLO_BYTES_MAX } from './frame-codec.js'
-import { streamMethod, unaryMethod } from './methods.js'
+import { methodsOf } from './methods.js'
 import { resultBatchCodec, submitCommandResponseCodec } from './result-codec.js'
 
-const { methods: quorateMethods } = QuorateDefinition
+const generated = methodsOf(QuorateDefinition)
+/** Commands have codecs of their own, as the generated ones are too slow. */
 export const quorate = {
-  submitCommand: unaryMethod(QuorateDefinition, quorateMethods.submitCommand, {
+  ...generated,
+  submitCommand: {
+    ...generated.submitCommand,
     request: submitCommandRequestCodec,
     response: submitCommandResponseCodec,
-  }),
-  submitCommands: streamMethod(QuorateDefinition, quorateMethods.submitCommands, {
+  },
+  submitCommands: {
+    ...generated.submitCommands,
     request: commandBatchCodec,
     response: resultBatchCodec,
     joins: true,
-  }),
-  query: unaryMethod(QuorateDefinition, quorateMethods.query),
-  status: unaryMethod(QuorateDefinition, quorateMethods.status),
-  transferLeadership: unaryMethod(QuorateDefinition, quorateMethods.transferLeadership),
-  replaceMember: unaryMethod(QuorateDefinition, quorateMethods.replaceMember),
-  setJoinToken: unaryMethod(QuorateDefinition, quorateMethods.setJoinToken),
+  },
 } as const
 
-const { methods: faultMethods } = FaultInjectionDefinition
-export const faultInjection = {
-  setPartition: unaryMethod(FaultInjectionDefinition, faultMethods.setPartition),
-  setFaults: unaryMethod(FaultInjectionDefinition, faultMethods.setFaults),
-  getFaults: unaryMethod(FaultInjectionDefinition, faultMethods.getFaults),
-  setByzantine: unaryMethod(FaultInjectionDefinition, faultMethods.setByzantine),
-} as const
+export const faultInjection = methodsOf(FaultInjectionDefinition)
+export const incidents = methodsOf(IncidentsDefinition)
+export const health = methodsOf(HealthDefinition)
 
-const { methods: incidentMethods } = IncidentsDefinition
-export const incidents = {
-  list: unaryMethod(IncidentsDefinition, incidentMethods.listIncidents),
-  capture: unaryMethod(IncidentsDefinition, incidentMethods.captureIncident),
-  read: unaryMethod(IncidentsDefinition, incidentMethods.readIncident),
-} as const
-
-const { methods: peerMethods } = PeerDefinition
+const ofPeers = methodsOf(PeerDefinition)
 /** Each begins with a Hello. */
 const greeted = { firstBytesMax: HELLO_BYTES_MAX }
 export const peer = {
-  exchange: streamMethod(PeerDefinition, peerMethods.exchange, {
+  ...ofPeers,
+  exchange: {
+    ...ofPeers.exchange,
     ...greeted,
     isOnePerCaller: true,
     request: exchangeRequestCodec,
-  }),
-  snapshot: streamMethod(PeerDefinition, peerMethods.snapshot, greeted),
-  state: streamMethod(PeerDefinition, peerMethods.state, greeted),
-  join: unaryMethod(PeerDefinition, peerMethods.join),
-  stateHashes: unaryMethod(PeerDefinition, peerMethods.stateHashes),
-  changeMembers: unaryMethod(PeerDefinition, peerMethods.changeMembers),
-} as const
-
-const { methods: healthMethods } = HealthDefinition
-export const health = {
-  check: unaryMethod(HealthDefinition, healthMethods.check),
-  watch: streamMethod(HealthDefinition, healthMethods.watch),
+  },
+  snapshot: { ...ofPeers.snapshot, ...greeted },
+  state: { ...ofPeers.state, ...greeted },
 } as const

@@ -37,11 +37,11 @@ export function incidentRoutes(source: IncidentSource): Route[] {
     captures.delete(name)
   }
   return [
-    unary(incidents.list, async () => ({
+    unary(incidents.listIncidents, async () => ({
       incidents: [...(await source.list())],
       isRecording: source.isRecording,
     })),
-    unary(incidents.capture, () => {
+    unary(incidents.captureIncident, () => {
       const taken = source.capture()
       if (typeof taken === 'string')
         throw new RpcError(Code.FAILED_PRECONDITION, `this node has no recording: ${taken}`)
@@ -52,7 +52,7 @@ export function incidentRoutes(source: IncidentSource): Route[] {
       captures.set(name, { frames: taken.frames, timer, frame: 0, rest: concat([]), position: 0 })
       return { name, fileName: taken.fileName }
     }),
-    unary(incidents.read, async ({ name, position }) => {
+    unary(incidents.readIncident, async ({ name, position }) => {
       const capture = captures.get(name)
       if (capture !== undefined) {
         const read = nextPart(capture, position)

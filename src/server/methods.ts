@@ -1,4 +1,4 @@
-/** What each method of the client port requires. A method without its row does not compile. */
+/** What each method of the client port requires. A method in a proto without its row does not compile. */
 import { present } from '../base/assert.js'
 import {
   etcdAuth,
@@ -51,11 +51,11 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
   }),
   ...rows(etcdWatch, { watch: RIGHTS }),
   ...rows(etcdLease, {
-    grant: RIGHTS,
-    revoke: RIGHTS,
-    keepAlive: RIGHTS,
-    timeToLive: RIGHTS,
-    leases: RIGHTS,
+    leaseGrant: RIGHTS,
+    leaseRevoke: RIGHTS,
+    leaseKeepAlive: RIGHTS,
+    leaseTimeToLive: RIGHTS,
+    leaseLeases: RIGHTS,
   }),
   ...rows(etcdLock, { lock: RIGHTS, unlock: RIGHTS }),
   ...rows(etcdElection, {
@@ -96,7 +96,7 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     status: { needs: 'user', isOwn: true, atLearner: true },
     defragment: { ...ROOT, isOwn: true },
     hash: { ...ROOT, isOwn: true },
-    hashKv: { ...ROOT, isOwn: true },
+    hashKV: { ...ROOT, isOwn: true },
     snapshot: { ...ROOT, atLearner: true },
     moveLeader: ROOT,
     downgrade: ROOT,
@@ -110,7 +110,7 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     replaceMember: CHANGES_MEMBERS,
     setJoinToken: ROOT,
   }),
-  ...rows(incidents, { list: ROOT, capture: ROOT, read: ROOT }),
+  ...rows(incidents, { listIncidents: ROOT, captureIncident: ROOT, readIncident: ROOT }),
   ...rows(faultInjection, {
     setPartition: ROOT,
     setFaults: ROOT,

@@ -21,7 +21,7 @@ const TIMEOUT = { timeoutMs: 10_000 }
 
 async function grant(channel: Channel, TTL: string): Promise<string> {
   const request = LeaseGrantRequest.encode({ TTL, ID: '0' }).finish()
-  return LeaseGrantResponse.decode(await channel.unary(etcdLease.grant, request, TIMEOUT)).ID
+  return LeaseGrantResponse.decode(await channel.unary(etcdLease.leaseGrant, request, TIMEOUT)).ID
 }
 
 async function put(channel: Channel, key: string, lease: string): Promise<void> {
@@ -38,7 +38,9 @@ async function isThere(channel: Channel, key: string): Promise<boolean> {
 
 async function timeToLive(channel: Channel, ID: string): Promise<LeaseTimeToLiveResponse> {
   const request = LeaseTimeToLiveRequest.encode({ ID, keys: true }).finish()
-  return LeaseTimeToLiveResponse.decode(await channel.unary(etcdLease.timeToLive, request, TIMEOUT))
+  return LeaseTimeToLiveResponse.decode(
+    await channel.unary(etcdLease.leaseTimeToLive, request, TIMEOUT),
+  )
 }
 
 /** Resolves once the watch exists; `deleted` resolves with the time at which the key was deleted. */
@@ -74,7 +76,7 @@ it('a lease expires on time in an idle cluster, and one that is kept alive does 
   try {
     const kept = await grant(channel, '2')
     await put(channel, 'kept', kept)
-    const stream = channel.stream(etcdLease.keepAlive)
+    const stream = channel.stream(etcdLease.leaseKeepAlive)
     const ttls: number[] = []
     stream.onMessage(({ TTL }) => ttls.push(TTL))
     const keeping = setInterval(() => stream.write({ ID: kept }), 500)

@@ -89,7 +89,7 @@ it('every member accepts writes and linearizable reads, and returns its own memb
     for (const channel of channels) {
       // After a linearizable read this member has applied every entry.
       await get(channel, 'k')
-      hashes.add((await channel.unary(etcdMaintenance.hashKv, { revision: 5 }, TIMEOUT)).hash)
+      hashes.add((await channel.unary(etcdMaintenance.hashKV, { revision: 5 }, TIMEOUT)).hash)
       leaders.add((await channel.unary(etcdMaintenance.status, {}, TIMEOUT)).leader)
     }
     expect(hashes.size).toBe(1)

@@ -172,14 +172,14 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<string, PageReque
   }
 
   const listIncidents = (fields: Fields, context: CallContext) =>
-    callAt(nameOf(fields, 'node'), incidents.list, {}, context)
+    callAt(nameOf(fields, 'node'), incidents.listIncidents, {}, context)
 
   const captureIncident = (fields: Fields, context: CallContext) =>
-    callAt(nameOf(fields, 'node'), incidents.capture, {}, context)
+    callAt(nameOf(fields, 'node'), incidents.captureIncident, {}, context)
 
   const readIncident = (fields: Fields, context: CallContext) => {
     const request = { name: nameOf(fields, 'name'), position: positionOf(fields) }
-    return callAt(nameOf(fields, 'node'), incidents.read, request, context)
+    return callAt(nameOf(fields, 'node'), incidents.readIncident, request, context)
   }
 
   return new Map([

@@ -96,7 +96,7 @@ export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
       parts.times?.hashed((performance.now() - from) / 1000)
       return { header: header(), hash }
     }),
-    unary(etcdMaintenance.hashKv, ({ revision }) => hashKv(parts, revision)),
+    unary(etcdMaintenance.hashKV, ({ revision }) => hashKv(parts, revision)),
     unary(etcdMaintenance.moveLeader, async ({ targetID }, context) => {
       await moveLeader(parts, targetID, context)
       return { header: header() }

@@ -173,22 +173,22 @@ describe('quorate.v1.Incidents', () => {
     const { incidents, world, recorder, trigger, filesAfter } = newNode()
     const call = callerOf(incidents)
     const read = async (name: string) => {
-      const parts = [await call(methods.read, { name, position: 0 })]
+      const parts = [await call(methods.readIncident, { name, position: 0 })]
       for (const { next } of parts)
-        if (next !== 0) parts.push(await call(methods.read, { name, position: next }))
+        if (next !== 0) parts.push(await call(methods.readIncident, { name, position: next }))
       expect(parts.length).toBeGreaterThan(2)
       return concat(parts.map(({ part }) => part))
     }
     world.bytes = 400_000
     const expected = fileOf(recorder.capture())
     world.captures = 0
-    const { name } = await call(methods.capture, {})
+    const { name } = await call(methods.captureIncident, {})
     expect(await read(name)).toEqual(expected)
     await expect(read(name)).rejects.toThrow('no such recording')
     world.captures = 0
     trigger('election')
     await filesAfter(5_000)
-    expect((await call(methods.list, {})).incidents).toMatchObject([
+    expect((await call(methods.listIncidents, {})).incidents).toMatchObject([
       { name: FIRST, reason: 'election', atMs: 1_800_000_060_000, bytes: expected.length },
     ])
     expect(await read(FIRST)).toEqual(expected)
@@ -196,9 +196,15 @@ describe('quorate.v1.Incidents', () => {
 
   it('keeps two captured recordings', async () => {
     const call = callerOf(newNode().incidents)
-    const [first, second] = await Promise.all([0, 1, 2].map(() => call(methods.capture, {})))
-    await expect(call(methods.read, { name: first!.name, position: 0 })).rejects.toThrow('no such')
-    await expect(call(methods.read, { name: second!.name, position: 0 })).resolves.toBeDefined()
+    const [first, second] = await Promise.all(
+      [0, 1, 2].map(() => call(methods.captureIncident, {})),
+    )
+    await expect(call(methods.readIncident, { name: first!.name, position: 0 })).rejects.toThrow(
+      'no such',
+    )
+    await expect(
+      call(methods.readIncident, { name: second!.name, position: 0 }),
+    ).resolves.toBeDefined()
   })
 
   it('reads no other file of the data directory', async () => {

@@ -25,21 +25,21 @@ export function leaseRoutes(parts: LeaseParts): Route[] {
   const { identity } = parts
   const keepAlives = new KeepAlives(parts.ownBackend ?? parts.backend, setImmediate)
   return [
-    unary(etcdLease.grant, async (request, context) => {
+    unary(etcdLease.leaseGrant, async (request, context) => {
       const response = await runCommand(parts, LEASE_GRANT, withId(request), context)
       parts.times?.leaseGranted(Number(LeaseGrantResponse.decode(response).TTL))
       return response
     }),
-    unary(etcdLease.revoke, (request, context) =>
+    unary(etcdLease.leaseRevoke, (request, context) =>
       runCommand(parts, LEASE_REVOKE, request, context),
     ),
-    unary(etcdLease.timeToLive, (request, context) =>
+    unary(etcdLease.leaseTimeToLive, (request, context) =>
       runCommand(parts, LEASE_TIME_TO_LIVE, request, context),
     ),
-    unary(etcdLease.leases, (request, context) =>
+    unary(etcdLease.leaseLeases, (request, context) =>
       runCommand(parts, LEASE_LEASES, request, context),
     ),
-    streaming(etcdLease.keepAlive, (stream, context) => {
+    streaming(etcdLease.leaseKeepAlive, (stream, context) => {
       const admit = (id: string): Promise<unknown> | null =>
         identity?.enabled === true
           ? identity.admit(context, { type: 'LeaseKeepAlives', request: { ids: [id] } })

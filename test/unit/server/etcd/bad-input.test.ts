@@ -374,28 +374,28 @@ describe('Auth', () => {
 })
 
 describe('Lease', () => {
-  const grant = (id: string, ttl: string) => refused(etcdLease.grant, command.grant(id, ttl))
+  const grant = (id: string, ttl: string) => refused(etcdLease.leaseGrant, command.grant(id, ttl))
 
   it('rejects ids that are too long, taken or unknown', async () => {
     expect(await grant('7', '9000000001')).toBe('11 etcdserver: too large lease TTL')
     expect(await grant('7', '9223372036854775807')).toBe('11 etcdserver: too large lease TTL')
-    await ask(etcdLease.grant, command.grant('7', '-9223372036854775808'))
+    await ask(etcdLease.leaseGrant, command.grant('7', '-9223372036854775808'))
     expect(await grant('7', '60')).toBe('9 etcdserver: lease already exists')
-    expect(await refused(etcdLease.revoke, command.revoke('8'))).toBe(
+    expect(await refused(etcdLease.leaseRevoke, command.revoke('8'))).toBe(
       '5 etcdserver: requested lease not found',
     )
-    expect(await refused(etcdLease.revoke, command.revoke('0'))).toBe(
+    expect(await refused(etcdLease.leaseRevoke, command.revoke('0'))).toBe(
       '5 etcdserver: requested lease not found',
     )
-    const unknown = await ask(etcdLease.timeToLive, command.timeToLive('8', true))
+    const unknown = await ask(etcdLease.leaseTimeToLive, command.timeToLive('8', true))
     expect(LeaseTimeToLiveResponse.decode(unknown)).toMatchObject({ ID: '8', TTL: -1, keys: [] })
-    expect(await refused(etcdLease.grant, b('\x06\x08'))).toBe(MALFORMED)
+    expect(await refused(etcdLease.leaseGrant, b('\x06\x08'))).toBe(MALFORMED)
   })
 
   it('answers 0 for an expired lease, and continues the stream', async () => {
-    await ask(etcdLease.grant, command.grant('7', '2'))
+    await ask(etcdLease.leaseGrant, command.grant('7', '2'))
     const ttls: number[] = []
-    const stream = at.channel.stream(etcdLease.keepAlive)
+    const stream = at.channel.stream(etcdLease.leaseKeepAlive)
     stream.onMessage(({ TTL }) => ttls.push(TTL))
     stream.write({ ID: '7' })
     await expect.poll(() => ttls).toEqual([2])

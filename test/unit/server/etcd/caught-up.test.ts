@@ -25,7 +25,7 @@ it('rejects serializable reads, transactions of them, watches, hashes and its st
     const txn = TxnRequest.encode({ compare: [], success, failure: [] }).finish()
     return channel.unary(etcdKv.txn, txn)
   }
-  const hash = () => channel.unary(etcdMaintenance.hashKv, { revision: 0 })
+  const hash = () => channel.unary(etcdMaintenance.hashKV, { revision: 0 })
   const status = () => channel.unary(etcdMaintenance.status, {})
   const defragment = () => channel.unary(etcdMaintenance.defragment, {})
   const all = [read, readTxn, hash, status, defragment]

@@ -178,8 +178,8 @@ describe('metrics of durations', () => {
   test('count the two kinds of hashes separately', async () => {
     const by = await moved(async () => {
       await channel.unary(etcdMaintenance.hash, {})
-      await channel.unary(etcdMaintenance.hashKv, { revision: 0 })
-      await channel.unary(etcdMaintenance.hashKv, { revision: 0 })
+      await channel.unary(etcdMaintenance.hashKV, { revision: 0 })
+      await channel.unary(etcdMaintenance.hashKV, { revision: 0 })
     })
     expect(by('etcd_mvcc_hash_duration_seconds_count')).toBe(1)
     expect(by('etcd_mvcc_hash_rev_duration_seconds_count')).toBe(2)

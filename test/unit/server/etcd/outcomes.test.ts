@@ -22,8 +22,8 @@ const CALLS: readonly [string, () => Promise<unknown>][] = [
   ['Txn', () => at.channel.unary(etcdKv.txn, asked(command.txn(txn({ success: [] }))))],
   ['Compact', () => at.channel.unary(etcdKv.compact, asked(command.compact(1)))],
   ['Range', () => at.channel.unary(etcdKv.range, asked(command.range(range({ key: 'a' }))))],
-  ['LeaseGrant', () => at.channel.unary(etcdLease.grant, asked(command.grant('7', '10')))],
-  ['LeaseRevoke', () => at.channel.unary(etcdLease.revoke, asked(command.revoke('7')))],
+  ['LeaseGrant', () => at.channel.unary(etcdLease.leaseGrant, asked(command.grant('7', '10')))],
+  ['LeaseRevoke', () => at.channel.unary(etcdLease.leaseRevoke, asked(command.revoke('7')))],
   ['Lock', () => at.channel.unary(etcdLock.lock, place)],
   ['Campaign', () => at.channel.unary(etcdElection.campaign, place)],
 ]
@@ -56,7 +56,7 @@ describe('a request that was not executed, or whose outcome is unknown', () => {
   it('ends a keep-alive stream with the same error', async () => {
     at.member.refuses = { type: 'Indeterminate', reason: 'deposed' }
     const ended = new Promise((resolve) => {
-      const stream = at.channel.stream(etcdLease.keepAlive)
+      const stream = at.channel.stream(etcdLease.leaseKeepAlive)
       stream.onClose(resolve)
       stream.write({ ID: '7' })
     })

@@ -141,7 +141,7 @@ test('maintenance and changes of members are for root (CVE-2026-33413)', async (
   const forRoot = (proof: object) => [
     refusal(call(etcdMaintenance.defragment, {}, proof)),
     refusal(call(etcdMaintenance.hash, {}, proof)),
-    refusal(call(etcdMaintenance.hashKv, { revision: 0 }, proof)),
+    refusal(call(etcdMaintenance.hashKV, { revision: 0 }, proof)),
     refusal(call(etcdMaintenance.downgrade, { action: 2, version: '' }, proof)),
     refusal(call(etcdAuth.authStatus, {}, proof)),
   ]
@@ -188,8 +188,8 @@ test('a lease is renewed by who may write its keys', async () => {
   await enable()
   const ann = { token: await login('ann') }
   const grant = LeaseGrantRequest.encode({ ID: '7', TTL: '60' }).finish()
-  await call(etcdLease.grant, grant, ann)
-  const renew = (proof: object) => stream(etcdLease.keepAlive, [{ ID: '7' }], proof)
+  await call(etcdLease.leaseGrant, grant, ann)
+  const renew = (proof: object) => stream(etcdLease.leaseKeepAlive, [{ ID: '7' }], proof)
   expect(await renew(ann)).toMatchObject([{ ID: '7', TTL: 60 }])
   expect(await renew({})).toEqual([NO_USER])
   expect(member.kv.auth.enabled).toBe(true)
