@@ -1,6 +1,7 @@
 /** `--auth-token`: `simple`, or etcd's `jwt,priv-key=FILE,pub-key=FILE,sign-method=RS256,ttl=10m`. */
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { messageOf } from '../base/error-code.js'
 import type { JwtConfig } from '../server/etcd/users/jwts.js'
 import { usageError } from './errors.js'
 import { parseDuration } from './parse/duration.js'
@@ -41,8 +42,7 @@ export function readAuthToken(text: string, where: string): JwtConfig | null {
     try {
       return checked(make(readFileSync(file)), method)
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error)
-      throw usageError(`${where}: ${file} has no key for ${algorithm}: ${why}`)
+      throw usageError(`${where}: ${file} has no key for ${algorithm}: ${messageOf(error)}`)
     }
   }
   if (method.type === 'secret') {

@@ -1,4 +1,6 @@
 /** Asks all nodes of a cluster for their status. */
+
+import { messageOf } from '../base/error-code.js'
 import type { Client } from '../client/client.js'
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
 import { CliError, EXIT, whenUnreachable } from './errors.js'
@@ -25,7 +27,7 @@ export async function lookAround(client: Client, flags: ClientFlags): Promise<Se
       try {
         return { endpoint, status: await client.status(endpoint, { timeoutMs }) }
       } catch (error) {
-        return { endpoint, error: error instanceof Error ? error.message : String(error) }
+        return { endpoint, error: messageOf(error) }
       }
     }),
   )

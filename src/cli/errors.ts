@@ -1,6 +1,7 @@
 /** Converts errors into one line on stderr and an exit code. */
 
 import { CommanderError } from 'commander'
+import { messageOf } from '../base/error-code.js'
 import type { ClientErrorKind } from '../client/errors.js'
 import { note } from './output.js'
 
@@ -120,7 +121,7 @@ export function lineOf(error: unknown): string {
     const next = kind === 'Unavailable' ? whenUnreachable(message) : nextOf(kind, message)
     return next === '' ? message : `${message}; ${next}`
   }
-  return error instanceof Error ? error.message : String(error)
+  return messageOf(error)
 }
 
 /** Prints the error, unless that was done, and returns the exit code. */

@@ -5,6 +5,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { present } from '../base/assert.js'
+import { messageOf } from '../base/error-code.js'
 import { parseJoinToken } from '../crypto/join-token.js'
 import {
   checkConfig,
@@ -410,7 +411,7 @@ function readText(file: string, where: string): string {
   try {
     return decodeText(readFileSync(file))
   } catch (error) {
-    throw usageError(`${where}: ${error instanceof Error ? error.message : String(error)}`)
+    throw usageError(`${where}: ${messageOf(error)}`)
   }
 }
 

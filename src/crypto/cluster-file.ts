@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { z } from 'zod'
 import { fromHex, toHex } from '../base/bytes.js'
+import { messageOf } from '../base/error-code.js'
 import type { NamedKey } from '../consensus/authentication/keyring.js'
 import { KeyError } from '../consensus/authentication/suite.js'
 import { isReplicaId } from '../consensus/ids.js'
@@ -102,8 +103,7 @@ export function readClusterFile(path: string): ClusterKeys {
   try {
     text = readFileSync(path, 'utf8')
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error)
-    throw new KeyFileError(`cluster file ${path} cannot be read: ${why}`)
+    throw new KeyFileError(`cluster file ${path} cannot be read: ${messageOf(error)}`)
   }
   try {
     return parseClusterFile(text)

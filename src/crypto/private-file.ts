@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
-import { systemCode } from '../base/error-code.js'
+import { messageOf, systemCode } from '../base/error-code.js'
 
 const KEY_FILE_MODE = 0o600
 /** Maximum size, so that a wrong file is not read completely. */
@@ -39,7 +39,7 @@ export function writeNewFile(path: string, text: string, mode = 0o644): void {
       throw new KeyFileError(
         `${path} exists already, and a key is never overwritten: remove it or choose another file`,
       )
-    throw new KeyFileError(`${path} cannot be written: ${textOf(error)}`)
+    throw new KeyFileError(`${path} cannot be written: ${messageOf(error)}`)
   }
   try {
     writeFileSync(fd, text)
@@ -47,7 +47,7 @@ export function writeNewFile(path: string, text: string, mode = 0o644): void {
     syncName(path)
   } catch (error) {
     unlinkSync(path)
-    throw new KeyFileError(`${path} cannot be written: ${textOf(error)}`)
+    throw new KeyFileError(`${path} cannot be written: ${messageOf(error)}`)
   } finally {
     closeSync(fd)
   }
@@ -75,7 +75,7 @@ export function readPrivateFile(path: string, hint: string): string {
   } catch (error) {
     if (systemCode(error) === 'ENOENT')
       throw new KeyFileError(`${path}: there is no such key file; ${hint}`)
-    throw new KeyFileError(`${path} cannot be read: ${textOf(error)}`)
+    throw new KeyFileError(`${path} cannot be read: ${messageOf(error)}`)
   }
   try {
     const stat = fstatSync(fd)
@@ -101,8 +101,4 @@ export function isOpenToOthers(
   user: number | undefined,
 ): boolean {
   return user !== undefined && (mode & (uid === user ? 0o077 : 0o007)) !== 0
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }

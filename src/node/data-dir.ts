@@ -7,7 +7,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { systemCode } from '../base/error-code.js'
+import { messageOf, systemCode } from '../base/error-code.js'
 import {
   FEATURES,
   type Features,
@@ -217,7 +217,8 @@ async function readIdentity(disk: Disk, path: string): Promise<DataDirIdentity |
   try {
     text = await disk.read(file)
   } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw diskFailed(`${file} cannot be read: ${textOf(error)}`)
+    if (systemCode(error) !== 'ENOENT')
+      throw diskFailed(`${file} cannot be read: ${messageOf(error)}`)
     if (await disk.exists(join(path, 'wal')))
       throw dataRefused(`${path} has a log but no ${IDENTITY_FILE}. ${REPLACE_OR_RESTORE}`)
     return null
@@ -330,8 +331,4 @@ function checkOwner(path: string, found: DataDirIdentity, owner: Owner): void {
 
 async function writeIdentity(disk: Disk, path: string, identity: DataDirIdentity): Promise<void> {
   await onDisk(path, () => disk.replace(join(path, IDENTITY_FILE), jsonText(identity)))
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }

@@ -1,4 +1,6 @@
 /** Opens a node's ports, for peers and for clients. */
+
+import { messageOf } from '../base/error-code.js'
 import type { Log } from '../base/log.js'
 import { VERSION } from '../base/version.js'
 import { alarmName } from '../machine/kv/alarms.js'
@@ -259,8 +261,7 @@ export async function bind(
       }
     } catch (error) {
       await server.close(0)
-      const why = error instanceof Error ? error.message : String(error)
-      throw portTaken(what, hostPort(address), why)
+      throw portTaken(what, hostPort(address), messageOf(error))
     }
   }
   const first = addresses.find((one) => 'host' in one) ?? addresses[0]

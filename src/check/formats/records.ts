@@ -1,4 +1,6 @@
 /** Finds the records in a text, whatever is around and between them. */
+
+import { messageOf } from '../../base/error-code.js'
 import { HistoryError } from '../history.js'
 import { isRecord, type Value } from '../value.js'
 import { type Parsed, readEdn, SyntaxFault, skipEdn } from './edn.js'
@@ -77,8 +79,7 @@ function readJson(text: string, from: number): Parsed {
   try {
     return { value: JSON.parse(text.slice(from, end)) as Value, end }
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error)
-    throw new SyntaxFault(`expected a JSON object: ${why}`, from)
+    throw new SyntaxFault(`expected a JSON object: ${messageOf(error)}`, from)
   }
 }
 

@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../base/error-code.js'
 import { Client } from '../../client/client.js'
 import type { ClientOptions } from '../../client/options.js'
 import { type PbftTrust, replyKeyring } from '../../client/pbft/connect-cluster.js'
@@ -83,8 +84,10 @@ export class BenchCluster {
     } catch (error) {
       const words = children.flatMap((child) => child.lastLines(2)).join('; ')
       cluster.end()
-      const why = error instanceof Error ? error.message : String(error)
-      throw new CliError(EXIT.unavailable, `the cluster under test did not start: ${why} ${words}`)
+      throw new CliError(
+        EXIT.unavailable,
+        `the cluster under test did not start: ${messageOf(error)} ${words}`,
+      )
     }
     return cluster
   }

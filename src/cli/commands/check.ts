@@ -4,6 +4,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
+import { messageOf } from '../../base/error-code.js'
 import {
   type AnyModelName,
   type CheckResult,
@@ -152,7 +153,7 @@ async function draw(result: CheckResult, file: string, to: string): Promise<void
   try {
     await writeFile(to, html)
   } catch (error) {
-    throw usageError(`cannot write ${to}: ${error instanceof Error ? error.message : error}`)
+    throw usageError(`cannot write ${to}: ${messageOf(error)}`)
   }
   note(`drawn in ${to}`)
 }
@@ -191,9 +192,7 @@ async function readSource(file: string): Promise<string> {
   try {
     return decodeText(file === '-' ? await buffer(process.stdin) : await readFile(file))
   } catch (error) {
-    throw usageError(
-      `cannot read ${nameOf(file)}: ${error instanceof Error ? error.message : error}`,
-    )
+    throw usageError(`cannot read ${nameOf(file)}: ${messageOf(error)}`)
   }
 }
 

@@ -2,6 +2,8 @@
  * `endpoint status`, `health`, `hashkv`, and `defrag`. Each endpoint is asked separately, and the
  * command exits with 1 if one fails.
  */
+
+import { messageOf } from '../../base/error-code.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { complain, EXIT, lineOf } from '../errors.js'
 import { bytesText } from '../format/bytes.js'
@@ -162,10 +164,7 @@ export async function health(flags: Flags): Promise<number> {
 
 async function healthOf(client: EtcdClient, endpoint: string): Promise<Health> {
   const began = performance.now()
-  const error = await client.ping(endpoint).then(
-    () => '',
-    (thrown: unknown) => (thrown instanceof Error ? thrown.message : String(thrown)),
-  )
+  const error = await client.ping(endpoint).then(() => '', messageOf)
   return { endpoint, took: `${(performance.now() - began).toFixed(6)}ms`, error }
 }
 

@@ -6,6 +6,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { messageOf } from '../../base/error-code.js'
 import { type Authority, endOf, renew, renewAuthority } from '../../crypto/certificates.js'
 import { readPrivateFile } from '../../crypto/private-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
@@ -104,7 +105,7 @@ function read(file: string): X509Certificate {
   try {
     bytes = readFileSync(file)
   } catch (error) {
-    throw usageError(`${file} cannot be read: ${error instanceof Error ? error.message : error}`)
+    throw usageError(`${file} cannot be read: ${messageOf(error)}`)
   }
   try {
     return new X509Certificate(bytes)

@@ -6,6 +6,7 @@
 import { randomUUID } from 'node:crypto'
 import { existsSync, mkdirSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { messageOf } from '../../base/error-code.js'
 import { isNodeId, isReplicaId } from '../../consensus/ids.js'
 import type { Role } from '../../crypto/certificate-names.js'
 import {
@@ -269,7 +270,6 @@ function makeDir(dir: string): void {
   try {
     if (!existsSync(dir)) mkdirSync(dir, { mode: 0o700 })
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error)
-    throw usageError(`--dir: ${dir} cannot be created: ${why}`)
+    throw usageError(`--dir: ${dir} cannot be created: ${messageOf(error)}`)
   }
 }

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { type FileHandle, open, rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { systemCode } from '../../base/error-code.js'
+import { messageOf, systemCode } from '../../base/error-code.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { BoltReader } from '../../machine/backup/bolt-reader.js'
 import { summaryOf } from '../../machine/backup/summary.js'
@@ -85,8 +85,7 @@ async function onFile<T>(path: string, act: () => Promise<T>): Promise<T> {
   } catch (error) {
     if (systemCode(error) === 'ENOENT')
       throw usageError(`${path} cannot be written: there is no directory ${dirname(path)}`)
-    const why = error instanceof Error ? error.message : String(error)
-    throw new CliError(EXIT.disk, `${path} cannot be written: ${why}`)
+    throw new CliError(EXIT.disk, `${path} cannot be written: ${messageOf(error)}`)
   }
 }
 

@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { z } from 'zod'
+import { messageOf } from '../../base/error-code.js'
 import { KeyChangeJson } from '../../crypto/key-change-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
 import { CliError, EXIT, usageError } from '../errors.js'
@@ -69,7 +70,7 @@ export function readCluster(dir: string): Cluster | null {
     const [issue] = parsed.error.issues
     problem = `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'is not valid'}`
   } catch (error) {
-    problem = error instanceof Error ? error.message : String(error)
+    problem = messageOf(error)
   }
   throw new CliError(
     EXIT.dataRefused,
@@ -87,8 +88,7 @@ export function makeFolder(dir: string): void {
   try {
     makeWithParents(dir)
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error)
-    throw usageError(`--data-dir: ${dir} cannot be created: ${why}`)
+    throw usageError(`--data-dir: ${dir} cannot be created: ${messageOf(error)}`)
   }
 }
 

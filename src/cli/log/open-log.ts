@@ -1,6 +1,7 @@
 /** Opens the log of a process that runs until it is stopped. */
 import { openSync } from 'node:fs'
 import { pino } from 'pino'
+import { messageOf } from '../../base/error-code.js'
 import type { Log } from '../../base/log.js'
 import { usageError } from '../errors.js'
 import { formatLine } from './etcd-line.js'
@@ -85,7 +86,7 @@ function outputOf(name: string, { rotation }: LogSettings): Output {
     const file = new RotatingFile(name, rotation)
     return (line) => file.write(line)
   } catch (error) {
-    throw usageError(`--log-outputs: ${error instanceof Error ? error.message : String(error)}`)
+    throw usageError(`--log-outputs: ${messageOf(error)}`)
   }
 }
 

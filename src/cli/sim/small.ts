@@ -1,6 +1,7 @@
 /** `sim --shrink` reduces a failing run and draws it. `sim --recipe` replays a reduced run. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { extname } from 'node:path'
+import { messageOf } from '../../base/error-code.js'
 import {
   type Attempt,
   type Diagram,
@@ -155,7 +156,7 @@ function readRecipe(file: string): Recipe {
     if (!isSimProtocol(recipe.protocol)) throw new RecipeError(`no protocol ${recipe.protocol}`)
     return recipe
   } catch (error) {
-    throw usageError(`--recipe: ${file}: ${error instanceof Error ? error.message : String(error)}`)
+    throw usageError(`--recipe: ${file}: ${messageOf(error)}`)
   }
 }
 

@@ -10,7 +10,7 @@ import { createRequire } from 'node:module'
 import { createServer, type Server } from 'node:net'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
-import { systemCode } from '../../base/error-code.js'
+import { messageOf, systemCode } from '../../base/error-code.js'
 import { dataRefused, diskFailed } from '../../replica/errors.js'
 import { onDisk } from './small-file.js'
 
@@ -122,8 +122,9 @@ function tryLock(path: string, fd: number): boolean {
     return true
   } catch (error) {
     if (LOCKED.has(systemCode(error))) return false
-    const why = error instanceof Error ? error.message : String(error)
-    throw diskFailed(`${path} cannot be locked, and without a lock no node starts there: ${why}`)
+    throw diskFailed(
+      `${path} cannot be locked, and without a lock no node starts there: ${messageOf(error)}`,
+    )
   }
 }
 

@@ -6,7 +6,7 @@ import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:
 import { open, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
-import { systemCode } from '../../base/error-code.js'
+import { messageOf, systemCode } from '../../base/error-code.js'
 import { dataRefused, diskFailed, NodeError } from '../../replica/errors.js'
 import { isHeld, renameOnceFree, SYNCS_DIRECTORIES } from './file-system.js'
 
@@ -65,7 +65,7 @@ export async function onDisk<T>(dataDir: string, act: () => T | Promise<T>): Pro
     return await act()
   } catch (error) {
     if (error instanceof NodeError) throw error
-    const why = error instanceof Error ? error.message : String(error)
+    const why = messageOf(error)
     const code = systemCode(error) ?? ''
     if (NOT_WRITABLE.has(code))
       throw dataRefused(`${dataDir} is not writable: ${why}; check --data-dir`)

@@ -1,6 +1,7 @@
 /** Opens a saved snapshot and verifies its checksum. */
 import { createHash } from 'node:crypto'
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { messageOf } from '../../base/error-code.js'
 import { BackupError, type BackupFile, BoltReader } from '../../machine/backup/bolt-reader.js'
 import { dataRefused } from '../../replica/errors.js'
 
@@ -71,8 +72,7 @@ function opened(path: string): number {
   try {
     return openSync(path, 'r')
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error)
-    throw dataRefused(`${path} cannot be read: ${why}`)
+    throw dataRefused(`${path} cannot be read: ${messageOf(error)}`)
   }
 }
 

@@ -15,6 +15,7 @@ import {
   toJson,
 } from '@bufbuild/protobuf'
 import { assert } from '../../base/assert.js'
+import { messageOf } from '../../base/error-code.js'
 import { Code, RpcError } from '../status.js'
 import { writeInPieces } from './json-pieces.js'
 import { JsonProblem, splitJson } from './json-text.js'
@@ -79,12 +80,12 @@ function readMessage(schema: DescMessage, text: string): Uint8Array {
     // An empty body is an empty message, as in etcd.
     json = JSON.parse(text) ?? {}
   } catch (error) {
-    throw new JsonProblem(`the body is not JSON: ${textOf(error)}`)
+    throw new JsonProblem(`the body is not JSON: ${messageOf(error)}`)
   }
   try {
     return toBinary(schema, fromJson(schema, known(schema, json)))
   } catch (error) {
-    throw new JsonProblem(textOf(error))
+    throw new JsonProblem(messageOf(error))
   }
 }
 
@@ -130,8 +131,4 @@ function isInteger64({ scalar }: DescField): boolean {
 
 function isObject(json: JsonValue): json is JsonObject {
   return typeof json === 'object' && json !== null && !Array.isArray(json)
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }

@@ -6,6 +6,7 @@ import { constants, createHash, createPrivateKey, type X509Certificate } from 'n
 import { statSync } from 'node:fs'
 import { createSecureContext, type SecureContextOptions, type SecureVersion } from 'node:tls'
 import { equalBytes } from '../../base/bytes.js'
+import { messageOf } from '../../base/error-code.js'
 import {
   nameOf,
   type Pem,
@@ -126,7 +127,7 @@ export class Credentials {
       this.#material = materialOf(this.#options)
       this.#events?.renewed()
     } catch (error) {
-      this.#events?.damaged(error instanceof Error ? error.message : String(error))
+      this.#events?.damaged(messageOf(error))
     }
     return this.#material
   }
@@ -168,7 +169,7 @@ function materialOf(options: CredentialsOptions): Material {
   try {
     createSecureContext(context)
   } catch (error) {
-    throw new TlsError(`TLS: ${error instanceof Error ? error.message : String(error)}`)
+    throw new TlsError(`TLS: ${messageOf(error)}`)
   }
   const expiries = [
     ...own.map((one) => expiryOf(one, nameOf(cert ?? { text: '' }, 'certificate'))),

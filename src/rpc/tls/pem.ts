@@ -2,7 +2,7 @@
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { systemCode } from '../../base/error-code.js'
+import { messageOf, systemCode } from '../../base/error-code.js'
 import { serialsIn } from './crl.js'
 
 /** A file is missing, damaged, or does not fit the others. The message names it. */
@@ -119,7 +119,7 @@ export function plainSerial(serial: string): string {
 }
 
 function reasonOf(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error)
+  const text = messageOf(error)
   // OpenSSL's messages begin with the code, the library and the routine.
   return text.split(':').at(-1)?.trim() || text
 }

@@ -1,4 +1,6 @@
 /** bcrypt on Node's threads. It is a compiled addon, so it is loaded with the first password. */
+
+import { messageOf } from '../../../base/error-code.js'
 import { Code, RpcError } from '../../../rpc/status.js'
 import type { Bcrypt } from './passwords.js'
 
@@ -11,7 +13,9 @@ async function load(): Promise<typeof import('@node-rs/bcrypt')> {
   try {
     return await import('@node-rs/bcrypt')
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error)
-    throw new RpcError(Code.UNIMPLEMENTED, `quorate: passwords need @node-rs/bcrypt: ${why}`)
+    throw new RpcError(
+      Code.UNIMPLEMENTED,
+      `quorate: passwords need @node-rs/bcrypt: ${messageOf(error)}`,
+    )
   }
 }
