@@ -12,6 +12,7 @@ import type { Job, SimMachineName } from '../../sim/job.js'
 import { EXIT, usageError } from '../errors.js'
 import { print, printJson } from '../output.js'
 import { NODES_HERE_MAX } from '../program/options.js'
+import { simProgress } from '../progress.js'
 import { Doublecheck } from '../sim/doublecheck.js'
 import { historyLines } from '../sim/history-lines.js'
 import {
@@ -25,7 +26,6 @@ import {
   runWholeNodes,
 } from '../sim/job.js'
 import { runPool } from '../sim/pool.js'
-import { simProgress } from '../sim/progress.js'
 import {
   addReport,
   idleKinds,

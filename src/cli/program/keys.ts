@@ -13,6 +13,11 @@ export function addKeys(program: Command): void {
   addPki(program)
 }
 
+function days(): Option {
+  const option = new Option('--days <n>', 'days until the certificates expire (default: 365)')
+  return option.argParser(number('--days', 1, 3_650))
+}
+
 function addPki(program: Command): void {
   const pki = program
     .command('pki')
@@ -32,11 +37,7 @@ function addPki(program: Command): void {
       '--token <token>',
       'value of --initial-cluster-token (default: quorate-cluster, with PBFT a random one)',
     )
-    .option(
-      '--days <n>',
-      'days until the certificates expire (default: 365)',
-      number('--days', 1, 3_650),
-    )
+    .addOption(days())
     .option('--json', 'print JSON')
     .enablePositionalOptions()
     .action(async (options) => (await import('../commands/pki.js')).pki(options))
@@ -46,11 +47,7 @@ function addPki(program: Command): void {
     .requiredOption('--dir <dir>', 'folder with ca.crt and ca.key')
     .option('--nodes <names>', 'members, comma-separated, with their hosts: n4=10.0.0.4')
     .option('--clients <names>', 'clients, comma-separated')
-    .option(
-      '--days <n>',
-      'days until the certificates expire (default: 365)',
-      number('--days', 1, 3_650),
-    )
+    .addOption(days())
     .option('--json', 'print JSON')
     .action(async (options) => (await import('../commands/pki-add.js')).addToPki(options))
   pki
@@ -58,11 +55,7 @@ function addPki(program: Command): void {
     .description('renew certificates, with the same keys')
     .argument('[names...]', 'only these; n1=10.0.0.9 also changes the host')
     .requiredOption('--dir <dir>', 'folder with ca.crt, ca.key and the certificates')
-    .option(
-      '--days <n>',
-      'days until the certificates expire (default: 365)',
-      number('--days', 1, 3_650),
-    )
+    .addOption(days())
     .option('--json', 'print JSON')
     .action(async (names, options) => {
       await (await import('../commands/pki-renew.js')).renewPki(names, options)

@@ -1,13 +1,15 @@
 /** Reads a node's log from outside and shows its records. */
-import { existsSync, statSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
+import { AssertionError } from '../../base/assert.js'
 import { Sha256 } from '../../base/sha256.js'
-import type { EntryId } from '../../consensus/contract.js'
+import { decodeCommitMark } from '../../consensus/commit-mark.js'
+import type { EntryId, Protocol } from '../../consensus/contract.js'
+import { type ProtocolName, protocols } from '../../consensus/protocols.js'
 import { nodeFileSystem } from '../../node/host/file-system.js'
 import { type Inspection, inspectWal } from '../../wal/inspect.js'
-import type { WalError } from '../../wal/refusal.js'
+import { endLostBefore, REPLACE_MEMBER, WalError } from '../../wal/refusal.js'
 import { CliError, EXIT, usageError } from '../errors.js'
-import { lostEnd, markBeside } from './lost-end.js'
 import { pbftWords } from './pbft.js'
 import { raftWords } from './raft.js'
 import type { LogWords, Shown } from './words.js'
@@ -55,7 +57,7 @@ export function inspect(dir: string): Promise<Inspected> {
   })
 }
 
-/** Adds to the damage that the log has lost the entry which the mark names. */
+/** Adds to the damage that the log has lost the marked entry, which the log alone cannot tell. */
 function withMark(inspected: Inspected, mark: EntryId | null): Inspected {
   const { recovered, refusal } = inspected
   if (refusal !== null || mark === null) return inspected
@@ -65,6 +67,53 @@ function withMark(inspected: Inspected, mark: EntryId | null): Inspected {
   const before = recovered.damage?.stretches ?? []
   const stretches = [...before, { file, offset, error, outcome: 'hopeless' } as const]
   return { ...inspected, recovered: { ...recovered, damage: { error, stretches } }, refusal: error }
+}
+
+type Recovered = Inspection['recovered']
+
+/** Returns the entry that the commit mark beside the folder `wal` names, or null. */
+function markBeside(dir: string): EntryId | null {
+  const file = join(dirname(dir), 'committed')
+  if (basename(dir) !== 'wal' || !existsSync(file)) return null
+  return decodeCommitMark(readFileSync(file), 0)
+}
+
+/** Returns the error with which a node refuses a log without this entry, or null if it is there. */
+function lostEnd(recovered: Recovered, protocol: ProtocolName, mark: EntryId): WalError | null {
+  const last = recovered.segments.at(-1)
+  const hasEnd =
+    protocol === 'raft'
+      ? !isWithout(recovered, protocols.raft, mark)
+      : !isWithout(recovered, protocols.pbft, mark)
+  if (last === undefined || hasEnd) return null
+  return new WalError({
+    code: 'WAL_CORRUPT',
+    file: last.name,
+    offset: last.end,
+    problem: endLostBefore(mark.index),
+    entries: null,
+    advice: REPLACE_MEMBER,
+  })
+}
+
+function isWithout<R>(
+  { items }: Recovered,
+  protocol: Pick<Protocol<never, R, never>, 'decodeRecords' | 'lost' | 'hasLostEnd'>,
+  mark: EntryId,
+): boolean {
+  const records = items.flatMap((item): readonly R[] => {
+    if (item.kind === 'shape' || item.kind === 'mark') return []
+    if (item.kind !== 'lost') return protocol.decodeRecords(item.payload) ?? []
+    const lost = protocol.lost(item.shape)
+    return lost === null ? [] : [lost]
+  })
+  try {
+    return protocol.hasLostEnd(records, mark)
+  } catch (error) {
+    // Too much is damaged, which is reported anyway.
+    if (error instanceof AssertionError) return false
+    throw error
+  }
 }
 
 function exitCodeOf(error: WalError): number {

@@ -16,18 +16,18 @@ import { ROOT } from '../../machine/auth/rights.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import { etcdAuth } from '../../rpc/etcd-services.js'
-import { RpcError } from '../../rpc/status.js'
+import { Code, RpcError } from '../../rpc/status.js'
 import { type CallContext, type Route, type UnaryMethod, unary } from '../../rpc/types.js'
 import type { EtcdBackend } from './backend.js'
 import { answerOf, type CommandParts, runCommand } from './commands.js'
-import { authError, etcdError, notServing } from './errors.js'
+import { authError, etcdError, notServing, notYet } from './errors.js'
 import type { Identity } from './users/identity.js'
 import type { Jwts } from './users/jwts.js'
-import { type NoUsersParts, noUsersRoutes } from './users/no-users.js'
 import type { Passwords } from './users/passwords.js'
 import { digestOf, newSecret } from './users/simple-tokens.js'
 
-export interface AuthParts extends CommandParts, NoUsersParts {
+export interface AuthParts extends CommandParts {
+  revision(): number
   readonly users: UsersParts | null
 }
 
@@ -192,4 +192,47 @@ async function enable(parts: CommandParts, context: CallContext): Promise<void> 
 
 function timeoutOf({ backend }: CommandParts, context: CallContext): number {
   return Math.min(context.remainingMs(), backend.commandTimeoutMs)
+}
+
+/** etcd's value before any change. */
+const AUTH_REVISION = 1
+
+/** Answers as etcd does in a cluster that never had users or roles. */
+function noUsersRoutes({ headers, revision }: AuthParts): Route[] {
+  const header = () => headers.of(revision())
+  const refuse = (error: RpcError) => () => {
+    throw error
+  }
+  const precondition = (text: string) =>
+    refuse(new RpcError(Code.FAILED_PRECONDITION, `etcdserver: ${text}`))
+  const invalid = (text: string) => new RpcError(Code.INVALID_ARGUMENT, `etcdserver: ${text}`)
+  const noUser = precondition('user name not found')
+  const noRole = precondition('role name not found')
+  return [
+    unary(etcdAuth.authEnable, precondition('root user does not exist')),
+    unary(etcdAuth.authDisable, () => ({ header: header() })),
+    unary(etcdAuth.authStatus, () => ({
+      header: header(),
+      enabled: false,
+      authRevision: AUTH_REVISION,
+    })),
+    unary(etcdAuth.authenticate, precondition('authentication is not enabled')),
+    unary(etcdAuth.userAdd, ({ name }) => {
+      throw name === '' ? invalid('user name is empty') : notYet('UserAdd')
+    }),
+    unary(etcdAuth.userGet, noUser),
+    unary(etcdAuth.userList, () => ({ header: header(), users: [] })),
+    unary(etcdAuth.userDelete, noUser),
+    unary(etcdAuth.userChangePassword, noUser),
+    unary(etcdAuth.userGrantRole, noUser),
+    unary(etcdAuth.userRevokeRole, noUser),
+    unary(etcdAuth.roleAdd, ({ name }) => {
+      throw name === '' ? invalid('role name is empty') : notYet('RoleAdd')
+    }),
+    unary(etcdAuth.roleGet, noRole),
+    unary(etcdAuth.roleList, () => ({ header: header(), roles: [] })),
+    unary(etcdAuth.roleDelete, noRole),
+    unary(etcdAuth.roleGrantPermission, noRole),
+    unary(etcdAuth.roleRevokePermission, noRole),
+  ]
 }

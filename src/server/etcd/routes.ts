@@ -24,7 +24,7 @@ import {
 import type { MemberChanges } from './member-changes.js'
 import type { SpaceGuard } from './space-guard.js'
 import type { AuditTrail } from './users/trail.js'
-import { watchRoutes } from './watch/watch-service.js'
+import { watchRoutes } from './watch-service.js'
 
 export interface EtcdParts extends MemberView {
   readonly backend: EtcdBackend

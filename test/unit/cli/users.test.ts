@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import { describe, expect, test } from 'vitest'
-import { permissionLines } from '../../../src/cli/format/etcd/permissions.js'
+import { permissionLines } from '../../../src/cli/commands/role.js'
 import { permissionRange, permissionType, userOf } from '../../../src/cli/parse/user.js'
 import { addUsers } from '../../../src/cli/program/users.js'
 

@@ -6,8 +6,7 @@ import { type Route, streaming, unary } from '../../../rpc/types.js'
 import type { EtcdBackend } from '../backend.js'
 import { type CommandParts, runCommand } from '../commands.js'
 import { notServing } from '../errors.js'
-import { serveKeepAlives } from './keep-alive-stream.js'
-import { KeepAlives } from './keep-alives.js'
+import { KeepAlives, serveKeepAlives } from './keep-alives.js'
 import { freeLeaseId } from './lease-id.js'
 
 export interface LeaseParts extends CommandParts {

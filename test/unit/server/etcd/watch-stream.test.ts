@@ -7,7 +7,7 @@ import type { WatchSource } from '../../../../src/machine/watch/events.js'
 import { WatchHub } from '../../../../src/machine/watch/hub.js'
 import type { ServerStream } from '../../../../src/rpc/types.js'
 import { Headers } from '../../../../src/server/etcd/header.js'
-import { serveWatches } from '../../../../src/server/etcd/watch/watch-service.js'
+import { serveWatches } from '../../../../src/server/etcd/watch-service.js'
 import { command, put } from '../../machine/helpers.js'
 
 const nothing = () => {}

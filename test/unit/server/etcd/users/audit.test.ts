@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
 import { etcdAuth } from '../../../../../src/rpc/etcd-services.js'
 import { admitted } from '../../../../../src/server/admission.js'
-import { type Refusal, Refusals } from '../../../../../src/server/etcd/users/refusals.js'
-import { AuditTrail } from '../../../../../src/server/etcd/users/trail.js'
+import { AuditTrail, type Refusal, Refusals } from '../../../../../src/server/etcd/users/trail.js'
 import { refusal } from '../member.js'
 import { callsOf } from './calls.js'
 

@@ -1,18 +1,18 @@
 /** etcdserverpb.Watch: streams of watches (replica/etcd/watch-stream.ts) over gRPC. */
 
-import type { WatchRequest, WatchResponse } from '../../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { WatchRequest, WatchResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import {
   encodeWatchResponse,
   type WatchQuota,
   WatchStream,
   type WatchStreamParts,
-} from '../../../replica/etcd/watch-stream.js'
-import { etcdWatch } from '../../../rpc/etcd-services.js'
-import { Code, RpcError } from '../../../rpc/status.js'
-import { type Route, type ServerStream, streaming } from '../../../rpc/types.js'
-import { authError, notServing } from '../errors.js'
-import type { CallerProof, Identity } from '../users/identity.js'
-import { refreshed } from './refreshed.js'
+} from '../../replica/etcd/watch-stream.js'
+import { etcdWatch } from '../../rpc/etcd-services.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import { type Route, type ServerStream, streaming } from '../../rpc/types.js'
+import { authError, notServing } from './errors.js'
+import { relayed } from './streams.js'
+import type { CallerProof, Identity } from './users/identity.js'
 
 export interface WatchParts extends WatchStreamParts {
   /** False while the store may be older than what this member has served before. */
@@ -114,4 +114,67 @@ export function serveWatches(
     clearInterval(timer)
     watches.close()
   })
+}
+
+/** Maximum number of waiting requests. At this number the stream is paused. */
+const WAITING_MAX = 1_024
+
+type WatchCall = ServerStream<WatchRequest, WatchResponse>
+
+/**
+ * For a server without a store of its own. Returns the stream with its requests in order. Each one
+ * that begins a watch waits for the cluster's revision, from a refresh that started after it.
+ */
+function refreshed(stream: WatchCall, refresh: () => Promise<void>): WatchCall {
+  let waiting: WatchRequest[] = []
+  let busy = false
+  let held = false
+  let open = true
+  let take: (request: WatchRequest) => void = () => {}
+  const work = async (): Promise<void> => {
+    busy = true
+    while (open && waiting.length > 0) {
+      const batch = waiting
+      waiting = []
+      if (batch.some(begins)) await refresh()
+      if (open) for (const request of batch) take(request)
+      if (held && waiting.length < WAITING_MAX) {
+        held = false
+        stream.resume()
+      }
+    }
+    busy = false
+  }
+  const begin = (): void => {
+    work().catch((error: unknown) => {
+      open = false
+      if (!(error instanceof RpcError)) throw error
+      stream.fail(error)
+    })
+  }
+  stream.onMessage((request) => {
+    waiting.push(request)
+    if (waiting.length >= WAITING_MAX && !held) {
+      held = true
+      stream.pause()
+    }
+    if (!busy) begin()
+  })
+  return relayed(stream, {
+    onMessage: (callback) => {
+      take = callback
+    },
+    onClose: (callback) =>
+      stream.onClose((error) => {
+        open = false
+        callback(error)
+      }),
+    resume: () => {
+      if (!held) stream.resume()
+    },
+  })
+}
+
+function begins({ requestUnion }: WatchRequest): boolean {
+  return requestUnion?.$case === 'createRequest'
 }
