@@ -9,7 +9,7 @@ const SIZE_MAX = 6
 const SIZES = {
   'CHANGELOG.md': 12,
   'docs/client.md': 10,
-  'docs/etcd-compatibility.md': 8,
+  'docs/etcd-compatibility.md': 9,
   'docs/flags.md': 11,
   'docs/metrics.md': 7,
   'docs/model-checking.md': 10,
@@ -18,7 +18,7 @@ const SIZES = {
   'docs/pbft.md': 20,
   'docs/raft.md': 21,
   'docs/reliability.md': 9,
-  'docs/simulator.md': 15,
+  'docs/simulator.md': 17,
   'docs/wal-format.md': 11,
   'docs/your-own-system.md': 18,
   'scenarios/README.md': 8,

@@ -76,7 +76,7 @@ export const SETTINGS = {
     argument: 'urls',
     help: 'where clients connect, comma-separated',
     default: [{ host: '127.0.0.1', port: 2379 }],
-    page: 'in-place-of-etcd.md#unix-sockets',
+    page: 'etcd-compatibility.md#unix-sockets',
   },
   'listen-peer-urls': {
     read: listed((text) => parseListenUrl(text)),
@@ -150,7 +150,7 @@ export const SETTINGS = {
     read: text('a domain'),
     argument: 'domain',
     help: 'domain whose SRV records list the initial members',
-    page: 'in-place-of-etcd.md#discovery',
+    page: 'first-start.md#discovery',
   },
   'discovery-srv-name': {
     read: text('a name'),
