@@ -1,6 +1,6 @@
 // `npm run test:upgrade -- [--protocol raft|pbft] [--from VERSION [--built FOLDER]]`: while clients write, replaces the
 // nodes of each earlier release one by one by this build, goes back, and upgrades again. No write that a client could
-// repeat may fail, and none may be lost or executed twice. One more run replaces a member during the upgrade.
+// repeat may fail, and none may be lost or executed twice. More runs replace a member meanwhile, or have users.
 // `--built`: a checkout of that release that is already built.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -11,6 +11,7 @@ import { parseArgs } from 'node:util'
 import { Client, EtcdClient } from '../../dist/client/index.js'
 import { Cluster, checkOutRelease } from './cluster.mjs'
 import { replaceDuringUpgrade } from './replacement.mjs'
+import { upgradeWithUsers } from './users.mjs'
 import { Writer } from './writer.mjs'
 
 const FIRST = { version: '0.1.0', commit: '7e933eec8527ac7537c01e7f243ae33eec7936ed' }
@@ -33,6 +34,7 @@ const RUNS = [
   },
   { release: FIRST, name: 'pbft', protocol: 'pbft', work: upgrade },
   { release: LAST, name: 'raft', protocol: 'raft', work: upgrade },
+  { release: LAST, name: 'raft, with users', protocol: 'raft', work: upgradeWithUsers },
   { release: LAST, name: 'pbft', protocol: 'pbft', work: upgrade },
 ]
 const runs = RUNS.filter(
