@@ -12,7 +12,7 @@ export const protobufFileName = "quorate/peer/v1/peer.proto";
  * back carries answers to the handshake and flow control, nothing else.
  *
  * Where members prove themselves, the first answer on a stream is a challenge, and every message after it ends with a
- * seal (src/crypto/peer-session.ts). It looks like field 15 of the outermost message, which no message uses.
+ * seal (src/rpc/communicator/proof.ts). It looks like field 15 of the outermost message, which no message uses.
  */
 
 export const RefusalCode = {
