@@ -7,6 +7,7 @@ const COLUMNS_MAX = 120
 /** In KB. A page that needs more has two topics, or repeats another page. */
 const SIZE_MAX = 6
 const SIZES = {
+  'ARCHITECTURE.md': 7,
   'CHANGELOG.md': 12,
   'docs/client.md': 10,
   'docs/etcd-compatibility.md': 9,
