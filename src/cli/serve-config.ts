@@ -3,7 +3,7 @@
  * the expected value and the given one. Nothing is written to disk before everything is valid.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { present } from '../base/assert.js'
 import { messageOf } from '../base/error-code.js'
 import { parseJoinToken } from '../crypto/join-token.js'
@@ -29,7 +29,14 @@ import { type LogSettings, logSettingsOf } from './log/settings.js'
 import { parseDuration } from './parse/duration.js'
 import { addressesOf, hostPort, isSame, isWildcard } from './parse/urls.js'
 import { checkReach, missingFlags, tlsOf } from './serve-tls.js'
-import { sectionOf, settingOf, settingWith, type Values, valuesOf } from './serve-values.js'
+import {
+  dataDirOf,
+  sectionOf,
+  settingOf,
+  settingWith,
+  type Values,
+  valuesOf,
+} from './serve-values.js'
 import type { Written } from './serve-written.js'
 import { decodeText } from './text-file.js'
 
@@ -77,7 +84,7 @@ function compose(
   const listenPeers = settingOf(values, 'listen-peer-urls')
   const listenMetrics = values['listen-metrics-urls'] ?? []
   const insecure = values.insecure ?? false
-  const dataDir = resolve(values['data-dir'] ?? `${name}.quorate`)
+  const dataDir = dataDirOf(values)
   const listened = { clients: listenClients, peers: listenPeers, metrics: listenMetrics, dataDir }
   const { warnings: tlsWarnings, ...tls } = tlsOf(values, listened, where)
   warnings.push(

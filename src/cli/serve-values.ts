@@ -1,4 +1,5 @@
 /** Reads what was written for each setting. serve-config.ts checks combinations. */
+import { resolve } from 'node:path'
 import { present } from '../base/assert.js'
 import { usageError } from './errors.js'
 import { isEtcdFlag, judge, plainName } from './etcd-flags.js'
@@ -20,6 +21,11 @@ export type Values = { [K in Name]?: Value<K> }
 /** Returns the value that was given, or the default. */
 export function settingOf<K extends WithDefault>(values: Values, name: K): NonNullable<Value<K>> {
   return (values[name] ?? ROWS[name]?.default) as NonNullable<Value<K>>
+}
+
+/** Returns an absolute path. */
+export function dataDirOf(values: Values): string {
+  return resolve(values['data-dir'] ?? `${settingOf(values, 'name')}.quorate`)
 }
 
 /** Returns a part of the configuration: its defaults, and the values of the settings with a key in it. */

@@ -7,6 +7,7 @@ import { usageError } from './errors.js'
 import { ETCD_FLAGS, isEtcdFlag } from './etcd-flags.js'
 import { suggest } from './parse/suggest.js'
 import { envNameOf, SERVE_FLAGS } from './serve-flags.js'
+import { SETTINGS } from './settings.js'
 import { decodeText } from './text-file.js'
 
 /** A value and its origin, which errors mention. */
@@ -54,7 +55,7 @@ export function gather(
 function etcdDefaults(written: ReadonlyMap<string, Written>): Map<string, string> {
   const defaults = new Map([['log-format', 'json']])
   if (written.get('protocol')?.value !== 'pbft') defaults.set('first-start', 'majority')
-  const name = String(written.get('name')?.value ?? 'default')
+  const name = String(written.get('name')?.value ?? SETTINGS.name.default)
   // The node must not begin with an empty store beside the directory that etcd has used.
   if (existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`))
     defaults.set('data-dir', `${name}.etcd`)

@@ -19,6 +19,7 @@ import { encodeClusterFile, NODES_MAX } from '../../crypto/cluster-file.js'
 import { generateSecret } from '../../crypto/cluster-secret.js'
 import { generateKey } from '../../crypto/key-file.js'
 import { writeKeyFile, writeNewFile } from '../../crypto/private-file.js'
+import { DEFAULT_CLUSTER_TOKEN } from '../../node/config.js'
 import { asUsage } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
 import { print, printJson } from '../output.js'
@@ -28,8 +29,6 @@ import { isHostName, parseNamedHosts } from '../parse/hosts.js'
 const CLIENTS_MAX = 1_000
 /** With PBFT. */
 const NODES_MIN = 4
-/** The default of `quorate serve`, so that a Raft cluster needs no flag. */
-const RAFT_TOKEN = 'quorate-cluster'
 
 export const CLUSTER_FILE = 'cluster.json'
 export const SECRET_FILE = 'cluster.secret'
@@ -78,7 +77,9 @@ export async function pki(flags: PkiFlags): Promise<void> {
   ]
   const protocol = protocolOf(flags, machines)
   check(machines, protocol)
-  const token = flags.token ?? (protocol === 'pbft' ? `pbft-${randomUUID()}` : RAFT_TOKEN)
+  // A Raft cluster then needs no flag for it.
+  const token =
+    flags.token ?? (protocol === 'pbft' ? `pbft-${randomUUID()}` : DEFAULT_CLUSTER_TOKEN)
   const authority = await makeAuthority(token)
   const files = [
     { name: CA_KEY, text: authority.key, isPrivate: true },

@@ -1,5 +1,3 @@
-/** `snapshot restore`: creates a member's data directory from a backup of Quorate or etcd. */
-import { resolve } from 'node:path'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { BoltReader } from '../../machine/backup/bolt-reader.js'
 import { hasUsers, importStore, originOf } from '../../machine/backup/import.js'
@@ -7,7 +5,7 @@ import { openBackup, refused } from '../../node/restore/backup-file.js'
 import { type Target, writeRestored } from '../../node/restore/data-dir.js'
 import { complain, usageError } from '../errors.js'
 import { note, print } from '../output.js'
-import { settingOf, type Values, valuesOf } from '../serve-values.js'
+import { dataDirOf, settingOf, type Values, valuesOf } from '../serve-values.js'
 import { gather } from '../serve-written.js'
 
 interface RestoreFlags {
@@ -54,10 +52,10 @@ export async function restore(
 
 /** Throws CliError if the flags do not determine the members. */
 async function targetOf(values: Values): Promise<Target> {
-  const { name = 'default' } = values
-  const protocol = values.protocol === 'pbft' ? 'pbft' : 'raft'
+  const name = settingOf(values, 'name')
+  const protocol = settingOf(values, 'protocol')
   const initial = values['initial-cluster']?.map((member) => member.name)
-  const dataDir = resolve(values['data-dir'] ?? `${name}.quorate`)
+  const dataDir = dataDirOf(values)
   const { members, clusterId } =
     protocol === 'pbft'
       ? await signingCluster(values, initial)

@@ -3,13 +3,13 @@
  * `--initial-cluster`. The data directory keeps the result, so that later starts need neither.
  */
 import { existsSync, readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
 import { IDENTITY_FILE } from '../../node/data-dir.js'
 import { onDisk, replaceFile } from '../../node/host/small-file.js'
 import { MEMBERS_FILE, urlOf } from '../../node/members/known.js'
 import { usageError } from '../errors.js'
-import type { Values } from '../serve-values.js'
+import { dataDirOf, settingOf, type Values } from '../serve-values.js'
 import type { Written } from '../serve-written.js'
 import { fromRecords } from './dns-records.js'
 import { fromService } from './service.js'
@@ -41,8 +41,8 @@ export async function discover(
     (flag) => given.get(flag)?.from ?? [],
   )
   if (ways.length > 1) throw usageError(`${ways.join(' and ')}: expected only one of them`)
-  const { name = 'default' } = values
-  const dataDir = resolve(values['data-dir'] ?? `${name}.quorate`)
+  const name = settingOf(values, 'name')
+  const dataDir = dataDirOf(values)
   const file = join(dataDir, FILE)
   const has = (one: string) => existsSync(join(dataDir, one))
   const keptAlready = () => Promise.resolve()
