@@ -2,6 +2,7 @@
  * A closed loop: a fixed number of operations is always in progress, and each is followed by the
  * next.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ClientError } from '../../client/errors.js'
 
 export interface LoadOptions {
@@ -27,68 +28,79 @@ export interface LoadResult {
   readonly clientCpu: number
 }
 
+/** Counts the outcomes of a load that starts now. */
+export class Tally {
+  /** The measured time, on the clock of `performance.now()`. */
+  readonly #began: number
+  readonly ends: number
+  readonly #measureMs: number
+  readonly #samples = new Samples()
+  readonly #revisions = new Samples()
+  readonly #errors = new Map<string, number>()
+  readonly #cpu: Promise<number>
+  #acknowledged = 0
+  #unknown = 0
+
+  constructor({ warmUpMs, measureMs }: Pick<LoadOptions, 'warmUpMs' | 'measureMs'>) {
+    this.#began = performance.now() + warmUpMs
+    this.ends = this.#began + measureMs
+    this.#measureMs = measureMs
+    this.#cpu = measureCpu(this.#began, this.ends)
+  }
+
+  acknowledged(revision: number | null, start: number, end: number): void {
+    this.#acknowledged++
+    if (revision !== null) this.#revisions.add(revision)
+    if (start >= this.#began && end <= this.ends) this.#samples.add(end - start)
+  }
+
+  failed(kind: string, isUnknown: boolean): void {
+    if (isUnknown) this.#unknown++
+    this.#errors.set(kind, (this.#errors.get(kind) ?? 0) + 1)
+  }
+
+  async result(): Promise<LoadResult> {
+    return {
+      latenciesMs: this.#samples.sorted(),
+      elapsedMs: this.#measureMs,
+      acknowledged: this.#acknowledged,
+      unknown: this.#unknown,
+      errors: this.#errors,
+      revisions: this.#revisions.sorted(),
+      clientCpu: await this.#cpu,
+    }
+  }
+}
+
 export async function runLoad(options: LoadOptions): Promise<LoadResult> {
-  const samples = new Samples()
-  const revisions = new Samples()
-  const errors = new Map<string, number>()
-  const began = performance.now() + options.warmUpMs
-  const ends = began + options.measureMs
+  const tally = new Tally(options)
   let next = 0
-  let acknowledged = 0
-  let unknown = 0
   const worker = async () => {
-    while (performance.now() < ends) {
-      const n = next++
+    while (performance.now() < tally.ends) {
       const start = performance.now()
       try {
-        const revision = await options.operation(n)
-        acknowledged++
-        if (revision !== null) revisions.add(revision)
-        const end = performance.now()
-        if (start >= began && end <= ends) samples.add(end - start)
+        tally.acknowledged(await options.operation(next++), start, performance.now())
       } catch (error) {
-        const kind = error instanceof ClientError ? error.kind : 'Bug'
-        if (kind === 'Indeterminate') unknown++
-        errors.set(kind, (errors.get(kind) ?? 0) + 1)
         if (!(error instanceof ClientError)) throw error
+        tally.failed(error.kind, error.kind === 'Indeterminate')
       }
     }
   }
-  const workers = Array.from({ length: options.concurrency }, worker)
-  const cpu = measureCpu(began, ends)
-  await Promise.all(workers)
-  return {
-    latenciesMs: samples.sorted(),
-    elapsedMs: options.measureMs,
-    acknowledged,
-    unknown,
-    errors,
-    revisions: revisions.sorted(),
-    clientCpu: await cpu,
-  }
+  await Promise.all(Array.from({ length: options.concurrency }, worker))
+  return await tally.result()
 }
 
-export function measureCpu(from: number, to: number): Promise<number> {
-  return new Promise((resolve) => {
-    setTimeout(
-      () => {
-        const before = process.cpuUsage()
-        const at = performance.now()
-        setTimeout(
-          () => {
-            const { user, system } = process.cpuUsage(before)
-            resolve((user + system) / 1_000 / (performance.now() - at))
-          },
-          Math.max(0, to - performance.now()),
-        )
-      },
-      Math.max(0, from - performance.now()),
-    )
-  })
+async function measureCpu(from: number, to: number): Promise<number> {
+  await sleep(Math.max(0, from - performance.now()))
+  const before = process.cpuUsage()
+  const at = performance.now()
+  await sleep(Math.max(0, to - at))
+  const { user, system } = process.cpuUsage(before)
+  return (user + system) / 1_000 / (performance.now() - at)
 }
 
 /** Stores many numbers without an object for each. */
-export class Samples {
+class Samples {
   #values = new Float64Array(1024)
   #count = 0
 

@@ -11,7 +11,7 @@ import { decodeAnswer } from '../../machine/answers.js'
 import { connect } from '../../rpc/channel.js'
 import { quorate } from '../../rpc/services.js'
 import type { Channel } from '../../rpc/types.js'
-import { type LoadResult, measureCpu, Samples } from './load.js'
+import { type LoadResult, Tally } from './load.js'
 
 /** Maximum number of unanswered commands per session. The cluster keeps 1,024 answers for each. */
 const SESSION_INFLIGHT_MAX = 1_000
@@ -65,15 +65,9 @@ class StreamLoad {
   readonly #sessions: readonly Session[]
   readonly #byId: ReadonlyMap<number, Session>
   readonly #stream
-  readonly #samples = new Samples()
-  readonly #revisions = new Samples()
-  readonly #errors = new Map<string, number>()
-  readonly #began: number
-  readonly #ends: number
+  readonly #tally: Tally
   #next = 0
   #inflight = 0
-  #acknowledged = 0
-  #unknown = 0
   #ended: { resolve: () => void; reject: (error: Error) => void } | null = null
 
   constructor(channel: Channel, sessions: readonly Session[], options: StreamLoadOptions) {
@@ -81,12 +75,10 @@ class StreamLoad {
     this.#sessions = sessions
     this.#byId = new Map(sessions.map((session) => [session.id, session]))
     this.#stream = channel.stream(quorate.submitCommands)
-    this.#began = performance.now() + options.warmUpMs
-    this.#ends = this.#began + options.measureMs
+    this.#tally = new Tally(options)
   }
 
   async run(): Promise<LoadResult> {
-    const cpu = measureCpu(this.#began, this.#ends)
     await new Promise<void>((resolve, reject) => {
       this.#ended = { resolve, reject }
       this.#stream.onMessage(({ results }) => this.#take(results))
@@ -96,21 +88,13 @@ class StreamLoad {
       this.#fill()
     })
     this.#stream.end()
-    return {
-      latenciesMs: this.#samples.sorted(),
-      elapsedMs: this.#options.measureMs,
-      acknowledged: this.#acknowledged,
-      unknown: this.#unknown,
-      errors: this.#errors,
-      revisions: this.#revisions.sorted(),
-      clientCpu: await cpu,
-    }
+    return await this.#tally.result()
   }
 
   /** Sends one message with all commands that are permitted now. */
   #fill(): void {
     const now = performance.now()
-    if (now >= this.#ends) {
+    if (now >= this.#tally.ends) {
       if (this.#inflight === 0) this.#ended?.resolve()
       return
     }
@@ -159,12 +143,9 @@ class StreamLoad {
     if (answer?.type !== 'Ok') {
       const kind =
         outcome?.$case === 'answer' ? (answer?.type ?? 'none') : (outcome?.$case ?? 'none')
-      if (kind === 'indeterminate') this.#unknown++
-      this.#errors.set(kind, (this.#errors.get(kind) ?? 0) + 1)
+      this.#tally.failed(kind, kind === 'indeterminate')
       return
     }
-    this.#acknowledged++
-    this.#revisions.add(decodePut(answer.result).header?.revision ?? 0)
-    if (sentAt >= this.#began && now <= this.#ends) this.#samples.add(now - sentAt)
+    this.#tally.acknowledged(decodePut(answer.result).header?.revision ?? 0, sentAt, now)
   }
 }
