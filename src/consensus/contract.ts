@@ -284,6 +284,8 @@ export interface CoreStatus {
    * keeps them back meanwhile. Absent: there is space.
    */
   readonly isLogFull?: true
+  /** Raft: whether `leader` has sent nothing for an election timeout. A learner never forgets it. */
+  readonly isLeaderSilent?: true
 }
 
 export interface Core<M, R> {

@@ -178,6 +178,17 @@ export function hasRemoved(
   return configuration.members.length > 0 && !configuration.members.some((one) => one.id === id)
 }
 
+/**
+ * Whether this node has to believe a caller that was added, or has joined, beyond the end of its
+ * log. A node that hears from another leader learns of new members from the log.
+ */
+export function mayBeNew(
+  { leader, isLeaderSilent }: Pick<CoreStatus, 'leader' | 'isLeaderSilent'>,
+  id: NodeId,
+): boolean {
+  return addedAt(id) > 1 && (leader === null || leader === id || isLeaderSilent === true)
+}
+
 /** Gives the initial members details, which the log does not have before the first change. */
 export function withDetails(
   c: Configuration,

@@ -143,6 +143,7 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
       ? null
       : {
           isLeader: () => replica.progress.leader === replica.name,
+          isChanging: () => replica.isChanging,
           change: (change, timeoutMs) => carryOut(replica, change, timeoutMs),
           passOn: passOnTo(replica, { peerAuth, toPeers, users: users.identity }),
         }

@@ -51,6 +51,7 @@ export class NodeReplica implements ServedReplica {
   readonly readiness = new Readiness()
   /** Returns what the node has to do before it serves its first clients, or null. */
   #toDo: () => string | null = () => null
+  readonly #membersAtStart: readonly KnownMember[]
   #members: readonly KnownMember[]
   #configuration: Configuration | null = null
   /** Peer URLs of the initial members, from the flags. */
@@ -68,7 +69,8 @@ export class NodeReplica implements ServedReplica {
     this.#peers = peers
     this.#startedAt = facts.now()
     this.#senders = new Senders(facts.isNew, (features) => this.cannotEnable(features))
-    this.#members = membersOfFlags(facts.config)
+    this.#membersAtStart = membersOfFlags(facts.config)
+    this.#members = this.#membersAtStart
     this.#initialUrls = new Map(this.#members.map(({ id, peerUrls }) => [id, peerUrls]))
   }
 
@@ -186,12 +188,16 @@ export class NodeReplica implements ServedReplica {
       : this.readiness.nextLeader(timeoutMs)
   }
 
-  /** All members in the newest configuration of the log. */
+  /**
+   * All members in the newest configuration of the log. Those known at the start apply while it
+   * has only ids, as after the first change was truncated, or is older than this member.
+   */
   get members(): readonly KnownMember[] {
     const configuration = this.#running?.driver.coreStatus.configuration ?? null
     if (configuration !== null && configuration !== this.#configuration) {
       this.#configuration = configuration
-      this.#members = membersIn(configuration) ?? this.#members
+      const isOlder = addedAt(this.name) > Math.max(1, this.configuredAt)
+      this.#members = (isOlder ? null : membersIn(configuration)) ?? this.#membersAtStart
     }
     return this.#members
   }
@@ -202,6 +208,11 @@ export class NodeReplica implements ServedReplica {
    */
   get configuredAt(): number {
     return this.#running?.driver.coreStatus.configuredAt ?? 0
+  }
+
+  /** Whether the newest configuration may still be truncated. */
+  get isChanging(): boolean {
+    return this.configuredAt > (this.#running?.driver.coreStatus.commitIndex ?? 0)
   }
 
   /** Returns an empty string if the member has not joined yet, and undefined if it is no member. */

@@ -6,6 +6,7 @@ import { Out } from '../out.js'
 import { isVoter } from '../quorum.js'
 import * as Codec from './codec.js'
 import { applyCommitted } from './commitment.js'
+import { leaderIsAlive } from './election.js'
 import { lastIndex, missingCount, NO_ENTRY, snapshotIndex, termAt } from './log.js'
 import { isLogFull } from './log-space.js'
 import { configuredAt } from './member-changes.js'
@@ -71,6 +72,7 @@ export class Raft implements Core<Message, WalRecord> {
       endedChange: s.endedChange,
       matchIndex,
       ...(isLogFull(s) ? { isLogFull: true } : {}),
+      ...(leaderOf(s) !== null && !leaderIsAlive(s) ? { isLeaderSilent: true } : {}),
     }
   }
 

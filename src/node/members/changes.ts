@@ -59,12 +59,30 @@ function leavingBy(change: MemberChange): NodeId | undefined {
   return change.type === 'Add' ? (change.replaces ?? undefined) : undefined
 }
 
+/**
+ * Resolves with null once this node leads and its list of members is committed, or with the outcome
+ * for the caller. A follower's list may lack a member, and an uncommitted one may lose it again.
+ */
+async function untilCommitted(
+  replica: NodeReplica,
+  timeoutMs: number,
+): Promise<ChangeOutcome | null> {
+  for (const until = performance.now() + timeoutMs; ; await sleep(BUSY_PAUSE_MS)) {
+    const { leader } = replica.progress
+    if (leader !== replica.name) return { type: 'NotLeader', leader }
+    if (!replica.isChanging) return null
+    if (performance.now() >= until) return { type: 'Refused', refusal: 'busy' }
+  }
+}
+
 /** From now on only the holder of the token can join as the new member with this URL. */
 export async function setJoinToken(
   replica: NodeReplica,
   { peerUrl, tokenHash }: { readonly peerUrl: string; readonly tokenHash: Uint8Array },
   timeoutMs: number,
 ): Promise<ChangeOutcome> {
+  const early = await untilCommitted(replica, timeoutMs)
+  if (early !== null) return early
   // A member that is replaced may have the same URL.
   const found = replica.members.filter(({ peerUrls }) => peerUrls.includes(peerUrl))
   const member = found.find(({ hasJoined }) => !hasJoined) ?? found[0]
@@ -82,10 +100,10 @@ export async function replaceMember(
   { member, peerUrls }: { readonly member: string; readonly peerUrls: readonly string[] },
   timeoutMs: number,
 ): Promise<ChangeOutcome> {
+  const early = await untilCommitted(replica, timeoutMs)
+  if (early !== null) return early
   const old = findMember(replica.members, member)
   if (old === undefined) return { type: 'Refused', refusal: 'not-found' }
-  const { leader } = replica.progress
-  if (leader !== replica.name) return { type: 'NotLeader', leader }
   const done = replica.successorOf(old.id) ?? replacedBefore(replica, old, peerUrls)
   if (done !== null) return done
   const change = { type: 'Add', name: '', peerUrls, promotes: true, replaces: old.id } as const

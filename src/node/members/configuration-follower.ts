@@ -32,6 +32,8 @@ export class ConfigurationFollower {
   readonly #parts: FollowerParts
   /** The members of the last configuration that was committed. */
   #members: readonly KnownMember[]
+  /** Whether the peers include members of a configuration that may still be truncated. */
+  #isChanging = false
   /** Over PBFT: the last configuration. Only keys and data directories change in it. */
   #configuration: Configuration | null = null
   /** Ends when the members' file is written. */
@@ -65,7 +67,7 @@ export class ConfigurationFollower {
     const status = replica.running?.driver.coreStatus
     if (status === undefined) return
     const { members } = replica
-    if (members !== this.#members) this.#connectTo(members, status)
+    if (members !== this.#members || this.#isChanging) this.#connectTo(members, status)
     if (this.#parts.config.protocol === 'pbft') this.#followKeys(status)
     if (hasRemoved(status, replica.name)) this.endRemoved()
   }
@@ -105,7 +107,8 @@ export class ConfigurationFollower {
     const before = isCommitted ? [] : endpointsOf(this.#members, name)
     communicator.setPeers(new Map([...before, ...endpointsOf(members, name)]))
     communicator.setFormed(status.configuration.members)
-    if (!isCommitted) return
+    this.#isChanging = !isCommitted
+    if (!isCommitted || members === this.#members) return
     this.#members = members
     const content = { ...this.cluster(), nodeId: name, members: [...members] }
     this.#writing = this.#writing

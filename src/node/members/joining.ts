@@ -13,6 +13,7 @@ import type { ChangeOutcome, ChangeRefusal } from '../../consensus/member-change
 import { claimOf } from '../../crypto/certificate-names.js'
 import { digest } from '../../crypto/hashing.js'
 import { JoinRequest, JoinResponse } from '../../gen/quorate/peer/v1/peer.js'
+import type { ReadOutcome } from '../../replica/driver/outcomes.js'
 import { dataRefused, diskFailed, NodeError } from '../../replica/errors.js'
 import { type ConnectOptions, connect } from '../../rpc/channel.js'
 import { peer } from '../../rpc/services.js'
@@ -244,10 +245,9 @@ export function joinRoute(
     // An empty uid would look like a member that has not joined, and use up its token.
     if (!UID.test(request.uid))
       throw new RpcError(Code.FAILED_PRECONDITION, 'the id of the data directory is malformed')
-    const { members, progress } = replica
-    // A follower may not know the new member yet. It asks all members, including the leader.
-    if (progress.leader !== replica.name)
-      throw new RpcError(Code.UNAVAILABLE, 'this node does not lead')
+    // Any other node may not know the new member yet. It asks all members, including the leader.
+    if (!(await leads(replica))) throw new RpcError(Code.UNAVAILABLE, 'this node does not lead')
+    const { members } = replica
     const answer = (nodeId: string): JoinResponse => {
       const response = { ...cluster(), nodeId, members: [...replica.members], proof: EMPTY }
       return { ...response, proof: proof.of(responseBytes(request, response)) }
@@ -283,6 +283,13 @@ export function joinRoute(
       )
     throw new RpcError(Code.UNAVAILABLE, 'the members cannot be changed now')
   })
+}
+
+/** Asks a quorum, because a leader that is cut off does not know of its successor at once. */
+async function leads(replica: NodeReplica): Promise<boolean> {
+  if (replica.progress.leader !== replica.name) return false
+  const { type } = await new Promise<ReadOutcome>((done) => replica.read(TIMEOUT_MS, done))
+  return type === 'Ready' || type === 'Unsupported'
 }
 
 /**

@@ -9,7 +9,7 @@ import { type RandomState, seededRandom } from '../../base/random.js'
 import type { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
 import { lieAboutParts } from '../../consensus/fault-injection/byzantine/lie-about-parts.js'
 import { addedAt } from '../../consensus/ids.js'
-import { hasRemoved } from '../../consensus/member-change.js'
+import { hasRemoved, mayBeNew } from '../../consensus/member-change.js'
 import type { Network } from '../../rpc/byte-stream.js'
 import { Communicator } from '../../rpc/communicator/communicator.js'
 import type { CommunicatorEvent, PartsHost } from '../../rpc/communicator/types.js'
@@ -89,12 +89,10 @@ export function communicatorOf(setup: PeersSetup): Communicator {
       const endpoint = endpointsOf(own === undefined ? [] : [own], '').get(config.name)
       return own === undefined || endpoint === undefined ? null : { endpoint, label: own.name }
     },
-    // A node that has a leader learns of new members from the log.
-    mayBeNew: (id) =>
-      config.protocol === 'raft' &&
-      addedAt(id) > 1 &&
-      served().running !== null &&
-      !served().leaderKnown,
+    mayBeNew: (id) => {
+      const status = served().running?.driver.coreStatus
+      return config.protocol === 'raft' && status !== undefined && mayBeNew(status, id)
+    },
     onRemoved: setup.onRemoved,
     openSnapshot: (snapshot, done) => {
       const snapshots = served().running?.snapshots

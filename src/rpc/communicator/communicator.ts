@@ -62,7 +62,7 @@ export class Communicator implements CommunicatorPort {
       members: {
         has: (id) => this.#links.has(id),
         wasRemoved: (id) => options.wasRemoved?.(id) === true,
-        uidOf: (id) => this.#uids.get(id),
+        uidOf: (id) => this.#uidOf(id),
         features: () => this.#features,
       },
       counters: new Counters(),
@@ -246,6 +246,18 @@ export class Communicator implements CommunicatorPort {
     this.#asker.close()
     this.#stateServer.close()
     this.#incoming.close()
+  }
+
+  /**
+   * A member that has not joined has no data directory, and every caller with its id is refused.
+   * But this node may only lack the entry:
+   * 1. C has the entry that adds D, and is down while D joins.
+   * 2. D becomes leader.
+   * 3. C returns. Only D could send it the entry with D's directory.
+   */
+  #uidOf(id: NodeId): string | undefined {
+    const uid = this.#uids.get(id)
+    return uid === '' && this.#host.options.mayBeNew?.(id) === true ? undefined : uid
   }
 
   #admit(id: NodeId, { endpoint, label }: Introduction): void {

@@ -111,7 +111,7 @@ export interface CommunicatorOptions {
   readonly wasRemoved?: (id: NodeId) => boolean
   /** Returns how others reach this node, if they may not know it. */
   readonly introduction?: () => Introduction | null
-  /** Whether an unknown caller with this id may have been added meanwhile. Absent: none may. */
+  /** Whether a caller with this id may have been added or have joined meanwhile. Absent: none may. */
   readonly mayBeNew?: (id: NodeId) => boolean
   /** A peer reports that this node was removed. */
   readonly onRemoved?: () => void

@@ -1,4 +1,5 @@
 /** etcdserverpb.Cluster: the members. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Member } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { etcdCluster } from '../../rpc/etcd-services.js'
@@ -14,6 +15,9 @@ import {
   memberChangeRoutes,
   requirePeerUrls,
 } from './member-changes.js'
+
+/** Time between two checks whether a change is committed. */
+const COMMIT_PAUSE_MS = 5
 
 export interface ListedMember {
   readonly name: NodeId
@@ -59,7 +63,7 @@ export function clusterRoutes(parts: ClusterParts): Route[] {
         ]
   return [
     unary(etcdCluster.memberList, async ({ linearizable }, context) => {
-      if (linearizable) await confirm(parts.backend, context)
+      if (linearizable) await confirm(parts, context)
       // The header has no revision, as in etcd.
       return { header: parts.headers.of(0), members: listed(parts) }
     }),
@@ -74,11 +78,17 @@ export function changeRoutes(
   return memberChangeRoutes({ ...parts, members: () => listed(parts) })
 }
 
-async function confirm(backend: EtcdBackend, context: CallContext): Promise<void> {
+/** Resolves when this node's list is current, and has no change that may still be truncated. */
+async function confirm({ backend, changes }: ClusterParts, context: CallContext): Promise<void> {
   if (!backend.serving()) throw notServing()
-  const outcome = await backend.read(Math.min(context.remainingMs(), backend.commandTimeoutMs))
+  const until = performance.now() + Math.min(context.remainingMs(), backend.commandTimeoutMs)
+  const outcome = await backend.read(until - performance.now())
   // If reads are ordered, the members never change, so this node's list is correct.
   if (outcome.type !== 'Ready' && outcome.type !== 'Unsupported') throw etcdError(outcome)
+  while (changes?.isChanging() === true) {
+    if (performance.now() >= until) throw changeError({ type: 'Refused', refusal: 'busy' })
+    await sleep(COMMIT_PAUSE_MS)
+  }
 }
 
 function listed({

@@ -16,6 +16,8 @@ import { noLeader } from './streams.js'
 export interface MemberChanges {
   /** Whether this node leads and carries out changes itself. */
   isLeader(): boolean
+  /** Whether this node's list of members has a change that is not committed yet. */
+  isChanging(): boolean
   /** Ends when the change is complete. It waits while another one is under way. */
   change(change: MemberChange, timeoutMs: number): Promise<ChangeOutcome>
   /** Passes a call on to the leader. Null: another member has passed it on to this one. */

@@ -455,6 +455,19 @@ describe('a member that was added while this node was away', () => {
   })
 
   test.each([
+    ['accepted while it may have joined', true],
+    ['refused while the log is current', false],
+  ])('is %s, if the log has it without a data directory', async (_, mayBeNew) => {
+    all = new Map(['n1', '9@2'].map((id, at) => [id, `127.0.0.1:${ports[at]}`]))
+    const away = await node('n1', { mayBeNew: () => mayBeNew })
+    away.communicator.setFormed([{ id: '9@2', uid: '' }])
+    const added = await node('9@2')
+    const isAnswer = ({ type }: { type: string }) => /^(peer-connected|refused-by-peer)$/.test(type)
+    await added.events.until((all) => all.some(isAnswer))
+    expect(added.communicator.connected('n1')).toBe(mayBeNew)
+  })
+
+  test.each([
     ['this node has a leader', false, undefined],
     ['its endpoint has no port', true, 'host'],
     ['its port does not exist', true, 'host:99999'],

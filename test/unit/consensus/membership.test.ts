@@ -169,6 +169,16 @@ describe('in a joint configuration', () => {
     expect(core.state.role.type).toBe(role)
   })
 
+  it('a learner reports that its leader is silent', () => {
+    const core = coreOf({ term: 2 })
+    const configuration = { ...JOINT, voters: ['n2'], votersOutgoing: [], learners: ['n1'] }
+    append(core, { prev: START, entries: [entry(2, 2, configuration)], leaderCommit: 2 })
+    persist(core)
+    expect(core.status().isLeaderSilent).toBeUndefined()
+    tick(core, 2 * core.state.options.electionTicks)
+    expect(core.status()).toMatchObject({ leader: 'n2', isLeaderSilent: true })
+  })
+
   it('the leader replicates to both sides and to learners', () => {
     const core = coreOf({ term: 2 })
     const configuration = { ...JOINT, learners: ['n6'] }

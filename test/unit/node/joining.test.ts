@@ -16,6 +16,7 @@ const REQUEST = { name: 'n4', peerUrls: ['http://n4:1'], uid: UID, nonce: new Ui
 /** The leader n1 of a cluster to which `9@2` was added. */
 function joining({
   leader = 'n1',
+  isDeposed = false,
   secret = null as Uint8Array | null,
   refusal = 'busy' as ChangeRefusal,
 } = {}) {
@@ -25,6 +26,7 @@ function joining({
     progress: { leader, term: 2, lastIndex: 9 },
     members: [NEW],
     uidOf: () => '',
+    read: (_, done) => done(isDeposed ? { type: 'NotLeader', leader: null } : { type: 'Ready' }),
     changeMembers: (change) => {
       asked.push(change)
       return Promise.resolve({ type: 'Refused', refusal })
@@ -102,4 +104,9 @@ it('rejects a joining member whose data directory has no id', async () => {
   for (const uid of ['', 'u'.repeat(32), 'ab'.repeat(17)])
     await expect(call({ uid, peerUrls: ['http://n5:1'] })).rejects.toThrow('malformed')
   expect(asked).toEqual([])
+})
+
+it('a deposed leader does not end a member whose addition it has missed', async () => {
+  const asked = joining({ isDeposed: true }).call({ peerUrls: ['http://n5:1'] })
+  await expect(asked).rejects.toMatchObject({ code: Code.UNAVAILABLE })
 })

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { Configuration } from '../../../src/consensus/contract.js'
 import { READABLE } from '../../../src/consensus/features.js'
 import type { ChangeOutcome, MemberChange } from '../../../src/consensus/member-change.js'
-import { replaceMember } from '../../../src/node/members/changes.js'
+import { replaceMember, setJoinToken } from '../../../src/node/members/changes.js'
 import type { NodeReplica } from '../../../src/node/node-replica.js'
 
 const configuration: Configuration = {
@@ -33,7 +33,7 @@ function leader(id: string, given: { connected: boolean; successor?: string }) {
     },
   }
   const request = { member: 'n2', peerUrls: ['http://n2:1'] }
-  return { asked, replace: () => replaceMember(replica as NodeReplica, request, 1_000) }
+  return { asked, replica, replace: () => replaceMember(replica as NodeReplica, request, 1_000) }
 }
 
 it('a lost member is replaced at its own address', async () => {
@@ -54,4 +54,20 @@ it('a member that was replaced before can be lost as well', async () => {
   const { asked, replace } = leader('8@2', { connected: false })
   await replace()
   expect(asked).toMatchObject([{ replaces: '8@2' }])
+})
+
+it('a replacement is not reported before its entry is committed', async () => {
+  const { replica, replace } = leader('n2', { connected: false, successor: '8@2' })
+  Object.assign(replica, { isChanging: true })
+  const outcome = replace()
+  Object.assign(replica, { progress: { leader: 'n3' } })
+  expect(await outcome).toEqual({ type: 'NotLeader', leader: 'n3' })
+})
+
+it('a follower that does not know a member yet names the leader', async () => {
+  const { replica, replace } = leader('n2', { connected: false })
+  Object.assign(replica, { progress: { leader: 'n3' }, members: [] })
+  const token = { peerUrl: 'http://n2:1', tokenHash: new Uint8Array(32) }
+  for (const outcome of [replace(), setJoinToken(replica as NodeReplica, token, 1_000)])
+    expect(await outcome).toEqual({ type: 'NotLeader', leader: 'n3' })
 })

@@ -25,6 +25,7 @@ function routes(
   const all = memberChangeRoutes({
     changes: {
       isLeader: () => leads,
+      isChanging: () => false,
       passOn,
       change: (change) => {
         asked.push(change)

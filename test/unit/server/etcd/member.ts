@@ -49,6 +49,7 @@ export class Member {
   confirmed: Promise<void> = Promise.resolve()
   /** The duration of each read (ms). */
   readMs = 0
+  isChanging = false
   features: Features = NO_FEATURES
   identity: Identity | null = null
   /** A password of `root` that is accepted once. */
@@ -105,6 +106,7 @@ export class Member {
       members: () => [{ name: 'n1', address: '127.0.0.1:1' }],
       changes: {
         isLeader: () => true,
+        isChanging: () => this.isChanging,
         passOn: null,
         change: async () => ({ type: 'Refused', refusal: 'no-quorum' }),
       },
