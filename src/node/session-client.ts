@@ -155,13 +155,30 @@ export class SessionClient implements EtcdBackend {
     const request: Request = readOnly
       ? { session: id, seq, ackedThrough, command, readOnly }
       : { session: id, seq, ackedThrough, command }
-    this.#ask(request, Math.max(0, deadline - now), (outcome) => {
+    const ended = (outcome: SubmitOutcome): void => {
       // The session keeps no answer to a query, and a query does not keep it alive.
       const isKept = outcome.type === 'Answer' && !readOnly
       seqEnded(session, seq, isKept ? outcome.bytes.length : 0)
       if (isKept) session.sessionAliveAt = Math.max(session.sessionAliveAt, now)
       if (outcome.type === 'Answer') this.#answered(submission, session, outcome.bytes)
       else this.#end(submission, outcome)
+    }
+    this.#ask(request, Math.max(0, deadline - now), (outcome) => {
+      if (this.#way.forward && isRestored(outcome)) this.#repeat(request, deadline, outcome, ended)
+      else ended(outcome)
+    })
+  }
+
+  /**
+   * Sends a request again after this node has caught up by a snapshot, which is no reason to fail
+   * it. A refusal proves nothing now, and neither does an expired session: the first copy may have
+   * been executed before.
+   */
+  #repeat(request: Request, deadline: number, unknown: SubmitOutcome, done: SubmitDone): void {
+    this.#ask(request, msLeft(deadline), (outcome) => {
+      if (isRestored(outcome)) return this.#repeat(request, deadline, unknown, done)
+      const isOk = outcome.type === 'Answer' && decodeAnswer(outcome.bytes)?.type === 'Ok'
+      done(isOk ? outcome : unknown)
     })
   }
 
@@ -253,4 +270,8 @@ function isUnanswered(outcome: Refusal): boolean {
   return (
     outcome.type === 'Indeterminate' || (outcome.type === 'Overloaded' && outcome.timedOut === true)
   )
+}
+
+function isRestored(outcome: SubmitOutcome): boolean {
+  return outcome.type === 'Indeterminate' && outcome.restored === true
 }

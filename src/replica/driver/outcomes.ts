@@ -16,8 +16,11 @@ export type SubmitOutcome =
       readonly noSpace?: true
       readonly timedOut?: true
     }
-  /** It may have been executed, or may be later. Retry only with the same session and seq. */
-  | { readonly type: 'Indeterminate'; readonly reason: string }
+  /**
+   * It may have been executed, or may be later. Retry only with the same session and seq.
+   * `restored`: a snapshot without its answer has replaced the state.
+   */
+  | { readonly type: 'Indeterminate'; readonly reason: string; readonly restored?: true }
 
 export type ReadOutcome =
   /**

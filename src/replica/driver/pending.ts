@@ -56,6 +56,11 @@ const ELSEWHERE = Number.MAX_SAFE_INTEGER
 /** Most election timeouts between two attempts to forward a request. */
 const TIMEOUTS_MAX = 8
 const UNPROPOSED = 'the deadline passed before it was proposed'
+const RESTORED: SubmitOutcome = {
+  type: 'Indeterminate',
+  reason: 'a snapshot replaced the log that contained it',
+  restored: true,
+}
 
 export class Pending {
   readonly #limits: PendingLimits
@@ -232,12 +237,7 @@ export class Pending {
     for (const pending of this.#all()) {
       if (pending.appendedTerm === NEVER || pending.ended) continue
       const bytes = storedAnswer(pending.request)
-      this.#end(
-        pending,
-        bytes === null
-          ? indeterminate('a snapshot replaced the log that contained it')
-          : { type: 'Answer', bytes },
-      )
+      this.#end(pending, bytes === null ? RESTORED : { type: 'Answer', bytes })
     }
   }
 

@@ -461,7 +461,7 @@ describe('requests', () => {
     const three = submit(h, 3)
     h.stored.set('1/2', bytes('kept'))
     h.restores[0]?.()
-    expect(one[0]?.type).toBe('Indeterminate')
+    expect(one).toMatchObject([{ type: 'Indeterminate', restored: true }])
     expect(two).toEqual([{ type: 'Answer', bytes: bytes('kept') }])
     expect(three).toEqual([])
   })

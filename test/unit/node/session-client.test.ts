@@ -110,3 +110,28 @@ it('counts reads that were not confirmed', async () => {
   expect([await client.read(1_000), await client.read(1_000)]).toEqual(outcomes)
   expect(client.outcomes).toMatchObject({ readsFailed: 1, readsSlow: 0 })
 })
+
+const RESTORED = { type: 'Indeterminate', reason: 'a snapshot', restored: true } as const
+
+it.each([
+  ['Result', 'is executed', { type: 'Answer', bytes: encodeOk(Uint8Array.of(0)) }],
+  ['Indeterminate', 'is refused', { type: 'NotLeader', leader: null }],
+  [
+    'Indeterminate',
+    'finds its session expired',
+    { type: 'Answer', bytes: encodeAnswer({ type: 'SessionExpired' }) },
+  ],
+] as const)(
+  'a command is sent again after a snapshot, and ends as %s if it %s',
+  async (type, _, last) => {
+    const asked: number[] = []
+    const submit: ServedReplica['submit'] = ({ session, seq }, _, done) => {
+      const bytes = encodeAnswer({ type: 'SessionOpened', session: 1 })
+      if (session === 0) done({ type: 'Answer', bytes })
+      else done(asked.push(seq) < 3 ? RESTORED : last)
+    }
+    const client = new SessionClient({ submit } as unknown as ServedReplica, { forward: true })
+    expect(await client.submit(Uint8Array.of(1), 1_000)).toMatchObject({ type })
+    expect(asked).toEqual([1, 1, 1])
+  },
+)
