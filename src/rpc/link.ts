@@ -47,6 +47,11 @@ export class Link {
   #error: RpcError | null = null
   #backoffMs: number
   readonly #waiting = new Set<OnLink>()
+  /**
+   * Sends the ping that was due while there was no call. Otherwise short calls never notice a dead
+   * connection: each times out between two pings.
+   */
+  #missedPing: (() => void) | null = null
   #redial: NodeJS.Timeout | null = null
   /** Number of calls. Without any, the connection does not keep the process alive. */
   #users = 0
@@ -81,8 +86,10 @@ export class Link {
    */
   open(onLink: OnLink): () => void {
     if (this.state === 'idle') this.#dial()
-    if (this.#session !== null) onLink(this.#session)
-    else if (this.state === 'connecting') this.#waiting.add(onLink)
+    if (this.#session !== null) {
+      onLink(this.#session)
+      this.#missedPing?.()
+    } else if (this.state === 'connecting') this.#waiting.add(onLink)
     // In a later turn: a caller that retries at once would otherwise prevent the next attempt to
     // connect.
     else setImmediate(onLink, this.#error ?? closedError())
@@ -160,16 +167,21 @@ export class Link {
     this.#error = null
     this.#backoffMs = this.#limits.backoffMsMin
     let unanswered: NodeJS.Timeout | null = null
-    const asks = setInterval(() => {
+    this.#missedPing = null
+    const ping = (): void => {
       // Only while there are calls: etcd treats other pings as an attack and closes the connection.
-      if (session.connection.streams.size === 0 || unanswered !== null) return
+      const isIdle = session.connection.streams.size === 0
+      if (this.#session === session) this.#missedPing = isIdle ? ping : null
+      if (isIdle || unanswered !== null) return
+      asks.refresh()
       const timer = setTimeout(() => session.destroy(), this.#limits.keepaliveTimeoutMs)
       unanswered = timer
       session.connection.pings.send(randomBytes(PING_BYTES), () => {
         clearTimeout(timer)
         unanswered = null
       })
-    }, this.#limits.keepaliveMs).unref()
+    }
+    const asks = setInterval(ping, this.#limits.keepaliveMs).unref()
     session.stream.onClose(() => {
       clearInterval(asks)
       if (unanswered !== null) clearTimeout(unanswered)
