@@ -4,6 +4,7 @@
  */
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { Code, RpcError } from '../../rpc/status.js'
+import { verdictOfError } from '../verdict.js'
 
 export interface User {
   readonly name: string
@@ -102,7 +103,10 @@ export class Login {
       this.#isRejected = false
     } catch (error) {
       if (!(error instanceof RpcError)) throw error
-      this.#isRejected = !TRANSIENT.includes(error.code) && error.message !== NOT_ENABLED
+      // A learner refuses every login, with the code of a wrong request.
+      const isOfMember = verdictOfError(error).type === 'NotLeader'
+      this.#isRejected =
+        !TRANSIENT.includes(error.code) && !isOfMember && error.message !== NOT_ENABLED
       if (error.message !== NOT_ENABLED) throw error
       this.#token = ''
     }

@@ -93,3 +93,11 @@ test.each([
   await expect(login.call(member, () => Promise.resolve())).rejects.toThrow('no')
   expect(login.renew('etcdserver: user name is empty', member)).toBe(renews)
 })
+
+test('a stream logs in again after a learner has refused the login', async () => {
+  const login = new Login({ name: 'ann', password: 'x' })
+  const error = new RpcError(Code.FAILED_PRECONDITION, 'etcdserver: rpc not supported for learner')
+  const member = { endpoint: 'h:1', authenticate: () => Promise.reject(error) }
+  await expect(login.call(member, () => Promise.resolve())).rejects.toBe(error)
+  expect(login.renew('etcdserver: user name is empty', member)).toBe(true)
+})
