@@ -24,7 +24,7 @@ export function onPropose(
     const { refused, reason } = propose(s, s.role, requests, out)
     for (const id of refused) out.answer(id, { type: 'Overloaded', reason })
     if (refused.length > 0) noteRefused(reason, out)
-    return
+    return closeIfUsed(s, s.role)
   }
   // During a transfer the successor cannot take requests yet. The host keeps those that may be
   // forwarded until it leads.
@@ -47,8 +47,17 @@ export function onForward(s: State, from: NodeId, m: Forward, out: RaftOut): voi
     out.note({ rule: 'PROTOCOL 2', event: 'forward-dropped', peer: from })
     return
   }
-  if (isLogFull(s)) delay(s, s.role, from, m.requests)
-  else proposeFor(s, s.role, from, m.requests, out)
+  if (isLogFull(s)) return delay(s, s.role, from, m.requests)
+  proposeFor(s, s.role, from, m.requests, out)
+  closeIfUsed(s, s.role)
+}
+
+/**
+ * Does not wait for the next tick. Fast writers would use the space of many seconds until then, and
+ * their next requests would time out.
+ */
+function closeIfUsed(s: State, leader: Leader): void {
+  leader.isLogFull = isSpaceUsed(s, leader)
 }
 
 function proposeFor(
@@ -79,8 +88,8 @@ function delay(s: State, leader: Leader, from: NodeId, requests: readonly Reques
 }
 
 /**
- * Decides once a tick whether the log has space. If so, all requests are accepted until the next
- * tick, so that neither this node's clients nor those of the followers take all of it.
+ * Decides whether the log has space again. If so, the delayed requests are accepted and then this
+ * node's own, so that neither its clients nor those of the followers take all of it.
  */
 export function tickDelayed(s: State, leader: Leader, out: RaftOut): void {
   leader.isLogFull = isSpaceUsed(s, leader)

@@ -55,6 +55,18 @@ describe('while a snapshot is written', () => {
     expect(isFull(core)).toBe(false)
   })
 
+  it.each(['own', 'forwarded'])('%s requests fill the log also between two ticks', (kind) => {
+    const core = readyLeader({ snapshotBytes: LIMIT })
+    for (let seq = 1; !isFull(core); seq++) {
+      const requests = [{ session: 9, seq, ackedThrough: 0, command: new Uint8Array(100) }]
+      if (kind === 'own') step(core, { type: 'Propose', requests })
+      else receive(core, 'n3', { type: 'Forward', term: 2, requests })
+      persist(core)
+      accept(core, 'n2', core.status().lastIndex)
+    }
+    expect(core.state.appliedBytesSinceSnapshot).toBeLessThan(1.6 * LIMIT)
+  })
+
   it('requests of followers wait for space, and each is appended once', () => {
     const core = readyLeader({ snapshotEntries: 3 })
     while (!isFull(core)) {
