@@ -62,7 +62,9 @@ export class SpaceGuard {
    */
   #rejectedBytes: number
   #looksWithSpace = 0
+  #raises = 0
   #asking = false
+  #isConfirming = false
 
   constructor(parts: SpaceParts) {
     this.#parts = parts
@@ -86,15 +88,33 @@ export class SpaceGuard {
     this.#parts.memory?.look()
     if (this.#isOver(0)) return this.#raise(0)
     if (this.#asking || !this.#isSettled) return
-    if (!this.#isActive()) {
-      this.#wasOver = false
-      this.#rejectedBytes = 0
-    } else if (!this.#wasOver) return
+    if (!this.#wasOver) return
+    if (!this.#isActive()) void this.#confirmEnd()
     else if (this.#isOver(this.#rejectedBytes)) this.#looksWithSpace = 0
     else if (++this.#looksWithSpace >= LOOKS_WITH_SPACE) this.#ask(DEACTIVATE)
   }
 
+  /**
+   * Forgets the alarm once the cluster confirms that there is none. This member's store may lag:
+   * 1. It raises the alarm, and loses power before its commit mark is on disk.
+   * 2. It starts again, finds no leader, and serves the state before the alarm.
+   * 3. It applies the alarm. If it took that for an operator's, it would never clear it.
+   */
+  async #confirmEnd(): Promise<void> {
+    const { backend } = this.#parts
+    if (this.#isConfirming) return
+    this.#isConfirming = true
+    const raises = this.#raises
+    const { type } = await backend.read(backend.commandTimeoutMs)
+    this.#isConfirming = false
+    const isCurrent = type === 'Ready' || type === 'Unsupported'
+    if (!isCurrent || raises !== this.#raises || this.#isActive()) return
+    this.#wasOver = false
+    this.#rejectedBytes = 0
+  }
+
   #raise(rejectedBytes: number): void {
+    this.#raises++
     this.#wasOver = true
     this.#rejectedBytes = Math.max(this.#rejectedBytes, rejectedBytes)
     this.#looksWithSpace = 0

@@ -59,6 +59,7 @@ it('keeps an alarm from before a restart while the store is nearly full', async 
 
 it('an alarm raised by an operator has to be disarmed by one', async () => {
   member.space.look()
+  await errors()
   const id = member.ids.memberOf('n1')
   member.apply(command.alarm(1, 1, id))
   lookOften(member.space)
@@ -72,6 +73,16 @@ it('ends an alarm from before a restart if there is space', async () => {
   member.apply(command.alarm(1, 1, '5'))
   lookOften(member.space)
   await expect.poll(() => member.kv.alarms).toEqual([{ memberID: '5', alarm: 1 }])
+})
+
+it('ends an alarm from before a restart that the member applies after it has begun to serve', async () => {
+  member.orders = false
+  member.space.look()
+  await errors()
+  member.orders = true
+  member.apply(command.alarm(1, 1, member.ids.memberOf('n1')))
+  lookOften(member.space)
+  await expect.poll(() => member.kv.alarms).toEqual([])
 })
 
 it('rejects nothing without a quota', async () => {
