@@ -76,8 +76,9 @@ function admitCall(door: Door, handler: UnaryHandler<unknown, unknown>): typeof 
       if (allowed !== null) await allowed
       if (rules.isChange !== true) return await handler(request, context)
       // Determined before the change, which may end the caller's own token.
-      const user = identity?.nameOf(context) ?? ''
+      const before = identity?.nameOf(context) ?? ''
       const response = await handler(request, context)
+      const user = identity?.admittedAs(context) ?? before
       trail?.changed({ user, address: addressOf(context), method, subject: namesIn(request) })
       return response
     } catch (error) {

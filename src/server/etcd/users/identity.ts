@@ -52,6 +52,8 @@ const FOR_ROOT: Command = { type: 'Auth', request: { type: 'Status' } }
 
 export class Identity {
   readonly #parts: IdentityParts
+  /** The users as which changes of users were admitted. */
+  readonly #admitted = new WeakMap<CallerProof, string>()
 
   constructor(parts: IdentityParts) {
     this.#parts = parts
@@ -162,7 +164,17 @@ export class Identity {
   /** Returns the caller, who may send the command. Throws RpcError otherwise. */
   async admit(call: CallerProof, command: Command): Promise<Caller | null> {
     if (needsRoot(command)) await this.confirmToken(call)
-    return await this.#admitAs(call, command)
+    const caller = await this.#admitAs(call, command)
+    if (command.type === 'Auth') this.#admitted.set(call, this.nameOf(call))
+    return caller
+  }
+
+  /**
+   * Returns the user as which a change of users was admitted, or null for another request. A member
+   * that lags may not know the token before, and the change may end it.
+   */
+  admittedAs(call: CallerProof): string | null {
+    return this.#admitted.get(call) ?? null
   }
 
   /**

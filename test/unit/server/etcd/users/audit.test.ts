@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { etcdAuth } from '../../../../../src/rpc/etcd-services.js'
 import { admitted } from '../../../../../src/server/admission.js'
+import { SimpleTokens } from '../../../../../src/server/etcd/users/simple-tokens.js'
 import { AuditTrail, type Refusal, Refusals } from '../../../../../src/server/etcd/users/trail.js'
 import { refusal } from '../member.js'
 import { callsOf } from './calls.js'
@@ -38,6 +39,16 @@ test('each change of users and roles is one line, with names and without secrets
   })
   expect(JSON.stringify(lines)).not.toMatch(/password"|-password|\$2b|perm"/)
   expect(JSON.stringify(lines)).not.toContain(token)
+})
+
+test('a change names its user although the member did not know the token when it arrived', async () => {
+  const { enable, lines, call, login } = setup()
+  await enable()
+  const token = await login('root')
+  const lagging = vi.spyOn(SimpleTokens.prototype, 'userOf').mockReturnValueOnce(null)
+  await call(etcdAuth.roleAdd, { name: 'late' }, { token })
+  lagging.mockRestore()
+  expect(lines.at(-1)).toMatchObject({ user: 'root', subject: { name: 'late' } })
 })
 
 test('a rejection is a line without what was sent', async () => {
