@@ -8,7 +8,7 @@ const COLUMNS_MAX = 120
 const SIZE_MAX = 6
 const SIZES = {
   'ARCHITECTURE.md': 7,
-  'CHANGELOG.md': 12,
+  'CHANGELOG.md': 13,
   'docs/client.md': 10,
   'docs/etcd-compatibility.md': 9,
   'docs/flags.md': 11,
@@ -19,8 +19,8 @@ const SIZES = {
   'docs/pbft.md': 20,
   'docs/raft.md': 21,
   'docs/reliability.md': 9,
-  'docs/simulator.md': 17,
-  'docs/wal-format.md': 11,
+  'docs/simulator.md': 18,
+  'docs/wal-format.md': 13,
   'docs/your-own-system.md': 18,
   'scenarios/README.md': 8,
 }

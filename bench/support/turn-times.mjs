@@ -18,6 +18,7 @@ function cpuMs() {
 let turns = []
 let pauses = []
 let isMeasured = false
+let timer = null
 new PerformanceObserver((list) => {
   if (isMeasured) pauses.push(...list.getEntries())
 }).observe({ type: 'gc' })
@@ -26,29 +27,35 @@ function measure(from, cpuFrom) {
   const to = performance.now()
   const cpu = cpuMs()
   if (cpu - cpuFrom >= KEPT_MS_MIN) turns.push({ from, to, cpu: cpu - cpuFrom })
-  if (isMeasured) setImmediate(measure, to, cpu)
+  if (isMeasured) timer = setTimeout(measure, 1, to, cpu)
 }
 
 /** The collector's share of a turn: its pauses are measured by the clock, which runs while others have the core. */
 function collecting({ from, to, cpu }) {
+  // Too short to matter, and there are many.
+  if (cpu < 10) return 0
   const paused = pauses
     .filter(({ startTime }) => startTime >= from && startTime <= to)
     .reduce((sum, { duration }) => sum + duration, 0)
   return Math.min(cpu, paused * Math.min(1, cpu / (to - from)))
 }
 
+const longest = (times) => times.reduce((most, ms) => Math.max(most, ms), 0)
+
 process.on('message', (message) => {
   if (message === 'begin') {
     turns = []
     pauses = []
     isMeasured = true
-    setImmediate(measure, performance.now(), cpuMs())
+    clearTimeout(timer)
+    timer = setTimeout(measure, 1, performance.now(), cpuMs())
   } else if (message === 'end')
     setTimeout(() => {
       isMeasured = false
       const own = turns.map((turn) => turn.cpu - collecting(turn))
-      const collector = Math.max(0, ...pauses.map(({ duration }) => duration))
-      process.send({ longestMs: Math.max(0, ...own), collectorMs: collector })
+      const collector = longest(pauses.map(({ duration }) => duration))
+      const withCollectorMs = longest(turns.map(({ cpu }) => cpu))
+      process.send({ longestMs: longest(own), withCollectorMs, collectorMs: collector })
     }, REPORT_MS)
 })
 process.channel?.unref()

@@ -2,6 +2,17 @@
 
 export const EMPTY: Uint8Array = new Uint8Array(0)
 
+/** A part of a byte array. Unlike a view it costs next to nothing. */
+export interface Span {
+  readonly bytes: Uint8Array
+  readonly from: number
+  readonly to: number
+}
+
+export function spanOf(bytes: Uint8Array): Span {
+  return { bytes, from: 0, to: bytes.length }
+}
+
 export function concat(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0
   for (const part of parts) length += part.length

@@ -1,5 +1,5 @@
 /** The default way to connect. */
-import { ANSWER_BYTES_MAX } from '../machine/kv/answer-size.js'
+import { ANSWER_BYTES_MAX } from '../machine/kv/replies.js'
 import { type ConnectOptions, connect } from '../rpc/channel.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import type { Channel } from '../rpc/types.js'

@@ -286,6 +286,8 @@ export interface CoreStatus {
   readonly isLogFull?: true
   /** Raft: whether `leader` has sent nothing for an election timeout. A learner never forgets it. */
   readonly isLeaderSilent?: true
+  /** What `snapshotBytes` of a Tick is compared with. Absent: no snapshot is being written. */
+  readonly snapshotBytesExpected?: number
 }
 
 export interface Core<M, R> {

@@ -33,6 +33,8 @@ export const FEATURES = {
    * change of users ends what proves the caller of a command.
    */
   senders: '0.3.0',
+  /** Snapshots of the store over Raft that refer to files of pages, on disk and between members. */
+  checkpoints: '0.3.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES

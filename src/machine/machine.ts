@@ -19,11 +19,15 @@ import { decodeKeyChange } from '../consensus/key-change.js'
 import { encodeAnswer, encodeOk, encodeOkInSteps } from './answers.js'
 import { Hasher } from './hash.js'
 import { MACHINE_LIMITS, type MachineLimits } from './limits.js'
+import type { StoredPages } from './pages/files.js'
 import { type Sender, Sessions } from './sessions.js'
 import { readSnapshot, type SnapshotPosition, writeSnapshot } from './snapshot.js'
 import {
   type ApplyContext,
+  type Checkpoint,
+  demand,
   type MachineSteps,
+  pagesOf,
   type StateMachine,
   stepsOf,
 } from './state-machine.js'
@@ -86,6 +90,10 @@ export class SessionMachine {
    */
   get features(): Features {
     return this.#features
+  }
+
+  get hasPages(): boolean {
+    return pagesOf(this.#inner) !== null
   }
 
   get sessionCount(): number {
@@ -188,6 +196,21 @@ export class SessionMachine {
    * `return`. Each piece is valid until the next one is pulled.
    */
   snapshot(): IterableIterator<Uint8Array> {
+    return this.#around(this.#inner.snapshot())
+  }
+
+  /**
+   * The same with the state machine's pages apart. Returns null if it has none, or some member
+   * could not read them. `unreadable`: as for `PagedMachine`.
+   */
+  checkpoint(unreadable: ReadonlySet<string>): Checkpoint<IterableIterator<Uint8Array>> | null {
+    const paged = pagesOf(this.#inner)
+    if (paged === null || !this.#features.has('checkpoints')) return null
+    const { pages, chunks } = paged.checkpointPages(unreadable)
+    return { pages, chunks: this.#around(chunks) }
+  }
+
+  #around(inner: Iterable<Uint8Array>): IterableIterator<Uint8Array> {
     const view = this.#sessions.capture()
     const sessions = this.#sessions
     const place: SnapshotPosition = {
@@ -196,7 +219,6 @@ export class SessionMachine {
       ordinal: this.#ordinal,
       features: this.#features,
     }
-    const inner = this.#inner.snapshot()
     return writeSnapshot(place, { view, inner, onClose: () => sessions.close(view) }, this.#limits)
   }
 
@@ -208,9 +230,15 @@ export class SessionMachine {
     finish(this.restoreInSteps(chunks))
   }
 
-  /** The same in steps, between which nothing may be applied. */
-  *restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void> {
-    const { place, sessions } = yield* readSnapshot(chunks, this.#steps, this.#limits)
+  /** The same in steps, between which nothing may be applied. `stored`: the pages of a checkpoint. */
+  *restoreInSteps(chunks: Iterable<Uint8Array>, stored?: StoredPages): Steps<void> {
+    const restore = (inner: Iterable<Uint8Array>): Steps<void> => {
+      if (stored === undefined) return this.#steps.restoreInSteps(inner)
+      const paged = pagesOf(this.#inner)
+      demand(paged !== null, 'a checkpoint of the key-value store, which is another state machine')
+      return paged.restorePages(inner, stored)
+    }
+    const { place, sessions } = yield* readSnapshot(chunks, restore, this.#limits)
     this.#sessions = sessions
     this.#appliedIndex = place.appliedIndex
     this.#time = place.time

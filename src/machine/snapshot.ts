@@ -116,7 +116,7 @@ function* writePieces(
  */
 export function* readSnapshot(
   chunks: Iterable<Uint8Array>,
-  inner: MachineSteps,
+  restore: MachineSteps['restoreInSteps'],
   limits: MachineLimits,
 ): Steps<{ place: SnapshotPosition; sessions: Sessions }> {
   const frames = new FrameReader(chunks)
@@ -143,7 +143,7 @@ export function* readSnapshot(
     }
     whole = true
   }
-  yield* inner.restoreInSteps(innerChunks())
+  yield* restore(innerChunks())
   if (!whole) throw new SnapshotError('the machine did not read its snapshot to the end')
   return { place, sessions }
 }

@@ -7,6 +7,7 @@
 
 import type { Steps } from '../base/steps.js'
 import type { Features } from '../consensus/features.js'
+import type { PageWrite, StoredPages } from './pages/files.js'
 
 export interface ApplyContext {
   /** Position in the replicated log. */
@@ -77,6 +78,26 @@ export interface MachineSteps {
     signer: Pick<ApplyContext, 'principal'>,
   ): Uint8Array | Steps<Uint8Array>
   restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void>
+}
+
+/** The state as of one moment: the pages that have changed, and a snapshot that refers to pages. */
+export interface Checkpoint<Chunks = Iterable<Uint8Array>> {
+  readonly pages: PageWrite
+  /** Except for the first, they are pulled after the content of the pages. */
+  readonly chunks: Chunks
+}
+
+/** A state machine that can write what has changed instead of its whole state. */
+export interface PagedMachine {
+  /** `unreadable`: the digests of files that it must not refer to. */
+  checkpointPages(unreadable: ReadonlySet<string>): Checkpoint
+  restorePages(chunks: Iterable<Uint8Array>, stored: StoredPages): Steps<void>
+}
+
+export function pagesOf(
+  machine: StateMachine | (StateMachine & PagedMachine),
+): PagedMachine | null {
+  return 'checkpointPages' in machine ? machine : null
 }
 
 /** Returns the steps of a machine. One that has none does everything at once. */

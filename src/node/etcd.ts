@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Log } from '../base/log.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
+import { unlessUnreadable } from '../machine/pages/files.js'
 import { WatchHub, type WatchNumbers } from '../machine/watch/hub.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import type { Route } from '../rpc/types.js'
@@ -84,7 +85,8 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
   const ids = { cluster, memberOf, nameOf }
   const who = { cluster: ids.cluster, member: ids.memberOf(config.name) }
   const headers = new Headers(who, () => replica.progress.term)
-  const clock = { soon: setImmediate, now: () => performance.now() }
+  const soon = (task: () => void): void => void setImmediate(unlessUnreadable(task))
+  const clock = { soon, now: () => performance.now() }
   const voice = replica.signing?.client ?? null
   const requestSigner = voice === null ? null : new RequestSigner(voice)
   const backend = new SessionClient(replica, { forward: true, requestSigner, sessions: SESSIONS })

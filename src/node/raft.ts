@@ -21,11 +21,16 @@ import type { NodeProtocol } from './protocol.js'
  */
 const LOG_ENTRIES_MIN = 10_000
 
+/** So much of the log is applied in less than a second. */
+const EARLY_CHECKPOINT = { earlyCheckpoint: { bytes: 2 * 1024 * 1024, afterMs: 10_000 } }
+
+/** `hasPages`: whether the state machine writes checkpoints. */
 export function raftOf(
   config: NodeConfig,
   memoryBytes: number = memoryMax(),
+  hasPages = false,
 ): NodeProtocol<Message, WalRecord> {
-  const options = optionsOf(config, memoryBytes)
+  const options = { ...optionsOf(config, memoryBytes), ...(hasPages ? EARLY_CHECKPOINT : {}) }
   const encodeMessage = withoutRepeats(config.timing.heartbeatMs / 2, () => performance.now())
   let core: Raft | null = null
   return {

@@ -1,7 +1,8 @@
 /**
  * Has the log name the senders of requests (the feature `senders`), so that nobody can use the
  * session of somebody else. It is enabled with the first request that needs it:
- * - any in a cluster that is new, as no member can go back to an earlier release there;
+ * - any in a cluster that is new, as no member can go back to an earlier release there. For the same
+ *   reason its store gets checkpoints;
  * - one that a user's client sends through `quorate.v1`, where it chooses the session itself.
  * Otherwise an upgraded cluster waits until the upgrade is finished, as for every other feature. Up
  * to then this member rejects requests that name one of its own sessions.
@@ -13,6 +14,7 @@ import { decodeAnswer, encodeAnswer } from '../machine/answers.js'
 import type { SubmitDone } from '../replica/driver/outcomes.js'
 
 const SENDERS = featureSet(['senders'])
+const OF_A_NEW_CLUSTER = featureSet(['senders', 'checkpoints'])
 const EXPIRED = encodeAnswer({ type: 'SessionExpired' })
 
 const NONCE_MAX = 2 ** 47
@@ -24,8 +26,8 @@ const OWN_MAX = 256
  * Each with a number of its own: equal requests share an outcome, and only some of those that wait
  * may be forwarded to the leader.
  */
-function enabling(): Request {
-  const command = encodeFeatures(SENDERS)
+function enabling(features: Features): Request {
+  const command = encodeFeatures(features)
   return { session: 0, seq: randomInt(1, NONCE_MAX), ackedThrough: 0, command, enables: true }
 }
 
@@ -46,8 +48,9 @@ export class Senders {
   /** Submits a request that opens a session or that a client sent, while the feature is not enabled. */
   submit({ user, ...request }: Request, submit: Submit, done: SubmitDone): void {
     const isNeeded = this.#isNew || (user !== undefined && user !== '')
-    if (isNeeded && this.#cannotEnable(SENDERS) === null)
-      submit(enabling(), (outcome) => {
+    const features = this.#isNew ? OF_A_NEW_CLUSTER : SENDERS
+    if (isNeeded && this.#cannotEnable(features) === null)
+      submit(enabling(features), (outcome) => {
         if (outcome.type === 'Answer')
           submit(user === undefined ? request : { ...request, user }, done)
         // The request itself was not appended.

@@ -6,7 +6,7 @@
 import { type Log, SILENT } from '../base/log.js'
 import type { Note } from '../consensus/contract.js'
 import { addedAt } from '../consensus/ids.js'
-import type { StateMachine } from '../machine/state-machine.js'
+import { pagesOf, type StateMachine } from '../machine/state-machine.js'
 import { Replica } from '../replica/replica.js'
 import type { ReplicaEvents } from '../replica/surroundings.js'
 import { ownCommand } from '../server/etcd/users/identity.js'
@@ -73,7 +73,8 @@ export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promi
     return start(config, pbftOf(config, log), all)
   }
   const { raftOf } = await host.outside(() => import('./raft.js'))
-  return start(config, raftOf(config, host.memory.maxBytes), all)
+  const hasPages = parts.machine === undefined || pagesOf(parts.machine) !== null
+  return start(config, raftOf(config, host.memory.maxBytes, hasPages), all)
 }
 
 /**

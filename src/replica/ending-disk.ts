@@ -59,6 +59,7 @@ export class EndingDisk implements FileSystem {
       path,
       read: (at, length, done) =>
         this.#run('read', path, done, (over) => file.read(at, length, over)),
+      readNow: (at, length) => (this.#ended ? ended('read', path) : file.readNow(at, length)),
       write: (at, bytes, done) =>
         this.#run('write', path, done, (over) => file.write(at, bytes, over)),
       writeNow: (at, bytes) => (this.#ended ? ended('write', path) : file.writeNow(at, bytes)),

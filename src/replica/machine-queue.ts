@@ -8,13 +8,17 @@ import type { RequestIdentity } from '../consensus/auth.js'
 import type { Entry, SnapshotMeta } from '../consensus/contract.js'
 import type { Features } from '../consensus/features.js'
 import type { SessionMachine } from '../machine/machine.js'
+import { PageError, type StoredPages } from '../machine/pages/files.js'
 import type { ApplyContext } from '../machine/state-machine.js'
 import type { MachinePort } from './driver/ports.js'
 import { machineFailed } from './errors.js'
 import type { Snapshots } from './snapshots.js'
 import type { Clock, ReplicaEvents, Surroundings } from './surroundings.js'
 
-type SnapshotFiles = Pick<Snapshots, 'write' | 'read' | 'bytesWritten'>
+type SnapshotFiles = Pick<
+  Snapshots,
+  'write' | 'read' | 'bytesWritten' | 'mayHavePages' | 'unreadable'
+>
 type Signer = Pick<ApplyContext, 'principal'>
 
 /** Begins a query that takes long. It calls one of the two functions, perhaps at once. */
@@ -30,7 +34,7 @@ type Task = (() => void) | Steps<void>
  * How long (ms) the machine may block the event loop. A start applies tens of thousands of entries
  * in a row, a single entry may delete a million keys, and health checks must be answered in between.
  */
-const SLICE_MS = 20
+const SLICE_MS = 5
 /** The same for all long queries together. */
 const QUERIES_SLICE_MS = 5
 /** Maximum number of long queries that take turns. Others wait, as each may hold a large answer. */
@@ -49,6 +53,7 @@ export class MachineQueue implements MachinePort {
   /** Whether the tasks wait for a snapshot's file. */
   #isReading = false
   #stopped = false
+  #hasFailed = false
   /** Each continues until its slice is over, and returns whether it has ended. */
   readonly #queries: ((isOver: () => boolean) => boolean)[] = []
 
@@ -100,9 +105,18 @@ export class MachineQueue implements MachinePort {
   }
 
   takeSnapshot(snapshot: SnapshotMeta, done: (written: SnapshotMeta | null) => void): void {
+    const written: typeof done = (meta) => done(this.#hasFailed ? null : meta)
     // The state is captured here, in order. It is read, written and synced while later entries
     // are applied.
-    this.inOrder(() => this.#files.write(snapshot, this.#pulled(this.#machine.snapshot()), done))
+    this.inOrder(() => {
+      const files = this.#files
+      const checkpoint = files.mayHavePages ? this.#machine.checkpoint(files.unreadable) : null
+      if (checkpoint === null)
+        return files.write(snapshot, this.#pulled(this.#machine.snapshot()), written)
+      const { pages, chunks } = checkpoint
+      pages.content = this.#pulled(pages.content)
+      files.write(snapshot, this.#pulled(chunks), written, pages)
+    })
   }
 
   snapshotBytes(): number {
@@ -110,20 +124,20 @@ export class MachineQueue implements MachinePort {
   }
 
   restore(snapshot: SnapshotMeta, done: () => void): void {
-    let read: Iterable<Uint8Array> = []
+    let read: [Iterable<Uint8Array>, (StoredPages | undefined)?] = [[]]
     this.inOrder(() => {
       this.#isReading = true
-      this.#files.read(snapshot, (chunks) => {
-        read = chunks
+      this.#files.read(snapshot, (...found) => {
+        read = found
         this.#isReading = false
         this.#work()
       })
     })
-    this.#push(this.#restore(() => read, done))
+    this.#push(this.#restore(() => this.#machine.restoreInSteps(...read), done))
   }
 
-  *#restore(chunks: () => Iterable<Uint8Array>, done: () => void): Steps<void> {
-    yield* this.#machine.restoreInSteps(chunks())
+  *#restore(steps: () => Steps<void>, done: () => void): Steps<void> {
+    yield* steps()
     done()
   }
 
@@ -196,18 +210,21 @@ export class MachineQueue implements MachinePort {
 
   /** An error of the machine would otherwise end the process and everything else that runs in it. */
   #fail(error: unknown): void {
+    this.#hasFailed = true
     this.stop()
-    this.#events.failed(machineFailed(error))
+    // The reader of the pages reports why.
+    if (!(error instanceof PageError)) this.#events.failed(machineFailed(error))
   }
 
   /**
-   * Passes the chunks on. If the machine throws, the snapshot ends early; no record will refer to
-   * its file, because the node stops.
+   * Passes the chunks on. If the machine throws, the snapshot ends early, and no record may refer to
+   * its file.
    */
-  #pulled(chunks: IterableIterator<Uint8Array>): Iterator<Uint8Array> {
+  #pulled(chunks: Iterator<Uint8Array>): Iterator<Uint8Array> {
     const over = { done: true, value: undefined } as const
     return {
       next: () => {
+        if (this.#hasFailed) return over
         try {
           return chunks.next()
         } catch (error) {

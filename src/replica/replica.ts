@@ -81,9 +81,12 @@ export class Replica<M extends { readonly type: string }, R> {
         this.driver.snapshotReceived(...what),
     }
     const { snapshots: store } = storage
-    this.snapshots = new Snapshots({ ...setup, store, owner, loaded, limits: limits.snapshots })
-    const { snapshots } = this
     const { parts } = consensus
+    // PBFT's replicas certify the digest of a snapshot, and their pages differ.
+    const mayHavePages = parts === undefined && this.machine.hasPages
+    const files = { store, owner, loaded, mayHavePages, limits: limits.snapshots }
+    this.snapshots = new Snapshots({ ...setup, ...files })
+    const { snapshots } = this
     this.transfer =
       parts === undefined
         ? null

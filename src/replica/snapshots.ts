@@ -2,17 +2,23 @@
  * Moves a replica's snapshots between the machine, the peers and the disk. Nothing else in a running
  * replica knows how they are stored.
  */
+import { present } from '../base/assert.js'
 import { concat } from '../base/bytes.js'
 import type { CoreStatus, SnapshotMeta } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../consensus/raft/codec.js'
+import type { PageWrite, StoredPages } from '../machine/pages/files.js'
 import type { Done, FileError } from '../wal/file-system.js'
+import { decodePageList, encodePageList, pageFileName, readPageList } from '../wal/page-files.js'
+import type { SnapshotFile } from '../wal/snapshot-file.js'
 import { SNAPSHOT_CORRUPT } from '../wal/snapshot-reader.js'
 import type { Receiving, SnapshotStore } from '../wal/snapshot-store.js'
+import { CheckpointSource, CheckpointTarget } from './checkpoint-transfer.js'
 import { DISK_FULL, damaged, fileFailed } from './errors.js'
 import type { Loaded } from './recovery.js'
 import type { TargetFile } from './state-transfer/fetcher.js'
 import type { OpenFile } from './state-transfer/part-server.js'
+import { openPages } from './stored-pages.js'
 import type { Surroundings } from './surroundings.js'
 
 /** A snapshot on disk, ready to be sent. */
@@ -20,7 +26,7 @@ export interface SnapshotSource {
   /** Describes what it covers; not interpreted here. */
   readonly meta: Uint8Array
   readonly bytesTotal: number
-  /** Returns null if the file cannot be read. */
+  /** In order. Returns null if the file cannot be read, and may return fewer bytes. */
   read(offset: number, length: number, done: (bytes: Uint8Array | null) => void): void
   close(): void
 }
@@ -43,7 +49,10 @@ export interface SnapshotSink {
 
 /** The core that the snapshots belong to. */
 export interface SnapshotOwner {
-  status(): Pick<CoreStatus, 'commitIndex' | 'snapshotIndex' | 'isLogFull'>
+  status(): Pick<
+    CoreStatus,
+    'commitIndex' | 'snapshotIndex' | 'isLogFull' | 'snapshotBytesExpected'
+  >
   /** A snapshot from a peer is on disk and verified. */
   received(from: NodeId, snapshot: SnapshotMeta): void
 }
@@ -64,8 +73,8 @@ export interface SnapshotLimits {
 }
 
 const SNAPSHOT_LIMITS: SnapshotLimits = {
-  write: { bytes: 256 * 1024, ms: 3 },
-  awaitedWrite: { bytes: 2 * 1024 * 1024, ms: 15 },
+  write: { bytes: 1024 * 1024, ms: 3 },
+  awaitedWrite: { bytes: 2 * 1024 * 1024, ms: 6 },
   fullPauseMs: 10_000,
   fullPeerPauseMs: 8_000,
 }
@@ -78,9 +87,14 @@ interface SnapshotsSetup extends Surroundings {
   /** A snapshot that has already been read and verified. It serves the first read. */
   readonly loaded?: Loaded | null
   readonly limits?: SnapshotLimits | undefined
+  /** Whether the machine has pages, so that snapshots may be checkpoints. */
+  readonly mayHavePages?: boolean
 }
 
 export class Snapshots {
+  readonly mayHavePages: boolean
+  /** Digests of files of pages that could not be sent. The next checkpoint replaces them. */
+  readonly unreadable: Set<string> = new Set()
   readonly #store: SnapshotStore
   readonly #owner: SnapshotOwner
   readonly #around: Surroundings
@@ -92,8 +106,20 @@ export class Snapshots {
   #incoming: Sink | null = null
   /** Earliest time at which the next snapshot from a peer may start. */
   #receiveAgainAt = 0
+  /** The pages of the checkpoint that is being written. */
+  #pages: PageWrite | null = null
 
-  constructor({ store, owner, loaded = null, limits, clock, log, events }: SnapshotsSetup) {
+  constructor({
+    store,
+    owner,
+    loaded = null,
+    limits,
+    mayHavePages,
+    clock,
+    log,
+    events,
+  }: SnapshotsSetup) {
+    this.mayHavePages = mayHavePages === true
     this.#store = store
     this.#owner = owner
     this.#around = { clock, log, events }
@@ -103,7 +129,9 @@ export class Snapshots {
 
   /** How much of this node's own snapshot is complete, in bytes. */
   get bytesWritten(): number {
-    return this.#store.bytesWritten
+    if (this.#pages === null) return this.#store.bytesWritten
+    // The size of a checkpoint does not follow from that of the last one.
+    return Math.floor(this.#pages.share * (this.#owner.status().snapshotBytesExpected ?? 0))
   }
 
   /** Missing bytes of the snapshot that a peer is sending, or null if none is. */
@@ -111,21 +139,26 @@ export class Snapshots {
     return this.#incoming?.bytesMissing ?? null
   }
 
-  /** `done` receives the description with digest and size once it is on disk, or null if that failed. */
+  /**
+   * `done` receives the description with digest and size once it is on disk, or null if that failed.
+   * With `pages` it is a checkpoint.
+   */
   write(
     snapshot: SnapshotMeta,
     chunks: Iterator<Uint8Array>,
     done: (written: SnapshotMeta | null) => void,
+    pages: PageWrite | null = null,
   ): void {
     const { clock, events } = this.#around
     if (this.#writing.has(snapshot.index)) {
       // Releases what was captured for this snapshot.
       chunks.return?.()
+      pages?.end(null)
       return clock.soon(() => done(null))
     }
     this.#writing.add(snapshot.index)
     const from = clock.now()
-    this.#store.write(snapshot.index, this.#joined(chunks), (error, file) => {
+    const ended: Done<SnapshotFile> = (error, file) => {
       this.#writing.delete(snapshot.index)
       // The node goes on without a snapshot. All members write theirs at the same entry, so a
       // full disk would otherwise stop them all at once, and again after each start.
@@ -139,32 +172,86 @@ export class Snapshots {
       }
       events.snapshotSaved?.(clock.now() - from)
       done({ ...snapshot, digest: file.digest, bytes: file.bytes })
-    })
+    }
+    if (pages === null) this.#store.write(snapshot.index, this.#joined(chunks), ended)
+    else this.#writeCheckpoint(snapshot.index, chunks, pages, ended)
   }
 
-  /** `done` receives the verified chunks, which can be iterated once. Without them the node stops. */
-  read(snapshot: SnapshotMeta, done: (chunks: Iterable<Uint8Array>) => void): void {
+  /** The snapshot is written last, so that none ever lists a file which is not on disk. */
+  #writeCheckpoint(
+    index: Index,
+    chunks: Iterator<Uint8Array>,
+    pages: PageWrite,
+    done: Done<SnapshotFile>,
+  ): void {
+    const store = this.#store
+    const release = store.pages.hold([index])
+    const replaced = [...this.unreadable]
+    const end = (error: FileError | null, file: SnapshotFile | null, own: SnapshotFile | null) => {
+      this.#pages = null
+      chunks.return?.()
+      pages.end(file === null ? null : own)
+      release()
+      if (file !== null) for (const digest of replaced) this.unreadable.delete(digest)
+      else if (own !== null) store.pages.sweep(this.#failIf)
+      done(error, file)
+    }
+    const written: Done<SnapshotFile> = (unwritten, own) => {
+      if (own === null) return end(unwritten, null, null)
+      const content = this.#joined(chunks, encodePageList([...pages.kept, own]))
+      store.write(index, content, (error, file) => end(error, file, own))
+    }
+    this.#pages = pages
+    store.write(index, this.#joined(pages.content), written, pageFileName)
+  }
+
+  /**
+   * `done` receives the verified chunks, which can be iterated once, and the pages of a checkpoint.
+   * Without them the node stops.
+   */
+  read(
+    snapshot: SnapshotMeta,
+    done: (chunks: Iterable<Uint8Array>, stored?: StoredPages) => void,
+  ): void {
     const loaded = this.#loaded
     this.#loaded = null
-    if (loaded?.snapshot.digest === snapshot.digest)
-      return this.#around.clock.soon(() => done(this.#usedUp(loaded.chunks)))
-    this.#store.read(snapshot, (error, chunks) =>
-      chunks === null ? this.#fail(error) : done(this.#usedUp(chunks)),
-    )
+    const read: Done<Uint8Array[]> = (unread, chunks) => {
+      if (chunks === null) return this.#fail(unread)
+      const { files = [], length = 0 } = decodePageList(chunks[0]) ?? {}
+      if (files.length === 0) return done(this.#usedUp(chunks))
+      chunks[0] = present(chunks[0]).subarray(length)
+      openPages(this.#store.pages, files, this.#around.events, (error, stored) =>
+        stored === null ? this.#fail(error) : done(this.#usedUp(chunks), stored),
+      )
+    }
+    if (loaded?.snapshot.digest !== snapshot.digest) this.#store.read(snapshot, read)
+    else this.#around.clock.soon(() => read(null, loaded.chunks))
   }
 
   removeBelow(index: Index): void {
-    this.#store.removeBelow(index, (error) => {
-      if (error !== null) this.#fail(error)
-    })
+    this.#store.removeBelow(index, this.#failIf)
   }
 
   /** `done` receives null if the file cannot be read. */
   openToSend(snapshot: SnapshotMeta, done: (source: SnapshotSource | null) => void): void {
-    this.openParts(snapshot.index, (file) => {
-      if (file === null) return done(null)
-      const { readAt: read, close } = file
-      done({ meta: encodeSnapshotMeta(snapshot), bytesTotal: snapshot.bytes, read, close })
+    this.#store.openToSend(snapshot.index, (unopened, reader) => {
+      if (reader === null) return done(this.#logged(unopened, null))
+      const listed: Done<SnapshotFile[]> = (unread, files) => {
+        if (files === null) return reader.close(() => done(this.#logged(unread, null)))
+        const source = new CheckpointSource(this.#store, reader, files)
+        done({
+          meta: encodeSnapshotMeta(snapshot),
+          bytesTotal: source.bytesTotal,
+          read: (offset, length, read) =>
+            source.read(offset, length, (error, bytes) => {
+              if (error !== null && source.file !== null) this.unreadable.add(source.file.digest)
+              read(this.#logged(error, bytes))
+            }),
+          close: () => source.close(),
+        })
+      }
+      if (this.mayHavePages) readPageList(reader, listed)
+      else listed(null, [])
     })
   }
 
@@ -173,17 +260,13 @@ export class Snapshots {
    * on if it is damaged, because its own state is in memory.
    */
   openParts(index: Index, done: (file: OpenFile | null) => void): void {
-    const told = <T>(error: FileError | null, value: T | null): T | null => {
-      if (error !== null) this.#around.log.error({ code: error.code }, error.message)
-      return value
-    }
     this.#store.openToSend(index, (error, reader) => {
-      if (reader === null) return done(told(error, reader))
+      if (reader === null) return done(this.#logged(error, reader))
       done({
         digest: reader.snapshot.digest,
         bytes: reader.snapshot.bytes,
         readAt: (offset, length, read) =>
-          reader.readAt(offset, length, (unread, bytes) => read(told(unread, bytes))),
+          reader.readAt(offset, length, (unread, bytes) => read(this.#logged(unread, bytes))),
         close: () => reader.close(),
       })
     })
@@ -192,28 +275,36 @@ export class Snapshots {
   /** Returns where to write a snapshot that a leader sends whole, or the reason why it is refused. */
   receive(from: NodeId, meta: Uint8Array, bytesTotal: number): SnapshotSink | string {
     const snapshot = decodeSnapshotMeta(meta)
-    if (snapshot === null || snapshot.bytes !== bytesTotal) return 'malformed description'
+    if (snapshot === null || snapshot.bytes > bytesTotal) return 'malformed description'
     // A file at or below the commit index could replace one of this node's own that has another
     // digest.
     const covered = (): boolean => snapshot.index <= this.#owner.status().commitIndex
     if (covered()) return COVERED
     if (this.#writing.has(snapshot.index)) return 'this node is already writing this snapshot'
     this.#incoming = new Sink(
-      snapshot,
+      bytesTotal,
       covered,
-      (opened) => this.openTarget(snapshot, opened),
+      (opened) => this.openTarget(snapshot, opened, bytesTotal > snapshot.bytes),
       () => this.#owner.received(from, snapshot),
     )
     return this.#incoming
   }
 
   /** Opens the file for a peer's snapshot. `done` receives null if that is not possible now. */
-  openTarget(target: SnapshotMeta, done: (file: TargetFile | null) => void): void {
+  openTarget(
+    target: SnapshotMeta,
+    done: (file: TargetFile | null) => void,
+    hasPages = false,
+  ): void {
     const { clock } = this.#around
     if (this.#writing.has(target.index)) return clock.soon(() => done(null))
     this.#writing.add(target.index)
     const opened: Done<Receiving> = (error, receiving) => {
-      if (receiving !== null) return done(this.#targetFile(receiving, target))
+      if (receiving !== null && !hasPages) return done(this.#targetFile(receiving, target))
+      if (receiving !== null) {
+        const checkpoint = new CheckpointTarget(this.#store, receiving, target.bytes, this.#failIf)
+        return done(this.#targetFile(checkpoint, target))
+      }
       this.#writing.delete(target.index)
       this.#unreceived(error)
       done(null)
@@ -224,7 +315,10 @@ export class Snapshots {
     else clock.after(waitMs, () => this.#store.receive(target.index, opened))
   }
 
-  #targetFile(receiving: Receiving, target: SnapshotMeta): TargetFile {
+  #targetFile(
+    receiving: Pick<Receiving, 'write' | 'finish' | 'abort'>,
+    target: SnapshotMeta,
+  ): TargetFile {
     let isAborted = false
     return {
       write: (content, done) =>
@@ -235,8 +329,7 @@ export class Snapshots {
         }),
       finish: (done) =>
         receiving.finish(target, (error) => {
-          // Another content than was announced is no reason to stop.
-          if (error !== null && error.code !== 'DIGEST') this.#unreceived(error)
+          if (error !== null) this.#unreceived(error)
           this.#writing.delete(target.index)
           done(error === null)
         }),
@@ -250,9 +343,20 @@ export class Snapshots {
 
   /** Without space for a peer's snapshot this node stays behind, but it still votes. */
   #unreceived(error: FileError | null): void {
+    // Another content than was announced is no reason to stop.
+    if (error?.code === 'DIGEST') return
     if (error === null || !DISK_FULL.has(error.code)) return this.#fail(error)
     this.#receiveAgainAt = this.#around.clock.now() + this.#limits.fullPeerPauseMs
     this.#logFull(error, 'this node cannot receive a snapshot and catch up')
+  }
+
+  #logged<T>(error: FileError | null, value: T): T {
+    if (error !== null) this.#around.log.error({ code: error.code }, error.message)
+    return value
+  }
+
+  readonly #failIf = (error: FileError | null): void => {
+    if (error !== null) this.#fail(error)
   }
 
   #logFull({ code, path, message }: FileError, what: string): void {
@@ -284,10 +388,10 @@ export class Snapshots {
    * Joins chunks in a buffer, which is used again for the next ones. This is no generator, as one that
    * was never started would not release what was captured.
    */
-  #joined(source: Iterator<Uint8Array>): Iterable<Uint8Array> {
+  #joined(source: Iterator<Uint8Array>, first?: Uint8Array): Iterable<Uint8Array> {
     const { write, awaitedWrite } = this.#limits
     let buffer = new Uint8Array(0)
-    let next: IteratorResult<Uint8Array> | null = null
+    let next: IteratorResult<Uint8Array> | null = first === undefined ? null : { value: first }
     const join = (): IteratorResult<Uint8Array> => {
       next ??= source.next()
       if (next.done === true) return next
@@ -323,12 +427,12 @@ class Sink implements SnapshotSink {
   #isOver = false
 
   constructor(
-    snapshot: SnapshotMeta,
+    bytesTotal: number,
     isCovered: () => boolean,
     open: (opened: (file: TargetFile | null) => void) => void,
     received: () => void,
   ) {
-    this.#bytesTotal = snapshot.bytes
+    this.#bytesTotal = bytesTotal
     this.#isCovered = isCovered
     this.#received = received
     open((file) => {

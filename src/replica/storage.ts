@@ -22,7 +22,7 @@ export const WAL_FOLDER = 'wal'
 export const SNAPSHOT_FOLDER = 'snap'
 export const COMMIT_FILE = 'committed'
 
-export interface StorageSetup extends Pick<SnapshotStoreOptions, 'mayTake'> {
+export interface StorageSetup extends Pick<SnapshotStoreOptions, 'mayTake' | 'verifiedBytesMax'> {
   readonly disk: FileSystem
   /** The same disk, if the log has a faster way to it. */
   readonly logDisk?: FileSystem
@@ -143,7 +143,7 @@ function* decode<M extends { readonly type: string }, R>(
 }
 
 function openSnapshots(
-  { disk, directory, newHasher, mayTake }: StorageSetup,
+  { disk, directory, newHasher, mayTake, verifiedBytesMax }: StorageSetup,
   parts: Hashing | undefined,
   clock: Clock,
   done: Done<SnapshotStore>,
@@ -153,6 +153,7 @@ function openSnapshots(
     newHasher: snapshotHasher(newHasher, parts),
     soon: (task) => clock.soon(task),
     mayTake,
+    verifiedBytesMax,
   })
   disk.mkdir(folder, (unmade) => {
     if (unmade !== null) return done(unmade, null)
@@ -195,7 +196,7 @@ export function closeStorage<R>(storage: Storage<R>, grace: Grace, done: () => v
   const closed = (): void => {
     if (--open === 0) done()
   }
-  storage.snapshotDisk.end(closed)
+  storage.snapshotDisk.end(() => storage.snapshots.pages.closeAll(closed))
   storage.commitFile.close(closed)
   closeLog(storage.wal, grace, closed)
 }

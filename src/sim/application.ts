@@ -30,6 +30,8 @@ export interface Load {
   counts(): { readonly ok: number; readonly failed: number; readonly unknown: number }
   /** Clients continue to read after the end of the load. */
   readonly readsOn?: boolean
+  /** Whether most runs finish the upgrade at once, since the machine stores its state otherwise then. */
+  readonly upgradesEarly?: boolean
   /**
    * Whether nothing will happen any more without requests, for example because all leases have
    * expired. Absent: always true.

@@ -54,6 +54,12 @@ export const PRODUCTION_LIMITS: SimLimits = {
   pbft: {},
 }
 
+/** Pages of a simulated store: a few cells fill one, so a hundred versions make a deep tree. */
+export const SMALL_PAGES: Pick<KvLimits, 'pageBytes' | 'pageFileBytes'> = {
+  pageBytes: 256,
+  pageFileBytes: 2_048,
+}
+
 /** Returns a replica's limits. Its sizes and pauses fit states of a few KB and runs of some seconds. */
 export function replicaLimits(swarm: SwarmOptions): ReplicaLimits {
   const { limits, turnMessagesMax, electionTicks, tickMs } = swarm

@@ -59,6 +59,7 @@ const CALM_FACTOR = 8
 const HURRIED_FACTOR = 1 / 4
 /** Share of the seeds with an upgrade. */
 const UPGRADED_SHARE = 0.125
+const EARLY_SHARE = 0.75
 /** Latest start of the upgrade's last step, and how long its client waits for it (ms). */
 const UPGRADE_MS_MAX = 10_000
 /** Maximum number of unanswered operations per client. */
@@ -162,7 +163,9 @@ export class Workload {
   #upgrade(): void {
     const r = streamOf(this.#world.seed, STREAM.upgrade)
     const [client] = this.#clients
-    if (client === undefined || !chance(r, UPGRADED_SHARE)) return
+    const isLate = chance(r, UPGRADED_SHARE)
+    const isEarly = !isLate && this.load.upgradesEarly === true && chance(r, EARLY_SHARE)
+    if (client === undefined || !(isLate || isEarly)) return
     const bytes = encodeFeatures(READABLE)
     const enabling = (): Operated => ({
       type: 'enable',
@@ -174,7 +177,7 @@ export class Workload {
       failed: () => {},
       unknown: () => {},
     })
-    const ms = nextInt(r, 1, UPGRADE_MS_MAX)
+    const ms = isEarly ? 1 : nextInt(r, 1, UPGRADE_MS_MAX)
     this.#world.after(ms, () => this.#ask(client, enabling, UPGRADE_MS_MAX))
   }
 

@@ -17,6 +17,8 @@ export interface File {
   readonly path: string
   /** Returns fewer bytes than requested only at the end of the file. */
   read(at: number, length: number, done: Done<Uint8Array>): void
+  /** The same before it returns, for a few bytes that the caller cannot go on without. */
+  readNow(at: number, length: number): Uint8Array | FileError
   /**
    * May write fewer bytes than given. Returns their number, and the caller continues from there.
    */

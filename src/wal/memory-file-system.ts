@@ -235,6 +235,10 @@ export class MemoryFileSystem implements FileSystem {
           if (!isReadable(node, at, length)) throw new Failed('EIO')
           return node.current.slice(at, at + length)
         }),
+      readNow: (at, length) =>
+        isReadable(node, at, length)
+          ? node.current.slice(at, at + length)
+          : errorOf('EIO', 'read', path),
       write: (at, bytes, done) => {
         const length = Math.min(
           bytes.length,

@@ -1,6 +1,6 @@
 /**
- * Reads an open snapshot file. All bytes are verified against the file's table before they are
- * returned.
+ * Reads an open snapshot file. Bytes are verified against the file's table before they are returned,
+ * unless the caller has checksums of its own.
  */
 import { EMPTY } from '../base/bytes.js'
 import type { Done, File, FileError, FileSystem } from './file-system.js'
@@ -43,7 +43,10 @@ export class SnapshotReader {
    * Gives the error SNAPSHOT_CORRUPT if there is no such file, or its header or table is invalid.
    */
   static open(fs: FileSystem, dir: string, index: number, done: Done<SnapshotReader>): void {
-    const path = `${dir}/${snapshotName(index)}`
+    SnapshotReader.openAt(fs, `${dir}/${snapshotName(index)}`, index, done)
+  }
+
+  static openAt(fs: FileSystem, path: string, index: number, done: Done<SnapshotReader>): void {
     fs.open(path, 'existing', (error, file) => {
       if (error?.code === 'ENOENT')
         return done(corruptSnapshot(path, 0, 'the file is not there'), null)
@@ -69,12 +72,24 @@ export class SnapshotReader {
 
   /** Returns bytes of the content: fewer than requested only at the end. */
   readAt(offset: number, length: number, done: Done<Uint8Array>): void {
+    this.#readAt(offset, length, this.#counted(done))
+  }
+
+  readUnverified(offset: number, length: number, done: Done<Uint8Array>): void {
+    this.#file.read(SNAPSHOT_HEADER_BYTES + offset, length, this.#counted(done))
+  }
+
+  readUnverifiedNow(offset: number, length: number): Uint8Array | FileError {
+    return this.#file.readNow(SNAPSHOT_HEADER_BYTES + offset, length)
+  }
+
+  #counted(done: Done<Uint8Array>): Done<Uint8Array> {
     this.#reads++
-    this.#readAt(offset, length, (error, bytes) => {
+    return (error, bytes) => {
       this.#reads--
       if (this.#closed !== null && this.#reads === 0) this.#file.close(this.#closed)
       done(error, bytes)
-    })
+    }
   }
 
   /**

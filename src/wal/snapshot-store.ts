@@ -7,6 +7,7 @@ import { toHex } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
 import type { Hasher } from '../base/sha256.js'
 import { type Done, type File, type FileError, type FileSystem, writeAll } from './file-system.js'
+import { decodePageList, isPageFile, PageFiles } from './page-files.js'
 import {
   isUnfinished,
   PIECE_BYTES,
@@ -30,9 +31,19 @@ export interface SnapshotStoreOptions {
    * space.
    */
   readonly mayTake?: ((bytes: number, answer: (may: boolean) => void) => void) | undefined
+  /** Pages of up to so many bytes are verified with their snapshot, and more when they are read. */
+  readonly verifiedBytesMax?: number | undefined
 }
 
+const VERIFIED_BYTES_MAX = 32 * 1024 * 1024
+
+/** Returns the name of a complete file. */
+type Naming = (file: SnapshotFile) => string
+
+const BY_INDEX: Naming = ({ index }) => snapshotName(index)
+
 export class SnapshotStore {
+  readonly pages: PageFiles
   readonly #fs: FileSystem
   readonly #dir: string
   /** Number of received snapshots since the start. */
@@ -45,6 +56,7 @@ export class SnapshotStore {
     this.#fs = fs
     this.#dir = dir
     this.#options = options
+    this.pages = new PageFiles(fs, dir)
   }
 
   /** Returns the indices of the snapshots on disk, newest first. */
@@ -68,13 +80,18 @@ export class SnapshotStore {
   /**
    * Pulls the chunks one by one. The snapshot is durable and was read back when this calls back.
    */
-  write(index: number, chunks: Iterable<Uint8Array>, ended: Done<SnapshotFile>): void {
+  write(
+    index: number,
+    chunks: Iterable<Uint8Array>,
+    ended: Done<SnapshotFile>,
+    nameOf: Naming = BY_INDEX,
+  ): void {
     const { mayTake = (_, answer) => answer(true) } = this.#options
     const done: Done<SnapshotFile> = (error, file) => {
       this.#own = null
       ended(error, file)
     }
-    this.receive(index, (error, receiving) => {
+    const opened: Done<Receiving> = (error, receiving) => {
       const iterator = chunks[Symbol.iterator]()
       if (error !== null || receiving === null) {
         iterator.return?.()
@@ -97,23 +114,24 @@ export class SnapshotStore {
         })
       }
       next()
-    })
+    }
+    this.receive(index, opened, nameOf)
   }
 
   /**
    * Begins a snapshot that arrives in pieces, in order. It has no name until `finish` calls back.
    */
-  receive(index: number, done: Done<Receiving>): void {
+  receive(index: number, done: Done<Receiving>, nameOf: Naming = BY_INDEX): void {
     // With a name of its own, as an abandoned one may still be being deleted.
     const path = `${this.#dir}/${snapshotName(index)}.${++this.#received}.tmp`
     this.#fs.open(path, 'create', (error, file) => {
       if (error !== null || file === null) return done(error, null)
-      const target = { fs: this.#fs, dir: this.#dir, path, index }
+      const target = { fs: this.#fs, dir: this.#dir, path, index, nameOf }
       done(null, new Receiving(file, target, this.#options))
     })
   }
 
-  /** Returns all of the content in pieces, after verifying that it is the described one. */
+  /** Returns all of the content in pieces, after verifying that it is the described one, with its pages. */
   read(snapshot: SnapshotFile, done: Done<Uint8Array[]>): void {
     SnapshotReader.open(this.#fs, this.#dir, snapshot.index, (error, reader) => {
       if (error !== null || reader === null) return done(error, null)
@@ -125,7 +143,7 @@ export class SnapshotStore {
         end(corruptSnapshot(`${this.#dir}/${snapshotName(snapshot.index)}`, 0, problem))
       const next = (at: number): void => {
         if (at >= snapshot.bytes) {
-          if (toHex(hasher.digest()) === snapshot.digest) return end(null)
+          if (toHex(hasher.digest()) === snapshot.digest) return this.#checkPages(pieces[0], end)
           return refuse('the content has another digest than the log recorded')
         }
         reader.readAt(at, PIECE_BYTES, (unread, piece) => {
@@ -148,7 +166,7 @@ export class SnapshotStore {
     SnapshotReader.open(this.#fs, this.#dir, index, done)
   }
 
-  /** Deletes every snapshot older than `index`. */
+  /** Deletes every snapshot older than `index`, and the pages that only they have needed. */
   removeBelow(index: number, done: Done<void>): void {
     this.#removeIf((name) => (snapshotIndex(name) ?? index) < index, done)
   }
@@ -161,8 +179,17 @@ export class SnapshotStore {
   #removeIf(unwanted: (name: string) => boolean, done: Done<void>): void {
     this.#fs.list(this.#dir, (error, names) => {
       if (error !== null || names === null) return done(error, null)
-      this.#remove(names.filter(unwanted), done)
+      this.#remove(names.filter(unwanted), (failed) =>
+        failed === null && names.some(isPageFile) ? this.pages.sweep(done) : done(failed, null),
+      )
     })
+  }
+
+  #checkPages(first: Uint8Array | undefined, done: Done<void>): void {
+    const { verifiedBytesMax = VERIFIED_BYTES_MAX } = this.#options
+    const files = decodePageList(first)?.files ?? []
+    const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
+    this.pages.check(files, bytes <= verifiedBytesMax, done)
   }
 
   #remove(names: readonly string[], done: Done<void>): void {
@@ -180,6 +207,7 @@ interface Target {
   readonly dir: string
   readonly path: string
   readonly index: number
+  readonly nameOf: Naming
 }
 
 /** How much of a snapshot may be unsynced. A sync of more would delay those of the log. */
@@ -235,7 +263,7 @@ export class Receiving {
    * another content is rejected (code DIGEST) and deleted.
    */
   finish(expected: SnapshotFile | null, done: Done<SnapshotFile>): void {
-    const { fs, dir, path, index } = this.#target
+    const { fs, dir, path, index, nameOf } = this.#target
     const digest = this.#hasher.digest()
     const written = { index, digest: toHex(digest), bytes: this.#bytes }
     const same =
@@ -261,7 +289,7 @@ export class Receiving {
       this.#file.datasync(then(() => this.#readBack(written.digest, then(close))))
     const close = (): void => this.#file.close((error) => (error === null ? name() : remove(error)))
     const name = (): void =>
-      fs.rename(path, `${dir}/${snapshotName(index)}`, (error) => {
+      fs.rename(path, `${dir}/${nameOf(written)}`, (error) => {
         if (error !== null) return remove(error)
         fs.syncDirectory(dir, (lost) => done(lost, lost === null ? written : null))
       })

@@ -15,6 +15,46 @@ export const BUGS: Bugs = {
       test: 'a file of etcd has the users of its revision',
     },
   },
+  'checkpoint-with-later-changes': {
+    protocol: 'raft-etcd',
+    file: 'machine/pages/pages.ts',
+    find: '    this.#checkpoint?.preserve(page)\n',
+    replace: '',
+    why: 'A page that changes while a checkpoint is written is in it with the change, which the log then applies again.',
+    killer: { file: 'machine/pages.test.ts', test: 'through checkpoints and restarts: seed 1' },
+  },
+  'checkpoint-relies-on-a-failed-one': {
+    protocol: 'raft-etcd',
+    file: 'replica/snapshots.ts',
+    find: 'pages.end(file === null ? null : own)',
+    replace: 'pages.end(own)',
+    why: 'A checkpoint lists the pages of one that has failed, whose file was deleted.',
+    killer: { file: 'replica/checkpoints.test.ts', test: 'found no space leaves nothing behind' },
+  },
+  'pages-deleted-while-written': {
+    protocol: 'raft-etcd',
+    file: 'wal/page-files.ts',
+    find: 'const spared = new Set([...this.#holds].flat())',
+    replace: 'const spared = new Set<number>()',
+    why: 'A file of pages is deleted while it is sent, or before the snapshot that lists it is on disk.',
+    killer: { file: 'replica/checkpoints.test.ts', test: 'that is being sent outlives' },
+  },
+  'page-not-verified': {
+    protocol: 'raft-etcd',
+    file: 'machine/pages/pages.ts',
+    find: 'if (!isIntact(page, bytes)) {',
+    replace: 'if (bytes.length === 0 && !isIntact(page, bytes)) {',
+    why: 'A damaged page is used, so the node answers with data that nobody wrote.',
+    killer: { file: 'machine/pages.test.ts', test: 'after a damaged page' },
+  },
+  'pages-joined-without-their-count': {
+    protocol: 'raft-etcd',
+    file: 'machine/pages/tree.ts',
+    find: 'pages.change(parent).addWeight(slot, parent.weightOf(slot + 1))',
+    replace: 'pages.change(parent)',
+    why: 'The keys of a page that was joined to its neighbour are missing in counts.',
+    killer: { file: 'machine/pages.test.ts', test: 'through checkpoints and restarts: seed 1' },
+  },
   'expiry-forgets-the-rest': {
     protocol: 'raft-etcd-small',
     file: 'machine/kv/kv-machine.ts',
@@ -59,10 +99,12 @@ export const BUGS: Bugs = {
   },
   'lease-without-its-keys-behind-a-snapshot': {
     protocol: 'raft-etcd',
-    file: 'machine/kv/restore.ts',
-    find: `  yield* attachAll(store)
+    file: 'machine/kv/paged-versions.ts',
+    find: `    this.#leases = treeOf(FILLS.leases)
 `,
-    replace: ``,
+    replace: `    this.#leases = treeOf(FILLS.leases)
+    if (from !== undefined) this.#leases.weight = 0
+`,
     why: 'A restored store does not know which keys belong to a lease, and keeps them when the lease expires.',
   },
   'leases-end-in-one-revision': {
@@ -145,8 +187,8 @@ export const BUGS: Bugs = {
   'watch-second-compaction-drops-the-first': {
     protocol: 'raft-etcd',
     file: 'machine/watch/hub.ts',
-    find: 'this.#saved = [...this.#saved, ...lost]',
-    replace: 'this.#saved = lost',
+    find: 'this.#saved = [...this.#saved, ...keepValues(lost)]',
+    replace: 'this.#saved = keepValues(lost)',
     why: 'Of two compactions before a watch is served, the second drops the changes that were kept at the first, so the watch silently misses them.',
     killer: {
       file: 'machine/watch-compacted.test.ts',

@@ -9,6 +9,8 @@ import { NODE_MARKS, RAFT_NODE_MARKS } from '../../node/sim/marks.js'
 import { FIRST_START, NODE_FAULTS } from '../../node/sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
+import { CHECKPOINT_MARKS } from '../../sim/marks/raft-table.js'
+import { simProtocols } from '../../sim/protocols.js'
 import { EXIT, usageError } from '../errors.js'
 import { print, printJson } from '../output.js'
 import { NODES_HERE_MAX } from '../program/options.js'
@@ -79,7 +81,9 @@ export async function sim(flags: SimFlags): Promise<number> {
   const plan = planned(flags)
   if (flags.open === true) return (await import('../sim/open.js')).openJob(plan.job(plan.first))
   const marks = plan.protocol === 'raft' ? RAFT_NODE_MARKS : NODE_MARKS
-  const summary = newSummary(plan.protocol, isWhole ? marks : undefined)
+  const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
+  const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
+  const summary = newSummary(plan.protocol, isWhole ? marks : others)
   const { nodes, faults, liars, smallLimits, memberChanges } = flags
   const changed = [nodes, faults, liars, smallLimits, memberChanges].some(
     (flag) => flag !== undefined,

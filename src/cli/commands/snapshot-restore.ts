@@ -39,8 +39,7 @@ export async function restore(
     await writeRestored(store, target)
     // Scripts wait for this line of etcdutl.
     for (const name of target.members) note(`added member ${name}`)
-    let keys = 0
-    store.scan({ key: '', end: null }, store.revision, () => ++keys > 0)
+    const keys = store.versions.existing
     const { owner, dataDir } = target
     print(`Restored ${owner.nodeId} in ${dataDir}: revision ${store.revision}, keys: ${keys}`)
   } catch (error) {

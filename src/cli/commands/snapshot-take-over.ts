@@ -41,8 +41,7 @@ export async function takeOver(
     from,
     walDir === undefined ? {} : { walDir },
   )
-  let keys = 0
-  store.scan({ key: '', end: null }, store.revision, () => ++keys > 0)
+  const keys = store.versions.existing
   const users = store.auth.capture().users.length
   print(`etcd's log ends at term ${log.last.term}, index ${log.last.index}`)
   print(`Revision ${store.revision}, keys: ${keys}, leases: ${store.leases.size}, users: ${users}`)

@@ -8,7 +8,7 @@ import * as Codec from './codec.js'
 import { applyCommitted } from './commitment.js'
 import { leaderIsAlive } from './election.js'
 import { lastIndex, missingCount, NO_ENTRY, snapshotIndex, termAt } from './log.js'
-import { isLogFull } from './log-space.js'
+import { isLogFull, snapshotBytesExpected } from './log-space.js'
 import { configuredAt } from './member-changes.js'
 import { GATE, type Message } from './messages.js'
 import type { RaftNote } from './notes.js'
@@ -73,6 +73,7 @@ export class Raft implements Core<Message, WalRecord> {
       matchIndex,
       ...(isLogFull(s) ? { isLogFull: true } : {}),
       ...(leaderOf(s) !== null && !leaderIsAlive(s) ? { isLeaderSilent: true } : {}),
+      ...(s.takingSnapshot === null ? {} : { snapshotBytesExpected: snapshotBytesExpected(s) }),
     }
   }
 

@@ -18,8 +18,7 @@ export function isLogFull(s: State): boolean {
 export function isSpaceUsed(s: State, leader: Leader): boolean {
   if (s.takingSnapshot === null) return false
   const { appliedBytesSinceSnapshot, takingSnapshotBytes, takingSnapshot, log } = s
-  const expectedBytes = (log.snapshot?.bytes ?? 0) + takingSnapshotBytes
-  const written = Math.min(1, s.writtenSnapshotBytes / Math.max(1, expectedBytes))
+  const written = Math.min(1, s.writtenSnapshotBytes / Math.max(1, snapshotBytesExpected(s)))
   const usable = (from: number, max: number): number => from + ((max - from) * (1 + written)) / 2
   const { entriesMax, bytesMax } = logLimits(s, leader)
   const before = takingSnapshot.index - Log.snapshotIndex(log)
@@ -27,6 +26,11 @@ export function isSpaceUsed(s: State, leader: Leader): boolean {
     appliedBytesSinceSnapshot + leader.uncommitted.bytes >= usable(takingSnapshotBytes, bytesMax) ||
     Log.lastIndex(log) - Log.snapshotIndex(log) >= usable(before, entriesMax)
   )
+}
+
+/** Returns how large the snapshot that is being written may become. */
+export function snapshotBytesExpected({ log, takingSnapshotBytes }: State): number {
+  return (log.snapshot?.bytes ?? 0) + takingSnapshotBytes
 }
 
 /** Returns why the log may not grow at all until the next snapshot is complete, or null. */

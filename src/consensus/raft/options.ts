@@ -36,6 +36,11 @@ export interface Options {
    */
   readonly logEntriesMax?: number
   readonly snapshotBytes: number
+  /**
+   * With the feature `checkpoints`, a snapshot is also taken after so many bytes once the last one
+   * is so old in agreed time, which keeps a start short. Absent: snapshots are whole, and expensive.
+   */
+  readonly earlyCheckpoint?: { readonly bytes: number; readonly afterMs: number }
   /** What is kept in memory before a snapshot for slow followers. Both limits apply. */
   readonly keepEntries: number
   readonly keepBytes: number

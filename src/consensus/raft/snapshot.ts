@@ -12,7 +12,7 @@ import { configurationAt, configurationsCompacted, configurationsIn } from './me
 import * as Progress from './progress.js'
 import { noteIfHealed } from './repair.js'
 import { NO_CONFIGURATION, type RaftOut, type State } from './state.js'
-import { hearTime } from './time.js'
+import { hearTime, leaderTime } from './time.js'
 
 /**
  * Limit for entries kept while a snapshot is being sent, in multiples of the snapshot threshold.
@@ -28,8 +28,16 @@ export function maybeTakeSnapshot(s: State, out: RaftOut): void {
     entries >= s.options.snapshotEntries ||
     (entries > 0 && s.appliedBytesSinceSnapshot >= s.options.snapshotBytes) ||
     (entries > 0 && coversDamage(s, s.lastApplied)) ||
+    (entries > 0 && isCheckpointOld(s)) ||
     s.snapshotUnreadable
   if (due) takeSnapshot(s, out)
+}
+
+function isCheckpointOld(s: State): boolean {
+  const early = s.options.earlyCheckpoint
+  if (early === undefined || s.appliedBytesSinceSnapshot < early.bytes) return false
+  const time = s.role.type === 'leader' ? leaderTime(s, s.role) : s.agreedTime
+  return s.features.has('checkpoints') && time - (s.log.snapshot?.time ?? 0) >= early.afterMs
 }
 
 /**
@@ -61,10 +69,10 @@ export function takeSnapshot(s: State, out: RaftOut): void {
   out.takeSnapshot(s.takingSnapshot)
 }
 
-/** Tries a failed snapshot again after a while. */
+/** Tries a failed snapshot again after a while, and replaces an old checkpoint. */
 export function tickSnapshot(s: State, out: RaftOut): void {
-  if (s.snapshotRetryTicks === 0) return
-  s.snapshotRetryTicks--
+  if (s.snapshotRetryTicks > 0) s.snapshotRetryTicks--
+  else if (!isCheckpointOld(s)) return
   maybeTakeSnapshot(s, out)
 }
 

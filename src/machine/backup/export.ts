@@ -2,8 +2,8 @@
 import { latin1Encode } from '../../base/latin1.js'
 import { varintLength, writeVarint } from '../../base/varint.js'
 import type { FrozenLease, FrozenStore } from '../kv/frozen.js'
-import type { Version } from '../kv/history.js'
 import { kvSize, writeKv } from '../kv/replies.js'
+import type { Version } from '../kv/version.js'
 import { type Bucket, BucketOf, writeBolt } from './bolt-writer.js'
 import {
   BUCKETS,
@@ -102,7 +102,7 @@ function keys(store: FrozenStore): Bucket {
     items: () => store.versions(),
     keyBytes: ({ deleted }) => (deleted ? REVISION_BYTES + 1 : REVISION_BYTES),
     valueBytes: (version) => {
-      const key = version.history.key.length
+      const key = version.key.length
       return version.deleted ? 1 + varintLength(key) + key : kvSize(version, false)
     },
     writeKey: ({ mod, sub, deleted }, out, at) => {
@@ -114,7 +114,7 @@ function keys(store: FrozenStore): Bucket {
         writeKv(out, at, version, false)
         return
       }
-      const key = latin1Encode(version.history.key)
+      const key = latin1Encode(version.key)
       out[at] = 0x0a
       out.set(key, writeVarint(out, at + 1, key.length))
     },

@@ -6,10 +6,10 @@ import { equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { finish } from '../../base/steps.js'
 import { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
-import { GONE, spanOf, Version } from '../kv/history.js'
 import { AT_REST, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type LeaseRecord } from '../kv/leases.js'
-import { addBase, addEvent, attachAll } from '../kv/restore.js'
+import { Filling } from '../kv/restore.js'
 import { Store } from '../kv/store.js'
+import { GONE, versionOf } from '../kv/version.js'
 import { SnapshotError } from '../state-machine.js'
 import { BackupError, type BoltReader } from './bolt-reader.js'
 import {
@@ -55,8 +55,6 @@ export function importStore(file: BoltReader, options: ImportOptions = {}): Stor
   if (options.users === true) store.auth.restore(readUsers(file))
   try {
     fill(store, file, survey(store, file))
-    finish(attachAll(store))
-    store.rebaseHash()
   } catch (error) {
     if (error instanceof SnapshotError) throw new BackupError(error.message)
     throw error
@@ -65,7 +63,7 @@ export function importStore(file: BoltReader, options: ImportOptions = {}): Stor
   store.revision += options.bumpRevision ?? 0
   if (options.markCompacted === true && store.revision > store.compactRevision) {
     store.compact(store.revision)
-    while (store.collectable) store.collect(COLLECTED_AT_ONCE)
+    while (store.collect(COLLECTED_AT_ONCE));
   }
   return store
 }
@@ -115,21 +113,22 @@ function survey({ leases, compactRevision }: Store, file: BoltReader): Survey {
 }
 
 function fill(store: Store, file: BoltReader, { bases, orphans }: Survey): void {
+  const filling = new Filling(store)
   store.revision = Math.max(1, store.compactRevision)
   for (const { at, deleted, key, kv } of changesOf(file)) {
     store.revision = Math.max(store.revision, at.main)
     const isEvent = at.main >= store.compactRevision
     if (key === '' || !(isEvent || isSame(bases.get(key), at))) continue
-    const history = store.historyOf(key)
-    const place = { mod: at.main, sub: at.sub }
+    const place = { key, mod: at.main, sub: at.sub }
     const { createRevision: create, version, value } = kv
     const lease = isSame(orphans.get(key), at) ? '0' : kv.lease
     const change = deleted
-      ? new Version(history, place, GONE, null)
-      : new Version(history, place, { create, version, lease }, store.copyValue(spanOf(value)))
-    if (isEvent) addEvent(store, change)
-    else addBase(store, change)
+      ? versionOf({ ...place, ...GONE }, null)
+      : versionOf({ ...place, create, version, lease }, value)
+    if (isEvent) filling.addEvent(change)
+    else filling.addBase(change)
   }
+  finish(filling.end())
 }
 
 function isSame(a: Revision | undefined, b: Revision): boolean {

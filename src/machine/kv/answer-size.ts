@@ -16,12 +16,10 @@ import type {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { COMMAND_BYTES_MAX } from './commands.js'
 import { keyRange, readRange } from './range.js'
-import { prevsSize } from './replies.js'
+import { ANSWER_BYTES_MAX, prevsSize } from './replies.js'
 import type { Store } from './store.js'
 import { walk } from './walk.js'
 
-/** Maximum size of one answer. */
-export const ANSWER_BYTES_MAX = 256 * 1024 * 1024
 /** Upper bound of the numbers, tags and lengths around a key and its value, and around a reply. */
 const AROUND_BYTES = 80
 /** A key and its value came in one command. */
@@ -47,7 +45,7 @@ export function* answerFits(
 ): Steps<boolean> {
   const totals: TxnTotals = { steps: 0, reads: [], putBytes: 0 }
   look(steps, totals)
-  const most = store.bytesHeld + (store.size + 1) * AROUND_BYTES + totals.putBytes
+  const most = store.versions.bytesHeld + (store.versions.size + 1) * AROUND_BYTES + totals.putBytes
   const bytes = totals.reads.reduce((sum, kvs) => sum + Math.min(most, kvs * KV_BYTES_MAX), 0)
   if (bytes + totals.steps * AROUND_BYTES <= ANSWER_BYTES_MAX) return true
   const budget = { left: ANSWER_BYTES_MAX, putBytes: totals.putBytes, revision }

@@ -4,9 +4,9 @@
  */
 import { type ChangesRequest, ChangesResponse } from '../../gen/quorate/kv/v1/kv.js'
 import { eventOf, eventSize } from '../watch/events.js'
-import type { Version } from './history.js'
 import { encodeMessage } from './replies.js'
 import type { Store } from './store.js'
+import { SUB_MAX, type Version } from './version.js'
 
 /** Maximum size of one answer, unless a single change is larger. */
 export const CHANGES_BYTES_MAX = 1024 * 1024
@@ -33,18 +33,19 @@ export function runChanges(store: Store, request: ChangesRequest): Uint8Array {
 
 /** Returns complete revisions up to the limit, or a part of the first if that alone is larger. */
 function changesFrom(
-  { log, visibleRevision, compactRevision }: Store,
+  { versions, visibleRevision, compactRevision }: Store,
   from: ChangePosition,
 ): { changes: Version[]; next: ChangePosition } {
   const changes: Version[] = []
   let bytes = 0
-  for (let at = log.firstAt(from.revision); at < log.end; at++) {
-    const version = log.at(at)
-    if (version.mod === from.revision && version.sub < from.place) continue
+  let beyond: Version | null = null
+  versions.changes({ mod: from.revision, sub: Math.min(from.place, SUB_MAX) }, (version) => {
     bytes += eventSize(version, true, compactRevision)
-    if (bytes > CHANGES_BYTES_MAX && changes.length > 0) return cut(changes, version)
-    changes.push(version)
-  }
+    if (bytes > CHANGES_BYTES_MAX && changes.length > 0) beyond = version
+    else changes.push(version)
+    return beyond === null
+  })
+  if (beyond !== null) return cut(changes, beyond)
   return { changes, next: { revision: Math.max(from.revision, visibleRevision + 1), place: 0 } }
 }
 

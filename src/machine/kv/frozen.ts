@@ -1,14 +1,13 @@
 /**
  * The store at one revision, which can be read for minutes while it changes. Versions are not
- * copied: they are kept from garbage collection until `close`. They are returned by revision. Those
- * from below the compact revision have to be sorted for that.
+ * copied: they are kept from garbage collection until `close`. They are returned by revision.
  */
 
 import type { AuthState } from '../auth/records.js'
-import { lastIndexAt, type Version } from './history.js'
 import type { LeaseRecord } from './leases.js'
 import { merged } from './sorting.js'
 import type { Store } from './store.js'
+import type { Position, Version } from './version.js'
 
 export interface FrozenLease {
   /** The 64 bits without a sign, which is the order of the id's bytes. */
@@ -23,13 +22,10 @@ export class FrozenStore {
   readonly compactRevision: number
   readonly users: AuthState
   readonly #store: Store
-  readonly #eventsFrom: number
-  readonly #eventsEnd: number
-  /** Versions from below the compact revision, in sorted runs. */
-  readonly #bases: Version[][] = []
+  /** Whether the garbage from before the compact revision is gone. */
+  #isCollected = false
   readonly #records: LeaseRecord[]
   readonly #leases: FrozenLease[][] = []
-  #nextKey: string | null = ''
   #open = true
 
   constructor(store: Store) {
@@ -38,21 +34,19 @@ export class FrozenStore {
     this.compactRevision = store.compactRevision
     this.users = store.auth.capture()
     this.#records = store.leases.capture()
-    this.#eventsFrom = store.log.firstAt(store.compactRevision)
-    // Without the first changes of a command that is still being executed.
-    this.#eventsEnd = store.log.firstAt(store.revision + 1)
     store.pin(store.compactRevision)
   }
 
   /**
-   * Sorts another part. Returns whether there is more. To be completed before `versions` and
+   * Prepares another part. Returns whether there is more. To be completed before `versions` and
    * `leases`.
    */
   gather(): boolean {
-    const { snapshotChunkKeys } = this.#store.limits
-    if (this.#nextKey !== null) {
-      this.#nextKey = this.#gatherBases(this.#nextKey, snapshotChunkKeys)
-      return true
+    const store = this.#store
+    const { snapshotChunkKeys } = store.limits
+    if (store.compactRevision === this.compactRevision && !store.isHeldBack) {
+      if (store.collect(snapshotChunkKeys)) return true
+      this.#isCollected = true
     }
     const some = this.#records.splice(-snapshotChunkKeys)
     if (some.length === 0) return false
@@ -63,8 +57,19 @@ export class FrozenStore {
 
   /** Yields everything readable, and deletions, by revision. */
   *versions(): Generator<Version> {
-    yield* merged(this.#bases, byRevision)
-    for (let at = this.#eventsFrom; at < this.#eventsEnd; at++) yield this.#store.log.at(at)
+    const { versions, limits } = this.#store
+    for (let from: Position = { mod: 0, sub: 0 }; ; ) {
+      const some: Version[] = []
+      versions.changes(
+        from,
+        (one) => one.mod <= this.revision && some.push(one) < limits.blockEvents,
+      )
+      const last = some.at(-1)
+      if (last === undefined) return
+      // Chosen at once, since garbage may be collected while the caller is busy.
+      yield* some.filter((version) => !this.#isGarbage(version))
+      from = { mod: last.mod, sub: last.sub + 1 }
+    }
   }
 
   /** Yields the leases by id. */
@@ -77,29 +82,11 @@ export class FrozenStore {
     this.#open = false
   }
 
-  /** Returns the key to continue from, or null at the end. */
-  #gatherBases(from: string, keysMax: number): string | null {
-    const run: Version[] = []
-    let left = keysMax
-    let next: string | null = null
-    this.#store.scanHistories(from, ({ key, versions }) => {
-      if (left-- === 0) {
-        next = key
-        return false
-      }
-      const version = versions[lastIndexAt(versions, this.compactRevision)]
-      // Versions made at the compact revision are events.
-      if (version !== undefined && version.mod < this.compactRevision && !version.deleted)
-        run.push(version)
-      return true
-    })
-    if (run.length > 0) this.#bases.push(run.sort(byRevision))
-    return next
+  #isGarbage({ key, mod, sub }: Version): boolean {
+    if (this.#isCollected || mod >= this.compactRevision) return false
+    const seen = this.#store.versions.get(key, this.compactRevision)
+    return seen?.mod !== mod || seen.sub !== sub
   }
-}
-
-function byRevision(a: Version, b: Version): number {
-  return a.mod - b.mod || a.sub - b.sub
 }
 
 function byId(a: FrozenLease, b: FrozenLease): number {

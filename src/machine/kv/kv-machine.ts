@@ -7,14 +7,20 @@ import type { AuthStore } from '../auth/auth-store.js'
 import { type Call, type Caller, callerOfKey, decodeCall } from '../auth/caller.js'
 import { permit, permitRange } from '../auth/permit.js'
 import { isAuthQuery } from '../auth/requests.js'
-import type { ApplyContext, MachineSteps, StateMachine } from '../state-machine.js'
+import type { StoredPages } from '../pages/files.js'
+import type {
+  ApplyContext,
+  Checkpoint,
+  MachineSteps,
+  PagedMachine,
+  StateMachine,
+} from '../state-machine.js'
 import { isAlarmQuery } from './alarm-commands.js'
 import type { Alarm } from './alarms.js'
 import { COMMAND_BYTES_MAX, type Command, CommandTag, decodeCommand } from './commands.js'
 import { Counts } from './counts.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { FrozenStore } from './frozen.js'
-import { liveAt, type Version } from './history.js'
 import { expireLeases } from './lease-commands.js'
 import type { Leases } from './leases.js'
 import { KV_LIMITS, type KvLimits } from './limits.js'
@@ -22,10 +28,11 @@ import { PutFields } from './put-fields.js'
 import { encodeError, encodePutReply } from './replies.js'
 import { restoreStore } from './restore.js'
 import { type RunContext, runCommand } from './run-command.js'
-import { SnapshotView } from './snapshot.js'
+import { checkpointOf, SnapshotView } from './snapshot.js'
 import { type KeyRange, Store } from './store.js'
 import { isReadOnly } from './txn.js'
 import { checkCommand } from './validate.js'
+import type { Version, Versions } from './version.js'
 
 export interface StoreListener {
   /** There are new revisions. */
@@ -59,8 +66,9 @@ function viewOf(current: () => AuthStore): AuthView {
 const HASH_ENTRIES = 1_024
 const HASHES_MAX = 8
 
-export class KvMachine implements StateMachine, MachineSteps {
+export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   #store: Store
+  readonly #newVersions: (() => Versions) | undefined
   readonly #put = new PutFields()
   #listener: StoreListener | null = null
   #tokens: TokenListener | null = null
@@ -73,8 +81,10 @@ export class KvMachine implements StateMachine, MachineSteps {
   /** Users and roles. This object stays the same when a snapshot is restored. */
   readonly auth: AuthView
 
-  constructor(limits: KvLimits = KV_LIMITS) {
-    this.#store = new Store(new Counts(), limits)
+  /** `newVersions`: another implementation than pages, to compare them with. */
+  constructor(limits: KvLimits = KV_LIMITS, newVersions?: () => Versions) {
+    this.#newVersions = newVersions
+    this.#store = new Store(new Counts(), limits, newVersions?.())
     this.auth = viewOf(() => this.#store.auth)
   }
 
@@ -90,17 +100,17 @@ export class KvMachine implements StateMachine, MachineSteps {
 
   /** Changes kept for readers and watchers, including garbage. */
   get eventsHeld(): number {
-    return this.#store.log.end - this.#store.log.start
+    return this.#store.versions.eventsHeld
   }
 
   /** Number of keys that exist now. */
   get keys(): number {
-    return this.#store.existing
+    return this.#store.versions.existing
   }
 
-  /** Bytes of all keys and values in memory, including garbage. */
+  /** Bytes that all versions take in their pages, including garbage. */
   get bytesHeld(): number {
-    return this.#store.bytesHeld
+    return this.#store.versions.bytesHeld
   }
 
   /** Counters since the start of the process. */
@@ -131,11 +141,6 @@ export class KvMachine implements StateMachine, MachineSteps {
   /** Returns a 32-bit hash of everything readable between the compact revision and this one. */
   hashAt(revision: number): number {
     return this.#store.hashAt(revision)
-  }
-
-  /** Bytes of the memory blocks with values that have survived a compaction. */
-  get settledBytes(): number {
-    return this.#store.settledBytes
   }
 
   /** Sets the one listener, which is called after each change. */
@@ -185,7 +190,7 @@ export class KvMachine implements StateMachine, MachineSteps {
 
   #applied(revisionBefore: number): void {
     const store = this.#store
-    if (store.collectable) store.collect(store.limits.collectPerCommand)
+    store.collect(store.limits.collectPerCommand)
     if (store.revision !== revisionBefore) this.#listener?.changed()
   }
 
@@ -216,7 +221,7 @@ export class KvMachine implements StateMachine, MachineSteps {
       return yield* steps
     } finally {
       unpin()
-      if (this.#store.collectable) this.#listener?.compacted?.()
+      if (this.#store.versions.collectable) this.#listener?.compacted?.()
     }
   }
 
@@ -249,6 +254,10 @@ export class KvMachine implements StateMachine, MachineSteps {
     return view
   }
 
+  checkpointPages(unreadable: ReadonlySet<string>): Checkpoint {
+    return checkpointOf(this.#store, unreadable)
+  }
+
   /**
    * Returns the store as of this call, to be read while it changes. Garbage is kept until it is
    * closed.
@@ -261,13 +270,20 @@ export class KvMachine implements StateMachine, MachineSteps {
     finish(this.restoreInSteps(chunks))
   }
 
-  *restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void> {
-    this.#store = yield* restoreStore(chunks, this.#store)
+  restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void> {
+    return this.restorePages(chunks, null)
+  }
+
+  *restorePages(chunks: Iterable<Uint8Array>, stored: StoredPages | null): Steps<void> {
+    const store = new Store(this.#store.counts, this.#store.limits, this.#newVersions?.())
+    yield* restoreStore(store, chunks, stored)
+    this.#store = store
     this.#time = 0
     this.#views = []
     this.#tokens?.loggedOut(null)
     this.#recentHashes = []
     this.#listener?.restored()
+    if (store.versions.collectable) this.#listener?.compacted?.()
   }
 
   #noteHash(index: number): void {
@@ -305,30 +321,28 @@ export class KvMachine implements StateMachine, MachineSteps {
    * compacted.
    */
   eventsSince(revision: number, eventsMax: number): Version[] | null {
-    const { log, compactRevision, revision: newest } = this.#store
+    const { versions, compactRevision, revision: newest } = this.#store
     if (revision < compactRevision) return null
     const events: Version[] = []
-    for (let at = log.firstAt(revision); at < log.end && events.length < eventsMax; at++) {
-      const event = log.at(at)
-      // Of a command that is still being executed.
-      if (event.mod > newest) break
-      events.push(event)
-    }
+    // Later ones are of a command that is still being executed.
+    const take = (event: Version): boolean => event.mod <= newest && events.push(event) < eventsMax
+    if (revision <= newest) versions.changes({ mod: revision, sub: 0 }, take)
     return events
   }
 
   /** Returns how many changes a revision has. It must not be compacted. */
   changesOf(revision: number): number {
-    const { log } = this.#store
-    return log.firstAt(revision + 1) - log.firstAt(revision)
+    const { versions } = this.#store
+    return versions.changesFrom(revision) - versions.changesFrom(revision + 1)
   }
 
   /** Returns up to `eventsMax` changes of a revision, without the first `from` ones. */
   partOf(revision: number, from: number, eventsMax: number): Version[] {
-    const { log } = this.#store
-    const first = log.firstAt(revision) + from
-    const end = Math.min(log.firstAt(revision + 1), first + eventsMax)
-    return Array.from({ length: end - first }, (_, i) => log.at(first + i))
+    const events: Version[] = []
+    const take = (event: Version): boolean =>
+      event.mod === revision && events.push(event) < eventsMax
+    this.#store.versions.changes({ mod: revision, sub: 0 }, take, from)
+    return events
   }
 
   /**
@@ -336,8 +350,7 @@ export class KvMachine implements StateMachine, MachineSteps {
    * not collected yet has no version.
    */
   browse(from: string, visit: (key: string, version: Version | null) => boolean): void {
-    const { revision } = this.#store
-    this.#store.scanHistories(from, (history) => visit(history.key, liveAt(history, revision)))
+    this.#store.versions.scan({ low: from, high: null }, this.#store.revision, visit)
   }
 
   /** Returns the next revision that changes a key of the range, from the given one on. */
@@ -357,12 +370,12 @@ export class KvMachine implements StateMachine, MachineSteps {
     const put = this.#put
     const store = this.#store
     if (store.alarms.size > 0 || !put.readPlain(command)) return null
-    const key = latin1Decode(command, put.keyFrom, put.keyTo)
-    if (store.auth.enabled && permitRange(store, caller, 'write', { key, end: '' }) !== null)
-      return null
-    const span = { bytes: command, from: put.valueFrom, to: put.valueTo }
-    const value = store.copyValue(span)
-    store.put(key, value, '0')
+    if (store.auth.enabled) {
+      const key = latin1Decode(command, put.keyFrom, put.keyTo)
+      if (permitRange(store, caller, 'write', { key, end: '' }) !== null) return null
+    }
+    const key = { bytes: command, from: put.keyFrom, to: put.keyTo }
+    store.put(key, { bytes: command, from: put.valueFrom, to: put.valueTo }, '0')
     return encodePutReply(store.commit())
   }
 

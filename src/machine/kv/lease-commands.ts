@@ -1,5 +1,4 @@
 /** Operations on leases, by commands and by time, within a change that the caller commits. */
-import { present } from '../../base/assert.js'
 import type { Steps } from '../../base/steps.js'
 import {
   type LeaseGrantRequest,
@@ -12,14 +11,12 @@ import {
   type ResponseHeader,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { type LeaseKeepAlives, LeaseKeepAlivesResponse } from '../../gen/quorate/kv/v1/kv.js'
-import { ANSWER_BYTES_MAX } from './answer-size.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { compareLeases, leaseLength, writeLease } from './lease-id.js'
 import { AT_REST, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type Lease } from './leases.js'
-import { encodeError, encodeMessage, withList } from './replies.js'
+import { ANSWER_BYTES_MAX, encodeError, encodeMessage, withList } from './replies.js'
 import { Foremost } from './sorting.js'
 import type { Store } from './store.js'
-import { deleteAll } from './writes.js'
 
 /** Tags of the lists in the responses, and of the id in a list of leases. */
 const KEYS_TAG = 0x2a
@@ -82,9 +79,8 @@ export function* timeToLive(
 ): Steps<Uint8Array> {
   const lease = store.leases.get(request.ID)
   const known = lease !== null && lease.deadline > time
-  const keys = known && request.keys ? yield* sortedKeys(store, lease) : []
-  if (keys.reduce((sum, key) => sum + key.length, 0) > ANSWER_BYTES_MAX)
-    return encodeError(KV_ERRORS.answerTooLarge)
+  const keys = known && request.keys ? yield* keysOf(store, lease) : []
+  if (keys === null) return encodeError(KV_ERRORS.answerTooLarge)
   const head = encodeMessage(LeaseTimeToLiveResponse, {
     header: headerOf(store),
     ID: request.ID,
@@ -127,19 +123,24 @@ export function checkGrant({ ID, TTL }: LeaseGrantRequest): KvError | null {
 
 /** Deletes the keys in order, so that the deletions have the same numbers on every node. */
 function* end(store: Store, lease: Lease): Steps<void> {
-  const keys = yield* sortedKeys(store, lease)
-  yield* deleteAll(store, keys, (key) => present(store.get(key), 'attached key'))
+  let deleted = 0
+  for (const key of lease.keys) {
+    store.delete(key)
+    if (++deleted % store.limits.stepKeys === 0) yield
+  }
   store.leases.remove(lease.id)
 }
 
-function* sortedKeys({ limits }: Store, { keys }: Lease): Steps<string[]> {
-  const sorting = new Foremost<string>((a, b) => (a < b ? -1 : a > b ? 1 : 0))
-  let visited = 0
-  for (const key of keys) {
-    sorting.add(key)
-    if (++visited % limits.stepKeys === 0) yield
+/** Returns null if they do not fit into an answer. */
+function* keysOf({ limits }: Store, lease: Lease): Steps<string[] | null> {
+  const keys: string[] = []
+  let bytes = 0
+  for (const key of lease.keys) {
+    bytes += key.length
+    if (bytes > ANSWER_BYTES_MAX) return null
+    if (keys.push(key) % limits.stepKeys === 0) yield
   }
-  return yield* sorting.sorted()
+  return keys
 }
 
 function headerOf(store: Store): ResponseHeader {

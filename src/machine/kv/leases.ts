@@ -1,5 +1,5 @@
 /**
- * Leases with their deadlines and attached keys. Time is the log's agreed time, so all nodes have
+ * Leases with their deadlines. Their keys are kept with the versions. Time is the log's agreed time, so all nodes have
  * the same leases and expire them at the same entry.
  *
  * Invariants:
@@ -9,7 +9,7 @@
 import { assert } from '../../base/assert.js'
 import { Hasher } from '../hash.js'
 import { Deadlines, type Expiring } from './deadlines.js'
-import { KeySet } from './large-maps.js'
+import type { Versions } from './version.js'
 
 /** Limits of the granted time (s). Less is raised, more is rejected. */
 export const LEASE_TTL_S_MIN = 2
@@ -22,7 +22,10 @@ export const LEASE_TTL_S_MAX = 9_000_000_000
 export const AT_REST = 0
 
 const LEASE_SEED = 0x53
-const NO_KEYS: Lease['keys'] = new Set<string>()
+/** Attached keys that are fetched together. */
+const KEYS_AT_ONCE = 64
+
+type Attachments = () => Pick<Versions, 'attached' | 'attachedCount'>
 
 export interface Lease {
   /** In decimal. */
@@ -31,8 +34,8 @@ export interface Lease {
   readonly ttl: number
   /** Agreed time (ms). The lease expires at the first entry with this time or a later one. */
   readonly deadline: number
-  /** Latin1. */
-  readonly keys: Pick<KeySet, 'size' | typeof Symbol.iterator>
+  /** Latin1, in order. */
+  readonly keys: Iterable<string> & { readonly size: number }
 }
 
 /** The stored fields of a lease. */
@@ -44,12 +47,12 @@ class LeaseEntry implements Lease, Expiring {
   readonly ttl: number
   deadline: number
   place = -1
-  /** Null until a key is attached, as many leases never have one. */
-  attached: KeySet | null = null
   hashA = 0
   hashB = 0
+  readonly #versions: Attachments
 
-  constructor({ id, ttl, deadline }: LeaseRecord) {
+  constructor({ id, ttl, deadline }: LeaseRecord, versions: Attachments) {
+    this.#versions = versions
     this.id = id
     this.number = BigInt(id)
     this.ttl = ttl
@@ -57,7 +60,31 @@ class LeaseEntry implements Lease, Expiring {
   }
 
   get keys(): Lease['keys'] {
-    return this.attached ?? NO_KEYS
+    return new AttachedKeys(this.id, this.#versions())
+  }
+}
+
+/** The keys may change while they are iterated. */
+class AttachedKeys {
+  readonly #lease: string
+  readonly #versions: ReturnType<Attachments>
+
+  constructor(lease: string, versions: ReturnType<Attachments>) {
+    this.#lease = lease
+    this.#versions = versions
+  }
+
+  get size(): number {
+    return this.#versions.attachedCount(this.#lease)
+  }
+
+  *[Symbol.iterator](): Iterator<string> {
+    for (let from = ''; ; ) {
+      const keys = this.#versions.attached(this.#lease, from, KEYS_AT_ONCE)
+      yield* keys
+      if (keys.length < KEYS_AT_ONCE) return
+      from = `${keys.at(-1)}\0`
+    }
   }
 }
 
@@ -67,6 +94,11 @@ export class Leases {
   readonly #hasher = new Hasher()
   #sumA = 0
   #sumB = 0
+  readonly #versions: Attachments
+
+  constructor(versions: Attachments) {
+    this.#versions = versions
+  }
 
   get size(): number {
     return this.#byId.size
@@ -93,7 +125,7 @@ export class Leases {
 
   add(record: LeaseRecord): Lease {
     assert(!this.#byId.has(record.id), 'a lease id is in use')
-    const lease = new LeaseEntry(record)
+    const lease = new LeaseEntry(record, this.#versions)
     this.#byId.set(lease.id, lease)
     this.#deadlines.add(lease)
     this.#count(lease)
@@ -118,16 +150,6 @@ export class Leases {
     this.#discount(lease)
     this.#deadlines.remove(lease)
     this.#byId.delete(id)
-  }
-
-  /** Moves a key that is written with another lease than before. '0' stands for none. */
-  move(key: string, from: string, to: string): void {
-    if (from !== '0') this.#byId.get(from)?.attached?.delete(key)
-    if (to === '0') return
-    const lease = this.#byId.get(to)
-    assert(lease !== undefined, 'attaches a key to a lease that is not there')
-    lease.attached ??= new KeySet()
-    lease.attached.add(key)
   }
 
   /** Returns the current leases in the order in which they were granted. */

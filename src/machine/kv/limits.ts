@@ -11,20 +11,20 @@ export interface KvLimits {
 
   /** Events whose garbage is freed after each command, so that collection keeps up. */
   readonly collectPerCommand: number
-  /**
-   * Maximum number of versions of one key that are freed at once, as this delays everything else.
-   */
+  /** Maximum number of events whose garbage is freed at once, as this delays everything else. */
   readonly trimmedAtOnceMax: number
-  /** Events that the log drops together. */
+  /** Rows that an iterator fetches together. */
   readonly blockEvents: number
-  /**
-   * Size of the slabs for values, and the maximum that is moved at once when a settled slab is
-   * emptied.
-   */
+  /** Size of the slabs for values that are copied out of their pages. */
   readonly slabBytes: number
+  /** Maximum number of pages in one block of memory. */
   readonly slabValuesMax: number
-  /** Longer values have a buffer of their own. */
+  /** The copy of a longer value has a buffer of its own. */
   readonly sharedValueBytesMax: number
+  /** Size of a page, from 256 bytes to 128 KiB. Optional like `stepKeys`. */
+  readonly pageBytes?: number
+  /** Smaller files of pages are joined by checkpoints. Optional like `stepKeys`. */
+  readonly pageFileBytes?: number
   /**
    * Maximum number of keys that are checked to find the next change in a range. More would take
    * longer than reading as many events.
@@ -49,12 +49,14 @@ export const KV_LIMITS: Required<KvLimits> = {
   leasesMax: 1_000_000,
   collectPerCommand: 64,
   trimmedAtOnceMax: 256,
-  blockEvents: 1_024,
-  slabBytes: 64 * KIB,
-  slabValuesMax: 1_024,
+  blockEvents: 256,
+  slabBytes: 32 * KIB,
+  slabValuesMax: 128,
   sharedValueBytesMax: 4 * KIB,
+  pageBytes: 8 * KIB,
+  pageFileBytes: 128 * KIB * KIB,
   quietKeysMax: 1_000,
-  stepKeys: 1_000,
+  stepKeys: 250,
   snapshotChunkBytes: 64 * KIB,
   snapshotChunkKeys: 4_096,
   snapshotsMax: 4,

@@ -1,12 +1,13 @@
 /** Range requests as in etcd: limits are applied before sorting, and counts before filters. */
+import { compareBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import type { Steps } from '../../base/steps.js'
 import type { RangeRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS, type KvError } from './errors.js'
-import type { Version } from './history.js'
-import { kvsSizeInSteps, type Reply, sized } from './replies.js'
+import { ANSWER_BYTES_MAX, KvList, kvSize, type Reply, sized } from './replies.js'
 import { Foremost, type Order } from './sorting.js'
 import type { KeyRange, Store } from './store.js'
+import type { Version } from './version.js'
 import { countAt, walk } from './walk.js'
 
 /**
@@ -46,45 +47,61 @@ export function* readRange(
 ): Steps<Reply> {
   const revision = request.revision > 0 ? request.revision : visible
   const range = keyRange(request.key, request.rangeEnd)
-  const count = yield* countAt(store, range, revision)
-  const kvs = request.countOnly ? [] : yield* readKvs(store, request, range, revision)
-  const more = request.limit > 0 && kvs.length > request.limit
-  if (more) kvs.length = request.limit
-  const { keysOnly } = request
-  const kvsBytes = yield* kvsSizeInSteps(kvs, keysOnly)
-  return sized({ type: 'Range', revision: visible, kvs, keysOnly, more, count }, kvsBytes)
+  const { keysOnly, limit } = request
+  const list = new KvList(keysOnly)
+  let more = false
+  const take = (version: Version): boolean => {
+    more = limit > 0 && list.count === limit
+    return !more && list.add(version)
+  }
+  let count: number
+  if (range.end === '') {
+    const version = store.versions.get(range.key, revision)
+    count = version === null ? 0 : 1
+    if (version !== null && !request.countOnly && passes(request, version)) take(version)
+  } else {
+    count = yield* countAt(store, range, revision)
+    if (!request.countOnly) yield* readKvs(store, request, { range, revision }, take)
+  }
+  const kvs = list.items
+  return sized({ type: 'Range', revision: visible, kvs, keysOnly, more, count }, list.bytes)
 }
 
-/** Returns the versions in the requested order: one more than the limit, if there are as many. */
+/** Passes the versions on in the requested order, until `take` returns false. */
 function* readKvs(
   store: Store,
   request: RangeRequest,
-  range: KeyRange,
-  revision: number,
-): Steps<Version[]> {
+  { range, revision }: { readonly range: KeyRange; readonly revision: number },
+  take: (version: Version) => boolean,
+): Steps<void> {
   const filtered =
     request.minModRevision !== 0 ||
     request.maxModRevision !== 0 ||
     request.minCreateRevision !== 0 ||
     request.maxCreateRevision !== 0
   const order = orderOf(request)
+  if (order === null) {
+    const visit = (version: Version): boolean => !passes(request, version) || take(version)
+    return yield* walk(store, range, revision, visit, request.sortOrder === SORT_DESCEND)
+  }
   const most = request.limit > 0 ? request.limit + 1 : Number.POSITIVE_INFINITY
-  const isBackwards = order === null && request.sortOrder === SORT_DESCEND
   // As in etcd, a sort target without an order sorts only what the limit has left, unless there is
   // a filter.
-  const isFirstCome = order === null || (!filtered && request.sortOrder === SORT_NONE)
-  const fetchMax = isFirstCome ? most : Number.POSITIVE_INFINITY
-  const foremost = order === null ? null : new Foremost(order, most)
-  const found: Version[] = []
+  const fetchMax = !filtered && request.sortOrder === SORT_NONE ? most : Number.POSITIVE_INFINITY
+  const foremost = new Foremost(order, most)
   let fetched = 0
-  const add = (version: Version): boolean => {
-    if (filtered && !passes(request, version)) return true
-    if (foremost === null) found.push(version)
-    else foremost.add(version)
-    return ++fetched < fetchMax
+  let bytes = 0
+  yield* walk(store, range, revision, (version) => {
+    if (!passes(request, version)) return true
+    foremost.add(version)
+    // Without a limit all of them are in the answer, which is rejected if it is too large.
+    if (request.limit <= 0) bytes += kvSize(version, request.keysOnly)
+    return ++fetched < fetchMax && bytes <= ANSWER_BYTES_MAX
+  })
+  for (const [i, version] of (yield* foremost.sorted()).entries()) {
+    if (!take(version)) return
+    if (i % store.limits.stepKeys === store.limits.stepKeys - 1) yield
   }
-  yield* walk(store, range, revision, add, isBackwards)
-  return foremost === null ? found : yield* foremost.sorted()
 }
 
 function passes(request: RangeRequest, kv: Version): boolean {
@@ -108,18 +125,8 @@ function orderOf({ sortOrder, sortTarget }: RangeRequest): Order<Version> | null
     case 3:
       return (a, b) => sign * (a.mod - b.mod)
     case 4:
-      return (a, b) => sign * compareValues(a, b)
+      return (a, b) => sign * compareBytes(a.value, b.value)
     default:
       return null
   }
-}
-
-/** Compares values bytewise without creating views. */
-function compareValues(a: Version, b: Version): number {
-  const shared = Math.min(a.length, b.length)
-  for (let i = 0; i < shared; i++) {
-    const difference = (a.bytes?.[a.from + i] ?? 0) - (b.bytes?.[b.from + i] ?? 0)
-    if (difference !== 0) return difference
-  }
-  return a.length - b.length
 }

@@ -5,19 +5,25 @@
  * result with the generated code.
  */
 
-import type { Steps } from '../../base/steps.js'
+import { finish, type Steps } from '../../base/steps.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { varintLength, writeVarint } from '../../base/varint.js'
 import type { KvError } from './errors.js'
-import type { Version } from './history.js'
 import { leaseLength, writeLease } from './lease-id.js'
+import type { Version } from './version.js'
+
+/** Maximum size of one answer. */
+export const ANSWER_BYTES_MAX: number = 256 * 1024 * 1024
+
+/** Versions, or several of them that are encoded with their fields already. */
+type Kvs = readonly (Version | Uint8Array)[]
 
 export type Reply =
   | {
       readonly type: 'Range'
       readonly size: number
       readonly revision: number
-      readonly kvs: readonly Version[]
+      readonly kvs: Kvs
       readonly keysOnly: boolean
       readonly more: boolean
       readonly count: number
@@ -33,7 +39,7 @@ export type Reply =
       readonly size: number
       readonly revision: number
       readonly deleted: number
-      readonly prevs: readonly Version[]
+      readonly prevs: Kvs
     }
   | {
       readonly type: 'Txn'
@@ -48,7 +54,8 @@ export type Reply =
 type Unsized<T> = T extends { size: number } ? Omit<T, 'size'> : never
 
 /**
- * Adds the encoded length to a reply. `kvsBytes`: that of its keys and values, if it is known
+ * Adds the encoded length to a reply. The frequent ones are not spread, which takes a microsecond.
+ * `kvsBytes`: that of its keys and values, if it is known
  * already.
  */
 export function sized(reply: Unsized<Reply>, kvsBytes?: number): Reply {
@@ -57,11 +64,13 @@ export function sized(reply: Unsized<Reply>, kvsBytes?: number): Reply {
     case 'Range': {
       const flags = (reply.more ? 2 : 0) + (reply.count > 0 ? 1 + varintLength(reply.count) : 0)
       const kvs = kvsBytes ?? kvsSize(reply.kvs, reply.keysOnly)
-      return { ...reply, size: header + flags + kvs }
+      const { revision, keysOnly, more, count } = reply
+      const size = header + flags + kvs
+      return { type: 'Range', size, revision, kvs: reply.kvs, keysOnly, more, count }
     }
     case 'Put': {
       const prev = reply.prev === null ? 0 : kvsSize([reply.prev], false)
-      return { ...reply, size: header + prev }
+      return { type: 'Put', size: header + prev, revision: reply.revision, prev: reply.prev }
     }
     case 'DeleteRange': {
       const deleted = reply.deleted > 0 ? 1 + varintLength(reply.deleted) : 0
@@ -152,8 +161,51 @@ export function decodeResult(bytes: Uint8Array): Result | null {
 }
 
 /** Encoded before other work gets its turn. */
-const STEP_KVS = 1_000
+const STEP_KVS = 250
 const STEP_BYTES = 1024 * 1024
+/** From this size on, the versions of one step take less memory as they are than encoded. */
+const PACKED_BYTES_MAX = 128 * 1024
+
+/** Tags of the lists of keys in a RangeResponse and in a DeleteRangeResponse. */
+const KVS_TAG = 0x12
+export const PREVS_TAG = 0x1a
+
+/**
+ * The keys of a reply. Small ones are encoded as they are added, since millions of objects would
+ * fill the heap.
+ */
+export class KvList {
+  readonly items: (Version | Uint8Array)[] = []
+  count = 0
+  /** Of the encoded fields. */
+  bytes = 0
+  readonly #keysOnly: boolean
+  readonly #tag: number
+  #bytesBefore = 0
+
+  constructor(keysOnly: boolean, tag: number = KVS_TAG) {
+    this.#keysOnly = keysOnly
+    this.#tag = tag
+  }
+
+  /** Returns false once no answer can have them all. */
+  add(version: Version): boolean {
+    this.items.push(version)
+    this.bytes += fieldSize(kvSize(version, this.#keysOnly))
+    if (++this.count % STEP_KVS === 0) this.#pack()
+    return this.bytes <= ANSWER_BYTES_MAX
+  }
+
+  #pack(): void {
+    const bytes = this.bytes - this.#bytesBefore
+    this.#bytesBefore = this.bytes
+    if (bytes > PACKED_BYTES_MAX) return
+    const out = new Uint8Array(bytes)
+    const last = this.items.splice(-STEP_KVS)
+    finish(writeKvs(out, 0, last, { keysOnly: this.#keysOnly, tag: this.#tag }))
+    this.items.push(out)
+  }
+}
 
 const OP_FIELD = { Range: 1, Put: 2, DeleteRange: 3, Txn: 4, Compact: 0 } as const
 
@@ -162,7 +214,7 @@ function* write(out: Uint8Array, from: number, reply: Reply): Steps<number> {
   let at = writeHeader(out, from, reply.revision)
   switch (reply.type) {
     case 'Range':
-      at = yield* writeKvs(out, at, reply.kvs, { keysOnly: reply.keysOnly, tag: 0x12 })
+      at = yield* writeKvs(out, at, reply.kvs, { keysOnly: reply.keysOnly, tag: KVS_TAG })
       if (reply.more) {
         out[at++] = 0x18
         out[at++] = 1
@@ -170,11 +222,11 @@ function* write(out: Uint8Array, from: number, reply: Reply): Steps<number> {
       return writeCount(out, at, 0x20, reply.count)
     case 'Put': {
       const kvs = reply.prev === null ? [] : [reply.prev]
-      return yield* writeKvs(out, at, kvs, { keysOnly: false, tag: 0x12 })
+      return yield* writeKvs(out, at, kvs, { keysOnly: false, tag: KVS_TAG })
     }
     case 'DeleteRange':
       at = writeCount(out, at, 0x10, reply.deleted)
-      return yield* writeKvs(out, at, reply.prevs, { keysOnly: false, tag: 0x1a })
+      return yield* writeKvs(out, at, reply.prevs, { keysOnly: false, tag: PREVS_TAG })
     case 'Txn':
       if (reply.succeeded) {
         out[at++] = 0x10
@@ -185,7 +237,8 @@ function* write(out: Uint8Array, from: number, reply: Reply): Steps<number> {
         at = writeVarint(out, at, fieldSize(op.size))
         out[at++] = (OP_FIELD[op.type] << 3) | 2
         at = writeVarint(out, at, op.size)
-        at = yield* write(out, at, op)
+        const isBare = op.type === 'Put' && op.prev === null
+        at = isBare ? writeHeader(out, at, op.revision) : yield* write(out, at, op)
       }
       return at
     case 'Compact':
@@ -225,19 +278,10 @@ export function prevsSize(kvs: readonly Version[]): number {
   return kvsSize(kvs, false)
 }
 
-export function* kvsSizeInSteps(kvs: readonly Version[], keysOnly: boolean): Steps<number> {
-  if (kvs.length <= STEP_KVS) return kvsSize(kvs, keysOnly)
+function kvsSize(kvs: Kvs, keysOnly: boolean): number {
   let size = 0
-  for (let at = 0; at < kvs.length; at += STEP_KVS) {
-    size += kvsSize(kvs.slice(at, at + STEP_KVS), keysOnly)
-    yield
-  }
-  return size
-}
-
-function kvsSize(kvs: readonly Version[], keysOnly: boolean): number {
-  let size = 0
-  for (const kv of kvs) size += fieldSize(kvSize(kv, keysOnly))
+  for (const kv of kvs)
+    size += kv instanceof Uint8Array ? kv.length : fieldSize(kvSize(kv, keysOnly))
   return size
 }
 
@@ -245,7 +289,7 @@ function kvsSize(kvs: readonly Version[], keysOnly: boolean): number {
 export function kvSize(kv: Version, keysOnly: boolean): number {
   const value = keysOnly ? 0 : kv.length
   return (
-    fieldSize(kv.history.key.length) +
+    fieldSize(kv.key.length) +
     1 +
     varintLength(kv.create) +
     1 +
@@ -260,7 +304,7 @@ export function kvSize(kv: Version, keysOnly: boolean): number {
 function* writeKvs(
   out: Uint8Array,
   from: number,
-  kvs: readonly Version[],
+  kvs: Kvs,
   { keysOnly, tag }: { readonly keysOnly: boolean; readonly tag: number },
 ): Steps<number> {
   let at = from
@@ -273,6 +317,11 @@ function* writeKvs(
       left = STEP_KVS
       end = at + STEP_BYTES
     }
+    if (kv instanceof Uint8Array) {
+      out.set(kv, at)
+      at += kv.length
+      continue
+    }
     out[at++] = tag
     at = writeVarint(out, at, kvSize(kv, keysOnly))
     at = writeKv(out, at, kv, keysOnly)
@@ -282,7 +331,7 @@ function* writeKvs(
 
 /** Returns the offset after the message. */
 export function writeKv(out: Uint8Array, from: number, kv: Version, keysOnly: boolean): number {
-  const key = kv.history.key
+  const { key } = kv
   out[from] = 0x0a
   let at = writeVarint(out, from + 1, key.length)
   for (let i = 0; i < key.length; i++) out[at++] = key.charCodeAt(i)
@@ -295,7 +344,7 @@ export function writeKv(out: Uint8Array, from: number, kv: Version, keysOnly: bo
   if (!keysOnly && kv.length > 0) {
     out[at++] = 0x2a
     at = writeVarint(out, at, kv.length)
-    out.set(kv.value, at)
+    kv.copyValue(out, at)
     at += kv.length
   }
   if (kv.lease !== '0') {

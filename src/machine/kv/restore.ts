@@ -3,32 +3,33 @@ import { latin1Decode } from '../../base/latin1.js'
 import type { Steps } from '../../base/steps.js'
 import { Reader } from '../../base/varint.js'
 import { AuthReader } from '../auth/records.js'
+import type { StoredPages } from '../pages/files.js'
 import { demand } from '../state-machine.js'
 import { alarmTypeOf } from './alarms.js'
-import { GONE, spanOf, Version } from './history.js'
 import { isLeaseId } from './lease-id.js'
 import { LEASE_TTL_S_MAX, LEASE_TTL_S_MIN } from './leases.js'
+import { PagedVersions } from './paged-versions.js'
 import { CHUNK, CHUNK_ORDER, FLAG_DELETED, FLAG_LEASE, MAGIC } from './snapshot-format.js'
-import { Store } from './store.js'
-import { walk } from './walk.js'
+import type { Store } from './store.js'
+import { GONE, SUB_MAX, type Version, versionOf } from './version.js'
 
-const { HEADER, BASE, EVENTS, LEASES, ALARMS, USERS, END } = CHUNK
+const { HEADER, TREES, PAGES, BASE, EVENTS, LEASES, ALARMS, USERS, END } = CHUNK
 
 /**
- * Returns a new store from the chunks of a snapshot. It continues the counters of the previous one.
- * Throws SnapshotError if they are invalid.
+ * Fills an empty store from the chunks of a snapshot, or of a checkpoint with its pages. Throws
+ * SnapshotError if they are invalid.
  */
 export function* restoreStore(
+  store: Store,
   chunks: Iterable<Uint8Array>,
-  { counts, limits }: Pick<Store, 'counts' | 'limits'>,
-): Steps<Store> {
-  const store = new Store(counts, limits)
+  stored: StoredPages | null,
+): Steps<void> {
+  const filling = new Filling(store)
+  let paged: PagedVersions | null = null
   const users = new AuthReader()
   /** Position in the order of chunks. */
   let stage = -1
   let hash = ''
-  let bases = 0
-  let events = 0
   for (const chunk of chunks) {
     const reader = new Reader(chunk)
     const kind = reader.byte()
@@ -44,11 +45,20 @@ export function* restoreStore(
       case HEADER:
         hash = readHeader(reader, store)
         break
+      case TREES:
+        demand(stored !== null && paged === null, 'a checkpoint without its pages')
+        paged = new PagedVersions(store.limits, { head: reader, stored })
+        store.versions = paged
+        break
+      case PAGES:
+        demand(paged !== null, 'pages without their trees')
+        paged.pages.readTable(reader)
+        break
       case BASE:
-        while (reader.left > 0) bases += readBase(reader, store)
+        while (reader.left > 0) filling.addBase(readVersion(reader))
         break
       case EVENTS:
-        while (reader.left > 0) events += readEvent(reader, store)
+        while (reader.left > 0) filling.addEvent(readVersion(reader))
         break
       case LEASES:
         while (reader.left > 0) readLease(reader, store)
@@ -61,8 +71,8 @@ export function* restoreStore(
         break
       case END:
         demand(
-          reader.varint() === bases &&
-            reader.varint() === events &&
+          reader.varint() === filling.bases &&
+            reader.varint() === filling.events &&
             reader.varint() === store.leases.size,
           'number of keys, events or leases differs from what the snapshot counted',
         )
@@ -74,12 +84,10 @@ export function* restoreStore(
   demand(CHUNK_ORDER[stage] === END, 'the store ends too early')
   const auth = users.finish()
   if (auth !== null) store.auth.restore(auth)
-  const last = store.log.last()
-  demand(last === null || last.mod <= store.revision, 'event above the store revision')
-  yield* attachAll(store)
-  store.rebaseHash()
+  if (stored === null) yield* filling.end()
+  else store.release()
   demand(store.hash() === hash, 'hash of the restored store differs from the snapshot')
-  return store
+  paged?.pages.readAhead()
 }
 
 function readHeader(reader: Reader, store: Store): string {
@@ -94,15 +102,14 @@ function readHeader(reader: Reader, store: Store): string {
   return hash
 }
 
-/** Reads the next version and copies its value. It is not in the store yet. */
-function readVersion(reader: Reader, store: Store): Version {
+/** The value is a view. */
+function readVersion(reader: Reader): Version {
   const flags = reader.byte()
   const key = latin1Decode(reader.chunk())
   const mod = reader.varint()
   const sub = reader.varint()
   demand(reader.ok && key !== '' && flags <= FLAG_LEASE, 'malformed version')
-  const history = store.historyOf(key)
-  if (flags === FLAG_DELETED) return new Version(history, { mod, sub }, GONE, null)
+  if (flags === FLAG_DELETED) return versionOf({ key, mod, sub, ...GONE }, null)
   const create = reader.varint()
   const version = reader.varint()
   const lease = flags === FLAG_LEASE ? latin1Decode(reader.chunk()) : '0'
@@ -110,8 +117,7 @@ function readVersion(reader: Reader, store: Store): Version {
   demand(reader.ok, 'malformed version')
   demand(create >= 2 && create <= mod && version >= 1, 'impossible version')
   demand(isLeaseId(lease), 'malformed lease id')
-  const kept = store.copyValue(spanOf(value))
-  return new Version(history, { mod, sub }, { create, version, lease }, kept)
+  return versionOf({ key, mod, sub, create, version, lease }, value)
 }
 
 function readLease(reader: Reader, store: Store): void {
@@ -132,53 +138,66 @@ function readAlarm(reader: Reader, store: Store): void {
   store.alarms.add({ memberID, alarm })
 }
 
-/** Attaches keys to their leases, as determined by the keys. */
-export function* attachAll(store: Store): Steps<void> {
-  yield* walk(
-    store,
-    { key: '', end: null },
-    Number.POSITIVE_INFINITY,
-    ({ history: { key }, lease }) => {
-      if (lease === '0') return true
-      demand(store.leases.get(lease) !== null, 'a key of a lease that is not there')
-      store.leases.move(key, '0', lease)
-      return true
-    },
-  )
-}
+/** Adds the versions of a snapshot or backup to an empty store that has its compact revision. */
+export class Filling {
+  bases = 0
+  events = 0
+  readonly #store: Store
+  #last: Version | null = null
 
-function readBase(reader: Reader, store: Store): number {
-  addBase(store, readVersion(reader, store))
-  return 1
-}
-
-function readEvent(reader: Reader, store: Store): number {
-  addEvent(store, readVersion(reader, store))
-  return 1
-}
-
-/** Adds a version from below the compact revision. */
-export function addBase(store: Store, version: Version): void {
-  demand(!version.deleted && version.mod < store.compactRevision, 'impossible base version')
-  demand(version.history.versions.length === 0, 'a key twice among the base versions')
-  store.appendBase(version)
-}
-
-/** Adds a change from the compact revision on, after all earlier ones. */
-export function addEvent(store: Store, event: Version): void {
-  const { mod, sub } = event
-  const last = store.log.last()
-  demand(mod >= Math.max(2, store.compactRevision), 'event below the compact revision')
-  if (last !== null)
-    demand(mod > last.mod || (mod === last.mod && sub > last.sub), 'events out of order')
-  const versions = event.history.versions
-  const before = versions[versions.length - 1]
-  const live = before !== undefined && !before.deleted
-  if (event.deleted) {
-    demand(live || mod === store.compactRevision, 'deletes a key that is not there')
-  } else if (mod > store.compactRevision) {
-    demand(event.version === (live ? before.version + 1 : 1), 'version does not follow')
-    demand(event.create === (live ? before.create : mod), 'creation does not follow')
+  constructor(store: Store) {
+    this.#store = store
   }
-  store.append(event)
+
+  /** Adds a version from below the compact revision. */
+  addBase(version: Version): void {
+    demand(!version.deleted && version.mod < this.#store.compactRevision, 'impossible base version')
+    demand(this.#newest(version) === null, 'a key twice among the base versions')
+    this.#add(version)
+    this.bases++
+  }
+
+  /** Adds a change from the compact revision on, after all earlier ones. */
+  addEvent(event: Version): void {
+    const { mod, sub } = event
+    const { compactRevision } = this.#store
+    const last = this.#last
+    demand(mod >= Math.max(2, compactRevision), 'event below the compact revision')
+    if (last !== null)
+      demand(mod > last.mod || (mod === last.mod && sub > last.sub), 'events out of order')
+    const before = this.#newest(event)
+    if (event.deleted) {
+      demand(before !== null || mod === compactRevision, 'deletes a key that is not there')
+    } else if (mod > compactRevision) {
+      demand(event.version === (before?.version ?? 0) + 1, 'version does not follow')
+      demand(event.create === (before?.create ?? mod), 'creation does not follow')
+    }
+    this.#add(event)
+    this.#last = event
+    this.events++
+  }
+
+  /** The store must have its revision and its leases by now. */
+  *end(): Steps<void> {
+    const { versions, leases, limits, revision, compactRevision } = this.#store
+    demand((this.#last?.mod ?? 0) <= revision, 'event above the store revision')
+    let strays = versions.attachedCount(null)
+    let visited = 0
+    for (const { keys } of leases.all()) {
+      strays -= keys.size
+      if (++visited % limits.stepKeys === 0) yield
+    }
+    demand(strays === 0, 'a key of a lease that is not there')
+    versions.restored(compactRevision)
+  }
+
+  #newest({ key }: Version): Version | null {
+    return this.#store.versions.get(key, Number.POSITIVE_INFINITY)
+  }
+
+  #add(version: Version): void {
+    const isPossible = version.deleted || (version.version >= 1 && version.create >= 0)
+    demand(isPossible && version.sub < SUB_MAX, 'impossible version')
+    demand(this.#store.versions.restore(version), 'two versions at one position')
+  }
 }

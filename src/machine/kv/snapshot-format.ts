@@ -13,12 +13,25 @@ export const CHUNK = {
   END: 6,
   /** Only if there ever were users or roles. 0.1.0 does not know it and rejects the snapshot. */
   USERS: 7,
+  /** A checkpoint has these instead of BASE and EVENTS: the roots of the trees, and where each page is. */
+  TREES: 8,
+  PAGES: 9,
 } as const
 
-const { HEADER, BASE, EVENTS, LEASES, ALARMS, USERS, END } = CHUNK
+const { HEADER, TREES, PAGES, BASE, EVENTS, LEASES, ALARMS, USERS, END } = CHUNK
 
 /** The order in which chunks occur. */
-export const CHUNK_ORDER: readonly number[] = [HEADER, BASE, EVENTS, LEASES, ALARMS, USERS, END]
+export const CHUNK_ORDER: readonly number[] = [
+  HEADER,
+  TREES,
+  PAGES,
+  BASE,
+  EVENTS,
+  LEASES,
+  ALARMS,
+  USERS,
+  END,
+]
 
 export const FLAG_DELETED = 1
 export const FLAG_LEASE = 2

@@ -54,6 +54,10 @@ export class Foremost<T> {
       this.#last = run[this.#max - 1] ?? null
     }
     this.#runs.push(run)
+    if (this.#runs.length < 2 || this.#max > RUN_ITEMS) return
+    const first = this.#runs.splice(0).flat().sort(this.#order).slice(0, this.#max)
+    this.#last = first[this.#max - 1] ?? null
+    this.#runs.push(first)
   }
 }
 

@@ -16,17 +16,17 @@ import type {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { answerFits } from './answer-size.js'
 import { KV_ERRORS, type KvError } from './errors.js'
-import type { Version } from './history.js'
 import { compareLeases } from './lease-id.js'
 import { keyRange, runRange } from './range.js'
 import { type Reply, sized } from './replies.js'
 import type { Store } from './store.js'
+import type { Version } from './version.js'
 import { walk } from './walk.js'
 import { checkTxnPutState, runDeleteRange, runPut } from './writes.js'
 
 /**
- * A transaction with so many operations is a step of its own. One entry may hold thousands of Puts
- * otherwise, and all parts of the store's map grow at about the same number of keys.
+ * A transaction with so many operations is a step of its own. One step may hold thousands of Puts
+ * otherwise.
  */
 const STEP_OPERATIONS_MIN = 32
 
@@ -154,16 +154,21 @@ function checkRangeRevision(store: Store, revision: number): KvError | null {
 
 function* run(store: Store, plan: Plan, readAt: number | null): Steps<Reply[]> {
   const replies: Reply[] = []
-  for (const step of plan.steps) replies.push(yield* runStep(store, step, readAt))
+  for (const step of plan.steps)
+    replies.push(
+      step.type === 'Put' ? runPut(store, step.request) : yield* runStep(store, step, readAt),
+    )
   return replies
 }
 
-function* runStep(store: Store, step: Step, readAt: number | null): Steps<Reply> {
+function* runStep(
+  store: Store,
+  step: Exclude<Step, { type: 'Put' }>,
+  readAt: number | null,
+): Steps<Reply> {
   switch (step.type) {
     case 'Range':
       return yield* runRange(store, step.request, readAt ?? store.visibleRevision)
-    case 'Put':
-      return runPut(store, step.request)
     case 'DeleteRange':
       return yield* runDeleteRange(store, step.request)
     case 'Txn': {

@@ -3,8 +3,8 @@
  * what it reads.
  */
 import type { Steps } from '../../base/steps.js'
-import { type History, lastIndexAt, liveAt, type Version } from './history.js'
 import type { KeyRange, Store } from './store.js'
+import type { Position, Version } from './version.js'
 
 /**
  * Visits the versions that a reader at `revision` sees in the range, in the order of the keys or
@@ -17,21 +17,21 @@ export function* walk(
   visit: (version: Version) => boolean,
   isBackwards = false,
 ): Steps<void> {
-  if (range.end === '') return store.scan(range, revision, visit)
+  if (range.end === '') {
+    const version = store.versions.get(range.key, revision)
+    if (version !== null) visit(version)
+    return
+  }
   let { key: low, end: high } = range
   for (;;) {
     let left = store.limits.stepKeys
     let next: string | null = null
-    const ask = (history: History): boolean => {
-      if (left-- === 0) {
-        next = history.key
-        return false
-      }
-      const version = liveAt(history, revision)
-      return version === null || visit(version)
+    const ask = (key: string, version: Version | null): boolean => {
+      if (left-- > 0) return version === null || visit(version)
+      next = key
+      return false
     }
-    if (isBackwards) store.ordered.scanBack(low, high, ask)
-    else store.ordered.scan(low, high, ask)
+    store.versions.scan({ low, high }, revision, ask, isBackwards)
     if (next === null) return
     yield
     // Backwards the next key is the last one of the rest, whose end is the first key after it.
@@ -40,34 +40,27 @@ export function* walk(
   }
 }
 
-/** Returns how many keys of the range a reader at `revision` sees. */
+/** Returns how many keys of the range a reader at `revision` sees. The range is no single key. */
 export function* countAt(store: Store, range: KeyRange, revision: number): Steps<number> {
-  const { key, end } = range
-  let count = 0
-  if (end === '') {
-    store.scan(range, revision, () => ++count > 0)
-    return count
-  }
-  const { log, ordered, limits } = store
-  count = ordered.count(key, end)
-  const from = log.firstAt(revision + 1)
-  const to = log.end
-  if (from === to) return count
-  if (to - from > count) {
+  const { key: low, end: high } = range
+  const { versions, limits, visibleRevision } = store
+  let count = versions.count({ low, high })
+  let left = revision >= visibleRevision ? 0 : versions.changesFrom(revision + 1)
+  if (left > count) {
     count = 0
     yield* walk(store, range, revision, () => ++count > 0)
     return count
   }
   // The keys that exist now, without what has changed since.
-  const newest = log.at(to - 1).mod
-  for (let at = from; at < to; at++) {
-    if ((at - from) % limits.stepKeys === limits.stepKeys - 1) yield
-    const event = log.at(at)
-    const { history } = event
-    if (history.key < key || (end !== null && history.key >= end)) continue
-    // Each key counts once, with its first change.
-    if (history.versions[lastIndexAt(history.versions, revision) + 1] !== event) continue
-    count += Number(liveAt(history, revision) !== null) - Number(liveAt(history, newest) !== null)
+  let from: Position = { mod: revision + 1, sub: 0 }
+  while (left > 0) {
+    const end = Math.max(0, left - limits.stepKeys)
+    versions.changes(from, ({ key, mod, sub, deleted, version }) => {
+      if (key >= low && (high === null || key < high)) count += deleted ? 1 : -Number(version === 1)
+      from = { mod, sub: sub + 1 }
+      return --left > end
+    })
+    if (left > 0) yield
   }
   return count
 }

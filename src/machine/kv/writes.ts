@@ -1,13 +1,13 @@
 /** Put and DeleteRange within a change that the caller commits. */
-import { EMPTY } from '../../base/bytes.js'
+import { EMPTY, spanOf } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import type { Steps } from '../../base/steps.js'
 import type { DeleteRangeRequest, PutRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS, type KvError } from './errors.js'
-import { spanOf, type Version } from './history.js'
 import { keyRange } from './range.js'
-import { kvsSizeInSteps, type Reply, sized } from './replies.js'
+import { KvList, PREVS_TAG, type Reply, sized } from './replies.js'
 import type { Store } from './store.js'
+import type { Version } from './version.js'
 import { walk } from './walk.js'
 
 /** Returns why the state does not allow a put by itself, or null. */
@@ -31,11 +31,11 @@ function checkLease(store: Store, { lease }: PutRequest): KvError | null {
 
 /** The request must have passed the checks above, so it cannot fail. */
 export function runPut(store: Store, request: PutRequest): Reply {
-  const key = latin1Decode(request.key)
-  const before = store.get(key)
+  const needsBefore = request.prevKv || request.ignoreValue || request.ignoreLease
+  const before = needsBefore ? store.get(latin1Decode(request.key)) : null
   const value = request.ignoreValue ? (before?.value ?? EMPTY) : request.value
   const lease = request.ignoreLease ? (before?.lease ?? '0') : request.lease
-  store.put(key, store.copyValue(spanOf(value)), lease)
+  store.put(spanOf(request.key), spanOf(value), lease)
   const prev = request.prevKv ? before : null
   return sized({ type: 'Put', revision: store.visibleRevision, prev })
 }
@@ -44,22 +44,19 @@ export function* runDeleteRange(store: Store, request: DeleteRangeRequest): Step
   store.counts.deletes++
   const found: Version[] = []
   const range = keyRange(request.key, request.rangeEnd)
-  yield* walk(store, range, store.visibleRevision, (version) => found.push(version) > 0)
-  yield* deleteAll(store, found, (version) => version)
-  const revision = store.visibleRevision
-  const prevs = request.prevKv ? found : []
-  const prevsBytes = yield* kvsSizeInSteps(prevs, false)
-  return sized({ type: 'DeleteRange', revision, deleted: found.length, prevs }, prevsBytes)
-}
-
-/** Deletes keys in this order. `versionOf` returns the current version of one. */
-export function* deleteAll<T>(
-  store: Store,
-  keys: readonly T[],
-  versionOf: (key: T) => Version,
-): Steps<void> {
-  for (const [i, key] of keys.entries()) {
-    if (i % store.limits.stepKeys === store.limits.stepKeys - 1) yield
-    store.delete(versionOf(key))
+  const finding = walk(store, range, store.visibleRevision, (version) => found.push(version) > 0)
+  const list = new KvList(false, PREVS_TAG)
+  let deleted = 0
+  for (;;) {
+    const { done } = finding.next()
+    for (const version of found) {
+      store.delete(version.key)
+      if (request.prevKv) list.add(version)
+    }
+    deleted += found.splice(0).length
+    if (done === true) break
+    yield
   }
+  const revision = store.visibleRevision
+  return sized({ type: 'DeleteRange', revision, deleted, prevs: list.items }, list.bytes)
 }

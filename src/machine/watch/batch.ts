@@ -1,7 +1,7 @@
 /**
  * Complete revisions that are sent together, and the parts of them that concern a key or a range.
  */
-import type { Version } from '../kv/history.js'
+import type { Version } from '../kv/version.js'
 import { lowerBound } from './ranges.js'
 import { isInRange, type WatchRange } from './watcher.js'
 
@@ -17,7 +17,7 @@ export class Batch {
   constructor(events: readonly Version[]) {
     this.events = events
     for (const version of events) {
-      const { key } = version.history
+      const { key } = version
       const others = this.#byKey.get(key)
       if (others === undefined) this.#byKey.set(key, [version])
       else others.push(version)
@@ -41,7 +41,7 @@ export class Batch {
     const to = range.end === null ? keys.length : lowerBound(keys, range.end, from)
     if (to - from === keys.length) return this.events
     if (to - from > keys.length * SHARE)
-      return this.events.filter(({ history }) => isInRange(range, history.key))
+      return this.events.filter(({ key }) => isInRange(range, key))
     const own = keys.slice(from, to).flatMap((key) => this.#byKey.get(key) ?? [])
     return own.sort((a, b) => a.mod - b.mod || a.sub - b.sub)
   }

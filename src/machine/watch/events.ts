@@ -1,7 +1,7 @@
 /** The store's changes as they are sent to watchers. */
 import { latin1Encode } from '../../base/latin1.js'
 import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
-import { liveAt, type Version } from '../kv/history.js'
+import type { Version } from '../kv/version.js'
 import type { WatchRange } from './watcher.js'
 
 /** The parts of the state machine that watches need. */
@@ -83,7 +83,7 @@ export function eventOf(version: Version, withPrevious: boolean, compactRevision
 
 export function keyValueOf(version: Version): KeyValue {
   return {
-    key: latin1Encode(version.history.key),
+    key: latin1Encode(version.key),
     createRevision: version.create,
     modRevision: version.mod,
     version: version.version,
@@ -98,9 +98,9 @@ export function keyValueOf(version: Version): KeyValue {
  * deletion in the same transaction.
  */
 function previousOf(version: Version, compactRevision: number): Version | null {
-  const { history, mod, create, deleted } = version
+  const { mod, create, deleted } = version
   if (mod - 1 < compactRevision || (!deleted && create === mod)) return null
-  return liveAt(history, mod - 1)
+  return version.before
 }
 
 /**
@@ -117,5 +117,5 @@ export function eventSize(
 }
 
 function sizeOf(version: Version): number {
-  return version.length + version.history.key.length + 40
+  return version.length + version.key.length + 40
 }

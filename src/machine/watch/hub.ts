@@ -7,7 +7,7 @@
  * Each watcher that was in step when the round began gets its events once, whatever is added,
  * removed or compacted meanwhile. A watcher that is added during a round catches up until its end.
  */
-import type { Version } from '../kv/history.js'
+import { keepValues, type Version } from '../kv/version.js'
 import { Batch } from './batch.js'
 import { CatchUpQueue } from './catch-up-queue.js'
 import { type BatchLimits, batchSince, type WatchSource } from './events.js'
@@ -148,7 +148,7 @@ export class WatchHub {
     const lost = events.filter(({ mod }) => mod < revision)
     const isWhole = lost.length < events.length || events.length < savedEventsMax
     if (isWhole && this.#saved.length + lost.length <= savedEventsMax)
-      this.#saved = [...this.#saved, ...lost]
+      this.#saved = [...this.#saved, ...keepValues(lost)]
   }
 
   /**
@@ -239,7 +239,8 @@ export class WatchHub {
     }
     const through = events[events.length - 1]?.mod
     if (through === undefined) return null
-    return { through, steps: this.#sendBatch(new Batch(events), through) }
+    // The round may outlast a compaction.
+    return { through, steps: this.#sendBatch(new Batch(keepValues(events)), through) }
   }
 
   get #sourceOfRound(): WatchSource {
@@ -296,7 +297,7 @@ export class WatchHub {
 
   #send(watcher: Watcher, own: readonly Version[], revision: number): void {
     this.#eventsSent += own.length
-    watcher.sink.events(watcher, own, revision)
+    watcher.sink.events(watcher, keepValues(own), revision)
   }
 
   #catchUp(until: number): void {

@@ -3,7 +3,7 @@
  * a part, so that the node can do other things in between. One watcher is served after the other,
  * as each part waits in memory for the last one.
  */
-import type { Version } from '../kv/history.js'
+import type { Version } from '../kv/version.js'
 import { type BatchLimits, eventSize, type WatchSource } from './events.js'
 import { type Watcher, wants } from './watcher.js'
 

@@ -1,5 +1,5 @@
 /** Finds the watchers that a change concerns, by the key or the range that they watch. */
-import type { Version } from '../kv/history.js'
+import type { Version } from '../kv/version.js'
 import type { Batch } from './batch.js'
 import { findRange, holding, type RangeTree, withoutRange, withRange } from './ranges.js'
 import type { Watcher, WatchRange } from './watcher.js'

@@ -1,5 +1,5 @@
 /** One watch of a stream, and the changes that it receives. */
-import type { Version } from '../kv/history.js'
+import type { Version } from '../kv/version.js'
 
 export interface WatchRange {
   /** Latin1. */
@@ -42,7 +42,7 @@ export function isInRange({ key, end }: WatchRange, candidate: string): boolean 
 }
 
 export function wants(watcher: Watcher, version: Version): boolean {
-  return isOfKind(watcher, version) && isInRange(watcher.range, version.history.key)
+  return isOfKind(watcher, version) && isInRange(watcher.range, version.key)
 }
 
 /** Whether the watcher wants this kind of change of its keys. */

@@ -7,7 +7,7 @@ import { latin1Decode } from '../../base/latin1.js'
 import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import { ChangesRequest, ChangesResponse } from '../../gen/quorate/kv/v1/kv.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
-import { GONE, type History, spanOf, Version } from '../../machine/kv/history.js'
+import { GONE, type Version, versionOf } from '../../machine/kv/version.js'
 import { eventSize, type Pending, type WatchSource } from '../../machine/watch/events.js'
 
 /**
@@ -128,7 +128,7 @@ export class ChangeFeed implements WatchSource {
       this.#note(response)
       if (from < response.compactRevision) return
       for (const event of response.events) {
-        const version = versionOf(event, versions.length)
+        const version = changeOf(event, versions.length)
         bytes += eventSize(version, true, this.compactRevision)
         versions.push(version)
       }
@@ -171,20 +171,15 @@ export class ChangeFeed implements WatchSource {
  * Creates the event with a history of its own, which contains the previous key-value pair if there
  * was one.
  */
-function versionOf({ type, kv, prevKv }: Event, sub: number): Version {
+function changeOf({ type, kv, prevKv }: Event, sub: number): Version {
   assert(kv !== undefined, 'an event is of a key')
-  const versions: Version[] = []
-  const history: History = { key: latin1Decode(kv.key), keyHashA: 0, keyHashB: 0, versions }
-  if (prevKv !== undefined) versions.push(pairOf(history, prevKv, 0))
-  const version =
-    type === DELETE
-      ? new Version(history, { mod: kv.modRevision, sub }, GONE, null)
-      : pairOf(history, kv, sub)
-  versions.push(version)
-  return version
+  const key = latin1Decode(kv.key)
+  const before = prevKv === undefined ? null : versionOf(fieldsOf(key, prevKv, 0), prevKv.value)
+  if (type !== DELETE) return versionOf(fieldsOf(key, kv, sub), kv.value, before)
+  return versionOf({ key, mod: kv.modRevision, sub, ...GONE }, null, before)
 }
 
-function pairOf(history: History, kv: KeyValue, sub: number): Version {
-  const { createRevision: create, modRevision: mod, version, lease, value } = kv
-  return new Version(history, { mod, sub }, { create, version, lease }, spanOf(value))
+function fieldsOf(key: string, kv: KeyValue, sub: number) {
+  const { createRevision: create, modRevision: mod, version, lease } = kv
+  return { key, mod, sub, create, version, lease }
 }

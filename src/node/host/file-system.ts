@@ -12,11 +12,13 @@ import {
   open,
   read,
   readdir,
+  readSync,
   rename,
   unlink,
   write,
   writeSync,
 } from 'node:fs'
+import { present } from '../../base/assert.js'
 import { systemCode } from '../../base/error-code.js'
 import type { Done, File, FileError, FileSystem } from '../../wal/file-system.js'
 
@@ -137,6 +139,17 @@ function fileOf(
       readFully(fd, { buffer, at, filled: 0 }, (error, filled) =>
         done(wrap(error, 'read', path), error ? null : buffer.subarray(0, filled)),
       )
+    },
+    readNow(at, length) {
+      const buffer = Buffer.allocUnsafe(length)
+      let filled = 0
+      try {
+        for (let count = 1; count > 0 && filled < length; filled += count)
+          count = readSync(fd, buffer, filled, length - filled, at + filled)
+      } catch (error) {
+        return present(wrap(error as NodeJS.ErrnoException, 'read', path))
+      }
+      return new Uint8Array(buffer.buffer, buffer.byteOffset, filled)
     },
     write(at, bytes, done) {
       if (bytes.length > inlineBytes)

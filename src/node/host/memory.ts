@@ -47,17 +47,13 @@ function textOf(path: string): string | null {
   }
 }
 
-/** Size limit of V8's heap, which holds short keys, values and commands. */
+/** Size limit of V8's heap, which holds short commands of the log. */
 function heapMax(): number {
   return getHeapStatistics().heap_size_limit
 }
 
-/**
- * Memory that a node needs under load besides its log and data, and how much of that is in V8's
- * heap.
- */
+/** Memory that a node needs under load besides its log and data. */
 const PROCESS_BYTES = 100 * MIB
-const PROGRAM_BYTES = 32 * MIB
 const LOG_BYTES_MAX = 64 * MIB
 const LOG_BYTES_MIN = 4 * MIB
 /**
@@ -68,11 +64,6 @@ const LOG_SHARES = 3
 const QUOTA_BYTES_MAX = 2048 * MIB
 const QUOTA_BYTES_MIN = 8 * MIB
 const MEMORY_SHARE = 0.5
-/**
- * Lower than for the memory as a whole, because V8 collects garbage more often as its heap fills
- * up.
- */
-const HEAP_SHARE = 0.6
 
 /** Returns the size of one share of the log. */
 export function logShare(memoryBytes: number, heapBytes = heapMax()): number {
@@ -85,27 +76,21 @@ export function logShare(memoryBytes: number, heapBytes = heapMax()): number {
  * process.
  */
 export function fits(quotaBytes: number, memoryBytes: number, heapBytes = heapMax()): boolean {
-  const { ofMemory, ofHeap } = spaceFor(memoryBytes, heapBytes)
-  return quotaBytes <= Math.min(ofMemory, ofHeap)
+  return quotaBytes <= spaceFor(memoryBytes, heapBytes)
 }
 
 /**
- * Returns the default quota of the store. It leaves space for garbage and for the old state while a
- * snapshot replaces it.
+ * Returns the default quota of the store. It leaves space for the empty parts of pages, and for
+ * their copies while a checkpoint is written.
  */
 export function defaultQuota(memoryBytes: number, heapBytes = heapMax()): number {
-  const { ofMemory, ofHeap } = spaceFor(memoryBytes, heapBytes)
-  const bytes = Math.min(MEMORY_SHARE * ofMemory, HEAP_SHARE * ofHeap, QUOTA_BYTES_MAX)
+  const bytes = Math.min(MEMORY_SHARE * spaceFor(memoryBytes, heapBytes), QUOTA_BYTES_MAX)
   return Math.floor(Math.max(QUOTA_BYTES_MIN, bytes))
 }
 
 /** Returns what the process and its log leave for the store. */
-function spaceFor(memoryBytes: number, heapBytes: number) {
-  const logBytes = LOG_SHARES * logShare(memoryBytes, heapBytes)
-  return {
-    ofMemory: memoryBytes - PROCESS_BYTES - logBytes,
-    ofHeap: heapBytes - PROGRAM_BYTES - logBytes,
-  }
+function spaceFor(memoryBytes: number, heapBytes: number): number {
+  return memoryBytes - PROCESS_BYTES - LOG_SHARES * logShare(memoryBytes, heapBytes)
 }
 
 /**

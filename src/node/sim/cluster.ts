@@ -127,7 +127,15 @@ export class Cluster {
       users: this.#users,
       ...more,
     }
-    return new Member({ runtime, network, label: `n${n}`, machine, config, syncMs: plan.syncMs })
+    return new Member({
+      runtime,
+      network,
+      label: `n${n}`,
+      machine,
+      config,
+      syncMs: plan.syncMs,
+      hasSmallPages: plan.load === 'mixed',
+    })
   }
 
   get #replicas() {

@@ -2,9 +2,12 @@
 import type { Log } from '../../base/log.js'
 import { utf8Encode } from '../../base/utf8.js'
 import { digest } from '../../crypto/hashing.js'
+import { KvMachine } from '../../machine/kv/kv-machine.js'
+import { KV_LIMITS } from '../../machine/kv/limits.js'
 import { NodeError } from '../../replica/errors.js'
 import type { Bcrypt } from '../../server/etcd/users/passwords.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
+import { SMALL_PAGES } from '../../sim/limits.js'
 import type { NodeConfig } from '../config.js'
 import type { Host } from '../host/host.js'
 import { MemoryWatch } from '../host/memory.js'
@@ -31,6 +34,7 @@ export interface MemberSetup {
   readonly machine: string
   readonly config: NodeConfig
   readonly syncMs: number
+  readonly hasSmallPages: boolean
 }
 
 export class Member {
@@ -52,8 +56,10 @@ export class Member {
   error: NodeError | null = null
   readonly #runtime: Runtime
   readonly #network: SimNetwork
+  readonly #hasSmallPages: boolean
 
-  constructor({ runtime, network, label, machine, config, syncMs }: MemberSetup) {
+  constructor({ runtime, network, label, machine, config, syncMs, hasSmallPages }: MemberSetup) {
+    this.#hasSmallPages = hasSmallPages
     this.#runtime = runtime
     this.#network = network
     this.label = label
@@ -116,7 +122,12 @@ export class Member {
 
   async #live(process: SimProcess): Promise<void> {
     try {
-      this.node = await startNode(this.config, { log: this.#log(), host: this.#host(process) })
+      const pages = this.#hasSmallPages ? SMALL_PAGES : {}
+      this.node = await startNode(this.config, {
+        machine: new KvMachine({ ...KV_LIMITS, ...pages }),
+        log: this.#log(),
+        host: this.#host(process),
+      })
       await this.node.closed
     } catch (error) {
       if (!(error instanceof NodeError)) throw error

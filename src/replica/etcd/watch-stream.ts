@@ -9,9 +9,9 @@ import {
   type WatchRequest,
   WatchResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import type { Version } from '../../machine/kv/history.js'
 import { keyRange } from '../../machine/kv/range.js'
 import type { KeyRange } from '../../machine/kv/store.js'
+import type { Version } from '../../machine/kv/version.js'
 import { eventOf, eventSize, type WatchSource } from '../../machine/watch/events.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
 import type { Watcher, WatchSink } from '../../machine/watch/watcher.js'

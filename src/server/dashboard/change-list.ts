@@ -1,5 +1,5 @@
 /** Lists the newest changes below a prefix. The number is limited, however many there are. */
-import type { Version } from '../../machine/kv/history.js'
+import type { Version } from '../../machine/kv/version.js'
 import type { Change, ChangesAnswer } from '../../replica/dashboard-answers.js'
 import { base64 } from './key-list.js'
 
@@ -28,7 +28,7 @@ export function listChanges(log: ChangeLog, prefix: string, since: number): Chan
     from = Math.ceil((from + revision) / 2)
     events = eventsFrom(log, from)
   }
-  const found = events.filter(({ history }) => history.key.startsWith(prefix))
+  const found = events.filter(({ key }) => key.startsWith(prefix))
   const isComplete = since === 0 || (from === since + 1 && found.length <= CHANGES_MAX)
   return { revision, isComplete, changes: found.slice(-CHANGES_MAX).reverse().map(changeOf) }
 }
@@ -38,7 +38,7 @@ function eventsFrom(log: ChangeLog, revision: number): readonly Version[] {
 }
 
 function changeOf(version: Version): Change {
-  const { history, mod, deleted, length } = version
+  const { key, mod, deleted, length } = version
   const value = Buffer.from(version.value.subarray(0, VALUE_BYTES_MAX)).toString('base64')
-  return { key: base64(history.key), modRevision: mod, isDeleted: deleted, bytes: length, value }
+  return { key: base64(key), modRevision: mod, isDeleted: deleted, bytes: length, value }
 }

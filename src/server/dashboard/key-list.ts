@@ -2,7 +2,7 @@
  * Lists keys as folders. A folder's name ends with the next `/`. Its keys are skipped instead of
  * read, so that a store with millions of keys can be browsed.
  */
-import type { Version } from '../../machine/kv/history.js'
+import type { Version } from '../../machine/kv/version.js'
 import type { KeyEntry, KeysAnswer } from '../../replica/dashboard-answers.js'
 
 export interface Keys {

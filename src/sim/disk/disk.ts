@@ -9,6 +9,7 @@ import { NodeError } from '../../replica/errors.js'
 import { COMMIT_FILE, openStorage, type Storage, type StorageSetup } from '../../replica/storage.js'
 import type { Consensus, Surroundings } from '../../replica/surroundings.js'
 import { type DiskImage, MemoryFileSystem, type Operation } from '../../wal/memory-file-system.js'
+import { isPageFile } from '../../wal/page-files.js'
 import type { Identity } from '../../wal/segment-header.js'
 import { segmentNumber } from '../../wal/segments.js'
 import { snapshotIndex } from '../../wal/snapshot-file.js'
@@ -106,6 +107,8 @@ export class SimDisk {
       ...{ disk: this.#fs, directory: DIRECTORY, identity: this.#identity, segmentBytes, isAlone },
       start: ++this.#starts,
       newHasher: () => new FakeHasher(),
+      // Every other start finds damaged pages only when it reads them, as with a large store.
+      verifiedBytesMax: this.#starts % 2 === 0 ? 0 : undefined,
       mayTake: (_, answer) => answer(isSnapshotRefused?.() !== true),
     }
     const { clock } = around
@@ -217,7 +220,9 @@ export class SimDisk {
    */
   corruptSnapshot(atlas: Atlas, random: RandomState): string | null {
     if (this.#hasLostEnd || !atlas.mayLoseAll(this.#options.nodeId)) return null
-    const paths = this.#fs.paths().filter((path) => snapshotIndex(nameOf(path)) !== null)
+    const paths = this.#fs
+      .paths()
+      .filter((path) => snapshotIndex(nameOf(path)) !== null || isPageFile(nameOf(path)))
     if (paths.length === 0) return null
     const path = pick(random, paths)
     const size = this.#fs.content(path)?.length ?? 0

@@ -74,6 +74,7 @@ interface Held {
 
 class EtcdLoad implements Load {
   readonly operations = []
+  readonly upgradesEarly = true
   readonly readsOn = true
   readonly #world: World
   readonly #truth: Truth

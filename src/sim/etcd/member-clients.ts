@@ -5,6 +5,7 @@
 
 import { RangeRequest, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
+import { unlessUnreadable } from '../../machine/pages/files.js'
 import {
   firstStep,
   type MemberView,
@@ -84,7 +85,7 @@ function txnOf(range: RangeRequest): Uint8Array {
 function serve(life: MemberLife, command: Uint8Array, answer: (bytes: Uint8Array) => void): void {
   const view: MemberView = { serving: () => true, caughtUp: () => life.caughtUp(), query: life }
   const take = (step: Step): void => {
-    if (step.type === 'Query') answer(life.machine.query(command))
+    if (step.type === 'Query') unlessUnreadable(() => answer(life.machine.query(command)))()
     else if (step.type === 'Confirm')
       life.read(DEADLINE_MS, (outcome) => take(stepAfterRead(outcome, view)))
   }

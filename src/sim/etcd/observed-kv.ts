@@ -1,9 +1,18 @@
 /** The real store of a simulated node with its watches, compared with the expected contents. */
+
+import type { Steps } from '../../base/steps.js'
 import { KvMachine } from '../../machine/kv/kv-machine.js'
-import type { ApplyContext, StateMachine } from '../../machine/state-machine.js'
+import { type StoredPages, unlessUnreadable } from '../../machine/pages/files.js'
+import type {
+  ApplyContext,
+  Checkpoint,
+  PagedMachine,
+  StateMachine,
+} from '../../machine/state-machine.js'
 import { WatchHub } from '../../machine/watch/hub.js'
 import { check } from '../checkers/violation.js'
 import type { SimLimits } from '../limits.js'
+import { SMALL_PAGES } from '../limits.js'
 import type { Truth } from './truth.js'
 
 /** Delay between a change and its delivery to watches (ms). */
@@ -16,7 +25,7 @@ export interface SimClock {
   after(ms: number, task: () => void): void
 }
 
-export class ObservedKv implements StateMachine {
+export class ObservedKv implements StateMachine, PagedMachine {
   readonly kv: KvMachine
   readonly hub: WatchHub
   readonly #truth: Truth
@@ -26,9 +35,9 @@ export class ObservedKv implements StateMachine {
   constructor(truth: Truth, clock: () => SimClock, limits: Pick<SimLimits, 'kv' | 'watch'>) {
     this.#truth = truth
     this.#clock = clock
-    this.kv = new KvMachine(limits.kv)
+    this.kv = new KvMachine({ ...limits.kv, ...SMALL_PAGES })
     const host = {
-      soon: (task: () => void) => clock().after(HUB_MS, task),
+      soon: (task: () => void) => clock().after(HUB_MS, unlessUnreadable(task)),
       now: () => clock().now,
     }
     this.hub = new WatchHub(this.kv, host, limits.watch)
@@ -63,7 +72,9 @@ export class ObservedKv implements StateMachine {
   }
 
   query(query: Uint8Array): Uint8Array {
-    return this.kv.query(query)
+    const result = this.kv.query(query)
+    this.#truth.queried(this.kv, { command: query, result })
+    return result
   }
 
   snapshot(): Iterable<Uint8Array> {
@@ -72,6 +83,14 @@ export class ObservedKv implements StateMachine {
 
   restore(chunks: Iterable<Uint8Array>): void {
     this.kv.restore(chunks)
+  }
+
+  checkpointPages(unreadable: ReadonlySet<string>): Checkpoint {
+    return this.kv.checkpointPages(unreadable)
+  }
+
+  restorePages(chunks: Iterable<Uint8Array>, stored: StoredPages): Steps<void> {
+    return this.kv.restorePages(chunks, stored)
   }
 
   hash(): string {

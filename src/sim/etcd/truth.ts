@@ -1,8 +1,10 @@
 /**
  * The expected contents of the store after each entry. They are taken from the node that applies
- * the entry first, and checked against a second implementation of leases. Other nodes are compared
- * by their hashes.
+ * the entry first, and checked against a store without pages and a second implementation of leases.
+ * Other nodes are compared by their hashes.
  */
+
+import { equalBytes } from '../../base/bytes.js'
 import {
   LeaseLeasesRequest,
   LeaseLeasesResponse,
@@ -15,12 +17,13 @@ import {
   decodeCommand,
   encodeCommand,
 } from '../../machine/kv/commands.js'
-import type { Version } from '../../machine/kv/history.js'
-import type { KvMachine } from '../../machine/kv/kv-machine.js'
+import { KvMachine } from '../../machine/kv/kv-machine.js'
 import { KV_LIMITS, type KvLimits } from '../../machine/kv/limits.js'
+import type { Version } from '../../machine/kv/version.js'
 import type { ApplyContext } from '../../machine/state-machine.js'
 import { check } from '../checkers/violation.js'
 import { LeaseBook } from './lease-book.js'
+import { ReferenceVersions } from './reference-versions.js'
 
 export interface Change {
   readonly revision: number
@@ -47,7 +50,9 @@ export class Truth {
   /** The machine that applied the newest entry first. */
   #leading: KvMachine | null = null
   #index = 0
-  limits: Pick<KvLimits, 'expiredPerEntryMax' | 'leasesMax'> = KV_LIMITS
+  limits: KvLimits = KV_LIMITS
+  /** Executes what the leading machine does. It is made with the first entry, when the limits are known. */
+  #reference: KvMachine | null = null
   /** Called with each expired lease, in the order of time. */
   onExpired: (lease: string) => void = () => {}
 
@@ -60,8 +65,11 @@ export class Truth {
   }
 
   /** The time has advanced to that of an entry. */
-  advanced(kv: KvMachine, { index, time }: ApplyContext): void {
+  advanced(kv: KvMachine, context: ApplyContext): void {
+    const { index, time } = context
     if (index <= this.#index) return
+    this.#reference ??= new KvMachine(this.limits, () => new ReferenceVersions())
+    this.#reference.advance(context)
     this.#leading = kv
     this.#index = index
     const expected: string[] = []
@@ -88,8 +96,16 @@ export class Truth {
     )
   }
 
-  applied(kv: KvMachine, applied: Applied, { index, time }: ApplyContext): void {
+  applied(kv: KvMachine, applied: Applied, context: ApplyContext): void {
+    const { index, time } = context
     if (kv !== this.#leading || index !== this.#index) return
+    const expected = this.#reference?.apply(applied.command, context)
+    check(
+      equalBytes(applied.result, expected ?? applied.result) &&
+        kv.hash() === this.#reference?.hash(),
+      'reference-store',
+      () => `entry ${index}: the stores with and without pages differ in their answer or hash`,
+    )
     const decoded = decodeCommand(applied.command)
     const revoked = decoded.type === 'LeaseRevoke' ? decoded.request.ID : null
     const attached = revoked === null ? [] : this.#book.keysOf(revoked)
@@ -109,6 +125,17 @@ export class Truth {
       )
     }
     this.#leases(decoded, applied.result, time)
+  }
+
+  /** Compares the answer to a query, if the machine has the newest state. */
+  queried(kv: KvMachine, { command, result }: Applied): void {
+    const reference = this.#reference
+    if (reference?.hash() !== kv.hash()) return
+    check(
+      equalBytes(result, reference.query(command)),
+      'reference-store',
+      () => `revision ${kv.revision}: the stores with and without pages answer a query differently`,
+    )
   }
 
   #leases(command: Command, result: Uint8Array, time: number): void {
@@ -160,7 +187,7 @@ export class Truth {
 export function changeOf(version: Version): Change {
   return {
     revision: version.mod,
-    key: version.history.key,
+    key: version.key,
     value: version.deleted ? null : String.fromCharCode(...version.value),
     version: version.version,
     create: version.create,

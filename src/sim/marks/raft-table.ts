@@ -97,3 +97,10 @@ export const OBSERVED = {
 export type Mark = keyof typeof NOTED | keyof typeof OBSERVED
 
 export const RAFT_MARKS: { readonly [mark in Mark]: string } = { ...NOTED, ...OBSERVED }
+
+/** Only with etcd's machine. */
+export const CHECKPOINT_MARKS = {
+  'checkpoint-begun': 'A node began to write the pages that had changed.',
+  'checkpoint-restored': "A node started from a checkpoint, its own or a leader's.",
+  'page-damaged': 'A node that was running on a checkpoint read a damaged page, and stopped.',
+} as const

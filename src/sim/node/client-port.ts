@@ -2,9 +2,11 @@
  * Connects clients to a node: passes on commands, queries and answers, unless a fault prevents
  * that.
  */
+
 import { present } from '../../base/assert.js'
 import type { ReplyOutcome } from '../../consensus/client/state.js'
 import type { Request } from '../../consensus/contract.js'
+import { unlessUnreadable } from '../../machine/pages/files.js'
 import type { Driver } from '../../replica/driver/driver.js'
 import type { ReadOutcome } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
@@ -136,7 +138,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
       const driver = this.#driver()
       if (driver === null) return
       ask(driver, (outcome) => {
-        if (living()) answer(outcome)
+        if (living()) unlessUnreadable(() => answer(outcome))()
       })
     })
   }

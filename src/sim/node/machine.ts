@@ -4,6 +4,7 @@ import type { Steps } from '../../base/steps.js'
 import type { Entry } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { SessionMachine } from '../../machine/machine.js'
+import type { StoredPages } from '../../machine/pages/files.js'
 import type { StateMachine } from '../../machine/state-machine.js'
 import { PRODUCTION_LIMITS } from '../limits.js'
 import type { NodeContext } from '../node-context.js'
@@ -14,7 +15,7 @@ interface MachineHost {
   readonly index: number
   readonly context: Pick<
     NodeContext<never, unknown, unknown, never>,
-    'world' | 'swarm' | 'application' | 'checker' | 'effort' | 'refused' | 'answered'
+    'world' | 'swarm' | 'application' | 'checker' | 'effort' | 'refused' | 'answered' | 'noted'
   >
 }
 
@@ -49,9 +50,18 @@ export class ObservedMachine extends SessionMachine {
     return super.snapshot()
   }
 
-  override *restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void> {
+  override checkpoint(unreadable: ReadonlySet<string>): ReturnType<SessionMachine['checkpoint']> {
+    const checkpoint = super.checkpoint(unreadable)
+    if (checkpoint === null) return null
+    this.#host.context.effort.writeSnapshot()
+    this.#host.context.noted('checkpoint-begun')
+    return checkpoint
+  }
+
+  override *restoreInSteps(chunks: Iterable<Uint8Array>, stored?: StoredPages): Steps<void> {
     const { id, context } = this.#host
-    yield* super.restoreInSteps(chunks)
+    yield* super.restoreInSteps(chunks, stored)
+    if (stored !== undefined) context.noted('checkpoint-restored')
     context.checker.restored(id, this.appliedIndex, this.fullHash())
     context.application.inspect?.(id, this.ledger)
   }

@@ -6,6 +6,7 @@
  *
  * The same seed gives the same history, event for event.
  */
+
 import type { Core } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { check, Violation } from '../checkers/violation.js'
@@ -13,6 +14,7 @@ import { Cluster } from '../cluster.js'
 import { behaviourOf, FaultCounts } from '../faults.js'
 import { KeyOperator } from '../key-operator.js'
 import { ledgerApplication } from '../ledger-load.js'
+import { CHECKPOINT_MARKS } from '../marks/raft-table.js'
 import { Nemesis } from '../nemesis/nemesis.js'
 import { Operator } from '../operator.js'
 import { sessionCodec } from '../sessions.js'
@@ -55,6 +57,7 @@ const MARKS_OF_STARTS = [
   'old-copy-hopeless',
   'lost-end-refused',
   'older-snapshot-used',
+  ...Object.keys(CHECKPOINT_MARKS),
 ]
 /** Interval for checking whether a phase is over (ms). */
 const CHECK_MS = 50

@@ -22,7 +22,7 @@ function factsOf(machine: KvMachine) {
     revision,
     compactRevision,
     hashes,
-    events: events.map(({ history, mod, sub, deleted }) => [history.key, mod, sub, deleted]),
+    events: events.map(({ key, mod, sub, deleted }) => [key, mod, sub, deleted]),
     leases: leases.map(({ ID }) => ID).sort(),
   }
 }

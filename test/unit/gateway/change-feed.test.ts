@@ -1,8 +1,8 @@
 /** Watches over a remote store, compared with the same watches over the store itself. */
 import { describe, expect, it } from 'vitest'
 import { nextInt, pick, type RandomState, seededRandom } from '../../../src/base/random.js'
-import type { Version } from '../../../src/machine/kv/history.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
+import type { Version } from '../../../src/machine/kv/version.js'
 import { eventOf } from '../../../src/machine/watch/events.js'
 import { WatchHub } from '../../../src/machine/watch/hub.js'
 import type { Watcher, WatchSink } from '../../../src/machine/watch/watcher.js'
@@ -18,7 +18,7 @@ class Sink implements WatchSink {
   events({ prevKv }: Watcher, events: readonly Version[]): void {
     for (const version of events) {
       const { type, kv, prevKv: was } = eventOf(version, prevKv, -1)
-      const name = `${type} ${version.history.key}@${version.mod}`
+      const name = `${type} ${version.key}@${version.mod}`
       this.told.push(
         `${name} ${String(kv?.value)} v${kv?.version} c${kv?.createRevision} ${String(was?.value)}`,
       )

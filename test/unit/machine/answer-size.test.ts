@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
-import { OrderedHistories } from '../../../src/machine/kv/ordered.js'
+import { PagedVersions } from '../../../src/machine/kv/paged-versions.js'
 import { command, del, op, put, range, speak, txn } from './helpers.js'
 
 const TOO_LARGE = '8 quorate: the answer would be larger than 256 MiB: ask for less at once'
@@ -63,7 +63,7 @@ test('limits the size of previous values in answers to deletions, as for ranges'
 
 test('reads each range once, and none for a count', () => {
   const { apply } = filled()
-  const scan = vi.spyOn(OrderedHistories.prototype, 'scan')
+  const scan = vi.spyOn(PagedVersions.prototype, 'scan')
   onTestFinished(() => void scan.mockRestore())
   const little = [
     { countOnly: true },

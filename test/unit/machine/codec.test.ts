@@ -9,7 +9,6 @@ import {
   RangeResponse,
   TxnResponse,
 } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
-import { GONE, type History, spanOf, Version } from '../../../src/machine/kv/history.js'
 import { compareLeases, isLeaseId } from '../../../src/machine/kv/lease-id.js'
 import { PutFields } from '../../../src/machine/kv/put-fields.js'
 import {
@@ -20,6 +19,7 @@ import {
   type Reply,
   sized,
 } from '../../../src/machine/kv/replies.js'
+import { GONE, type Version, versionOf } from '../../../src/machine/kv/version.js'
 import { b, t } from './helpers.js'
 
 const natural = fc.oneof(fc.nat(300), fc.maxSafeNat())
@@ -35,17 +35,10 @@ const lease = fc.oneof(
 
 const versions = fc
   .record({ key: bytes, value: bytes, create: natural, mod: natural, version: natural, lease })
-  .map(({ key, value, create, mod, version, lease }) => {
-    const history: History = { key: t(key), keyHashA: 0, keyHashB: 0, versions: [] }
-    // After some other bytes, as in a slab.
-    const slab = new Uint8Array(value.length + 6)
-    slab.set(value, 3)
-    const span = { bytes: slab, from: 3, to: 3 + value.length }
-    return new Version(history, { mod, sub: 0 }, { create, version, lease }, span)
-  })
+  .map(({ key, value, ...fields }) => versionOf({ ...fields, key: t(key), sub: 0 }, value))
 
 const kvOf = (v: Version) => ({
-  key: b(v.history.key),
+  key: b(v.key),
   createRevision: v.create,
   modRevision: v.mod,
   version: v.version,
@@ -60,8 +53,7 @@ const message = (result: Uint8Array): Uint8Array => {
 }
 
 /** The generated encoder omits zeros. The hand-written one writes numbers that are never zero for an existing key. */
-const live = (v: Version): boolean =>
-  v.create > 0 && v.mod > 0 && v.version > 0 && v.history.key !== ''
+const live = (v: Version): boolean => v.create > 0 && v.mod > 0 && v.version > 0 && v.key !== ''
 
 describe('replies are encoded like the generated code', () => {
   test('for Range', () => {
@@ -245,10 +237,10 @@ describe('leaves', () => {
   })
 
   test('a deletion has no value', () => {
-    const history: History = { key: 'a', keyHashA: 0, keyHashB: 0, versions: [] }
-    const gone = new Version(history, { mod: 2, sub: 0 }, GONE, null)
+    const fields = { key: 'a', mod: 2, sub: 0, ...GONE }
+    const gone = versionOf(fields, null)
     expect([gone.deleted, gone.value.length]).toEqual([true, 0])
-    const empty = new Version(history, { mod: 2, sub: 0 }, GONE, spanOf(b('')))
+    const empty = versionOf(fields, b(''))
     expect(empty.deleted).toBe(false)
   })
 })

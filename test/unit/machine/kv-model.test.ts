@@ -115,8 +115,8 @@ function hashFromScratch(model: Model, items: readonly ItemHash[]): string {
 
 const seen = { ok: 0, refused: 0, failed: 0, restored: 0, compacted: 0, attached: 0, expired: 0 }
 
-/** So small that most requests take several steps, and the log has several blocks. */
-const LIMITS = { ...KV_LIMITS, stepKeys: 2, blockEvents: 4 }
+/** So small that most requests take several steps, and the trees have several pages. */
+const LIMITS = { ...KV_LIMITS, stepKeys: 2, blockEvents: 4, pageBytes: 256 }
 
 /** Calls of `expect` take most of the time of many short steps. */
 function same(seen: unknown, wanted: unknown): void {
@@ -172,7 +172,7 @@ function runSteps(list: readonly Step[]): void {
     const events = machine.eventsSince(Math.max(0, model.compacted), 1000)
     const wanted = model.events.filter((event) => event.rev >= model.compacted)
     same(
-      events?.map((e) => `${e.mod} ${e.history.key} ${e.deleted}`).join('\n'),
+      events?.map((e) => `${e.mod} ${e.key} ${e.deleted}`).join('\n'),
       wanted.map((e) => `${e.rev} ${e.key} ${e.kv === null}`).join('\n'),
     )
   }

@@ -92,7 +92,7 @@ describe('keys of a lease', () => {
     ask(command.grant('7', 9))
     for (const key of ['c', 'a', 'b']) ask(owned(key, '7'))
     expect(ask(command.revoke('7'))).toMatchObject({ header: { revision: 5 } })
-    const events = machine.eventsSince(5, 9)?.map((e) => [e.history.key, e.sub, e.deleted])
+    const events = machine.eventsSince(5, 9)?.map((e) => [e.key, e.sub, e.deleted])
     expect(events).toEqual([
       ['a', 0, true],
       ['b', 1, true],
@@ -123,7 +123,7 @@ describe('time', () => {
     expect(machine.revision).toBe(5)
     at(3_000)
     // Leases with the same deadline expire in the order of their ids.
-    expect(machine.eventsSince(6, 9)?.map((e) => [e.mod, e.history.key])).toEqual([
+    expect(machine.eventsSince(6, 9)?.map((e) => [e.mod, e.key])).toEqual([
       [6, 'z'],
       [7, 'x'],
       [7, 'y'],

@@ -15,7 +15,7 @@ const all = { key: 'k', rangeEnd: 'l' }
 
 /** A store with keys of one lease, each of which was changed twice. */
 function filled(stepKeys = STEP_KEYS) {
-  const talk = speak(new KvMachine({ ...KV_LIMITS, stepKeys }))
+  const talk = speak(new KvMachine({ ...KV_LIMITS, stepKeys, snapshotChunkBytes: 256 }))
   talk.apply(command.grant(LEASE, 1_000))
   for (let i = 0; i < 2 * KEYS; i++)
     talk.put({ key: `k${String(i % KEYS).padStart(3, '0')}`, value: `${i % 7}`, lease: LEASE })

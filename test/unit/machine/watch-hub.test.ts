@@ -4,8 +4,8 @@
  */
 import { describe, expect, it, vi } from 'vitest'
 import { nextInt, pick, type RandomState, seededRandom } from '../../../src/base/random.js'
-import type { Version } from '../../../src/machine/kv/history.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
+import type { Version } from '../../../src/machine/kv/version.js'
 import type { Pending } from '../../../src/machine/watch/events.js'
 import { WatchHub } from '../../../src/machine/watch/hub.js'
 import {
@@ -528,8 +528,8 @@ class Run {
   }
 
   #judge(): void {
-    const text = ({ mod, sub, deleted, history }: Version) =>
-      `${deleted ? '-' : ''}${history.key}@${mod}.${sub}`
+    const text = ({ mod, sub, deleted, key }: Version) =>
+      `${deleted ? '-' : ''}${key}@${mod}.${sub}`
     for (const known of this.#all) {
       const { watcher, removed } = known
       const sink = watcher.sink as Sink

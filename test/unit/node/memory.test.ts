@@ -57,8 +57,8 @@ it.each([
   [300 * MIB, 259 * MIB, 75 * MIB],
   [GIB, GIB, 366 * MIB],
   [8 * GIB, 4_144 * MIB, 2 * GIB],
-  // --max-old-space-size=256
-  [8 * GIB, 256 * MIB, 105 * MIB],
+  // --max-old-space-size=256: the store is not in the heap.
+  [8 * GIB, 256 * MIB, 2 * GIB],
 ])('of %i bytes, %i of them in the heap, the store may use %i', (memory, heap, quota) => {
   expect(Math.floor(defaultQuota(memory, heap) / MIB)).toBe(quota / MIB)
 })

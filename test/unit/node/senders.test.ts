@@ -29,9 +29,10 @@ function setup({ isNew = false, mayEnable = true, first = DONE } = {}) {
 }
 
 it('the first request of a new cluster, and one of a user, enable the feature', () => {
-  expect(setup({ isNew: true })(opening).sent).toMatchObject([enabling, opening])
+  const ofNew = { ...enabling, command: encodeFeatures(['senders', 'checkpoints']) }
+  expect(setup({ isNew: true })(opening).sent).toMatchObject([ofNew, opening])
   const ofAnybody = { ...command, user: '' }
-  expect(setup({ isNew: true })(ofAnybody).sent).toMatchObject([enabling, ofAnybody])
+  expect(setup({ isNew: true })(ofAnybody).sent).toMatchObject([ofNew, ofAnybody])
   const ofAnn = { ...command, user: 'ann' }
   expect(setup()(ofAnn)).toMatchObject({ sent: [enabling, ofAnn], outcomes: [DONE] })
 })

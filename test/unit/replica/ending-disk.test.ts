@@ -44,6 +44,7 @@ test('waits for calls in progress, and can always be closed', async () => {
     write: (_at, bytes, done) => {
       release = () => done(null, bytes.length)
     },
+    readNow: () => new Uint8Array(0),
     writeNow: () => null,
     datasync: () => {},
     size: () => {},

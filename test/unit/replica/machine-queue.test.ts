@@ -5,7 +5,13 @@ import { SessionMachine } from '../../../src/machine/machine.js'
 import { MachineQueue } from '../../../src/replica/machine-queue.js'
 import { simulatedSurroundings } from '../../support/surroundings.js'
 
-const NO_FILES = { write: () => {}, read: () => {}, bytesWritten: 0 }
+const NO_FILES = {
+  write: () => {},
+  read: () => {},
+  bytesWritten: 0,
+  mayHavePages: false,
+  unreadable: new Set<string>(),
+}
 
 /** A queue whose slices end after so many looks at the clock. */
 function rig(looks: number, machine = new SessionMachine(new Counter())) {

@@ -23,6 +23,7 @@ function watched() {
       path: file.path,
       read: (at, length, done) => run('read', done, (over) => file.read(at, length, over)),
       write: (at, bytes, done) => run('write', done, (over) => file.write(at, bytes, over)),
+      readNow: (...of) => file.readNow(...of),
       writeNow: () => null,
       datasync: (done) => run('datasync', done, (over) => file.datasync(over)),
       size: (done) => run('size', done, (over) => file.size(over)),

@@ -17,6 +17,7 @@ function counted(disk: ReturnType<typeof memory>) {
                 path,
                 read: (...of) => file.read(...of),
                 write: (...of) => file.write(...of),
+                readNow: (...of) => file.readNow(...of),
                 writeNow: () => null,
                 datasync: (of) => file.datasync(of),
                 size: (of) => file.size(of),

@@ -1,5 +1,5 @@
 /** Follows the changes of some keys from a revision on. */
-import type { Version } from '../../../machine/kv/history.js'
+import type { Version } from '../../../machine/kv/version.js'
 import type { WatchHub } from '../../../machine/watch/hub.js'
 import type { Watcher, WatchRange, WatchSink } from '../../../machine/watch/watcher.js'
 

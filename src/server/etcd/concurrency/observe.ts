@@ -8,7 +8,7 @@ import type {
   LeaderRequest,
   LeaderResponse,
 } from '../../../gen/etcd/api/v3electionpb/v3election.js'
-import type { Version } from '../../../machine/kv/history.js'
+import type { Version } from '../../../machine/kv/version.js'
 import { keyValueOf } from '../../../machine/watch/events.js'
 import type { WatchSink } from '../../../machine/watch/watcher.js'
 import { RpcError } from '../../../rpc/status.js'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { Version } from '../../../../src/machine/kv/history.js'
+import type { Version } from '../../../../src/machine/kv/version.js'
 import type { KeyEntry } from '../../../../src/replica/dashboard-answers.js'
 import { listKeys } from '../../../../src/server/dashboard/key-list.js'
 

@@ -27,9 +27,7 @@ function watched<T>(promise: Promise<T>): { promise: Promise<T>; ended: () => bo
 
 /** Waits until the lease's key exists: then its owner is in the queue. */
 async function waits(key: string): Promise<void> {
-  await expect
-    .poll(() => at.member.kv.eventsSince(1, 999)?.some((e) => e.history.key === key))
-    .toBe(true)
+  await expect.poll(() => at.member.kv.eventsSince(1, 999)?.some((e) => e.key === key)).toBe(true)
 }
 
 describe('locks', () => {
@@ -73,7 +71,7 @@ describe('locks', () => {
     await unlock(b('l/1'))
     expect(t((await third).key)).toBe('l/3')
     const { revision } = at.member.kv
-    const left = at.member.kv.eventsSince(2, 99)?.filter((e) => e.history.key === 'l/2')
+    const left = at.member.kv.eventsSince(2, 99)?.filter((e) => e.key === 'l/2')
     expect([left?.length, left?.at(-1)?.deleted, revision]).toEqual([2, true, 6])
   })
 
@@ -170,7 +168,7 @@ describe('a position that was taken before', () => {
   const held = (key: string) =>
     at.member.kv
       .eventsSince(1, 9_999)
-      ?.filter((e) => e.history.key === key)
+      ?.filter((e) => e.key === key)
       .at(-1)?.deleted === false
   afterEach(() => {
     at.member.refusesReads = null

@@ -114,7 +114,7 @@ describe('metrics of the store', () => {
     const held = by('etcd_mvcc_db_total_size_in_use_in_bytes')
     for (const name of both('db_total_size_in_bytes')) expect(by(name)).toBe(held)
     // Includes the overhead of a key and a version, besides their 8 bytes.
-    expect(held).toBeGreaterThan(100)
+    expect(held).toBeGreaterThan(70)
     expect(held).toBeLessThan(1_000)
   })
 

@@ -9,8 +9,8 @@ import {
   TxnRequest,
 } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag, encodeCommand } from '../../../../src/machine/kv/commands.js'
-import type { Version } from '../../../../src/machine/kv/history.js'
 import { KvMachine } from '../../../../src/machine/kv/kv-machine.js'
+import type { Version } from '../../../../src/machine/kv/version.js'
 import { eventOf } from '../../../../src/machine/watch/events.js'
 import { WatchHub } from '../../../../src/machine/watch/hub.js'
 import type { Watcher, WatchSink } from '../../../../src/machine/watch/watcher.js'
@@ -113,7 +113,7 @@ class Sink implements WatchSink {
 }
 
 function textOf(version: Version): string {
-  return `${version.deleted ? '-' : ''}${version.history.key}@${version.mod}.${version.sub}`
+  return `${version.deleted ? '-' : ''}${version.key}@${version.mod}.${version.sub}`
 }
 
 function watcher(sink: Sink, id: number, more: Partial<Watcher>): Watcher {
@@ -304,9 +304,9 @@ function randomRun(seed: number): void {
   for (const { watcher: one, from, sink } of all) {
     const told = sink.told.get(one.id) ?? []
     const { key, end } = one.range
-    const wanted = log.filter(({ mod, deleted, history }) => {
+    const wanted = log.filter(({ mod, deleted, key: changed }) => {
       const inside =
-        end === '' ? history.key === key : history.key >= key && (end === null || history.key < end)
+        end === '' ? changed === key : changed >= key && (end === null || changed < end)
       return mod >= from && inside && !(deleted ? one.noDelete : one.noPut)
     })
     const expected = wanted.map(textOf)

@@ -1,0 +1,126 @@
+/** The interface between the key-value machine and what holds the versions of its keys. */
+import { EMPTY, type Span } from '../../base/bytes.js'
+
+/** The revision of a change, and its place within the revision. */
+export interface Position {
+  readonly mod: number
+  readonly sub: number
+}
+
+/** No revision has a change with this `sub`, or a higher one. */
+export const SUB_MAX = 0xffff_fffe
+
+/** The fields of a version except its value. A deletion has GONE. */
+export interface Generation {
+  /** Revision that created the key. */
+  readonly create: number
+  /** Changes since creation, 1 at creation. */
+  readonly version: number
+  /** Lease id in decimal; '0' for none. */
+  readonly lease: string
+}
+
+export const GONE: Generation = { create: 0, version: 0, lease: '0' }
+
+/**
+ * A key as one change has left it. The value may be fetched when it is first used, which has to
+ * happen before the version is collected as garbage.
+ */
+export interface Version extends Position, Generation {
+  /** Latin1: one code unit per byte. */
+  readonly key: string
+  readonly deleted: boolean
+  /** Of the value. */
+  readonly length: number
+  /** Empty for a deletion. It must not be modified, and is kept from now on. */
+  readonly value: Uint8Array
+  /** The key as a reader at the previous revision saw it, which must not be compacted. */
+  readonly before: Version | null
+  copyValue(out: Uint8Array, at: number): void
+}
+
+/** Returns a version that belongs to no store. `value` is null for a deletion. */
+export function versionOf(
+  fields: Position & Generation & Pick<Version, 'key'>,
+  value: Uint8Array | null,
+  before: Version | null = null,
+): Version {
+  const { key, mod, sub, create, version, lease } = fields
+  const bytes = value ?? EMPTY
+  const copyValue = (out: Uint8Array, at: number): void => out.set(bytes, at)
+  const { length } = bytes
+  const deleted = value === null
+  return { key, mod, sub, create, version, lease, deleted, length, value: bytes, before, copyValue }
+}
+
+/** Fetches the values, so that the versions can be used after a compaction. */
+export function keepValues<T extends readonly Version[]>(versions: T): T {
+  for (const version of versions) void version.value
+  return versions
+}
+
+/** Keys with low <= key < high, all latin1. `high` is null for no end. */
+export interface Bounds {
+  readonly low: string
+  readonly high: string | null
+}
+
+/**
+ * `version`: what the reader sees, or null. `changedAt`: the revision of the key's next change, or
+ * infinity. It must not change the versions, and returns false to end the scan.
+ */
+export type KeyVisitor = (key: string, version: Version | null, changedAt: number) => boolean
+
+/**
+ * All versions of all keys, by key and in the order of their changes.
+ *
+ * A version is garbage at compact revision C if its successor's mod <= C, or if it is a deletion
+ * with mod <= C. Changes at exactly C are kept for a watch that starts there. Garbage is in no
+ * sum, so nodes may collect it at different times.
+ */
+export interface Versions {
+  /** Number of keys that exist now. */
+  readonly existing: number
+  /** Number of versions, and the bytes that they take, both with garbage. */
+  readonly size: number
+  readonly bytesHeld: number
+  /** Number of changes that are not compacted, or not collected yet. */
+  readonly eventsHeld: number
+  /** Sum of the hashes of the versions that are no garbage, in two lanes. */
+  readonly sum: { readonly a: number; readonly b: number }
+  /** Whether `collect` has work. */
+  readonly collectable: boolean
+
+  /** Returns the key as a reader at this revision sees it, or null. */
+  get(key: string, revision: number): Version | null
+  /** Visits the keys that have any version, in order or backwards. */
+  scan(bounds: Bounds, revision: number, visit: KeyVisitor, isBackwards?: boolean): void
+  /** Returns how many keys exist now. */
+  count(bounds: Bounds): number
+  /** Visits the versions from a position on, oldest first, without the first `skipped` ones. */
+  changes(from: Position, visit: (version: Version) => boolean, skipped?: number): void
+  /** Returns how many changes there are from a revision on, which must not be compacted. */
+  changesFrom(revision: number): number
+  /** Returns the first lane of the sum of their hashes. */
+  sumFrom(revision: number): number
+  /** Returns up to `keysMax` keys whose newest version has this lease, in order, from a key on. */
+  attached(lease: string, from: string, keysMax: number): string[]
+  /** Returns how many there are. Null: of all leases. */
+  attachedCount(lease: string | null): number
+
+  /** Copies key and value. The position is after all others. */
+  put(key: Span, value: Span, lease: string, at: Position): void
+  /** The key must exist. */
+  delete(key: string, at: Position): void
+  /** Takes what is garbage at this revision out of the sum. */
+  compact(revision: number): void
+  /** Allows to collect what is garbage at this revision. It never goes back. */
+  release(revision: number): void
+  /** Frees the garbage of up to `eventsMax` changes, and returns how many it has passed. */
+  collect(eventsMax: number): number
+
+  /** Adds a version of a snapshot, after the earlier ones of its key. False if its position is taken. */
+  restore(version: Version): boolean
+  /** All versions of a snapshot with this compact revision were added. */
+  restored(compactRevision: number): void
+}

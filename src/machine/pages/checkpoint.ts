@@ -1,0 +1,176 @@
+/**
+ * The pages as of one moment, written while they go on changing. A page that is to be written is
+ * copied before its first change.
+ */
+import { assert, present } from '../../base/assert.js'
+import { crc32c } from '../../base/crc32c.js'
+import { type Reader, Writer } from '../../base/varint.js'
+import { demand } from '../state-machine.js'
+import type { KeptFile, PageFile, PageWrite } from './files.js'
+import { copy, Page, SLOT_BYTES } from './page.js'
+import type { PageLimits, Pages } from './pages.js'
+
+/** A page on disk: its level, its number of cells, the slots, and the cells. */
+const HEAD_BYTES = 5
+/** In the table: the number of a page's file plus 1, its offset, length and checksum. */
+const FIELDS = 4
+
+export class Checkpoint implements PageWrite {
+  readonly kept: readonly PageFile[]
+  content: Iterator<Uint8Array> = this.#content()
+  readonly newFile: KeptFile
+  readonly #owner: Pages
+  readonly #limits: PageLimits
+  /** By id, the pages that are not in the table yet, or copies of them. */
+  readonly #waiting: (Page | null)[]
+  readonly #copies = new Set<Page>()
+  readonly #table: Float64Array
+  #next = 0
+  #bytes = 0
+  #isOver = false
+
+  constructor(owner: Pages, pages: (Page | null)[], kept: readonly KeptFile[]) {
+    this.kept = kept.map(({ file }) => present(file))
+    this.newFile = { file: null, liveBytes: 0, number: kept.length }
+    this.#owner = owner
+    this.#limits = owner.limits
+    this.#waiting = pages
+    this.#table = new Float64Array(FIELDS * pages.length)
+  }
+
+  get isOver(): boolean {
+    return this.#isOver
+  }
+
+  get share(): number {
+    return this.#next / this.#waiting.length
+  }
+
+  /** The page is about to change, or to be freed. */
+  preserve(page: Page): void {
+    if (this.#waiting[page.id] !== page) return
+    if (isKept(page)) return this.#enter(page)
+    const old = this.#owner.copyOf(page)
+    this.#copies.add(old)
+    this.#waiting[page.id] = old
+  }
+
+  /** Yields the table in chunks that begin with `kind`, once the content has ended. */
+  *table(kind: number): Generator<Uint8Array> {
+    assert(this.#next === this.#waiting.length, 'the table is written before its pages')
+    const out = new Writer(this.#limits.snapshotChunkBytes + 1024)
+    for (let at = 0; at < this.#table.length; ) {
+      out.restart().byte(kind)
+      do {
+        const fields = this.#table[at] === 0 ? 1 : FIELDS
+        for (let i = 0; i < fields; i++) out.varint(this.#table[at + i] ?? 0)
+        at += FIELDS
+      } while (at < this.#table.length && out.length < this.#limits.snapshotChunkBytes)
+      yield out.finish()
+    }
+  }
+
+  end(file: PageFile | null): void {
+    this.#isOver = true
+    this.newFile.file = file
+    for (const old of this.#copies) this.#owner.dropCopy(old)
+    this.#copies.clear()
+    this.#waiting.fill(null)
+  }
+
+  *#content(): Generator<Uint8Array> {
+    const { snapshotChunkBytes, snapshotChunkKeys, pageBytes } = this.#limits
+    let out = new Uint8Array(snapshotChunkBytes + HEAD_BYTES + pageBytes)
+    let filled = 0
+    while (this.#next < this.#waiting.length) {
+      const page = this.#waiting[this.#next++] ?? null
+      if (page !== null && isKept(page)) this.#enter(page)
+      else if (page !== null) {
+        const length = HEAD_BYTES + this.#owner.loaded(page).usedBytes
+        if (filled + length > out.length) out = longer(out, filled + length)
+        this.#write(page, out.subarray(filled, filled + length))
+        filled += length
+      }
+      if (filled < snapshotChunkBytes && this.#next % snapshotChunkKeys !== 0) continue
+      yield out.subarray(0, filled)
+      filled = 0
+      this.#owner.shrink()
+    }
+    yield out.subarray(0, filled)
+  }
+
+  #write(page: Page, out: Uint8Array): void {
+    const { count } = page
+    out[0] = page.level
+    for (let i = 1; i < HEAD_BYTES; i++) out[i] = count >>> (8 * (HEAD_BYTES - 1 - i))
+    copy(out, HEAD_BYTES, page.slots)
+    copy(out, HEAD_BYTES + SLOT_BYTES * count, page.cells)
+    leaveFile(page)
+    page.fileAt = this.#bytes
+    page.fileBytes = out.length
+    page.checksum = crc32c(out, page.id) | 0
+    page.file = this.newFile
+    this.newFile.liveBytes += out.length
+    this.#bytes += out.length
+    this.#enter(page)
+    if (this.#copies.delete(page)) this.#owner.dropCopy(page)
+  }
+
+  #enter({ id, file, fileAt, fileBytes, checksum }: Page): void {
+    const at = FIELDS * id
+    this.#table[at] = present(file).number + 1
+    this.#table[at + 1] = fileAt
+    this.#table[at + 2] = fileBytes
+    this.#table[at + 3] = checksum >>> 0
+    this.#waiting[id] = null
+  }
+}
+
+function isKept({ file }: Page): boolean {
+  return file !== null && file.number >= 0
+}
+
+export function leaveFile(page: Page): void {
+  if (page.file !== null) page.file.liveBytes -= page.fileBytes
+  page.file = null
+}
+
+function longer(bytes: Uint8Array, length: number): Uint8Array<ArrayBuffer> {
+  const out = new Uint8Array(length)
+  out.set(bytes)
+  return out
+}
+
+/** Reads a row of the table. Returns null if no page has this id. */
+export function readPlace(
+  reader: Reader,
+  { id, pageBytes }: { readonly id: number; readonly pageBytes: number },
+  files: readonly KeptFile[],
+): Page | null {
+  const number = reader.varint()
+  if (number === 0) return null
+  const [file, fileAt, fileBytes] = [files[number - 1], reader.varint(), reader.varint()]
+  const isWithin = fileBytes >= HEAD_BYTES && fileAt + fileBytes <= (file?.file?.bytes ?? 0)
+  demand(file !== undefined && isWithin, 'a page is in none of the files')
+  const page = new Page(id, Math.max(pageBytes, fileBytes - HEAD_BYTES))
+  page.file = file
+  page.fileAt = fileAt
+  page.fileBytes = fileBytes
+  page.checksum = reader.varint() | 0
+  file.liveBytes += fileBytes
+  return page
+}
+
+/** Whether these are the bytes that were written for the page. */
+export function isIntact(page: Page, bytes: Uint8Array): boolean {
+  return bytes.length === page.fileBytes && (crc32c(bytes, page.id) | 0) === page.checksum
+}
+
+/** Fills a page's memory from its bytes on disk. */
+export function readPage(page: Page, bytes: Uint8Array): void {
+  let count = 0
+  for (let i = 1; i < HEAD_BYTES; i++) count = (count << 8) | (bytes[i] ?? 0)
+  const cellsAt = HEAD_BYTES + SLOT_BYTES * count
+  const slots = { bytes, from: HEAD_BYTES, to: cellsAt }
+  page.fill(bytes[0] ?? 0, slots, { bytes, from: cellsAt, to: bytes.length })
+}

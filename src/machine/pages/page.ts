@@ -1,0 +1,286 @@
+/**
+ * A page of a B+ tree: cells in the order of their keys. A slot of four bytes for each cell grows
+ * from the front, and the cells grow from the end, without gaps (docs/wal-format.md).
+ *
+ * A cell is ordered by its key's bytes, then by revision, place in the revision and part.
+ */
+import { EMPTY, type Span } from '../../base/bytes.js'
+import { latin1Decode } from '../../base/latin1.js'
+import type { KeptFile } from './files.js'
+import type { Slab } from './slabs.js'
+
+/** The fields of a cell, after the length of its key. Key and value follow. */
+const VALUE_LENGTH = 4
+const MOD = 6
+const SUB = 14
+const PART = 18
+export const CELL_HEAD_BYTES = 20
+export const SLOT_BYTES = 4
+
+/** The value of a cell in an inner page: a child's id, and how many of its cells count. */
+export const CHILD_BYTES = 8
+
+const NO_VIEW = new DataView(EMPTY.buffer)
+const PROBE_BYTES = 256
+
+/** What is searched or inserted: the beginning of a cell. */
+export class Probe {
+  bytes: Uint8Array = new Uint8Array(PROBE_BYTES)
+  view: DataView = new DataView(this.bytes.buffer)
+
+  /** The key, as part of this probe. */
+  get key(): Span {
+    return { bytes: this.bytes, from: CELL_HEAD_BYTES, to: this.length }
+  }
+
+  get length(): number {
+    return CELL_HEAD_BYTES + this.view.getUint32(0)
+  }
+
+  /** Sets the key, which is latin1 if it is text. The position is set after it. */
+  of(key: Span | string): this {
+    const length = typeof key === 'string' ? key.length : key.to - key.from
+    if (CELL_HEAD_BYTES + length > this.bytes.length) {
+      this.bytes = new Uint8Array(CELL_HEAD_BYTES + length)
+      this.view = new DataView(this.bytes.buffer)
+    }
+    const { bytes } = this
+    this.view.setUint32(0, length)
+    if (typeof key !== 'string') copy(bytes, CELL_HEAD_BYTES, key)
+    else for (let i = 0; i < length; i++) bytes[CELL_HEAD_BYTES + i] = key.charCodeAt(i)
+    return this
+  }
+
+  at(mod: number, sub = 0, part = 0): this {
+    this.view.setFloat64(MOD, mod)
+    this.view.setUint32(SUB, sub)
+    this.view.setUint16(PART, part)
+    return this
+  }
+}
+
+export class Page {
+  readonly id: number
+  /** 0 for a leaf. */
+  level = 0
+  count = 0
+  cellBytes = 0
+
+  /** Its memory is `bytes[base..base + size)`. `slab` is null until it is read from its file. */
+  slab: Slab | null = null
+  bytes: Uint8Array = EMPTY
+  view: DataView = NO_VIEW
+  base = 0
+  size: number
+
+  /** Where it is on disk. Null if it has changed since. */
+  file: KeptFile | null = null
+  fileAt = 0
+  fileBytes = 0
+  checksum = 0
+  /** The number of checkpoints before its last change. */
+  changedIn = -1
+
+  constructor(id: number, size: number) {
+    this.id = id
+    this.size = size
+  }
+
+  get usedBytes(): number {
+    return SLOT_BYTES * this.count + this.cellBytes
+  }
+
+  get slots(): Span {
+    return { bytes: this.bytes, from: this.base, to: this.base + SLOT_BYTES * this.count }
+  }
+
+  get cells(): Span {
+    const to = this.base + this.size
+    return { bytes: this.bytes, from: to - this.cellBytes, to }
+  }
+
+  /** Replaces the content. It must fit. */
+  fill(level: number, slots: Span, cells: Span): void {
+    this.level = level
+    this.count = (slots.to - slots.from) / SLOT_BYTES
+    this.cellBytes = cells.to - cells.from
+    copy(this.bytes, this.base, slots)
+    copy(this.bytes, this.base + this.size - this.cellBytes, cells)
+  }
+
+  /** A slot has twice the distance of its cell from the end, plus 1 if the cell counts. */
+  cellAt(slot: number): number {
+    return this.base + this.size - (this.view.getInt32(this.base + SLOT_BYTES * slot) >> 1)
+  }
+
+  weightOf(slot: number): number {
+    if (this.level > 0) return this.view.getUint32(this.valueAt(slot) + 4)
+    return this.view.getInt32(this.base + SLOT_BYTES * slot) & 1
+  }
+
+  addWeight(slot: number, by: number): void {
+    const at = this.level > 0 ? this.valueAt(slot) + 4 : this.base + SLOT_BYTES * slot
+    this.view.setInt32(at, this.view.getInt32(at) + by)
+  }
+
+  weightBefore(slot: number): number {
+    let weight = 0
+    for (let i = 0; i < slot; i++) weight += this.weightOf(i)
+    return weight
+  }
+
+  childOf(slot: number): number {
+    return this.view.getUint32(this.valueAt(slot))
+  }
+
+  /** Returns the key in latin1. */
+  keyOf(slot: number): string {
+    return latin1Decode(this.bytes, this.cellAt(slot) + CELL_HEAD_BYTES, this.valueAt(slot))
+  }
+
+  modOf(slot: number): number {
+    return this.view.getFloat64(this.cellAt(slot) + MOD)
+  }
+
+  subOf(slot: number): number {
+    return this.view.getUint32(this.cellAt(slot) + SUB)
+  }
+
+  partOf(slot: number): number {
+    return this.view.getUint16(this.cellAt(slot) + PART)
+  }
+
+  /** Returns the beginning of a cell, as a probe has it. */
+  headOf(slot: number): Span {
+    return { bytes: this.bytes, from: this.cellAt(slot), to: this.valueAt(slot) }
+  }
+
+  valueAt(slot: number): number {
+    const at = this.cellAt(slot)
+    return at + CELL_HEAD_BYTES + this.view.getUint32(at)
+  }
+
+  endOf(slot: number): number {
+    return this.valueAt(slot) + this.view.getUint16(this.cellAt(slot) + VALUE_LENGTH)
+  }
+
+  hasKey(slot: number, probe: Probe): boolean {
+    const at = this.cellAt(slot)
+    const length = this.view.getInt32(at)
+    return length === probe.view.getInt32(0) && sharedBytes(this.view, at, probe.view, 0) === length
+  }
+
+  /** Returns a negative number if the cell is before the probe, and 0 if it is the same. */
+  compare(slot: number, probe: Probe): number {
+    const at = this.cellAt(slot)
+    const shared = sharedBytes(this.view, at, probe.view, 0)
+    return order(this.view, at, probe.view, shared)
+  }
+
+  /** Returns the first cell at or after the probe. In an inner page, the child that would have it. */
+  search(probe: Probe): number {
+    const inner = this.level > 0 ? 1 : 0
+    let low = inner
+    let high = this.count
+    const { view } = this
+    // Keys have long beginnings in common. What both ends share with the probe is not compared.
+    let sharedBelow = 0
+    let sharedAbove = 0
+    while (low < high) {
+      const middle = (low + high) >> 1
+      const at = this.cellAt(middle)
+      const shared = sharedBytes(view, at, probe.view, Math.min(sharedBelow, sharedAbove))
+      if (order(view, at, probe.view, shared) < inner) {
+        low = middle + 1
+        sharedBelow = shared
+      } else {
+        high = middle
+        sharedAbove = shared
+      }
+    }
+    return low - inner
+  }
+
+  /** Inserts a cell that does not count. It must fit. Returns where its value is to be written. */
+  insert(slot: number, head: Span, valueBytes: number): number {
+    const at = this.#open(slot, head.to - head.from + valueBytes, 0)
+    copy(this.bytes, at, head)
+    this.view.setUint16(at + VALUE_LENGTH, valueBytes)
+    return at + head.to - head.from
+  }
+
+  /** Adds cells of another page at the end. They must fit. */
+  append(other: Page, from: number, to: number): void {
+    for (let slot = from; slot < to; slot++) {
+      const cell = { bytes: other.bytes, from: other.cellAt(slot), to: other.endOf(slot) }
+      const weight = this.level > 0 ? 0 : other.weightOf(slot)
+      copy(this.bytes, this.#open(this.count, cell.to - cell.from, weight), cell)
+    }
+  }
+
+  remove(slot: number): void {
+    const { bytes, view, base } = this
+    const at = this.cellAt(slot)
+    const length = this.endOf(slot) - at
+    const first = base + this.size - this.cellBytes
+    const removed = view.getInt32(base + SLOT_BYTES * slot)
+    const slotsEnd = base + SLOT_BYTES * --this.count
+    bytes.copyWithin(first + length, first, at)
+    bytes.copyWithin(
+      base + SLOT_BYTES * slot,
+      base + SLOT_BYTES * (slot + 1),
+      slotsEnd + SLOT_BYTES,
+    )
+    this.cellBytes -= length
+    for (let i = base; i < slotsEnd; i += SLOT_BYTES) {
+      const other = view.getInt32(i)
+      if (other > removed) view.setInt32(i, other - 2 * length)
+    }
+  }
+
+  #open(slot: number, cellBytes: number, weight: number): number {
+    const at = this.base + SLOT_BYTES * slot
+    if (slot < this.count)
+      this.bytes.copyWithin(at + SLOT_BYTES, at, this.base + SLOT_BYTES * this.count)
+    this.count++
+    this.cellBytes += cellBytes
+    this.view.setInt32(at, 2 * this.cellBytes + weight)
+    return this.base + this.size - this.cellBytes
+  }
+}
+
+/** Returns how many bytes the keys of a cell and a probe begin with in common: at least `known`. */
+function sharedBytes(view: DataView, at: number, probe: DataView, known: number): number {
+  const end = CELL_HEAD_BYTES + Math.min(view.getInt32(at), probe.getInt32(0))
+  let i = CELL_HEAD_BYTES + known
+  for (; i + 4 <= end; i += 4) {
+    const difference = view.getInt32(at + i) ^ probe.getInt32(i)
+    if (difference !== 0) return i - CELL_HEAD_BYTES + (Math.clz32(difference) >> 3)
+  }
+  while (i < end && view.getUint8(at + i) === probe.getUint8(i)) i++
+  return i - CELL_HEAD_BYTES
+}
+
+function order(view: DataView, at: number, probe: DataView, shared: number): number {
+  const length = view.getInt32(at)
+  const probeLength = probe.getInt32(0)
+  const next = CELL_HEAD_BYTES + shared
+  if (shared < length && shared < probeLength)
+    return view.getUint8(at + next) - probe.getUint8(next)
+  if (length !== probeLength) return length - probeLength
+  const mod = view.getFloat64(at + MOD)
+  const probeMod = probe.getFloat64(MOD)
+  if (mod !== probeMod) return mod < probeMod ? -1 : 1
+  const sub = view.getUint32(at + SUB)
+  const probeSub = probe.getUint32(SUB)
+  if (sub !== probeSub) return sub < probeSub ? -1 : 1
+  return view.getUint16(at + PART) - probe.getUint16(PART)
+}
+
+/** Shorter spans are copied byte by byte, which is faster than making a view of them. */
+const VIEW_BYTES_MIN = 56
+
+export function copy(out: Uint8Array, at: number, { bytes, from, to }: Span): void {
+  if (to - from >= VIEW_BYTES_MIN) out.set(bytes.subarray(from, to), at)
+  else for (let i = from; i < to; i++) out[at + i - from] = bytes[i] as number
+}

@@ -1,0 +1,315 @@
+/**
+ * A B+ tree in pages. A cell of a leaf may count, and an inner page knows for each child how many
+ * cells below it do. So the cells between two keys are counted without visiting them.
+ *
+ * Invariants:
+ * 1. The key of a cell in an inner page is at most that of every cell below it, and greater than
+ *    those below the cell before. So two neighbours are joined by appending one to the other.
+ * 2. A page is only removed by joining it to its left neighbour, which keeps 1.
+ * 3. Except for the root, a leaf has a cell, and an inner page two.
+ */
+import { assert, present } from '../../base/assert.js'
+import type { Span } from '../../base/bytes.js'
+import { CHILD_BYTES, Page, Probe, SLOT_BYTES } from './page.js'
+import type { Pages } from './pages.js'
+
+/** Neighbours are joined if they fill at most this share of a page. */
+const JOINED_SHARE_MAX = 0.9
+
+/** The leaf of a cursor that has not been used. */
+const NOWHERE = new Page(-1, 0)
+
+export interface Tree {
+  readonly pages: Pages
+  root: number
+  /** Number of cells that count. */
+  weight: number
+  /** Bytes of the cells in its leaves, with their slots. */
+  bytes: number
+  /** How full a leaf is left when cells are added at the end of the tree. */
+  readonly fill: number
+}
+
+export function newTree(pages: Pages, fill: number): Tree {
+  return { pages, root: pages.add(0).id, weight: 0, bytes: 0, fill }
+}
+
+/** A place in a tree. It is valid until another cursor changes the tree. */
+export class Cursor {
+  /** After `seek` the slot may be the one after the leaf's last cell. */
+  leaf: Page = NOWHERE
+  slot = 0
+  readonly #tree: Tree
+  /** The inner pages on the way to the leaf, and the child taken in each. The root is first. */
+  readonly #path: Page[] = []
+  readonly #slots: number[] = []
+  #depth = 0
+
+  constructor(tree: Tree) {
+    this.#tree = tree
+  }
+
+  /** Goes to where the probe is, or would be inserted. */
+  seek(probe: Probe): this {
+    let page = this.#root()
+    while (page.level > 0) page = this.#descend(page, page.search(probe))
+    this.leaf = page
+    this.slot = page.search(probe)
+    return this
+  }
+
+  /** The same, faster if the probe belongs behind the last cell. */
+  seekFromEnd(probe: Probe): this {
+    const { leaf, slot } = this.seekEnd()
+    return slot > 0 && leaf.compare(slot - 1, probe) < 0 ? this : this.seek(probe)
+  }
+
+  /** Goes behind the last cell. */
+  seekEnd(): this {
+    let page = this.#root()
+    while (page.level > 0) page = this.#descend(page, page.count - 1)
+    this.leaf = page
+    this.slot = page.count
+    return this
+  }
+
+  /** Goes to the counting cell with so many others before it, or behind the last cell. */
+  seekRank(rank: number): this {
+    if (rank >= this.#tree.weight) return this.seekEnd()
+    let left = rank
+    for (let page = this.#root(); ; ) {
+      let slot = 0
+      for (; left >= page.weightOf(slot); slot++) left -= page.weightOf(slot)
+      if (page.level === 0) {
+        this.leaf = page
+        this.slot = slot
+        return this
+      }
+      page = this.#descend(page, slot)
+    }
+  }
+
+  /** Number of counting cells before this place. */
+  get rank(): number {
+    let rank = this.leaf.weightBefore(this.slot)
+    for (let i = 0; i < this.#depth; i++) rank += this.#pageAt(i).weightBefore(this.#slotAt(i))
+    return rank
+  }
+
+  /** Goes to the first cell at or after this place. Returns false if there is none. */
+  here(): boolean {
+    while (this.slot >= this.leaf.count) {
+      if (!this.#toNeighbour(1)) return false
+      this.slot = 0
+    }
+    return true
+  }
+
+  next(): boolean {
+    this.slot++
+    return this.here()
+  }
+
+  previous(): boolean {
+    while (this.slot === 0) {
+      if (!this.#toNeighbour(-1)) return false
+      this.slot = this.leaf.count
+    }
+    this.slot--
+    return true
+  }
+
+  /** Whether the probe is here, right after `seek`. */
+  isAt(probe: Probe): boolean {
+    return this.slot < this.leaf.count && this.leaf.compare(this.slot, probe) === 0
+  }
+
+  /** Makes the cell count (1), or not any more (-1). */
+  addWeight(by: number): void {
+    const tree = this.#tree
+    tree.pages.change(this.leaf).addWeight(this.slot, by)
+    for (let i = 0; i < this.#depth; i++)
+      tree.pages.change(this.#pageAt(i)).addWeight(this.#slotAt(i), by)
+    tree.weight += by
+  }
+
+  /** Returns the offset of the cell's value in the leaf, where it may be changed. */
+  changeValue(): number {
+    return this.#tree.pages.change(this.leaf).valueAt(this.slot)
+  }
+
+  /**
+   * Inserts a cell that does not count where `seek` has found the probe's place, and stays at it.
+   * Returns the offset of its value in the leaf.
+   */
+  insert(probe: Probe, valueBytes: number): number {
+    const { pages } = this.#tree
+    const head = { bytes: probe.bytes, from: 0, to: probe.length }
+    const bytes = SLOT_BYTES + head.to + valueBytes
+    while (this.#isFull(this.leaf, bytes)) {
+      this.#split(this.#depth, head)
+      this.seek(probe)
+    }
+    pages.resize(pages.change(this.leaf), this.leaf.usedBytes + bytes)
+    this.#tree.bytes += bytes
+    return this.leaf.insert(this.slot, head, valueBytes)
+  }
+
+  /** Removes the cell. The cursor has to seek again. */
+  remove(): void {
+    const tree = this.#tree
+    const { pages } = tree
+    if (this.leaf.weightOf(this.slot) === 1) this.addWeight(-1)
+    tree.bytes -= SLOT_BYTES + this.leaf.endOf(this.slot) - this.leaf.cellAt(this.slot)
+    this.#removeFrom(this.leaf, this.slot)
+    for (let depth = this.#depth; depth > 0; depth--) {
+      const page = this.#pageAt(depth)
+      if (2 * page.usedBytes > pages.limits.pageBytes && !hasTooFew(page)) break
+      const parent = this.#pageAt(depth - 1)
+      const slot = this.#slotAt(depth - 1)
+      if (!this.#join(parent, slot - 1) && !this.#join(parent, slot)) break
+    }
+    for (let root = this.#root(); root.level > 0 && root.count === 1; root = this.#root()) {
+      tree.root = root.childOf(0)
+      pages.free(root)
+    }
+  }
+
+  #root(): Page {
+    this.#depth = 0
+    return this.#tree.pages.get(this.#tree.root)
+  }
+
+  #descend(page: Page, slot: number): Page {
+    this.#path[this.#depth] = page
+    this.#slots[this.#depth++] = slot
+    return this.#tree.pages.get(page.childOf(slot))
+  }
+
+  #pageAt(depth: number): Page {
+    return depth === this.#depth ? this.leaf : present(this.#path[depth])
+  }
+
+  #slotAt(depth: number): number {
+    return depth === this.#depth ? this.slot : present(this.#slots[depth])
+  }
+
+  /** Returns how far down the way can still turn to this side, or -1 at the edge of the tree. */
+  #turnTo(side: 1 | -1): number {
+    let depth = this.#depth - 1
+    while (depth >= 0 && this.#slotAt(depth) === (side < 0 ? 0 : this.#pageAt(depth).count - 1))
+      depth--
+    return depth
+  }
+
+  #toNeighbour(side: 1 | -1): boolean {
+    const depth = this.#turnTo(side)
+    if (depth < 0) return false
+    const parent = this.#pageAt(depth)
+    const slot = this.#slotAt(depth) + side
+    this.#depth = depth
+    let page = this.#descend(parent, slot)
+    while (page.level > 0) page = this.#descend(page, side > 0 ? 0 : page.count - 1)
+    this.leaf = page
+    return true
+  }
+
+  /** A page with too few cells for two grows instead. Only very long keys cause that. */
+  #isFull({ usedBytes, count, level }: Page, bytes: number): boolean {
+    if (usedBytes + bytes <= this.#tree.pages.limits.pageBytes) return false
+    return count >= 2 * cellsMin(level)
+  }
+
+  /**
+   * Splits the page at this depth. If its parent is full it splits that one instead, and above the
+   * root it adds a new one. `inserted`: the beginning of the cell that needs the space.
+   */
+  #split(depth: number, inserted: Span): void {
+    const tree = this.#tree
+    const { pages } = tree
+    const page = this.#pageAt(depth)
+    if (depth === 0) {
+      const root = pages.add(page.level + 1)
+      const lowest = new Probe()
+      this.#link(root, 0, { bytes: lowest.bytes, from: 0, to: lowest.length }, page)
+      tree.root = root.id
+      return
+    }
+    const stay = this.#cellsThatStay(page)
+    const head = stay < page.count ? page.headOf(stay) : inserted
+    const parent = this.#pageAt(depth - 1)
+    if (this.#isFull(parent, SLOT_BYTES + head.to - head.from + CHILD_BYTES))
+      return this.#split(depth - 1, inserted)
+    const right = pages.add(page.level)
+    if (stay < page.count) this.#move(page, stay, right)
+    const slot = this.#slotAt(depth - 1)
+    pages.change(parent).addWeight(slot, -right.weightBefore(right.count))
+    this.#link(parent, slot + 1, right.count > 0 ? right.headOf(0) : inserted, right)
+  }
+
+  /** Half of the bytes, but most of them at the end of the tree, where no more cells will come. */
+  #cellsThatStay(page: Page): number {
+    const isAtEnd = this.slot === this.leaf.count && this.#turnTo(1) < 0
+    const share = isAtEnd ? this.#tree.fill : 0.5
+    if (share === 1 && page.level === 0) return page.count
+    let stay = 0
+    for (let bytes = 0; bytes < share * page.cellBytes; stay++)
+      bytes += page.endOf(stay) - page.cellAt(stay)
+    const least = cellsMin(page.level)
+    return Math.max(least, Math.min(page.count - least, stay))
+  }
+
+  /** Moves the cells from a slot on into an empty page. */
+  #move(page: Page, from: number, right: Page): void {
+    const { pages } = this.#tree
+    const old = pages.copyOf(pages.change(page))
+    page.count = 0
+    page.cellBytes = 0
+    page.append(old, 0, from)
+    pages.resize(page, page.usedBytes)
+    pages.resize(right, old.usedBytes - page.usedBytes)
+    right.append(old, from, old.count)
+    pages.dropCopy(old)
+  }
+
+  #link(parent: Page, slot: number, head: Span, child: Page): void {
+    const bytes = SLOT_BYTES + head.to - head.from + CHILD_BYTES
+    this.#tree.pages.resize(parent, parent.usedBytes + bytes)
+    const at = parent.insert(slot, head, CHILD_BYTES)
+    parent.view.setUint32(at, child.id)
+    parent.view.setUint32(at + 4, child.weightBefore(child.count))
+  }
+
+  /** Joins a child and the next one if they are small enough. */
+  #join(parent: Page, slot: number): boolean {
+    if (slot < 0 || slot + 1 >= parent.count) return false
+    const { pages } = this.#tree
+    const left = pages.get(parent.childOf(slot))
+    const right = pages.get(parent.childOf(slot + 1))
+    const bytes = left.usedBytes + right.usedBytes
+    const isNeeded = hasTooFew(left) || hasTooFew(right)
+    if (!isNeeded && bytes > JOINED_SHARE_MAX * pages.limits.pageBytes) return false
+    assert(left.level === right.level, 'neighbours of different levels')
+    pages.resize(pages.change(left), bytes)
+    if (left.count === 0) left.fill(right.level, right.slots, right.cells)
+    else left.append(right, 0, right.count)
+    pages.free(right)
+    pages.change(parent).addWeight(slot, parent.weightOf(slot + 1))
+    this.#removeFrom(parent, slot + 1)
+    return true
+  }
+
+  #removeFrom(page: Page, slot: number): void {
+    const { pages } = this.#tree
+    pages.change(page).remove(slot)
+    pages.resize(page, page.usedBytes)
+  }
+}
+
+function cellsMin(level: number): number {
+  return level === 0 ? 1 : 2
+}
+
+function hasTooFew({ count, level }: Page): boolean {
+  return count < cellsMin(level)
+}

@@ -1,0 +1,165 @@
+/**
+ * A checkpoint on its way to a member that is far behind: the content of its snapshot, and then that
+ * of each file of pages that it lists. The files are sent as they are, so neither side converts or
+ * holds the state, and the receiver starts from them as after a restart.
+ */
+import { concat, EMPTY } from '../base/bytes.js'
+import type { FileError } from '../wal/file-system.js'
+import { decodePageList, pageFileName } from '../wal/page-files.js'
+import { PIECE_BYTES, type SnapshotFile } from '../wal/snapshot-file.js'
+import type { SnapshotReader } from '../wal/snapshot-reader.js'
+import type { Receiving, SnapshotStore } from '../wal/snapshot-store.js'
+
+type Ended = (error: FileError | null) => void
+
+/** Reads a checkpoint from its first byte to its last, with one file of pages open at a time. */
+export class CheckpointSource {
+  readonly bytesTotal: number
+  /** The file of pages that is read, or null while the snapshot is. */
+  file: SnapshotFile | null = null
+  readonly #store: SnapshotStore
+  readonly #snapshot: SnapshotReader
+  readonly #waiting: SnapshotFile[]
+  readonly #release: () => void
+  #reader: SnapshotReader
+  /** Offset of the reader's first byte in the transfer. */
+  #from = 0
+  #isClosed = false
+
+  constructor(store: SnapshotStore, snapshot: SnapshotReader, files: readonly SnapshotFile[]) {
+    this.bytesTotal = files.reduce((sum, { bytes }) => sum + bytes, snapshot.snapshot.bytes)
+    this.#store = store
+    this.#snapshot = snapshot
+    this.#reader = snapshot
+    this.#waiting = [...files]
+    this.#release = store.pages.hold(files.map(({ index }) => index))
+  }
+
+  /** Returns fewer bytes than requested at the end of each file. */
+  read(offset: number, length: number, done: Parameters<SnapshotReader['readAt']>[2]): void {
+    const end = this.#from + this.#reader.snapshot.bytes
+    const next = offset < end ? undefined : this.#waiting.shift()
+    if (next === undefined) return this.#reader.readAt(offset - this.#from, length, done)
+    const { pages } = this.#store
+    pages.close(this.#reader)
+    this.file = next
+    pages.open(next, (error, reader) => {
+      if (reader === null) return done(error, null)
+      if (this.#isClosed) return pages.close(reader)
+      this.#reader = reader
+      this.#from = end
+      this.read(offset, length, done)
+    })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#snapshot.close()
+    this.#store.pages.close(this.#reader)
+    this.#release()
+  }
+}
+
+/** Stores a checkpoint that arrives. Its snapshot gets its name last. */
+export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'abort'> {
+  readonly #store: SnapshotStore
+  readonly #snapshot: Receiving
+  readonly #snapshotBytes: number
+  readonly #swept: Ended
+  /** The beginning of the snapshot, with the list. */
+  #first = EMPTY
+  /** The files that are not complete. Null until the snapshot is. */
+  #waiting: SnapshotFile[] | null = null
+  #pages: Receiving | null = null
+  #release = (): void => {}
+  #isBusy = false
+  #isAborted = false
+
+  /** `swept`: called when the files of a failed transfer have been deleted. */
+  constructor(store: SnapshotStore, snapshot: Receiving, snapshotBytes: number, swept: Ended) {
+    this.#store = store
+    this.#snapshot = snapshot
+    this.#snapshotBytes = snapshotBytes
+    this.#swept = swept
+  }
+
+  write(bytes: Uint8Array, done: (error: FileError | null, value: null) => void): void {
+    this.#isBusy = true
+    this.#write(bytes, (error) => {
+      this.#isBusy = false
+      if (this.#isAborted) this.abort()
+      done(error, null)
+    })
+  }
+
+  finish(expected: SnapshotFile | null, done: Parameters<Receiving['finish']>[1]): void {
+    if (this.#waiting?.length !== 0) {
+      this.abort()
+      return done(UNLIKE_ITS_LIST, null)
+    }
+    // It also syncs the folder with the names of the other files.
+    this.#snapshot.finish(expected, (error, file) => {
+      this.#release()
+      if (error !== null) this.#store.pages.sweep(this.#swept)
+      done(error, file)
+    })
+  }
+
+  abort(): void {
+    this.#isAborted = true
+    if (this.#isBusy) return
+    this.#snapshot.abort()
+    this.#pages?.abort()
+    this.#release()
+    this.#store.pages.sweep(this.#swept)
+  }
+
+  #write(bytes: Uint8Array, done: Ended): void {
+    if (bytes.length === 0 || this.#isAborted) return done(null)
+    if (this.#waiting === null) return this.#writeSnapshot(bytes, done)
+    const [file] = this.#waiting
+    if (file === undefined) return done(UNLIKE_ITS_LIST)
+    const pages = this.#pages
+    if (pages === null)
+      return this.#store.pages.afterDeletions(() =>
+        this.#store.receive(
+          file.index,
+          (error, receiving) => {
+            this.#pages = receiving
+            if (receiving === null) done(error)
+            else this.#write(bytes, done)
+          },
+          pageFileName,
+        ),
+      )
+    const own = bytes.subarray(0, file.bytes - pages.bytes)
+    pages.write(own, (unwritten) => {
+      if (unwritten !== null || pages.bytes < file.bytes) return done(unwritten)
+      this.#pages = null
+      pages.finish(file, (error) => {
+        if (error !== null) return done(error)
+        this.#waiting?.shift()
+        this.#write(bytes.subarray(own.length), done)
+      })
+    })
+  }
+
+  #writeSnapshot(bytes: Uint8Array, done: Ended): void {
+    const own = bytes.subarray(0, this.#snapshotBytes - this.#snapshot.bytes)
+    if (this.#first.length < PIECE_BYTES) this.#first = concat([this.#first, own])
+    this.#snapshot.write(own, (error) => {
+      if (error !== null || this.#snapshot.bytes < this.#snapshotBytes) return done(error)
+      this.#waiting = decodePageList(this.#first)?.files ?? []
+      this.#release = this.#store.pages.hold(this.#waiting.map(({ index }) => index))
+      this.#write(bytes.subarray(own.length), done)
+    })
+  }
+}
+
+/** As for another content than was announced. */
+const UNLIKE_ITS_LIST: FileError = {
+  code: 'DIGEST',
+  operation: 'receive',
+  path: '',
+  message: 'what arrived is not what the checkpoint lists',
+}

@@ -1,0 +1,76 @@
+/** Lets a restored machine read the pages of its checkpoint, and stops the node if it cannot. */
+import { present } from '../base/assert.js'
+import type { PageFile, StoredPages } from '../machine/pages/files.js'
+import type { Done, FileError } from '../wal/file-system.js'
+import type { PageFiles } from '../wal/page-files.js'
+import { corruptSnapshot, type SnapshotReader } from '../wal/snapshot-reader.js'
+import { diskFailed, fileFailed } from './errors.js'
+import type { ReplicaEvents } from './surroundings.js'
+
+type Events = Pick<ReplicaEvents, 'failed' | 'note'>
+
+/** The files stay open, so that they can be read even after later checkpoints have deleted them. */
+export function openPages(
+  store: PageFiles,
+  files: readonly PageFile[],
+  events: Events,
+  done: Done<StoredPages>,
+): void {
+  const readers = new Map<PageFile, SnapshotReader>()
+  const next = (i: number): void => {
+    const file = files[i]
+    if (file === undefined) return done(null, new OpenPages(store, readers, events))
+    store.open(file, (error, reader) => {
+      if (reader === null) return done(error, null)
+      readers.set(file, reader)
+      next(i + 1)
+    })
+  }
+  next(0)
+}
+
+class OpenPages implements StoredPages {
+  readonly files: readonly PageFile[]
+  readonly #store: PageFiles
+  readonly #readers: ReadonlyMap<PageFile, SnapshotReader>
+  readonly #events: Events
+  #isDamaged = false
+
+  constructor(store: PageFiles, readers: ReadonlyMap<PageFile, SnapshotReader>, events: Events) {
+    this.files = [...readers.keys()]
+    this.#store = store
+    this.#readers = readers
+    this.#events = events
+  }
+
+  readNow(file: PageFile, at: number, length: number): Uint8Array | null {
+    const bytes = present(this.#readers.get(file)).readUnverifiedNow(at, length)
+    if (bytes instanceof Uint8Array) return bytes
+    this.#fail(bytes)
+    return null
+  }
+
+  read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void {
+    present(this.#readers.get(file)).readUnverified(at, length, (error, bytes) =>
+      bytes === null ? this.#fail(error) : done(bytes),
+    )
+  }
+
+  /** A restart helps, as recovery then treats the checkpoint like any snapshot that is lost. */
+  damaged(file: PageFile, at: number): void {
+    if (this.#isDamaged) return
+    this.#isDamaged = true
+    this.#events.note({ rule: 'recovery', event: 'page-damaged' })
+    const { message } = corruptSnapshot(this.#store.pathOf(file), at, 'a page has changed since')
+    const advice = 'The file is set aside. Start the node again: it recovers without it if it can'
+    this.#store.setAside(file, () => this.#events.failed(diskFailed(`${message}. ${advice}`)))
+  }
+
+  close(): void {
+    for (const reader of this.#readers.values()) this.#store.close(reader)
+  }
+
+  #fail(error: FileError | null): void {
+    this.#events.failed(fileFailed(error))
+  }
+}

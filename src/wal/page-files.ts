@@ -1,0 +1,194 @@
+/**
+ * The files with the pages of checkpoints (docs/wal-format.md). They have the format of a snapshot
+ * and are in the same folder. A checkpoint is a snapshot whose content begins with the list of the
+ * files that it needs. A file is deleted when no snapshot lists it and nobody holds it.
+ */
+import { EMPTY, toHex } from '../base/bytes.js'
+import { Reader, Writer } from '../base/varint.js'
+import type { Done, FileError, FileSystem } from './file-system.js'
+import { PIECE_BYTES, type SnapshotFile, snapshotIndex } from './snapshot-file.js'
+import { corruptSnapshot, SNAPSHOT_CORRUPT, SnapshotReader } from './snapshot-reader.js'
+
+const NAME = /^pages-([0-9a-f]{14})-[0-9a-f]{16}\.pages/
+/** No snapshot of a machine begins with this byte. */
+const LIST = 0x50
+const DIGEST_BYTES = 32
+
+/** The same index may be written by several members, or again, so the name has the digest too. */
+export function pageFileName({ index, digest }: SnapshotFile): string {
+  return `pages-${index.toString(16).padStart(14, '0')}-${digest.slice(0, 16)}.pages`
+}
+
+export function isPageFile(name: string): boolean {
+  return NAME.test(name)
+}
+
+export function encodePageList(files: readonly SnapshotFile[]): Uint8Array {
+  const out = new Writer().byte(LIST).varint(files.length)
+  for (const { index, bytes, digest } of files)
+    out.varint(index).varint(bytes).hex(digest, DIGEST_BYTES)
+  return out.finish()
+}
+
+/**
+ * Reads the list from the beginning of a snapshot's content, and returns it with its length. A
+ * whole snapshot has no files. Null if the bytes end within the list.
+ */
+export function decodePageList(
+  content: Uint8Array = EMPTY,
+): { readonly files: SnapshotFile[]; readonly length: number } | null {
+  const files: SnapshotFile[] = []
+  if (content[0] !== LIST) return { files, length: 0 }
+  const reader = new Reader(content, 1)
+  for (let left = reader.varint(); left > 0 && reader.ok; left--) {
+    const [index, bytes] = [reader.varint(), reader.varint()]
+    files.push({ index, bytes, digest: toHex(reader.take(DIGEST_BYTES)) })
+  }
+  return reader.ok ? { files, length: reader.at } : null
+}
+
+/** Reads the list of an open snapshot. It is within the first piece. */
+export function readPageList(reader: SnapshotReader, done: Done<SnapshotFile[]>): void {
+  reader.readAt(0, PIECE_BYTES, (error, piece) =>
+    done(error, piece === null ? null : (decodePageList(piece)?.files ?? [])),
+  )
+}
+
+export class PageFiles {
+  readonly #fs: FileSystem
+  readonly #dir: string
+  /** Each has the indices of files that are being written, sent or received. */
+  readonly #holds = new Set<readonly number[]>()
+  /** For each sweep, the indices that were held at any time since it began. */
+  readonly #sweeps = new Set<Set<number>>()
+  #unlinks = 0
+  #afterUnlinks: (() => void)[] = []
+  readonly #open = new Set<SnapshotReader>()
+
+  constructor(fs: FileSystem, dir: string) {
+    this.#fs = fs
+    this.#dir = dir
+  }
+
+  pathOf(file: SnapshotFile): string {
+    return `${this.#dir}/${pageFileName(file)}`
+  }
+
+  /** Gives the error SNAPSHOT_CORRUPT if it is missing, cut off, or another file. */
+  open(file: SnapshotFile, done: Done<SnapshotReader>): void {
+    const opened: Done<SnapshotReader> = (error, reader) => {
+      if (reader === null) return done(error, null)
+      const { digest, bytes } = reader.snapshot
+      if (digest !== file.digest || bytes !== file.bytes)
+        return reader.close(() =>
+          done(corruptSnapshot(this.pathOf(file), 0, 'its snapshot lists another file'), null),
+        )
+      this.#open.add(reader)
+      done(null, reader)
+    }
+    SnapshotReader.openAt(this.#fs, this.pathOf(file), file.index, opened)
+  }
+
+  close(reader: SnapshotReader): void {
+    if (this.#open.delete(reader)) reader.close()
+  }
+
+  /** Closes the files that are still open when the node stops. */
+  closeAll(done: () => void): void {
+    const [reader] = this.#open
+    if (reader === undefined) return done()
+    this.#open.delete(reader)
+    reader.close(() => this.closeAll(done))
+  }
+
+  /** Checks that the files are there. With `isThorough` it also verifies all of their content. */
+  check(files: readonly SnapshotFile[], isThorough: boolean, done: Done<void>): void {
+    const [file, ...rest] = files
+    if (file === undefined) return done(null, null)
+    this.open(file, (unopened, reader) => {
+      if (reader === null) return done(unopened, null)
+      const next = (at: number, error: FileError | null): void => {
+        if (error === null && isThorough && at < file.bytes)
+          return reader.readAt(at, PIECE_BYTES, (unread) => next(at + PIECE_BYTES, unread))
+        this.close(reader)
+        if (error === null) this.check(rest, isThorough, done)
+        else done(error, null)
+      }
+      next(0, null)
+    })
+  }
+
+  /** Renames a damaged file, so that the next start does not use the snapshots that list it. */
+  setAside(file: SnapshotFile, done: () => void): void {
+    const path = this.pathOf(file)
+    this.#fs.rename(path, `${path}.damaged`, () => this.#fs.syncDirectory(this.#dir, done))
+  }
+
+  /** Keeps the files with these indices until the result is called. */
+  hold(indices: readonly number[]): () => void {
+    this.#holds.add(indices)
+    for (const spared of this.#sweeps) for (const index of indices) spared.add(index)
+    return () => void this.#holds.delete(indices)
+  }
+
+  /** Calls back, perhaps at once, when no deletion could still hit a new file of the same name. */
+  afterDeletions(task: () => void): void {
+    if (this.#unlinks === 0) task()
+    else this.#afterUnlinks.push(task)
+  }
+
+  /** Deletes the files that nobody needs. */
+  sweep(done: Done<void>): void {
+    const spared = new Set([...this.#holds].flat())
+    this.#sweeps.add(spared)
+    const end = (error: FileError | null): void => {
+      this.#sweeps.delete(spared)
+      // What a damaged snapshot lists is unknown, so everything stays until it is removed.
+      done(error?.code === SNAPSHOT_CORRUPT ? null : error, null)
+    }
+    this.#fs.list(this.#dir, (unlisted, names) => {
+      if (names === null) return end(unlisted)
+      const indices = names.map(snapshotIndex).filter((index) => index !== null)
+      this.#listedBy(indices, new Set(), (unread, needed) => {
+        if (needed === null) return end(unread)
+        const isNeeded = (name: string): boolean => needed.has(NAME.exec(name)?.[0] ?? '')
+        this.#remove(
+          names.filter((name) => isPageFile(name) && !isNeeded(name)),
+          spared,
+          end,
+        )
+      })
+    })
+  }
+
+  #listedBy(indices: readonly number[], names: Set<string>, done: Done<Set<string>>): void {
+    const [index, ...rest] = indices
+    if (index === undefined) return done(null, names)
+    SnapshotReader.open(this.#fs, this.#dir, index, (unopened, reader) => {
+      if (reader === null) return done(unopened, null)
+      readPageList(reader, (unread, files) => {
+        reader.close()
+        if (files === null) return done(unread, null)
+        for (const file of files) names.add(pageFileName(file))
+        this.#listedBy(rest, names, done)
+      })
+    })
+  }
+
+  #remove(
+    names: readonly string[],
+    spared: Set<number>,
+    done: (e: FileError | null) => void,
+  ): void {
+    const isFree = (name: string): boolean =>
+      !spared.has(Number.parseInt(NAME.exec(name)?.[1] ?? '', 16))
+    const [first, ...rest] = names.filter(isFree)
+    if (first === undefined) return done(null)
+    this.#unlinks++
+    this.#fs.unlink(`${this.#dir}/${first}`, (error) => {
+      if (--this.#unlinks === 0) for (const task of this.#afterUnlinks.splice(0)) task()
+      if (error !== null && error.code !== 'ENOENT') done(error)
+      else this.#remove(rest, spared, done)
+    })
+  }
+}

@@ -1,0 +1,233 @@
+/** Checkpoints of the store on a disk that loses power, rots and fills up, and on their way to a peer. */
+import { expect, test } from 'vitest'
+import { seededRandom } from '../../../src/base/random.js'
+import { finish } from '../../../src/base/steps.js'
+import type { SnapshotMeta } from '../../../src/consensus/contract.js'
+import { encodeFeatures } from '../../../src/consensus/features.js'
+import { NO_CONFIGURATION } from '../../../src/consensus/raft/state.js'
+import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
+import { KV_LIMITS } from '../../../src/machine/kv/limits.js'
+import { SessionMachine } from '../../../src/machine/machine.js'
+import { nativeHasher } from '../../../src/node/storage.js'
+import { MachineQueue } from '../../../src/replica/machine-queue.js'
+import { Snapshots } from '../../../src/replica/snapshots.js'
+import { SMALL_PAGES } from '../../../src/sim/limits.js'
+import { readSnapshot, type SentSnapshot, storeSnapshot } from '../../../src/sim/snapshot-stream.js'
+import { SNAPSHOT_HEADER_BYTES } from '../../../src/wal/snapshot-file.js'
+import { SnapshotStore } from '../../../src/wal/snapshot-store.js'
+import { simulatedSurroundings } from '../../support/surroundings.js'
+import { speak } from '../machine/helpers.js'
+
+const ALL = { key: '\0', rangeEnd: '\0' }
+const WRITE = { bytes: 2_048, ms: 3 }
+const LIMITS = { write: WRITE, awaitedWrite: WRITE, fullPauseMs: 10, fullPeerPauseMs: 10 }
+
+/** A node's machine and snapshots. With the surroundings of another one it is a restart. */
+function node(t = simulatedSurroundings(), verifiedBytesMax = 0) {
+  const kv = new KvMachine({ ...KV_LIMITS, ...SMALL_PAGES, snapshotChunkBytes: 512 })
+  const machine = new SessionMachine(kv)
+  const options = { newHasher: nativeHasher, soon: t.around.clock.soon, verifiedBytesMax }
+  const store = new SnapshotStore(t.disk, 'snap', options)
+  const received: SnapshotMeta[] = []
+  const status = () => ({ commitIndex: 0, snapshotIndex: 0 })
+  const owner = { status, received: (_: string, meta: SnapshotMeta) => received.push(meta) }
+  const snapshots = new Snapshots({ ...t.around, store, owner, mayHavePages: true, limits: LIMITS })
+  const queue = new MachineQueue(machine, snapshots, t.around)
+  const talk = speak(kv)
+  const outcome = <T>(act: (done: (result: T) => void) => void): T | undefined => {
+    let result: T | undefined
+    act((given) => {
+      result = given
+    })
+    t.run(5_000)
+    return result
+  }
+  const begin = (index: number, done: (meta: SnapshotMeta | null) => void) => {
+    const meta = { index, term: 1, time: 1, configuration: NO_CONFIGURATION, digest: '', bytes: 0 }
+    queue.takeSnapshot(meta, done)
+  }
+  return {
+    ...{ t, kv, machine, store, snapshots, received, outcome, begin },
+    enable() {
+      const command = encodeFeatures(['checkpoints'])
+      const request = { session: 0, seq: 1, ackedThrough: 0, command, enables: true } as const
+      finish(machine.applyInSteps({ index: 1, time: 1, requests: [request] }))
+      return this
+    },
+    write(round: number, keys = 40) {
+      for (let i = 0; i < keys; i++) talk.put({ key: `k${(i * round) % 97}`, value: `${round}` })
+      if (round % 3 === 0) talk.compact(kv.revision)
+    },
+    save: (index: number) => outcome<SnapshotMeta | null>((done) => begin(index, done))!,
+    restore: (meta: SnapshotMeta) => outcome((done) => queue.restore(meta, () => done(true))),
+    content: () => [kv.hash(), ...talk.list(ALL)],
+    pageFiles: () => t.disk.paths().filter((path) => path.includes('pages-')),
+  }
+}
+
+function restarted(t: ReturnType<typeof simulatedSurroundings>, meta: SnapshotMeta): string[] {
+  const next = node(t)
+  expect([next.restore(meta), t.failures]).toEqual([true, []])
+  return next.content()
+}
+
+function rot({ t, pageFiles }: ReturnType<typeof node>): void {
+  t.disk.alter(pageFiles()[0]!, SNAPSHOT_HEADER_BYTES + 30, (bytes) => {
+    bytes[0]! ^= 1
+  })
+}
+
+test('snapshots are whole until every member can read checkpoints', () => {
+  const one = node()
+  one.write(1)
+  one.save(1)
+  expect(one.pageFiles()).toEqual([])
+  one.enable().save(2)
+  expect(one.pageFiles()).toHaveLength(1)
+})
+
+test('the last complete checkpoint opens after a power loss at each step of the next one', () => {
+  let [steps, completed] = [0, 0]
+  for (let isOver = false; !isOver; steps++) {
+    const one = node().enable()
+    const { t } = one
+    one.write(1)
+    one.save(1)
+    one.write(2)
+    let last = { meta: one.save(2), content: one.content() }
+    one.write(3)
+    const content = one.content()
+    one.begin(3, (meta) => {
+      last = { meta: meta!, content }
+      completed++
+      one.store.removeBelow(3, () => {
+        isOver = true
+      })
+    })
+    for (let i = 0; i < steps && !isOver; i++) {
+      t.world.step()
+      one.write(4 + i, 1)
+    }
+    t.disk.crash(seededRandom(steps))
+    const next = simulatedSurroundings()
+    next.disk.restoreImage(t.disk.snapshotImage())
+    expect(restarted(next, last.meta), `after ${steps} steps`).toEqual(last.content)
+  }
+  expect([steps > 40, completed > 5]).toEqual([true, true])
+})
+
+test('files of pages are deleted with the last snapshot that lists them', () => {
+  const one = node().enable()
+  for (let index = 1; index <= 30; index++) {
+    one.write(index)
+    const saved = { meta: one.save(index), content: one.content() }
+    one.snapshots.removeBelow(index)
+    one.t.run()
+    expect(one.pageFiles().length).toBeLessThan(6)
+    expect(restarted(one.t, saved.meta)).toEqual(saved.content)
+  }
+})
+
+test('a checkpoint that found no space leaves nothing behind, and the next one has its changes', () => {
+  const one = node().enable()
+  one.write(1, 200)
+  one.save(1)
+  one.write(2, 3)
+  const paths = one.t.disk.paths()
+  const ended: unknown[] = []
+  one.begin(2, (meta) => ended.push(meta))
+  while (one.pageFiles().length < 2) one.t.world.step()
+  one.t.faults.write = 'ENOSPC'
+  one.t.run()
+  expect([ended, one.t.disk.paths()]).toEqual([[null], paths])
+  one.t.faults.write = undefined
+  const meta = one.save(3)
+  expect(restarted(one.t, meta)).toEqual(one.content())
+})
+
+test('a damaged page stops the node, and the next start takes its snapshot for lost', () => {
+  const one = node().enable()
+  one.write(1)
+  const meta = one.save(1)
+  rot(one)
+  const read = (at: ReturnType<typeof node>) =>
+    at.outcome((done) => at.store.read(meta, (error) => done(error?.code ?? 'intact')))
+  // A small store is verified at once.
+  expect(read(node(one.t, 1_000_000))).toBe('SNAPSHOT_CORRUPT')
+  expect(read(one)).toBe('intact')
+  node(one.t).restore(meta)
+  expect(one.t.failures).toMatchObject([{ exitCode: 8 }])
+  expect(read(one)).toBe('SNAPSHOT_CORRUPT')
+})
+
+function sent(from: ReturnType<typeof node>, meta: SnapshotMeta): SentSnapshot | null {
+  return from.outcome<SentSnapshot | null>((done) => readSnapshot(from.snapshots, meta, done))!
+}
+
+function leaderWithFiles() {
+  const leader = node().enable()
+  leader.write(1, 200)
+  leader.save(1)
+  leader.write(2, 3)
+  const meta = leader.save(2)
+  expect(leader.pageFiles()).toHaveLength(2)
+  return { leader, meta }
+}
+
+test('a peer receives a checkpoint with its files, in chunks of any size', () => {
+  const { leader, meta } = leaderWithFiles()
+  const whole = sent(leader, meta)!
+  const bytes = Buffer.concat(whole.chunks)
+  for (const size of [97, 5_000, bytes.length]) {
+    const chunks = Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) =>
+      bytes.subarray(i * size, (i + 1) * size),
+    )
+    const peer = node()
+    const store = (done: (ok: boolean) => void) =>
+      storeSnapshot(peer.snapshots, 'n1', { ...whole, chunks }, done)
+    expect([peer.outcome(store), peer.received]).toEqual([true, [meta]])
+    peer.t.disk.crash(seededRandom(size))
+    expect(restarted(peer.t, meta)).toEqual(leader.content())
+  }
+})
+
+test('a transfer that is cut or damaged leaves nothing behind, and stops nobody', () => {
+  const { leader, meta } = leaderWithFiles()
+  const whole = sent(leader, meta)!
+  const bytes = Buffer.concat(whole.chunks)
+  for (const at of [1, 20, meta.bytes - 1, meta.bytes + 10, bytes.length - 1]) {
+    const flipped = Buffer.from(bytes)
+    flipped[at]! ^= 1
+    for (const chunk of [flipped, bytes.subarray(0, at)]) {
+      const peer = node()
+      const store = (done: (ok: boolean) => void) =>
+        storeSnapshot(peer.snapshots, 'n1', { ...whole, chunks: [chunk] }, done)
+      expect([peer.outcome(store), peer.t.failures, peer.t.disk.paths()]).toEqual([false, [], []])
+    }
+  }
+})
+
+test('a file that is being sent outlives the snapshots that list it', () => {
+  const { leader, meta } = leaderWithFiles()
+  const source = leader.outcome<Parameters<Parameters<Snapshots['openToSend']>[1]>[0]>((done) =>
+    leader.snapshots.openToSend(meta, done),
+  )!
+  for (let round = 3; round < 9; round++) leader.write(round, 97)
+  leader.save(9)
+  leader.snapshots.removeBelow(9)
+  leader.t.run()
+  expect(leader.pageFiles()).toHaveLength(3)
+  source.close()
+  leader.snapshots.removeBelow(9)
+  leader.t.run()
+  expect(leader.pageFiles()).toHaveLength(1)
+})
+
+test('a damaged file is not sent, and the next checkpoint replaces it from memory', () => {
+  const { leader, meta } = leaderWithFiles()
+  rot(leader)
+  expect(sent(leader, meta)).toBeNull()
+  const next = leader.save(3)
+  expect(sent(leader, next)).not.toBeNull()
+  expect(restarted(leader.t, next)).toEqual(leader.content())
+})
