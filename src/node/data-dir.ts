@@ -17,6 +17,7 @@ import {
   READABLE,
   releaseOf,
 } from '../consensus/features.js'
+import { addedAt } from '../consensus/ids.js'
 import type { ProtocolName } from '../consensus/protocols.js'
 import { dataRefused, diskFailed } from '../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../wal/refusal.js'
@@ -47,6 +48,8 @@ export interface Mark {
 export interface DataDirIdentity extends Owner, Mark {
   /** Whether the cluster has formed with this directory. If so, a log must exist. */
   readonly formed: boolean
+  /** Raft: whether this release has formed or restored the cluster, which then cannot go back. */
+  readonly isNew?: true | undefined
   /** Number of starts, including the current one. */
   readonly starts: number
   /** Why this directory must not be used any more. */
@@ -105,11 +108,12 @@ export class DataDir {
         if (found.refused !== undefined) throw dataRefused(found.refused)
         // Recorded before any message is sent, because the other members remember the number
         // (consensus/formation/member-starts.ts).
-        const started = { ...found, starts: found.starts + 1 }
+        const started = markedIfNew({ ...found, starts: found.starts + 1 })
         await writeIdentity(disk, path, started)
         return new DataDir(path, disk, lock, started)
       }
-      const fresh = { ...owner, ...ofNew, formed: false, starts: 1, features: NO_FEATURES }
+      const first = { formed: false, starts: 1, features: NO_FEATURES }
+      const fresh = markedIfNew({ ...owner, ...ofNew, ...first })
       await writeIdentity(disk, path, fresh)
       return new DataDir(path, disk, lock, fresh)
     } catch (error) {
@@ -207,6 +211,19 @@ export async function isDataDir(path: string, disk: Disk = realDisk): Promise<bo
   return (await disk.exists(join(path, IDENTITY_FILE))) || (await disk.exists(join(path, 'wal')))
 }
 
+/**
+ * The mark outlasts the start, or users could take each other's sessions:
+ * 1. A cluster forms, and its members restart before the first request.
+ * 2. They take it for an upgraded one, and turn users on without the feature `senders`.
+ * 3. While a member is down, the feature cannot be enabled any more.
+ */
+function markedIfNew(identity: DataDirIdentity): DataDirIdentity {
+  const { protocol, nodeId, formed, restoredFrom, starts } = identity
+  // The first start of a restored directory follows the one that wrote it.
+  const isNew = formed ? restoredFrom !== undefined && starts <= 2 : addedAt(nodeId) === 1
+  return isNew && protocol === 'raft' ? { ...identity, isNew } : identity
+}
+
 function randomMark(): Mark {
   return { uid: randomBytes(16).toString('hex') }
 }
@@ -280,7 +297,8 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
   const features = featureSet(isJson(enabled) ? Object.keys(enabled).filter(isFeature) : [])
   const newCluster = newClusterOf(value.newCluster)
   if (newCluster === null) return null
-  const of = { clusterId, nodeId, uid, restoredFrom, newCluster }
+  const isNew = value.isNew === true || undefined
+  const of = { clusterId, nodeId, uid, restoredFrom, newCluster, isNew }
   return { format, ...of, protocol, formed, starts, refused, features }
 }
 

@@ -35,7 +35,7 @@ export interface NodeFacts {
   readonly incarnation: number
   /** The driver's clock: monotonic ms. */
   readonly now: () => number
-  /** Whether the cluster has formed, or was restored, since this member started. */
+  /** Whether this release has formed or restored the cluster. */
   readonly isNew: boolean
   /** Null with Raft, where nothing is signed. */
   readonly signing: Signing | null

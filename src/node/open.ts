@@ -2,7 +2,6 @@
 import { randomInt } from 'node:crypto'
 import type { Log } from '../base/log.js'
 import type { Self } from '../consensus/contract.js'
-import { addedAt } from '../consensus/ids.js'
 import { KvMachine } from '../machine/kv/kv-machine.js'
 import { SessionMachine } from '../machine/machine.js'
 import type { StateMachine } from '../machine/state-machine.js'
@@ -15,7 +14,7 @@ import { SignedReplies } from '../server/signed-replies.js'
 import { Byzantine } from './byzantine.js'
 import { BYZANTINE_KINDS } from './byzantine-replica.js'
 import type { NodeConfig } from './config.js'
-import { clusterOf, type DataDir, type DataDirIdentity } from './data-dir.js'
+import { clusterOf, type DataDir } from './data-dir.js'
 import { etcdMembers } from './etcd.js'
 import { DiskSpace } from './host/disk-space.js'
 import type { Host } from './host/host.js'
@@ -188,7 +187,7 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
       clusterId: clusterOf(identity),
       incarnation: self.incarnation,
       now: life.clock.now,
-      isNew: isNew(identity),
+      isNew: identity.isNew === true,
       signing,
       signed: replies,
       pbft: () => consensus.details(),
@@ -260,11 +259,6 @@ function watchSpace<M extends { readonly type: string }, R extends { readonly ty
   const space = new DiskSpace(free, config.limits.diskReserveBytes, changed, leads)
   life.atEnd('ports', () => space.stop())
   return space.start()
-}
-
-/** The first start of a restored directory follows the one that wrote it. */
-function isNew({ nodeId, formed, restoredFrom, starts }: DataDirIdentity): boolean {
-  return formed ? restoredFrom !== undefined && starts <= 2 : addedAt(nodeId) === 1
 }
 
 function prefixed(prefix: string, counters: object): [string, number][] {

@@ -39,7 +39,7 @@ export class Senders {
   /** This member's last sessions, oldest first. */
   readonly #own = new Set<number>()
 
-  /** `isNew`: whether the cluster has formed, or was restored, since this member started. */
+  /** `isNew`: whether this release has formed or restored the cluster. */
   constructor(isNew: boolean, cannotEnable: (features: Features) => string | null) {
     this.#isNew = isNew
     this.#cannotEnable = cannotEnable

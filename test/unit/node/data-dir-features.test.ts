@@ -40,6 +40,14 @@ it('a data directory names the release that it needs, where 0.1.0 finds it', asy
   await expect(reopened()).rejects.toThrow('an old copy')
 })
 
+it('a cluster that this release has formed stays new, and an upgraded one does not become so', async () => {
+  rmSync(file)
+  await (await reopened()).setFormed()
+  expect((await reopened()).identity.isNew).toBe(true)
+  writeFileSync(file, JSON.stringify({ ...written(), isNew: undefined }))
+  expect((await reopened()).identity.isNew).toBeUndefined()
+})
+
 it('a data directory of a later release is rejected, and the error names the release', async () => {
   writeFileSync(
     file,
