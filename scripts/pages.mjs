@@ -12,6 +12,7 @@ const SIZES = {
   'docs/client.md': 10,
   'docs/etcd-compatibility.md': 9,
   'docs/flags.md': 11,
+  'docs/members.md': 8,
   'docs/metrics.md': 7,
   'docs/model-checking.md': 10,
   'docs/operating.md': 12,

@@ -1,7 +1,7 @@
 /**
  * A client of a Quorate cluster. It finds the leader, executes each command once, and reports if
- * the outcome is unknown. It connects only to the given endpoints and to those that nodes report as
- * the leader's.
+ * the outcome is unknown. It connects only to the given endpoints, to those that nodes report as
+ * the leader's, and to those that Q PBFT replicas have signed for an added one.
  */
 import { concat } from '../base/bytes.js'
 import { encodeFeatures } from '../consensus/features.js'
@@ -163,7 +163,10 @@ export class Client {
     resultOf(await this.#engine.run('enable', command, this.#timeoutOf(options)))
   }
 
-  /** PBFT: orders another key of a replica, which Q replicas have signed (`quorate member sign`). */
+  /**
+   * PBFT: orders a change that Q replicas have signed (`quorate member sign`): a replica is added or
+   * removed, or gets another key.
+   */
   async changeKey(change: KeyChange, options: CallTimeout = {}): Promise<void> {
     resultOf(await this.#engine.run('enable', encodeKeyChange(change), this.#timeoutOf(options)))
   }

@@ -24,14 +24,11 @@ export interface Request extends RequestId {
   readonly user?: string
   /** The signed bytes, shared by all requests that were signed together. */
   readonly manifest?: Uint8Array
-  /**
-   * A query, which changes nothing. PBFT orders queries too, since a single replica's answer cannot
-   * be trusted.
-   */
+  /** A query, which changes nothing. PBFT orders those that Q replicas do not answer alike. */
   readonly readOnly?: boolean
   /**
    * The command concerns the cluster itself and does not reach the state machine: it enables
-   * features (features.ts), or gives a PBFT replica another key (key-change.ts). It has no session.
+   * features (features.ts), or changes the replicas of PBFT (key-change.ts). It has no session.
    */
   readonly enables?: true
 }
@@ -185,8 +182,8 @@ export type Input<M> =
 export type Effect<M, R> =
   /**
    * Append to the WAL. `batch` only grows. Never cancelled. `deferSync`: nothing waits for these
-   * records, so they need no sync of their own. They are synced with the next batch, or at the next
-   * tick.
+   * records, so they need no sync of their own. They are synced with the next batch, or within two
+   * ticks.
    */
   | {
       readonly type: 'Persist'
@@ -290,9 +287,22 @@ export interface CoreStatus {
   readonly snapshotBytesExpected?: number
 }
 
+/** A read sees all that was executed anywhere before it came, if Q replicas wait for their fences. */
+export interface ReadFence {
+  /** Answers of different epochs do not add up to a quorum. */
+  readonly epoch: number
+  /** To be applied before the read is answered. */
+  readonly index: Index
+}
+
 export interface Core<M, R> {
   step(input: Input<M>): Effect<M, R>[]
   status(): CoreStatus
+  /**
+   * PBFT: returns the fence for a read that is not ordered, or null if this node's answer must not
+   * count.
+   */
+  readFence?(): ReadFence | null
   /** Returns the complete hard state. Every WAL segment begins with it (PROTOCOL 5). */
   stateRecord(): R
   /**

@@ -35,6 +35,8 @@ export const FEATURES = {
   senders: '0.3.0',
   /** Snapshots of the store over Raft that refer to files of pages, on disk and between members. */
   checkpoints: '0.3.0',
+  /** Commands that add or remove a PBFT replica. */
+  replicaChanges: '0.3.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES

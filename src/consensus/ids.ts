@@ -15,7 +15,7 @@ export type NodeId = string
  */
 export type Index = number
 
-/** The epoch of the initial members. The next one begins when a PBFT replica gets another key. */
+/** The epoch of the initial members. Each change of a PBFT cluster's replicas begins another. */
 export const FIRST_EPOCH = 0
 
 /**

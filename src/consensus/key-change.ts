@@ -1,19 +1,33 @@
 /**
- * The command that gives a PBFT replica another key and begins a new epoch. Q replicas sign it with
- * their keys of the epoch before, so neither f faulty replicas nor a client can replace a replica.
+ * The command that begins a new epoch of a PBFT cluster: a replica gets another key, its first one,
+ * or loses it. Q replicas sign it with their keys of the epoch before, so neither f faulty replicas
+ * nor a client can replace, add or remove a replica.
  */
+import { EMPTY, equalBytes } from '../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
-import type { NodeId } from './ids.js'
+import type { Member } from './contract.js'
+import { type Features, featureSet } from './features.js'
+import { compareNodeIds, isReplicaId, type NodeId } from './ids.js'
 
 export interface KeyChange {
   /** The epoch that begins with it. */
   readonly epoch: number
   readonly replica: NodeId
-  /** The replica's key in the epoch before. */
+  /** The replica's key in the epoch before. Empty if it is added. */
   readonly formerKey: Uint8Array
+  /** Empty if it is removed. */
   readonly publicKey: Uint8Array
+  /** Present if it is added. */
+  readonly addresses?: ReplicaAddresses
   readonly signatures: readonly KeyChangeSignature[]
+}
+
+export interface ReplicaAddresses {
+  /** Where the other replicas connect to it. */
+  readonly peerUrls: readonly string[]
+  /** Where clients do: `host:port` or `https://host:port`. */
+  readonly endpoint: string
 }
 
 export interface KeyChangeSignature {
@@ -21,16 +35,88 @@ export interface KeyChangeSignature {
   readonly signature: Uint8Array
 }
 
+export type ChangeKind = 'replace' | 'add' | 'remove'
+
+type Unsigned = Omit<KeyChange, 'signatures'>
+
+/** Fewer tolerate no faulty replica. */
+const REPLICAS_MIN = 4
+/**
+ * A cluster keeps the window of its initial size. With more replicas than this, or than it began
+ * with, a NEW-VIEW for that window may not fit into a message (checkpointIntervalOf).
+ */
+const GROWN_MAX = 16
+export const PEER_URLS_MAX = 4
+export const URL_BYTES_MAX = 300
+
 const KEY_BYTES = 32
+const NO_KEY = new Uint8Array(KEY_BYTES)
 const SIGNATURE_BYTES = 64
 const SIGNERS_MAX = 100
 /** A list of features (features.ts) begins with their number, which is never 0. */
 const MARK = 0
+/** These follow the signatures, where releases that only replace keys accept nothing. */
+const ADDS = 1
+const REMOVES = 2
+
+export function kindOf({ formerKey, publicKey }: Unsigned): ChangeKind {
+  if (formerKey.length === 0) return 'add'
+  return publicKey.length === 0 ? 'remove' : 'replace'
+}
+
+/** Returns what all replicas must be able to read. Executing the change enables it. */
+export function featuresOf(change: Unsigned): Features {
+  return featureSet(
+    kindOf(change) === 'replace'
+      ? ['upgrade', 'memberChanges']
+      : ['upgrade', 'memberChanges', 'replicaChanges'],
+  )
+}
+
+/** Whether the change can be made to a cluster of these replicas. */
+export function fits(change: Unsigned, replicas: readonly NodeId[]): boolean {
+  const kind = kindOf(change)
+  if (kind === 'remove' && replicas.length <= REPLICAS_MIN) return false
+  return replicas.includes(change.replica) !== (kind === 'add')
+}
+
+/**
+ * Returns the members after the changes, sorted. A replica with a new key has a new data directory.
+ * Changes that the list reflects already may be included.
+ */
+export function membersAfter(members: readonly Member[], changes: readonly Unsigned[]): Member[] {
+  const uids = new Map(members.map(({ id, uid }) => [id, uid]))
+  for (const change of changes)
+    if (kindOf(change) === 'remove') uids.delete(change.replica)
+    else uids.set(change.replica, uidOfKey(change.publicKey))
+  return sorted(uids)
+}
+
+/** Undoes the additions and removals. The data directory of a removed replica is not known. */
+export function membersBefore(members: readonly Member[], changes: readonly Unsigned[]): Member[] {
+  const uids = new Map(members.map(({ id, uid }) => [id, uid]))
+  for (const change of changes.toReversed())
+    if (kindOf(change) === 'add') uids.delete(change.replica)
+    else if (kindOf(change) === 'remove') uids.set(change.replica, '')
+  return sorted(uids)
+}
+
+/** The same for names. */
+export function replicasBefore(names: readonly NodeId[], changes: readonly Unsigned[]): NodeId[] {
+  const members = names.map((id) => ({ id, uid: '' }))
+  return membersBefore(members, changes).map(({ id }) => id)
+}
+
+function sorted(uids: ReadonlyMap<NodeId, string>): Member[] {
+  return [...uids].map(([id, uid]) => ({ id, uid })).sort((a, b) => compareNodeIds(a.id, b.id))
+}
 
 /** What a change is checked against: the replicas and keys of the epoch that it ends. */
 export interface KeyHolders {
   readonly clusterId: string
   readonly replicas: readonly NodeId[]
+  /** The number of replicas in the first epoch. */
+  readonly initialCount: number
   /** Q. */
   readonly needed: number
   isKeyOf(replica: NodeId, publicKey: Uint8Array): boolean
@@ -42,11 +128,10 @@ export interface KeyHolders {
  * Returns why the change is invalid, or null. Signatures are verified last, as they cost the most.
  */
 export function keyChangeProblem(change: KeyChange, holders: KeyHolders): string | null {
-  const { replica, formerKey, publicKey, signatures } = change
+  const { signatures } = change
   const { clusterId, replicas, needed } = holders
-  if (!replicas.includes(replica)) return `${replica} is no replica`
-  if (!holders.isKeyOf(replica, formerKey)) return `${replica} has another key now`
-  if (!holders.isFree(publicKey)) return 'the new key is invalid or already in use'
+  const problem = contentProblem(change, holders)
+  if (problem !== null) return problem
   const signers = new Set(signatures.map(({ signer }) => signer))
   if (signers.size < signatures.length) return 'two signatures of one replica'
   if (signers.size < needed) return `${signers.size} signatures of ${needed}`
@@ -57,13 +142,33 @@ export function keyChangeProblem(change: KeyChange, holders: KeyHolders): string
   return null
 }
 
-/** Returns the bytes that are signed. They are valid for one cluster, one epoch and one pair of keys. */
-export function keyChangeBytes(
-  clusterId: string,
-  change: Omit<KeyChange, 'signatures'>,
-): Uint8Array {
+/** Returns why the change is invalid whoever signs it, or null. */
+export function contentProblem(change: Unsigned, holders: KeyHolders): string | null {
+  const { replica, formerKey, publicKey } = change
+  const { replicas, initialCount } = holders
+  const kind = kindOf(change)
+  if (kind === 'add') {
+    if (!isReplicaId(replica)) return 'a name has 1 to 63 of A-Z a-z 0-9 . _ -'
+    if (replicas.includes(replica)) return `${replica} is a replica already`
+    const max = Math.max(GROWN_MAX, initialCount)
+    if (replicas.length >= max) return `this cluster can have ${max} replicas at most`
+  } else {
+    if (!replicas.includes(replica)) return `${replica} is no replica`
+    if (!holders.isKeyOf(replica, formerKey)) return `${replica} has another key now`
+    if (!fits(change, replicas)) return `a cluster needs ${REPLICAS_MIN} replicas at least`
+  }
+  if (kind === 'remove' || holders.isFree(publicKey)) return null
+  return 'the new key is invalid or already in use'
+}
+
+/**
+ * Returns the bytes that are signed. They are valid for one cluster, one epoch, one pair of keys and
+ * these addresses.
+ */
+export function keyChangeBytes(clusterId: string, change: Unsigned): Uint8Array {
   const w = new Writer(256).text('quorate-pbft-key-change-1').text(clusterId)
   writeBody(w, change)
+  writeKind(w, change)
   return w.finish()
 }
 
@@ -73,6 +178,7 @@ export function encodeKeyChange(change: KeyChange): Uint8Array {
   w.varint(change.signatures.length)
   for (const { signer, signature } of change.signatures)
     w.chunk(utf8Encode(signer)).chunk(signature)
+  writeKind(w, change)
   return w.finish()
 }
 
@@ -91,14 +197,39 @@ export function decodeKeyChange(bytes: Uint8Array): KeyChange | null {
     if (length > SIGNATURE_BYTES) return null
     signatures.push({ signer, signature: r.copy(length) })
   }
-  return r.ok && r.left === 0 ? { epoch, replica, formerKey, publicKey, signatures } : null
+  const change = readKind(r, { epoch, replica, formerKey, publicKey, signatures })
+  return r.ok && r.left === 0 ? change : null
 }
 
-function writeBody(
-  w: Writer,
-  { epoch, replica, formerKey, publicKey }: Omit<KeyChange, 'signatures'>,
-): void {
-  w.varint(epoch).chunk(utf8Encode(replica)).raw(formerKey).raw(publicKey)
+function writeBody(w: Writer, { epoch, replica, formerKey, publicKey }: Unsigned): void {
+  w.varint(epoch).chunk(utf8Encode(replica))
+  for (const key of [formerKey, publicKey]) w.raw(key.length === 0 ? NO_KEY : key)
+}
+
+function writeKind(w: Writer, change: Unsigned): void {
+  const kind = kindOf(change)
+  if (kind === 'remove') w.byte(REMOVES)
+  if (kind !== 'add') return
+  const { peerUrls = [], endpoint = '' } = change.addresses ?? {}
+  w.byte(ADDS).text(endpoint).varint(peerUrls.length)
+  for (const url of peerUrls) w.text(url)
+}
+
+function readKind(r: Reader, change: KeyChange): KeyChange | null {
+  if (r.left === 0) return change
+  const tag = r.byte()
+  if (tag === REMOVES && equalBytes(change.publicKey, NO_KEY))
+    return { ...change, publicKey: EMPTY }
+  if (tag !== ADDS || !equalBytes(change.formerKey, NO_KEY)) return null
+  const readUrl = (): string => {
+    const url = r.chunk()
+    if (url.length > URL_BYTES_MAX) r.fail()
+    return r.ok ? utf8Decode(url) : ''
+  }
+  const [endpoint, count] = [readUrl(), r.varint()]
+  if (count > PEER_URLS_MAX) return null
+  const peerUrls = Array.from({ length: count }, readUrl)
+  return { ...change, formerKey: EMPTY, addresses: { peerUrls, endpoint } }
 }
 
 /** The uid of the data directory that belongs to a key: the new replica derives the same one. */

@@ -29,3 +29,10 @@ export class RequestSize {
     this.#manifest = request.manifest ?? EMPTY
   }
 }
+
+/**
+ * Over PBFT larger queries, and those with larger answers, are ordered. Then f+1 replicas send the
+ * answer instead of all, and the limits of a batch apply.
+ */
+export const UNORDERED_QUERY_BYTES_MAX: number = 4 * 1024
+export const UNORDERED_ANSWER_BYTES_MAX: number = 256 * 1024

@@ -10,7 +10,7 @@ import { messageOf } from '../base/error-code.js'
 import type { NamedKey } from '../consensus/authentication/keyring.js'
 import { KeyError } from '../consensus/authentication/suite.js'
 import { isReplicaId } from '../consensus/ids.js'
-import type { KeyChange } from '../consensus/key-change.js'
+import { type KeyChange, kindOf, replicasBefore } from '../consensus/key-change.js'
 import { clusterIdOf } from './cluster-id.js'
 import { fromJson, KeyChangeJson, keysOf, toJson } from './key-change-file.js'
 import { KeyFileError } from './private-file.js'
@@ -56,7 +56,7 @@ export interface ClusterKeys {
   readonly clients: readonly NamedKey[]
   /** Whether keys of clients that are not listed are accepted. */
   readonly allowAnonymousClients: boolean
-  /** Changes of the replicas' keys, oldest first. `replicas` have the newest keys. */
+  /** Changes of the replicas and their keys, oldest first. `replicas` are the newest. */
   readonly changes?: readonly KeyChange[]
   /** `host:port` by name, as far as the file has them. */
   readonly endpoints: ReadonlyMap<string, string>
@@ -129,8 +129,9 @@ export function parseClusterFile(text: string): ClusterKeys {
   }
   const names = nodes.map(({ name }) => name)
   const replicas = nodes.map(toNamedKey)
-  const clusterId = clusterIdOf(token, names)
   const changes = parsed.data.keyChanges.map(fromJson)
+  // The id stays that of the initial replicas, as every signature contains it.
+  const clusterId = clusterIdOf(token, replicasBefore(names, changes))
   if (changes.length > 0) keysOf({ clusterId, replicas, changes })
   return {
     clusterId,
@@ -143,13 +144,16 @@ export function parseClusterFile(text: string): ClusterKeys {
   }
 }
 
-/** Returns the file with another key of a replica. Everything else in it stays. It must be valid. */
+/** Returns the file after a change of a replica. Everything else in it stays. It must be valid. */
 export function withKeyChange(text: string, change: KeyChange): string {
   const content = ClusterFile.parse(JSON.parse(text))
+  const { replica: name, addresses } = change
   const publicKey = toHex(change.publicKey)
-  const nodes = content.nodes.map((one) =>
-    one.name === change.replica ? { ...one, publicKey } : one,
-  )
+  const nodes = content.nodes.flatMap((one) => {
+    if (one.name !== name) return [one]
+    return kindOf(change) === 'remove' ? [] : [{ ...one, publicKey }]
+  })
+  if (addresses !== undefined) nodes.push({ name, publicKey, endpoint: addresses.endpoint })
   const keyChanges = [...content.keyChanges, toJson(change)]
   return `${JSON.stringify({ ...content, nodes, keyChanges }, null, 2)}\n`
 }

@@ -7,36 +7,56 @@ import { z } from 'zod'
 import { equalBytes, fromHex, toHex } from '../base/bytes.js'
 import { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
 import type { NamedKey } from '../consensus/authentication/suite.js'
-import { encodeKeyChange, type KeyChange } from '../consensus/key-change.js'
+import {
+  encodeKeyChange,
+  type KeyChange,
+  PEER_URLS_MAX,
+  URL_BYTES_MAX,
+} from '../consensus/key-change.js'
 import { nodeSuite } from './node.js'
 import { KeyFileError } from './private-file.js'
 
 const hexOf = (bytes: number) =>
   z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`), `expected ${2 * bytes} hex digits`)
 
+const Url = z.string().regex(new RegExp(`^[!-~]{1,${URL_BYTES_MAX}}$`), 'expected a URL')
+
+/** An added replica has no former key, and a removed one no new key. */
 export const KeyChangeJson = z.looseObject({
   epoch: z.int().min(1),
   replica: z.string(),
-  formerKey: hexOf(32),
-  publicKey: hexOf(32),
+  formerKey: hexOf(32).optional(),
+  publicKey: hexOf(32).optional(),
+  addresses: z
+    .object({ peerUrls: z.array(Url).min(1).max(PEER_URLS_MAX), endpoint: Url })
+    .optional(),
   signatures: z.record(z.string(), hexOf(64)),
 })
 
 export function fromJson(json: z.infer<typeof KeyChangeJson>): KeyChange {
-  const bytes = (hex: string) => fromHex(hex) ?? new Uint8Array(0)
+  const bytes = (hex = '') => fromHex(hex) ?? new Uint8Array(0)
   const signatures = Object.entries(json.signatures).map(([signer, hex]) => ({
     signer,
     signature: bytes(hex),
   }))
-  const { epoch, replica, formerKey, publicKey } = json
-  return { epoch, replica, formerKey: bytes(formerKey), publicKey: bytes(publicKey), signatures }
+  const { epoch, replica, formerKey, publicKey, addresses } = json
+  return {
+    ...{ epoch, replica, formerKey: bytes(formerKey), publicKey: bytes(publicKey), signatures },
+    // Signatures cover the addresses of an added replica only.
+    ...(addresses === undefined || formerKey !== undefined ? {} : { addresses }),
+  }
 }
 
 export function toJson(change: KeyChange): z.infer<typeof KeyChangeJson> {
-  const { epoch, replica, formerKey, publicKey, signatures } = change
+  const { epoch, replica, formerKey, publicKey, addresses, signatures } = change
   const signed = signatures.map(({ signer, signature }) => [signer, toHex(signature)])
   return {
-    ...{ epoch, replica, formerKey: toHex(formerKey), publicKey: toHex(publicKey) },
+    ...{ epoch, replica },
+    ...(formerKey.length === 0 ? {} : { formerKey: toHex(formerKey) }),
+    ...(publicKey.length === 0 ? {} : { publicKey: toHex(publicKey) }),
+    ...(addresses === undefined
+      ? {}
+      : { addresses: { ...addresses, peerUrls: [...addresses.peerUrls] } }),
     signatures: Object.fromEntries(signed),
   }
 }
@@ -71,7 +91,11 @@ export function successionProblem(trusted: KnownKeys, newer: KnownKeys): string 
     const then = keys.at(name, epoch)
     return then === undefined || !equalBytes(then.publicKey, publicKey)
   })
-  return wrong === undefined ? null : `nobody has signed for the key of ${wrong.name}`
+  if (wrong !== undefined) return `nobody has signed for the key of ${wrong.name}`
+  const stranger = keys
+    .replicasIn(epoch)
+    .find((id) => !trusted.replicas.some(({ name }) => name === id))
+  return stranger === undefined ? null : `nobody has signed for the key of ${stranger}`
 }
 
 /** Throws KeyFileError if a change is not signed by Q replicas of the epoch before it. */
@@ -89,5 +113,7 @@ export function keysOf({ clusterId, replicas, changes = [] }: KnownKeys): Replic
   for (const { name, publicKey } of replicas)
     if (toHex(keys.at(name)?.publicKey ?? new Uint8Array(0)) !== toHex(publicKey))
       throw new KeyFileError(`${name} does not have the key of its last key change`)
+  const missing = keys.newest.find(({ name }) => !replicas.some((one) => one.name === name))
+  if (missing !== undefined) throw new KeyFileError(`${missing.name} is missing among the nodes`)
   return keys
 }

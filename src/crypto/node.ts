@@ -37,17 +37,21 @@ export function suiteBy(ed25519: Ed25519): Suite {
 
 /** Returns a signer for an Ed25519 private key. */
 export function signerOf(key: KeyObject, ed25519: Ed25519 = fastest): Signer {
+  // Converted once: that takes longer than an agreement.
+  let converted: KeyObject | null = null
   return {
     publicKey: rawPublicKey(key),
     sign: ed25519.signing(key),
-    agree: (publicKey) => agreedWith(key, publicKey),
+    agree: (publicKey) => {
+      converted ??= privateKeyObject('X25519', montgomerySecretOf(rawPrivateKey(key)))
+      return agreedWith(converted, publicKey)
+    },
   }
 }
 
-function agreedWith(key: KeyObject, publicKey: Uint8Array): Uint8Array | null {
+function agreedWith(privateKey: KeyObject, publicKey: Uint8Array): Uint8Array | null {
   const point = montgomeryOf(publicKey)
   if (point === null) return null
-  const privateKey = privateKeyObject('X25519', montgomerySecretOf(rawPrivateKey(key)))
   try {
     const secret = diffieHellman({ privateKey, publicKey: publicKeyObject('X25519', point) })
     return new Uint8Array(secret)

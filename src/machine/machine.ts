@@ -15,7 +15,7 @@ import {
   NO_FEATURES,
 } from '../consensus/features.js'
 import type { Index } from '../consensus/ids.js'
-import { decodeKeyChange } from '../consensus/key-change.js'
+import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
 import { encodeAnswer, encodeOk, encodeOkInSteps } from './answers.js'
 import { Hasher } from './hash.js'
 import { MACHINE_LIMITS, type MachineLimits } from './limits.js'
@@ -38,9 +38,6 @@ const OVERLOADED = encodeAnswer({ type: 'Overloaded' })
 /** The answer to a read for which the state machine threw. It is invalid on purpose. */
 const UNANSWERED = Uint8Array.of(0)
 const FULL_SEED = 0x71
-
-/** What a key change enables. */
-const KEY_CHANGES: Features = new Set(['upgrade', 'memberChanges'])
 
 export class SessionMachine {
   readonly #inner: StateMachine
@@ -310,7 +307,8 @@ export class SessionMachine {
    */
   #enable(command: Uint8Array): Uint8Array {
     // An earlier release cannot read a log with another key of a replica.
-    const features = decodeKeyChange(command) === null ? decodeFeatures(command) : KEY_CHANGES
+    const change = decodeKeyChange(command)
+    const features = change === null ? decodeFeatures(command) : featuresOf(change)
     assert(features !== null, 'a node never accepts an entry with a feature that it cannot read')
     const all = new Set([...this.#features, ...features])
     if (all.size > this.#features.size) this.#features = all

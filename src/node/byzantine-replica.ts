@@ -59,6 +59,7 @@ export class ByzantineReplica {
     return {
       step: (input) => (this.#decoratedCore ?? honest).step(input),
       status: () => honest.status(),
+      readFence: () => honest.readFence(),
       stateRecord: () => honest.stateRecord(),
       shape: () => honest.shape(),
     }

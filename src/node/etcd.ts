@@ -1,4 +1,5 @@
 /** Sets up etcd's API on this node. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Log } from '../base/log.js'
 import type { NodeId } from '../consensus/ids.js'
@@ -27,6 +28,7 @@ import { DEFAULT_USERS, type NodeConfig, STATE_CHECK_MS } from './config.js'
 import type { Host } from './host/host.js'
 import { hostPort } from './listen.js'
 import { carryOut } from './members/changes.js'
+import { initialNames } from './members/known.js'
 import { type PassedChanges, passOnTo } from './members/passed-changes.js'
 import { StateChecks } from './members/state-checks.js'
 import type { NodeReplica } from './node-replica.js'
@@ -48,7 +50,10 @@ export function etcdMembers(config: NodeConfig) {
   const { initialCluster, clusterToken, restoredFrom = '', remembered } = config
   const token = remembered?.clusterToken ?? clusterToken + restoredFrom
   // The ids do not depend on TLS, so they stay the same if it is introduced.
-  const plain = initialCluster.map(({ name, address }) => ({ name, address: hostPort(address) }))
+  const names = initialNames(config)
+  const plain = initialCluster
+    .filter(({ name }) => names.includes(name))
+    .map(({ name, address }) => ({ name, address: hostPort(address) }))
   const cluster = remembered?.etcdClusterId ?? etcdIds(token, plain).cluster
   return { token, cluster, memberOf: (id: NodeId) => etcdMemberId(token, id) }
 }

@@ -1,6 +1,8 @@
 /** Reads the keys of a PBFT node and checks them against the initial members. */
+
 import { equalBytes, toHex } from '../base/bytes.js'
 import type { Signer } from '../consensus/authentication/suite.js'
+import { kindOf } from '../consensus/key-change.js'
 import { type ClusterKeys, readClusterFile } from '../crypto/cluster-file.js'
 import { readKeyFile } from '../crypto/key-file.js'
 import { KeyFileError } from '../crypto/private-file.js'
@@ -38,7 +40,7 @@ export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
     const cluster = readClusterFile(files.clusterFile)
     const { replicas, clients, allowAnonymousClients, changes = [], token } = cluster
     const told = replicas.map((one) => one.name)
-    if ([...told].sort().join() !== [...names].sort().join())
+    if (!areSameNodes(cluster, names))
       throw new NodeError(
         USAGE,
         `${files.clusterFile} names ${told.join(', ')}, and the initial cluster is ${names.join(', ')}: they must be the same nodes`,
@@ -59,6 +61,17 @@ export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
     if (error instanceof KeyFileError) throw new NodeError(USAGE, error.message)
     throw error
   }
+}
+
+/**
+ * The flags give the addresses of the initial replicas. Those that were added or removed since may
+ * be named or not, so that no flag has to change with them.
+ */
+function areSameNodes({ replicas, changes = [] }: ClusterKeys, names: readonly string[]): boolean {
+  const isFree = (name: string) =>
+    changes.some((one) => one.replica === name && kindOf(one) !== 'replace')
+  const fixed = (all: readonly string[]) => all.filter((name) => !isFree(name)).sort()
+  return fixed(replicas.map(({ name }) => name)).join() === fixed(names).join()
 }
 
 /**

@@ -7,7 +7,7 @@ import {
   releaseOf,
   unreadable,
 } from '../consensus/features.js'
-import { addedAt, type NodeId } from '../consensus/ids.js'
+import { addedAt, FIRST_EPOCH, type NodeId } from '../consensus/ids.js'
 import type { ChangeOutcome, MemberChange } from '../consensus/member-change.js'
 import { quorum } from '../consensus/pbft/quorum.js'
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
@@ -18,7 +18,13 @@ import type { ServerView } from '../server/http/metrics/server.js'
 import type { ServedReplica, TransferRefusal, Way } from '../server/replica.js'
 import type { SignedSubmissions } from '../server/signed-submissions.js'
 import { replaceMember, setJoinToken } from './members/changes.js'
-import { findMember, type KnownMember, membersIn, membersOfFlags } from './members/known.js'
+import {
+  findMember,
+  type KnownMember,
+  membersIn,
+  membersOfFlags,
+  replicasAfter,
+} from './members/known.js'
 import {
   type NodeFacts,
   nodeStatus,
@@ -54,6 +60,8 @@ export class NodeReplica implements ServedReplica {
   readonly #membersAtStart: readonly KnownMember[]
   #members: readonly KnownMember[]
   #configuration: Configuration | null = null
+  /** PBFT: the epoch of `#members`. */
+  #epoch = FIRST_EPOCH
   /** Peer URLs of the initial members, from the flags. */
   readonly #initialUrls: ReadonlyMap<NodeId, readonly string[]>
   readonly #catchUp = new CatchUp()
@@ -164,12 +172,9 @@ export class NodeReplica implements ServedReplica {
 
   /** A PBFT replica knows the primary of its view even if it reaches no other. */
   #cutOff(): string | null {
-    const { name, protocol, initialCluster } = this.#facts.config
-    if (protocol !== 'pbft') return null
-    const reached = initialCluster.filter(
-      (one) => one.name === name || this.#peers.connected(one.name),
-    )
-    const [count, all] = [reached.length, initialCluster.length]
+    if (this.#facts.config.protocol !== 'pbft') return null
+    const { members } = this
+    const [count, all] = [members.filter(({ id }) => this.isConnected(id)).length, members.length]
     return count >= quorum(all) ? null : `no quorum: ${count} of ${all} replicas are connected`
   }
 
@@ -189,10 +194,17 @@ export class NodeReplica implements ServedReplica {
   }
 
   /**
-   * All members in the newest configuration of the log. Those known at the start apply while it
-   * has only ids, as after the first change was truncated, or is older than this member.
+   * All members in the newest configuration of the log, or in the newest epoch that is known. Those
+   * known at the start apply while the log has only ids, as after the first change was truncated,
+   * or is older than this member.
    */
   get members(): readonly KnownMember[] {
+    const keys = this.#facts.signing?.replicaKeys
+    if (keys !== undefined) {
+      if (keys.epoch !== this.#epoch) this.#members = replicasAfter(this.#members, keys.changes)
+      this.#epoch = keys.epoch
+      return this.#members
+    }
     const configuration = this.#running?.driver.coreStatus.configuration ?? null
     if (configuration !== null && configuration !== this.#configuration) {
       this.#configuration = configuration

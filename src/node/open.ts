@@ -114,7 +114,8 @@ export async function open<
     graceMs: () => (served.hasRun ? CLOSE_GRACE_MS : 0),
   })
   served.counts(() => prefixed('wal', storage.wal.counters))
-  const members = new Set(config.initialCluster.map(({ name }) => name))
+  consensus.readKeys?.(storage.records)
+  const members = new Set(served.members.map(({ id }) => id))
   const met = StartsFile.open(
     config.dataDir,
     (one) => members.has(one.id) && forming.believes(one),
@@ -160,6 +161,8 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
           replicaKeys: signing.replicaKeys,
           view: () => served.progress.term,
           machine,
+          readUnordered: (request, done) =>
+            served.running === null ? done(null) : served.running.readUnordered(request, done),
           lie: faulty === null ? null : (answer) => faulty.answer(answer),
           later: setImmediate,
         })
@@ -175,7 +178,8 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
     replicaKeys: signing?.replicaKeys,
     seed: randomInt(1, SEED_MAX),
     served: () => served,
-    onRemoved: () => follower.endRemoved(),
+    wasRemoved: consensus.wasRemoved,
+    onRemoved: (by) => follower.heardRemoved(by),
     tls: tls.toPeers,
     network: host.network,
   })

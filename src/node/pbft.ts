@@ -17,7 +17,9 @@ import { RequestMacs } from '../consensus/authentication/request-macs.js'
 import type { Voice } from '../consensus/authentication/sealed.js'
 import { KeyError, type Signer } from '../consensus/authentication/suite.js'
 import { FIRST_EPOCH } from '../consensus/ids.js'
-import { encodeKeyChange } from '../consensus/key-change.js'
+import { encodeKeyChange, membersBefore } from '../consensus/key-change.js'
+import { encodeEpochProof } from '../consensus/pbft/codec.js'
+import { isEpochDurable } from '../consensus/pbft/epochs.js'
 import {
   checkpointIntervalOf,
   DEFAULT_OPTIONS,
@@ -27,6 +29,7 @@ import {
   type WalRecord,
 } from '../consensus/pbft/index.js'
 import { faultsMax, weakQuorum } from '../consensus/pbft/quorum.js'
+import { changesIn } from '../consensus/pbft/records.js'
 import { highWatermark, lowWatermark } from '../consensus/pbft/state.js'
 import { protocols } from '../consensus/protocols.js'
 import { clusterIdOf } from '../crypto/cluster-id.js'
@@ -37,6 +40,7 @@ import { NodeError, USAGE } from '../replica/errors.js'
 import { recordablePbft } from '../replica/incident/pbft.js'
 import { ByzantineReplica } from './byzantine-replica.js'
 import type { NodeConfig, PbftKeys } from './config.js'
+import { initialNames } from './members/known.js'
 import { pbftCodec } from './pbft-codec.js'
 import type { NodeProtocol, Signing } from './protocol.js'
 import { PARTS } from './storage.js'
@@ -58,13 +62,12 @@ const TENURE_FACTOR = 600
 export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalRecord> {
   const { pbft: keys } = config
   if (keys === null) throw new NodeError(USAGE, 'PBFT needs keys: a cluster file and a key file')
-  const names = config.initialCluster.map((member) => member.name)
-  const clusterId = clusterIdOf(config.clusterToken, names)
+  const clusterId = clusterIdOf(config.clusterToken, initialNames(config))
   const signing = signingOf(config.name, clusterId, keys)
   const options = optionsOf(config, clusterId, keys.signer)
   const byzantine = config.enableFaultInjection ? new ByzantineReplica(config.dataDir) : null
   let core: Pbft | null = null
-  const { keyring } = signing
+  const { keyring, replicaKeys } = signing
   const evidence = new Evidence(
     (found) => log.warn(toldOf(found), 'a replica is faulty: it signed contradicting messages'),
     (statement) => keyring.verifyStatement(statement),
@@ -77,6 +80,8 @@ export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalR
   return {
     protocol: {
       ...protocols.pbft,
+      // A new replica forms with the present ones, and its core goes through all epochs.
+      bootstrap: (members) => protocols.pbft.bootstrap(membersBefore(members, keys.changes ?? [])),
       encodeMessage: (message) => {
         if (core !== null) codec.follow(core.state)
         return codec.encode(message)
@@ -105,23 +110,38 @@ export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalR
     isMute: () => core?.state.mute === true,
     signing,
     seals: handshakeSeals(config.name, signing.voice, keyring),
-    weakQuorum: weakQuorum(names.length),
+    weakQuorum: weakQuorum(keys.replicas.length),
     byzantine,
     isReplaced: () => {
-      const newest = signing.replicaKeys.at(config.name)?.publicKey ?? keys.signer.publicKey
+      const newest = replicaKeys.lastOf(config.name)?.publicKey ?? keys.signer.publicKey
       return !equalBytes(newest, keys.signer.publicKey)
     },
-    details: () => ({
-      ...detailsOf({ ...keys, replicas: signing.replicaKeys.newest }, core, evidence),
-      keyChanges: signing.replicaKeys.changes.map(encodeKeyChange),
-    }),
+    wasRemoved: (id) => {
+      if (core === null || core.state.epoch < replicaKeys.epoch) return false
+      return (
+        !replicaKeys.has(id) && replicaKeys.lastOf(id) !== undefined && isEpochDurable(core.state)
+      )
+    },
+    readKeys: (records) => replicaKeys.follow(changesIn(records)),
+    details: () => {
+      if (core !== null) codec.follow(core.state)
+      return {
+        ...detailsOf({ ...keys, replicas: replicaKeys.newest }, core, evidence),
+        keyChanges: replicaKeys.changes.map(encodeKeyChange),
+        epochProofs: core?.state.epochs.map(encodeEpochProof) ?? [],
+      }
+    },
   }
 }
 
 function signingOf(name: string, clusterId: string, keys: PbftKeys): Signing {
   const { replicas, clients, allowAnonymousClients, signer, client } = keys
   const own = replicas.find((one) => one.name === name)
-  if (own === undefined) throw new NodeError(USAGE, `the cluster file does not name ${name}`)
+  if (own === undefined) {
+    const wasRemoved = keys.changes?.some(({ replica }) => replica === name) === true
+    const what = wasRemoved ? `says that ${name} was removed` : `does not name ${name}`
+    throw new NodeError(USAGE, `the cluster file ${what}`)
+  }
   if (!equalBytes(own.publicKey, signer.publicKey)) {
     const isFormer = keys.changes?.some((one) => equalBytes(one.formerKey, signer.publicKey))
     throw new NodeError(
@@ -155,8 +175,8 @@ function clientVoice(realm: Realm, replicas: PbftKeys['replicas'], signer: Signe
 }
 
 function optionsOf(config: NodeConfig, clusterId: string, signer: Signer): Options {
-  const { timing, limits, initialCluster } = config
-  const interval = checkpointIntervalOf(initialCluster.length)
+  const { timing, limits } = config
+  const interval = checkpointIntervalOf(initialNames(config).length)
   const requestTicks = Math.max(2, Math.round(timing.electionTimeoutMs / timing.tickMs))
   return {
     ...DEFAULT_OPTIONS,
@@ -182,7 +202,7 @@ function detailsOf(
   keys: PbftKeys,
   core: Pbft | null,
   evidence: Evidence,
-): Omit<PbftStatus, 'keyChanges'> {
+): Omit<PbftStatus, 'keyChanges' | 'epochProofs'> {
   const { replicas, allowAnonymousClients } = keys
   const sorted = [...replicas].sort((a, b) => (a.name < b.name ? -1 : 1))
   const state = core?.state

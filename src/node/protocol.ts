@@ -4,6 +4,7 @@ import type { HandshakeSeals } from '../consensus/authentication/handshake-seals
 import type { Keyring } from '../consensus/authentication/keyring.js'
 import type { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
 import type { Voice } from '../consensus/authentication/sealed.js'
+import type { NodeId } from '../consensus/ids.js'
 import type { PbftStatus } from '../gen/quorate/v1/quorate.js'
 import type { Recordable } from '../replica/incident/recordable.js'
 import type { Consensus } from '../replica/surroundings.js'
@@ -24,6 +25,10 @@ export interface NodeProtocol<
   readonly byzantine: ByzantineReplica | null
   /** Whether this replica's key has been replaced by another one. Absent: there are no keys. */
   isReplaced?(): boolean
+  /** Whether this replica was removed, and a restart would find that. Absent: the log tells. */
+  wasRemoved?(id: NodeId): boolean
+  /** Takes over the keys in the log, before any peer is heard. */
+  readKeys?(records: readonly R[]): void
   /** Returns the core that was recovered last, for the recorder. */
   recordable(): Recordable<M>
   /** Details of the core for `status`. */

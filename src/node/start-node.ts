@@ -149,7 +149,7 @@ async function run<M extends { readonly type: string }, R extends { readonly typ
   const { events, counters } = listen(opened)
   const recovered = await recoverCore({ storage, consensus, self, log, events })
   if (life.hasEnded) return
-  const { members } = recovered.core.status().configuration
+  const members = opened.follower.directoriesIn(recovered.core.status().configuration)
   communicator.setFormed(members)
   const replica = new Replica({
     ...{ consensus, storage, recovered, log, events },
@@ -265,5 +265,6 @@ const LOGGED_NOTES: ReadonlySet<string> = new Set([
   'state-fetched',
   'fetch-failed',
   'state-diverged',
+  'epoch-begun',
   'mute',
 ])

@@ -1,4 +1,5 @@
 /** Gives a replica its place on this machine: the directory with its lock, its files, and SHA-256. */
+
 import { createHash } from 'node:crypto'
 import { normalize } from 'node:path'
 import { EMPTY, equalBytes } from '../base/bytes.js'
@@ -20,6 +21,7 @@ import { requireNoEtcdData } from './etcd-directory.js'
 import type { Disk } from './host/disk.js'
 import type { Life } from './life.js'
 import { uidOf } from './members/joining.js'
+import { initialNames } from './members/known.js'
 import type { NodeProtocol } from './protocol.js'
 
 export function nativeHasher(): Hasher {
@@ -32,8 +34,8 @@ export const PARTS: Hashing = { newHasher: nativeHasher, cutting: CUTTING }
 /** It stays locked until the end of `life`. Throws NodeError. */
 export async function openDirectory(config: NodeConfig, life: Life, disk: Disk): Promise<DataDir> {
   await requireNoEtcdData(config, disk)
-  const names = config.initialCluster.map((member) => member.name)
-  const clusterId = config.remembered?.clusterId ?? clusterIdOf(config.clusterToken, names)
+  const clusterId =
+    config.remembered?.clusterId ?? clusterIdOf(config.clusterToken, initialNames(config))
   const owner = { clusterId, nodeId: config.name, protocol: config.protocol }
   const isAdded = addedAt(config.name) > 1
   const uid = isAdded ? await uidOf(config.dataDir, disk) : uidOfReplacement(config.pbft)

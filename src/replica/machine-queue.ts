@@ -104,6 +104,23 @@ export class MachineQueue implements MachinePort {
       })
   }
 
+  /**
+   * Queries the state, which must be between two entries. Returns null if the machine throws, or
+   * needs more than a slice.
+   */
+  queryBriefly(query: Uint8Array, signer: Signer): Uint8Array | null {
+    try {
+      const result = this.#machine.queryInSteps(query, signer)
+      if (ArrayBuffer.isView(result)) return result
+      const ended = advance(result, this.#clock.slice(QUERIES_SLICE_MS))
+      // Frees what the query holds.
+      if (ended === null) result.return(query)
+      return ended?.value ?? null
+    } catch {
+      return null
+    }
+  }
+
   takeSnapshot(snapshot: SnapshotMeta, done: (written: SnapshotMeta | null) => void): void {
     const written: typeof done = (meta) => done(this.#hasFailed ? null : meta)
     // The state is captured here, in order. It is read, written and synced while later entries

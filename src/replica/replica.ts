@@ -3,8 +3,11 @@
  * snapshots and the peers. A process and the simulator start it in the same way: `openStorage`,
  * `formLog` for a new cluster, `recover`, then this class. `stop` and `closeStorage` end it.
  */
-import type { Note } from '../consensus/contract.js'
+import { principalOf } from '../consensus/auth.js'
+import type { Note, Request } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
+import { UNORDERED_ANSWER_BYTES_MAX, UNORDERED_QUERY_BYTES_MAX } from '../consensus/request-size.js'
+import { encodeOk } from '../machine/answers.js'
 import type { SessionMachine } from '../machine/machine.js'
 import { Driver } from './driver/driver.js'
 import { DEFAULT_LIMITS, type Limits } from './driver/limits.js'
@@ -31,6 +34,13 @@ export interface ReplicaLimits {
   readonly driver?: Partial<Limits>
   readonly snapshots?: SnapshotLimits
   readonly fetcher?: FetcherLimits
+}
+
+/** What a PBFT replica answers to a read that is not ordered. */
+export interface UnorderedAnswer {
+  readonly epoch: number
+  /** The same bytes as if the read were ordered. */
+  readonly answer: Uint8Array
 }
 
 export type Recording<M> = Omit<RecorderSetup<M>, 'self' | 'clock' | 'timing' | 'connected'>
@@ -121,6 +131,17 @@ export class Replica<M extends { readonly type: string }, R> {
       ...(trace === undefined ? {} : { trace }),
     })
     this.#tickLater()
+  }
+
+  /** PBFT: answers a read from this replica's state. Null: it has to be ordered. */
+  readUnordered({ command, auth }: Request, done: (read: UnorderedAnswer | null) => void): void {
+    if (command.length > UNORDERED_QUERY_BYTES_MAX) return done(null)
+    this.driver.readFenced((epoch) => {
+      if (epoch === null) return done(null)
+      const result = this.queue.queryBriefly(command, { principal: principalOf(auth) })
+      const isSmall = result !== null && result.length <= UNORDERED_ANSWER_BYTES_MAX
+      done(isSmall ? { epoch, answer: encodeOk(result) } : null)
+    })
   }
 
   /**

@@ -22,6 +22,7 @@ import {
   writeChunk,
   writeHead,
   writeNumber,
+  writeOptional,
 } from './wire.js'
 
 /**
@@ -40,7 +41,8 @@ function commandLength(command: Command): number {
     numberLength(command.timeoutMs) +
     (command.auth === undefined ? 0 : chunkLength(command.auth.length)) +
     (command.readOnly === undefined ? 0 : 2) +
-    (command.manifest === undefined ? 0 : chunkLength(command.manifest.length))
+    (command.manifest === undefined ? 0 : chunkLength(command.manifest.length)) +
+    (command.unordered === undefined ? 0 : 2)
   )
 }
 
@@ -51,11 +53,9 @@ function writeCommand(out: Uint8Array, at: number, command: Command): number {
   if (command.command.length > 0) at = writeChunk(out, at, 4, command.command)
   at = writeNumber(out, at, 5, command.timeoutMs)
   if (command.auth !== undefined) at = writeChunk(out, at, 6, command.auth)
-  if (command.readOnly !== undefined) {
-    out[at++] = tag(7, VARINT)
-    out[at++] = command.readOnly ? 1 : 0
-  }
-  return command.manifest === undefined ? at : writeChunk(out, at, 8, command.manifest)
+  if (command.readOnly !== undefined) at = writeOptional(out, at, 7, Number(command.readOnly))
+  if (command.manifest !== undefined) at = writeChunk(out, at, 8, command.manifest)
+  return command.unordered === undefined ? at : writeOptional(out, at, 9, Number(command.unordered))
 }
 
 function encodeOne(message: SubmitCommandRequest): Uint8Array {
@@ -132,6 +132,7 @@ function readCommand(r: Reader, length: number): Command | null {
   let auth: Uint8Array | undefined
   let readOnly: boolean | undefined
   let manifest: Uint8Array | undefined
+  let unordered: boolean | undefined
   while (r.at < to && r.ok) {
     const field = r.byte()
     if (field === tag(1, VARINT)) session = r.varint()
@@ -140,15 +141,13 @@ function readCommand(r: Reader, length: number): Command | null {
     else if (field === tag(4, BYTES)) command = r.chunk()
     else if (field === tag(5, VARINT)) timeoutMs = r.varint()
     else if (field === tag(6, BYTES)) auth = r.chunk()
-    else if (field === tag(7, VARINT)) {
-      const value = r.varint()
-      if (value > 1) return null
-      readOnly = value === 1
-    } else if (field === tag(8, BYTES)) manifest = r.chunk()
+    else if (field === tag(7, VARINT)) readOnly = r.varint() !== 0
+    else if (field === tag(8, BYTES)) manifest = r.chunk()
+    else if (field === tag(9, VARINT)) unordered = r.varint() !== 0
     else return null
   }
   if (!r.ok || r.at !== to || timeoutMs > 0xffff_ffff) return null
-  return { session, seq, ackedThrough, command, timeoutMs, auth, readOnly, manifest }
+  return { session, seq, ackedThrough, command, timeoutMs, auth, readOnly, manifest, unordered }
 }
 
 export const submitCommandRequestCodec: Codec<SubmitCommandRequest> = {

@@ -4,7 +4,7 @@
  */
 import { BinaryReader } from '@bufbuild/protobuf/wire'
 import { EMPTY } from '../base/bytes.js'
-import { Reader } from '../base/varint.js'
+import { Reader, varintLength } from '../base/varint.js'
 import {
   Result,
   SubmitCommandResponse,
@@ -23,6 +23,7 @@ import {
   writeChunk,
   writeHead,
   writeNumber,
+  writeOptional,
 } from './wire.js'
 
 function encodeOne(message: SubmitCommandResponse): Uint8Array {
@@ -92,22 +93,24 @@ function writeVouched(
   return at
 }
 
-function answerLength({ session, seq, request, answer }: VouchedAnswer): number {
+function answerLength({ session, seq, request, answer, readEpoch }: VouchedAnswer): number {
   return (
     numberLength(session) +
     numberLength(seq) +
     (request.length === 0 ? 0 : chunkLength(request.length)) +
-    (answer.length === 0 ? 0 : chunkLength(answer.length))
+    (answer.length === 0 ? 0 : chunkLength(answer.length)) +
+    (readEpoch === undefined ? 0 : 1 + varintLength(readEpoch))
   )
 }
 
 function writeAnswer(out: Uint8Array, at: number, of: VouchedAnswer): number {
-  const { session, seq, request, answer } = of
+  const { session, seq, request, answer, readEpoch } = of
   at = writeHead(out, at, 2, answerLength(of))
   at = writeNumber(out, at, 1, session)
   at = writeNumber(out, at, 2, seq)
   if (request.length > 0) at = writeChunk(out, at, 3, request)
-  return answer.length > 0 ? writeChunk(out, at, 4, answer) : at
+  if (answer.length > 0) at = writeChunk(out, at, 4, answer)
+  return readEpoch === undefined ? at : writeOptional(out, at, 5, readEpoch)
 }
 
 /** Leaves everything unusual to the generated reader, including rejections. */
@@ -189,15 +192,17 @@ function readVoucher(bytes: Uint8Array): Voucher | null {
 function readAnswer(r: Reader, to: number): VouchedAnswer | null {
   let [session, seq] = [0, 0]
   let [request, answer] = [EMPTY, EMPTY]
+  let readEpoch: number | undefined
   while (r.at < to) {
     const field = r.byte()
     if (field === tag(1, VARINT)) session = r.varint()
     else if (field === tag(2, VARINT)) seq = r.varint()
     else if (field === tag(3, BYTES)) request = r.chunk()
     else if (field === tag(4, BYTES)) answer = r.chunk()
+    else if (field === tag(5, VARINT)) readEpoch = r.varint()
     else return null
   }
-  return r.ok && r.at === to ? { session, seq, request, answer } : null
+  return r.ok && r.at === to ? { session, seq, request, answer, readEpoch } : null
 }
 
 export const submitCommandResponseCodec: Codec<SubmitCommandResponse> = {

@@ -18,9 +18,7 @@ export function numberLength(value: number): number {
 }
 
 export function writeNumber(out: Uint8Array, at: number, field: number, value: number): number {
-  if (value === 0) return at
-  out[at++] = tag(field, VARINT)
-  return writeVarint(out, at, value)
+  return value === 0 ? at : writeOptional(out, at, field, value)
 }
 
 /** Length of a field that is present even if it is empty. */
@@ -37,4 +35,10 @@ export function writeChunk(out: Uint8Array, at: number, field: number, bytes: Ui
   at = writeHead(out, at, field, bytes.length)
   out.set(bytes, at)
   return at + bytes.length
+}
+
+/** Writes a number of an `optional` field, which is also written if it is 0. */
+export function writeOptional(out: Uint8Array, at: number, field: number, value: number): number {
+  out[at++] = tag(field, VARINT)
+  return writeVarint(out, at, value)
 }

@@ -1,13 +1,18 @@
 /** Checks a client's command before it is proposed. */
 import type { Request } from '../consensus/contract.js'
-import { decodeFeatures, type Features } from '../consensus/features.js'
-import { decodeKeyChange } from '../consensus/key-change.js'
+import { decodeFeatures, featureSet, unreadable } from '../consensus/features.js'
+import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
 import type { Command } from '../gen/quorate/v1/quorate.js'
 import type { CallerProof, Identity } from './etcd/users/identity.js'
 import type { ServedReplica } from './replica.js'
 
 /** Returns why the command cannot be proposed, or null. `request` is the decoded command. */
-export function refusal(command: Command, request: Request, replica: ServedReplica): string | null {
+export function refusal(
+  command: Command,
+  request: Request,
+  replica: ServedReplica,
+  isUnordered = false,
+): string | null {
   const { session, seq, ackedThrough } = command
   for (const value of [session, seq, ackedThrough])
     if (!Number.isSafeInteger(value) || value < 0) return 'a number is above 2^53-1'
@@ -19,7 +24,7 @@ export function refusal(command: Command, request: Request, replica: ServedRepli
   if (session !== 0 && seq === 0) return 'seq starts at 1'
   if (session !== 0 && seq <= ackedThrough)
     return 'acked_through covers seq: its answer was already acknowledged'
-  if (replica.signed != null) return replica.signed.refusal(request)
+  if (replica.signed != null) return replica.signed.refusal(request, isUnordered)
   // Raft's log does not store these fields, and a query would be read from it as a command.
   if ((command.auth ?? command.readOnly ?? command.manifest) !== undefined)
     return "this cluster runs Raft: auth, read_only and manifest are PBFT's"
@@ -48,8 +53,6 @@ export function identified(
     : { ...request, command }
 }
 
-const KEY_CHANGES: Features = new Set(['memberChanges'])
-
 function enablingRefusal(command: Uint8Array, replica: ServedReplica): string | null {
   const change = decodeKeyChange(command)
   if (change === null) {
@@ -57,8 +60,11 @@ function enablingRefusal(command: Uint8Array, replica: ServedReplica): string | 
     return features === null ? 'a command needs a session' : replica.cannotEnable(features)
   }
   if (replica.signed == null) return 'this cluster runs Raft: its members have no keys to change'
-  // It enables the feature, too. The machine of the replaced replica may be lost.
-  return replica.cannotEnable(KEY_CHANGES, change.replica)
+  const missing = [...unreadable(featuresOf(change), replica.features)]
+  if (missing.length === 0) return null
+  // It enables them, too. The machine of a replica that leaves may be lost.
+  const named = featureSet(missing.filter((feature) => feature !== 'upgrade'))
+  return replica.cannotEnable(named, change.replica)
 }
 
 /** `manifest`: that of the command before it in the message, if it has none itself. */

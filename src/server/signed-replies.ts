@@ -13,12 +13,14 @@ import {
   type Answered,
   forgetDigest,
   macReplies,
+  readDigest,
   requestDigest,
   signReplies,
   type Voice,
 } from '../consensus/authentication/sealed.js'
 import type { Entry, Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
+import type { UnorderedAnswer } from '../replica/replica.js'
 import type {
   Expected,
   Hear,
@@ -41,6 +43,9 @@ const SEALED_BYTES_MAX = 256 * 1024
  */
 const LARGE_BYTES = 16 * 1024
 
+/** Maximum bytes of answers to reads without ordering in one turn. Further ones are declined. */
+const READ_BYTES_MAX = 16 * 1024 * 1024
+
 export interface SignedRepliesSetup {
   readonly replica: NodeId
   readonly voice: Voice
@@ -51,6 +56,8 @@ export interface SignedRepliesSetup {
     /** Nobody gets the answer of another client. */
     storedAnswer(request: Request): Uint8Array | null
   }
+  /** As in `Replica`. Absent: all reads have to be ordered. */
+  readUnordered?(request: Request, done: (read: UnorderedAnswer | null) => void): void
   /** Fault injection: returns what is sent instead of an answer, or null for nothing. */
   readonly lie?: ((answer: Uint8Array) => Uint8Array | null) | null
   /** Runs a task after this turn of the event loop (setImmediate). */
@@ -59,6 +66,7 @@ export interface SignedRepliesSetup {
 
 interface PendingReply {
   readonly request: Request
+  readonly digest: Uint8Array
   readonly answered: Answered
   readonly hear: readonly Hear[]
   readonly waiting: readonly ReplyWaiter[]
@@ -71,8 +79,8 @@ interface Listener {
 /** The replies for one listener under one seal. */
 interface ReplyBatch {
   readonly hear: Hear
-  /** The auths of the requests, in the order of the answers. */
-  readonly auths: Uint8Array[]
+  /** In the order of the answers. */
+  readonly replies: PendingReply[]
   readonly answers: Answered[]
   bytes: number
   /** Number of answers, including those left out as duplicates. */
@@ -90,16 +98,18 @@ export class SignedReplies implements SignedSubmissions {
   /** By the request's digest. The driver limits the number of waiting requests. */
   readonly #expected = new Map<string, Set<ReplyWaiter>>()
   #due: PendingReply[] = []
+  #readBytes = 0
 
   constructor(setup: SignedRepliesSetup) {
     this.#setup = setup
   }
 
-  refusal(request: Request): string | null {
+  refusal(request: Request, isUnordered = false): string | null {
     if (request.auth === undefined) return NOT_SIGNED
     const problem = this.#setup.replicaKeys?.problem(request) ?? null
-    if (problem !== null) return `the key cannot be changed: ${problem}`
-    if (!this.#setup.keyring.verifyRequest(request))
+    if (problem !== null) return `the replicas cannot be changed: ${problem}`
+    const { keyring } = this.#setup
+    if (!(isUnordered ? keyring.verifyRead(request) : keyring.verifyRequest(request)))
       return "the signature is not good for this request, or its key is no client's here"
     return null
   }
@@ -109,6 +119,16 @@ export class SignedReplies implements SignedSubmissions {
     if (answer === null) return false
     this.#push(request, this.#digest(request), { answer, hear: [hear], waiting: [] })
     return true
+  }
+
+  read(request: Request, waiting: ReplyWaiter, declined: () => void): void {
+    if (this.#setup.readUnordered === undefined) return declined()
+    this.#setup.readUnordered(request, (read) => {
+      if (read === null || this.#readBytes >= READ_BYTES_MAX) return declined()
+      this.#readBytes += read.answer.length
+      const hear = waiting.hear === null ? [] : [waiting.hear]
+      this.#push(request, this.#digest(request), { ...read, hear, waiting: [waiting] })
+    })
   }
 
   /**
@@ -185,19 +205,25 @@ export class SignedReplies implements SignedSubmissions {
   #push(
     request: Request,
     digest: Uint8Array,
-    of: { readonly answer: Uint8Array } & Pick<PendingReply, 'hear' | 'waiting'>,
+    of: { readonly answer: Uint8Array; readonly epoch?: number } & Pick<
+      PendingReply,
+      'hear' | 'waiting'
+    >,
   ): void {
-    const { lie = null } = this.#setup
+    const { lie = null, voice } = this.#setup
     const told = lie === null ? of.answer : lie(of.answer)
     const { session, seq } = request
-    const answered = { session, seq, request: digest, answer: told ?? EMPTY }
-    const due = { request, answered, hear: told === null ? [] : of.hear, waiting: of.waiting }
+    const { epoch: readEpoch, waiting } = of
+    const named = readEpoch === undefined ? digest : readDigest(voice, digest, readEpoch)
+    const answered = { session, seq, request: named, answer: told ?? EMPTY, readEpoch }
+    const due = { request, digest, answered, hear: told === null ? [] : of.hear, waiting }
     if (this.#due.push(due) === 1) this.#setup.later(() => this.#flush())
   }
 
   #flush(): void {
     const due = this.#due
     this.#due = []
+    this.#readBytes = 0
     const told = toldOf(due)
     const view = this.#setup.view()
     const seals = this.#seals(told, view)
@@ -216,8 +242,7 @@ export class SignedReplies implements SignedSubmissions {
   #seals(told: readonly ReplyBatch[], view: number): Uint8Array[] {
     const { replica, voice } = this.#setup
     const words = told.map(({ answers }) => ({ replica, view, answers }))
-    const count = words.reduce((sum, { answers }) => sum + answers.length, 0)
-    const keys = told.map((one) => (count > MACED_MAX ? null : this.#keyFor(one)))
+    const keys = told.map((one) => (one.answers.length > MACED_MAX ? null : this.#keyFor(one)))
     const signed = signReplies(
       voice,
       words.filter((_, i) => keys[i] === null),
@@ -233,10 +258,10 @@ export class SignedReplies implements SignedSubmissions {
    * Returns the key shared with the one client that sent all of the requests, or null if they are
    * from several or it needs a signature.
    */
-  #keyFor({ auths, answers }: ReplyBatch): Uint8Array | null {
+  #keyFor({ replies }: ReplyBatch): Uint8Array | null {
     const { keyring } = this.#setup
-    const [key = null, ...others] = answers.map(({ request }, i) =>
-      keyring.replyKey(auths[i] ?? EMPTY, request),
+    const [key = null, ...others] = replies.map(({ request, digest }) =>
+      keyring.replyKey(request.auth ?? EMPTY, digest),
     )
     return others.every((other) => other === key) ? key : null
   }
@@ -254,8 +279,9 @@ function toldOf(due: readonly PendingReply[]): readonly ReplyBatch[] {
   const all: ReplyBatch[] = []
   const newest = new Map<Hear, ReplyBatch>()
   const large = new Map<Hear, Set<string>>()
-  for (const { request, answered, hear } of due)
-    for (const one of hear) {
+  for (const reply of due)
+    for (const one of reply.hear) {
+      const { answered } = reply
       const { length } = answered.answer
       let told = newest.get(one)
       if (length >= LARGE_BYTES) {
@@ -268,11 +294,11 @@ function toldOf(due: readonly PendingReply[]): readonly ReplyBatch[] {
         large.set(one, known.add(key))
       }
       if (told === undefined || told.bytes + length > SEALED_BYTES_MAX) {
-        told = { hear: one, auths: [], answers: [], bytes: 0, asked: 0 }
+        told = { hear: one, replies: [], answers: [], bytes: 0, asked: 0 }
         newest.set(one, told)
         all.push(told)
       }
-      told.auths.push(request.auth ?? EMPTY)
+      told.replies.push(reply)
       told.answers.push(answered)
       told.bytes += length
       told.asked++

@@ -32,8 +32,13 @@ export interface ReplyWaiter {
 }
 
 export interface SignedSubmissions {
-  /** Returns why the request may not be proposed, or null if a permitted client has signed it. */
-  refusal(request: Request): string | null
+  /**
+   * Returns why the request may not be proposed, or null if a permitted client has signed it.
+   * `isUnordered`: it is only for `read`.
+   */
+  refusal(request: Request, isUnordered?: boolean): string | null
+  /** Answers a query without ordering it, or calls `declined`. */
+  read(request: Request, waiting: ReplyWaiter, declined: () => void): void
   /**
    * Sends the reply to a request that was executed and not acknowledged, so that it need not be
    * ordered again. Returns false if there is none.

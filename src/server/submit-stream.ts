@@ -40,6 +40,11 @@ const SIGNED_MAX = 1_024
 /** Maximum bytes of answers in a message, as repeated requests get repeated answers. */
 const BATCH_BYTES_MAX = 1024 * 1024
 
+const TO_BE_ORDERED = {
+  $case: 'overloaded',
+  value: { reason: 'the query has to be ordered' },
+} as const
+
 type SubmitCall = ServerStream<SubmitCommandsRequest, SubmitCommandsResponse>
 
 export interface SubmitHooks {
@@ -145,7 +150,8 @@ class SubmitStream {
       if (own !== undefined && (manifest === undefined || !equalBytes(own, manifest)))
         manifest = own
       const request = toRequest(command, manifest)
-      const checked = refusal(command, request, this.#replica) ?? this.#identified(request)
+      const checked =
+        refusal(command, request, this.#replica, isUnordered(command)) ?? this.#identified(request)
       if (typeof checked !== 'string') taken.push({ command, request: checked })
       else this.#answer({ session, seq, outcome: { $case: 'invalid', value: { reason: checked } } })
     }
@@ -214,7 +220,8 @@ class SubmitStream {
     // As for a single command, so that nothing is kept for weeks.
     const timeoutMs = Math.min(asked, commandTimeoutMs)
     const { signed } = this.#replica
-    if (signed != null) this.#submitSigned(signed, request, timeoutMs)
+    if (signed != null && isUnordered(command)) this.#read(signed, request)
+    else if (signed != null) this.#submitSigned(signed, request, timeoutMs)
     else
       this.#replica.submit(request, timeoutMs, (outcome) => {
         if (outcome.type === 'Answer') this.#hooks.answered(request, outcome.bytes)
@@ -238,6 +245,13 @@ class SubmitStream {
       if (!expected.callOff()) return
       this.#answer({ session, seq, outcome: toResult(displaced(outcome), this.#replica) })
     })
+  }
+
+  #read(signed: SignedSubmissions, request: Request): void {
+    const { session, seq } = request
+    signed.read(request, { hear: this.#hearOwn, answered: this.#hooks.answered }, () =>
+      this.#answer({ session, seq, outcome: TO_BE_ORDERED }),
+    )
   }
 
   #answer(result: Result): void {
@@ -300,6 +314,10 @@ class SubmitStream {
   #finish(): void {
     if (this.#ended && !this.#closed && this.#inflight + this.#unsent === 0) this.#stream.end()
   }
+}
+
+function isUnordered({ unordered, readOnly }: Command): boolean {
+  return unordered === true && readOnly === true
 }
 
 /**

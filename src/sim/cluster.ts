@@ -1,4 +1,5 @@
 /** The nodes of a simulated cluster, independent of the protocol. */
+
 import type { RandomState } from '../base/random.js'
 import type { Core, Entry, Member } from '../consensus/contract.js'
 import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
@@ -12,8 +13,9 @@ import { Effort } from './checkers/effort.js'
 import type { ProtocolChecker } from './checkers/protocol.js'
 import { ShownChecker } from './checkers/shown.js'
 import { check } from './checkers/violation.js'
-import type { ClientApi, ReplicaReply } from './clients/client.js'
+import type { ClientApi, ClientEpochs, ReplicaReply } from './clients/client.js'
 import { Connections } from './connections.js'
+import { EpochKeys } from './epoch-keys.js'
 import type { FaultCounts } from './faults.js'
 import { drawFaulty, type Faulty } from './faulty.js'
 import { ledgerApplication } from './ledger-load.js'
@@ -24,6 +26,7 @@ import type { NodeContext } from './node-context.js'
 import type { ChangingKeys, SimProtocol } from './protocol.js'
 import { STREAM, streamOf } from './streams.js'
 import type { SwarmOptions } from './swarm.js'
+import { readAt } from './unordered-reads.js'
 import type { World } from './world.js'
 
 /** A node with the first epoch of its key. */
@@ -52,7 +55,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
   readonly #swarm: SwarmOptions
   readonly #counts: FaultCounts
   /** Number of nodes that must know the leader. */
-  readonly #led: number
+  readonly #led: () => number
   /** Creates a node. `since` is the first epoch of its key. */
   readonly #newNode: (self: Member, index: number, since?: number) => SimNode<M, R, O, C>
   /** The replicas' keys, if they change during the run. */
@@ -109,8 +112,10 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     this.faulty = drawFaulty(world.seed, ids, sim.liarsMax?.(ids.length) ?? null, swarm)
     const { frail } = this.faulty
     // The remaining nodes may include faulty ones, which need not know the leader.
-    const led = sim.quorumIsLed === true ? sim.quorum(swarm.nodes) : swarm.nodes
-    this.#led = led - this.faulty.ids.size
+    const led = () =>
+      sim.quorumIsLed === true ? sim.quorum(this.membership.voters.length) : swarm.nodes
+    const faultyFirst = this.faulty.ids.size
+    this.#led = () => led() - Math.max(faultyFirst, this.faulty.ids.size)
     const changes = swarm.memberChanges === true
     const keys = changes ? (sim.newKeys?.(ids) ?? null) : null
     this.keys = keys
@@ -140,6 +145,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
         answered: (id, entry, answers) => this.#answered(id, entry, answers),
         refused: (id, request) => this.#checkRefused(id, request),
         members,
+        formsLog: keys !== null || members.some(({ id }) => id === member.id),
         membership: this.membership,
         disturbance: this.disturbance,
         effort: this.effort,
@@ -183,6 +189,14 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
         if (stored === null) node?.command(request, deadlineMs, reply)
         else this.#reply(to, request, stored)
       },
+      read: (to, request, reply) => {
+        const node = this.#byId.get(to)
+        const accomplices = this.#byzantineById.has(to) ? this.#nodesOf(new Set(this.sound)) : []
+        if (node === undefined) return
+        const since = this.#holders.get(node)?.since ?? 0
+        readAt(node, { request, accomplices }, (read) => reply(read && { ...read, since }))
+      },
+      ...(keys === null ? {} : { epochs: this.#epochsOf(keys) }),
       listen: (onReply) => {
         if (sim.sceptical === true) this.#onReply = onReply
       },
@@ -208,15 +222,15 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
   }
 
   /**
-   * Replaces the replica with this id by one with a new key and an empty disk. The former one
-   * continues with its key, unchecked.
+   * Starts a replica with a new key and an empty disk. A former one with this id continues with its
+   * key, unchecked.
    */
   replace(self: Member, since: number, kind: BehaviourName | null): void {
     const { id } = self
-    const index = this.nodes.findIndex((node) => node.id === id)
-    const former = this.nodes[index]
-    if (former === undefined) return
-    this.#continueUnchecked(former)
+    const former = this.#byId.get(id)
+    const index = former === undefined ? this.nodes.length : this.nodes.indexOf(former)
+    if (former !== undefined) this.#continueUnchecked(former)
+    if (!this.listed.includes(id)) this.listed.push(id)
     const { ids, byzantine } = this.faulty
     if (byzantine.delete(id)) ids.delete(id)
     if (kind !== null) {
@@ -229,6 +243,16 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     this.nodes[index] = node
     this.#byId.set(id, node)
     node.start()
+  }
+
+  /** Ends a PBFT replica that was removed. */
+  remove(id: NodeId): void {
+    const node = this.#byId.get(id)
+    node?.putDiskBack()
+    node?.retire()
+    this.listed.splice(this.listed.indexOf(id), 1)
+    this.faulty.ids.delete(id)
+    this.faulty.byzantine.delete(id)
   }
 
   /** Ends the replicas whose places others have taken. */
@@ -265,6 +289,22 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     }
     Object.assign(this.#holders.get(former)?.context ?? {}, unchecked)
     former.start()
+  }
+
+  #epochsOf({ keys, epochOf }: ChangingKeys<M, R, O, C>): ClientEpochs {
+    const epochAt = (id: NodeId): number => {
+      const node = this.#byId.get(id)
+      return node?.repliesToClients === true && node.status !== null ? epochOf(node.status) : 0
+    }
+    return {
+      since: (replica, epoch) => keys.since(replica, epoch),
+      ahead: (known) => this.listed.find((id) => epochAt(id) > known),
+      after: (known, id) => {
+        const epoch = epochAt(id)
+        const changed = EpochKeys.changedBetween(keys, known, epoch)
+        return { type: 'Epoch', epoch, replicas: EpochKeys.replicasIn(keys, epoch), changed }
+      },
+    }
   }
 
   /** Returns the holder of `to` that accepts the sender's key, and whose key the sender accepts. */
@@ -308,7 +348,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
       const leader = status?.leader ?? null
       if (leader !== null) followers.set(leader, (followers.get(leader) ?? 0) + 1)
     }
-    const needed = Math.min(this.#led, ids.size)
+    const needed = Math.min(this.#led(), ids.size)
     return [...followers].some(
       ([leader, count]) => (ids.has(leader) || this.faulty.ids.has(leader)) && count >= needed,
     )
@@ -398,7 +438,8 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     const byzantine = this.#byzantineById.get(id)
     const sentAnswer = byzantine === undefined ? answer : byzantine.answer(answer)
     if (sentAnswer === null) return
-    this.#onReply?.({ replica: id, view, session, seq, answer: sentAnswer })
+    const since = this.#holders.get(node)?.since ?? 0
+    this.#onReply?.({ replica: id, since, view, session, seq, answer: sentAnswer })
   }
 
   /**

@@ -1,38 +1,58 @@
 /**
- * The keys of PBFT replicas in a run with key changes. Each epoch after the first one begins with a
- * new key of one replica. A key is known by its replica and its first epoch.
+ * The replicas and keys of PBFT in a run with changes. Each epoch after the first one begins with
+ * a change of one replica. A key is known by its replica and its first epoch.
  */
-import { equalBytes } from '../base/bytes.js'
+import { EMPTY, equalBytes } from '../base/bytes.js'
 import { utf8Encode } from '../base/utf8.js'
 import type { Request } from '../consensus/contract.js'
-import type { NodeId } from '../consensus/ids.js'
+import { compareNodeIds, type NodeId } from '../consensus/ids.js'
 import {
+  type ChangeKind,
   decodeKeyChange,
   encodeKeyChange,
   type KeyChange,
   keyChangeBytes,
   keyChangeProblem,
+  kindOf,
 } from '../consensus/key-change.js'
 import { quorum } from '../consensus/pbft/quorum.js'
 import { fakeKeys, fakeVerify } from './fake-suite.js'
 
+interface Changed {
+  readonly replica: NodeId
+  readonly epoch: number
+  readonly kind: ChangeKind
+}
+
 export class EpochKeys {
   readonly #clusterId: string
-  readonly #replicas: readonly NodeId[]
-  readonly #changes: { readonly replica: NodeId; readonly epoch: number }[] = []
+  /** By epoch. */
+  readonly #replicas: (readonly NodeId[])[]
+  readonly #changes: Changed[] = []
 
   constructor(clusterId: string, replicas: readonly NodeId[]) {
     this.#clusterId = clusterId
-    this.#replicas = replicas
+    this.#replicas = [[...replicas]]
   }
 
-  /** Returns the first epoch of the key that the replica has in this epoch. */
+  /** An epoch that no change was made for has the newest replicas. */
+  static replicasIn(keys: EpochKeys, epoch: number): readonly NodeId[] {
+    return keys.#replicas[Math.min(epoch, keys.#replicas.length - 1)] ?? []
+  }
+
+  /** Returns the replicas that were changed after the first epoch, up to the second. */
+  static changedBetween(keys: EpochKeys, from: number, through: number): NodeId[] {
+    return keys.#changes.slice(from, through).map(({ replica }) => replica)
+  }
+
+  /** Returns the first epoch of the key that the replica has in this epoch, or -1 if it is none. */
   since(replica: NodeId, epoch: number): number {
+    if (!EpochKeys.replicasIn(this, epoch).includes(replica)) return -1
     const change = this.#changes.findLast((one) => one.replica === replica && one.epoch <= epoch)
     return change?.epoch ?? 0
   }
 
-  /** Whether it has had another key, or is to get one. */
+  /** Whether it has had another key or none, or is to get one. */
   hasChanged(replica: NodeId): boolean {
     return this.#changes.some((one) => one.replica === replica)
   }
@@ -43,10 +63,18 @@ export class EpochKeys {
   }
 
   /** Returns a valid change, with which `epoch` begins. To be called once for each epoch. */
-  change(replica: NodeId, epoch: number, signers: readonly NodeId[]): KeyChange {
-    const body = this.#body(replica, epoch, keyName(replica, epoch))
+  change(
+    replica: NodeId,
+    epoch: number,
+    signers: readonly NodeId[],
+    kind: ChangeKind = 'replace',
+  ): KeyChange {
+    const changed = { replica, epoch, kind }
+    const body = this.#body(changed, keyName(replica, epoch))
     const change = { ...body, signatures: signers.map((signer) => this.#sign(signer, body)) }
-    this.#changes.push({ replica, epoch })
+    const others = EpochKeys.replicasIn(this, epoch - 1).filter((id) => id !== replica)
+    this.#changes.push(changed)
+    this.#replicas.push(kind === 'remove' ? others : [...others, replica].sort(compareNodeIds))
     return change
   }
 
@@ -56,7 +84,8 @@ export class EpochKeys {
    */
   forged(valid: KeyChange, signers: ReadonlySet<NodeId>): KeyChange {
     const { replica, epoch } = valid
-    const body = this.#body(replica, epoch, `${keyName(replica, epoch)} forged`)
+    const kind = kindOf(valid) === 'add' ? 'add' : 'replace'
+    const body = this.#body({ replica, epoch, kind }, `${keyName(replica, epoch)} forged`)
     const signatures = valid.signatures.map((one) =>
       signers.has(one.signer) ? this.#sign(one.signer, body) : one,
     )
@@ -68,21 +97,23 @@ export class EpochKeys {
     const change = enables === true ? decodeKeyChange(command) : null
     if (change === null) return null
     const before = change.epoch - 1
+    const replicas = EpochKeys.replicasIn(this, before)
     const keyOf = (name: NodeId) => publicKey(this.nameOf(name, before))
     return keyChangeProblem(change, {
       clusterId: this.#clusterId,
-      replicas: this.#replicas,
-      needed: quorum(this.#replicas.length),
+      replicas,
+      initialCount: EpochKeys.replicasIn(this, 0).length,
+      needed: quorum(replicas.length),
       isKeyOf: (name, key) => equalBytes(keyOf(name), key),
-      isFree: (key) => !this.#replicas.some((name) => equalBytes(keyOf(name), key)),
+      isFree: (key) => !replicas.some((name) => equalBytes(keyOf(name), key)),
       verify: (signer, bytes, signature) =>
         fakeVerify(this.nameOf(signer, before), bytes, signature),
     })
   }
 
-  #body(replica: NodeId, epoch: number, key: string): Omit<KeyChange, 'signatures'> {
-    const formerKey = publicKey(this.nameOf(replica, epoch - 1))
-    return { epoch, replica, formerKey, publicKey: publicKey(key) }
+  #body({ replica, epoch, kind }: Changed, key: string): Omit<KeyChange, 'signatures'> {
+    const formerKey = kind === 'add' ? EMPTY : publicKey(this.nameOf(replica, epoch - 1))
+    return { epoch, replica, formerKey, publicKey: kind === 'remove' ? EMPTY : publicKey(key) }
   }
 
   #sign(signer: NodeId, body: Omit<KeyChange, 'signatures'>): KeyChange['signatures'][number] {

@@ -1,18 +1,18 @@
 /**
- * Changes the keys of PBFT replicas like an operator: orders a change with Q signatures, some of
- * them of Byzantine replicas, and starts a new replica on an empty disk when its epoch has begun.
- * The holder of the former key continues. The number of Byzantine replicas stays within f, but a
- * new one can be Byzantine where a former one was replaced by a correct one.
+ * Changes PBFT's replicas like an operator: orders a change with Q signatures, some of them of
+ * Byzantine replicas, and starts a new replica on an empty disk when its epoch has begun. The holder
+ * of a former key continues. The number of Byzantine replicas stays within f of each epoch, but a
+ * new one can be Byzantine where f grows, or a former one has left.
  */
 import { chance, nextInt, pick, type RandomState, shuffled } from '../base/random.js'
 import type { Core, Request } from '../consensus/contract.js'
 import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../consensus/ids.js'
-import { type KeyChange, uidOfKey } from '../consensus/key-change.js'
+import { type ChangeKind, type KeyChange, kindOf, uidOfKey } from '../consensus/key-change.js'
 import { faultsMax } from '../consensus/pbft/quorum.js'
 import { check } from './checkers/violation.js'
 import type { Cluster } from './cluster.js'
-import { keyChangeRequest } from './epoch-keys.js'
+import { EpochKeys, keyChangeRequest } from './epoch-keys.js'
 import type { SimNode } from './node/node.js'
 import type { ChangingKeys } from './protocol.js'
 import { STREAM, streamOf } from './streams.js'
@@ -26,6 +26,17 @@ const CHANGES_MAX = 8
 /** Share of the changes for which a Byzantine replica also proposes a forged one. */
 const FORGED_SHARE = 0.3
 const BYZANTINE_SHARE = 0.5
+/** Share of the runs in which replicas are added and removed, and of such changes in those runs. */
+const RESIZING_SHARE = 0.2
+const RESIZE_SHARE = 0.85
+/** Probability that a cluster which has grown shrinks next, or the other way round. */
+const TURN_SHARE = 0.2
+/** Share of the added replicas that get the name of a removed one. */
+const FORMER_NAME_SHARE = 0.5
+const REPLICAS_MIN = 4
+const REPLICAS_MAX = 7
+
+const NOTES = { replace: 'key-changed', add: 'replica-added', remove: 'replica-removed' } as const
 
 export class KeyOperator<M extends { readonly type: string }, R, O, C extends Core<M, R>> {
   readonly #world: World
@@ -39,6 +50,8 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
   #orderedMs = 0
   /** Of Byzantine replicas that were replaced by correct ones. */
   readonly #behaviours: BehaviourName[] = []
+  readonly #resizes: boolean
+  #grows = true
   #begins = true
 
   constructor(world: World, cluster: Cluster<M, R, O, C>, keys: ChangingKeys<M, R, O, C>) {
@@ -46,6 +59,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     this.#cluster = cluster
     this.#keys = keys
     this.#random = streamOf(world.seed, STREAM.members)
+    this.#resizes = chance(streamOf(world.seed, STREAM.members, 1), RESIZING_SHARE)
   }
 
   start(): void {
@@ -90,24 +104,45 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
    * 1. n3 is faulty and n4 cut off. n1, n2 and n3 sign a state.
    * 2. n1 is replaced. Of the correct replicas only n2 has the state, and cannot prove it to others.
    */
-  get #replaceable(): readonly NodeId[] {
+  #replaceable(replicas: readonly NodeId[]): readonly NodeId[] {
+    const { faulty } = this.#cluster
+    return faulty.ids.size < faultsMax(replicas.length) ? replicas : [...faulty.ids]
+  }
+
+  /** Where f falls and is used up, a faulty replica has to go. */
+  #removable(replicas: readonly NodeId[]): readonly NodeId[] {
+    const { faulty } = this.#cluster
+    return faulty.ids.size <= faultsMax(replicas.length - 1) ? replicas : [...faulty.ids]
+  }
+
+  #draw(replicas: readonly NodeId[]): { readonly kind: ChangeKind; readonly replica: NodeId } {
+    const r = this.#random
+    if (!this.#resizes || !chance(r, RESIZE_SHARE))
+      return { kind: 'replace', replica: pick(r, this.#replaceable(replicas)) }
+    if (chance(r, TURN_SHARE)) this.#grows = !this.#grows
+    if (replicas.length <= REPLICAS_MIN) this.#grows = true
+    if (replicas.length >= REPLICAS_MAX) this.#grows = false
+    if (!this.#grows) return { kind: 'remove', replica: pick(r, this.#removable(replicas)) }
     const { ids, faulty } = this.#cluster
-    return faulty.ids.size < faultsMax(ids.length) ? ids : [...faulty.ids]
+    const former = ids.find((id) => !replicas.includes(id) && faulty.frail?.has(id) !== true)
+    const isReused = former !== undefined && chance(r, FORMER_NAME_SHARE)
+    return { kind: 'add', replica: isReused ? former : `n${ids.length + 1}` }
   }
 
   #begin(epoch: number): void {
     const r = this.#random
-    const { ids, faulty, quorum } = this.#cluster
-    const replica = pick(r, this.#replaceable)
+    const { faulty, quorum } = this.#cluster
+    const replicas = EpochKeys.replicasIn(this.#keys.keys, epoch)
+    const { kind, replica } = this.#draw(replicas)
     const others = this.#sound.filter(({ id }) => id !== replica)
     // A replica that is an epoch behind needs peers whose keys it knows.
     if (others.some((node) => this.#epochOf(node) !== epoch)) return
     const signers = shuffled(
       r,
-      ids.filter((id) => id !== replica),
-    ).slice(0, quorum(ids.length))
-    const change = this.#keys.keys.change(replica, epoch + 1, signers)
-    this.#world.tell(() => `operator: a new key for ${replica}, signed by ${signers.join()}`)
+      replicas.filter((id) => id !== replica),
+    ).slice(0, quorum(replicas.length))
+    const change = this.#keys.keys.change(replica, epoch + 1, signers, kind)
+    this.#world.tell(() => `operator: ${kind} ${replica}, signed by ${signers.join()}`)
     this.#change = change
     this.#order(change)
     const byzantine = new Set(faulty.byzantine.keys())
@@ -134,27 +169,55 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     driver?.submit(request, { deadline: Number.POSITIVE_INFINITY }, () => {})
   }
 
-  #complete({ replica, epoch, publicKey }: KeyChange): void {
-    const uid = uidOfKey(publicKey)
+  #complete(change: KeyChange): void {
+    const { replica, epoch, publicKey } = change
+    const replicas = EpochKeys.replicasIn(this.#keys.keys, epoch)
+    const isRemoved = kindOf(change) === 'remove'
+    const uid = isRemoved ? undefined : uidOfKey(publicKey)
     for (const node of this.#sound) {
       if (this.#epochOf(node) < epoch) continue
-      const member = node.status?.configuration.members.find(({ id }) => id === replica)
+      const { members = [], voters = [] } = node.status?.configuration ?? {}
+      const member = members.find(({ id }) => id === replica)
       check(member?.uid === uid, 'key-change', () => `${node.id} knows another key of ${replica}`)
+      check(voters.join() === replicas.join(), 'key-change', () => `${node.id} counts ${voters}`)
     }
-    const kind = this.#nextBehaviour(replica)
-    this.#cluster.replace({ id: replica, uid }, epoch, kind)
-    this.#cluster.noted(kind === null ? 'key-changed' : 'key-changed-to-byzantine')
-    this.#change = null
+    // It has begun, even if all who know that should fail.
     this.#epoch = epoch
+    if (isRemoved && !this.#isRemovalKnown(replicas, epoch)) return
+    const behaviour = this.#nextBehaviour(change, replicas.length)
+    if (uid === undefined) this.#cluster.remove(replica)
+    else this.#cluster.replace({ id: replica, uid }, epoch, behaviour)
+    this.#cluster.membership.changeTo(replicas)
+    const note = NOTES[kindOf(change)]
+    this.#cluster.noted(behaviour === null ? note : `${note}-to-byzantine`)
+    this.#change = null
     if (!this.#begins) this.#cluster.endFormer()
   }
 
-  /** Returns null for a correct replica. */
-  #nextBehaviour(replica: NodeId): BehaviourName | null {
-    const { byzantine, frail } = this.#cluster.faulty
+  /** A removed replica ends when f+1 others say so, which Byzantine ones do at once. */
+  #isRemovalKnown(replicas: readonly NodeId[], epoch: number): boolean {
+    const { nodes, faulty } = this.#cluster
+    const sayIt = nodes.filter(
+      (node) =>
+        replicas.includes(node.id) &&
+        (faulty.ids.has(node.id) ||
+          (this.#epochOf(node) === epoch &&
+            node.core !== null &&
+            this.#keys.isEpochDurable?.(node.core) !== false)),
+    )
+    return sayIt.length > faultsMax(replicas.length)
+  }
+
+  /** Returns null for a correct replica, or if none begins. `n`: the number of replicas now. */
+  #nextBehaviour(change: KeyChange, n: number): BehaviourName | null {
+    const { replica } = change
+    const { ids, byzantine, frail } = this.#cluster.faulty
     const former = byzantine.get(replica)
     if (former !== undefined) this.#behaviours.push(former)
-    if (frail?.has(replica) === true || !chance(this.#random, BYZANTINE_SHARE)) return null
-    return this.#behaviours.pop() ?? null
+    if (kindOf(change) === 'remove' || frail?.has(replica) === true) return null
+    const others = ids.size - (ids.has(replica) ? 1 : 0)
+    if (!chance(this.#random, BYZANTINE_SHARE) || others >= faultsMax(n)) return null
+    const [another = null] = kindOf(change) === 'add' ? byzantine.values() : []
+    return this.#behaviours.pop() ?? another
   }
 }

@@ -25,6 +25,12 @@ export class Membership {
     return this.#members.has(id)
   }
 
+  /** PBFT: the operator has completed a change. */
+  changeTo(replicas: readonly NodeId[]): void {
+    this.#voters = replicas
+    this.#members = new Set(replicas)
+  }
+
   /** To be called after each step, as later configurations may hide the committed one. */
   stepped({ configuration, configuredAt = 0, commitIndex }: CoreStatus): void {
     if (configuredAt <= this.#since || configuredAt > commitIndex) return

@@ -37,6 +37,8 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   readonly protocolChecker: ProtocolChecker<C, M, R>
   /** The initial members. */
   readonly members: readonly Member[]
+  /** Whether an empty log begins with these members. Otherwise it comes from a leader. */
+  readonly formsLog: boolean
   readonly membership: Membership
   /** Identifies the node's data directory. */
   readonly uid: string

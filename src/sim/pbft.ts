@@ -2,11 +2,13 @@
  * PBFT in the simulator. Keys cannot be forged, and every signature is verified before the core
  * receives a message.
  */
+
 import { chance, pick } from '../base/random.js'
 import type { Request } from '../consensus/contract.js'
 import { hollowBytes } from '../consensus/fault-injection/byzantine/index.js'
 import type { Index } from '../consensus/ids.js'
 import { signedBytes } from '../consensus/pbft/encoding.js'
+import { isEpochDurable } from '../consensus/pbft/epochs.js'
 import {
   DEFAULT_OPTIONS,
   type Message,
@@ -118,7 +120,12 @@ export const pbftSim: PbftSim = {
   protocol: protocolWith(new EpochKeys(CLUSTER_ID, []))(0),
   newKeys: (replicas) => {
     const keys = new EpochKeys(CLUSTER_ID, replicas)
-    return { keys, protocolSince: protocolWith(keys), epochOf: ({ term }) => epochOf(term) }
+    return {
+      keys,
+      protocolSince: protocolWith(keys),
+      epochOf: ({ term }) => epochOf(term),
+      isEpochDurable: ({ state }) => isEpochDurable(state),
+    }
   },
   options: (swarm) => {
     const checkpointInterval = Math.min(INTERVAL_MAX, Math.max(2, swarm.keepEntries))

@@ -16,6 +16,8 @@ export interface ChangingKeys<M extends { readonly type: string }, R, O, C exten
   /** For a replica whose key is valid since this epoch. */
   protocolSince(epoch: number): SimProtocol<M, R, O, C>['protocol']
   epochOf(status: CoreStatus): number
+  /** Whether a restart would find the replica in its epoch. */
+  isEpochDurable?(core: C): boolean
 }
 
 /** Absent in protocols that were written for an earlier release. */
@@ -35,7 +37,7 @@ export interface SimProtocol<
     }
   } & Partial<OfLostData<R>>
   options(swarm: SwarmOptions): O
-  /** Its members get new keys. Absent: members are added and removed. */
+  /** Its members change by signed commands. Absent: a leader adds and removes them. */
   newKeys?(replicas: readonly NodeId[]): ChangingKeys<M, R, O, C>
   /** The agreed time follows wall clocks, not the leader's own clock. */
   readonly wallClock: boolean

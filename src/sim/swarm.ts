@@ -53,7 +53,7 @@ export interface SwarmOptions {
   readonly limits?: SimLimits
   readonly workload: WorkloadOptions
   readonly operationsMin: number
-  /** Whether members are added and removed during the faults. With PBFT they get new keys. */
+  /** Whether members are added and removed during the faults. With PBFT they also get new keys. */
   readonly memberChanges?: boolean
   /** Whether a disk may also lose just the end of the log instead of everything. */
   readonly losesLogEnds?: boolean

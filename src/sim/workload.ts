@@ -251,6 +251,8 @@ export class Workload {
             key: 1 + Math.floor(this.#clients.length / this.#clientsPerKey),
             replicas: nodes,
             primaryMs: attemptTimeoutMs,
+            // Every second one orders all of its reads, like a client of an earlier release.
+            ...(this.#clients.length % 2 === 0 ? { unorderedMs: attemptTimeoutMs / 2 } : {}),
             againMsMin: 100,
             againMsMax: 1_000,
           },

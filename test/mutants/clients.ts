@@ -80,8 +80,8 @@ export const BUGS: Bugs = {
   'pbft-client-believes-one': {
     protocol: 'pbft',
     file: 'consensus/client/pbft-step.ts',
-    find: 'if (same <= c.faultyMax) return',
-    replace: 'if (same < 1) return',
+    find: 'if (countOf(operation.answers, answer) <= c.faultyMax) return',
+    replace: '',
     why: 'The client accepts the first reply instead of f+1 that agree, so one faulty replica can deceive it.',
   },
   'pbft-replies-without-distinct-senders': {

@@ -27,8 +27,8 @@ export const BUGS: Bugs = {
   'epochs-unsigned-key-learned': {
     protocol: 'pbft',
     file: 'consensus/authentication/replica-keys.ts',
-    find: 'change.epoch !== this.#changes.size + 1 || this.problem(request) !== null',
-    replace: 'change.epoch !== this.#changes.size + 1 || request.command.length === 0',
+    find: 'if (!this.#isNext(change)) return',
+    replace: 'if (change.epoch !== this.epoch + 1) return',
     why: 'A client takes a new key of a replica from any replica, without the signatures of Q others.',
     killer: {
       file: 'authentication/key-change.test.ts',
@@ -125,10 +125,10 @@ export const BUGS: Bugs = {
   'pbft-reply-mac-of-anybody': {
     protocol: 'pbft',
     file: 'consensus/authentication/request-macs.ts',
-    find: `    const key = this.#keys?.[this.#replicas.findIndex(({ name }) => name === replica)]
+    find: `    const key = this.#keys.get(replica)
 `,
     replace: `    const of = { suite: this.#options.suite, bytes: reply }
-    const key = this.#keys?.find((one) => one !== null && isMacAt(mac, 0, { ...of, key: one }))
+    const key = [...this.#keys.values()].find((one) => one !== null && isMacAt(mac, 0, { ...of, key: one }))
 `,
     why: 'The client accepts a reply with the MAC of another replica than it names, so one faulty replica can answer for f+1.',
   },

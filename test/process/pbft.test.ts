@@ -83,6 +83,22 @@ it('the command line sends to four replicas and accepts what two agree on', asyn
   expect((await runHere(['wal', 'verify', cluster.seat('n1').dataDir])).code).toBe(0)
 })
 
+it('a read takes no index, and returns the write before it', async () => {
+  const { cluster } = shared
+  // So patient that it orders no read on a busy machine.
+  const client = cluster.newClient({ primaryMs: 30_000 })
+  try {
+    await cluster.client.put('read', 'me')
+    await client.get('read')
+    const executed = async () => (await cluster.statusOf('n2'))!.appliedIndex
+    const before = await executed()
+    for (let i = 0; i < 10; i++) expect(utf8Decode((await client.get('read'))!.value)).toBe('me')
+    expect((await executed()) - before).toBeLessThan(5)
+  } finally {
+    client.close()
+  }
+})
+
 it('`txn` and `del` work over PBFT as they do over Raft', async () => {
   const { cluster } = shared
   const file = ['--cluster-file', `${cluster.root}/cluster.json`]

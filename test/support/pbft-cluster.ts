@@ -383,6 +383,21 @@ export class PbftCluster extends Cluster<Message, TestReplica> {
     return { session: 0, seq: ++this.#seq, ackedThrough: 0, command, enables: true }
   }
 
+  /** Returns the command that adds or removes a replica. */
+  resize(kind: 'add' | 'remove', replica: NodeId, epoch: number): Request {
+    const key = fakeKeys('').digest(utf8Encode(replica))
+    const none = new Uint8Array(0)
+    const [formerKey, publicKey] = kind === 'add' ? [none, key] : [key, none]
+    const command = encodeKeyChange({ epoch, replica, formerKey, publicKey, signatures: [] })
+    return { session: 0, seq: ++this.#seq, ackedThrough: 0, command, enables: true }
+  }
+
+  /** Starts an added replica with an empty disk. */
+  add(id: NodeId): TestReplica {
+    this.#place(new TestReplica(this, id))
+    return this.replica(id)
+  }
+
   /** Starts a replica with the new key and an empty disk. Returns the former one, which still runs. */
   replace(id: NodeId, epoch: number): TestReplica {
     const former = this.replica(id)

@@ -4,6 +4,36 @@
  */
 export const PBFT_MUTANTS = [
   {
+    name: 'executed-beyond-the-epoch',
+    world: 'adding',
+    file: 'execution.ts',
+    edits: [['  if (s.ending !== null) return\n', '']],
+  },
+  {
+    name: 'old-commits-kept-beyond-the-epoch',
+    world: 'adding',
+    file: 'epochs.ts',
+    edits: [['at > index || slot.committed === null', 'slot.committed === null']],
+  },
+  {
+    name: 'quorum-of-the-first-epoch',
+    world: 'adding',
+    file: 'ordering.ts',
+    edits: [['const q = quorum(s.replicas.length)', 'const q = quorum(4)']],
+  },
+  {
+    name: 'removed-replica-certifies',
+    world: 'removing',
+    file: 'quorum.ts',
+    edits: [[' || !replicas.includes(sender)', '']],
+  },
+  {
+    name: 'epoch-of-another-change',
+    world: 'removing',
+    file: 'epochs.ts',
+    edits: [['last.digest === lastDigest(s, proof) ? null', 'last.digest !== "" ? null']],
+  },
+  {
     name: 'not-the-highest-view',
     world: 'three-views',
     file: 'new-view.ts',

@@ -67,13 +67,23 @@ const SIZES = [
  * separate clients every request has its own signature; concurrent requests of one client share
  * one.
  */
-export const PBFT_SCENARIOS: readonly Scenario[] = (['raft', 'pbft'] as const).flatMap((protocol) =>
-  LOADS.flatMap(({ load, ...of }) =>
-    SIZES.map(({ size, valueBytes }): Scenario => {
-      const name = `${protocol}-${load}-${size}`
-      return { name, protocol, valueBytes, writes: true, transport: 'stream', ...of }
-    }),
-  ),
+export const PBFT_SCENARIOS: readonly Scenario[] = (['raft', 'pbft'] as const).flatMap(
+  (protocol) => [
+    ...LOADS.flatMap(({ load, ...of }) =>
+      SIZES.map(({ size, valueBytes }): Scenario => {
+        const name = `${protocol}-${load}-${size}`
+        return { name, protocol, valueBytes, writes: true, transport: 'stream', ...of }
+      }),
+    ),
+    {
+      ...QUERY,
+      name: `${protocol}-1-read`,
+      protocol,
+      what: 'one client reads',
+      concurrency: 1,
+      clients: 1,
+    },
+  ],
 )
 
 function keyOf(scenario: Scenario, n: number): string {

@@ -1,31 +1,45 @@
 /**
- * `member sign`, and `member replace` with PBFT, which replaces a replica's key. The change is a
- * file that Q replicas sign, one after the other, with or without a network.
+ * `member add`, `remove` and `replace` with PBFT, and `member sign` and `verify`. A change is a file
+ * that Q replicas sign, one after the other, with or without a network.
  */
+
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
-import { equalBytes, fromHex, toHex } from '../../base/bytes.js'
+import { EMPTY, equalBytes, fromHex, toHex } from '../../base/bytes.js'
 import type { Client } from '../../client/client.js'
-import { type KeyChange, keyChangeBytes } from '../../consensus/key-change.js'
-import { quorum, weakQuorum } from '../../consensus/pbft/quorum.js'
+import { formatEndpoint, parseEndpoint } from '../../client/endpoints.js'
+import {
+  type KeyChange,
+  keyChangeBytes,
+  kindOf,
+  PEER_URLS_MAX,
+  type ReplicaAddresses,
+  URL_BYTES_MAX,
+} from '../../consensus/key-change.js'
+import { decodeEpochProof } from '../../consensus/pbft/codec.js'
+import { faultsMax, quorum, weakQuorum } from '../../consensus/pbft/quorum.js'
 import { type ClusterKeys, withKeyChange } from '../../crypto/cluster-file.js'
 import {
   fromJson,
   KeyChangeJson,
+  keysOf,
   problemOf,
   successionProblem,
   toJson,
 } from '../../crypto/key-change-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
+import { addressOf } from '../../node/members/known.js'
 import { asUsage, clusterOf, signerOf } from '../cluster-keys.js'
-import { type Answered, answered, lookAround } from '../cluster-view.js'
+import { type Answered, answered, lookAround, type Seen } from '../cluster-view.js'
 import { CliError, EXIT, exitCodeOf, usageError } from '../errors.js'
 import { honestProgress } from '../format/status-pbft.js'
 import { note, print } from '../output.js'
 import { type ClientFlags, withSubmitter } from '../session.js'
 
 const LOOK_MS = 200
+/** Time from the execution of a change to its epoch. It may need a view change. */
+const IN_FORCE_MS_MAX = 60_000
 const FILE_MODE = 0o644
 
 /** The change to be signed, and the replicas that can sign it. */
@@ -41,71 +55,165 @@ interface Pending {
   readonly replicas: Readonly<Record<string, string>>
 }
 
-export interface ReplaceKeyFlags extends ClientFlags {
-  readonly publicKey: string
+export interface ChangeFlags extends ClientFlags {
+  readonly publicKey?: string
   readonly changeFile?: string
 }
 
-/**
- * Writes the file to be signed. If it is called again after Q replicas have signed, it submits the
- * change.
- */
-export async function replaceKey(name: string, flags: ReplaceKeyFlags): Promise<void> {
-  const { clusterFile, publicKey, changeFile = `${name}-key-change.json` } = flags
-  if (clusterFile === undefined)
-    throw usageError('--cluster-file: expected the cluster file, got none')
-  const cluster = clusterOf(clusterFile)
-  const replica = cluster.replicas.find((one) => one.name === name)
-  if (replica === undefined) throw usageError(`${clusterFile} has no replica ${name}`)
-  const newKey = fromHex(publicKey)
-  if (newKey?.length !== 32)
-    throw usageError('--public-key: expected the 64 hex digits that `quorate keygen` prints')
-  if (equalBytes(replica.publicKey, newKey)) {
-    print(`${name} has this key in ${clusterFile} already`)
-    return
-  }
-  const pending = existsSync(changeFile)
-    ? readPending(changeFile)
-    : { change: changeOf(cluster, replica, newKey), clusterId: cluster.clusterId, replicas: {} }
-  if (!equalBytes(pending.change.publicKey, newKey) || pending.change.replica !== name)
-    throw usageError(`${changeFile} is another change: remove it, or name another --change-file`)
-  if (!existsSync(changeFile)) {
-    const keys = cluster.replicas.map((one) => [one.name, toHex(one.publicKey)])
-    writePending(changeFile, { ...pending, replicas: Object.fromEntries(keys) })
-  }
-  const { change } = pending
-  const needed = quorum(cluster.replicas.length)
-  if (change.signatures.length < needed) return printMissing(changeFile, change, needed)
-  const why = asUsage(() => problemOf(cluster, change))
-  if (why !== null) throw usageError(`${changeFile}: ${why}`)
-  await withSubmitter(flags, async (client) => {
-    if (await isInForce(client, flags, change)) return
-    await othersUpToDate(client, flags, { name, needed })
-    await client.changeKey(change).catch((error: unknown) => {
-      throw exitCodeOf(error) === EXIT.unknown ? unfinished(error) : error
-    })
-    while (!(await isInForce(client, flags, change))) await sleep(LOOK_MS)
-  })
-  replaceFileSync(clusterFile, withKeyChange(readFileSync(clusterFile, 'utf8'), change), FILE_MODE)
+interface AddFlags extends ChangeFlags {
+  readonly peerUrls?: string
+  readonly clientUrl?: string
+  readonly learner?: boolean
+}
+
+/** The cluster file that a change begins with, and is written to. */
+interface Trusted {
+  readonly clusterFile: string
+  readonly cluster: ClusterKeys
+}
+
+const FILE_ENDINGS = { replace: 'key-change', add: 'add', remove: 'remove' } as const
+
+export async function replaceKey(name: string, flags: ChangeFlags): Promise<void> {
+  const trusted = trustedOf(flags)
+  const { clusterFile, cluster } = trusted
+  const formerKey = keyIn(cluster, name)
+  if (formerKey === null) throw usageError(`${clusterFile} has no replica ${name}`)
+  const publicKey = newKeyOf(flags)
+  if (equalBytes(formerKey, publicKey))
+    return print(`${name} has this key in ${clusterFile} already`)
+  if (!(await change(trusted, { replica: name, formerKey, publicKey }, flags))) return
   print(`${name} has another key, and ${clusterFile} names it.`)
   print(
     `Start the new ${name} with this file, the private key, and an empty data directory. All others learn the new key by themselves.`,
   )
 }
 
+export async function addReplica(name: string, flags: AddFlags): Promise<void> {
+  const trusted = trustedOf(flags)
+  const { clusterFile, cluster } = trusted
+  if (flags.learner === true) throw usageError('--learner: PBFT has no replicas without a vote')
+  const publicKey = newKeyOf(flags)
+  const addresses = addressesOf(flags)
+  if (equalBytes(keyIn(cluster, name) ?? EMPTY, publicKey))
+    return print(`${name} is a replica in ${clusterFile} already`)
+  if (cluster.clients.some((one) => one.name === name))
+    throw usageError(`${name} is the name of a client in ${clusterFile}`)
+  if (!(await change(trusted, { replica: name, formerKey: EMPTY, publicKey, addresses }, flags)))
+    return
+  print(`${name} was added, and ${clusterFile} names it. ${sizeOf(cluster.replicas.length + 1)}`)
+  print(
+    `Start it now with this file, its private key, an empty data directory, and the --initial-cluster of the others followed by ,${addresses.peerUrls.map((url) => `${name}=${url}`).join()}`,
+  )
+}
+
+export async function removeReplica(name: string, flags: ChangeFlags): Promise<void> {
+  const trusted = trustedOf(flags)
+  const { clusterFile, cluster } = trusted
+  const formerKey = keyIn(cluster, name)
+  if (formerKey === null && cluster.changes?.some(({ replica }) => replica === name) === true)
+    return print(`${name} is removed in ${clusterFile} already`)
+  if (formerKey === null) throw usageError(`${clusterFile} has no replica ${name}`)
+  if (!(await change(trusted, { replica: name, formerKey, publicKey: EMPTY }, flags))) return
+  print(`${name} was removed, also from ${clusterFile}. ${sizeOf(cluster.replicas.length - 1)}`)
+  print('It ends by itself. Remove its data directory and its key then.')
+}
+
+function sizeOf(n: number): string {
+  return `Of the ${n} replicas ${faultsMax(n)} may be faulty, and ${quorum(n)} are a quorum.`
+}
+
+function trustedOf({ clusterFile }: ClientFlags): Trusted {
+  if (clusterFile === undefined)
+    throw usageError('--cluster-file: expected the cluster file, got none')
+  return { clusterFile, cluster: clusterOf(clusterFile) }
+}
+
+function keyIn({ replicas }: ClusterKeys, name: string): Uint8Array | null {
+  return replicas.find((one) => one.name === name)?.publicKey ?? null
+}
+
+function newKeyOf({ publicKey = '' }: ChangeFlags): Uint8Array {
+  const key = fromHex(publicKey)
+  if (key?.length === 32) return key
+  throw usageError('--public-key: expected the 64 hex digits that `quorate keygen` prints')
+}
+
+function addressesOf({ peerUrls: text = '', clientUrl = '' }: AddFlags): ReplicaAddresses {
+  const peerUrls = text.split(',')
+  const isUrl = (url: string) =>
+    url.length <= URL_BYTES_MAX &&
+    (/^https?:\/\//.test(url) ? parseEndpoint(url) !== null : /^unixs?:\/\/[!-~]+$/.test(url)) &&
+    addressOf(url) !== null
+  if (peerUrls.length > PEER_URLS_MAX || !peerUrls.every(isUrl))
+    throw usageError(
+      `--peer-urls: expected 1 to ${PEER_URLS_MAX} URLs such as http://10.0.0.5:2380, got ${JSON.stringify(text)}`,
+    )
+  const endpoint = clientUrl.length <= URL_BYTES_MAX ? parseEndpoint(clientUrl) : null
+  if (endpoint === null)
+    throw usageError(
+      `--client-url: expected where clients reach it, such as http://10.0.0.5:2379, got ${JSON.stringify(clientUrl)}`,
+    )
+  return { peerUrls, endpoint: formatEndpoint(endpoint) }
+}
+
+/**
+ * Writes the file to be signed. If it is called again after Q replicas have signed, it submits the
+ * change. Returns whether that is in force, and in the cluster file.
+ */
+async function change(
+  { clusterFile, cluster }: Trusted,
+  what: Omit<KeyChange, 'epoch' | 'signatures'>,
+  flags: ChangeFlags,
+): Promise<boolean> {
+  const keys = asUsage(() => keysOf(cluster))
+  const wanted: KeyChange = { ...what, epoch: keys.epoch + 1, signatures: [] }
+  const isOfClient = cluster.clients.some(({ publicKey }) => equalBytes(publicKey, what.publicKey))
+  const problem = isOfClient ? 'the new key is that of a client' : keys.contentProblem(wanted)
+  if (problem !== null) throw usageError(problem)
+  const { changeFile = `${what.replica}-${FILE_ENDINGS[kindOf(wanted)]}.json` } = flags
+  if (!existsSync(changeFile)) {
+    const replicas = Object.fromEntries(
+      cluster.replicas.map((one) => [one.name, toHex(one.publicKey)]),
+    )
+    writePending(changeFile, { change: wanted, clusterId: cluster.clusterId, replicas })
+  }
+  const { change: signed } = readPending(changeFile)
+  if (!isSame(signed, wanted))
+    throw usageError(`${changeFile} is another change: remove it, or name another --change-file`)
+  const needed = quorum(cluster.replicas.length)
+  if (signed.signatures.length < needed) {
+    printMissing(changeFile, signed, needed)
+    return false
+  }
+  const why = asUsage(() => problemOf(cluster, signed))
+  if (why !== null) throw usageError(`${changeFile}: ${why}`)
+  await withSubmitter(flags, async (client) => {
+    const isDone = async () => isInForce(answered(await lookAround(client, flags)), cluster, signed)
+    if (await isDone()) return
+    if (kindOf(signed) !== 'replace') checkReleases(await lookAround(client, flags), signed.replica)
+    await othersUpToDate(client, flags, { cluster, change: signed })
+    await client.changeKey(signed).catch((error: unknown) => {
+      throw exitCodeOf(error) === EXIT.unknown ? unfinished(error) : error
+    })
+    const until = performance.now() + flags.commandTimeout + IN_FORCE_MS_MAX
+    while (!(await isDone())) {
+      if (performance.now() > until) throw unfinished(`epoch ${signed.epoch} has not begun yet`)
+      await sleep(LOOK_MS)
+    }
+  })
+  replaceFileSync(clusterFile, withKeyChange(readFileSync(clusterFile, 'utf8'), signed), FILE_MODE)
+  return true
+}
+
+function isSame(a: KeyChange, b: KeyChange): boolean {
+  return equalBytes(keyChangeBytes('', a), keyChangeBytes('', b))
+}
+
 /** The command first asks whether the change is in force, so it can be repeated. */
 export function unfinished(error: unknown): CliError {
   const why = error instanceof Error ? error.message : String(error)
   return new CliError(EXIT.unknown, `${why}; repeat the command: it goes on where it was`)
-}
-
-function changeOf(
-  { changes = [] }: ClusterKeys,
-  replica: { readonly name: string; readonly publicKey: Uint8Array },
-  publicKey: Uint8Array,
-): KeyChange {
-  const { name, publicKey: formerKey } = replica
-  return { epoch: changes.length + 1, replica: name, formerKey, publicKey, signatures: [] }
 }
 
 function printMissing(file: string, { signatures }: KeyChange, needed: number): void {
@@ -115,21 +223,36 @@ function printMissing(file: string, { signatures }: KeyChange, needed: number): 
   print('Then repeat this command.')
 }
 
+/** The others refuse the change, too, but an earlier release gives a reason that is of no help. */
+export function checkReleases(seen: readonly Seen[], changed: string): void {
+  const earlier = answered(seen)
+    .filter(({ status }) => status.upgrade?.readable.includes('replicaChanges') !== true)
+    .flatMap(({ status: { name } }) => (name === changed ? [] : [name]))
+  if (earlier.length === 0) return
+  const text = `an earlier release runs on ${earlier.join(', ')}: upgrade, then repeat the command`
+  throw new CliError(EXIT.generic, text)
+}
+
 /**
- * The new replica begins without state, so Q others must be up to date. One that still fetches its
- * state, as after the previous change, might not get it after the end of this epoch, and the
- * cluster would stop. Throws CliError if there are not Q in time.
+ * A new replica begins without state, so a quorum of the next epoch must be up to date without it.
+ * One that still fetches its state, as after the previous change, might not get it after the end of
+ * this epoch, and the cluster would stop. Throws CliError if there are not Q in time.
  */
 async function othersUpToDate(
   client: Client,
   flags: ClientFlags,
-  { name, needed }: { readonly name: string; readonly needed: number },
+  { cluster, change }: { readonly cluster: ClusterKeys; readonly change: KeyChange },
 ): Promise<void> {
+  const { replica: name } = change
+  const more = { replace: 0, add: 1, remove: -1 }[kindOf(change)]
+  const needed = quorum(cluster.replicas.length + more)
   const until = performance.now() + flags.commandTimeout
   const target = honestProgress(answered(await lookAround(client, flags)))
   for (;;) {
     const seen = answered(await lookAround(client, flags))
-    const have = replicasAt(seen, target).filter((one) => one !== name)
+    const have = replicasAt(seen, target).filter(
+      (one) => one !== name && keyIn(cluster, one) !== null,
+    )
     if (have.length >= needed) return
     if (performance.now() > until)
       throw new CliError(
@@ -146,13 +269,27 @@ export function replicasAt(seen: readonly Answered[], index: number | null): rea
   return have.map(({ status }) => status.name)
 }
 
-/** f+1 replicas report the new key, so an honest one does. */
-async function isInForce(
-  client: Client,
-  flags: ClientFlags,
+/** Throws CliError if another change has begun that epoch. */
+function isInForce(seen: readonly Answered[], cluster: ClusterKeys, change: KeyChange): boolean {
+  const keys = keysOf(cluster)
+  for (const { status } of seen)
+    keys.learnEpochs((status.pbft?.epochProofs ?? []).flatMap((one) => decodeEpochProof(one) ?? []))
+  const proved = keys.changes[change.epoch - 1]
+  if (proved === undefined) return kindOf(change) === 'replace' && isReported(seen, change)
+  if (isSame(proved, change)) return true
+  throw new CliError(
+    EXIT.generic,
+    `the cluster file is outdated: a change of ${proved.replica} was made since; use the file that it wrote`,
+  )
+}
+
+/**
+ * Replicas of earlier releases show no checkpoints. If f+1 report the new key, an honest one does.
+ */
+function isReported(
+  seen: readonly Answered[],
   { replica, publicKey, formerKey }: KeyChange,
-): Promise<boolean> {
-  const seen = answered(await lookAround(client, flags))
+): boolean {
   const keys = seen.flatMap(({ status }) => {
     const key = status.pbft?.replicaKeys.find(({ name }) => name === replica)?.publicKey
     return key === undefined ? [] : [key]
@@ -184,8 +321,15 @@ export function sign(file: string, { signingKey }: { readonly signingKey?: strin
   const signatures = [...others, { signer: name, signature }]
   writePending(file, { ...pending, change: { ...change, signatures } })
   const needed = quorum(Object.keys(replicas).length)
-  print(`${name} agrees that ${change.replica} gets the key ${toHex(change.publicKey)}`)
+  print(`${name} agrees that ${change.replica} ${wordsOf(change)}`)
   print(`${signatures.length} of ${needed} signatures`)
+}
+
+function wordsOf(change: KeyChange): string {
+  const { publicKey, addresses } = change
+  if (kindOf(change) === 'remove') return 'is removed'
+  if (addresses === undefined) return `gets the key ${toHex(publicKey)}`
+  return `is added with the key ${toHex(publicKey)}, at ${addresses.peerUrls.join()} and for clients at ${addresses.endpoint}`
 }
 
 /** Checks a newer cluster file against the one that is trusted. */
@@ -210,7 +354,7 @@ function readPending(file: string): Pending {
     const { cluster: clusterId, replicas, ...change } = ChangeFile.parse(JSON.parse(text))
     return { change: fromJson(change), clusterId, replicas }
   } catch {
-    throw usageError(`${file} is no key change: quorate member replace makes one`)
+    throw usageError(`${file} is no key change: quorate member replace, add or remove makes one`)
   }
 }
 

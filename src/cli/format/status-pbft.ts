@@ -87,7 +87,7 @@ export function epochLines(seen: readonly Seen[]): string[] {
     if (epoch > 0) members.set(epoch, [...(members.get(epoch) ?? []), status.name])
   }
   return [...members].map(([epoch, names]) => {
-    const changes = epoch === 1 ? "a replica's key was replaced" : `${epoch} keys were replaced`
+    const changes = epoch === 1 ? 'a replica has changed' : `replicas have changed ${epoch} times`
     return `epoch ${epoch}, since ${changes}: its views begin at ${firstView(epoch)} (${names.join(', ')})`
   })
 }

@@ -127,17 +127,33 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
     .action(async (options) => (await import('../commands/member.js')).list(options))
   const changes = () => import('../commands/member-change.js')
   const peerUrls = () => new Option('--peer-urls <urls>', 'where the other members connect to it')
-  clientOptions(member.command('add').description('add a member; then start it'))
+  const keys = () => import('../commands/member-key.js')
+  const signedChange = (name: string, description: string, file: string) =>
+    submitterOptions(clientOptions(member.command(name).description(description))).option(
+      '--change-file <file>',
+      `PBFT: the change to be signed (default: NAME-${file}.json)`,
+    )
+  const publicKey = () =>
+    new Option('--public-key <hex>', 'PBFT: the key of the new replica, from quorate keygen')
+  signedChange('add', 'add a member; then start it', 'add')
     .argument('<name>')
     .addOption(peerUrls())
     .option('--learner', 'without a vote until it is promoted')
-    .action(async (name, options) => (await changes()).add(name, options))
+    .addOption(publicKey())
+    .option('--client-url <url>', 'PBFT: where clients connect to it')
+    .action(async (name, options) => {
+      const isPbft = (options.publicKey ?? options.clusterFile) !== undefined
+      await (isPbft ? (await keys()).addReplica : (await changes()).add)(name, options)
+    })
   clientOptions(member.command('token').description('print a new join token for an added member'))
     .argument('<peer_url>', 'the URL with which it was added')
     .action(async (peerUrl, options) => (await changes()).token(peerUrl, options))
-  clientOptions(member.command('remove').description('remove a member permanently'))
+  signedChange('remove', 'remove a member permanently', 'remove')
     .argument('<member>', 'name, or id in hex')
-    .action(async (id, options) => (await changes()).remove(id, options))
+    .action(async (id, options) => {
+      const isPbft = options.clusterFile !== undefined
+      await (isPbft ? (await keys()).removeReplica : (await changes()).remove)(id, options)
+    })
   clientOptions(member.command('update').description('change the peer URLs of a member'))
     .argument('<member>', 'name, or id in hex')
     .addOption(peerUrls())
@@ -145,23 +161,21 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
   clientOptions(member.command('promote').description('give a learner its vote'))
     .argument('<member>', 'name, or id in hex')
     .action(async (id, options) => (await changes()).promote(id, options))
-  const replace = member.command('replace').description('replace a member by a new one')
-  submitterOptions(clientOptions(replace))
+  signedChange('replace', 'replace a member by a new one', 'key-change')
     .argument('<member>', 'name or id')
     .addOption(peerUrls())
-    .option('--public-key <hex>', 'PBFT: the key of the new replica, from quorate keygen')
-    .option('--change-file <file>', 'PBFT: the change to be signed (default: NAME-key-change.json)')
+    .addOption(publicKey())
     .action(async (old, options) => {
       if (options.publicKey === undefined) return (await changes()).replace(old, options)
-      await (await import('../commands/member-key.js')).replaceKey(old, options)
+      await (await keys()).replaceKey(old, options)
     })
   member
     .command('sign')
-    .description("PBFT: agree to another replica's new key, also offline")
-    .argument('<file>', 'from quorate member replace')
+    .description('PBFT: agree to a change of the replicas, also offline')
+    .argument('<file>', 'from quorate member add, remove or replace')
     .option('--signing-key <file>', 'private key of a replica')
     .action(async (file, options) => {
-      ;(await import('../commands/member-key.js')).sign(file, options)
+      ;(await keys()).sign(file, options)
     })
   member
     .command('verify')
@@ -169,7 +183,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
     .argument('<file>', 'the newer file')
     .option('--cluster-file <file>', 'the trusted file')
     .action(async (file, options) => {
-      ;(await import('../commands/member-key.js')).verify(file, options)
+      ;(await keys()).verify(file, options)
     })
   clientOptions(program.command('move-leader').description('transfer leadership to another member'))
     .argument('<member_id>', 'in hex')

@@ -1,6 +1,8 @@
 /** Formats PBFT's records. Of commands only the sizes are shown, as they are the users' data. */
+
 import { toHex } from '../../base/bytes.js'
 import type { SnapshotMeta } from '../../consensus/contract.js'
+import { kindOf } from '../../consensus/key-change.js'
 import { pbft, type WalRecord } from '../../consensus/pbft/index.js'
 import type {
   Batch,
@@ -103,7 +105,9 @@ function checkpointsJson(checkpoints: readonly Checkpoint[]): Record<string, unk
   return { index: first.index, digest: first.digest, by: checkpoints.map((one) => one.sender) }
 }
 
-/** Returns the key change that follows the last checkpoint of an epoch, and begins the next one. */
+const CHANGES = { replace: 'has another key', add: 'is added', remove: 'is removed' } as const
+
+/** Returns the change that follows the last checkpoint of an epoch, and begins the next one. */
 function endJson(end: EpochEnd | undefined): Record<string, unknown> {
   if (end === undefined) return {}
   const { epoch, replica, publicKey } = end.change
@@ -163,7 +167,8 @@ function wordsOf(record: WalRecord): string {
     }
     case 'Stable': {
       const { checkpoints, end } = record
-      const key = end === undefined ? '' : `, then ${end.change.replica} has another key`
+      const key =
+        end === undefined ? '' : `, then ${end.change.replica} ${CHANGES[kindOf(end.change)]}`
       return ` ${checkpoints[0]?.index ?? 0} by ${sendersOf(checkpoints)}${key}`
     }
     case 'SnapshotTaken':

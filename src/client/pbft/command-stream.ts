@@ -61,13 +61,19 @@ export interface ReplicaReport {
   readonly name: NodeId
   /** Signed by the replicas, and not verified yet. */
   readonly keyChanges: readonly KeyChange[]
+  /** Encoded, since most clients need none of them. */
+  readonly epochProofs: readonly Uint8Array[]
 }
 
 /** Throws RpcError. */
-export async function replicaReport(channel: Channel, timeoutMs: number): Promise<ReplicaReport> {
-  if (isShared(channel)) return channel.replicaReport(timeoutMs)
+export function replicaReport(channel: Channel, timeoutMs: number): Promise<ReplicaReport> {
+  return isShared(channel) ? channel.replicaReport(timeoutMs) : freshReport(channel, timeoutMs)
+}
+
+/** Asks even if the connection is shared and has a report. Throws RpcError. */
+export async function freshReport(channel: Channel, timeoutMs: number): Promise<ReplicaReport> {
   const { name, pbft } = await channel.unary(STATUS, {}, { timeoutMs })
-  return { name, keyChanges: keyChangesIn(pbft) }
+  return { name, keyChanges: keyChangesIn(pbft), epochProofs: pbft?.epochProofs ?? [] }
 }
 
 export function commandStream(channel: Channel, events: CommandEvents): CommandStream {

@@ -1,14 +1,23 @@
 /** Connects a PBFT client to its cluster: finds out the replicas and their keys, and links each endpoint. */
+
 import { randomInt } from 'node:crypto'
 import { Keyring } from '../../consensus/authentication/keyring.js'
 import { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
 import { RequestMacs } from '../../consensus/authentication/request-macs.js'
 import { signListen, type Voice } from '../../consensus/authentication/sealed.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
-import { newPbftClient, type PbftClientState } from '../../consensus/client/pbft-state.js'
-import { FIRST_EPOCH } from '../../consensus/ids.js'
+import {
+  newPbftClient,
+  type PbftClientInput,
+  type PbftClientState,
+} from '../../consensus/client/pbft-state.js'
+import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
+import { type KeyChange, kindOf } from '../../consensus/key-change.js'
+import { decodeEpochProof } from '../../consensus/pbft/codec.js'
+import { faultsMax } from '../../consensus/pbft/quorum.js'
 import { nodeSuite } from '../../crypto/node.js'
 import type { Channels } from '../channels.js'
+import { followsHint, formatEndpoint, parseEndpoint } from '../endpoints.js'
 import { STATUS } from '../methods.js'
 import type { Settings } from '../options.js'
 import { SESSIONS } from '../sessions.js'
@@ -17,6 +26,8 @@ import { ReplySubscriptions } from './reply-subscriptions.js'
 import { fingerprint, type Trust, trustOnFirstUse } from './trust.js'
 
 const AGAIN_MS_MAX = 3_200
+/** The part of `primaryMs` for which a query waits for Q equal answers. */
+const UNORDERED_SHARE = 0.2
 
 export interface PbftTrust {
   /** The trusted replicas. Absent: taken from the network, if Q endpoints agree on them. */
@@ -40,7 +51,10 @@ interface ClusterOptions {
   /** Shared keyrings by cluster. */
   readonly keyrings: Map<string, Keyring>
   readonly signer: Signer
-  readonly events: Omit<LinkEvents, 'key' | 'proof' | 'expected' | 'learn'>
+  readonly events: Omit<LinkEvents, 'key' | 'proof' | 'expected' | 'learn'> & {
+    /** The keyring may know a later epoch now. */
+    learned(): void
+  }
 }
 
 /** A cluster whose replicas and keys are known. */
@@ -49,8 +63,11 @@ export interface ConnectedCluster {
   readonly voice: Voice
   /** The replicas' keys. */
   readonly keyring: Keyring
+  /** Changes with the replicas. */
   readonly links: readonly ReplicaLink[]
   readonly subscriptions: ReplySubscriptions<ReplicaLink>
+  /** Links the replicas of the keyring's newest epoch, and returns the input that tells the core. */
+  follow(): PbftClientInput
 }
 
 /** Throws ClientError if the endpoints do not agree on the replicas, and KeyError. */
@@ -65,36 +82,79 @@ export async function connectCluster(meeting: ClusterOptions): Promise<Connected
   if (trust.cluster === undefined) trust.onTrustOnFirstUse?.()
   const { clusterId, replicas } = cluster
   const voice = { suite: nodeSuite, signer, clusterId, epoch: FIRST_EPOCH }
+  const macs = new RequestMacs({ ...voice, replicas })
   const core = newCore(cluster, settings)
   const keyring = keyringOf(meeting, cluster)
+  const { replicaKeys } = keyring
+  const linkTo = (endpoint: string, expected: NodeId | null) =>
+    new ReplicaLink(endpoint, channels.to(endpoint), timeoutMs, {
+      ...events,
+      key: signer.publicKey,
+      expected,
+      proof: (replica) => signListen(voice, replica),
+      learn: ({ keyChanges, epochProofs }) => {
+        const later = epochProofs.slice(replicaKeys.epoch)
+        keyring.learn(
+          keyChanges,
+          later.flatMap((bytes) => decodeEpochProof(bytes) ?? []),
+        )
+        events.learned()
+      },
+    })
   const names = new Map([...(cluster.endpoints ?? [])].map(([name, endpoint]) => [endpoint, name]))
-  const links = endpoints.map(
-    (endpoint) =>
-      new ReplicaLink(endpoint, channels.to(endpoint), timeoutMs, {
-        ...events,
-        key: signer.publicKey,
-        expected: names.get(endpoint) ?? null,
-        proof: (replica) => signListen(voice, replica),
-        learn: (changes) => keyring.learn(changes),
-      }),
-  )
-  return {
-    core,
-    voice: { ...voice, macs: new RequestMacs({ ...voice, replicas }) },
-    keyring,
-    links,
-    subscriptions: new ReplySubscriptions(links, core.faultyMax),
+  const links = endpoints.map((endpoint) => linkTo(endpoint, names.get(endpoint) ?? null))
+  const relink = (changes: readonly KeyChange[]) =>
+    followChanges(links, changes, { endpoints, linkTo })
+  // The given endpoints may be older than the file.
+  if (links.length < replicas.length) relink(cluster.changes ?? [])
+  const subscriptions = new ReplySubscriptions(links, core.faultyMax)
+  let linked = core.epoch
+  const follow = (): PbftClientInput => {
+    const { epoch, newest } = replicaKeys
+    const changes = replicaKeys.changes.slice(linked)
+    linked = epoch
+    subscriptions.follow(faultsMax(newest.length))
+    macs.follow(newest)
+    relink(changes)
+    const changed = changes.map(({ replica }) => replica)
+    return { type: 'Epoch', epoch, replicas: newest.map(({ name }) => name), changed }
+  }
+  return { core, voice: { ...voice, macs }, keyring, links, subscriptions, follow }
+}
+
+/** Closes the links to removed replicas, and links added ones at the endpoints that Q have signed. */
+function followChanges(
+  links: ReplicaLink[],
+  changes: readonly KeyChange[],
+  of: {
+    readonly endpoints: readonly string[]
+    linkTo(endpoint: string, expected: NodeId): ReplicaLink
+  },
+): void {
+  const close = (isMeant: (link: ReplicaLink) => boolean): void => {
+    for (const link of links.filter(isMeant)) links.splice(links.indexOf(link), 1)[0]?.close()
+  }
+  for (const change of changes) {
+    const { replica, addresses } = change
+    if (kindOf(change) === 'remove') close((link) => link.replica === replica)
+    const parsed = parseEndpoint(addresses?.endpoint ?? '')
+    const endpoint = parsed === null ? null : formatEndpoint(parsed)
+    if (endpoint === null || !followsHint(of.endpoints, endpoint)) continue
+    close((link) => link.endpoint === endpoint)
+    links.push(of.linkTo(endpoint, replica))
   }
 }
 
-function newCore({ replicas }: Trust, settings: Settings): PbftClientState {
+function newCore({ replicas, changes = [] }: Trust, settings: Settings): PbftClientState {
   const { inflightMax, queuedMax, primaryMs } = settings
   return newPbftClient({
     replicas: replicas.map(({ name }) => name),
+    epoch: changes.length,
     seed: randomInt(2 ** 47),
     inflightMax,
     queuedMax,
     primaryMs,
+    unorderedMs: Math.ceil(primaryMs * UNORDERED_SHARE),
     againMsMin: primaryMs,
     againMsMax: AGAIN_MS_MAX,
     session: SESSIONS,

@@ -2,9 +2,11 @@
  * Runs the pure PBFT client (`core/pbft-step.ts`) over real streams. It signs all requests of a
  * turn together, and accepts only replies that a replica has signed.
  */
+
 import { randomBytes } from 'node:crypto'
 import { equalBytes } from '../../base/bytes.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
+import { readDigest } from '../../consensus/authentication/sealed.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import {
   numberOf,
@@ -18,7 +20,8 @@ import {
   QUEUE_FULL,
   SESSION_EXPIRED,
 } from '../../consensus/client/state.js'
-import type { NodeId } from '../../consensus/ids.js'
+import type { NodeId, RequestId } from '../../consensus/ids.js'
+import { epochOf } from '../../consensus/pbft/quorum.js'
 import { nodeSuite } from '../../crypto/node.js'
 import type { Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
 import type { Channels } from '../channels.js'
@@ -86,6 +89,7 @@ export class PbftEngine {
     this.#runner = new Runner({
       step: (input) => this.#step(input),
       tick: () => {
+        this.#follow()
         const at = now()
         for (const link of this.#cluster?.links ?? []) link.open(at)
         this.#runner.feed({ type: 'Tick', now: at })
@@ -153,9 +157,24 @@ export class PbftEngine {
         refused: (link, result) => this.#onRefused(link, result),
         lost: (link, loss) => this.#onLost(link, loss),
         up: (link) => this.#unreachable.delete(link.endpoint),
+        learned: () => this.#follow(),
       },
     })
     this.#inFlight = new InFlightRequests(this.#cluster, this.#signing)
+  }
+
+  /** Goes on in the keyring's newest epoch. Another client with that keyring may have learned it. */
+  #follow(): void {
+    const cluster = this.#cluster
+    if (cluster === null || this.#closed) return
+    if (cluster.keyring.replicaKeys.epoch <= cluster.core.epoch) return
+    const input = cluster.follow()
+    for (const endpoint of [...this.#unreachable.keys(), ...this.#denied]) {
+      if (cluster.links.some((link) => link.endpoint === endpoint)) continue
+      this.#unreachable.delete(endpoint)
+      this.#denied.delete(endpoint)
+    }
+    this.#runner.feed(input)
   }
 
   /** f, the number of faulty replicas that the cluster tolerates. */
@@ -172,7 +191,7 @@ export class PbftEngine {
     switch (effect.type) {
       case 'Send':
         // Except to open a session, a request goes to all replicas only if f+1 did not reply in time.
-        if (effect.to === null && effect.request.session !== 0)
+        if (effect.to === null && effect.request.session !== 0 && effect.unordered !== true)
           this.#cluster?.subscriptions.subscribeAll()
         this.#inFlight?.send(effect)
         return
@@ -185,17 +204,22 @@ export class PbftEngine {
   }
 
   #onAnswered(link: ReplicaLink, batch: SignedReplyBatch, answered: VouchedAnswer): void {
+    this.#follow()
+    if (epochOf(batch.view) > (this.#cluster?.core.epoch ?? 0)) link.askForEpochs(now())
     const entry = this.#inFlight?.of(answered)
     if (this.#cluster === null || entry === undefined) return
     const { keyring, voice } = this.#cluster
-    if (!equalBytes(entry.digest, answered.request) || !batch.isAuthentic(keyring, voice)) return
+    const { session, seq, answer, readEpoch } = answered
+    const named =
+      readEpoch === undefined ? entry.digest : readDigest(voice, entry.digest, readEpoch)
+    if (!equalBytes(named, answered.request) || !batch.isAuthentic(keyring, voice)) return
     const { replica, view } = batch
-    const { session, seq, answer } = answered
     // The replica accepts this client again.
     this.#denied.delete(link.endpoint)
-    entry.answers.push({ link, answer })
-    this.#runner.feed({ type: 'Reply', replica, view, session, seq, answer })
-    if (this.#inFlight?.of(answered) === undefined) this.#agreed(entry, answer)
+    if (readEpoch === undefined) entry.answers.push({ link, answer })
+    this.#runner.feed({ type: 'Reply', replica, view, session, seq, answer, readEpoch })
+    if (readEpoch === undefined && this.#inFlight?.of(answered) === undefined)
+      this.#agreed(entry, answer)
   }
 
   #onRefused(link: ReplicaLink, result: Result): void {
@@ -208,7 +232,11 @@ export class PbftEngine {
       // More than f cannot all be faulty, and other replicas would reject it as well.
       if (entry.invalid.size > this.#faultyMax) this.#refuse(entry)
     }
-    this.#runner.feed({ type: 'Refused', session, seq, told: true })
+    this.#refusedBy(link, { session, seq }, true)
+  }
+
+  #refusedBy(link: ReplicaLink, { session, seq }: RequestId, told: boolean): void {
+    this.#runner.feed({ type: 'Refused', session, seq, told, replica: link.name ?? '' })
   }
 
   #agreed({ answers }: InFlightRequest, on: Uint8Array): void {
@@ -218,7 +246,7 @@ export class PbftEngine {
   }
 
   #onLost(link: ReplicaLink, { why, denied, unsent }: Loss): void {
-    if (this.#closed) return
+    if (this.#closed || this.#cluster?.links.includes(link) === false) return
     this.#cluster?.subscriptions.lost(link)
     this.#unreachable.set(link.endpoint, why)
     if (denied) this.#denied.add(link.endpoint)
@@ -232,17 +260,17 @@ export class PbftEngine {
       const left = (entry.copies.get(link) ?? 0) - 1
       if (left > 0) entry.copies.set(link, left)
       else entry.copies.delete(link)
-      this.#runner.feed({ type: 'Refused', session, seq, told: entry.copies.size > 0 })
+      this.#refusedBy(link, { session, seq }, entry.copies.size > 0)
     }
     for (const { signed, copies } of this.#inFlight?.all() ?? [])
-      if (copies.has(link))
-        this.#runner.feed({ type: 'Refused', session: signed.session, seq: signed.seq, told: true })
+      if (copies.has(link)) this.#refusedBy(link, signed, true)
     if (this.#settings.failFast) this.#failFast()
   }
 
   #failFast(): void {
-    if (!this.nodes.every((node) => this.#unreachable.has(node))) return
-    const reasons = this.nodes.map((node) => `${node}: ${this.#unreachable.get(node)}`)
+    const nodes = this.#cluster?.links.map(({ endpoint }) => endpoint) ?? this.nodes
+    if (!nodes.every((node) => this.#unreachable.has(node))) return
+    const reasons = nodes.map((node) => `${node}: ${this.#unreachable.get(node)}`)
     if (this.#inFlight?.all().some(({ copies }) => copies.size > 0)) return
     this.#rejectAll(new ClientError('Unavailable', `no endpoint answers (${reasons.join('; ')})`))
   }

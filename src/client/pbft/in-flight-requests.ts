@@ -18,6 +18,7 @@ type Numbered = Pick<Request, 'session' | 'seq'>
 interface Send {
   readonly to: NodeId | null
   readonly request: Request
+  readonly unordered?: true
 }
 
 export interface InFlightRequest {
@@ -106,14 +107,14 @@ export class InFlightRequests implements SigningClient {
     const sends = this.#beingSigned
     this.#beingSigned = []
     if (this.#closed) return
-    for (const { to, request } of sends) {
+    for (const { to, request, unordered } of sends) {
       const entry = this.of(request)
       if (entry === undefined) continue
       for (const link of this.#links) link.claim(request.session)
       const named = to === null ? [] : this.#links.filter((link) => link.name === to)
       for (const link of named.length > 0 ? named : this.#links) {
         entry.copies.set(link, (entry.copies.get(link) ?? 0) + 1)
-        link.send(entry.signed)
+        link.send(unordered === true ? { ...entry.signed, unordered } : entry.signed)
       }
     }
   }

@@ -4,7 +4,6 @@
  */
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { KeyChange } from '../../consensus/key-change.js'
 import type { Command, Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel } from '../../rpc/types.js'
@@ -13,6 +12,7 @@ import { takeMessage } from '../stream.js'
 import {
   type CommandStream,
   commandStream,
+  freshReport,
   type ReplicaReport,
   replicaReport,
   SESSIONS_MAX,
@@ -21,6 +21,8 @@ import type { SignedReplyBatch } from './signed-reply-batch.js'
 
 /** Time before a lost stream is opened again. */
 const REOPEN_MS_MIN = 100
+/** Time between two questions about later epochs. A faulty replica can claim one in each reply. */
+const ASK_MS_MIN = 250
 
 export interface LinkEvents {
   /** The client's public key. */
@@ -33,8 +35,8 @@ export interface LinkEvents {
    * for the key.
    */
   proof(replica: NodeId): Uint8Array
-  /** The replica reports changes of the replicas' keys, which are to be verified. */
-  learn(changes: readonly KeyChange[]): void
+  /** The replica reports changes of the replicas, which are to be verified. */
+  learn(report: ReplicaReport): void
   answered(link: ReplicaLink, batch: SignedReplyBatch, answer: VouchedAnswer): void
   /** The replica rejected a request or gave it up. */
   refused(link: ReplicaLink, result: Result): void
@@ -42,6 +44,9 @@ export interface LinkEvents {
   /** The replica answers. */
   up(link: ReplicaLink): void
 }
+
+/** `unordered`: a query that the replica is to answer from its own state. */
+type Outgoing = Request & { readonly unordered?: true }
 
 /** Why a stream was lost. */
 export interface Loss {
@@ -64,9 +69,10 @@ export class ReplicaLink {
   #subscribed = true
   #opening = false
   #reopenAt = 0
+  #askAt = 0
   /** Why it was lost last. Requests fail with this reason until it may be opened again. */
   #reason: Pick<Loss, 'why' | 'denied'> = { why: 'connection lost', denied: false }
-  #outgoing: Request[] = []
+  #outgoing: Outgoing[] = []
   #flushDue = false
   #held = false
   #closed = false
@@ -78,7 +84,7 @@ export class ReplicaLink {
     this.#events = events
   }
 
-  send(request: Request): void {
+  send(request: Outgoing): void {
     this.#outgoing.push(request)
     if (this.#stream === null) this.open(performance.now())
     else this.#schedule()
@@ -88,8 +94,9 @@ export class ReplicaLink {
    * Drops a request that nobody waits for. A replica that never reads could otherwise make the
    * client keep all of them.
    */
-  forget(request: Request): void {
-    if (this.#held) this.#outgoing = this.#outgoing.filter((one) => one !== request)
+  forget({ session, seq }: Request): void {
+    if (!this.#held) return
+    this.#outgoing = this.#outgoing.filter((one) => one.seq !== seq || one.session !== session)
   }
 
   /** Opens the stream unless it is open or was lost just now. `now`: monotonic ms. */
@@ -104,6 +111,25 @@ export class ReplicaLink {
       (report) => this.#onReport(report),
       (error: unknown) => this.#onLost(asRpcError(error)),
     )
+  }
+
+  /** The replica that is meant: as in the cluster file, or as it reports. */
+  get replica(): NodeId | null {
+    return this.#events.expected ?? this.name
+  }
+
+  /** Asks for the proofs of later epochs. After a failure the next reply is a reason to ask again. */
+  askForEpochs(now: number): void {
+    if (this.#closed || now < this.#askAt) return
+    this.#askAt = Number.POSITIVE_INFINITY
+    freshReport(this.#channel, this.#dialTimeoutMs)
+      .then(
+        (report) => this.#closed || this.#events.learn(report),
+        () => {},
+      )
+      .finally(() => {
+        this.#askAt = performance.now() + ASK_MS_MIN
+      })
   }
 
   /** Whether the replica sends replies to all requests under this key, or only to those sent to it. */
@@ -127,9 +153,12 @@ export class ReplicaLink {
     this.#stream?.cancel()
   }
 
-  #onReport({ name, keyChanges }: ReplicaReport): void {
+  #onReport(report: ReplicaReport): void {
     if (this.#closed) return
-    this.#events.learn(keyChanges)
+    this.#events.learn(report)
+    // It may have reported its own removal.
+    if (this.#closed) return
+    const { name } = report
     const { expected } = this.#events
     if (expected !== null && name !== expected) {
       this.#onLost(new RpcError(Code.UNAVAILABLE, `it calls itself ${name}, and is ${expected}`))
@@ -162,7 +191,8 @@ export class ReplicaLink {
       return
     }
     this.#flushDue = true
-    setImmediate(() => {
+    // The requests of a turn are signed together and come at once, so no further turn is needed.
+    queueMicrotask(() => {
       this.#flushDue = false
       this.#flush()
     })
@@ -199,8 +229,8 @@ function reasonOf(error: RpcError | null): Pick<Loss, 'why' | 'denied'> {
   return { why: error.message, denied: error.code === Code.PERMISSION_DENIED }
 }
 
-function toCommand(request: Request): Command {
-  const { session, seq, ackedThrough, command, auth, readOnly, manifest } = request
+function toCommand(request: Outgoing): Command {
+  const { session, seq, ackedThrough, command, auth, readOnly, manifest, unordered } = request
   return {
     session,
     seq,
@@ -210,5 +240,6 @@ function toCommand(request: Request): Command {
     ...(auth === undefined ? {} : { auth }),
     ...(readOnly === undefined ? {} : { readOnly }),
     ...(manifest === undefined ? {} : { manifest }),
+    ...(unordered === undefined ? {} : { unordered }),
   }
 }

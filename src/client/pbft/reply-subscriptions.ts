@@ -16,7 +16,7 @@ const SUCCESSES_MAX = 65_536
 
 export class ReplySubscriptions<L extends ReplySource> {
   readonly #links: readonly L[]
-  readonly #faultyMax: number
+  #faultyMax: number
   #successes = 0
   #needed = SUCCESSES_MIN
   #subscribed: ReadonlySet<L> | null = null
@@ -48,6 +48,12 @@ export class ReplySubscriptions<L extends ReplySource> {
     for (const link of this.#links) if (!this.#subscribed.has(link)) link.subscribe(true)
     this.#subscribed = null
     this.#needed = Math.min(2 * this.#needed, SUCCESSES_MAX)
+  }
+
+  /** Called before the links change with the replicas. */
+  follow(faultyMax: number): void {
+    this.subscribeAll()
+    this.#faultyMax = faultyMax
   }
 
   /** Called when the stream to a replica is lost. */

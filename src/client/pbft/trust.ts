@@ -11,7 +11,7 @@ import { ClientError } from '../errors.js'
 export interface Trust {
   readonly clusterId: string
   readonly replicas: readonly NamedKey[]
-  /** Past changes of their keys, oldest first. */
+  /** Past changes of the replicas and their keys, oldest first. */
   readonly changes?: readonly KeyChange[]
   /** By name, as `host:port`, as far as known. */
   readonly endpoints?: ReadonlyMap<string, string>

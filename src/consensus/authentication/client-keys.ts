@@ -3,6 +3,7 @@
  * client gave a warrant for the session (warrants.ts). A replica that orders, forwards or waits for
  * a request verifies the signature. One that gets it in a proposal may accept a MAC instead.
  */
+
 import { EMPTY, equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { keepNewest } from '../../base/oldest.js'
@@ -12,6 +13,7 @@ import type { NodeId } from '../ids.js'
 import { MAC_BYTES } from './macs.js'
 import { isInManifest } from './manifest.js'
 import type { Realm } from './realm.js'
+import type { ReplicaKeys } from './replica-keys.js'
 import { OwnMacs } from './request-macs.js'
 import { requestDigest } from './sealed.js'
 import type { Signatures } from './signatures.js'
@@ -47,10 +49,16 @@ export class ClientKeys {
   /** By client, newest last. */
   readonly #warrants = new WeakMap<Verifier, VerifiedWarrant[]>()
   readonly #macs: OwnMacs | null
+  readonly #replicas: ReplicaKeys
+  /** The lengths of MAC vectors: the numbers of replicas in each epoch up to `#epoch`. */
+  readonly #macCounts: Set<number>
+  #epoch = 0
   #macsTaken = 0
 
-  constructor(options: ClientKeysOptions, signatures: Signatures) {
+  constructor(options: ClientKeysOptions, signatures: Signatures, replicas: ReplicaKeys) {
     this.#options = options
+    this.#replicas = replicas
+    this.#macCounts = new Set([0, options.replicas.length])
     this.#signatures = signatures
     const { own } = options
     this.#macs =
@@ -136,16 +144,24 @@ export class ClientKeys {
   }
 
   /**
-   * Reads a proof with MACs for all replicas or for none. Anything else is invalid for every
-   * replica.
+   * Reads a proof with MACs for all replicas of an epoch, as the client may be behind, or for none.
+   * Anything else is invalid for every replica.
    */
   #readProof(auth: Uint8Array): { readonly place: number; readonly macs: Uint8Array } | null {
     const proof = proofOf(auth)
     const [place] = proof
     if (place === undefined) return null
     const macs = proof.subarray(1)
-    if (macs.length !== 0 && macs.length !== this.#options.replicas.length * MAC_BYTES) return null
-    return { place, macs }
+    if (this.#epoch !== this.#replicas.epoch) this.#followReplicas()
+    return this.#macCounts.has(macs.length / MAC_BYTES) ? { place, macs } : null
+  }
+
+  #followReplicas(): void {
+    const replicas = this.#replicas
+    for (let epoch = this.#epoch; epoch <= replicas.epoch; epoch++)
+      this.#macCounts.add(replicas.replicasIn(epoch).length)
+    this.#epoch = replicas.epoch
+    this.#macs?.follow(replicas.newest)
   }
 
   /**

@@ -9,7 +9,7 @@ import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import type { KeyChange } from '../key-change.js'
 import { batchDigest, signedBytes } from '../pbft/encoding.js'
-import { type Message, type Statement, statementsOf } from '../pbft/messages.js'
+import { type EpochProof, type Message, type Statement, statementsOf } from '../pbft/messages.js'
 import type { Crypto } from '../pbft/options.js'
 import { ClientKeys, type ClientKeysOptions } from './client-keys.js'
 import type { Realm } from './realm.js'
@@ -43,7 +43,8 @@ export class Keyring {
   constructor(options: KeyringOptions) {
     this.#realm = options
     this.#signatures = new Signatures(options.suite)
-    this.#clients = new ClientKeys(options, this.#signatures)
+    this.#replicas = options.replicaKeys ?? new ReplicaKeys(options)
+    this.#clients = new ClientKeys(options, this.#signatures, this.#replicas)
     const owners = new Map<string, string>()
     const add = ({ name, publicKey }: NamedKey): Verifier => {
       const key = latin1Decode(publicKey)
@@ -58,7 +59,6 @@ export class Keyring {
         throw error
       }
     }
-    this.#replicas = options.replicaKeys ?? new ReplicaKeys(options)
     for (const one of options.replicas) {
       if (this.#replicas.has(one.name)) throw new KeyError(`two keys of ${one.name}`)
       this.#replicas.add(one.name, add(one))
@@ -81,8 +81,14 @@ export class Keyring {
     return this.#replicas.has(name)
   }
 
-  /** As ReplicaKeys'. */
-  learn(changes: readonly KeyChange[]): void {
+  /** The replicas of each epoch that is known. */
+  get replicaKeys(): ReplicaKeys {
+    return this.#replicas
+  }
+
+  /** Takes over what a replica reports of later epochs, as far as it can be verified. */
+  learn(changes: readonly KeyChange[], proofs: readonly EpochProof[] = []): void {
+    this.#replicas.learnEpochs(proofs)
     this.#replicas.learn(changes)
   }
 
@@ -131,6 +137,11 @@ export class Keyring {
    */
   verifyRequest(request: Request): boolean {
     return this.#clients.verifyRequest(request) && this.#replicas.problem(request) === null
+  }
+
+  /** The same for a read that is not ordered. Nobody else has to be convinced, so a MAC suffices. */
+  verifyRead(request: Request): boolean {
+    return this.#clients.verifyProposed(request)
   }
 
   /**

@@ -1,21 +1,29 @@
-/** The keys that each replica has had, by epoch. Statements of an epoch are valid with its keys only. */
+/**
+ * The replicas of each epoch, and their keys. Statements of an epoch are valid with its keys only.
+ */
 import { equalBytes } from '../../base/bytes.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import {
+  contentProblem,
   decodeKeyChange,
-  encodeKeyChange,
   type KeyChange,
+  type KeyHolders,
   keyChangeProblem,
+  kindOf,
 } from '../key-change.js'
+import { digestAt } from '../pbft/digests.js'
+import { lastStateBytes, signedBytes } from '../pbft/encoding.js'
+import type { EpochProof } from '../pbft/messages.js'
+import { stableProblem } from '../pbft/proofs.js'
 import { quorum } from '../pbft/quorum.js'
 import type { Realm } from './realm.js'
 import { KeyError, type NamedKey, type Verifier } from './suite.js'
 
-/** A key, and the first epoch in which it is valid. */
+/** A key, and the first epoch in which it is valid. Undefined: the name is no replica from then on. */
 interface Held {
   readonly since: number
-  readonly verifier: Verifier
+  readonly verifier: Verifier | undefined
 }
 
 export class ReplicaKeys {
@@ -28,9 +36,14 @@ export class ReplicaKeys {
     this.#realm = realm
   }
 
+  /** The newest one that is known. */
+  get epoch(): number {
+    return this.#changes.size
+  }
+
   get newest(): NamedKey[] {
-    return [...this.#keys].flatMap(([name, held]) => {
-      const publicKey = held.at(-1)?.verifier.publicKey
+    return [...this.#keys.keys()].flatMap((name) => {
+      const publicKey = this.at(name)?.publicKey
       return publicKey === undefined ? [] : [{ name, publicKey }]
     })
   }
@@ -41,7 +54,7 @@ export class ReplicaKeys {
   }
 
   has(name: NodeId): boolean {
-    return this.#keys.has(name)
+    return this.at(name) !== undefined
   }
 
   add(name: NodeId, verifier: Verifier): void {
@@ -52,6 +65,15 @@ export class ReplicaKeys {
     return this.#keys.get(name)?.findLast(({ since }) => since <= epoch)?.verifier
   }
 
+  /** Returns the newest key of a replica, even if it was removed. */
+  lastOf(name: NodeId): Verifier | undefined {
+    return this.#keys.get(name)?.findLast(({ verifier }) => verifier !== undefined)?.verifier
+  }
+
+  replicasIn(epoch: number): NodeId[] {
+    return [...this.#keys.keys()].filter((name) => this.at(name, epoch) !== undefined)
+  }
+
   /**
    * Takes over the changes of all epochs so far. Each names the key before it as well, so it does not
    * matter whether the keys that were added are older or newer. Throws KeyError for an invalid key.
@@ -60,41 +82,50 @@ export class ReplicaKeys {
     for (const change of changes) this.#changes.set(change.epoch, change)
     const sorted = this.changes
     for (const name of new Set(changes.map(({ replica }) => replica))) {
-      if (!this.#keys.has(name)) continue
       const own = sorted.filter(({ replica }) => replica === name)
+      if (!this.#keys.has(name) && own.every((one) => kindOf(one) === 'replace')) continue
       const former = own.slice(0, 1).map(({ formerKey }) => this.#held(0, formerKey))
       const later = own.map(({ epoch, publicKey }) => this.#held(epoch, publicKey))
       this.#keys.set(name, [...former, ...later])
     }
   }
 
-  /**
-   * Takes over further changes from anybody, as far as the holders of Q keys of the epoch before have
-   * signed each.
-   */
-  learn(changes: readonly KeyChange[]): void {
-    for (const change of changes) {
-      if (change.epoch <= this.#changes.size) continue
-      const request = { enables: true, command: encodeKeyChange(change) } as const
-      if (change.epoch !== this.#changes.size + 1 || this.problem(request) !== null) return
-      this.follow([change])
+  /** Takes over further epochs from anybody, as far as Q checkpoints prove that each has begun. */
+  learnEpochs(proofs: readonly EpochProof[]): void {
+    for (const proof of proofs) {
+      if (proof.change.epoch <= this.epoch) continue
+      if (!this.#isNext(proof.change) || !this.#hasEnded(proof)) return
+      this.follow([proof.change])
     }
   }
 
   /**
-   * Takes over changes from anybody if the key of this replica has been replaced, as its part in the
+   * Takes over other keys of the same replicas from anybody, as far as the holders of Q keys of the
+   * epoch before have signed each. Replicas of earlier releases show no more than that. It is not
+   * enough for other replicas:
+   * 1. Five of seven sign that n7 is removed, and the change is never ordered.
+   * 2. A faulty replica shows it to a client, which takes f for 1.
+   * 3. Two faulty replicas give that client any answer.
+   */
+  learn(changes: readonly KeyChange[]): void {
+    const other = changes.findIndex((one) => one.epoch > this.epoch && kindOf(one) !== 'replace')
+    this.#learnSigned(other === -1 ? changes : changes.slice(0, other))
+  }
+
+  /**
+   * Takes over changes from anybody if another key has the name of this replica, as its part in the
    * cluster is over then. Otherwise the log tells them in order.
    */
   learnEnd(name: NodeId, changes: readonly KeyChange[]): void {
     const later = new ReplicaKeys(this.#realm)
     for (const [id, held] of this.#keys) later.#keys.set(id, held)
     for (const change of this.changes) later.#changes.set(change.epoch, change)
-    later.learn(changes)
-    if (later.at(name) !== this.at(name)) this.learn(changes)
+    later.#learnSigned(changes)
+    if (later.has(name) && later.at(name) !== this.at(name)) this.#learnSigned(changes)
   }
 
   /**
-   * Returns why the holders of Q keys have not agreed to the key change in this request, or null. Any
+   * Returns why the holders of Q keys have not agreed to the change in this request, or null. Any
    * other request needs no agreement.
    */
   problem({ enables, command }: Pick<Request, 'enables' | 'command'>): string | null {
@@ -104,10 +135,47 @@ export class ReplicaKeys {
     // The keys of that epoch are not known yet. The request must not turn out to be invalid later:
     // each primary would propose it and be suspected.
     if (before > this.#changes.size) return `epoch ${before} has not begun`
-    return keyChangeProblem(change, {
+    return keyChangeProblem(change, this.#holdersIn(before))
+  }
+
+  /** Returns why this cannot be the next change, whoever signs it, or null. */
+  contentProblem(change: Omit<KeyChange, 'signatures'>): string | null {
+    return contentProblem(change, this.#holdersIn(this.epoch))
+  }
+
+  #learnSigned(changes: readonly KeyChange[]): void {
+    for (const change of changes) {
+      if (change.epoch <= this.epoch) continue
+      if (!this.#isNext(change)) return
+      this.follow([change])
+    }
+  }
+
+  #isNext(change: KeyChange): boolean {
+    if (change.epoch !== this.epoch + 1) return false
+    return keyChangeProblem(change, this.#holdersIn(this.epoch)) === null
+  }
+
+  /** Whether Q replicas of the newest epoch have signed a checkpoint that covers the change. */
+  #hasEnded(proof: EpochProof): boolean {
+    const { epoch } = this
+    const { suite, clusterId } = this.#realm
+    const { checkpoints } = proof
+    const rules = { replicas: this.replicasIn(epoch), epoch, windowIndices: 0 }
+    if (stableProblem(checkpoints, rules) !== null) return false
+    if (checkpoints[0]?.digest !== digestAt(suite.digest(lastStateBytes(proof)), 0)) return false
+    return checkpoints.every((one) =>
+      this.at(one.sender, epoch)?.verify(signedBytes(clusterId, one), one.signature),
+    )
+  }
+
+  #holdersIn(before: number): KeyHolders {
+    const replicas = this.replicasIn(before)
+    return {
       clusterId: this.#realm.clusterId,
-      replicas: [...this.#keys.keys()],
-      needed: quorum(this.#keys.size),
+      replicas,
+      initialCount: this.replicasIn(0).length,
+      needed: quorum(replicas.length),
       isKeyOf: (name, publicKey) => {
         const held = this.at(name, before)
         return held !== undefined && equalBytes(held.publicKey, publicKey)
@@ -117,14 +185,15 @@ export class ReplicaKeys {
         const verifier = this.at(signer, before)
         return verifier?.verify(bytes, signature) === true
       },
-    })
+    }
   }
 
   /** A former key never returns, since its holder may have kept it. */
   #isFree(publicKey: Uint8Array, epoch: number): boolean {
     for (const held of this.#keys.values())
       for (const { since, verifier } of held)
-        if (since <= epoch && equalBytes(verifier.publicKey, publicKey)) return false
+        if (since <= epoch && verifier !== undefined && equalBytes(verifier.publicKey, publicKey))
+          return false
     try {
       return this.#realm.suite.verifier(publicKey) !== null
     } catch (error) {
@@ -134,6 +203,7 @@ export class ReplicaKeys {
   }
 
   #held(since: number, publicKey: Uint8Array): Held {
-    return { since, verifier: this.#realm.suite.verifier(publicKey) }
+    const verifier = publicKey.length === 0 ? undefined : this.#realm.suite.verifier(publicKey)
+    return { since, verifier }
   }
 }

@@ -13,6 +13,7 @@
  * A reply is for its client only. So a replica that got a valid MAC answers with a MAC under the
  * same key instead of a signature. The hashed bytes tell requests and replies apart (decision 16).
  */
+import { equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { keepNewest } from '../../base/oldest.js'
 import type { NodeId } from '../ids.js'
@@ -44,19 +45,29 @@ export const COUNTED_MAX = 16_384
 /** The client's side: creates the MACs for requests and verifies those of replies. */
 export class RequestMacs {
   readonly #options: MacOptions
-  readonly #replicas: readonly NamedKey[]
+  #replicas: readonly NamedKey[]
   #bare: number
-  /**
-   * Keys in the order of the replicas, derived with the first MAC. Null for one that allows no
-   * secret.
-   */
-  #keys: readonly (Uint8Array | null)[] | null = null
+  /** Keys by replica, each derived with its first MAC. Null for one that allows no secret. */
+  readonly #keys = new Map<NodeId, Uint8Array | null>()
 
   /** `bare`: number of first signatures without MACs. */
   constructor(options: MacOptions, bare: number = BARE_SIGNATURES) {
     this.#options = options
     this.#replicas = inOrder(options.replicas)
     this.#bare = bare
+  }
+
+  /**
+   * Takes over the replicas of a later epoch. The next signatures have no MACs: a replica that has
+   * not reached that epoch would reject their number.
+   */
+  follow(replicas: readonly NamedKey[]): void {
+    for (const { name, publicKey } of this.#replicas) {
+      const now = replicas.find((one) => one.name === name)
+      if (now === undefined || !equalBytes(now.publicKey, publicKey)) this.#keys.delete(name)
+    }
+    this.#replicas = inOrder(replicas)
+    this.#bare = BARE_SIGNATURES
   }
 
   /**
@@ -71,9 +82,9 @@ export class RequestMacs {
 
   /** `request`: the request's digest. */
   of(request: Uint8Array): Uint8Array {
-    this.#keys ??= this.#replicas.map(({ publicKey }) => this.#keyWith(publicKey))
-    const macs = new Uint8Array(this.#keys.length * MAC_BYTES)
-    this.#keys.forEach((key, i) => {
+    const macs = new Uint8Array(this.#replicas.length * MAC_BYTES)
+    this.#replicas.forEach((replica, i) => {
+      const key = this.#keyWith(replica)
       if (key !== null) macs.set(macOf(this.#options.suite, key, request), i * MAC_BYTES)
     })
     return macs
@@ -84,14 +95,18 @@ export class RequestMacs {
    * key, since a replica only sends MACs to clients that have sent some.
    */
   isGood(mac: Uint8Array, replica: NodeId, reply: Uint8Array): boolean {
-    const key = this.#keys?.[this.#replicas.findIndex(({ name }) => name === replica)]
+    const key = this.#keys.get(replica)
     if (key == null) return false
     return isMacAt(mac, 0, { suite: this.#options.suite, key, bytes: reply })
   }
 
-  #keyWith(replica: Uint8Array): Uint8Array | null {
+  #keyWith({ name, publicKey: to }: NamedKey): Uint8Array | null {
+    const known = this.#keys.get(name)
+    if (known !== undefined) return known
     const from = this.#options.signer.publicKey
-    return macKey(this.#options, { context: CONTEXT, from, to: replica })
+    const key = macKey(this.#options, { context: CONTEXT, from, to })
+    this.#keys.set(name, key)
+    return key
   }
 }
 
@@ -103,7 +118,8 @@ export class RequestMacs {
  */
 export class OwnMacs {
   readonly #options: MacOptions
-  readonly #place: number
+  readonly #name: NodeId
+  #place = -1
   /** Number of verified signatures by the client's key, up to the necessary one. */
   readonly #counts = new Map<string, number>()
   /** By the client's key. */
@@ -112,7 +128,13 @@ export class OwnMacs {
   /** `name`: this replica, which the signer's key belongs to. */
   constructor(name: NodeId, options: MacOptions) {
     this.#options = options
-    this.#place = inOrder(options.replicas).findIndex((one) => one.name === name)
+    this.#name = name
+    this.follow(options.replicas)
+  }
+
+  /** A client that knows other replicas may have this one's MAC elsewhere. Its signature counts then. */
+  follow(replicas: readonly NamedKey[]): void {
+    this.#place = inOrder(replicas).findIndex((one) => one.name === this.#name)
   }
 
   /** Counts a valid signature of this client that had to be verified. */

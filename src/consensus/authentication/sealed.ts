@@ -18,6 +18,7 @@ import type { Signer } from './suite.js'
 import { type Warrant, warrantBytes, warrantedProof } from './warrants.js'
 
 const REQUEST_CONTEXT = utf8Encode('quorate-pbft-request-1')
+const READ_CONTEXT = utf8Encode('quorate-pbft-unordered-read-1')
 const REPLIES_CONTEXT = utf8Encode('quorate-pbft-replies-1')
 
 /** A participant's key, and where its signatures are valid. */
@@ -35,6 +36,8 @@ export interface Answered {
   readonly request: Uint8Array
   /** The answer of the state machine. */
   readonly answer: Uint8Array
+  /** Present if the request is a read that was not ordered. `request` is its readDigest then. */
+  readonly readEpoch?: number | undefined
 }
 
 /** Results that a replica signs. */
@@ -74,6 +77,17 @@ function digestOf(realm: Realm, principal: Uint8Array, request: Request): Uint8A
   w.varint(request.session).varint(request.seq).varint(request.ackedThrough)
   w.byte(request.readOnly === true ? 1 : 0).chunk(request.command)
   return realm.suite.digest(w.finish())
+}
+
+/**
+ * Returns what stands for a request in an answer that was not ordered. It must differ from the
+ * request's digest:
+ * 1. A client orders a read, and waits for f+1 replies.
+ * 2. A faulty replica sends the request, as one not to be ordered, to a replica that is behind.
+ * 3. It passes that answer on, with an equal one of its own.
+ */
+export function readDigest({ suite }: Realm, request: Uint8Array, epoch: number): Uint8Array {
+  return suite.digest(hashedWriter(0).chunk(READ_CONTEXT).varint(epoch).chunk(request).finish())
 }
 
 /** A signed request. Its signer knows the digest. */

@@ -2,15 +2,19 @@
  * The state of a client that trusts no single replica, as plain data: its requests, their replies,
  * and the view that the cluster is believed to be in. Only `pbft-step.ts` changes it.
  */
+
 import { type RandomState, seededRandom } from '../../base/random.js'
 import type { Request } from '../contract.js'
-import { compareNodeIds, type NodeId } from '../ids.js'
+import { compareNodeIds, FIRST_EPOCH, type NodeId } from '../ids.js'
+import { faultsMax } from '../pbft/quorum.js'
 import { noSession, type SessionCodec, type SessionState } from './session.js'
 import type { ClientOutcome } from './state.js'
 
 export interface PbftClientOptions {
   /** All replicas, reachable or not. */
   readonly replicas: readonly NodeId[]
+  /** The epoch of these replicas. Default: the first. */
+  readonly epoch?: number
   /** Seed for random numbers, different for each client. */
   readonly seed: number
   /** Maximum number of operations in progress. Others wait. */
@@ -24,6 +28,8 @@ export interface PbftClientOptions {
   /** Interval between two broadcasts of a request. It doubles up to the maximum. */
   readonly againMsMin: number
   readonly againMsMax: number
+  /** Time for Q equal answers to a query, before it is ordered. Absent: all are ordered at once. */
+  readonly unorderedMs?: number
   readonly session: SessionCodec
 }
 
@@ -48,14 +54,23 @@ export interface PbftOperation {
   told: boolean
   /** The last answer of each replica. */
   readonly answers: Map<NodeId, Uint8Array>
+  /**
+   * For a query that was sent without ordering: what each replica has answered to that, or null if
+   * it will not. These answers still count after the query was sent for ordering as well.
+   */
+  reads: Map<NodeId, Uint8Array | null> | null
 }
 
 export interface PbftClientState extends SessionState {
   readonly options: PbftClientOptions
   /** Sorted by the bytes of their names: replica v mod n is the primary of view v. */
-  readonly replicas: readonly NodeId[]
+  replicas: readonly NodeId[]
   /** f, the number of faulty replicas that are tolerated. */
-  readonly faultyMax: number
+  faultyMax: number
+  epoch: number
+  /** Number of queries that are ordered at once, and how many will be after the next failure. */
+  orderedLeft: number
+  orderedNext: number
   readonly random: RandomState
   now: number
   /** The highest view that each replica has reported. */
@@ -85,6 +100,8 @@ export type PbftClientInput =
       readonly session: number
       readonly seq: number
       readonly answer: Uint8Array
+      /** Present if the replica has answered a query without ordering it. */
+      readonly readEpoch?: number | undefined
     }
   /**
    * A replica rejects the request or is unreachable. `told` is false if the transport knows that no
@@ -95,6 +112,16 @@ export type PbftClientInput =
       readonly session: number
       readonly seq: number
       readonly told: boolean
+      /** As far as known. It only decides how soon a query is ordered. */
+      readonly replica?: NodeId
+    }
+  /** A later epoch has begun. The host has verified that. */
+  | {
+      readonly type: 'Epoch'
+      readonly epoch: number
+      readonly replicas: readonly NodeId[]
+      /** The replicas that were removed since, or have another key. */
+      readonly changed: readonly NodeId[]
     }
   /** Drops all operations. Their callers were notified. */
   | { readonly type: 'GiveUp' }
@@ -102,7 +129,13 @@ export type PbftClientInput =
 
 export type PbftClientEffect =
   /** `to` is null for all replicas. */
-  | { readonly type: 'Send'; readonly to: NodeId | null; readonly request: Request }
+  | {
+      readonly type: 'Send'
+      readonly to: NodeId | null
+      readonly request: Request
+      /** The replicas are to answer the query from their own state. */
+      readonly unordered?: true
+    }
   /** No reply to this request is expected any more. */
   | { readonly type: 'Forget'; readonly session: number; readonly seq: number }
   | { readonly type: 'Done'; readonly id: number; readonly outcome: ClientOutcome }
@@ -112,7 +145,10 @@ export function newPbftClient(options: PbftClientOptions): PbftClientState {
   return {
     options,
     replicas,
-    faultyMax: Math.floor((replicas.length - 1) / 3),
+    faultyMax: faultsMax(replicas.length),
+    epoch: options.epoch ?? FIRST_EPOCH,
+    orderedLeft: 0,
+    orderedNext: 0,
     random: seededRandom(options.seed),
     now: 0,
     views: new Map(),

@@ -1,12 +1,16 @@
 /**
  * The rules of a client that accepts a result from f+1 replicas, as one of them must be honest
  * (OSDI 1999 §4.1). A request keeps its session, seq and command in all attempts, so it is executed
- * once, however often it is ordered. Reads are ordered like commands.
+ * once, however often it is ordered. A query first goes to all replicas, and is ordered only if Q of
+ * them do not answer alike (pbft/reads.ts).
  */
+
 import { assert, unreachable } from '../../base/assert.js'
 import { equalBytes } from '../../base/bytes.js'
 import type { Request } from '../contract.js'
-import type { NodeId } from '../ids.js'
+import { compareNodeIds, type NodeId } from '../ids.js'
+import { faultsMax, firstView, quorum } from '../pbft/quorum.js'
+import { UNORDERED_QUERY_BYTES_MAX } from '../request-size.js'
 import {
   numberOf,
   type PbftClientEffect,
@@ -29,6 +33,11 @@ import {
  * grows with their size.
  */
 const BYTES_A_MS = 1_000
+/**
+ * While others write, replicas seldom answer alike. So after each failure in a row twice as many
+ * queries are ordered at once, up to this number.
+ */
+const ORDERED_MAX = 63
 
 export function stepPbftClient(c: PbftClientState, input: PbftClientInput): PbftClientEffect[] {
   const out: PbftClientEffect[] = []
@@ -43,6 +52,9 @@ export function stepPbftClient(c: PbftClientState, input: PbftClientInput): Pbft
       break
     case 'Refused':
       onRefused(c, input)
+      break
+    case 'Epoch':
+      onEpoch(c, input)
       break
     case 'GiveUp':
       giveUpAll(c, out)
@@ -65,13 +77,33 @@ function onRefused(c: PbftClientState, input: PbftClientInput & { type: 'Refused
   if (operation === undefined) return
   operation.told = input.told
   operation.askAllAt = Math.min(operation.askAllAt, c.now + c.options.againMsMin)
+  const { replica } = input
+  if (replica === undefined || operation.reads?.has(replica) !== false) return
+  if (!c.replicas.includes(replica)) return
+  operation.reads.set(replica, null)
+  orderIfHopeless(c, operation)
+}
+
+/** From now on only the new replicas count. What is under way may wait at one that has left. */
+function onEpoch(c: PbftClientState, input: PbftClientInput & { type: 'Epoch' }): void {
+  if (input.epoch <= c.epoch) return
+  c.epoch = input.epoch
+  c.replicas = [...input.replicas].sort(compareNodeIds)
+  c.faultyMax = faultsMax(c.replicas.length)
+  c.view = Math.max(c.view, firstView(c.epoch))
+  for (const replica of input.changed) c.views.delete(replica)
+  for (const operation of c.byNumber.values()) {
+    for (const replica of input.changed) operation.answers.delete(replica)
+    operation.reads?.clear()
+    operation.askAllAt = c.now
+  }
 }
 
 function hearOfView(c: PbftClientState, replica: NodeId, view: number): void {
   if (view <= (c.views.get(replica) ?? 0)) return
   c.views.set(replica, view)
   const views = c.replicas.map((id) => c.views.get(id) ?? 0).sort((a, b) => b - a)
-  c.view = views[c.faultyMax] ?? 0
+  c.view = Math.max(views[c.faultyMax] ?? 0, firstView(c.epoch))
 }
 
 export function believedPrimary(c: PbftClientState): NodeId {
@@ -101,7 +133,16 @@ function newOperation(
   of: Pick<PbftOperation, 'id' | 'kind' | 'payload' | 'deadline'>,
 ): PbftOperation {
   // Copied fields come last: in Node 20 each field after them costs 1 µs.
-  return { request: null, sends: 0, sentAt: 0, askAllAt: 0, told: false, answers: new Map(), ...of }
+  return {
+    request: null,
+    sends: 0,
+    sentAt: 0,
+    askAllAt: 0,
+    told: false,
+    answers: new Map(),
+    reads: null,
+    ...of,
+  }
 }
 
 /**
@@ -120,6 +161,7 @@ function advance(c: PbftClientState, out: PbftClientEffect[]): void {
     started++
     c.underWay.set(operation.id, operation)
     number(c, operation)
+    if (operation.kind === 'query') sendUnordered(c, operation, out)
   }
   if (started > 0) c.queue = c.queue.slice(started)
   if (c.opening !== null) send(c, c.opening, out)
@@ -168,6 +210,58 @@ function openSession(c: PbftClientState): void {
   c.byNumber.set(numberOf(opening.request), opening)
 }
 
+/** Asks all replicas for their own answer. `send` orders the query when its time is over. */
+function sendUnordered(
+  c: PbftClientState,
+  operation: PbftOperation,
+  out: PbftClientEffect[],
+): void {
+  const { unorderedMs } = c.options
+  const { request } = operation
+  if (unorderedMs === undefined || request === null) return
+  if (request.command.length > UNORDERED_QUERY_BYTES_MAX) return
+  if (c.orderedLeft > 0) {
+    c.orderedLeft--
+    return
+  }
+  operation.reads = new Map()
+  operation.askAllAt = c.now + primaryTimeout(unorderedMs, operation, c.now)
+  out.push({ type: 'Send', to: null, request, unordered: true })
+}
+
+function onRead(
+  c: PbftClientState,
+  operation: PbftOperation,
+  { replica, answer, readEpoch }: PbftClientInput & { type: 'Reply' },
+  out: PbftClientEffect[],
+): void {
+  const { reads } = operation
+  if (reads === null) return
+  // Quorums of two epochs need not share a replica.
+  reads.set(replica, readEpoch === c.epoch ? answer : null)
+  if (countOf(reads, answer) < quorum(c.replicas.length)) return orderIfHopeless(c, operation)
+  c.orderedLeft = 0
+  c.orderedNext = 0
+  finish(c, operation, { type: 'Answer', bytes: answer }, out)
+}
+
+/** Orders a query now if the replicas that have not answered cannot complete a quorum. */
+function orderIfHopeless(c: PbftClientState, operation: PbftOperation): void {
+  const { reads, sends } = operation
+  if (reads === null || sends > 0) return
+  const n = c.replicas.length
+  let most = 0
+  for (const answer of reads.values())
+    if (answer !== null) most = Math.max(most, countOf(reads, answer))
+  if (most + n - reads.size < quorum(n)) operation.askAllAt = c.now
+}
+
+function countOf(answers: ReadonlyMap<NodeId, Uint8Array | null>, answer: Uint8Array): number {
+  let same = 0
+  for (const other of answers.values()) if (other !== null && equalBytes(other, answer)) same++
+  return same
+}
+
 function send(c: PbftClientState, operation: PbftOperation, out: PbftClientEffect[]): void {
   if (operation.request === null || c.now < operation.askAllAt) return
   const { primaryMs, againMsMin, againMsMax } = c.options
@@ -209,10 +303,13 @@ function onReply(
   hearOfView(c, replica, view)
   const operation = c.byNumber.get(numberOf(reply))
   if (operation === undefined) return
+  if (reply.readEpoch !== undefined) return onRead(c, operation, reply, out)
   operation.answers.set(replica, answer)
-  let same = 0
-  for (const other of operation.answers.values()) if (equalBytes(other, answer)) same++
-  if (same <= c.faultyMax) return
+  if (countOf(operation.answers, answer) <= c.faultyMax) return
+  if (operation.reads !== null) {
+    c.orderedLeft = c.orderedNext
+    c.orderedNext = Math.min(2 * c.orderedNext + 1, ORDERED_MAX)
+  }
   if (operation.kind === 'open') onOpened(c, operation, answer, out)
   else onAccepted(c, operation, answer, out)
 }

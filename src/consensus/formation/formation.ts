@@ -95,7 +95,8 @@ export function onTick(f: Formation): FormationDecision {
 /** Handles a completed handshake. It replaces an earlier one of the same member. */
 export function onHello(f: Formation, from: Member, state: FormationState): FormationDecision {
   f.heard.set(from.id, { uid: from.uid, state })
-  if (state.formed && canHaveFormed(f, from, state.members)) f.claims.set(from.id, state.members)
+  const claimed = f.weakQuorum > 1 ? withOwnNames(f, state.members) : state.members
+  if (state.formed && canHaveFormed(f, from, claimed)) f.claims.set(from.id, claimed)
   else if (state.formed && f.weakQuorum === 1) f.changed = state.members
   return decide(f)
 }
@@ -180,6 +181,16 @@ function hasInitialMembers(f: Formation, members: readonly Member[]): boolean {
     members.length === f.initialMembers.length &&
     members.every(({ id }, i) => id === f.initialMembers[i])
   )
+}
+
+/**
+ * PBFT: the replicas may have changed again since this node's cluster file was written. Returns
+ * what the list says about those in the file, with no data directory for one that was removed.
+ */
+function withOwnNames(f: Formation, members: readonly Member[]): readonly Member[] {
+  const find = (id: NodeId) => members.find((one) => one.id === id)
+  if (find(f.self.id) === undefined) return members
+  return f.initialMembers.map((id) => find(id) ?? { id, uid: '' })
 }
 
 /** Whether the list has exactly the initial members, and the directory of the member that reports it. */

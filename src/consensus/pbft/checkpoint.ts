@@ -6,23 +6,26 @@
 
 import type { Index, NodeId } from '../ids.js'
 import { stateBytes } from './encoding.js'
-import { beganAt, checkpointDigest, endEpoch, epochAt } from './epochs.js'
+import { beganAt, checkpointDigest, endEpoch, epochAt, replicasIn } from './epochs.js'
 import type { Checkpoint, Digest } from './messages.js'
 import { advance, inWindow, prepare, proposeQueued } from './ordering.js'
 import { type Rules, stableProblem } from './proofs.js'
 import { quorum } from './quorum.js'
 import { forgetRest } from './slot.js'
-import { others, type PbftOut, type State } from './state.js'
+import { highWatermark, others, type PbftOut, type State } from './state.js'
 import { countOnceDurable, digestOfBytes, signCheckpoint } from './statements.js'
 
 export function rulesOf(s: State): Rules {
   const { replicas, epoch, options } = s
-  return { replicas, epoch, windowIndices: options.windowIndices, began: beganAt(s) }
+  const formerReplicas = () => replicasIn(s, epoch - 1)
+  const { windowIndices } = options
+  return { replicas, epoch, windowIndices, began: beganAt(s), formerReplicas }
 }
 
 /** Returns the rules for the commits of an index, which may be of an earlier epoch. */
 export function rulesAt(s: State, index: Index): Rules {
-  return { ...rulesOf(s), epoch: epochAt(s, index) }
+  const epoch = epochAt(s, index)
+  return { ...rulesOf(s), epoch, replicas: replicasIn(s, epoch) }
 }
 
 /** Whether the replicas sign their state after this index. */
@@ -221,12 +224,26 @@ export function makeStable(s: State, checkpoints: readonly Checkpoint[], out: Pb
  * other.
  */
 export function release(s: State, out: PbftOut): void {
+  dropFarAboveWindow(s)
   const through = Math.min(s.snapshot?.index ?? 0, s.stable.index)
   if (through === 0) return
   out.release(through)
   // One interval is kept for replicas that are slightly behind, and everything after the snapshot.
   const needless = Math.min(through, s.stable.index - s.options.checkpointInterval)
   for (const [index, slot] of s.slots) if (index <= needless && slot.executed) s.slots.delete(index)
+}
+
+/**
+ * While a replica catches up with a busy cluster, each checkpoint may be outdated before it gets
+ * there, so h stays behind. It has voted on nothing above H, and its snapshot covers these slots.
+ */
+export function dropFarAboveWindow(s: State): void {
+  const { windowIndices, checkpointInterval } = s.options
+  const from = highWatermark(s) + windowIndices
+  const through = (s.snapshot?.index ?? 0) - checkpointInterval
+  if (through <= from) return
+  for (const [index, slot] of s.slots)
+    if (index > from && index <= through && slot.executed) s.slots.delete(index)
 }
 
 /** Counts this replica's own checkpoint once it is on disk. */

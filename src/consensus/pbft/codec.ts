@@ -170,6 +170,19 @@ function readMessage(r: Reader, tag: number): Message | null {
   }
 }
 
+export function encodeEpochProof(proof: EpochProof): Uint8Array {
+  const w = new Writer(1_024)
+  writeEpochProof(w, proof)
+  return w.finish()
+}
+
+/** Returns null if the bytes are no proof. Verifies nothing. */
+export function decodeEpochProof(bytes: Uint8Array): EpochProof | null {
+  const r = new Reader(bytes)
+  const proof = readEpochProof(r)
+  return r.ok && r.left === 0 ? proof : null
+}
+
 export function writeEpochProof(w: Writer, { change, state, checkpoints }: EpochProof): void {
   w.chunk(encodeKeyChange(change))
   writeDigest(w, state)

@@ -19,7 +19,7 @@
 import type { NodeId } from '../ids.js'
 import type { Status } from './messages.js'
 import { primaryOf, quorum } from './quorum.js'
-import { primary, type State } from './state.js'
+import { isReplica, primary, type State } from './state.js'
 
 /** Records that a message of any kind came from this replica. */
 export function heardFrom(s: State, from: NodeId): void {
@@ -66,7 +66,7 @@ export function recordView(s: State, from: NodeId, { active, view }: Status): vo
  * executes what they agree on, and answers.
  */
 export function knownPrimary(s: State): NodeId | null {
-  if (s.replicas.length === 0) return null
+  if (!isReplica(s)) return null
   if (s.active) return primary(s)
   // Without contact to Q what is known may be outdated.
   if (s.heardElapsed >= s.options.requestTicks) return null

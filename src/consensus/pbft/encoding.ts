@@ -2,6 +2,7 @@
  * Encodes batches and statements. The bytes are the same at every replica, and exactly these are
  * signed and hashed. The signature follows the body that it signs.
  */
+
 import { copyBytes, EMPTY, equalBytes } from '../../base/bytes.js'
 import { utf8Decode } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
@@ -16,6 +17,7 @@ import {
   writeText,
 } from '../encoding.js'
 import type { NodeId } from '../ids.js'
+import { encodeKeyChange } from '../key-change.js'
 import { REQUEST_FIELDS_BYTES } from '../request-size.js'
 import { digestAt, readDigest, writeDigest } from './digests.js'
 import type {
@@ -23,6 +25,7 @@ import type {
   Checkpoint,
   Commit,
   Digest,
+  EpochEnd,
   NewView,
   Prepare,
   PreparedCertificate,
@@ -389,4 +392,11 @@ export function stateBytes(history: Digest, machine: string): Uint8Array {
   writeDigest(w, history)
   writeText(w, machine)
   return w.finish()
+}
+
+/** Returns the bytes for the digest of an epoch's last checkpoint, which covers the change. */
+export function lastStateBytes({ change, state }: EpochEnd): Uint8Array {
+  const w = new Writer(1_024).text('quorate-pbft-last-state-1')
+  writeDigest(w, state)
+  return w.chunk(encodeKeyChange(change)).finish()
 }

@@ -1,6 +1,6 @@
 /**
- * Epochs: a replica gets another key (key-change.ts), and from then on only the keys of the new
- * epoch count.
+ * Epochs: a replica is added or removed, or gets another key (key-change.ts). From then on only the
+ * replicas and keys of the new epoch count.
  * 1. The change is ordered like a request. The index that executes it is the last of its epoch:
  *    whatever was proposed for later ones is dropped, committed or not, and proposed again.
  * 2. The replicas sign a checkpoint there. Its digest covers the change.
@@ -17,12 +17,17 @@
  * before the change, and only then is the change executed (execution.ts).
  */
 import { assert } from '../../base/assert.js'
-import { Writer } from '../../base/varint.js'
-import type { Configuration, Request } from '../contract.js'
+import type { Request } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
-import { decodeKeyChange, encodeKeyChange, type KeyChange, uidOfKey } from '../key-change.js'
+import {
+  decodeKeyChange,
+  fits,
+  type KeyChange,
+  membersAfter,
+  replicasBefore,
+} from '../key-change.js'
 import { rulesOf } from './checkpoint.js'
-import { writeDigest } from './digests.js'
+import { lastStateBytes } from './encoding.js'
 import { executeCommitted, takeSnapshot } from './execution.js'
 import type { Checkpoint, Digest, EpochEnd, EpochProof } from './messages.js'
 import { lead } from './new-view.js'
@@ -31,7 +36,7 @@ import { epochOf, firstView } from './quorum.js'
 import { forwardToPrimary } from './requests/forwarding.js'
 import { enterView, forgetRest } from './slot.js'
 import { voteForSnapshot } from './snapshot.js'
-import { isPrimary, type PbftOut, type State } from './state.js'
+import { isPrimary, isReplica, type PbftOut, type State, setMembers } from './state.js'
 import { digestOfBytes } from './statements.js'
 import { newTenure } from './tenure.js'
 
@@ -57,7 +62,7 @@ export function changeIn(s: State, requests: readonly Request[]): KeyChange | nu
   for (const { enables, command } of requests) {
     const change = enables === true ? decodeKeyChange(command) : null
     if (change === null || change.epoch !== s.epoch + 1 || change.epoch > EPOCHS_MAX) continue
-    if (s.replicas.includes(change.replica)) return change
+    if (fits(change, s.replicas)) return change
   }
   return null
 }
@@ -87,6 +92,21 @@ export function epochAt(s: State, index: Index): number {
   return s.epoch - later.length
 }
 
+/** Returns the replicas of this epoch or an earlier one. */
+export function replicasIn(s: State, epoch: number): readonly NodeId[] {
+  if (epoch >= s.epoch) return s.replicas
+  const changes = s.epochs.slice(epoch).map(({ change }) => change)
+  return replicasBefore(s.replicas, changes)
+}
+
+/**
+ * Whether a restart would find this replica in its epoch. A removed replica may be needed until
+ * another one is: without its checkpoint the others may never get Q.
+ */
+export function isEpochDurable(s: State): boolean {
+  return s.persistedBatch >= s.epochBatch
+}
+
 /**
  * Returns the digest of a checkpoint from that of the state. The last one of an epoch also covers
  * the change, so its signatures cannot be combined with another change.
@@ -100,17 +120,15 @@ export function checkpointDigest(s: State, index: Index, state: Digest): Digest 
   return change === undefined ? state : lastDigest(s, { change, state })
 }
 
-function lastDigest(s: State, { change, state }: EpochEnd): Digest {
-  const w = new Writer(1_024).text('quorate-pbft-last-state-1')
-  writeDigest(w, state)
-  return digestOfBytes(s, w.chunk(encodeKeyChange(change)).finish())
+function lastDigest(s: State, end: EpochEnd): Digest {
+  return digestOfBytes(s, lastStateBytes(end))
 }
 
 /** Returns why the proof does not lead from this replica's epoch to the next one, or null. */
 export function epochProblem(s: State, proof: EpochProof, rules: Rules): string | null {
   const { change, checkpoints } = proof
   if (change.epoch !== s.epoch + 1) return 'of another epoch'
-  if (!s.replicas.includes(change.replica)) return 'a key of no replica'
+  if (!fits(change, s.replicas)) return 'a change of other replicas'
   const problem = stableProblem(checkpoints, rules)
   if (problem !== null) return problem
   const [last] = checkpoints
@@ -145,11 +163,12 @@ export function helpIntoEpoch(s: State, to: NodeId, view: number, out: PbftOut):
 
 function begin(s: State, proof: EpochProof, out: PbftOut): void {
   const { checkpoints, ...end } = proof
-  out.persist({ type: 'Stable', checkpoints, end })
+  s.epochBatch = out.persist({ type: 'Stable', checkpoints, end })
   enterEpoch(s, proof)
   const { epoch, view: term } = s
   out.note({ rule: 'PROTOCOL 13', event: 'epoch-begun', index: s.stable.index, term })
   assert(epoch === proof.change.epoch, 'epochs follow each other')
+  if (!isReplica(s)) return
   // Other replicas do not count votes of the old epoch.
   voteForSnapshot(s, out)
   if (s.lastExecuted === s.stable.index) takeSnapshot(s, out)
@@ -169,7 +188,7 @@ export function enterEpoch(s: State, proof: EpochProof): void {
   const { index, digest } = last
   s.epochs = [...s.epochs, proof]
   s.epoch = change.epoch
-  s.configuration = withNewKey(s.configuration, change)
+  setMembers(s, membersAfter(s.configuration.members, [change]))
   s.view = firstView(s.epoch)
   s.active = true
   s.stable = { index, digest, checkpoints }
@@ -188,6 +207,7 @@ export function enterEpoch(s: State, proof: EpochProof): void {
   }
   for (const one of [s.viewChanges, s.checkpoints, s.snapshotVotes, s.ownDigests]) one.clear()
   for (const one of [s.activeIn, s.unfit, s.rates]) one.clear()
+  if (!s.replicas.includes(change.replica)) s.heard.delete(change.replica)
   for (const waiting of s.waiting.values()) waiting.elapsed = 0
   s.newView = null
   s.viewChange = null
@@ -202,10 +222,4 @@ export function enterEpoch(s: State, proof: EpochProof): void {
   s.primary = null
   s.parked = []
   s.ownStatements = []
-}
-
-/** The replica with the new key has a new data directory. */
-function withNewKey(c: Configuration, { replica, publicKey }: KeyChange): Configuration {
-  const uid = uidOfKey(publicKey)
-  return { ...c, members: c.members.map((one) => (one.id === replica ? { ...one, uid } : one)) }
 }

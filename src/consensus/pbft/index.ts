@@ -1,6 +1,7 @@
 /** PBFT as a consensus module: a state, a step, and the codecs that a host needs. */
+
 import { assert } from '../../base/assert.js'
-import type { Core, CoreStatus, Effect, Input, Protocol } from '../contract.js'
+import type { Core, CoreStatus, Effect, Input, Protocol, ReadFence } from '../contract.js'
 import { Out } from '../out.js'
 import { decodeMessage, encodeMessage } from './codec.js'
 import { knownPrimary } from './connectivity.js'
@@ -8,6 +9,7 @@ import { BATCH_REQUESTS_MAX, INDICES_MAX } from './encoding.js'
 import { GATE, type Message } from './messages.js'
 import type { PbftNote } from './notes.js'
 import type { Options } from './options.js'
+import { readFence } from './reads.js'
 import {
   decodeRecords,
   encodeRecords,
@@ -17,7 +19,7 @@ import {
   withoutSnapshots,
 } from './records.js'
 import { recoverState, resume } from './recovery.js'
-import { isPrimary, type State } from './state.js'
+import { isPrimary, type State, unexecuted } from './state.js'
 import { stepState } from './step.js'
 
 export type { Message } from './messages.js'
@@ -46,6 +48,10 @@ export class Pbft implements Core<Message, WalRecord> {
 
   status(): CoreStatus {
     return statusOf(this.state)
+  }
+
+  readFence(): ReadFence | null {
+    return readFence(this.state)
   }
 
   /** A shape could not restore lost votes (see Lost in records.ts). */
@@ -124,11 +130,7 @@ function statusOf(s: State): CoreStatus {
  */
 function lastIndexIn(s: State): number {
   let last = s.lastExecuted
-  // This runs at each step. Most slots of a window are executed, so only their indices are read.
-  for (const index of s.slots.keys()) {
-    if (index <= last) continue
-    const slot = s.slots.get(index)
-    if (slot?.proposed != null || slot?.committed != null) last = index
-  }
+  for (const { index, proposed, committed } of unexecuted(s))
+    if (proposed !== null || committed !== null) last = Math.max(last, index)
   return last
 }

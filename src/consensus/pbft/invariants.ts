@@ -4,7 +4,7 @@
  */
 
 import type { Index } from '../ids.js'
-import { rulesOf } from './checkpoint.js'
+import { rulesAt, rulesOf } from './checkpoint.js'
 import { preparedProblem, stableProblem } from './proofs.js'
 import { firstView, quorum } from './quorum.js'
 import type { Slot } from './slot.js'
@@ -55,8 +55,11 @@ function slotProblem(s: State, index: Index, slot: Slot, proven: Proven): string
       return `${index} is prepared without a proof`
     proven.add(slot.prepared)
   }
-  if (slot.committed !== null && slot.committed.length < quorum(s.replicas.length))
-    return `${index} is committed without Q`
+  if (slot.committed !== null && !proven.has(slot.committed)) {
+    if (slot.committed.length < quorum(rulesAt(s, index).replicas.length))
+      return `${index} is committed without Q`
+    proven.add(slot.committed)
+  }
   const isOver = slot.executed && index <= s.stable.index
   if (!isOver && (slot.committedIn ?? -1) > (slot.prepared?.proposed.view ?? -1))
     return `${index}: a COMMIT without a certificate`

@@ -29,6 +29,7 @@ export function slotAt(s: State, index: Index): Slots.Slot {
   if (slot === undefined) {
     slot = Slots.newSlot(index)
     s.slots.set(index, slot)
+    s.lastSlot = Math.max(s.lastSlot, index)
   }
   return slot
 }
@@ -221,7 +222,9 @@ export function prepare(s: State, slot: Slots.Slot, out: PbftOut): void {
   if (s.mute) return out.note({ rule: 'PROTOCOL 5', event: 'vote-withheld', index: slot.index })
   slot.preparedIn = s.view
   const vote = signPrepare(s, proposed)
-  countOnceDurable(s, vote)
+  // It counts here before it is on disk. It only leads to a certificate, which is written after the
+  // proposal, and to a COMMIT, which waits for both. So one sync can serve both votes.
+  Slots.addVote(slot.prepares, vote)
   for (const id of others(s)) out.send(id, vote)
 }
 

@@ -14,6 +14,8 @@ export interface Rules {
   readonly windowIndices: number
   /** The last index of the epoch before. Absent in the first epoch. */
   readonly began?: Index | undefined
+  /** Returns the replicas of the epoch before. Absent: the same ones. */
+  readonly formerReplicas?: () => readonly NodeId[]
 }
 
 interface FromReplica {
@@ -26,12 +28,16 @@ export function stableProblem(checkpoints: readonly Checkpoint[], of: Rules): st
   const [first] = checkpoints
   if (first === undefined) return 'no checkpoints'
   // An epoch begins with the last checkpoint of the one before, which is not signed again.
-  const rules = first.index === of.began ? { ...of, epoch: of.epoch - 1 } : of
+  const rules = first.index === of.began ? rulesBefore(of) : of
   const problem = signersProblem(checkpoints, quorum(rules.replicas.length), rules)
   if (problem !== null) return problem
   return checkpoints.every((c) => c.index === first.index && c.digest === first.digest)
     ? null
     : 'checkpoints that differ'
+}
+
+function rulesBefore(of: Rules): Rules {
+  return { ...of, epoch: of.epoch - 1, replicas: of.formerReplicas?.() ?? of.replicas }
 }
 
 /** Checks that Q distinct replicas commit one batch in one view. */

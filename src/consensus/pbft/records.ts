@@ -2,6 +2,7 @@
  * The records that a PBFT replica writes to its log: the batch of each index and view, what was
  * prepared, and the lowest view in which it may still vote.
  */
+
 import { type Reader, Writer } from '../../base/varint.js'
 import type { EntryId, Member, SnapshotMeta } from '../contract.js'
 import {
@@ -15,6 +16,7 @@ import {
   writeSnapshotMeta,
 } from '../encoding.js'
 import type { Index } from '../ids.js'
+import type { KeyChange } from '../key-change.js'
 import { readEpochProof, readOptionalBatch, writeEpochProof, writeOptionalBatch } from './codec.js'
 import { readDigest, writeDigest } from './digests.js'
 import { readCertificate, readOf, writeCertificate, writeStatement } from './encoding.js'
@@ -132,6 +134,17 @@ export function hasLostEnd(records: readonly WalRecord[], { index }: EntryId): b
         return record.type !== 'Lost'
     }
   })
+}
+
+/** Returns the changes of all epochs that the records prove, up to the first that is lost. */
+export function changesIn(records: readonly WalRecord[]): KeyChange[] {
+  const changes: KeyChange[] = []
+  for (const record of records) {
+    const end = record.type === 'Stable' && record.end !== undefined ? [record.end] : []
+    for (const { change } of record.type === 'State' ? (record.epochs ?? []) : end)
+      if (change.epoch === changes.length + 1) changes.push(change)
+  }
+  return changes
 }
 
 /** See contract.ts. */

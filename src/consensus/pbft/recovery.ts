@@ -2,27 +2,36 @@
  * Restores a replica from its log. It repeats its earlier statements exactly and makes no others:
  * an index keeps its batch, and a view that was left stays left.
  */
+
 import { assert } from '../../base/assert.js'
-import type { Configuration, Member, Self } from '../contract.js'
+import type { Self } from '../contract.js'
 import { NO_FEATURES } from '../features.js'
-import { compareNodeIds, FIRST_EPOCH, type Index } from '../ids.js'
-import { takeRestoredCheckpoint } from './checkpoint.js'
+import { FIRST_EPOCH } from '../ids.js'
+import { membersBefore } from '../key-change.js'
+import { dropFarAboveWindow, takeRestoredCheckpoint } from './checkpoint.js'
 import { enterEpoch, epochAt, noteEnding } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
-import type { Checkpoint, NewView } from './messages.js'
+import type { Checkpoint, EpochProof, NewView } from './messages.js'
 import { lead, takeOver } from './new-view.js'
 import type { Options } from './options.js'
-import { inWindow } from './ordering.js'
+import { inWindow, slotAt } from './ordering.js'
 import { epochOf } from './quorum.js'
 import type { StateRecord, WalRecord } from './records.js'
-import { addBatch, committedBatch, markExecuted, newSlot, type Slot } from './slot.js'
+import { addBatch, committedBatch, markExecuted } from './slot.js'
 import { ownVote } from './snapshot.js'
-import { isPrimary, type PbftOut, primary, replicasOf, type State } from './state.js'
+import {
+  configurationOf,
+  isPrimary,
+  type PbftOut,
+  primary,
+  type State,
+  setMembers,
+} from './state.js'
 import { digestOf, signCommit, signPrepare } from './statements.js'
 import { newTenure } from './tenure.js'
 
 /** The history before the first execution. */
-const NO_HISTORY = '00'.repeat(32)
+export const NO_HISTORY: string = '00'.repeat(32)
 const NO_STABLE = { index: 0, digest: '', checkpoints: [] }
 
 export function newState(self: Self, options: Options): State {
@@ -44,6 +53,7 @@ export function newState(self: Self, options: Options): State {
     snapshot: null,
     snapshotHistory: NO_HISTORY,
     mute: false,
+    lastSlot: 0,
     lastExecuted: 0,
     executedBytes: 0,
     history: NO_HISTORY,
@@ -99,21 +109,9 @@ export function newState(self: Self, options: Options): State {
     ownStatements: [],
     batch: 0,
     persistedBatch: 0,
+    epochBatch: 0,
     settled: 0,
     settling: { batch: 0, index: 0 },
-  }
-}
-
-/** Returns the configuration of the initial members, all of them replicas. */
-export function configurationOf(members: readonly Member[]): Configuration {
-  const sorted = [...members].sort((a, b) => compareNodeIds(a.id, b.id))
-  return {
-    members: sorted,
-    voters: sorted.map((member) => member.id),
-    votersOutgoing: [],
-    learners: [],
-    learnersNext: [],
-    autoLeave: false,
   }
 }
 
@@ -135,6 +133,7 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
     if (index <= s.lastExecuted) markExecuted(slot)
     if (index <= Math.min(s.lastExecuted, s.stable.index)) s.slots.delete(index)
   }
+  dropFarAboveWindow(s)
   // The snapshot may be the last state of an epoch, and the disk may have lost the end of it.
   const last = s.slots.get(s.lastExecuted)
   if (last !== undefined) noteEnding(s, committedBatch(last)?.requests ?? [])
@@ -145,7 +144,7 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
 function fold(s: State, record: WalRecord): void {
   if (s.mute && isOfOtherEpoch(s, record)) {
     if (record.type === 'Accepted')
-      addBatch(slotOf(s, record.proposed.index), record.proposed.digest, record.batch)
+      addBatch(slotAt(s, record.proposed.index), record.proposed.digest, record.batch)
     return
   }
   switch (record.type) {
@@ -155,7 +154,7 @@ function fold(s: State, record: WalRecord): void {
       return setMembers(s, record.members)
     case 'Accepted': {
       const { proposed, batch } = record
-      const slot = slotOf(s, proposed.index)
+      const slot = slotAt(s, proposed.index)
       slot.proposed = proposed
       // A primary's proposal is its vote. As a PREPARE it would replace one that is still needed.
       if (proposed.sender !== s.id) slot.preparedIn = proposed.view
@@ -163,11 +162,11 @@ function fold(s: State, record: WalRecord): void {
       return
     }
     case 'Body':
-      addBatch(slotOf(s, record.index), digestOf(s, record.batch), record.batch)
+      addBatch(slotAt(s, record.index), digestOf(s, record.batch), record.batch)
       return
     case 'Prepared': {
       const { certificate } = record
-      const slot = slotOf(s, certificate.proposed.index)
+      const slot = slotAt(s, certificate.proposed.index)
       slot.prepared = certificate
       slot.preparedIn = certificate.proposed.view
       slot.committedIn = certificate.proposed.view
@@ -177,7 +176,7 @@ function fold(s: State, record: WalRecord): void {
     case 'Committed': {
       const [first] = record.commits
       if (first === undefined) return
-      const slot = slotOf(s, first.index)
+      const slot = slotAt(s, first.index)
       slot.committed = record.commits
       for (const vote of record.commits) slot.commits.set(vote.sender, vote)
       return
@@ -191,9 +190,7 @@ function fold(s: State, record: WalRecord): void {
       return foldNewView(s, record.newView)
     case 'Stable':
       if (record.end === undefined) return foldStable(s, record.checkpoints)
-      // A State record at the beginning of the segment may be newer than the records that follow it.
-      s.epochs = s.epochs.slice(0, record.end.change.epoch - 1)
-      return enterEpoch(s, { ...record.end, checkpoints: record.checkpoints })
+      return foldEpoch(s, { ...record.end, checkpoints: record.checkpoints })
     case 'SnapshotTaken':
     case 'SnapshotInstalled':
       s.snapshot = record.snapshot
@@ -253,9 +250,18 @@ function foldState(s: State, record: StateRecord): void {
   if (record.newView !== null) takeOver(s, record.newView)
 }
 
-function setMembers(s: State, members: readonly Member[]): void {
-  s.configuration = configurationOf(members)
-  s.replicas = replicasOf(s.configuration)
+/**
+ * A State record at the beginning of a segment may be newer than the records that follow it, and
+ * the last of those may be lost. So the replicas go back together with the epoch.
+ */
+function foldEpoch(s: State, proof: EpochProof): void {
+  // The disk has lost the members. The change alone would make a cluster of one.
+  if (s.replicas.length === 0) return
+  const before = proof.change.epoch - 1
+  const later = s.epochs.slice(before).map(({ change }) => change)
+  setMembers(s, membersBefore(s.configuration.members, later))
+  s.epochs = s.epochs.slice(0, before)
+  enterEpoch(s, proof)
 }
 
 function foldStable(s: State, checkpoints: readonly Checkpoint[]): void {
@@ -275,15 +281,6 @@ function foldNewView(s: State, newView: NewView): void {
   s.newView = newView
   for (const slot of s.slots.values()) slot.proposed = null
   takeOver(s, newView)
-}
-
-function slotOf(s: State, index: Index): Slot {
-  let slot = s.slots.get(index)
-  if (slot === undefined) {
-    slot = newSlot(index)
-    s.slots.set(index, slot)
-  }
-  return slot
 }
 
 /**

@@ -19,37 +19,25 @@ export function redundantVote(s: State, m: Message): Prepare | Commit | null {
     m.type === 'Prepare' ? slot.prepares : slot.commits
   const earlier = votes.get(m.sender)
   if (earlier?.view === m.view) return earlier.digest === m.digest ? m : null
-  return (m.type === 'Prepare' ? isPrepared(s, slot, m) : isCommitted(s, slot, m)) ? m : null
+  return (m.type === 'Prepare' ? isPrepared(slot, m) : isCommitted(s, slot, m)) ? m : null
 }
 
-/** Also true if only this replica's own vote is missing, which counts as soon as it is on disk. */
-function isPrepared(s: State, slot: Slot, m: Prepare): boolean {
-  const { prepared, proposed } = slot
-  if (prepared !== null && isSame(prepared.proposed, m)) return true
-  if (proposed === null || !isSame(proposed, m)) return false
-  const own = slot.preparedIn === m.view && !s.mute ? 1 : 0
-  // The primary's proposal counts as its vote.
-  const others = othersOf(slot.prepares, m, [s.id, proposed.sender])
-  return own + others >= quorum(s.replicas.length) - 1
+function isPrepared({ prepared }: Slot, m: Prepare): boolean {
+  return prepared !== null && isSame(prepared.proposed, m)
 }
 
-/** As `isPrepared`, for commits. A committed batch stays committed in every view. */
+/**
+ * Also true if only this replica's own vote is missing, which counts as soon as it is on disk. A
+ * committed batch stays committed in every view.
+ */
 function isCommitted(s: State, slot: Slot, m: Commit): boolean {
   const { committed, proposed } = slot
   if (committed !== null) return committed[0]?.digest === m.digest
   // A mute replica prepares, but sends no vote.
   const voted = slot.committedIn === m.view && !s.mute && proposed !== null && isSame(proposed, m)
-  return (voted ? 1 : 0) + othersOf(slot.commits, m, [s.id]) >= quorum(s.replicas.length)
-}
-
-function othersOf(
-  votes: ReadonlyMap<NodeId, Prepare | Commit>,
-  m: SlotId,
-  except: readonly NodeId[],
-): number {
-  let count = 0
-  for (const vote of votes.values()) if (isSame(vote, m) && !except.includes(vote.sender)) count++
-  return count
+  let count = voted ? 1 : 0
+  for (const vote of slot.commits.values()) if (isSame(vote, m) && vote.sender !== s.id) count++
+  return count >= quorum(s.replicas.length)
 }
 
 function isSame(a: SlotId, b: SlotId): boolean {

@@ -8,7 +8,7 @@ import { release } from './checkpoint.js'
 import { executeCommitted, takeSnapshot } from './execution.js'
 import type { SnapshotVote } from './messages.js'
 import { areDistinctReplicas, weakQuorum } from './quorum.js'
-import { others, type PbftOut, type State } from './state.js'
+import { isReplica, others, type PbftOut, type State } from './state.js'
 import { countOnceDurable, signSnapshotVote } from './statements.js'
 
 /** Maximum number of indices for which one sender's votes are kept. */
@@ -33,7 +33,7 @@ export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: PbftOut):
 
 /** Returns this replica's vote for its snapshot file, or null if it has none or may not sign. */
 export function ownVote(s: State): SnapshotVote | null {
-  if (s.snapshot === null || s.mute) return null
+  if (s.snapshot === null || s.mute || !isReplica(s)) return null
   const { index, digest, bytes, time } = s.snapshot
   return signSnapshotVote(s, { index, digest, bytes, time, history: s.snapshotHistory })
 }

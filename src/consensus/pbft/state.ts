@@ -1,6 +1,6 @@
 /** The state of one PBFT replica: plain data, grouped by what survives a restart. */
 import type { Usage } from '../../base/fair-quota.js'
-import type { Configuration, Request, SnapshotMeta } from '../contract.js'
+import type { Configuration, Member, Request, SnapshotMeta } from '../contract.js'
 import type { Features } from '../features.js'
 import { compareNodeIds, type Index, type NodeId } from '../ids.js'
 import type { Out } from '../out.js'
@@ -13,7 +13,6 @@ import type {
   Message,
   NewView,
   PrePrepare,
-  Prepare,
   SnapshotVote,
   ViewChange,
 } from './messages.js'
@@ -59,7 +58,7 @@ export interface Waiting {
  */
 export interface OwnStatement {
   readonly batch: number
-  readonly statement: Prepare | Commit | Checkpoint | SnapshotVote | ViewChange
+  readonly statement: Commit | Checkpoint | SnapshotVote | ViewChange
 }
 
 export interface Primary {
@@ -123,6 +122,8 @@ export interface State {
   mute: boolean
 
   // Volatile.
+  /** No slot has a higher index. */
+  lastSlot: Index
   /** The last index whose Apply was emitted. */
   lastExecuted: Index
   /** Digest of everything executed up to there. */
@@ -235,6 +236,8 @@ export interface State {
   /** The last emitted batch, and the last one that is on disk. */
   batch: number
   persistedBatch: number
+  /** The batch with the proof of this epoch; 0 if it was there at the start. */
+  epochBatch: number
   /** The last executed index that is on disk with its commits. */
   settled: Index
   /** What was executed when a batch was the last one. It is settled once that batch is on disk. */
@@ -270,15 +273,17 @@ export function isPrimary(s: State): boolean {
 }
 
 /**
- * Returns the slots that are not executed. This runs at each tick, so only the indices of executed
- * slots are read.
+ * Returns the slots that are not executed. This runs at each step. Mostly they are a few after
+ * thousands of executed ones, but a replica that was away may lack millions of indices before them.
  */
 export function unexecuted(s: State): Slot[] {
   const open: Slot[] = []
-  for (const index of s.slots.keys()) {
-    const slot = index > s.lastExecuted ? s.slots.get(index) : undefined
-    if (slot !== undefined) open.push(slot)
-  }
+  if (s.lastSlot - s.lastExecuted <= s.slots.size) {
+    for (let index = s.lastExecuted + 1; index <= s.lastSlot; index++) {
+      const slot = s.slots.get(index)
+      if (slot !== undefined) open.push(slot)
+    }
+  } else for (const slot of s.slots.values()) if (slot.index > s.lastExecuted) open.push(slot)
   return open
 }
 
@@ -287,6 +292,25 @@ export function others(s: State): NodeId[] {
   return s.replicas.filter((id) => id !== s.id)
 }
 
-export function replicasOf(configuration: Configuration): NodeId[] {
-  return [...configuration.voters].sort(compareNodeIds)
+/** False for a replica that was removed, and for a new one until it has reached its epoch. */
+export function isReplica(s: State): boolean {
+  return s.replicas.includes(s.id)
+}
+
+export function setMembers(s: State, members: readonly Member[]): void {
+  s.configuration = configurationOf(members)
+  s.replicas = s.configuration.voters
+}
+
+/** Returns the configuration in which all of these members are replicas. */
+export function configurationOf(members: readonly Member[]): Configuration {
+  const sorted = [...members].sort((a, b) => compareNodeIds(a.id, b.id))
+  return {
+    members: sorted,
+    voters: sorted.map((member) => member.id),
+    votersOutgoing: [],
+    learners: [],
+    learnersNext: [],
+    autoLeave: false,
+  }
 }

@@ -39,6 +39,22 @@ export function tickStatus(s: State, out: PbftOut): void {
   if (++s.statusElapsed >= s.options.statusTicks) broadcastStatus(s, out)
 }
 
+/** For one that is no replica of its epoch. The others send the proof of the next one, if any. */
+export function tickStatusAlone(s: State, out: PbftOut): void {
+  s.served.clear()
+  if (++s.statusElapsed >= s.options.statusTicks) broadcastStatus(s, out)
+}
+
+/**
+ * Handles the status of a replica with which this one shares no epoch. If it is ahead, it is asked
+ * for the proofs: all replicas of this epoch may have been removed.
+ */
+export function onStatusAcrossEpochs(s: State, from: NodeId, m: Status, out: PbftOut): void {
+  if (!mayServe(s, from, s.options.catchUpBatchesMax)) return
+  if (epochOf(m.view) > s.epoch) sendStatus(s, from, out)
+  else helpIntoEpoch(s, from, m.view, out)
+}
+
 export function broadcastStatus(s: State, out: PbftOut): void {
   s.statusElapsed = 0
   for (const id of others(s)) sendStatus(s, id, out)

@@ -13,7 +13,7 @@ import * as Ordering from './ordering.js'
 import * as Requests from './requests/forwarding.js'
 import { addVote } from './slot.js'
 import * as Snapshots from './snapshot.js'
-import type { PbftOut, State } from './state.js'
+import { isReplica, type PbftOut, type State } from './state.js'
 import * as StateTransfer from './state-transfer.js'
 import * as Status from './status.js'
 import * as Tenures from './tenure.js'
@@ -28,7 +28,7 @@ export function stepState(s: State, input: Input<Message>, out: PbftOut): void {
     case 'Propose':
       return Requests.onPropose(s, input, out)
     case 'Read':
-      // Reads are ordered like commands, since no single replica can be trusted.
+      // No single replica can confirm a read. A client orders it, or asks Q of them (reads.ts).
       return out.answer(input.id, { type: 'Unsupported' })
     case 'Persisted':
       return onPersisted(s, input.batch, out)
@@ -44,7 +44,7 @@ export function stepState(s: State, input: Input<Message>, out: PbftOut): void {
       // The target is ignored: the next view determines its primary.
       return ViewChanges.leaveAsPrimary(s, out)
     case 'ChangeMembers':
-      // Replicas stay the same.
+      // Only a command that Q have signed changes the replicas.
       return
     default:
       return unreachable(input)
@@ -53,6 +53,7 @@ export function stepState(s: State, input: Input<Message>, out: PbftOut): void {
 
 function onReceive(s: State, from: NodeId, m: Message, out: PbftOut): void {
   if (s.replicas.length === 0) return
+  if (!isReplica(s) || !s.replicas.includes(from)) return onReceiveAcrossEpochs(s, from, m, out)
   heardFrom(s, from)
   switch (m.type) {
     case 'PrePrepare':
@@ -93,12 +94,23 @@ function onReceive(s: State, from: NodeId, m: Message, out: PbftOut): void {
   }
 }
 
+/**
+ * One of the two is no replica of this epoch: it was removed, or is added in a later one. They only
+ * bring each other into the newest epoch.
+ */
+function onReceiveAcrossEpochs(s: State, from: NodeId, m: Message, out: PbftOut): void {
+  if (m.type === 'Status') Status.onStatusAcrossEpochs(s, from, m, out)
+  else if (m.type === 'StableCheckpoint' && m.end !== undefined)
+    onEpochEnd(s, { ...m.end, checkpoints: m.checkpoints }, out)
+}
+
 function onTick(s: State, input: Tick, out: PbftOut): void {
   // The wall clock may go back when it is set. Agreed time does not.
   s.now = Math.max(0, Math.floor(input.now))
   s.nextDeadline = input.nextDeadline
   s.features = input.features ?? NO_FEATURES
   if (s.replicas.length === 0) return
+  if (!isReplica(s)) return Status.tickStatusAlone(s, out)
   if (tickConnectivity(s)) Requests.resendAll(s)
   Ordering.retryParked(s, out)
   Requests.tickForward(s, out)
@@ -145,12 +157,10 @@ function onPersisted(s: State, batch: number, out: PbftOut): void {
   s.ownStatements = s.ownStatements.filter((own) => own.batch > batch)
   for (const { statement } of due) {
     switch (statement.type) {
-      case 'Prepare':
       case 'Commit': {
         const slot = s.slots.get(statement.index)
         if (slot === undefined) break
-        if (statement.type === 'Prepare') addVote(slot.prepares, statement)
-        else addVote(slot.commits, statement)
+        addVote(slot.commits, statement)
         Ordering.advance(s, slot, out)
         break
       }

@@ -1,6 +1,6 @@
 /**
- * Runs etcd requests as a client of a PBFT cluster. All of them are ordered, and an answer counts
- * once f+1 replicas agree on it.
+ * Runs etcd requests as a client of a PBFT cluster. An answer counts once f+1 replicas agree on it,
+ * or Q if it is to a query that was not ordered.
  */
 
 import { ClientError } from '../../client/errors.js'

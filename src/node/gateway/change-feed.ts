@@ -31,7 +31,7 @@ const DELETE = 1
 
 export interface FeedParts {
   /**
-   * Runs an ordered query. The result is one status byte followed by the response. Throws RpcError.
+   * Runs a linearizable query. The result is one status byte followed by the response. Throws RpcError.
    */
   ask(query: Uint8Array): Promise<Uint8Array>
   /** New revisions are known. */

@@ -14,6 +14,7 @@ import { protocolOf } from '../../client/pbft/detect.js'
 import { PbftEngine } from '../../client/pbft/engine.js'
 import { clientTls } from '../../client/tls.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
+import { faultsMax } from '../../consensus/pbft/quorum.js'
 import { AlarmResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { alarmName } from '../../machine/kv/alarms.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
@@ -152,7 +153,7 @@ export class Gateway {
   }
 
   get faultyMax(): number {
-    return Math.floor((this.#config.cluster.replicas.length - 1) / 3)
+    return faultsMax(this.#keyring.replicaKeys.newest.length)
   }
 
   async #listen(): Promise<void> {

@@ -6,7 +6,10 @@
 import type { Log } from '../../base/log.js'
 import type { Configuration, CoreStatus, Member } from '../../consensus/contract.js'
 import { type Features, releaseOf, unreadable } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { membersAfter } from '../../consensus/key-change.js'
 import { hasRemoved } from '../../consensus/member-change.js'
+import { weakQuorum } from '../../consensus/pbft/quorum.js'
 import type { Communicator } from '../../rpc/communicator/communicator.js'
 import type { NodeConfig } from '../config.js'
 import { clusterOf, type DataDir } from '../data-dir.js'
@@ -34,8 +37,8 @@ export class ConfigurationFollower {
   #members: readonly KnownMember[]
   /** Whether the peers include members of a configuration that may still be truncated. */
   #isChanging = false
-  /** Over PBFT: the last configuration. Only keys and data directories change in it. */
-  #configuration: Configuration | null = null
+  /** The peers that have said that this node was removed. */
+  readonly #removedBy = new Set<NodeId>()
   /** Ends when the members' file is written. */
   #writing: Promise<void> = Promise.resolve()
 
@@ -67,18 +70,42 @@ export class ConfigurationFollower {
     const status = replica.running?.driver.coreStatus
     if (status === undefined) return
     const { members } = replica
+    if (replica.signing !== null) return this.#followReplicas(members, status)
     if (members !== this.#members || this.#isChanging) this.#connectTo(members, status)
-    if (this.#parts.config.protocol === 'pbft') this.#followKeys(status)
     if (hasRemoved(status, replica.name)) this.endRemoved()
   }
 
-  #followKeys({ configuration }: CoreStatus): void {
-    const { communicator, formed, isReplaced } = this.#parts
-    if (this.#configuration !== null && this.#configuration !== configuration) {
-      communicator.setFormed(configuration.members)
-      formed(configuration.members)
+  /**
+   * Returns the members with their data directories. A PBFT node may know of later epochs than its
+   * core, and talks to the replicas of the newest.
+   */
+  directoriesIn({ members }: Configuration): readonly Member[] {
+    const keys = this.#parts.replica.signing?.replicaKeys
+    return keys === undefined ? members : membersAfter(members, keys.changes)
+  }
+
+  /**
+   * A PBFT replica ends only when f+1 say that it was removed, even if it knows that:
+   * 1. n5 of five is removed. It has Q checkpoints for the end of the epoch, and ends.
+   * 2. Its own checkpoint was lost, and the faulty n4 withholds its one.
+   * 3. n1, n2 and n3 would never enter the next epoch.
+   */
+  heardRemoved(by: NodeId): void {
+    const { signing, members } = this.#parts.replica
+    this.#removedBy.add(by)
+    const count = members.filter(({ id }) => this.#removedBy.has(id)).length
+    if (signing === null || count >= weakQuorum(members.length)) this.endRemoved()
+  }
+
+  #followReplicas(members: readonly KnownMember[], { configuration }: CoreStatus): void {
+    const { communicator, formed, isReplaced, replica } = this.#parts
+    if (members !== this.#members) {
+      this.#members = members
+      const directories = this.directoriesIn(configuration)
+      communicator.setPeers(endpointsOf(members, replica.name))
+      communicator.setFormed(directories)
+      formed(directories)
     }
-    this.#configuration = configuration
     if (isReplaced()) this.endRemoved("another key has replaced this replica's")
   }
 

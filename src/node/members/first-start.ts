@@ -2,6 +2,7 @@
  * The first start of an initial member: it waits until the cluster has formed, and writes the first
  * record of its log. Also warns while a cluster that a majority has formed lacks a member.
  */
+
 import { fromHex, toHex } from '../../base/bytes.js'
 import { systemCode } from '../../base/error-code.js'
 import {
@@ -17,6 +18,7 @@ import { clusterOf } from '../data-dir.js'
 import type { Opened } from '../open.js'
 import type { MajorityStart } from './forming.js'
 import { joinLate } from './joining.js'
+import { membersOfFlags } from './known.js'
 
 /** This node's vote. It is removed once every initial member is known to have formed. */
 const VOTE_FILE = 'forming'
@@ -30,7 +32,7 @@ type Typed = { readonly type: string }
 /** Never resolves if the node ends before. Throws NodeError. */
 export async function form<M extends Typed, R extends Typed>(opened: Opened<M, R>): Promise<void> {
   const { config, consensus, storage, dataDir, forming, served, self, log } = opened
-  const initial = config.initialCluster.map(({ name }) => name)
+  const initial = membersOfFlags(config).map(({ id }) => id)
   const { uid } = dataDir.identity
   const majority = config.firstStart === 'majority' ? majorityStart(opened) : null
   const { members, isLate } = await forming.begin({ id: config.name, uid }, initial, majority)

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
 import type { Configuration } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
+import { type KeyChange, kindOf, replicasBefore } from '../../consensus/key-change.js'
 import { DISK_FULL, dataRefused, diskFailed } from '../../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../../wal/refusal.js'
 import type { InitialMember, ListenAddress, NodeConfig } from '../config.js'
@@ -99,15 +100,39 @@ export function withRemembered(config: NodeConfig, found: Remembered): NodeConfi
   return { ...config, name: nodeId, initialCluster, clusterToken, remembered: found }
 }
 
-export function membersOfFlags({ initialCluster, remembered }: NodeConfig): readonly KnownMember[] {
+export function membersOfFlags(config: NodeConfig): readonly KnownMember[] {
+  const { initialCluster, remembered, pbft } = config
   if (remembered !== undefined) return remembered.members
-  return initialCluster.map((member) => ({
+  const initial = initialCluster.map((member) => ({
     id: member.name,
     name: member.name,
     peerUrls: urlsOf(member),
     isLearner: false,
     hasJoined: true,
   }))
+  return replicasAfter(initial, pbft?.changes ?? [])
+}
+
+/** Returns the names from which the cluster's id follows. */
+export function initialNames({ initialCluster, pbft }: NodeConfig): NodeId[] {
+  const names = (pbft?.replicas ?? initialCluster).map(({ name }) => name)
+  return pbft === null ? names : replicasBefore(names, pbft.changes ?? [])
+}
+
+/** Returns PBFT's replicas after the changes. An added one is at the addresses that Q have signed. */
+export function replicasAfter(
+  initial: readonly KnownMember[],
+  changes: readonly KeyChange[],
+): KnownMember[] {
+  const members = new Map(initial.map((member) => [member.id, member]))
+  for (const change of changes) {
+    const { replica: id, addresses } = change
+    if (kindOf(change) === 'remove') members.delete(id)
+    if (addresses === undefined) continue
+    const peerUrls = [...addresses.peerUrls]
+    members.set(id, { id, name: id, peerUrls, isLearner: false, hasJoined: true })
+  }
+  return [...members.values()]
 }
 
 /**
@@ -153,7 +178,7 @@ export function endpointsToJoin(members: readonly KnownMember[], self: NodeId): 
 }
 
 /** Returns null for a URL that has neither a host and port nor a Unix socket. */
-function addressOf(url: string): ListenAddress | null {
+export function addressOf(url: string): ListenAddress | null {
   const [, withTls, path] = /^unix(s?):\/\/(.+)$/.exec(url) ?? []
   if (path !== undefined) return withTls === 's' ? { path, secure: true } : { path }
   const [, scheme, host = '', port] = /^(https?):\/\/(.+):([0-9]+)$/.exec(url) ?? []

@@ -8,7 +8,7 @@ import type { Log } from '../../base/log.js'
 import { type RandomState, seededRandom } from '../../base/random.js'
 import type { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
 import { lieAboutParts } from '../../consensus/fault-injection/byzantine/lie-about-parts.js'
-import { addedAt } from '../../consensus/ids.js'
+import { addedAt, type NodeId } from '../../consensus/ids.js'
 import { hasRemoved, mayBeNew } from '../../consensus/member-change.js'
 import type { Network } from '../../rpc/byte-stream.js'
 import { Communicator } from '../../rpc/communicator/communicator.js'
@@ -38,7 +38,9 @@ export interface PeersSetup {
   readonly forming: Forming
   readonly served: () => NodeReplica
   readonly byzantine: Byzantine
-  readonly onRemoved: () => void
+  /** Absent: the configuration in the log tells. */
+  readonly wasRemoved: ((id: NodeId) => boolean) | undefined
+  readonly onRemoved: (by: NodeId) => void
   readonly metrics: Metrics
   readonly log: Log
   readonly tls: ClientTls | null
@@ -81,6 +83,7 @@ export function communicatorOf(setup: PeersSetup): Communicator {
     onGone: (id) => forming.gone(id),
     labelOf: (id) => served().members.find((one) => one.id === id)?.name ?? id,
     wasRemoved: (id) => {
+      if (setup.wasRemoved !== undefined) return setup.wasRemoved(id)
       const status = served().running?.driver.coreStatus
       return status !== undefined && hasRemoved(status, id)
     },

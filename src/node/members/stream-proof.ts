@@ -3,7 +3,7 @@
  * keys.
  */
 import type { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
-import type { Hashing, NamedKey, Signer } from '../../consensus/authentication/suite.js'
+import type { Hashing, Signer } from '../../consensus/authentication/suite.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { decodeKeyChange, encodeKeyChange } from '../../consensus/key-change.js'
 import type { ProtocolName } from '../../consensus/protocols.js'
@@ -54,7 +54,7 @@ export function memberProofOf(
     // Members with 0.1.0 have no proof. They take part until the log needs a later release.
     const isRequired = (features: ReadonlySet<string>) =>
       mode === null ? features.size > 0 : mode === 'required'
-    const secretWith = pairSecrets(pbft.signer, () => replicaKeys.newest)
+    const secretWith = pairSecrets(pbft.signer, replicaKeys)
     const keyChanges = {
       all: () => replicaKeys.changes.map(encodeKeyChange),
       heard: (changes: readonly Uint8Array[]) =>
@@ -73,13 +73,11 @@ export function memberProofOf(
  * Returns the secrets that two replicas derive from their keys. Each is computed once, as that
  * takes as long as a signature.
  */
-function pairSecrets(
-  signer: Signer,
-  replicas: () => readonly NamedKey[],
-): MemberProof['secretWith'] {
+function pairSecrets(signer: Signer, replicaKeys: ReplicaKeys): MemberProof['secretWith'] {
   const known = new Map<NodeId, { readonly with: Uint8Array; readonly secret: Uint8Array | null }>()
   return (id) => {
-    const publicKey = replicas().find(({ name }) => name === id)?.publicKey
+    // A removed replica believes only a peer with a proof that it was removed.
+    const publicKey = replicaKeys.lastOf(id)?.publicKey
     if (publicKey === undefined) return null
     const found = known.get(id)
     if (found?.with === publicKey) return found.secret

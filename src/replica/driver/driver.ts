@@ -12,6 +12,7 @@
  * 2. If there are unsynced bytes and no sync is running, one sync starts for everything appended so
  *    far. It does not wait for an empty inbox, since under load there is none.
  */
+
 import type { CommitMark } from '../../consensus/commit-mark.js'
 import type {
   Core,
@@ -26,6 +27,7 @@ import { NO_FEATURES } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { ChangeOutcome, MemberChange } from '../../consensus/member-change.js'
 import { Effects } from './effects.js'
+import { type FencedReadDone, FencedReads } from './fenced-reads.js'
 import { GroupCommit } from './group-commit.js'
 import { Inbox, InvalidMessageLimiter, type PeerMessage } from './inbox.js'
 import { DEFAULT_LIMITS, type Limits } from './limits.js'
@@ -47,6 +49,7 @@ export class Driver<M extends { readonly type: string }, R> {
   readonly #invalidMessages: InvalidMessageLimiter
   readonly #pending: Pending
   readonly #reads: Reads
+  readonly #fencedReads: FencedReads
   /** Updated after each Tick and Propose. */
   readonly #leadership: Leadership
   readonly #commit: GroupCommit<M, R>
@@ -90,6 +93,7 @@ export class Driver<M extends { readonly type: string }, R> {
       (ms) => setup.trace?.waited?.(ms),
     )
     this.#reads = new Reads(l.readsMax)
+    this.#fencedReads = new FencedReads(setup.core, setup.ports.machine, l.readsMax)
     this.#leadership = new Leadership(l.electionTimeoutMs, (term) =>
       this.#pending.leadershipEnded(term),
     )
@@ -175,6 +179,13 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#schedule()
   }
 
+  /** PBFT: a read that the client sends to all replicas. It waits an election timeout at most. */
+  readFenced(done: FencedReadDone): void {
+    if (this.#stopped) return done(null)
+    const deadline = this.#ticks.now + this.#limits.electionTimeoutMs
+    this.#fencedReads.add(this.coreStatus.appliedIndex, deadline, done)
+  }
+
   transferLeadership(to: NodeId): void {
     this.#complete({ type: 'TransferLeadership', to })
   }
@@ -228,6 +239,7 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#halt()
     this.#pending.endAll()
     this.#reads.endAll({ type: 'Indeterminate', reason: 'the node stops' })
+    this.#fencedReads.endAll()
     for (const done of this.#changes.values()) done({ type: 'Indeterminate' })
     this.#changes.clear()
   }
@@ -417,6 +429,8 @@ export class Driver<M extends { readonly type: string }, R> {
   }
 
   #runReads(): void {
+    if (this.#fencedReads.isWaiting)
+      this.#fencedReads.release(this.coreStatus.appliedIndex, this.#ticks.now)
     if (!this.#reads.hasQueued) return
     const { incarnation } = this.#setup
     this.#step({ type: 'Read', id: { incarnation, number: this.#reads.take() } })

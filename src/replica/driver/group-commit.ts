@@ -27,6 +27,8 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   readonly #ended: () => void
   #batch = new Writer()
   #syncing = false
+  /** Whether a sync has begun since the last tick. */
+  #hasSynced = false
   /** The last batch without `deferSync`. */
   #urgentBatch = 0
   /** The last batch on disk, and the last one reported to the core. */
@@ -81,13 +83,17 @@ export class GroupCommit<M extends { readonly type: string }, R> {
 
   /**
    * Starts a sync unless one is running or nothing waits for it. Batches with `deferSync` wait for
-   * a tick, a message or another batch, since their sync could delay one that a client waits for.
+   * a message, another batch, or a whole tick without a sync, since their sync could delay one that
+   * a client waits for.
    */
   startSync(ticked: boolean): void {
     const { emittedBatch, durableBatch, held } = this.gate
-    const waitedFor = this.#urgentBatch > durableBatch || held > 0 || ticked
+    const isCalm = ticked && !this.#hasSynced
+    if (ticked) this.#hasSynced = false
+    const waitedFor = this.#urgentBatch > durableBatch || held > 0 || isCalm
     if (this.#syncing || emittedBatch <= durableBatch || !waitedFor) return
     this.#syncing = true
+    this.#hasSynced = true
     const { ports, lastBatch } = this.#setup
     ports.wal.sync((walBatch) => this.#synced(walBatch - lastBatch))
   }

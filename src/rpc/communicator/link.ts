@@ -213,7 +213,7 @@ export class PeerLink {
       this.#hangUp()
       this.#retryLater()
       const isOurs = reply.nodeId === this.#id && connection.proof.isEnough
-      if (isOurs && refusal.code === RefusalCode.REMOVED) options.onRemoved?.()
+      if (isOurs && refusal.code === RefusalCode.REMOVED) options.onRemoved?.(this.#id)
       // Only then can a wiped member or an old copy detect that it is one.
       if (reply.refusal !== undefined && concernsDirectory(refusal))
         if (reply.nodeId === this.#id) options.onHello(heard)

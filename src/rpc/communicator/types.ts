@@ -114,7 +114,7 @@ export interface CommunicatorOptions {
   /** Whether a caller with this id may have been added or have joined meanwhile. Absent: none may. */
   readonly mayBeNew?: (id: NodeId) => boolean
   /** A peer reports that this node was removed. */
-  readonly onRemoved?: () => void
+  readonly onRemoved?: (by: NodeId) => void
   /**
    * Called before a caller is welcomed. Returns why it must not take part, or null. `isProven`: it
    * has proved its identity.

@@ -169,7 +169,7 @@ export function changeError(
     case 'Unsupported':
       return new RpcError(
         Code.UNIMPLEMENTED,
-        'quorate: over PBFT only a key can be replaced: quorate member replace NAME --public-key KEY',
+        'quorate: over PBFT the replicas sign each change: use quorate member add, remove or replace with --cluster-file',
       )
   }
 }

@@ -13,7 +13,7 @@ import {
 import { type NewView, type SlotId, statementsOf } from '../../consensus/pbft/messages.js'
 import { epochOf, quorum } from '../../consensus/pbft/quorum.js'
 import { unanswered } from '../../consensus/pbft/requests/quota.js'
-import type { State, Waiting } from '../../consensus/pbft/state.js'
+import { isReplica, type State, type Waiting } from '../../consensus/pbft/state.js'
 import { PbftMarks } from '../marks/pbft.js'
 import { Promises } from './promises.js'
 import type { ProtocolChecker } from './protocol.js'
@@ -30,6 +30,8 @@ interface Replica {
   /** Ticks of this start, and by peer the tick at which it was last heard. */
   ticks: number
   readonly heardAt: Map<NodeId, number>
+  /** The replicas whose messages counted before this step. */
+  peers: readonly NodeId[]
   /** The message that it sent last, which goes to several peers. */
   last: Message | null
   /** Nothing below this view is prepared or committed any more. */
@@ -60,7 +62,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
    * By epoch and index: what was committed in any view. What an epoch has committed after its last
    * index is dropped.
    */
-  readonly #committed = new Map<string, string>()
+  readonly #committed = new Map<string, SlotId>()
 
   get marks(): ReadonlyMap<string, number> {
     return this.#marks.counts
@@ -91,6 +93,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
       waits: NO_WAITS,
       ticks: 0,
       heardAt: new Map(),
+      peers: isReplica(core.state) ? core.state.replicas : [],
       leftBelow,
       mute,
     })
@@ -110,9 +113,11 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
     if (wrong !== null) throw new Violation('pbft-state', `${id}: ${wrong}`)
     replica.before = remember(core.state)
     this.#marks.stepped(id, core, input, effects)
-    if (input.type === 'Receive' && input.from !== id)
+    if (input.type === 'Receive' && input.from !== id && replica.peers.includes(input.from))
       replica.heardAt.set(input.from, replica.ticks)
-    if (input.type === 'Tick') this.#checkRequestTimeout(id, replica, core.state)
+    replica.peers = isReplica(core.state) ? core.state.replicas : []
+    if (input.type === 'Tick' && isReplica(core.state))
+      this.#checkRequestTimeout(id, replica, core.state)
     for (const effect of effects) {
       if (effect.type !== 'Persist') continue
       replica.written.push({ batch: effect.batch, records: effect.records })
@@ -133,7 +138,8 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
     const { waits } = replica
     const now = ++replica.ticks
     let lately = 0
-    for (const at of replica.heardAt.values()) if (now - at <= s.options.statusTicks) lately++
+    for (const [peer, at] of replica.heardAt)
+      if (now - at <= s.options.statusTicks && s.replicas.includes(peer)) lately++
     if (oldest === null || !s.active || waits.view !== s.view || waits.oldest !== oldest) {
       replica.waits = { oldest, view: s.view, ticks: 0, timeoutTicks: s.requestTicks }
       return
@@ -231,9 +237,10 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
   /** A new view must propose again what was committed in an earlier one (TOCS 2002 §4.4). */
   #checkNewView(id: NodeId, { view, proposals }: NewView): void {
     for (const { index, digest } of proposals) {
-      const committed = this.#committed.get(inEpoch(view, index)) ?? digest
+      const committed = this.#committed.get(inEpoch(view, index))
+      // A replica that is behind may enter a view that the others have left before they committed.
       check(
-        committed === digest,
+        committed === undefined || committed.view > view || committed.digest === digest,
         'new-view-keeps',
         () => `${id} accepted view ${view} with another batch at ${index} than was committed there`,
       )
@@ -244,14 +251,13 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
     const [first] = commits
     if (first === undefined) return
     const key = inEpoch(first.view, first.index)
-    const before = this.#committed.get(key)
-    if (before === undefined) this.#committed.set(key, first.digest)
-    else
-      check(
-        before === first.digest,
-        'committed-batch',
-        () => `${id} committed another batch at ${first.index} than a replica before it`,
-      )
+    const before = this.#committed.get(key) ?? first
+    check(
+      before.digest === first.digest,
+      'committed-batch',
+      () => `${id} committed another batch at ${first.index} than a replica before it`,
+    )
+    if (first.view <= before.view) this.#committed.set(key, first)
   }
 }
 

@@ -1,4 +1,5 @@
 /** The interface between the workload and both kinds of clients. */
+import type { PbftClientInput } from '../../consensus/client/pbft-state.js'
 import type { SessionCodec } from '../../consensus/client/session.js'
 import type { ClientOutcome, Operation, ReplyOutcome } from '../../consensus/client/state.js'
 import type { Request } from '../../consensus/contract.js'
@@ -22,10 +23,14 @@ export interface SimClient {
 
 export interface ReplicaReply {
   readonly replica: NodeId
+  /** The first epoch of the key that has signed it. Absent: the first. */
+  readonly since?: number
   readonly view: number
   readonly session: number
   readonly seq: number
   readonly answer: Uint8Array
+  /** Present if it answers a query that was not ordered. */
+  readonly readEpoch?: number
 }
 
 /** A node as clients reach it. `deadlineMs` is the remaining time of the operation. */
@@ -42,8 +47,22 @@ export interface ClientApi {
     deadlineMs: number,
     reply: (outcome: ReplyOutcome) => void,
   ): void
+  /** PBFT: asks for the node's own answer to a query. Null: it has to be ordered. */
+  read(to: NodeId, request: Request, reply: (answer: ReplicaReply | null) => void): void
   /** Subscribes to the replies of all replicas, for clients that do not trust a single one. */
   listen(onReply: (reply: ReplicaReply) => void): void
+  /** Absent: the replicas and their keys stay the same. */
+  readonly epochs?: ClientEpochs
+}
+
+/** What a PBFT client can verify of the epochs. */
+export interface ClientEpochs {
+  /** Returns the first epoch of the key that the replica has in this epoch. */
+  since(replica: NodeId, epoch: number): number
+  /** Returns a replica that is in a later epoch, if any. */
+  ahead(epoch: number): NodeId | undefined
+  /** Returns what the replica can prove to a client that knows this epoch. */
+  after(epoch: number, replica: NodeId): PbftClientInput
 }
 
 export type SimSessionCodec = SessionCodec & {

@@ -15,11 +15,14 @@ import {
 import { stepPbftClient } from '../../consensus/client/pbft-step.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId, RequestId } from '../../consensus/ids.js'
+import { epochOf } from '../../consensus/pbft/quorum.js'
 import { check } from '../checkers/violation.js'
 import type { ClientHost, ReplicaReply, SimClient, SimSessionCodec } from './client.js'
 
 /** How long a node keeps a forwarded request (ms). */
 const HELD_MS = 5_000
+/** Time between two questions about later epochs (ms). */
+const ASK_MS_MIN = 100
 
 const TYPES = { command: 'Command', enable: 'Enable', query: 'Query' } as const
 
@@ -29,6 +32,7 @@ export class ScepticalClient implements SimClient {
   readonly #state: PbftClientState
   readonly #queries = new Set<number>()
   readonly #auth: Uint8Array
+  #askAt = 0
 
   /** `key`: number of its key, which several clients may share. */
   constructor(
@@ -60,11 +64,29 @@ export class ScepticalClient implements SimClient {
   }
 
   heard(reply: ReplicaReply, number: string): void {
-    if (!this.#state.byNumber.has(number)) return
-    const { replica, view, session, seq, answer } = reply
-    this.#host.deliverReply(() =>
-      this.#step({ type: 'Reply', replica, view, session, seq, answer }),
-    )
+    if (this.#state.byNumber.has(number)) this.#deliver(reply)
+  }
+
+  #deliver(reply: ReplicaReply): void {
+    const { epochs } = this.#host.clientApi
+    const { replica, since = 0, view } = reply
+    this.#host.deliverReply(() => {
+      const { epoch } = this.#state
+      if (epochOf(view) > epoch) this.#askForEpochs(replica)
+      // Otherwise its signature is invalid for this client.
+      if ((epochs?.since(replica, epoch) ?? 0) === since) this.#step({ type: 'Reply', ...reply })
+    })
+  }
+
+  #askForEpochs(replica: NodeId | undefined): void {
+    const { epochs } = this.#host.clientApi
+    const now = this.#host.now()
+    if (epochs === undefined || replica === undefined || now < this.#askAt) return
+    this.#askAt = now + ASK_MS_MIN
+    this.#host.deliverRequest(replica, (reached) => {
+      const input = epochs.after(this.#state.epoch, reached)
+      this.#host.deliverReply(() => this.#step(input))
+    })
   }
 
   #step(input: PbftClientInput): void {
@@ -74,8 +96,13 @@ export class ScepticalClient implements SimClient {
   #run(effect: PbftClientEffect): void {
     switch (effect.type) {
       case 'Send': {
+        // As with a newer cluster file: the replicas that it knows may all have left.
+        if (effect.to === null && effect.unordered !== true)
+          this.#askForEpochs(this.#host.clientApi.epochs?.ahead(this.#state.epoch))
         const targets = effect.to === null ? this.#state.replicas : [effect.to]
-        for (const to of targets) this.#send(to, effect.request)
+        for (const to of targets)
+          if (effect.unordered === true) this.#read(to, effect.request)
+          else this.#send(to, effect.request)
         return
       }
       case 'Done': {
@@ -91,6 +118,18 @@ export class ScepticalClient implements SimClient {
       case 'Forget':
         return
     }
+  }
+
+  #read(to: NodeId, request: Request): void {
+    const { session, seq } = request
+    const signed = { ...request, auth: this.#auth }
+    this.#host.deliverRequest(to, (replica) =>
+      this.#host.clientApi.read(replica, signed, (reply) => {
+        if (reply !== null) return this.#deliver(reply)
+        const refused = { type: 'Refused', session, seq, told: true, replica } as const
+        this.#host.deliverReply(() => this.#step(refused))
+      }),
+    )
   }
 
   #send(to: NodeId, request: Request): void {

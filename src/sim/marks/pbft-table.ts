@@ -79,6 +79,9 @@ export const OBSERVED = {
   'retry-across-views': 'A request got indices in two views, and was executed once.',
   'batch-of-many': 'A batch contained eight or more requests.',
   'read-ordered': 'A query was ordered like a command.',
+  'replica-added': 'A correct replica was added, and started on an empty disk.',
+  'replica-added-to-byzantine': 'A Byzantine replica was added.',
+  'replica-removed': 'A replica was removed, and ended.',
 } as const
 
 export type Mark = keyof typeof NOTED | keyof typeof OBSERVED

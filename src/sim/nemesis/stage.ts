@@ -2,6 +2,7 @@
  * What strikes can change: the nodes, network and disturbances of a run, independent of the
  * protocol.
  */
+
 import type { RandomState } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Operation } from '../../wal/memory-file-system.js'
@@ -16,6 +17,7 @@ import type { Backup } from '../node/foreign-disk.js'
 import type { Identity } from '../node/identity.js'
 import type { Expected } from '../node/moments.js'
 import type { Disturbance } from '../node-context.js'
+import { derived } from '../streams.js'
 import type { SwarmOptions } from '../swarm.js'
 import type { World } from '../world.js'
 import type { Target } from './strike.js'
@@ -74,6 +76,8 @@ export class Stage {
   readonly atlas: Atlas
   readonly quorum: (n: number) => number
   readonly noted: (event: string) => void
+  /** Whether partitions also cut off nodes that were added: only with PBFT. */
+  readonly #cutsAdded: boolean
   #committedThrough = 0
   /** False once the faults have ended, so that nothing is undone twice. */
   active = false
@@ -102,6 +106,7 @@ export class Stage {
     this.quorum = parts.quorum
     this.noted = parts.noted
     const { frail } = parts
+    this.#cutsAdded = frail !== null
     const { hopeless } = parts.swarm
     const committed = () => this.#committed()
     this.atlas = new Atlas(parts.world.seed, {
@@ -150,6 +155,10 @@ export class Stage {
   /** The ids in random order. The target comes first if it is to be a leader. */
   ordered(order: readonly number[], target: Target): NodeId[] {
     const ids = order.flatMap((at) => this.nodes[at]?.id ?? [])
+    // The order was drawn for the initial nodes.
+    if (this.#cutsAdded)
+      for (const [i, { id }] of this.nodes.slice(order.length).entries())
+        ids.splice(derived(target.nth, i) % (ids.length + 1), 0, id)
     const first = target.rule === 'leader' ? this.leader(target.nth)?.id : undefined
     if (first === undefined) return ids
     return [first, ...ids.filter((id) => id !== first)]

@@ -93,7 +93,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
       incarnation: world.int(1, 0x7fffffff),
     })
     disk.open(this.#consensus, this.#around, membership.voters.length === 1, (storage) => {
-      const isNew = storage.records.length === 0 && members.some((one) => one.id === id)
+      const isNew = storage.records.length === 0 && context.formsLog
       if (!isNew) this.#recover(storage, newSelf())
       else
         formLog(storage, this.#consensus, { self: newSelf(), members }, () =>
@@ -243,6 +243,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
         return effects
       },
       status: () => status,
+      readFence: () => core.readFence?.() ?? null,
       stateRecord: () => core.stateRecord(),
       shape: () => core.shape(),
     }

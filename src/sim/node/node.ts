@@ -2,6 +2,7 @@
  * A simulated machine with its disk and clock, on which one incarnation of a replica runs after the
  * other. Faults strike it here.
  */
+
 import type { RandomState } from '../../base/random.js'
 import type { RequestIdentity } from '../../consensus/auth.js'
 import type { ReplyOutcome } from '../../consensus/client/state.js'
@@ -9,6 +10,7 @@ import type { Core, CoreStatus, Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Driver } from '../../replica/driver/driver.js'
 import { DISK_FAILED, type NodeError } from '../../replica/errors.js'
+import type { UnorderedAnswer } from '../../replica/replica.js'
 import type { Operation } from '../../wal/memory-file-system.js'
 import type { Member, MemberLife } from '../application.js'
 import { check } from '../checkers/violation.js'
@@ -180,6 +182,9 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     if (how === 'power') this.#context.shown?.losesPower(this.id, this.disk.durableCommitIndex)
     this.#life.end()
     this.disk.crash(how)
+    // The mark may be garbled now. Then only the log tells what was shown, and this one may be damaged.
+    if (how === 'power' && this.#context.mayRefuse)
+      this.#context.shown?.losesPower(this.id, this.disk.durableCommitIndex)
     this.#incarnation?.stop()
     this.#incarnation = null
   }
@@ -330,6 +335,16 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
 
   query(query: Uint8Array, deadlineMs: number, reply: (outcome: ReplyOutcome) => void): void {
     this.#clientPort.query(query, deadlineMs, reply)
+  }
+
+  readUnordered(request: Request, reply: (read: UnorderedAnswer | null) => void): void {
+    if (!this.#clientPort.receivesRequests || !this.alive) return
+    const living = this.#life.witness()
+    this.#life.run(() =>
+      this.#incarnation?.running?.replica.readUnordered(request, (read) => {
+        if (living() && this.repliesToClients) reply(read)
+      }),
+    )
   }
 
   /** The process ends by itself. */

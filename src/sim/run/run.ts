@@ -45,7 +45,7 @@ const HOPELESS_MS = 10_000
 const EVENTS_MAX = 2_000_000
 const EVENTS_PER_MS_MAX = 50
 /**
- * Notes that a node writes when it starts. They count as marks, but no step of a core reports them.
+ * Notes of a node's start, or of the operator. They count as marks, but no step of a core reports them.
  */
 const MARKS_OF_STARTS = [
   'torn-tail-cut',
@@ -58,6 +58,9 @@ const MARKS_OF_STARTS = [
   'lost-end-refused',
   'older-snapshot-used',
   ...Object.keys(CHECKPOINT_MARKS),
+  'replica-added',
+  'replica-added-to-byzantine',
+  'replica-removed',
 ]
 /** Interval for checking whether a phase is over (ms). */
 const CHECK_MS = 50

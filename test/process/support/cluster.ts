@@ -55,13 +55,13 @@ interface Seat {
 
 export class TestCluster {
   readonly root: string
-  readonly seats: readonly Seat[]
+  readonly seats: Seat[]
   readonly client: Client
   /** PBFT: the keys of the replicas that a client of this cluster trusts. */
   readonly trust: ClusterKeys | null
   readonly #options: ClusterOptions
 
-  private constructor(root: string, seats: readonly Seat[], options: ClusterOptions) {
+  private constructor(root: string, seats: Seat[], options: ClusterOptions) {
     this.root = root
     this.seats = seats
     this.#options = options
@@ -109,6 +109,14 @@ export class TestCluster {
     const seat = this.seats.find((one) => one.name === name)
     if (seat === undefined) throw new Error(`no node ${name}`)
     return seat
+  }
+
+  /** Gives a further node its ports and directory. It is not started. */
+  async addSeat(name: string): Promise<Seat> {
+    const [clientPort = 0, peerPort = 0] = await freePorts(2)
+    const dataDir = join(this.root, name)
+    this.seats.push({ name, clientPort, peerPort, dataDir, process: null, log: '' })
+    return this.seat(name)
   }
 
   endpoint(name: string): string {

@@ -124,7 +124,7 @@ describe('the measurements of PBFT', () => {
         name: one.name.slice(protocol.length),
       }))
     expect(of('pbft')).toEqual(of('raft'))
-    expect(of('pbft').length).toBe(8)
+    expect(of('pbft').length).toBe(9)
   })
 
   it('use 100 clients for 100 identities, and sign concurrent requests of one client together', () => {

@@ -1,7 +1,15 @@
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { replicasAt, unfinished } from '../../../src/cli/commands/member-key.js'
+import { toHex } from '../../../src/base/bytes.js'
+import type { Seen } from '../../../src/cli/cluster-view.js'
+import { checkReleases, replicasAt, unfinished } from '../../../src/cli/commands/member-key.js'
 import { ClientError } from '../../../src/client/errors.js'
+import { encodeClusterFile } from '../../../src/crypto/cluster-file.js'
 import { StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
+import { named, signerOf } from '../../support/keys.js'
+import { runHere } from './run.js'
 
 it('a replica without its state does not count for the next change of a key', () => {
   const at = (name: string, appliedIndex: number) => {
@@ -13,9 +21,56 @@ it('a replica without its state does not count for the next change of a key', ()
   expect(replicasAt(seen, null)).toEqual([])
 })
 
+it('no replica is added or removed while another one runs an earlier release', () => {
+  const reading = (name: string, readable: string[]) => {
+    const upgrade = { reads: '0.3.0', writes: '0.2.0', finished: false, readable }
+    return {
+      endpoint: name,
+      status: { ...StatusResponse.decode(new Uint8Array(0)), name, upgrade },
+    }
+  }
+  const seen = [reading('n1', ['replicaChanges']), reading('n2', ['senders'])] as Seen[]
+  expect(() => checkReleases(seen, 'n5')).toThrow('an earlier release runs on n2:')
+  expect(() => checkReleases(seen, 'n2')).not.toThrow()
+})
+
 it('a change of a key whose outcome is unknown exits with 4, and says to repeat the command', () => {
   expect(unfinished(new ClientError('Indeterminate', 'the deadline passed'))).toMatchObject({
     exitCode: 4,
     message: 'the deadline passed; repeat the command: it goes on where it was',
   })
+})
+
+it.each<[string, string[], string]>([
+  ['add n2', [], 'n2 is a replica already'],
+  ['add alice', [], 'the name of a client'],
+  ['add n/5', [], 'a name has'],
+  ['add n5', ['--public-key', toHex(signerOf(20).publicKey)], 'that of a client'],
+  ['add n5', ['--peer-urls', '10.0.0.5:2380'], '--peer-urls: expected'],
+  ['add n5', ['--client-url', '10.0.0.5'], '--client-url: expected'],
+  ['add n5', ['--learner'], 'no replicas without a vote'],
+  ['remove n4', [], '4 replicas at least'],
+  ['remove n9', [], 'has no replica n9'],
+])('member %s %j is refused before anybody signs', async (words, more, why) => {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-member-'))
+  const [file, changeFile] = [join(dir, 'cluster.json'), join(dir, 'change.json')]
+  const nodes = [1, 2, 3, 4].map((n) => named(`n${n}`, signerOf(n)))
+  const clients = [named('alice', signerOf(20))]
+  writeFileSync(
+    file,
+    encodeClusterFile({ token: 't', nodes, clients, allowAnonymousClients: true }),
+  )
+  const added = [
+    ...['--public-key', toHex(signerOf(5).publicKey)],
+    ...['--peer-urls', 'http://10.0.0.5:2380', '--client-url', '10.0.0.5:2379'],
+  ]
+  const ran = await runHere([
+    ...['member', ...words.split(' '), '--cluster-file', file, '--change-file', changeFile],
+    ...(words.startsWith('add') ? added : []),
+    ...more,
+  ])
+  const isWritten = existsSync(changeFile)
+  rmSync(dir, { recursive: true })
+  expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining(why) })
+  expect(isWritten).toBe(false)
 })

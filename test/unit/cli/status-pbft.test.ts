@@ -64,7 +64,7 @@ describe('status of a cluster that runs PBFT', () => {
       node('n4', { term: 999_999 }),
     ]
     expect(epochLines(seen)).toEqual([
-      "epoch 1, since a replica's key was replaced: its views begin at 1000000 (n1, n3)",
+      'epoch 1, since a replica has changed: its views begin at 1000000 (n1, n3)',
     ])
     expect(statusJson(seen).map((row) => row['epoch'])).toEqual([1, 1, 0])
   })

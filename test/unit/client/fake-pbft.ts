@@ -154,6 +154,12 @@ export class FakeReplica implements ServedReplica {
           return this.lie === 'wrong-result' ? LIE : stored
         },
       },
+      readUnordered: ({ command }, done) => {
+        if (this.lie === 'silent') return
+        if (this.lie === 'refuses') return done(null)
+        const isWrong = this.lie === 'wrong-result'
+        done({ epoch: 0, answer: isWrong ? LIE : encodeOk(this.machine.query(command)) })
+      },
       // Runs at once while the replica uses another name, which ends with this turn.
       later: (task) => (this.speaksAs === null ? void setImmediate(task) : task()),
     })
@@ -280,6 +286,7 @@ export class FakeReplica implements ServedReplica {
         diverged: false,
         suspicions: [],
         keyChanges: this.#cluster.keyChanges.map(encodeKeyChange),
+        epochProofs: [],
       },
     }
   }

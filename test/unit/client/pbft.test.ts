@@ -86,15 +86,25 @@ function unread(channel: Channel, heard: SubmitCommandsRequest[]) {
 }
 
 describe('a client that accepts what f+1 replicas agree on', () => {
-  it('writes and reads; it sends only to the primary, and all replicas answer', async () => {
+  it('sends writes only to the primary, and has reads answered without ordering', async () => {
     const cluster = await start()
     const client = clientOf(cluster, { primaryMs: 3_000 })
     await client.put('a', '1')
     expect(text((await client.get('a'))?.value)).toBe('1')
     expect((await client.del('a')).deleted).toBe(1)
     expect(await client.get('a')).toBeNull()
-    expect(cluster.ordered.filter(({ session }) => session !== 0)).toHaveLength(4)
+    expect(cluster.ordered.filter(({ session }) => session !== 0)).toHaveLength(2)
     for (const node of cluster.nodes.slice(1)) expect(node.asked.length).toBeLessThanOrEqual(1)
+  })
+
+  it('orders a read that Q replicas do not answer alike', async () => {
+    const cluster = await start()
+    const client = clientOf(cluster, { primaryMs: 60_000 })
+    await client.put('a', '1')
+    cluster.node('n2').lie = 'wrong-result'
+    cluster.node('n3').lie = 'refuses'
+    expect(text((await client.get('a'))?.value)).toBe('1')
+    expect(cluster.ordered.filter(({ readOnly }) => readOnly === true)).toHaveLength(1)
   })
 
   it('stores nothing for a replica that does not read', async () => {

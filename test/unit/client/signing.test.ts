@@ -273,6 +273,7 @@ describe('clients of one program over PBFT', () => {
       const read = await client.get(`k${i}`)
       expect(Buffer.from(read!.value).toString()).toBe(`${i}:${rounds}`)
       expect(read!.version).toBe(rounds)
+      await client.del(`k${i}`)
     }
     expect(cluster.ordered.slice(-clients.length).map(isWarranted)).not.toContain(true)
   })

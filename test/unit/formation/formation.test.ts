@@ -150,6 +150,15 @@ describe('formation with one faulty member of four', () => {
     expect(says(wiped, 'n2')).toEqual({ type: 'Refuse', by: ['n2', 'n3'], formedWith: 'n1-uid' })
   })
 
+  it('completes if the replicas have changed again since the cluster file was written', () => {
+    const later = [...list.filter(({ id }) => id !== 'n4'), { id: 'n5', uid: 'n5-uid' }]
+    const late = begin('n1')
+    says(late, 'n5', later)
+    expect(says(late, 'n2', later).type).toBe('Wait')
+    const members = [...list.slice(0, 3), { id: 'n4', uid: '' }]
+    expect(says(late, 'n3', later)).toEqual({ type: 'Form', members })
+  })
+
   it('does not add up lists that differ in one uid', () => {
     const late = begin('n1')
     says(late, 'n4', withN1)

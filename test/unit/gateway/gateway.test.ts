@@ -73,7 +73,7 @@ it('manages neither users nor members, and reports where that is done', async ()
   const { client } = await startGateway(await startCluster())
   await expect(client.userList()).rejects.toThrow('manage them at a replica')
   const added = { peerURLs: ['http://10.0.0.5:2380'], isLearner: false }
-  await expect(client.memberAdd(added)).rejects.toThrow('quorate member replace')
+  await expect(client.memberAdd(added)).rejects.toThrow('quorate member add')
 })
 
 describe.each(['none', 'wrong-result', 'silent', 'impersonates', 'drops', 'wrong-key'] as const)(

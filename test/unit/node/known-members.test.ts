@@ -18,7 +18,10 @@ const described = (id: string): Member => ({
 function nodeOf(name: string, atStart: readonly string[]) {
   const initialCluster = atStart.map((name) => ({ name, address: { host: 'host', port: 1 } }))
   const config = { name, protocol: 'raft', limits: {}, initialCluster } as unknown as NodeConfig
-  const replica = new NodeReplica({ config, now: () => 0 } as NodeFacts, {} as PeersView)
+  const replica = new NodeReplica(
+    { config, signing: null, now: () => 0 } as NodeFacts,
+    {} as PeersView,
+  )
   let peers = atStart.filter((id) => id !== name)
   const communicator = {
     setPeers: (all: Map<string, string>) => {

@@ -26,7 +26,7 @@ it('an ordered read leaves nothing in its session', async () => {
   }
   const address = { host: '127.0.0.1', port: 1 }
   const config = {
-    ...{ name: 'n1', clusterToken: 't', initialCluster: [{ name: 'n1', address }] },
+    ...{ name: 'n1', clusterToken: 't', pbft: null, initialCluster: [{ name: 'n1', address }] },
     ...{ limits: { autoCompaction: null, quotaBytes: null }, timing: { electionTimeoutMs: 10 } },
   }
   const { routes } = etcdApi(config as never, { replica, kv, times: {}, host: realHost() } as never)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { DEFAULT_OPTIONS as PBFT_OPTIONS } from '../../../src/consensus/pbft/index.js'
-import { configurationOf } from '../../../src/consensus/pbft/recovery.js'
+import { configurationOf } from '../../../src/consensus/pbft/state.js'
 import { protocols } from '../../../src/consensus/protocols.js'
 import { DEFAULT_OPTIONS as RAFT_OPTIONS } from '../../../src/consensus/raft/index.js'
 import { firstBatch } from '../../../src/node/restore/first-batch.js'

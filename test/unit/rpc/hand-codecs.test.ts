@@ -43,6 +43,7 @@ const command = fc.record({
   auth: fc.option(bytes, { nil: undefined }),
   readOnly: fc.option(fc.boolean(), { nil: undefined }),
   manifest: fc.option(bytes, { nil: undefined }),
+  unordered: fc.option(fc.boolean(), { nil: undefined }),
 })
 const voucher = fc.record({
   replica: fc.oneof(fc.constant(''), fc.constant('n1'), fc.string({ unit: 'grapheme' })),
@@ -60,7 +61,13 @@ const outcome = fc.oneof(
   fc.constant(undefined),
 )
 const result = fc.record({ session: number, seq: number, outcome })
-const vouchedAnswer = fc.record({ session: number, seq: number, request: bytes, answer: bytes })
+const vouchedAnswer = fc.record({
+  session: number,
+  seq: number,
+  request: bytes,
+  answer: bytes,
+  readEpoch: fc.option(number, { nil: undefined }),
+})
 const vouched = fc.record({
   voucher: fc.option(voucher, { nil: undefined }),
   answers: fc.array(vouchedAnswer, { maxLength: 4 }),

@@ -8,6 +8,8 @@ import {
 } from '../../../src/consensus/authentication/request-macs.js'
 import {
   areMaced,
+  readDigest,
+  requestDigest,
   signListen,
   signRequests,
   type Voice,
@@ -36,7 +38,7 @@ class World {
   #due: (() => void)[] = []
   #index = 0
 
-  constructor(extra: Pick<SignedRepliesSetup, 'lie'> = {}) {
+  constructor(extra: Pick<SignedRepliesSetup, 'lie' | 'readUnordered'> = {}) {
     this.replies = new SignedReplies({
       ...extra,
       replica: 'n1',
@@ -129,7 +131,7 @@ describe('signed replies', () => {
     expect(areMacs(1, MACED_MAX)).toEqual([true])
     expect(areMacs(MACED_MAX, 1)).not.toContain(false)
     expect(areMacs(1, MACED_MAX + 1)).toEqual([false])
-    expect(areMacs(MACED_MAX + 1, 1)).not.toContain(true)
+    expect(areMacs(MACED_MAX + 1, 1)).not.toContain(false)
   })
 
   it('use a signature for several clients on one stream', () => {
@@ -201,5 +203,39 @@ describe('signed replies', () => {
     w.apply(asked(20, 2))
     w.flush()
     expect(words).toHaveLength(1)
+  })
+})
+
+describe('a read that is not ordered', () => {
+  const read = (w: World, request: Request) => {
+    const { hear, words } = ear()
+    const outcome = { words, isDeclined: false }
+    w.replies.read(request, { hear, answered() {} }, () => {
+      outcome.isDeclined = true
+    })
+    return outcome
+  }
+
+  it('gets an answer that is valid neither for the ordered request nor for another epoch', () => {
+    const w = new World({
+      readUnordered: (_, done) => done({ epoch: 3, answer: Uint8Array.of(1) }),
+    })
+    const [request] = asked(20, 1)
+    const { words } = read(w, request!)
+    w.flush()
+    const [answered] = words[0]!.answers
+    const digest = requestDigest(voiceOf(20), request!)
+    expect(answered).toMatchObject({ readEpoch: 3, request: readDigest(voiceOf(20), digest, 3) })
+    expect(answered!.request).not.toEqual(digest)
+    expect(answered!.request).not.toEqual(readDigest(voiceOf(20), digest, 2))
+  })
+
+  it('is declined after 16 MiB of answers in one turn', () => {
+    const answer = new Uint8Array(8 * 1024 * 1024)
+    const w = new World({ readUnordered: (_, done) => done({ epoch: 0, answer }) })
+    const [a, b, c, d] = asked(20, 1, 2, 3, 4)
+    expect([a, b, c].map((one) => read(w, one!).isDeclined)).toEqual([false, false, true])
+    w.flush()
+    expect(read(w, d!).isDeclined).toBe(false)
   })
 })

@@ -93,6 +93,7 @@ it('rejects a message with too many signatures', () => {
         return null
       },
       stored: () => false,
+      read: () => {},
       expect: () => ({ callOff: () => true }),
     },
   })
@@ -115,6 +116,7 @@ it('reports a rejected subscription by its key, and keeps the others', async () 
       listen: (wish) =>
         wish[0] === 2 ? { principal: '\x02'.repeat(32), end: () => ended++ } : null,
       stored: () => false,
+      read: () => {},
       expect: () => ({ callOff: () => true }),
     },
   })
@@ -140,6 +142,7 @@ it('uses the manifest of the previous command in the message by default', () => 
       },
       listen: () => null,
       stored: () => true,
+      read: () => {},
       expect: () => ({ callOff: () => true }),
     },
   })
@@ -205,6 +208,7 @@ it('limits the memory also if that listener sends requests under another key', a
     refusal: () => null,
     listen: () => ({ principal: 'p', end() {} }),
     stored: () => false,
+    read: () => {},
     expect: (_, { hear }) => {
       if (hear !== null) hears.push(hear)
       return { callOff: () => true }

@@ -115,7 +115,8 @@ describe("the faulty replica's messages about checkpoints", () => {
   const trueOnes = (real: readonly Checkpoint[]) =>
     watermarksOf(setting, real).filter(
       ({ stable, checkpoints }) =>
-        checkpoints[0]?.index === stable && stableProblem(checkpoints, rulesOf(setting)) === null,
+        checkpoints[0]?.index === stable &&
+        stableProblem(checkpoints, rulesOf(setting)(0)) === null,
     )
 
   it('contain a proof only with Q-1 others, and also claims without one', () => {
@@ -131,7 +132,7 @@ describe("the faulty replica's messages about checkpoints", () => {
     const claims = watermarksOf(setting, [told('n1'), told('n3')])
     const borrowed = claims.filter(
       ({ stable, checkpoints }) =>
-        stable === 2 && stableProblem(checkpoints, rulesOf(setting)) === null,
+        stable === 2 && stableProblem(checkpoints, rulesOf(setting)(0)) === null,
     )
     expect(borrowed.map(({ checkpoints }) => checkpoints[0]?.index)).toEqual([1])
   })

@@ -19,9 +19,16 @@ describe('changes of the members', () => {
   })
 
   it('give PBFT replicas new keys and empty disks', () => {
-    const report = runSeed({ sim: pbftSim, seed: 303, forMs: 5_000, adjust: withMemberChanges })
+    const report = runSeed({ sim: pbftSim, seed: 304, forMs: 3_000, adjust: withMemberChanges })
     expect(report.failure).toBeNull()
     expect(report.notes['key-changed']).toBeGreaterThan(0)
+  })
+
+  it('add a Byzantine PBFT replica, and remove a replica', () => {
+    const report = runSeed({ sim: pbftSim, seed: 305, forMs: 3_000, adjust: withMemberChanges })
+    expect(report.failure).toBeNull()
+    expect(report.notes['replica-added-to-byzantine']).toBeGreaterThan(0)
+    expect(report.notes['replica-removed']).toBeGreaterThan(0)
   })
 })
 

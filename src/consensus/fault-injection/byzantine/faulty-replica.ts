@@ -173,6 +173,7 @@ export function lying(
       return [...steps, ...added(said), ...added(behaviour.tick?.(replica) ?? [])]
     },
     status: () => core.status(),
+    readFence: () => core.readFence?.() ?? null,
     stateRecord: () => core.stateRecord(),
     shape: () => core.shape(),
   }

@@ -31,6 +31,7 @@ import { proposeQueued } from '../ordering.js'
 import { batchAt } from '../slot.js'
 import {
   isPrimary,
+  isReplica,
   others,
   type PbftOut,
   primary,
@@ -52,7 +53,7 @@ export function onPropose(
   { requests, forward: isOnlyHere = false }: Input<Message> & { readonly type: 'Propose' },
   out: PbftOut,
 ): void {
-  if (s.replicas.length === 0) {
+  if (!isReplica(s)) {
     for (const id of requests) out.answer(id, { type: 'NotLeader', leader: null })
     return
   }

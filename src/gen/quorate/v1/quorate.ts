@@ -52,7 +52,14 @@ export interface Command {
    * PBFT: a signature, and the digests of the requests that it is for, each over the five fields that say what is asked. In a
    * stream's message it is that of the command before where it is left out.
    */
-  manifest?: Uint8Array | undefined;
+  manifest?:
+    | Uint8Array
+    | undefined;
+  /**
+   * PBFT, in a stream, with `read_only`: answer from the replica's own state, or with `overloaded` if the query has to be
+   * ordered. Not signed. Replicas that do not know the field order the query.
+   */
+  unordered?: boolean | undefined;
 }
 
 /** A PBFT replica's own word on answers. f+1 that agree on one, from distinct replicas, are one honest one's. */
@@ -106,6 +113,11 @@ export interface VouchedAnswer {
   /** The digest of the request as it was asked: what one came to says nothing of another. */
   request: Uint8Array;
   answer: Uint8Array;
+  /**
+   * Set if the query was not ordered. `request` is then a digest of the request's digest and this epoch, and the answer
+   * counts if Q replicas of the epoch give it.
+   */
+  readEpoch?: number | undefined;
 }
 
 /** The outcome of one command of a stream. */
@@ -285,8 +297,10 @@ export interface PbftStatus {
   diverged: boolean;
   /** Replicas that said two things where an honest one says one. */
   suspicions: Suspicion[];
-  /** The commands that have changed keys of replicas, oldest first. Each is signed by Q replicas of the epoch before. */
+  /** The commands that have changed the replicas or their keys, oldest first. Each is signed by Q replicas of the epoch before. */
   keyChanges: Uint8Array[];
+  /** The same, each with the Q checkpoints that prove that its epoch has begun, as far as this replica has them. */
+  epochProofs: Uint8Array[];
 }
 
 /** Two statements that one replica signed and that contradict each other: whoever has its key can check both. */
@@ -389,6 +403,7 @@ function createBaseCommand(): Command {
     auth: undefined,
     readOnly: undefined,
     manifest: undefined,
+    unordered: undefined,
   };
 }
 
@@ -417,6 +432,9 @@ export const Command: MessageFns<Command> = {
     }
     if (message.manifest !== undefined) {
       writer.uint32(66).bytes(message.manifest);
+    }
+    if (message.unordered !== undefined) {
+      writer.uint32(72).bool(message.unordered);
     }
     return writer;
   },
@@ -496,6 +514,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.manifest = reader.bytes();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.unordered = reader.bool();
             continue;
           }
         }
@@ -865,7 +891,7 @@ export const VouchedAnswers: MessageFns<VouchedAnswers> = {
 };
 
 function createBaseVouchedAnswer(): VouchedAnswer {
-  return { session: 0, seq: 0, request: new Uint8Array(0), answer: new Uint8Array(0) };
+  return { session: 0, seq: 0, request: new Uint8Array(0), answer: new Uint8Array(0), readEpoch: undefined };
 }
 
 export const VouchedAnswer: MessageFns<VouchedAnswer> = {
@@ -881,6 +907,9 @@ export const VouchedAnswer: MessageFns<VouchedAnswer> = {
     }
     if (message.answer.length !== 0) {
       writer.uint32(34).bytes(message.answer);
+    }
+    if (message.readEpoch !== undefined) {
+      writer.uint32(40).uint64(message.readEpoch);
     }
     return writer;
   },
@@ -928,6 +957,14 @@ export const VouchedAnswer: MessageFns<VouchedAnswer> = {
             }
 
             message.answer = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.readEpoch = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2009,6 +2046,7 @@ function createBasePbftStatus(): PbftStatus {
     diverged: false,
     suspicions: [],
     keyChanges: [],
+    epochProofs: [],
   };
 }
 
@@ -2046,6 +2084,9 @@ export const PbftStatus: MessageFns<PbftStatus> = {
     }
     for (const v of message.keyChanges) {
       writer.uint32(90).bytes(v!);
+    }
+    for (const v of message.epochProofs) {
+      writer.uint32(98).bytes(v!);
     }
     return writer;
   },
@@ -2149,6 +2190,14 @@ export const PbftStatus: MessageFns<PbftStatus> = {
             }
 
             message.keyChanges.push(reader.bytes());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.epochProofs.push(reader.bytes());
             continue;
           }
         }

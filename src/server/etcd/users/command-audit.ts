@@ -5,7 +5,7 @@
 import { toHex } from '../../../base/bytes.js'
 import { principalOf } from '../../../consensus/auth.js'
 import type { Request } from '../../../consensus/contract.js'
-import { decodeKeyChange } from '../../../consensus/key-change.js'
+import { decodeKeyChange, kindOf } from '../../../consensus/key-change.js'
 import { ANSWER_TAG } from '../../../machine/answers.js'
 import { decodeCall } from '../../../machine/auth/caller.js'
 import { isAuthQuery } from '../../../machine/auth/requests.js'
@@ -71,9 +71,16 @@ export class CommandAudit {
     const change = decodeKeyChange(request.command)
     if (change === null) return
     const subject = { member: change.replica }
-    this.#trail.changed({ ...source, user: userOf(request), change: 'ReplaceKey', subject })
+    this.#trail.changed({
+      ...source,
+      user: userOf(request),
+      change: CHANGES[kindOf(change)],
+      subject,
+    })
   }
 }
+
+const CHANGES = { replace: 'ReplaceKey', add: 'MemberAdd', remove: 'MemberRemove' } as const
 
 function userOf({ auth, command }: Sent): string {
   const principal = principalOf(auth)

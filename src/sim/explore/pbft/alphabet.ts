@@ -3,6 +3,7 @@
  * repeatedly, and those that the Byzantine one can compose. It signs anything in its own name, but
  * of the others it only has what they sent.
  */
+
 import { present } from '../../../base/assert.js'
 import { encodePlain } from '../../../base/plain.js'
 import type { Index, NodeId } from '../../../consensus/ids.js'
@@ -19,6 +20,7 @@ import { Interned } from '../interned.js'
 import { asidesOf } from './asides.js'
 import { checkpointDeliveries, checkpointIndices } from './checkpoints.js'
 import { choicesOf } from './choices.js'
+import { endDeliveries, slotDeliveries, slotsOf } from './epochs.js'
 import { certificatesOf, viewChangesOf } from './lies.js'
 import { newViewsOf } from './new-views.js'
 import { by, type Setting } from './setting.js'
@@ -105,7 +107,8 @@ export class Alphabet {
 
   /** Returns what the replica at `at` can receive now. `said`: the sent messages by position. */
   groupsFor(at: number, said: readonly SentMessages[]): readonly Group[] {
-    const { views, indices } = this.#setting
+    const { views, indices, change } = this.#setting
+    if (change !== null) return this.#acrossEpochs(at, said)
     const groups: Group[] = [this.#asides()]
     for (const index of this.#checkpointIndices) groups.push(this.#checkpoints(at, index, said))
     for (let index = 1; index <= indices; index++) {
@@ -124,6 +127,33 @@ export class Alphabet {
       groups.push(this.#lyingNewViews(view, said))
     }
     return groups
+  }
+
+  #acrossEpochs(at: number, said: readonly SentMessages[]): readonly Group[] {
+    const setting = this.#setting
+    const groupOf = (keys: readonly string[], make: (heard: Message[]) => Message[][]) => {
+      const numbers = said.flatMap((one) => keys.map((key) => one.get(key) ?? 0))
+      const heard = () => numbers.flatMap((number) => this.#heard(number))
+      // A replica's own statements come back to it only within certificates.
+      const isOwn = (m: Message) => senderOf(m) === setting.ids[at]
+      return this.#group(`${keys[0]} to ${at}: ${numbers.join()}`, () =>
+        make(heard()).filter((messages) => !messages.some(isOwn)),
+      )
+    }
+    return [
+      ...slotsOf(setting).map((slot) =>
+        groupOf(
+          ['Prepare', 'Commit'].map((type) => `${type} ${slot.view} ${slot.index}`),
+          (heard) => slotDeliveries(setting, slot, heard),
+        ),
+      ),
+      groupOf(['Checkpoint 1'], (heard) =>
+        endDeliveries(
+          setting,
+          heard.filter((m) => m.type === 'Checkpoint'),
+        ),
+      ),
+    ]
   }
 
   #asides(): Group {
@@ -320,8 +350,8 @@ export class Alphabet {
   }
 }
 
-function isOf(m: PrePrepare, { batches }: Setting): boolean {
-  return m.proposed.digest === present(batches[1]).digest
+function isOf(m: PrePrepare, { batches, change }: Setting): boolean {
+  return change === null && m.proposed.digest === present(batches[1]).digest
 }
 
 function isCommit(m: Message): m is Commit {

@@ -6,6 +6,8 @@ export interface PbftWorld {
   readonly replicas: number
   /** Number of the Byzantine replica (n1, n2, ...). The primary of view v has number v+1. */
   readonly byzantine: number
+  /** The last of the replicas is added or removed at index 1. Each epoch has one view then. */
+  readonly change?: 'add' | 'remove'
   /** Number of views, starting at 0. */
   readonly views: number
   readonly indices: number
@@ -51,6 +53,19 @@ const SECOND_VIEW = [
   'n3 <- PrePrepare 1/1 B',
 ]
 
+const CHANGING = { ...FOUR, replicas: 5, views: 1, indices: 2, byzantine: 1 }
+
+/** These backups have prepared the change, and another batch after it. */
+function preparedBy(backups: readonly string[], others: number): string[] {
+  return ['0/1 change', '0/2 A'].flatMap((slot) => [
+    ...backups.map((id) => `${id} <- PrePrepare ${slot}`),
+    ...backups.map((id) => {
+      const voters = backups.filter((one) => one !== id).slice(-others)
+      return `${id} <- ${voters.map((one) => `Prepare ${slot} of ${one}`).join(', ')}`
+    }),
+  ])
+}
+
 /** The world that takes longest is last, and starts first. */
 export const PBFT_WORLDS: readonly PbftWorld[] = [
   {
@@ -60,6 +75,20 @@ export const PBFT_WORLDS: readonly PbftWorld[] = [
     replicas: 6,
     views: 1,
     byzantine: 1,
+  },
+  {
+    ...CHANGING,
+    name: 'adding',
+    about: 'a fifth replica is added, and an index after that is prepared; n1 lies, who leads',
+    change: 'add',
+    begin: preparedBy(['n2', 'n3', 'n4'], 1),
+  },
+  {
+    ...CHANGING,
+    name: 'removing',
+    about: 'one of five is removed, and an index after that is prepared; n1 lies, with its key too',
+    change: 'remove',
+    begin: preparedBy(['n2', 'n3', 'n4', 'n5'], 2),
   },
   { ...FOUR, name: 'lying-successor', about: 'two views; n2 lies, who leads view 1', byzantine: 2 },
   { ...FOUR, name: 'lying-backup', about: 'two views; n3 lies, who leads neither', byzantine: 3 },

@@ -27,7 +27,7 @@ export function newViewsOf(
       if (all.length >= q - 1) sets.push(all)
     }
   for (const one of [...real, ...lies]) sets.push(Array.from({ length: q }, () => one))
-  const rules = rulesOf(setting)
+  const rules = rulesOf(setting)(0)
   const proven = new Set([...real, ...lies].filter((one) => viewChangeProblem(one, rules) === null))
   const sender = setting.ids[setting.byzantine] ?? ''
   return sets.flatMap((set) => {

@@ -23,10 +23,14 @@ import type { Slot } from '../../../consensus/pbft/slot.js'
 import type { State } from '../../../consensus/pbft/state.js'
 import { newTenure } from '../../../consensus/pbft/tenure.js'
 import { NOW_MS } from '../adapter.js'
-import type { Setting } from './setting.js'
+import { replicasIn, type Setting } from './setting.js'
 
-export function rulesOf({ ids, options }: Setting): Rules {
-  return { replicas: ids, epoch: 0, windowIndices: options.windowIndices }
+/** Returns the rules for the statements of an epoch. */
+type RulesIn = (epoch: number) => Rules
+
+export function rulesOf(setting: Setting): RulesIn {
+  const { windowIndices } = setting.options
+  return (epoch) => ({ replicas: replicasIn(setting, epoch), epoch, windowIndices })
 }
 
 /** Proofs in their normal form, which never change. */
@@ -71,6 +75,7 @@ export function normalise(s: State, setting: Setting, normal: Normal = new WeakS
   // Everything is on disk, and batches are only compared with the last one that is.
   s.batch = 0
   s.persistedBatch = 0
+  s.epochBatch = 0
   // For the commit mark, which these worlds do not have.
   s.settled = 0
   s.settling = { batch: 0, index: 0 }
@@ -80,10 +85,16 @@ export function normalise(s: State, setting: Setting, normal: Normal = new WeakS
   for (const slot of s.slots.values()) normaliseSlot(slot, s, { rules, normal })
   // An empty slot, which was only created because a message mentioned its index.
   for (const [index, slot] of s.slots) if (isEmpty(slot)) s.slots.delete(index)
+  s.lastSlot = Math.max(0, ...s.slots.keys())
   s.stable = once(s.stable, normal, (h) => ({
     ...h,
     checkpoints: sameStable(h.checkpoints, rules),
   }))
+  s.epochs = s.epochs.map((proof) =>
+    once(proof, normal, (of) => ({ ...of, checkpoints: sameStable(of.checkpoints, rules) })),
+  )
+  // No snapshot is ever complete here.
+  s.takingSnapshot = null
   if (s.newView !== null && s.newView.viewChanges.length > 0)
     s.newView = { ...s.newView, viewChanges: [] }
   if (s.viewChange !== null) {
@@ -102,7 +113,7 @@ export function normaliseSent(said: Map<string, Message>, setting: Setting): voi
   }
 }
 
-function sameProofs(m: ViewChange, rules: Rules): ViewChange {
+function sameProofs(m: ViewChange, rules: RulesIn): ViewChange {
   return {
     ...m,
     checkpoints: sameStable(m.checkpoints, rules),
@@ -120,7 +131,7 @@ function keepOwn(votes: Map<Index, Map<NodeId, unknown>>, id: NodeId): void {
 function normaliseSlot(
   slot: Slot,
   s: State,
-  { rules, normal }: { readonly rules: Rules; readonly normal: Normal },
+  { rules, normal }: { readonly rules: RulesIn; readonly normal: Normal },
 ): void {
   slot.elapsed = 0
   slot.fetchElapsed = null
@@ -146,7 +157,8 @@ function isEmpty(slot: Slot): boolean {
 }
 
 /** The signers of a valid certificate do not matter, so they are always the same ones here. */
-function sameProof(certificate: PreparedCertificate, rules: Rules): PreparedCertificate {
+function sameProof(certificate: PreparedCertificate, rulesIn: RulesIn): PreparedCertificate {
+  const rules = rulesIn(certificate.proposed.epoch)
   const [any] = certificate.prepares
   if (any === undefined || preparedProblem(certificate, rules) !== null) return certificate
   const { view } = certificate.proposed
@@ -158,11 +170,13 @@ function sameProof(certificate: PreparedCertificate, rules: Rules): PreparedCert
   }
 }
 
-function sameCommits(commits: readonly Commit[], rules: Rules): readonly Commit[] {
+function sameCommits(commits: readonly Commit[], rulesIn: RulesIn): readonly Commit[] {
+  const rules = rulesIn(commits[0]?.epoch ?? 0)
   return commitsProblem(commits, rules) === null ? ofTheFirst(commits, rules) : commits
 }
 
-function sameStable(checkpoints: readonly Checkpoint[], rules: Rules): readonly Checkpoint[] {
+function sameStable(checkpoints: readonly Checkpoint[], rulesIn: RulesIn): readonly Checkpoint[] {
+  const rules = rulesIn(checkpoints[0]?.epoch ?? 0)
   return stableProblem(checkpoints, rules) === null ? ofTheFirst(checkpoints, rules) : checkpoints
 }
 

@@ -2,10 +2,13 @@
  * The promises of PBFT to correct replicas, checked over everything that they ever sent, entered
  * and committed.
  */
+
 import type { Index } from '../../../consensus/ids.js'
 import type { Digest, Message } from '../../../consensus/pbft/messages.js'
+import { epochOf } from '../../../consensus/pbft/quorum.js'
 import type { State } from '../../../consensus/pbft/state.js'
 import { type Replica, sentKey } from './replica.js'
+import { replicasIn, type Setting } from './setting.js'
 
 /** The start of a view: its h, and the digests of the following indices. */
 export interface Entered {
@@ -87,6 +90,23 @@ function contentOf(m: Message): string {
   }
 }
 
+/** Only the replicas of an epoch sign in it, and nothing of it is executed after its end. */
+export function checkEpochs(setting: Setting, s: State, sent: readonly Message[]): string | null {
+  if (setting.change === null) return null
+  if (s.replicas.join() !== replicasIn(setting, s.epoch).join())
+    return `epochs: it takes ${s.replicas.join(' ')} for the replicas of epoch ${s.epoch}`
+  for (const m of sent)
+    if ('epoch' in m && !replicasIn(setting, m.epoch).includes(s.id))
+      return `epochs: it signs a ${m.type} in epoch ${m.epoch}, of which it is no replica`
+  for (const { index, executed, committed } of s.slots.values()) {
+    if (executed && committed?.[0]?.epoch !== (index === 1 ? 0 : 1))
+      return `epochs: it executes at ${index} what another epoch has committed`
+    if (committed?.some(({ sender, epoch }) => !replicasIn(setting, epoch).includes(sender)))
+      return `epochs: it counts a commit at ${index} of a replica that was removed`
+  }
+  return null
+}
+
 export function enteredBy(before: readonly Entered[], s: State): readonly Entered[] {
   if (!s.active || s.newView === null || before.at(-1)?.view === s.newView.view) return before
   const { view, viewChanges, proposals } = s.newView
@@ -94,9 +114,10 @@ export function enteredBy(before: readonly Entered[], s: State): readonly Entere
   return [...before, { view, stable, digests: proposals.map((one) => one.digest) }]
 }
 
-export function factsOf({ core, said, entered }: Replica): Facts {
+export function factsOf({ core, said, entered }: Replica, setting: Setting): Facts {
   const prepared = new Map<string, Digest>()
-  let reported = 0
+  // An added replica is not among those that report the checkpoint.
+  let reported = replicasIn(setting, 0).includes(core.state.id) ? 0 : Number.POSITIVE_INFINITY
   for (const m of said.values()) {
     if (m.type === 'Commit') prepared.set(`${m.view} ${m.index}`, m.digest)
     if (m.type === 'Checkpoint') reported = Math.max(reported, m.index)
@@ -115,7 +136,11 @@ export function factsOf({ core, said, entered }: Replica): Facts {
 export function judge(a: Facts, b: Facts): string | null {
   for (const one of a.committed) {
     for (const other of b.committed)
-      if (one.index === other.index && one.digest !== other.digest)
+      if (
+        one.index === other.index &&
+        one.digest !== other.digest &&
+        epochOf(one.view) === epochOf(other.view)
+      )
         return `agreement: two batches are committed at ${one.index}`
     // What was committed in a view must be unchanged in every later one.
     for (const { view, stable, digests } of b.entered)

@@ -17,8 +17,8 @@ import { checkState, checkTransition } from '../../../consensus/pbft/invariants.
 import { NOW_MS } from '../adapter.js'
 import { senderOf } from './alphabet.js'
 import { type Normal, normalise, normaliseSent } from './normal.js'
-import { checkSent, type Entered, enteredBy } from './promises.js'
-import type { NamedBatch, Setting } from './setting.js'
+import { checkEpochs, checkSent, type Entered, enteredBy } from './promises.js'
+import { type NamedBatch, replicasIn, type Setting } from './setting.js'
 
 export interface Replica {
   readonly at: number
@@ -79,7 +79,9 @@ export class Stepper {
   first(at: number): Replica {
     const { ids, options } = this.#setting
     const self = { id: ids[at] ?? '', seed: 1, incarnation: 1 }
-    const records = [pbft.bootstrap(ids.map((id) => ({ id, uid: `uid-${id}` })))]
+    const records = [
+      pbft.bootstrap(replicasIn(this.#setting, 0).map((id) => ({ id, uid: `uid-${id}` }))),
+    ]
     const { core } = pbft.recover(records, self, options)
     core.state.now = NOW_MS
     normalise(core.state, this.#setting)
@@ -123,6 +125,7 @@ export class Stepper {
       checkState(state) ??
       checkTransition(old, state) ??
       checkSent(said, run.sent) ??
+      checkEpochs(this.#setting, state, run.sent) ??
       run.checkApplied(this.#setting)
     if (problem !== null) return { replica: null, broken: `${state.id}: ${problem}` }
     const entered = enteredBy(before.entered, state)
@@ -183,6 +186,8 @@ class Run {
         return
       case 'Note':
       case 'Answer':
+      // Of the last state of an epoch. It is never complete.
+      case 'TakeSnapshot':
         return
       default:
         throw new Error(`these worlds have no ${effect.type}`)

@@ -2,9 +2,11 @@
  * The parts of a PBFT world: its replicas, the Byzantine one, and the batches. Signatures are
  * empty. alphabet.ts ensures that replicas do not send statements in the name of others.
  */
+
 import { assert } from '../../../base/assert.js'
 import { EMPTY, toHex } from '../../../base/bytes.js'
 import type { NodeId } from '../../../consensus/ids.js'
+import { encodeKeyChange, type KeyChange, kindOf } from '../../../consensus/key-change.js'
 import { hashedBytes } from '../../../consensus/pbft/encoding.js'
 import { DEFAULT_OPTIONS, type Options } from '../../../consensus/pbft/index.js'
 import type { Batch, Digest } from '../../../consensus/pbft/messages.js'
@@ -21,7 +23,10 @@ export interface NamedBatch {
 }
 
 export interface Setting {
+  /** Includes a replica that is added. */
   readonly ids: readonly NodeId[]
+  /** It adds or removes the last of them, and is the third batch. Null: there is one epoch. */
+  readonly change: KeyChange | null
   /** Position of the Byzantine replica, or -1 if there is none. */
   readonly byzantine: number
   /** The highest view and index. */
@@ -44,8 +49,14 @@ export function settingOf(world: PbftWorld): Setting {
     time: NOW_MS,
     requests: [{ session: 1, seq, ackedThrough: 0, command: Uint8Array.of(seq) }],
   })
+  const change = changeOf(world, digest(EMPTY))
+  const changing = (command: Uint8Array): Batch => ({
+    time: NOW_MS,
+    requests: [{ session: 0, seq: 3, ackedThrough: 0, command, enables: true }],
+  })
   return {
     ids: Array.from({ length: world.replicas }, (_, i) => `n${i + 1}`),
+    change,
     byzantine: world.byzantine - 1,
     views: world.views,
     indices: world.indices,
@@ -58,15 +69,34 @@ export function settingOf(world: PbftWorld): Setting {
       // Each batch has one request.
       unpreparedIndices: DEFAULT_OPTIONS.pipelineIndices,
     },
-    batches: [named('A', batchOf(1)), named('B', batchOf(2))],
+    batches: [
+      named('A', batchOf(1)),
+      named('B', batchOf(2)),
+      ...(change === null ? [] : [named('change', changing(encodeKeyChange(change)))]),
+    ],
     nullBatch: named('null', null),
   }
 }
 
+function changeOf({ change, replicas }: PbftWorld, key: Uint8Array): KeyChange | null {
+  if (change === undefined) return null
+  const [formerKey, publicKey] = change === 'add' ? [EMPTY, key] : [key, EMPTY]
+  const addresses = change === 'add' ? { addresses: { peerUrls: [], endpoint: '' } } : {}
+  return { epoch: 1, replica: `n${replicas}`, formerKey, publicKey, ...addresses, signatures: [] }
+}
+
+export function replicasIn({ ids, change }: Setting, epoch: number): readonly NodeId[] {
+  const isWithout = change !== null && (kindOf(change) === 'add') === (epoch === 0)
+  return isWithout ? ids.slice(0, -1) : ids
+}
+
 /** Creates the sender's fields of a statement. */
-export function by(sender: NodeId): { sender: NodeId; epoch: number; signature: Uint8Array } {
+export function by(
+  sender: NodeId,
+  epoch = 0,
+): { sender: NodeId; epoch: number; signature: Uint8Array } {
   assert(sender !== '', 'somebody signs')
-  return { sender, epoch: 0, signature: EMPTY }
+  return { sender, epoch, signature: EMPTY }
 }
 
 export function nameOf(setting: Setting, digest: Digest): string {

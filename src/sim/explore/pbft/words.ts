@@ -32,7 +32,7 @@ function words(setting: Setting, m: Message): string {
     case 'Checkpoint':
       return `Checkpoint ${m.index} ${m.digest.slice(0, 4)} of ${m.sender}`
     case 'StableCheckpoint':
-      return `StableCheckpoint ${m.checkpoints[0]?.index} by ${signers(m.checkpoints)}`
+      return `StableCheckpoint ${m.checkpoints[0]?.index} by ${signers(m.checkpoints)}${m.end === undefined ? '' : `, changes ${m.end.change.replica}`}`
     default:
       return m.type
   }

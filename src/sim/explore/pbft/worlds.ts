@@ -72,7 +72,10 @@ export class PbftWorlds implements Space<Move> {
     this.#stepper = new Stepper(this.#setting, this.#shared)
     this.#alphabet = new Alphabet(this.#setting)
     const primaries = [...Array(views).keys()].map((view) => ids.indexOf(primaryOf(ids, view)))
-    const alike = this.#honest.filter((place) => !primaries.includes(place))
+    const changed = this.#setting.change?.replica
+    const alike = this.#honest.filter(
+      (place) => !primaries.includes(place) && ids[place] !== changed,
+    )
     this.#renamings = options.symmetry === false ? [] : renamingsOf(ids.length, alike)
     this.#next = new Int32Array(this.width)
     this.#trial = new Int32Array(this.width)
@@ -202,7 +205,7 @@ export class PbftWorlds implements Space<Move> {
     const { views, indices } = this.#setting
     return {
       replica,
-      facts: factsOf(replica),
+      facts: factsOf(replica, this.#setting),
       said,
       touched: state.slots.size > 0,
       leaves: state.view + 1 < views,

@@ -372,3 +372,85 @@ describe('results', () => {
     expect(b.done.size).toBe(1)
   })
 })
+
+describe('a query', () => {
+  const unordered = () => new Bench(4, { unorderedMs: 100 }).opened()
+  const ask = (b: Bench, id: number) => {
+    b.feed({ type: 'Query', id, payload: text('q'), deadline: b.now + 60_000 })
+    const { session, seq } = b.last.request
+    return (replica: string, result: string, readEpoch = 0) =>
+      b.feed({
+        type: 'Reply',
+        replica,
+        view: 0,
+        session,
+        seq,
+        answer: encodeOk(text(result)),
+        readEpoch,
+      })
+  }
+  const isUnordered = (b: Bench) => 'unordered' in b.last
+
+  it('is answered by Q replicas that agree without ordering, and not by fewer', () => {
+    const b = unordered()
+    const answer = ask(b, 2)
+    expect(b.last).toMatchObject({ to: null, unordered: true })
+    for (const id of ['n1', 'n2', 'n2', 'n9']) answer(id, 'yes')
+    answer('n3', 'no')
+    expect(b.done.has(2)).toBe(false)
+    answer('n4', 'yes')
+    expect(b.done.get(2)).toEqual({ type: 'Answer', text: 'yes' })
+  })
+
+  it('does not count answers of another epoch', () => {
+    const b = unordered()
+    const answer = ask(b, 2)
+    for (const id of ['n1', 'n2']) answer(id, 'yes')
+    answer('n3', 'yes', 1)
+    expect(b.done.has(2)).toBe(false)
+  })
+
+  it('is ordered as soon as Q cannot agree, and then needs f+1 new replies', () => {
+    const b = unordered()
+    const answer = ask(b, 2)
+    const { session, seq } = b.last.request
+    answer('n1', 'old')
+    answer('n2', 'new')
+    expect(isUnordered(b)).toBe(true)
+    b.feed({ type: 'Refused', session, seq, told: true, replica: 'n3' })
+    expect(b.last).toMatchObject({ to: 'n1', request: { seq, readOnly: true } })
+    b.ok('n4', b.last.request, 'old')
+    expect(b.done.has(2)).toBe(false)
+    b.ok('n1', b.last.request, 'old')
+    expect(b.done.has(2)).toBe(true)
+  })
+
+  it('is ordered after its time, and at once more often after each such failure in a row', () => {
+    const b = unordered()
+    const tried = Array.from({ length: 8 }, (_, i) => {
+      ask(b, i + 2)
+      const was = isUnordered(b)
+      b.later(100)
+      for (const id of ['n1', 'n2']) b.ok(id, b.last.request, 'yes')
+      return was ? 1 : 0
+    })
+    expect(tried).toEqual([1, 1, 0, 1, 0, 0, 0, 1])
+  })
+})
+
+describe('a later epoch', () => {
+  const replicas = ['n2', 'n3', 'n4', 'n5', 'n6', 'n7', 'n8']
+
+  it('needs f+1 of its own replicas, and has what is under way sent to them', () => {
+    const b = new Bench().opened()
+    const { request } = b.last
+    b.ok('n1', request, 'yes')
+    b.feed({ type: 'Epoch', epoch: 5, replicas, changed: ['n1', 'n5', 'n6', 'n7', 'n8'] })
+    expect(b.last).toMatchObject({ to: null, request })
+    for (const id of ['n1', 'n2', 'n8']) b.ok(id, request, 'yes')
+    expect(b.done.size).toBe(0)
+    b.ok('n5', request, 'yes')
+    expect(b.done.size).toBe(1)
+    expect(believedPrimary(b.client)).toBe(replicas[5_000_000 % 7])
+  })
+})
