@@ -16,7 +16,7 @@ export const BUGS: Bugs = {
     },
   },
   'checkpoint-with-later-changes': {
-    protocol: 'raft-etcd',
+    protocol: 'raft-etcd-small',
     file: 'machine/pages/pages.ts',
     find: '    this.#checkpoint?.preserve(page)\n',
     replace: '',
@@ -61,6 +61,7 @@ export const BUGS: Bugs = {
     find: '    return first === null ? null : Math.max(first.deadline, this.#time)',
     replace: '    return first === null || first.deadline <= this.#time ? null : first.deadline',
     why: 'Leases beyond the number that one entry expires wait for the next command, in an idle cluster indefinitely.',
+    killer: { file: 'machine/leases.test.ts', test: 'an entry expires at most a thousand leases' },
   },
   'lease-deadline-not-told': {
     protocol: 'raft-etcd',
@@ -106,6 +107,7 @@ export const BUGS: Bugs = {
     if (from !== undefined) this.#leases.weight = 0
 `,
     why: 'A restored store does not know which keys belong to a lease, and keeps them when the lease expires.',
+    killer: { file: 'machine/pages.test.ts', test: 'through checkpoints and restarts: seed 1' },
   },
   'leases-end-in-one-revision': {
     protocol: 'raft-etcd',

@@ -20,6 +20,9 @@ const HUB_MS = 0.05
 /** Maximum time until all watches have received a change (ms). */
 const DELIVERY_MS_MAX = 10
 
+/** So that a checkpoint takes several writes, between which pages change and power is lost. */
+const CHUNK_BYTES_MAX = 2_048
+
 export interface SimClock {
   readonly now: number
   after(ms: number, task: () => void): void
@@ -35,7 +38,8 @@ export class ObservedKv implements StateMachine, PagedMachine {
   constructor(truth: Truth, clock: () => SimClock, limits: Pick<SimLimits, 'kv' | 'watch'>) {
     this.#truth = truth
     this.#clock = clock
-    this.kv = new KvMachine({ ...limits.kv, ...SMALL_PAGES })
+    const snapshotChunkBytes = Math.min(limits.kv.snapshotChunkBytes, CHUNK_BYTES_MAX)
+    this.kv = new KvMachine({ ...limits.kv, ...SMALL_PAGES, snapshotChunkBytes })
     const host = {
       soon: (task: () => void) => clock().after(HUB_MS, unlessUnreadable(task)),
       now: () => clock().now,
@@ -89,8 +93,9 @@ export class ObservedKv implements StateMachine, PagedMachine {
     return this.kv.checkpointPages(unreadable)
   }
 
-  restorePages(chunks: Iterable<Uint8Array>, stored: StoredPages): Steps<void> {
-    return this.kv.restorePages(chunks, stored)
+  *restorePages(chunks: Iterable<Uint8Array>, stored: StoredPages): Steps<void> {
+    yield* this.kv.restorePages(chunks, stored)
+    this.#truth.restored(this.kv)
   }
 
   hash(): string {

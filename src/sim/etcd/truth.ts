@@ -20,7 +20,7 @@ import {
 import { KvMachine } from '../../machine/kv/kv-machine.js'
 import { KV_LIMITS, type KvLimits } from '../../machine/kv/limits.js'
 import type { Version } from '../../machine/kv/version.js'
-import type { ApplyContext } from '../../machine/state-machine.js'
+import { type ApplyContext, SnapshotError } from '../../machine/state-machine.js'
 import { check } from '../checkers/violation.js'
 import { LeaseBook } from './lease-book.js'
 import { ReferenceVersions } from './reference-versions.js'
@@ -50,6 +50,7 @@ export class Truth {
   /** The machine that applied the newest entry first. */
   #leading: KvMachine | null = null
   #index = 0
+  #restores = 0
   limits: KvLimits = KV_LIMITS
   /** Executes what the leading machine does. It is made with the first entry, when the limits are known. */
   #reference: KvMachine | null = null
@@ -125,6 +126,21 @@ export class Truth {
       )
     }
     this.#leases(decoded, applied.result, time)
+  }
+
+  /**
+   * A checkpoint's hash is stored, not computed from its pages. Every other time they are all read
+   * to check it; the other times they stay on disk until the node needs them.
+   */
+  restored(kv: KvMachine): void {
+    if (++this.#restores % 2 === 0) return
+    const snapshot = kv.snapshot()
+    try {
+      new KvMachine().restore(snapshot)
+    } catch (error) {
+      if (!(error instanceof SnapshotError)) throw error
+      check(false, 'checkpoint-content', () => `revision ${kv.revision}: ${error.message}`)
+    }
   }
 
   /** Compares the answer to a query, if the machine has the newest state. */
