@@ -98,7 +98,11 @@ async function direct(cluster: Cluster, { forMs, struck, firstStart }: Direction
   network.heal()
   await clients
   await compareMembers(cluster, cluster.etcd('judge'))
-  for (const member of members) member.stop()
+  for (const member of members) {
+    // A fault may still be about to start it again.
+    member.isSupervised = false
+    member.stop()
+  }
   await cluster.until('all members stop', () => members.every(({ process }) => process === null))
 }
 
