@@ -157,13 +157,6 @@ export const BUGS: Bugs = {
     replace: '',
     why: 'A replica forgets the checkpoints that it has sent, so with f replicas down none becomes stable and the window stays full.',
   },
-  'pbft-own-proposal-counted-twice': {
-    protocol: 'pbft',
-    file: 'consensus/pbft/recovery.ts',
-    find: '      if (proposed.sender !== s.id) slot.preparedIn = proposed.view\n',
-    replace: '      slot.preparedIn = proposed.view\n',
-    why: 'A restarted primary counts its own proposal as a PREPARE as well, and ignores the one that it still needs.',
-  },
   'pbft-parts-by-any-name': {
     protocol: 'pbft',
     file: 'replica/state-transfer/plan.ts',

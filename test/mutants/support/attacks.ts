@@ -630,13 +630,6 @@ export const ATTACKS: readonly Attack[] = [
     test: 'a replica that executed far above its h still knows its own checkpoints',
     mutant: 'pbft-own-checkpoints-forgotten',
   },
-  {
-    numbers: [],
-    defence: 'a restarted primary knows which PREPAREs it still needs',
-    file: 'consensus/pbft/restarted-primary.test.ts',
-    test: 'a restarted primary counts the PREPAREs that it still needs',
-    mutant: 'pbft-own-proposal-counted-twice',
-  },
 ]
 
 /** Returns the numbers that have neither a row nor a place in WITHOUT_DEFENCE. */

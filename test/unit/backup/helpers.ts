@@ -5,11 +5,12 @@ import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SnapshotView } from '../../../src/machine/kv/snapshot.js'
 import type { Store } from '../../../src/machine/kv/store.js'
 
-/** Returns the whole file; `between` runs after each step. */
+/** Returns the whole file; `between` runs before and after each step. */
 export function backupOf(machine: KvMachine, between = (): void => {}): Uint8Array {
   const store = machine.freeze()
   const blobs: Uint8Array[] = []
   let bytes = 0
+  between()
   for (const step of exportStore(store, { clusterId: 'c1', appliedIndex: 7, term: 2 })) {
     if (typeof step === 'number') bytes = step
     else if (step !== null) blobs.push(step.slice())
