@@ -72,7 +72,8 @@ it.each(PROGRAMS)(
     refused.child.kill()
 
     const slow = await slowDown(bench, member)
-    await ctl(place, 'put', 'k', 'slow')
+    // It times out if other syncs are before its own, and is logged in either case.
+    await ctl(place, 'put', 'k', 'slow').catch(() => {})
     await slow.stop()
     await found(SLOW_SYNC).toContain('warn 1s true')
     await found(SLOW_REQUEST).toContain('/etcdserverpb.KV/Put')

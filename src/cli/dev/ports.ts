@@ -14,9 +14,10 @@ export interface PortRange {
 
 /**
  * Systems use ports from 32768 (Linux) or 49152 (others) for outgoing connections. Any program
- * could take one of those while the node that it was chosen for starts or restarts.
+ * could take one of those while the node that it was chosen for starts or restarts. Browsers and
+ * `fetch` refuse port 10080.
  */
-export const PICKED: PortRange = { from: 10_000, end: 15_000 }
+export const PICKED: PortRange = { from: 10_100, end: 15_000 }
 
 /**
  * Returns the first of `count` consecutive free ports, searched from a random one. Throws CliError
