@@ -1,6 +1,6 @@
-// `npm run build && node bench/etcd-go.mjs [ROUNDS] [CLIENTS] [OTHER]`: Put through etcd's own Go client, on a three-node
-// etcd and on Quorate in turns, by 100 clients and then 500 (CLIENTS: `100,500`). Gives the CPU of all three nodes for
-// each Put, and its ratio to etcd's. OTHER: another checkout, built, that takes its turns too; or `tls`, for both with
+// `npm run build && node bench/etcd-go.mjs [ROUNDS] [LOADS] [OTHER]`: requests through etcd's own Go client, on a three-node
+// etcd and on Quorate in turns. LOADS: numbers of clients that Put (`100,500`), or names from the table below. Gives the CPU
+// of all three nodes for each request, and its ratio to etcd's. OTHER: another checkout, built, that takes its turns too; or `tls`, for both with
 // TLS. What comes first does not count, for Node has not compiled yet what is hot. Linux; needs Debian's golang-go,
 // golang-etcd-server-dev, etcd-server.
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -13,6 +13,14 @@ import { makeCertificates, startTlsCluster } from './support/tls-cluster.mjs'
 
 /** On each side. A busy machine takes longer. */
 const WARM_UP_PUTS = 40_000
+const LOADS = {
+  range: { op: 'range', clients: 100 },
+  /** A Put, and its event for 1,000 watchers on ten connections. */
+  watch: { op: 'watch', clients: 10 },
+  /** 100 Puts. */
+  txn: { op: 'txn', clients: 10 },
+  '1mb': { op: 'overwrite', clients: 3, valueBytes: 1_000_000 },
+}
 const [rounds = '5', loads = '100,500', other] = process.argv.slice(2)
 const dir = mkdtempSync(join(tmpdir(), 'quorate-go-'))
 const program = buildGoClient(dir)
@@ -41,31 +49,31 @@ function median(numbers) {
   return sorted[Math.floor(sorted.length / 2)]
 }
 
-async function measure({ endpoints, pids, tls }, clients) {
+async function measure({ endpoints, pids, tls }, load) {
   const cpu = []
   const onWindow = () => cpu.push(cpuOf(pids))
-  const seen = await runGoClient(program, endpoints, { clients, seconds: 3, tls, onWindow })
+  const seen = await runGoClient(program, endpoints, { ...load, seconds: 3, tls, onWindow })
   return { ...seen, us: (cpu[1] - cpu[0]) / seen.done }
 }
 
 try {
   for (const [, side] of sides)
-    for (let done = 0; done < WARM_UP_PUTS; ) done += (await measure(side, 100)).done
-  for (const clients of loads.split(',').map(Number)) {
+    for (let done = 0; done < WARM_UP_PUTS; ) done += (await measure(side, { clients: 100 })).done
+  for (const load of loads.split(',')) {
     const results = new Map(sides.map(([name]) => [name, []]))
     for (let round = 0; round <= Number(rounds); round++)
       for (const [name, side] of sides) {
-        const seen = await measure(side, clients)
-        // The first is the first with so many clients.
+        const seen = await measure(side, LOADS[load] ?? { clients: Number(load) })
+        // The first is the first with this load.
         if (round > 0) results.get(name).push(seen)
       }
-    console.log(`put-${clients}`)
+    console.log(load in LOADS ? load : `put-${load}`)
     for (const [name, all] of results) {
       const of = (key) => median(all.map((one) => one[key]))
       const ratio = median(all.map(({ us }, i) => us / results.get('etcd')[i].us))
       const errors = all.reduce((sum, one) => sum + one.errors, 0)
       console.log(
-        `  ${name.padEnd(11)} ${of('us').toFixed(0).padStart(5)} µs of CPU a Put, ${ratio.toFixed(2)} of etcd's; ` +
+        `  ${name.padEnd(11)} ${of('us').toFixed(0).padStart(5)} µs of CPU a request, ${ratio.toFixed(2)} of etcd's; ` +
           `${of('opsPerSecond')} a second, p50 ${of('p50Ms').toFixed(1)} ms, ${errors} errors`,
       )
     }

@@ -15,16 +15,16 @@ export function buildGoClient(dir) {
 }
 
 /**
- * Put, in a closed loop. Gives what it counted: operations a second, ms, errors. `onWindow` runs when the time that counts
+ * Requests in a closed loop. Gives what it counted: operations a second, ms, errors. `onWindow` runs when the time that counts
  * begins, after connections and a warm-up, and when it ends.
  */
 export function runGoClient(
   program,
   endpoints,
-  { clients = 100, seconds = 5, tls = [], onWindow = () => {} } = {},
+  { clients = 100, op = 'put', valueBytes = 256, seconds = 5, tls = [], onWindow = () => {} } = {},
 ) {
   return new Promise((resolve, reject) => {
-    const load = ['-clients', clients, '-for', `${seconds}s`]
+    const load = ['-clients', clients, '-op', op, '-value-bytes', valueBytes, '-for', `${seconds}s`]
     const words = ['-endpoints', endpoints.join(','), ...load, ...tls]
     const child = spawn(program, words.map(String), { stdio: ['ignore', 'pipe', 'inherit'] })
     let text = ''
