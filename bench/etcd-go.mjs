@@ -49,6 +49,8 @@ function median(numbers) {
   return sorted[Math.floor(sorted.length / 2)]
 }
 
+const meanUs = (all) => all.reduce((sum, { us }) => sum + us, 0) / all.length
+
 async function measure({ endpoints, pids, tls }, load) {
   const cpu = []
   const onWindow = () => cpu.push(cpuOf(pids))
@@ -71,10 +73,12 @@ try {
     for (const [name, all] of results) {
       const of = (key) => median(all.map((one) => one[key]))
       const ratio = median(all.map(({ us }, i) => us / results.get('etcd')[i].us))
+      // Unlike the median it includes rare work, such as snapshots.
+      const mean = meanUs(all) / meanUs(results.get('etcd'))
       const errors = all.reduce((sum, one) => sum + one.errors, 0)
       console.log(
-        `  ${name.padEnd(11)} ${of('us').toFixed(0).padStart(5)} µs of CPU a request, ${ratio.toFixed(2)} of etcd's; ` +
-          `${of('opsPerSecond')} a second, p50 ${of('p50Ms').toFixed(1)} ms, ${errors} errors`,
+        `  ${name.padEnd(11)} ${of('us').toFixed(0).padStart(5)} µs of CPU a request, ${ratio.toFixed(2)} of etcd's ` +
+          `(mean ${mean.toFixed(2)}); ${of('opsPerSecond')} a second, p50 ${of('p50Ms').toFixed(1)} ms, ${errors} errors`,
       )
     }
   }

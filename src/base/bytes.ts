@@ -25,6 +25,18 @@ export function concat(parts: readonly Uint8Array[]): Uint8Array {
   return out
 }
 
+/** V8 keeps arrays up to this length inside its heap. */
+const IN_HEAP_BYTES_MAX = 64
+
+/** Returns the bytes from an offset on, not to be changed. Of a short array a copy costs less than a view. */
+export function restOf(bytes: Uint8Array, from: number): Uint8Array {
+  if (bytes.length > IN_HEAP_BYTES_MAX || bytes.constructor !== Uint8Array)
+    return bytes.subarray(from)
+  const rest = new Uint8Array(Math.max(0, bytes.length - from))
+  for (let i = 0; i < rest.length; i++) rest[i] = bytes[from + i] as number
+  return rest
+}
+
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a === b) return true
   if (a.length !== b.length) return false

@@ -1,5 +1,5 @@
 /** Encodes the answers to ordered requests: one tag byte, then the body. */
-import { EMPTY } from '../base/bytes.js'
+import { restOf } from '../base/bytes.js'
 import { copyInto, type Steps } from '../base/steps.js'
 import { Reader, varintLength, writeVarint } from '../base/varint.js'
 
@@ -50,10 +50,9 @@ export function encodeAnswer(answer: Answer): Uint8Array {
   }
 }
 
-/** Returns null if the bytes are no answer. The result is a view. */
+/** Returns null if the bytes are no answer. The result may be a view. */
 export function decodeAnswer(bytes: Uint8Array): Answer | null {
-  if (bytes[0] === ANSWER_TAG.Ok)
-    return { type: 'Ok', result: bytes.length > 1 ? bytes.subarray(1) : EMPTY }
+  if (bytes[0] === ANSWER_TAG.Ok) return { type: 'Ok', result: restOf(bytes, 1) }
   const reader = new Reader(bytes)
   switch (reader.byte()) {
     case ANSWER_TAG.SessionOpened: {

@@ -6,6 +6,8 @@
 
 const C1 = 0x239b961b
 const C2 = 0xab0e9789
+/** From this length on it is faster to make a view and read whole words. */
+const VIEW_BYTES_MIN = 512
 
 export class Hasher {
   /** The lanes as int32, valid after `finish`. */
@@ -37,17 +39,10 @@ export class Hasher {
     let a = this.a
     let b = this.b
     let i = from
+    const view = to - from < VIEW_BYTES_MIN ? null : new DataView(bytes.buffer, bytes.byteOffset)
     for (; i + 8 <= to; i += 8) {
-      const low =
-        (bytes[i] as number) |
-        ((bytes[i + 1] as number) << 8) |
-        ((bytes[i + 2] as number) << 16) |
-        ((bytes[i + 3] as number) << 24)
-      const high =
-        (bytes[i + 4] as number) |
-        ((bytes[i + 5] as number) << 8) |
-        ((bytes[i + 6] as number) << 16) |
-        ((bytes[i + 7] as number) << 24)
+      const low = view === null ? wordAt(bytes, i) : view.getInt32(i, true)
+      const high = view === null ? wordAt(bytes, i + 4) : view.getInt32(i + 4, true)
       a ^= scrambleA(low)
       a = (a << 19) | (a >>> 13)
       a = (Math.imul((a + b) | 0, 5) + 0x561ccd1b) | 0
@@ -116,6 +111,15 @@ export class Hasher {
     this.b = (Math.imul((b + a) | 0, 5) + 0x0bcaa747) | 0
     this.#words += 2
   }
+}
+
+function wordAt(bytes: Uint8Array, at: number): number {
+  return (
+    (bytes[at] as number) |
+    ((bytes[at + 1] as number) << 8) |
+    ((bytes[at + 2] as number) << 16) |
+    ((bytes[at + 3] as number) << 24)
+  )
 }
 
 function scrambleA(word: number): number {

@@ -2,6 +2,7 @@
  * Encodes sessions in a snapshot: each session is followed by its answers, and several are combined
  * into a frame.
  */
+import { PassingMap } from '../base/passing-map.js'
 import { utf8Decode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
 import type { Owner, Sender, Session, Sessions, SessionsView } from './sessions.js'
@@ -106,7 +107,7 @@ export class SessionsReader {
       lastTime,
       lastOrdinal,
       ackedThrough,
-      answers: new Map(),
+      answers: new PassingMap(),
       answerBytes: 0,
       user,
       ...(owner === null ? {} : { owner }),
@@ -134,7 +135,10 @@ export class SessionsReader {
     const seq = reader.varint()
     const answer = new Uint8Array(reader.chunk())
     demand(reader.ok && session !== null && this.#answersDue > 0, 'malformed answer')
-    demand(seq > session.ackedThrough && !session.answers.has(seq), 'impossible answer')
+    demand(
+      seq > session.ackedThrough && session.answers.get(seq) === undefined,
+      'impossible answer',
+    )
     this.#answersDue--
     session.answers.set(seq, answer)
     session.answerBytes += answer.length

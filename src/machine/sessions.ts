@@ -9,6 +9,7 @@
  */
 import { assert } from '../base/assert.js'
 import { toHex } from '../base/bytes.js'
+import { PassingMap } from '../base/passing-map.js'
 import { utf8Encode } from '../base/utf8.js'
 import { Hasher } from './hash.js'
 import type { MachineLimits } from './limits.js'
@@ -20,7 +21,7 @@ export interface Session {
   lastTime: number
   lastOrdinal: number
   ackedThrough: number
-  answers: Map<number, Uint8Array>
+  answers: PassingMap<Uint8Array>
   answerBytes: number
   /**
    * The user whose client it belongs to, as in `Request.user`; undefined: a member's own. Null if
@@ -75,7 +76,7 @@ export class SessionsView {
 
   /** Called before a session changes for the first time after the capture. */
   keep(session: Session): void {
-    this.#kept.set(session.id, { ...session, answers: new Map(session.answers) })
+    this.#kept.set(session.id, { ...session, answers: new PassingMap(session.answers) })
   }
 }
 
@@ -123,7 +124,7 @@ export class Sessions {
       lastTime: time,
       lastOrdinal: id,
       ackedThrough: 0,
-      answers: new Map(),
+      answers: new PassingMap(),
       answerBytes: 0,
       user,
       ...(owner === undefined ? {} : { owner }),
@@ -250,7 +251,7 @@ export class Sessions {
     if (through - session.ackedThrough <= answers.size) {
       for (let seq = session.ackedThrough + 1; seq <= through; seq++) this.#forget(session, seq)
     } else {
-      for (const seq of answers.keys()) if (seq <= through) this.#forget(session, seq)
+      for (const [seq] of answers) if (seq <= through) this.#forget(session, seq)
     }
     session.ackedThrough = through
   }

@@ -21,8 +21,8 @@ import type { NodeProtocol } from './protocol.js'
  */
 const LOG_ENTRIES_MIN = 10_000
 
-/** So much of the log is applied in less than a second. */
-const EARLY_CHECKPOINT = { earlyCheckpoint: { bytes: 2 * 1024 * 1024, afterMs: 10_000 } }
+/** So much of the log is applied in less than a second. Each checkpoint writes the busy pages again. */
+const EARLY_CHECKPOINT = { earlyCheckpoint: { bytes: 2 * 1024 * 1024, afterMs: 30_000 } }
 
 /** `hasPages`: whether the state machine writes checkpoints. */
 export function raftOf(

@@ -57,8 +57,8 @@ export class EndingDisk implements FileSystem {
     const { path } = file
     return {
       path,
-      read: (at, length, done) =>
-        this.#run('read', path, done, (over) => file.read(at, length, over)),
+      read: (at, length, done, spare) =>
+        this.#run('read', path, done, (over) => file.read(at, length, over, spare)),
       readNow: (at, length) => (this.#ended ? ended('read', path) : file.readNow(at, length)),
       write: (at, bytes, done) =>
         this.#run('write', path, done, (over) => file.write(at, bytes, over)),

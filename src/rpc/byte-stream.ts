@@ -25,7 +25,7 @@ export interface ByteStream {
   readonly drains: number
   /** Returns whether the caller may change the bytes now. Otherwise the stream keeps them. */
   write(bytes: Buffer): boolean
-  /** The reader may keep the bytes. */
+  /** The bytes are valid until the callback returns. */
   onData(callback: (bytes: Buffer) => void): void
   onDrain(callback: () => void): void
   /** Each callback is called once, with the reason if there is one. */

@@ -37,6 +37,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   protected readonly open: OpenCalls
   protected readonly reader: MessageReader
   protected readonly client: ClientConnection
+  readonly #number: number
   readonly #headers: HeaderList
   /** Monotonic ms. */
   readonly #deadline: number
@@ -67,7 +68,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     this.#sentAt = open.tick
     this.#deadline = timeoutMs === null ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs
     this.#timer = timeoutMs === null ? null : setTimeout(() => this.#onDeadline(), timeoutMs)
-    open.calls.add(this)
+    this.#number = open.add(this)
     stream.user = this
   }
 
@@ -143,6 +144,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     this.#readAt = this.open.tick
     this.reader.push(bytes)
     this.read()
+    this.reader.keepUnread()
   }
 
   onEnd(): void {
@@ -158,7 +160,7 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   onClosed(): void {
     this.settle()
     if (this.#timer !== null) clearTimeout(this.#timer)
-    this.open.calls.delete(this)
+    this.open.remove(this.#number)
     if (!this.#isFinished) this.#cancel()
     this.closed()
   }

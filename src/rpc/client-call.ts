@@ -130,6 +130,7 @@ export class ClientCall implements StreamUser, RawStream {
     if (this.#isOver) return
     this.#reader.push(bytes)
     this.#read()
+    this.#reader.keepUnread()
   }
 
   onEnd(trailers: HeaderList | null): void {

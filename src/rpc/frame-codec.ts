@@ -43,14 +43,14 @@ function encodeFrame(frame: PeerFrame): Uint8Array {
   let length = numberLength(frame.configurationEpoch) + numberLength(frame.groupId)
   for (const bytes of frame.messages) length += chunkLength(bytes.length)
   if (frame.crc32c !== 0) length += 5
-  const out = new Uint8Array(chunkLength(length))
+  const out = Buffer.allocUnsafe(chunkLength(length))
   let at = writeHead(out, 0, 2, length)
   at = writeNumber(out, at, 1, frame.configurationEpoch)
   at = writeNumber(out, at, 2, frame.groupId)
   for (const bytes of frame.messages) at = writeChunk(out, at, 3, bytes)
   if (frame.crc32c !== 0) {
     out[at] = tag(4, FIXED32)
-    new DataView(out.buffer).setUint32(at + 1, frame.crc32c, true)
+    out.writeUInt32LE(frame.crc32c, at + 1)
   }
   return out
 }

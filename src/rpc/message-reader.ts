@@ -49,11 +49,17 @@ export class MessageReader {
   }
 
   /**
-   * Adds bytes, after all previous ones were read. They need not stay valid after the last `next`.
+   * Adds bytes, after all previous ones were read. They must stay valid until the last `next`, or
+   * until `keepUnread`.
    */
   push(chunk: Buffer): void {
     this.#chunk = chunk.length === 0 ? null : chunk
     this.#at = 0
+  }
+
+  /** Copies the bytes that were not read yet. */
+  keepUnread(): void {
+    if (this.#chunk !== null) this.push(Buffer.from(this.#chunk.subarray(this.#at)))
   }
 
   /**

@@ -4,6 +4,7 @@
  * soon if others are rejected because a budget is used up. A stream queues little, so it may wait
  * unread until then.
  */
+import { PassingMap } from '../base/passing-map.js'
 import { ByteBudget } from './byte-budget.js'
 import { FairScheduler } from './fair-scheduler.js'
 
@@ -51,7 +52,8 @@ export class OpenCalls {
   readonly receiving: ByteBudget
   readonly unread: ByteBudget
   readonly scheduler: FairScheduler = new FairScheduler()
-  readonly calls: Set<OpenCall> = new Set()
+  readonly #calls = new PassingMap<OpenCall>()
+  #lastCall = 0
   readonly connections: Set<MayStall> = new Set()
   readonly #timer: NodeJS.Timeout
   /** A coarse clock that is cheap to read: ticks since the start. */
@@ -65,12 +67,22 @@ export class OpenCalls {
   }
 
   get isFull(): boolean {
-    return this.calls.size >= this.bounds.callsMax
+    return this.#calls.size >= this.bounds.callsMax
+  }
+
+  /** Returns the call's number. */
+  add(call: OpenCall): number {
+    this.#calls.set(++this.#lastCall, call)
+    return this.#lastCall
+  }
+
+  remove(number: number): void {
+    this.#calls.delete(number)
   }
 
   /** The server closes. */
   endEndless(): void {
-    for (const call of this.calls) call.endIfEndless()
+    for (const call of this.#calls.values()) call.endIfEndless()
   }
 
   close(): void {
@@ -88,7 +100,7 @@ export class OpenCalls {
       receiving: this.receiving.takeExceeded() ? few : NEVER,
       unread: this.unread.takeExceeded() ? few : NEVER,
     }
-    for (const call of this.calls) call.endIfStalled(limits)
+    for (const call of this.#calls.values()) call.endIfStalled(limits)
     for (const connection of this.connections) connection.endIfStalled(limits)
   }
 }

@@ -17,6 +17,9 @@ const TLS_WRITE_MS = 100
 /** Bun and Deno imitate Node's sockets, but not their descriptors. */
 const IS_NODE = !('bun' in process.versions || 'deno' in process.versions)
 
+/** All sockets read into it, one after the other. */
+const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024)
+
 const CLOCK: StreamClock = {
   now: () => performance.now(),
   after: (ms, task) => setTimeout(task, ms).unref(),
@@ -80,6 +83,7 @@ export class SocketStream implements ByteStream {
 
   onData(callback: (bytes: Buffer) => void): void {
     this.#socket.on('data', callback)
+    if (IS_NODE && !this.#isTls) readDirectly(this.#socket, callback)
   }
 
   onDrain(callback: () => void): void {
@@ -125,4 +129,26 @@ function writeDirectly(socket: Socket, bytes: Buffer): number {
   } catch {
     return 0
   }
+}
+
+interface ReadingSocket {
+  _handle?: { useUserBuffer?(buffer: Buffer): void } | null
+  [setting: symbol]: unknown
+}
+
+/**
+ * Reads past Node's stream, which allocates 64 KiB for each read. This is what the option `onread`
+ * does, but Node has none for accepted sockets. If its internals are not as expected, the stream
+ * goes on reading. It reports the end and the errors in any case.
+ */
+function readDirectly(socket: Socket, callback: (bytes: Buffer) => void): void {
+  const inner = socket as unknown as ReadingSocket
+  const symbols = Object.getOwnPropertySymbols(socket)
+  const buffer = symbols.find(({ description }) => description === 'kBuffer')
+  const onRead = symbols.find(({ description }) => description === 'kBufferCb')
+  if (buffer === undefined || onRead === undefined || socket.readableLength > 0) return
+  if (inner._handle?.useUserBuffer === undefined) return
+  inner[buffer] = READ_BUFFER
+  inner[onRead] = (length: number) => callback(READ_BUFFER.subarray(0, length))
+  inner._handle.useUserBuffer(READ_BUFFER)
 }

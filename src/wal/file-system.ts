@@ -15,8 +15,11 @@ export type Done<T> = (error: FileError | null, value: T | null) => void
 
 export interface File {
   readonly path: string
-  /** Returns fewer bytes than requested only at the end of the file. */
-  read(at: number, length: number, done: Done<Uint8Array>): void
+  /**
+   * Returns fewer bytes than requested only at the end of the file. `spare`: memory of at least this
+   * length, which it may use for them.
+   */
+  read(at: number, length: number, done: Done<Uint8Array>, spare?: Uint8Array): void
   /** The same before it returns, for a few bytes that the caller cannot go on without. */
   readNow(at: number, length: number): Uint8Array | FileError
   /**

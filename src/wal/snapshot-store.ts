@@ -311,6 +311,7 @@ export class Receiving {
   /** Reads the file again. The previous snapshot may be deleted once this one has its name. */
   #readBack(digest: string, done: Done<void>): void {
     const hasher = this.#options.newHasher()
+    const spare = new Uint8Array(Math.min(READ_BACK_BYTES, this.#bytes))
     const next = (at: number): void => {
       if (at >= this.#bytes) {
         const { path } = this.#target
@@ -318,13 +319,14 @@ export class Receiving {
         return done(same ? null : unlikeWritten(path), null)
       }
       const length = Math.min(READ_BACK_BYTES, this.#bytes - at)
-      this.#file.read(SNAPSHOT_HEADER_BYTES + at, length, (error, piece) => {
+      const read: Done<Uint8Array> = (error, piece) => {
         if (error !== null || piece === null) return done(error, null)
         hasher.update(piece)
         if (piece.length < length) return done(unlikeWritten(this.#target.path), null)
         this.bytesRead = at + length
         this.#options.soon(() => next(at + length))
-      })
+      }
+      this.#file.read(SNAPSHOT_HEADER_BYTES + at, length, read, spare)
     }
     next(0)
   }

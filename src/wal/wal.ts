@@ -132,7 +132,7 @@ export class Wal {
     this.#appendedBatch = tail.lastBatch
     this.#lastKind = tail.lastKind
     this.#highestIndex = tail.highestIndex
-    this.#shape = tail.shape
+    this.#shape = new Uint8Array(tail.shape)
     this.#durableBatch = tail.lastBatch
     this.#coveredBatch = tail.lastBatch
     this.#retention = new Retention({ fs, dir, onFailure }, tail.segments, tail.stateIn)
@@ -176,7 +176,8 @@ export class Wal {
     this.#put('batch', batch, lastIndex, payload)
     this.#highestIndex = Math.max(this.#highestIndex, lastIndex)
     this.#put('shape', batch, this.#highestIndex, shape)
-    this.#shape = new Uint8Array(shape)
+    if (shape.length === this.#shape.length) this.#shape.set(shape)
+    else this.#shape = new Uint8Array(shape)
     this.#retention.appended(lastIndex)
     this.#appendedBatch = batch
   }

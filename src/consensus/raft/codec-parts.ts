@@ -1,4 +1,5 @@
 /** Encodes the parts of messages and records: entries, entry ids and requests. */
+import { present } from '../../base/assert.js'
 import { Reader, Writer } from '../../base/varint.js'
 import type { Request } from '../contract.js'
 import {
@@ -16,6 +17,53 @@ import type { EntryId, LogEntry } from './messages.js'
 
 /** Encoded entries. An entry never changes, so neither does its encoding. */
 const ENCODED = new WeakMap<LogEntry, Uint8Array>()
+
+/** With fewer requests an entry is not worth packing. */
+const PACKED_REQUESTS_MIN = 4
+/** Until it is packed, a smaller entry may have its commands twice. */
+const TWICE_BYTES_MAX = 64 * 1024
+
+/**
+ * An applied entry, which the log keeps only for slow followers. They need its bytes. The objects
+ * of its requests would cost more in the garbage collector than it took to replicate them.
+ */
+class PackedEntry implements LogEntry {
+  readonly index: number
+  readonly term: number
+  readonly time: number
+  readonly configuration = null
+  readonly sizeBytes: number
+  readonly requestCount: number
+  readonly bytes: Uint8Array
+
+  constructor({ index, term, time, sizeBytes, requests }: LogEntry, bytes: Uint8Array) {
+    this.index = index
+    this.term = term
+    this.time = time
+    this.sizeBytes = sizeBytes
+    this.requestCount = requests.length
+    this.bytes = bytes
+  }
+
+  get requests(): readonly Request[] {
+    return present(decodeEntry(this.bytes)).requests
+  }
+}
+
+/** Returns an entry with the same content, in less memory if that is possible. */
+export function packEntry(entry: LogEntry): LogEntry {
+  const bytes = ENCODED.get(entry)
+  return bytes !== undefined && isPackable(entry) ? new PackedEntry(entry, bytes) : entry
+}
+
+function isPackable({ requests, configuration }: LogEntry): boolean {
+  return requests.length >= PACKED_REQUESTS_MIN && configuration === null
+}
+
+/** Does not unpack the entry. */
+export function requestCount(entry: LogEntry): number {
+  return entry instanceof PackedEntry ? entry.requestCount : entry.requests.length
+}
 
 /** Whether indices and terms ascend as in a log. Gaps are allowed. */
 export function ascend(ids: readonly EntryId[]): boolean {
@@ -73,7 +121,7 @@ export function totalSize(entries: readonly LogEntry[]): number {
 }
 
 export function encodeEntry(entry: LogEntry): Uint8Array {
-  const known = ENCODED.get(entry)
+  const known = entry instanceof PackedEntry ? entry.bytes : ENCODED.get(entry)
   if (known !== undefined) return known
   const w = new Writer(entry.sizeBytes + 64)
   w.varint(entry.index).varint(entry.term).varint(entry.time)
@@ -82,7 +130,8 @@ export function encodeEntry(entry: LogEntry): Uint8Array {
   const at = w.length
   writeRequests(w, entry.requests)
   const bytes = w.finish()
-  if (hasLongCommands(entry.requests, bytes.length))
+  const mayBeTwice = isPackable(entry) && bytes.length <= TWICE_BYTES_MAX
+  if (!mayBeTwice && hasLongCommands(entry.requests, bytes.length))
     keepEncoded(entry.requests, readRequests(new Reader(bytes, at)))
   ENCODED.set(entry, bytes)
   return bytes

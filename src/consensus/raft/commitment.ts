@@ -64,6 +64,7 @@ export function applyCommitted(s: State, out: RaftOut): void {
     s.lastApplied = through
     for (const entry of entries) {
       s.appliedBytesSinceSnapshot += Log.memoryOf(entry)
+      Log.pack(s.log, entry)
       if (s.role.type === 'leader' && entry.term === s.term) {
         s.role.uncommitted.requests -= entry.requests.length
         s.role.uncommitted.bytes -= entry.sizeBytes

@@ -13,6 +13,7 @@
 import { assert, present } from '../../base/assert.js'
 import type { Configuration, SnapshotMeta } from '../contract.js'
 import type { Index } from '../ids.js'
+import { packEntry, requestCount } from './codec-parts.js'
 import type { EntryId, LogEntry } from './messages.js'
 import type { ConfigurationAt } from './state.js'
 
@@ -188,6 +189,11 @@ export function append(log: Log, entries: readonly LogEntry[], batch: number): v
   }
 }
 
+/** Keeps an applied entry in less memory. */
+export function pack(log: Log, entry: LogEntry): void {
+  log.entries[entry.index - log.offset.index - 1] = packEntry(entry)
+}
+
 /** Removes everything after `index`. */
 export function truncate(log: Log, index: Index): void {
   assert(index >= log.offset.index, 'what the snapshot covers is never truncated')
@@ -235,9 +241,9 @@ export function rebase(log: Log, snapshot: SnapshotMeta): void {
  */
 const REQUEST_MEMORY_BYTES = 250
 
-/** Returns the approximate memory of an entry. */
-export function memoryOf({ sizeBytes, requests }: LogEntry): number {
-  return sizeBytes + REQUEST_MEMORY_BYTES * requests.length
+/** Returns the approximate memory of an entry that is not packed, as all are after a start. */
+export function memoryOf(entry: LogEntry): number {
+  return entry.sizeBytes + REQUEST_MEMORY_BYTES * requestCount(entry)
 }
 
 /**

@@ -8,7 +8,7 @@
  * reader must not guess them.
  */
 
-import { utf8Decode, utf8Encode } from '../../base/utf8.js'
+import { utf8Decode } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
 import type { Configuration, Member, SnapshotMeta } from '../contract.js'
 import { readConfiguration, readText, writeConfiguration, writeText } from '../encoding.js'
@@ -191,8 +191,8 @@ export function termIn(shape: Shape, index: Index): number | null {
 }
 
 export function encodeShape(shape: Shape): Uint8Array {
-  const w = new Writer(64)
-  w.varint(shape.term).chunk(utf8Encode(shape.votedFor ?? ''))
+  const w = new Writer(1_024)
+  w.varint(shape.term).text(shape.votedFor ?? '')
   w.varint(shape.base.index).varint(shape.base.term)
   w.varint(shape.lastIndex - shape.base.index).byte(shape.configuration === null ? 0 : 1)
   if (shape.configuration !== null)

@@ -83,7 +83,11 @@ export class ChangeLog {
   /** Removes a version, and returns how many parts it had. */
   remove(at: Position): number {
     let parts = 0
-    for (; this.#seek(at, parts).isAt(this.#probe); parts++) this.#cursor.remove()
+    for (let isFull = true; isFull && this.#seek(at, parts).isAt(this.#probe); parts++) {
+      const { leaf, slot } = this.#cursor
+      isFull = leaf.endOf(slot) - leaf.valueAt(slot) >= this.#partBytes
+      this.#cursor.remove()
+    }
     return parts
   }
 

@@ -54,7 +54,7 @@ export const KV_LIMITS: Required<KvLimits> = {
   slabValuesMax: 128,
   sharedValueBytesMax: 4 * KIB,
   pageBytes: 8 * KIB,
-  pageFileBytes: 128 * KIB * KIB,
+  pageFileBytes: 8 * KIB * KIB,
   quietKeysMax: 1_000,
   stepKeys: 250,
   snapshotChunkBytes: 64 * KIB,

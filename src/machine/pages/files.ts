@@ -68,11 +68,13 @@ export interface KeptFile {
 
 /** Changed pages may take this share of the others on disk. */
 const DEAD_SHARE_MAX = 1 / 2
+/** A file with this share of all pages is not joined with others, unless it is small. */
+const JOINED_SHARE_MAX = 1 / 64
 
 interface Choice {
   /** About as much is written in any case. */
   readonly changedBytes: number
-  /** Files of this size are not joined with others. */
+  /** Files below this size are small. */
   readonly fileBytes: number
   /** The oldest file is written again if it has no more live bytes. */
   readonly renewedBytes: number
@@ -97,9 +99,10 @@ export function filesToKeep(files: readonly KeptFile[], choice: Choice): KeptFil
     dead -= bytesOf(one) - one.liveBytes
     written += one.liveBytes
   }
+  const joinedBytesMax = Math.max(choice.fileBytes, JOINED_SHARE_MAX * live)
   // As in a binary counter: a page is written again only into a file of twice the size.
   for (const one of [...kept].sort((a, b) => a.liveBytes - b.liveBytes)) {
-    if (one.liveBytes > written || one.liveBytes >= choice.fileBytes) break
+    if (one.liveBytes > written || one.liveBytes >= joinedBytesMax) break
     kept.delete(one)
     written += one.liveBytes
   }

@@ -44,6 +44,8 @@ export class Cursor {
   readonly #path: Page[] = []
   readonly #slots: number[] = []
   #depth = 0
+  /** Whether the way is that of `seekEnd`. */
+  #isInLastLeaf = false
 
   constructor(tree: Tree) {
     this.#tree = tree
@@ -58,10 +60,11 @@ export class Cursor {
     return this
   }
 
-  /** The same, faster if the probe belongs behind the last cell. */
+  /** The same, faster if the probe belongs behind the last cell. For the tree's only writer. */
   seekFromEnd(probe: Probe): this {
-    const { leaf, slot } = this.seekEnd()
-    return slot > 0 && leaf.compare(slot - 1, probe) < 0 ? this : this.seek(probe)
+    const { leaf } = this.#isInLastLeaf ? this : this.seekEnd()
+    this.slot = leaf.count
+    return this.slot > 0 && leaf.compare(this.slot - 1, probe) < 0 ? this : this.seek(probe)
   }
 
   /** Goes behind the last cell. */
@@ -70,6 +73,7 @@ export class Cursor {
     while (page.level > 0) page = this.#descend(page, page.count - 1)
     this.leaf = page
     this.slot = page.count
+    this.#isInLastLeaf = true
     return this
   }
 
@@ -177,6 +181,7 @@ export class Cursor {
 
   #root(): Page {
     this.#depth = 0
+    this.#isInLastLeaf = false
     return this.#tree.pages.get(this.#tree.root)
   }
 
@@ -208,6 +213,7 @@ export class Cursor {
     const parent = this.#pageAt(depth)
     const slot = this.#slotAt(depth) + side
     this.#depth = depth
+    this.#isInLastLeaf = false
     let page = this.#descend(parent, slot)
     while (page.level > 0) page = this.#descend(page, side > 0 ? 0 : page.count - 1)
     this.leaf = page

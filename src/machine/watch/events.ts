@@ -81,6 +81,27 @@ export function eventOf(version: Version, withPrevious: boolean, compactRevision
   }
 }
 
+/** Without previous values, and with them. Watchers of the same keys get the same array of changes. */
+const SHARED = [
+  new WeakMap<readonly Version[], Event[]>(),
+  new WeakMap<readonly Version[], Event[]>(),
+] as const
+
+/** Returns the same array for the same changes, so that it is encoded once. It must not be changed. */
+export function sharedEventsOf(
+  versions: readonly Version[],
+  withPrevious: boolean,
+  compactRevision: number,
+): Event[] {
+  const shared = SHARED[withPrevious ? 1 : 0]
+  let events = shared.get(versions)
+  if (events === undefined) {
+    events = versions.map((version) => eventOf(version, withPrevious, compactRevision))
+    shared.set(versions, events)
+  }
+  return events
+}
+
 export function keyValueOf(version: Version): KeyValue {
   return {
     key: latin1Encode(version.key),

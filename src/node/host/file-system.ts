@@ -134,8 +134,8 @@ function fileOf(
 ): File {
   return {
     path,
-    read(at, length, done) {
-      const buffer = new Uint8Array(length)
+    read(at, length, done, spare) {
+      const buffer = spare?.subarray(0, length) ?? new Uint8Array(length)
       readFully(fd, { buffer, at, filled: 0 }, (error, filled) =>
         done(wrap(error, 'read', path), error ? null : buffer.subarray(0, filled)),
       )

@@ -178,6 +178,8 @@ export class SimStream implements ByteStream {
     }
     world.mark(DELIVERED, bytes.length, 0, bytes.subarray(-64))
     peer.#onData(bytes)
+    // As the next read of a process does.
+    bytes.fill(0xff)
   }
 
   /** Removes what has arrived, or its beginning. */

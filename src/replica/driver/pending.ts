@@ -12,6 +12,7 @@
  *    leader, or after a timeout. Only its answer, a Restore or its deadline ends it.
  */
 
+import { PassingMap } from '../../base/passing-map.js'
 import { type RequestIdentity, sessionKey } from '../../consensus/auth.js'
 import type { CoreStatus, Request } from '../../consensus/contract.js'
 import type { Limits } from './limits.js'
@@ -23,6 +24,7 @@ interface Waiter {
 }
 
 interface PendingRequest {
+  readonly number: number
   readonly request: Request
   /** The time of the last tick before it was submitted (ms). */
   readonly since: number
@@ -65,11 +67,12 @@ const RESTORED: SubmitOutcome = {
 export class Pending {
   readonly #limits: PendingLimits
   readonly #leads: () => boolean
-  readonly #sessions = new Map<number | string, Map<number, PendingRequest>>()
+  readonly #sessions = new PassingMap<PassingMap<PendingRequest>, number | string>()
   /** Number of waiting requests. */
   size = 0
-  /** Requests that may be forwarded. */
-  readonly #forwarded = new Set<PendingRequest>()
+  #submitted = 0
+  /** Requests that may be forwarded, by their numbers. */
+  readonly #forwarded = new PassingMap<PendingRequest>()
   #queue: PendingRequest[] = []
   #queuedBytes = 0
   /** Requests in the current proposal. */
@@ -101,7 +104,7 @@ export class Pending {
   /** Number of requests that wait for a leader. */
   get parked(): number {
     let parked = 0
-    for (const { queued, appendedTerm } of this.#forwarded)
+    for (const { queued, appendedTerm } of this.#forwarded.values())
       if (!queued && appendedTerm === NEVER) parked++
     return parked
   }
@@ -130,6 +133,7 @@ export class Pending {
     }
     this.#earliest = Math.min(this.#earliest, waiter.deadline)
     const pending: PendingRequest = {
+      number: ++this.#submitted,
       request,
       since: this.#now,
       first: waiter,
@@ -139,10 +143,10 @@ export class Pending {
       ended: false,
       forwarding: mayForward ? { term: NEVER, at: 0, tries: 0 } : null,
     }
-    if (mayForward) this.#forwarded.add(pending)
+    if (mayForward) this.#forwarded.set(pending.number, pending)
     let session = this.#sessions.get(key)
     if (session === undefined) {
-      session = new Map()
+      session = new PassingMap()
       this.#sessions.set(key, session)
     }
     session.set(request.seq, pending)
@@ -195,7 +199,7 @@ export class Pending {
 
   /** Queues requests again that were forwarded in another term, or so long ago that they seem to be lost. */
   forwardAgain(now: { readonly term: number; readonly ms: number }, timeoutMs: number): void {
-    for (const pending of this.#forwarded) {
+    for (const pending of this.#forwarded.values()) {
       const { forwarding, queued, request } = pending
       if (forwarding === null || queued) continue
       const waitMs = Math.min(forwarding.tries, TIMEOUTS_MAX) * timeoutMs
@@ -213,7 +217,7 @@ export class Pending {
     // send the client back.
     if (pending.forwarding === null && isNamed && this.#leads()) {
       pending.forwarding = { term: NEVER, at: 0, tries: 0 }
-      this.#forwarded.add(pending)
+      this.#forwarded.set(pending.number, pending)
     }
     if (
       pending.forwarding !== null &&
@@ -314,7 +318,7 @@ export class Pending {
 
   #end(pending: PendingRequest, outcome: SubmitOutcome): void {
     pending.ended = true
-    this.#forwarded.delete(pending)
+    this.#forwarded.delete(pending.number)
     const key = keyOf(pending.request)
     const ofSession = this.#sessions.get(key)
     ofSession?.delete(pending.request.seq)

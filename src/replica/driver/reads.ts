@@ -2,6 +2,7 @@
  * Waiting linearizable reads. All reads of one turn become one Read of the core. They can share a
  * round of heartbeats because they arrived before it was sent; later ones cannot join it.
  */
+import { PassingMap } from '../../base/passing-map.js'
 import type { ReadDone, ReadOutcome } from './outcomes.js'
 
 interface ReadWaiter {
@@ -16,7 +17,7 @@ export class Reads {
   #queued: ReadWaiter[] = []
   /** Reads that wait for a leader. */
   #parked: ReadWaiter[] = []
-  readonly #asked = new Map<number, ReadWaiter[]>()
+  readonly #asked = new PassingMap<ReadWaiter[]>()
   /** Number of waiting reads. */
   size = 0
   #lastNumber = 0

@@ -2,19 +2,18 @@
  * A stream of watches: its client's requests and the responses. The server provides timers and the
  * connection.
  */
-import { concat } from '../../base/bytes.js'
-import {
-  type ResponseHeader,
-  type WatchCreateRequest,
-  type WatchRequest,
-  WatchResponse,
+import type {
+  ResponseHeader,
+  WatchCreateRequest,
+  WatchRequest,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { keyRange } from '../../machine/kv/range.js'
 import type { KeyRange } from '../../machine/kv/store.js'
 import type { Version } from '../../machine/kv/version.js'
-import { eventOf, eventSize, type WatchSource } from '../../machine/watch/events.js'
+import { eventOf, eventSize, sharedEventsOf, type WatchSource } from '../../machine/watch/events.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
 import type { Watcher, WatchSink } from '../../machine/watch/watcher.js'
+import { encodeEvents, type LargeWatchResponse, NO_EVENTS } from './watch-response.js'
 
 export interface WatchStreamParts {
   readonly hub: WatchHub
@@ -22,17 +21,6 @@ export interface WatchStreamParts {
   readonly headers: { of(revision: number): ResponseHeader }
   /** Returns why the stream's client may not watch a range, or null. Absent if it may always. */
   readonly refuses?: (range: KeyRange) => string | null
-}
-
-/** A response some of whose events are encoded already, as there are very many. */
-export interface LargeWatchResponse extends WatchResponse {
-  readonly encodedEvents?: readonly Uint8Array[]
-}
-
-export function encodeWatchResponse(response: LargeWatchResponse): Uint8Array {
-  const bytes = WatchResponse.encode(response).finish()
-  // The events are the last field.
-  return response.encodedEvents === undefined ? bytes : concat([bytes, ...response.encodedEvents])
 }
 
 /** Receives the responses. */
@@ -134,7 +122,7 @@ export class WatchStream implements WatchSink {
     if (large === null || large.bytes > RESPONSE_BYTES_MAX) return
     const { compactRevision } = this.#parts.source
     const some = events.map((version) => eventOf(version, watcher.prevKv, compactRevision))
-    const encoded = WatchResponse.encode({ ...NO_EVENTS, events: some }).finish()
+    const encoded = encodeEvents(some)
     large.parts.push(encoded)
     large.bytes += encoded.length
   }
@@ -152,12 +140,17 @@ export class WatchStream implements WatchSink {
     const bytes = events.reduce((sum, version) => sum + size(version), 0)
     if (bytes > RESPONSE_BYTES_MAX) return this.#refuseLarge(revision)
     this.#notified.add(watcher)
-    const parts = watcher.fragment ? parted(events, size) : [events]
-    for (const [i, part] of parts.entries())
+    const all = sharedEventsOf(events, watcher.prevKv, compactRevision)
+    if (!watcher.fragment || bytes <= FRAGMENT_BYTES)
+      return this.#send(watcher.id, revision, { events: all })
+    let from = 0
+    for (const { length } of parted(events, size)) {
+      from += length
       this.#send(watcher.id, revision, {
-        events: part.map((version) => eventOf(version, watcher.prevKv, compactRevision)),
-        fragment: i < parts.length - 1,
+        events: all.slice(from - length, from),
+        fragment: from < all.length,
       })
+    }
   }
 
   #sendLarge(watcher: Watcher, encoded: readonly Uint8Array[], revision: number): void {
@@ -271,17 +264,6 @@ export class WatchStream implements WatchSink {
     const header = this.#parts.headers.of(revision)
     this.#writable = this.#output.write({ ...NO_EVENTS, header, watchId, ...more })
   }
-}
-
-const NO_EVENTS: WatchResponse = {
-  header: undefined,
-  watchId: 0,
-  created: false,
-  canceled: false,
-  compactRevision: 0,
-  cancelReason: '',
-  fragment: false,
-  events: [],
 }
 
 /** Divides events, or encoded ones, into fragments. */

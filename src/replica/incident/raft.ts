@@ -4,6 +4,7 @@
  */
 import { EMPTY } from '../../base/bytes.js'
 import type { Request } from '../../consensus/contract.js'
+import { requestCount } from '../../consensus/raft/codec-parts.js'
 import { type Message, Raft, type State } from '../../consensus/raft/index.js'
 import { checkState } from '../../consensus/raft/invariants.js'
 import type { LogEntry } from '../../consensus/raft/messages.js'
@@ -112,7 +113,7 @@ function writeEntries(e: Encoder, entries: readonly LogEntry[]): void {
   for (const entry of entries) {
     const isEarlier = entry.time < time
     const flags = (entry.configuration === null ? 0 : 1) + (isEarlier ? 2 : 0)
-    w.varint(4 * entry.requests.length + flags)
+    w.varint(4 * requestCount(entry) + flags)
     w.varint(entry.index - index).varint(entry.term)
     w.varint(isEarlier ? entry.time : entry.time - time).varint(entry.sizeBytes)
     if (entry.configuration !== null) e.plain(entry.configuration)

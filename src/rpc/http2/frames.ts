@@ -70,6 +70,11 @@ export function readFrame(bytes: Buffer, at: number, frame: Frame): boolean {
   return true
 }
 
+/** Returns how many more bytes the beginning of a frame needs: for its head, or else for its end. */
+export function bytesMissing(begun: Buffer): number {
+  return HEAD_BYTES + (begun.length < HEAD_BYTES ? 0 : begun.readUIntBE(0, 3)) - begun.length
+}
+
 /**
  * Checks the stream and the length that a type requires (RFC 9113, 6). Unknown types may have any.
  */

@@ -53,12 +53,14 @@ export class Output {
     this.#last = stream
   }
 
-  /** Raises the connection's window. Throws Http2Error. */
-  widen(increment: number): void {
+  /** Raises the connection's window. Returns whether a stream has waited for it. Throws Http2Error. */
+  widen(increment: number): boolean {
     this.#sendable = widen(this.#sendable, increment)
+    if (this.#starved.size === 0) return false
     const starved = [...this.#starved]
     this.#starved.clear()
     for (const stream of starved) this.enqueue(stream)
+    return true
   }
 
   /** Called when a stream is closed. */
@@ -74,7 +76,8 @@ export class Output {
       const frame = this.#control.shift()
       if (frame !== undefined) {
         this.#controlBytes -= frame.length
-        at += frame.copy(out, at)
+        out.set(frame, at)
+        at += frame.length
         continue
       }
       const stream = this.#first

@@ -25,7 +25,7 @@ export class PartialBlock {
     this.#bytes += part.length + BLOCK_FRAME_BYTES
     if (this.#bytes > BLOCK_BYTES_MAX)
       throw new Http2Error(Errors.ENHANCE_YOUR_CALM, 'a header block is too large')
-    this.#parts.push(part)
+    this.#parts.push(Buffer.from(part))
   }
 
   get whole(): Buffer {

@@ -1,4 +1,5 @@
 /** PING (RFC 9113, 6.7): sends them, and answers those of the other side, perhaps a little later. */
+import type { PassingMap } from '../../base/passing-map.js'
 import { connectionFrame, Flag, FrameType } from './frames.js'
 import type { Stream } from './stream.js'
 
@@ -7,6 +8,7 @@ import type { Stream } from './stream.js'
  * line. Its keepalive probes have another payload.
  */
 const MEASUREMENT: Buffer = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7])
+const MEASURED: Buffer = connectionFrame(FrameType.PING, Flag.ACK, MEASUREMENT)
 /**
  * It averages the times of the first ones, so a late answer would count for long. Of the later ones
  * only the last two or three matter. Until more data than this was sent, none of them does.
@@ -18,8 +20,8 @@ export class Pings {
   readonly #control: (frame: Buffer) => void
   readonly #onHeld: (() => void) | undefined
   readonly #sent: { readonly payload: Buffer; readonly onAnswer: () => void }[] = []
-  /** An answer that leaves with the next output. */
-  #held: Buffer | null = null
+  /** Whether the answer to a measurement leaves with the next output. */
+  #isHeld = false
   /** `onHeld` was not called for it yet. */
   #isNew = false
   #measurements = 0
@@ -36,21 +38,25 @@ export class Pings {
     this.#control(connectionFrame(FrameType.PING, 0, payload))
   }
 
-  receive(payload: Buffer, flags: number): void {
-    if ((flags & Flag.ACK) !== 0) return this.#onAnswer(payload)
-    const answer = connectionFrame(FrameType.PING, Flag.ACK, payload)
-    if (this.#onHeld === undefined || !payload.equals(MEASUREMENT)) return this.#control(answer)
+  /** `at`: where its payload begins. */
+  receive(bytes: Buffer, at: number, flags: number): void {
+    const isAnswer = (flags & Flag.ACK) !== 0
+    if (isAnswer || this.#onHeld === undefined || !isMeasurement(bytes, at)) {
+      const payload = bytes.subarray(at, at + MEASUREMENT.length)
+      if (isAnswer) return this.#onAnswer(payload)
+      return this.#control(connectionFrame(FrameType.PING, Flag.ACK, payload))
+    }
     this.#measurements++
     this.release()
-    this.#held = answer
+    this.#isHeld = true
     this.#isNew = true
   }
 
   /** Sends the answer that waits for other output, if there is one. */
   release(): void {
-    const held = this.#held
-    this.#held = null
-    if (held !== null) this.#control(held)
+    if (!this.#isHeld) return
+    this.#isHeld = false
+    this.#control(MEASURED)
   }
 
   /**
@@ -58,16 +64,11 @@ export class Pings {
    * answer waits only for a response that is due. While data is being sent, the client needs it at
    * once: it widens its window by what arrives until then. `dataBytes`: sent on this connection.
    */
-  settle(streams: Iterable<Stream>, dataBytes: number): void {
-    if (this.#held === null) return
+  settle(streams: PassingMap<Stream>, dataBytes: number): void {
+    if (!this.#isHeld) return
     if (this.#measurements <= FIRST_MEASUREMENTS && dataBytes > MEASURED_BYTES_MIN)
       return this.release()
-    let isDue = false
-    for (const stream of streams) {
-      if (stream.hasUnsent) return this.release()
-      isDue ||= stream.isRemoteDone && !stream.isLocalDone
-    }
-    if (!isDue) return this.release()
+    if (streams.some(hasUnsent) || !streams.some(isDue)) return this.release()
     if (this.#isNew) this.#onHeld?.()
     this.#isNew = false
   }
@@ -77,4 +78,12 @@ export class Pings {
     const [ping] = index < 0 ? [] : this.#sent.splice(index, 1)
     ping?.onAnswer()
   }
+}
+
+const hasUnsent = (stream: Stream): boolean => stream.hasUnsent
+const isDue = (stream: Stream): boolean => stream.isRemoteDone && !stream.isLocalDone
+
+function isMeasurement(bytes: Buffer, at: number): boolean {
+  for (let i = 0; i < MEASUREMENT.length; i++) if (bytes[at + i] !== MEASUREMENT[i]) return false
+  return true
 }

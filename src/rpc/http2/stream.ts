@@ -15,7 +15,7 @@ export interface Block {
 export interface StreamUser {
   /** Client: the response has begun. */
   onHeaders(headers: HeaderList): void
-  /** `bytes` is a view of the socket's buffer. */
+  /** The bytes are valid until it returns. */
   onData(bytes: Buffer): void
   /** The other side has sent everything. */
   onEnd(trailers: HeaderList | null): void

@@ -4,6 +4,8 @@
  * to reject what the machine would reject anyway.
  */
 import { setImmediate as nextLoop } from 'node:timers/promises'
+import { restOf } from '../../base/bytes.js'
+import { Writer } from '../../base/varint.js'
 import { CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
 import { PutFields } from '../../machine/kv/put-fields.js'
 import { checkCommand } from '../../machine/kv/validate.js'
@@ -37,7 +39,7 @@ export function runPut(
   caller: CommandCall,
 ): Promise<Uint8Array> {
   const { backend, headers, space } = parts
-  const command = encodeCommand(CommandTag.PUT, request)
+  const command = new Writer(1 + request.length).byte(CommandTag.PUT).raw(request).finish()
   const isPlain = parts.identity?.enabled !== true && new PutFields().readPlain(command)
   if (!backend.serving() || !isPlain) return run(parts, command, caller)
   space.admit(null, command.length)
@@ -130,5 +132,5 @@ export function answerOf(outcome: CommandOutcome): Uint8Array {
 function payload(result: Uint8Array): Uint8Array {
   const code = result[0] ?? Code.UNKNOWN
   if (code !== Code.OK) throw machineError(code, result.subarray(1))
-  return result.subarray(1)
+  return restOf(result, 1)
 }

@@ -4,7 +4,7 @@
  */
 
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import { EMPTY } from '../../base/bytes.js'
+import { EMPTY, restOf } from '../../base/bytes.js'
 import { copyInto, type Steps } from '../../base/steps.js'
 import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 
@@ -24,6 +24,7 @@ export class Headers {
   /** The term of the last response, and field 4 with it, encoded. */
   #lastTerm = 0
   #termField: Uint8Array = EMPTY
+  #last: ResponseHeader | null = null
 
   constructor(ids: { readonly cluster: string; readonly member: string }, term: () => number) {
     this.#cluster = ids.cluster
@@ -34,9 +35,12 @@ export class Headers {
     this.#term = term
   }
 
+  /** Returns the same object until revision or term change. It must not be changed. */
   of(revision: number): ResponseHeader {
     const raftTerm = this.#term()
-    return { clusterId: this.#cluster, memberId: this.#member, revision, raftTerm }
+    if (this.#last?.revision !== revision || this.#last.raftTerm !== raftTerm)
+      this.#last = { clusterId: this.#cluster, memberId: this.#member, revision, raftTerm }
+    return this.#last
   }
 
   /** Completes a response of the state machine, whose header has at most a revision. */
@@ -49,15 +53,15 @@ export class Headers {
     }
     const who = this.#who
     const end = headerEnd(response)
-    const revision = response.subarray(HEADER_AT, end)
-    const length = who.length + revision.length + this.#termField.length
+    const revisionBytes = Math.max(0, end - HEADER_AT)
+    const length = who.length + revisionBytes + this.#termField.length
     const out = new Uint8Array(HEADER_AT + length + response.length - end)
     out[0] = HEADER_TAG
     out[1] = length
     out.set(who, HEADER_AT)
-    out.set(revision, HEADER_AT + who.length)
-    out.set(this.#termField, HEADER_AT + who.length + revision.length)
-    out.set(response.subarray(end), HEADER_AT + length)
+    for (let at = HEADER_AT; at < end; at++) out[who.length + at] = response[at] as number
+    out.set(this.#termField, HEADER_AT + who.length + revisionBytes)
+    if (end < response.length) out.set(restOf(response, end), HEADER_AT + length)
     return out
   }
 

@@ -1,8 +1,8 @@
 /** etcdserverpb.Watch: streams of watches (replica/etcd/watch-stream.ts) over gRPC. */
 
 import type { WatchRequest, WatchResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { encodeWatchResponse } from '../../replica/etcd/watch-response.js'
 import {
-  encodeWatchResponse,
   type WatchQuota,
   WatchStream,
   type WatchStreamParts,

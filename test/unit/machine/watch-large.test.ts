@@ -4,7 +4,8 @@ import { WatchCreateRequest, WatchResponse } from '../../../src/gen/etcd/api/etc
 import type { Event } from '../../../src/gen/etcd/api/mvccpb/kv.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { WATCH_LIMITS, WatchHub } from '../../../src/machine/watch/hub.js'
-import { encodeWatchResponse, WatchStream } from '../../../src/replica/etcd/watch-stream.js'
+import { encodeWatchResponse } from '../../../src/replica/etcd/watch-response.js'
+import { WatchStream } from '../../../src/replica/etcd/watch-stream.js'
 import { b, speak, t } from './helpers.js'
 
 const KEYS = 200
