@@ -280,11 +280,11 @@ export interface CoreStatus {
    * Whether the log has no space for further requests until more of a snapshot is written. The host
    * keeps them back meanwhile. Absent: there is space.
    */
-  readonly isLogFull?: true
+  readonly isLogFull?: true | undefined
   /** Raft: whether `leader` has sent nothing for an election timeout. A learner never forgets it. */
-  readonly isLeaderSilent?: true
+  readonly isLeaderSilent?: true | undefined
   /** What `snapshotBytes` of a Tick is compared with. Absent: no snapshot is being written. */
-  readonly snapshotBytesExpected?: number
+  readonly snapshotBytesExpected?: number | undefined
 }
 
 /** A read sees all that was executed anywhere before it came, if Q replicas wait for their fences. */

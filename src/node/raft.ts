@@ -76,6 +76,7 @@ function optionsOf({ timing, limits }: NodeConfig, memoryBytes: number): Options
   }
 }
 
+type AppendEntries = Message & { readonly type: 'AppendEntries' }
 type Reply = Message & { readonly type: 'AppendEntriesReply'; readonly accepted: true }
 
 /**
@@ -90,7 +91,9 @@ export function withoutRepeats(
 ): (message: Message) => Uint8Array | null {
   let last: Reply | null = null
   let sentAt = 0
+  const encodeAppend = onceForAllFollowers()
   return (message) => {
+    if (message.type === 'AppendEntries') return encodeAppend(message)
     if (message.type === 'AppendEntriesReply') {
       if (!message.accepted) last = null
       else if (last !== null && isSame(last, message) && now() - sentAt < repeatMs) return null
@@ -109,4 +112,27 @@ export function withoutRepeats(
  */
 function isSame(one: Reply, other: Reply): boolean {
   return one.matchIndex === other.matchIndex && one.round === other.round && one.term === other.term
+}
+
+/** Gives followers that are in step the same bytes, whose frame is then made only once, too. */
+function onceForAllFollowers(): (message: AppendEntries) => Uint8Array | null {
+  let last: AppendEntries | null = null
+  let bytes: Uint8Array | null = null
+  return (message) => {
+    if (last === null || !isSameAppend(last, message)) bytes = protocols.raft.encodeMessage(message)
+    last = message
+    return bytes
+  }
+}
+
+/** In one term, a leader has the same entries after the same index. */
+function isSameAppend(one: AppendEntries, other: AppendEntries): boolean {
+  return (
+    one.term === other.term &&
+    one.prev.index === other.prev.index &&
+    one.entries.length === other.entries.length &&
+    one.leaderCommit === other.leaderCommit &&
+    one.round === other.round &&
+    one.agreedTime === other.agreedTime
+  )
 }

@@ -15,7 +15,7 @@ const JOINED_BYTES_MAX = 256 * 1024
 export interface RawStream {
   on(event: 'data', listener: (bytes: Buffer) => void): unknown
   once(event: 'end', listener: () => void): unknown
-  write(bytes: Buffer, written: () => void): unknown
+  write(bytes: Uint8Array, written: () => void): unknown
   pause(): unknown
   resume(): unknown
 }
@@ -195,15 +195,13 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
       this.#options.finish()
       return
     }
-    // Keeps only the length, so that the message can be freed.
-    const { length } = next
-    this.#sending = length
-    this.#raw.write(next, () => this.#written(length))
+    this.#sending = next.length
+    this.#raw.write(next, this.#written)
   }
 
-  #written(length: number): void {
+  readonly #written = (): void => {
+    this.#left(this.#sending)
     this.#sending = 0
-    this.#left(length)
     if (this.#full && this.#queuedBytes <= this.#options.highWaterBytes / 2) {
       this.#full = false
       if (!this.#closed && !this.#ending) this.#guarded(this.#onDrain)
@@ -211,21 +209,14 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     this.#flush()
   }
 
-  #takeNext(): Buffer | null {
-    const first = this.#queue[0]
-    if (first === undefined) return null
+  #takeNext(): Uint8Array | null {
+    if (!this.#options.joins || this.#queue.length <= 1) return this.#queue.shift() ?? null
     let count = 1
-    if (this.#options.joins) {
-      let bytes = first.length
-      while (count < this.#queue.length) {
-        bytes += this.#queue[count]?.length ?? 0
-        if (bytes > JOINED_BYTES_MAX) break
-        count++
-      }
+    for (let bytes = this.#queue[0]?.length ?? 0; count < this.#queue.length; count++) {
+      bytes += this.#queue[count]?.length ?? 0
+      if (bytes > JOINED_BYTES_MAX) break
     }
-    const taken = this.#queue.splice(0, count)
-    const joined = count === 1 ? first : concat(taken)
-    return Buffer.from(joined.buffer, joined.byteOffset, joined.length)
+    return count === 1 ? (this.#queue.shift() ?? null) : concat(this.#queue.splice(0, count))
   }
 
   #receive(bytes: Buffer): void {

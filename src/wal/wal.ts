@@ -86,7 +86,7 @@ interface Sync {
 
 const CHUNK_BYTES = 8 * 1024
 /** Larger buffers are not reused. */
-const KEPT_BYTES_MAX = 1024 * 1024
+const KEPT_BYTES_MAX = 2 * 1024 * 1024
 
 export class Wal {
   readonly #options: WalOptions
@@ -264,8 +264,8 @@ export class Wal {
       return last
     }
     let bytes = this.#kept.pop()
-    if (bytes === undefined || bytes.length < size)
-      bytes = new Uint8Array(Math.max(size, CHUNK_BYTES))
+    // With space for the shape that follows a batch.
+    if (bytes === undefined || bytes.length < size) bytes = new Uint8Array(size + CHUNK_BYTES)
     const chunk: Piece = { type: 'bytes', at: this.#at, bytes, length: 0 }
     this.#queue.push(chunk)
     return chunk

@@ -3,11 +3,11 @@
  * hint that lets the leader skip whole terms.
  */
 import { assert, present } from '../../base/assert.js'
-import type { NodeId } from '../ids.js'
+import type { Index, NodeId } from '../ids.js'
 import { commitTo } from './commitment.js'
 import * as Log from './log.js'
 import { configurationsAppended, configurationsTruncated } from './membership.js'
-import type { AppendEntries, EntryId } from './messages.js'
+import type { AppendEntries, EntryId, Message } from './messages.js'
 import { fillHoles, noteIfHealed } from './repair.js'
 import type { RaftOut, State } from './state.js'
 import { hearTime } from './time.js'
@@ -19,23 +19,17 @@ export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: R
   assert(m.term === s.term && s.role.type === 'follower')
   hearTime(s, { term: m.term, time: m.agreedTime })
   s.leaderCommit = m.leaderCommit
-  const reply = {
-    type: 'AppendEntriesReply',
-    term: s.term,
-    round: m.round,
-    incarnation: s.incarnation,
-  } as const
   // 1. This node follows n2 in term 3.
   // 2. In term 4 others commit an entry that this node has and n2 has not.
   // 3. One of them requests entries that it lost, and reports the commit.
   // 4. An earlier message of n2 arrives late.
-  if ([m.prev, ...m.entries].some((id) => contradictsCommitted(s, id))) {
+  if (contradictsCommitted(s, m.prev) || m.entries.some((id) => contradictsCommitted(s, id))) {
     out.note({ rule: '§5.4', event: 'stale-message', peer: from, term: m.term, detail: m.type })
     return
   }
   // The leader's log has everything that is committed here (§5.4), so there is nothing to compare.
   if (m.prev.index < s.commitIndex && m.prev.index + m.entries.length <= s.commitIndex) {
-    out.send(from, { ...reply, accepted: true, matchIndex: s.commitIndex })
+    out.send(from, acceptance(s, m, s.commitIndex))
     out.note({ rule: '§5.3', event: 'append-below-commit', peer: from, index: m.prev.index })
     return
   }
@@ -44,8 +38,7 @@ export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: R
   // The log counts as ending before its first missing entry, so that the leader sends the entries
   // from there on.
   if (!known || m.prev.index >= Log.firstMissing(s.log) || s.log.lostBase !== null) {
-    const hint = hintFor(s, m.prev)
-    out.send(from, { ...reply, accepted: false, rejected: m.prev.index, hint })
+    out.send(from, rejection(s, m))
     out.note({ rule: '§5.3', event: 'append-rejected', peer: from, index: m.prev.index })
     return
   }
@@ -55,7 +48,18 @@ export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: R
   const lastNew = m.prev.index + m.entries.length
   commitTo(s, Math.min(m.leaderCommit, lastNew), out)
   s.ledCommitIndex = Math.max(s.ledCommitIndex, Math.min(m.leaderCommit, lastNew))
-  out.send(from, { ...reply, accepted: true, matchIndex: Math.max(lastNew, s.commitIndex) })
+  out.send(from, acceptance(s, m, Math.max(lastNew, s.commitIndex)))
+}
+
+function acceptance(s: State, { round }: AppendEntries, matchIndex: Index): Message {
+  const { term, incarnation } = s
+  return { type: 'AppendEntriesReply', term, round, incarnation, accepted: true, matchIndex }
+}
+
+function rejection(s: State, { round, prev }: AppendEntries): Message {
+  const { term, incarnation } = s
+  const reply = { type: 'AppendEntriesReply', term, round, incarnation } as const
+  return { ...reply, accepted: false, rejected: prev.index, hint: hintFor(s, prev) }
 }
 
 /**

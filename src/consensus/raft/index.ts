@@ -71,9 +71,10 @@ export class Raft implements Core<Message, WalRecord> {
       configuredAt: configuredAt(s),
       endedChange: s.endedChange,
       matchIndex,
-      ...(isLogFull(s) ? { isLogFull: true } : {}),
-      ...(leaderOf(s) !== null && !leaderIsAlive(s) ? { isLeaderSilent: true } : {}),
-      ...(s.takingSnapshot === null ? {} : { snapshotBytesExpected: snapshotBytesExpected(s) }),
+      // Always there, since V8 compiles all readers again for each new set of fields.
+      isLogFull: isLogFull(s) || undefined,
+      isLeaderSilent: (leaderOf(s) !== null && !leaderIsAlive(s)) || undefined,
+      snapshotBytesExpected: s.takingSnapshot === null ? undefined : snapshotBytesExpected(s),
     }
   }
 

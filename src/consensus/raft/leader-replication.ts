@@ -161,7 +161,8 @@ function sendFrom(
   out.send(to, {
     type: 'AppendEntries',
     term: s.term,
-    ...part,
+    prev: part.prev,
+    entries: part.entries,
     leaderCommit: s.commitIndex,
     round: s.role.round,
     agreedTime: leaderTime(s, s.role),

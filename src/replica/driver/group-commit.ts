@@ -16,7 +16,7 @@ type HeldItem =
   | { readonly type: 'release'; readonly through: Index }
 
 /** The buffer for encoding is reused for the next batch unless it has grown beyond this. */
-const REUSED_BYTES_MAX = 1024 * 1024
+const REUSED_BYTES_MAX = 2 * 1024 * 1024
 
 export class GroupCommit<M extends { readonly type: string }, R> {
   readonly gate: Gate<HeldItem>

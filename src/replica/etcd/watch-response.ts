@@ -2,7 +2,7 @@
  * Encodes the responses of watches. Thousands of watchers may get the same header and the same
  * events, and then both are encoded once.
  */
-import { EMPTY } from '../../base/bytes.js'
+import { concat, EMPTY } from '../../base/bytes.js'
 import { Writer } from '../../base/varint.js'
 import { type ResponseHeader, WatchResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Event } from '../../gen/etcd/api/mvccpb/kv.js'
@@ -12,15 +12,23 @@ export interface LargeWatchResponse extends WatchResponse {
   readonly encodedEvents?: readonly Uint8Array[]
 }
 
-export const NO_EVENTS: WatchResponse = {
-  header: undefined,
-  watchId: 0,
-  created: false,
-  canceled: false,
-  compactRevision: 0,
-  cancelReason: '',
-  fragment: false,
-  events: [],
+export const NO_EVENTS: WatchResponse = responseWith(undefined, 0, [])
+
+export function responseWith(
+  header: ResponseHeader | undefined,
+  watchId: number,
+  events: Event[],
+): WatchResponse {
+  return {
+    header,
+    watchId,
+    created: false,
+    canceled: false,
+    compactRevision: 0,
+    cancelReason: '',
+    fragment: false,
+    events,
+  }
 }
 
 const WATCH_ID_TAG = 0x10
@@ -34,17 +42,17 @@ const last: { header: ResponseHeader | undefined; bytes: Uint8Array } = {
 }
 
 export function encodeWatchResponse(response: LargeWatchResponse): Uint8Array {
-  const { header, watchId, events, encodedEvents = [], fragment, created, canceled } = response
-  const isPlain = events.length > 0 && watchId >= 0 && !fragment && !created && !canceled
-  const head = isPlain ? encodeHeader(header) : WatchResponse.encode(response).finish()
+  const { header, watchId, events, encodedEvents, fragment, created, canceled } = response
   // The events are the last field.
-  const rest = isPlain ? [encodeEvents(events), ...encodedEvents] : encodedEvents
-  if (rest.length === 0) return head
-  const length = rest.reduce((sum, part) => sum + part.length, head.length)
-  const out = new Writer(length + WATCH_ID_BYTES_MAX).raw(head)
-  if (isPlain && watchId > 0) out.byte(WATCH_ID_TAG).varint(watchId)
-  for (const part of rest) out.raw(part)
-  return out.finish()
+  if (encodedEvents !== undefined)
+    return concat([WatchResponse.encode(response).finish(), ...encodedEvents])
+  if (events.length === 0 || watchId < 0 || fragment || created || canceled)
+    return WatchResponse.encode(response).finish()
+  const head = encodeHeader(header)
+  const rest = encodeEvents(events)
+  const out = new Writer(head.length + WATCH_ID_BYTES_MAX + rest.length).raw(head)
+  if (watchId > 0) out.byte(WATCH_ID_TAG).varint(watchId)
+  return out.raw(rest).finish()
 }
 
 /** Returns the fields of a response that has only these events. */

@@ -13,7 +13,7 @@ import type { Version } from '../../machine/kv/version.js'
 import { eventOf, eventSize, sharedEventsOf, type WatchSource } from '../../machine/watch/events.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
 import type { Watcher, WatchSink } from '../../machine/watch/watcher.js'
-import { encodeEvents, type LargeWatchResponse, NO_EVENTS } from './watch-response.js'
+import { encodeEvents, type LargeWatchResponse, NO_EVENTS, responseWith } from './watch-response.js'
 
 export interface WatchStreamParts {
   readonly hub: WatchHub
@@ -137,12 +137,16 @@ export class WatchStream implements WatchSink {
     }
     const { compactRevision } = this.#parts.source
     const size = (version: Version) => eventSize(version, watcher.prevKv, compactRevision)
-    const bytes = events.reduce((sum, version) => sum + size(version), 0)
+    let bytes = 0
+    for (const version of events) bytes += size(version)
     if (bytes > RESPONSE_BYTES_MAX) return this.#refuseLarge(revision)
     this.#notified.add(watcher)
     const all = sharedEventsOf(events, watcher.prevKv, compactRevision)
-    if (!watcher.fragment || bytes <= FRAGMENT_BYTES)
-      return this.#send(watcher.id, revision, { events: all })
+    if (!watcher.fragment || bytes <= FRAGMENT_BYTES) {
+      const header = this.#parts.headers.of(revision)
+      this.#writable = this.#output.write(responseWith(header, watcher.id, all))
+      return
+    }
     let from = 0
     for (const { length } of parted(events, size)) {
       from += length
