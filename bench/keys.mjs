@@ -203,6 +203,8 @@ for (const system of systems) {
     }
   })
   await phase('backup', () => backup(first))
+  // A checkpoint is at most this old, unless little was written since.
+  await phase('the next half minute', () => sleep(30_000))
   await kill(last)
   await phase('restart after SIGKILL', () => start(last))
   await phase('count', () => counted(last))

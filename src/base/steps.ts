@@ -23,8 +23,8 @@ export function inTurns<T>(
   else soon(() => inTurns(steps, soon, done))
 }
 
-/** Copies at once. More takes a step for each part. */
-const COPY_BYTES = 8 * 1024 * 1024
+/** Copies at once, which takes milliseconds if the memory is new. More takes a step for each part. */
+const COPY_BYTES = 2 * 1024 * 1024
 
 /** Copies bytes to a place in a longer array. */
 export function* copyInto(out: Uint8Array, at: number, bytes: Uint8Array): Steps<void> {

@@ -3,7 +3,6 @@
  * replica knows how they are stored.
  */
 import { present } from '../base/assert.js'
-import { concat } from '../base/bytes.js'
 import type { CoreStatus, SnapshotMeta } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../consensus/raft/codec.js'
@@ -16,6 +15,7 @@ import type { Receiving, SnapshotStore } from '../wal/snapshot-store.js'
 import { CheckpointSource, CheckpointTarget } from './checkpoint-transfer.js'
 import { DISK_FULL, damaged, fileFailed } from './errors.js'
 import type { Loaded } from './recovery.js'
+import { COVERED, Sink, type SnapshotSink } from './snapshot-sink.js'
 import type { TargetFile } from './state-transfer/fetcher.js'
 import type { OpenFile } from './state-transfer/part-server.js'
 import { openPages } from './stored-pages.js'
@@ -29,22 +29,6 @@ export interface SnapshotSource {
   /** In order. Returns null if the file cannot be read, and may return fewer bytes. */
   read(offset: number, length: number, done: (bytes: Uint8Array | null) => void): void
   close(): void
-}
-
-/** Receives one snapshot. Chunks come in order and were checked. */
-export interface SnapshotSink {
-  /** The bytes are valid until `done` is called, and the next chunk comes after that. */
-  chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void
-  /**
-   * All bytes have arrived: verify and sync. Reports null when done, otherwise the reason for
-   * refusing it.
-   */
-  finish(done: (problem: string | null) => void): void
-  /**
-   * The sender has failed or sent invalid data: discard what was received. May be called while a
-   * chunk is processed, but not after `finish`.
-   */
-  abort(): void
 }
 
 /** The core that the snapshots belong to. */
@@ -78,8 +62,6 @@ const SNAPSHOT_LIMITS: SnapshotLimits = {
   fullPauseMs: 10_000,
   fullPeerPauseMs: 8_000,
 }
-
-const COVERED = 'everything in it is committed on this node already'
 
 interface SnapshotsSetup extends Surroundings {
   readonly store: SnapshotStore
@@ -410,79 +392,5 @@ export class Snapshots {
     }
     const end = () => source.return?.() ?? { done: true, value: undefined }
     return { [Symbol.iterator]: () => ({ next: join, return: end }) }
-  }
-}
-
-/**
- * A snapshot that a leader sends whole. A chunk that arrives before the file is open has to wait, and
- * the next one comes after that.
- */
-class Sink implements SnapshotSink {
-  readonly #bytesTotal: number
-  readonly #isCovered: () => boolean
-  readonly #received: () => void
-  #file: TargetFile | null = null
-  #waiting: (() => void) | null = null
-  #bytes = 0
-  #isOver = false
-
-  constructor(
-    bytesTotal: number,
-    isCovered: () => boolean,
-    open: (opened: (file: TargetFile | null) => void) => void,
-    received: () => void,
-  ) {
-    this.#bytesTotal = bytesTotal
-    this.#isCovered = isCovered
-    this.#received = received
-    open((file) => {
-      if (this.#isOver) return file?.abort()
-      this.#file = file
-      this.#isOver = file === null
-      this.#waiting?.()
-    })
-  }
-
-  /** Null if it has ended. */
-  get bytesMissing(): number | null {
-    return this.#isOver ? null : this.#bytesTotal - this.#bytes
-  }
-
-  chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void {
-    if (this.#isOver || offset !== this.#bytes) return done(false)
-    if (this.#file === null) {
-      const kept = concat([bytes])
-      this.#waiting = () => this.chunk(offset, kept, done)
-      return
-    }
-    this.#bytes += bytes.length
-    this.#file.write(bytes, done)
-  }
-
-  finish(done: (problem: string | null) => void): void {
-    if (this.#isOver) return done('the transfer was abandoned')
-    if (this.#file === null) {
-      this.#waiting = () => this.finish(done)
-      return
-    }
-    // By now this node may have written a snapshot of its own with this name, which the log
-    // refers to.
-    if (this.#isCovered()) {
-      this.abort()
-      return done(COVERED)
-    }
-    this.#isOver = true
-    this.#file.finish((ok) => {
-      if (ok) this.#received()
-      done(
-        ok ? null : 'what arrived is not the snapshot that was announced, or could not be stored',
-      )
-    })
-  }
-
-  abort(): void {
-    if (this.#isOver) return
-    this.#isOver = true
-    this.#file?.abort()
   }
 }

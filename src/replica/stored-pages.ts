@@ -62,8 +62,14 @@ class OpenPages implements StoredPages {
     this.#isDamaged = true
     this.#events.note({ rule: 'recovery', event: 'page-damaged' })
     const { message } = corruptSnapshot(this.#store.pathOf(file), at, 'a page has changed since')
-    const advice = 'The file is set aside. Start the node again: it recovers without it if it can'
-    this.#store.setAside(file, () => this.#events.failed(diskFailed(`${message}. ${advice}`)))
+    this.#store.setAside(file, (error) => {
+      const moved =
+        error === null
+          ? 'The file is set aside'
+          : `It cannot be set aside (${error.message}), so move it out of its folder`
+      const advice = 'Start the node again: it recovers without it if it can'
+      this.#events.failed(diskFailed(`${message}. ${moved}. ${advice}`))
+    })
   }
 
   close(): void {

@@ -119,9 +119,11 @@ export class PageFiles {
   }
 
   /** Renames a damaged file, so that the next start does not use the snapshots that list it. */
-  setAside(file: SnapshotFile, done: () => void): void {
+  setAside(file: SnapshotFile, done: Done<void>): void {
     const path = this.pathOf(file)
-    this.#fs.rename(path, `${path}.damaged`, () => this.#fs.syncDirectory(this.#dir, done))
+    this.#fs.rename(path, `${path}.damaged`, (error) =>
+      error === null ? this.#fs.syncDirectory(this.#dir, done) : done(error, null),
+    )
   }
 
   /** Keeps the files with these indices until the result is called. */

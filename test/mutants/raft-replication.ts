@@ -4,8 +4,8 @@ import type { Bugs } from './support/mutant.js'
 export const BUGS: Bugs = {
   'acks-its-whole-log': {
     file: 'consensus/raft/follower-append.ts',
-    find: 'matchIndex: Math.max(lastNew, s.commitIndex) })',
-    replace: 'matchIndex: Log.lastIndex(s.log) })',
+    find: 'acceptance(s, m, Math.max(lastNew, s.commitIndex))',
+    replace: 'acceptance(s, m, Log.lastIndex(s.log))',
     why: "A follower acknowledges its whole log instead of the part that matches the leader's message, so wrong entries count as replicated.",
   },
   'append-keeps-a-conflict': {

@@ -24,11 +24,8 @@ import type { Version } from './version.js'
 import { walk } from './walk.js'
 import { checkTxnPutState, runDeleteRange, runPut } from './writes.js'
 
-/**
- * A transaction with so many operations is a step of its own. One step may hold thousands of Puts
- * otherwise.
- */
-const STEP_OPERATIONS_MIN = 32
+/** Operations of one step. During a checkpoint each Put may have to copy a page. */
+const STEP_OPERATIONS = 32
 
 /** A transaction with its chosen branches. */
 interface Plan {
@@ -57,10 +54,8 @@ export function* runTxn(
   const error = checkPuts(store, plan, { from: null }) ?? checkRanges(store, plan)
   if (error !== null) return error
   if (!(yield* answerFits(store, plan.steps, revision))) return KV_ERRORS.answerTooLarge
-  const operations = operationsOf(plan)
-  if (operations > 1) store.counts.txns++
-  if (operations >= STEP_OPERATIONS_MIN) yield
-  const responses = yield* run(store, plan, readAt)
+  if (operationsOf(plan) > 1) store.counts.txns++
+  const responses = yield* run(store, plan, readAt, { operations: 0 })
   const { succeeded } = plan
   return sized({ type: 'Txn', revision: readAt ?? store.visibleRevision, succeeded, responses })
 }
@@ -152,12 +147,19 @@ function checkRangeRevision(store: Store, revision: number): KvError | null {
   return revision < store.compactRevision ? KV_ERRORS.compacted : null
 }
 
-function* run(store: Store, plan: Plan, readAt: number | null): Steps<Reply[]> {
+/** Counts across nested transactions. */
+interface Progress {
+  operations: number
+}
+
+function* run(store: Store, plan: Plan, readAt: number | null, done: Progress): Steps<Reply[]> {
   const replies: Reply[] = []
-  for (const step of plan.steps)
+  for (const step of plan.steps) {
+    if (++done.operations % STEP_OPERATIONS === 0) yield
     replies.push(
-      step.type === 'Put' ? runPut(store, step.request) : yield* runStep(store, step, readAt),
+      step.type === 'Put' ? runPut(store, step.request) : yield* runStep(store, step, readAt, done),
     )
+  }
   return replies
 }
 
@@ -165,6 +167,7 @@ function* runStep(
   store: Store,
   step: Exclude<Step, { type: 'Put' }>,
   readAt: number | null,
+  done: Progress,
 ): Steps<Reply> {
   switch (step.type) {
     case 'Range':
@@ -172,7 +175,7 @@ function* runStep(
     case 'DeleteRange':
       return yield* runDeleteRange(store, step.request)
     case 'Txn': {
-      const responses = yield* run(store, step, readAt)
+      const responses = yield* run(store, step, readAt, done)
       return sized({ type: 'Txn', revision: null, succeeded: step.succeeded, responses })
     }
   }

@@ -10,7 +10,7 @@ import type {
   SnapshotRequest,
   SnapshotResponse,
 } from '../../gen/quorate/peer/v1/peer.js'
-import type { SnapshotSink } from '../../replica/snapshots.js'
+import type { SnapshotSink } from '../../replica/snapshot-sink.js'
 import { peer } from '../services.js'
 import { Code, RpcError } from '../status.js'
 import { type Route, type ServerStream, streaming } from '../types.js'

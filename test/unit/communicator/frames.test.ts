@@ -34,7 +34,7 @@ it('creates a new frame for other messages or another order', () => {
     return exchangeRequestCodec.encode({ content: { $case: 'frame', value } })
   })
   for (const [i, one] of encoded.entries()) {
-    const read = exchangeRequestCodec.decode(one)
+    const read = exchangeRequestCodec.decode(new Uint8Array(one))
     expect(read.content?.$case === 'frame' && read.content.value.messages).toEqual(said[i])
   }
 })

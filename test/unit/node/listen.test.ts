@@ -52,8 +52,8 @@ it('a taken address closes the others and is named', async () => {
 /** /etc/hosts may give `localhost` both addresses, ::1 first. */
 it('a name with addresses of both kinds is opened as IPv4', async () => {
   type Done = (error: null, address: string, family: number) => void
-  vi.spyOn(dns, 'lookup').mockImplementation(((_: string, done: Done) =>
-    done(null, '::1', 6)) as never)
+  vi.spyOn(dns, 'lookup').mockImplementation(((...args: unknown[]) =>
+    (args.at(-1) as Done)(null, '::1', 6)) as never)
   vi.spyOn(dns.promises, 'lookup').mockImplementation((async (
     _: string,
     options: { order?: string },

@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest'
-import type { AppendEntriesReply } from '../../../src/consensus/raft/messages.js'
+import { encodeMessage } from '../../../src/consensus/raft/codec.js'
+import { encodeEntry, packEntry } from '../../../src/consensus/raft/codec-parts.js'
+import { memoryOf } from '../../../src/consensus/raft/log.js'
+import type { AppendEntries, AppendEntriesReply } from '../../../src/consensus/raft/messages.js'
 import { withoutRepeats } from '../../../src/node/raft.js'
 
 const base = { type: 'AppendEntriesReply', term: 2, round: 1, incarnation: 5 } as const
@@ -35,4 +38,35 @@ it('sends a reply again after a rejection, for which the leader waits', () => {
   const encode = withoutRepeats(50, () => 0)
   const sent = [accepted, rejected, accepted, rejected, rejected].map((one) => encode(one) !== null)
   expect(sent).toEqual([true, true, true, true, true])
+})
+
+const requests = [1, 2, 3, 4].map((seq) => ({
+  ...{ session: 1, seq, ackedThrough: 0 },
+  command: Uint8Array.of(seq),
+}))
+const entry = { index: 8, term: 2, time: 5, requests, configuration: null, sizeBytes: 90 }
+const append: AppendEntries = {
+  ...{ type: 'AppendEntries', term: 2, prev: { index: 7, term: 2 }, entries: [entry] },
+  ...{ leaderCommit: 6, round: 1, agreedTime: 5 },
+}
+
+it.each([
+  { term: 3 },
+  { prev: { index: 6, term: 2 } },
+  { entries: [] },
+  { leaderCommit: 7 },
+  { round: 2 },
+  { agreedTime: 6 },
+])('gives the next follower the same bytes, but not with %j', (other) => {
+  const encode = withoutRepeats(50, () => 0)
+  expect(encode({ ...append })).toBe(encode({ ...append }))
+  expect(encode({ ...append, ...other })).toEqual(encodeMessage({ ...append, ...other }))
+})
+
+it('a packed entry has the same bytes and requests, and counts the same', () => {
+  const bytes = encodeEntry(entry)
+  const packed = packEntry(entry)
+  expect(Object.keys(packed)).not.toContain('requests')
+  expect(encodeEntry(packed)).toBe(bytes)
+  expect([packed.requests, memoryOf(packed)]).toEqual([requests, memoryOf(entry)])
 })

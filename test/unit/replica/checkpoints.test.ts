@@ -160,6 +160,16 @@ test('a damaged page stops the node, and the next start takes its snapshot for l
   expect(read(one)).toBe('SNAPSHOT_CORRUPT')
 })
 
+test('the operator learns if the damaged file cannot be set aside', () => {
+  const one = node().enable()
+  one.write(1)
+  const meta = one.save(1)
+  rot(one)
+  one.t.faults.rename = 'EROFS'
+  node(one.t).restore(meta)
+  expect(one.t.failures.map(({ message }) => message).join()).toMatch(/cannot be set aside .*EROFS/)
+})
+
 function sent(from: ReturnType<typeof node>, meta: SnapshotMeta): SentSnapshot | null {
   return from.outcome<SentSnapshot | null>((done) => readSnapshot(from.snapshots, meta, done))!
 }

@@ -1,0 +1,94 @@
+/**
+ * A snapshot that a leader sends whole. A chunk that arrives before the file is open has to wait, and
+ * the next one comes after that.
+ */
+import { concat } from '../base/bytes.js'
+import type { TargetFile } from './state-transfer/fetcher.js'
+
+/** Receives one snapshot. Chunks come in order and were checked. */
+export interface SnapshotSink {
+  /** The bytes are valid until `done` is called, and the next chunk comes after that. */
+  chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void
+  /**
+   * All bytes have arrived: verify and sync. Reports null when done, otherwise the reason for
+   * refusing it.
+   */
+  finish(done: (problem: string | null) => void): void
+  /**
+   * The sender has failed or sent invalid data: discard what was received. May be called while a
+   * chunk is processed, but not after `finish`.
+   */
+  abort(): void
+}
+
+export const COVERED = 'everything in it is committed on this node already'
+
+export class Sink implements SnapshotSink {
+  readonly #bytesTotal: number
+  readonly #isCovered: () => boolean
+  readonly #received: () => void
+  #file: TargetFile | null = null
+  #waiting: (() => void) | null = null
+  #bytes = 0
+  #isOver = false
+
+  constructor(
+    bytesTotal: number,
+    isCovered: () => boolean,
+    open: (opened: (file: TargetFile | null) => void) => void,
+    received: () => void,
+  ) {
+    this.#bytesTotal = bytesTotal
+    this.#isCovered = isCovered
+    this.#received = received
+    open((file) => {
+      if (this.#isOver) return file?.abort()
+      this.#file = file
+      this.#isOver = file === null
+      this.#waiting?.()
+    })
+  }
+
+  /** Null if it has ended. */
+  get bytesMissing(): number | null {
+    return this.#isOver ? null : this.#bytesTotal - this.#bytes
+  }
+
+  chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void {
+    if (this.#isOver || offset !== this.#bytes) return done(false)
+    if (this.#file === null) {
+      const kept = concat([bytes])
+      this.#waiting = () => this.chunk(offset, kept, done)
+      return
+    }
+    this.#bytes += bytes.length
+    this.#file.write(bytes, done)
+  }
+
+  finish(done: (problem: string | null) => void): void {
+    if (this.#isOver) return done('the transfer was abandoned')
+    if (this.#file === null) {
+      this.#waiting = () => this.finish(done)
+      return
+    }
+    // By now this node may have written a snapshot of its own with this name, which the log
+    // refers to.
+    if (this.#isCovered()) {
+      this.abort()
+      return done(COVERED)
+    }
+    this.#isOver = true
+    this.#file.finish((ok) => {
+      if (ok) this.#received()
+      done(
+        ok ? null : 'what arrived is not the snapshot that was announced, or could not be stored',
+      )
+    })
+  }
+
+  abort(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    this.#file?.abort()
+  }
+}

@@ -1,0 +1,31 @@
+import { expect, test } from 'vitest'
+import { PassingMap } from '../../../src/base/passing-map.js'
+import { nextInt, seededRandom } from '../../../src/base/random.js'
+
+test('it has the entries of a Map in the same order, also after it was empty', () => {
+  const random = seededRandom(1)
+  const map = new PassingMap<object>()
+  const model = new Map<number, object>()
+  for (let step = 0; step < 3_000; step++) {
+    const key = nextInt(random, 0, 100)
+    const value = { step }
+    const deleted = step % 1_000 === 999 ? [...model.keys()] : step % 5 === 0 ? [key] : []
+    for (const one of [map, model]) {
+      one.set(key, value)
+      for (const gone of deleted) one.delete(gone)
+    }
+    expect([map.size, map.get(key), [...map]]).toEqual([model.size, model.get(key), [...model]])
+  }
+})
+
+test('an iteration leaves out what is deleted meanwhile, even if its place is used again', () => {
+  const map = new PassingMap([1, 2, 3].map((key) => [key, { key }] as const))
+  const seen: number[] = []
+  for (const { key } of map.values()) {
+    seen.push(key)
+    if (key !== 1) continue
+    map.delete(2)
+    map.set(4, { key: 4 })
+  }
+  expect(seen).toEqual([1, 3, 4])
+})
