@@ -1,65 +1,117 @@
 /**
- * A map for objects that stay only for a moment, such as open calls. A `Map` would keep them alive:
+ * A map by whole numbers, for objects that stay only for a moment, such as open calls. A `Map` would
+ * keep them alive:
  * 1. Its table is in V8's old generation, and is replaced after every few deletions.
  * 2. The replaced table still refers to what was in the map then.
  * 3. That, and all that it refers to, is copied twice and stays until the next full collection.
  *
- * Here the table has only numbers. Values are in the order of their insertion, as in a `Map`.
+ * This is a hash table with chains. Values are in the order of their insertion, as in a `Map`.
  */
 
-/** An empty map gives back more slots than these. */
-const KEPT_SLOTS_MAX = 64
+const BUCKETS_MIN = 4
+/** An empty map gives back more buckets than these. */
+const KEPT_BUCKETS_MAX = 256
 
-export class PassingMap<V extends object, K extends number | string = number> {
-  readonly #slots = new Map<K, number>()
-  #values: (V | undefined)[] = []
-  #free: number[] = []
+interface Item<V> {
+  readonly key: number
+  /** Undefined once it is deleted. */
+  value: V | undefined
+  sameBucket: Item<V> | null
+  older: Item<V> | null
+  newer: Item<V> | null
+}
 
-  constructor(entries: Iterable<readonly [K, V]> = []) {
+export class PassingMap<V extends object> {
+  size = 0
+  #buckets: (Item<V> | null)[] = bucketsOf(BUCKETS_MIN)
+  #oldest: Item<V> | null = null
+  #newest: Item<V> | null = null
+
+  constructor(entries: Iterable<readonly [number, V]> = []) {
     for (const [key, value] of entries) this.set(key, value)
   }
 
-  get size(): number {
-    return this.#slots.size
+  get(key: number): V | undefined {
+    return this.#find(key)?.value
   }
 
-  get(key: K): V | undefined {
-    const slot = this.#slots.get(key)
-    return slot === undefined ? undefined : this.#values[slot]
+  set(key: number, value: V): void {
+    const known = this.#find(key)
+    if (known !== null) {
+      known.value = value
+      return
+    }
+    if (this.size++ === this.#buckets.length) {
+      this.#buckets = bucketsOf(2 * this.#buckets.length)
+      for (let item = this.#oldest; item !== null; item = item.newer) this.#place(item)
+    }
+    const item = { key, value, sameBucket: null, older: this.#newest, newer: null }
+    if (this.#newest === null) this.#oldest = item
+    else this.#newest.newer = item
+    this.#newest = item
+    this.#place(item)
   }
 
-  set(key: K, value: V): void {
-    const slot = this.#slots.get(key) ?? this.#free.pop() ?? this.#values.length
-    this.#slots.set(key, slot)
-    this.#values[slot] = value
-  }
-
-  delete(key: K): void {
-    const slot = this.#slots.get(key)
-    if (slot === undefined) return
-    this.#slots.delete(key)
-    this.#values[slot] = undefined
-    this.#free.push(slot)
-    if (this.#slots.size === 0 && this.#free.length > KEPT_SLOTS_MAX) this.clear()
+  delete(key: number): void {
+    const item = this.#find(key)
+    if (item === null) return
+    const bucket = this.#bucketOf(key)
+    let before = this.#buckets[bucket] ?? null
+    if (before === item) this.#buckets[bucket] = item.sameBucket
+    for (; before !== null; before = before.sameBucket)
+      if (before.sameBucket === item) before.sameBucket = item.sameBucket
+    const { older, newer } = item
+    if (older === null) this.#oldest = newer
+    else older.newer = newer
+    if (newer === null) this.#newest = older
+    else newer.older = older
+    item.value = undefined
+    item.sameBucket = item.older = item.newer = null
+    if (--this.size === 0 && this.#buckets.length > KEPT_BUCKETS_MAX)
+      this.#buckets = bucketsOf(BUCKETS_MIN)
   }
 
   clear(): void {
-    this.#slots.clear()
-    this.#values = []
-    this.#free = []
+    while (this.#oldest !== null) this.delete(this.#oldest.key)
   }
 
-  /** The map may change during this and the other iterations. */
-  *[Symbol.iterator](): Generator<[K, V], undefined> {
-    for (const [key, slot] of this.#slots) yield [key, this.#values[slot] as V]
+  /** Leaves out what is added or deleted meanwhile. */
+  *[Symbol.iterator](): Generator<[number, V], undefined> {
+    const items: Item<V>[] = []
+    for (let item = this.#oldest; item !== null; item = item.newer) items.push(item)
+    for (const { key, value } of items) if (value !== undefined) yield [key, value]
   }
 
   *values(): Generator<V, undefined> {
-    for (const slot of this.#slots.values()) yield this.#values[slot] as V
+    for (const [, value] of this) yield value
   }
 
+  /** `test` must not change the map. */
   some(test: (value: V) => boolean): boolean {
-    for (const slot of this.#slots.values()) if (test(this.#values[slot] as V)) return true
+    for (let item = this.#oldest; item !== null; item = item.newer)
+      if (test(item.value as V)) return true
     return false
   }
+
+  #find(key: number): Item<V> | null {
+    let item = this.#buckets[this.#bucketOf(key)] ?? null
+    while (item !== null && item.key !== key) item = item.sameBucket
+    return item
+  }
+
+  #place(item: Item<V>): void {
+    const bucket = this.#bucketOf(item.key)
+    item.sameBucket = this.#buckets[bucket] ?? null
+    this.#buckets[bucket] = item
+  }
+
+  /** Fibonacci hashing, of both halves of the number. */
+  #bucketOf(key: number): number {
+    const folded = key ^ Math.imul(key / 2 ** 32, 0x85ebca6b)
+    return Math.imul(folded, 0x9e3779b1) >>> (Math.clz32(this.#buckets.length) + 1)
+  }
+}
+
+function bucketsOf(count: number): null[] {
+  return new Array<null>(count).fill(null)
 }

@@ -7,7 +7,7 @@
 const C1 = 0x239b961b
 const C2 = 0xab0e9789
 /** From this length on it is faster to make a view and read whole words. */
-const VIEW_BYTES_MIN = 512
+const VIEW_BYTES_MIN = 128
 
 export class Hasher {
   /** The lanes as int32, valid after `finish`. */

@@ -67,7 +67,7 @@ const RESTORED: SubmitOutcome = {
 export class Pending {
   readonly #limits: PendingLimits
   readonly #leads: () => boolean
-  readonly #sessions = new PassingMap<PassingMap<PendingRequest>, number | string>()
+  readonly #sessions = new Map<number | string, PassingMap<PendingRequest>>()
   /** Number of waiting requests. */
   size = 0
   #submitted = 0

@@ -7,7 +7,7 @@ test('it has the entries of a Map in the same order, also after it was empty', (
   const map = new PassingMap<object>()
   const model = new Map<number, object>()
   for (let step = 0; step < 3_000; step++) {
-    const key = nextInt(random, 0, 100)
+    const key = nextInt(random, 0, 100) * 2 ** (16 * nextInt(random, 0, 2))
     const value = { step }
     const deleted = step % 1_000 === 999 ? [...model.keys()] : step % 5 === 0 ? [key] : []
     for (const one of [map, model]) {
@@ -18,7 +18,7 @@ test('it has the entries of a Map in the same order, also after it was empty', (
   }
 })
 
-test('an iteration leaves out what is deleted meanwhile, even if its place is used again', () => {
+test('an iteration leaves out what is added or deleted meanwhile', () => {
   const map = new PassingMap([1, 2, 3].map((key) => [key, { key }] as const))
   const seen: number[] = []
   for (const { key } of map.values()) {
@@ -27,5 +27,5 @@ test('an iteration leaves out what is deleted meanwhile, even if its place is us
     map.delete(2)
     map.set(4, { key: 4 })
   }
-  expect(seen).toEqual([1, 3, 4])
+  expect(seen).toEqual([1, 3])
 })

@@ -46,6 +46,9 @@ const SLOW_APPLY_S = 0.1
 /** Weight of the newest sync in the moving average. */
 const NEWEST_SYNC = 0.1
 
+/** Counted one by one, each would find the code of the histograms out of the CPU's cache. */
+const SYNCS_AT_ONCE = 256
+
 export class Metrics {
   readonly #registry = new Registry()
   readonly #register = new Register(this.#registry)
@@ -54,6 +57,7 @@ export class Metrics {
     name: 'etcd_disk_wal_fsync_duration_seconds',
     help: 'Time of each fdatasync of the log.',
     buckets: FSYNC_BUCKETS,
+    collect: () => this.#countSyncs(),
     registers: [this.#registry],
   })
   /** For etcd's alert about slow commits. Here a commit waits only for the sync of the log. */
@@ -61,6 +65,7 @@ export class Metrics {
     name: 'etcd_disk_backend_commit_duration_seconds',
     help: 'Time of each fdatasync of the log, as there is no other store on disk.',
     buckets: FSYNC_BUCKETS,
+    collect: () => this.#countSyncs(),
     registers: [this.#registry],
   })
   readonly #roundTrip = new Histogram({
@@ -84,6 +89,8 @@ export class Metrics {
 
   /** Moving average of the duration of a sync (ms); null before the first. */
   syncMs: number | null = null
+  /** Durations that are not in the histograms yet. */
+  readonly #syncs: number[] = []
   #counters: () => ReadonlyMap<string, number> = () => new Map()
   /** Names of the registered counters. */
   readonly #counted = new Set<string>()
@@ -93,8 +100,14 @@ export class Metrics {
     const ms = seconds * 1_000
     const mean = this.syncMs ?? ms
     this.syncMs = mean + NEWEST_SYNC * (ms - mean)
-    this.#fsync.observe(seconds)
-    this.#commit.observe(seconds)
+    if (this.#syncs.push(seconds) === SYNCS_AT_ONCE) this.#countSyncs()
+  }
+
+  #countSyncs(): void {
+    for (const seconds of this.#syncs.splice(0)) {
+      this.#fsync.observe(seconds)
+      this.#commit.observe(seconds)
+    }
   }
 
   /** Records a round trip to a peer. `memberId`: its id in etcd's API. */
