@@ -11,13 +11,13 @@ import { membersBefore } from '../key-change.js'
 import { dropFarAboveWindow, takeRestoredCheckpoint } from './checkpoint.js'
 import { enterEpoch, epochAt, noteEnding } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
-import type { Checkpoint, EpochProof, NewView } from './messages.js'
+import type { Checkpoint, Commit, EpochProof, NewView, Prepare } from './messages.js'
 import { lead, takeOver } from './new-view.js'
 import type { Options } from './options.js'
 import { inWindow, slotAt } from './ordering.js'
 import { epochOf } from './quorum.js'
 import type { StateRecord, WalRecord } from './records.js'
-import { addBatch, committedBatch, markExecuted } from './slot.js'
+import { addBatch, committedBatch, markExecuted, type Slot } from './slot.js'
 import { ownVote } from './snapshot.js'
 import {
   configurationOf,
@@ -130,6 +130,7 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
     // The disk lost the NEW-VIEW of that proposal. Q may commit the batch, but this replica is not
     // in that view.
     if (s.mute && slot.proposed !== null && slot.proposed.view > s.view) slot.proposed = null
+    forgetEndedEpochs(s, slot)
     if (index <= s.lastExecuted) markExecuted(slot)
     if (index <= Math.min(s.lastExecuted, s.stable.index)) s.slots.delete(index)
   }
@@ -139,6 +140,24 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
   if (last !== undefined) noteEnding(s, committedBatch(last)?.requests ?? [])
   repeatOwnVotes(s)
   return s
+}
+
+/**
+ * The record that ends an epoch drops its votes, but the disk may have lost it:
+ * 1. An epoch ends at 11, when 12 is committed in it already.
+ * 2. That record is damaged. A later State record has the next epoch.
+ * 3. The replica would execute that 12, while the next epoch gives 12 to another batch.
+ */
+function forgetEndedEpochs(s: State, slot: Slot): void {
+  const isEnded = (view: number | null = null): boolean => view !== null && epochOf(view) < s.epoch
+  if (isEnded(slot.proposed?.view)) slot.proposed = null
+  if (isEnded(slot.prepared?.proposed.view)) slot.prepared = null
+  if (isEnded(slot.preparedIn)) slot.preparedIn = null
+  if (isEnded(slot.committedIn)) slot.committedIn = null
+  const isDropped = ({ epoch }: Commit | Prepare): boolean => epoch < epochAt(s, slot.index)
+  if (slot.committed?.some(isDropped) === true) slot.committed = null
+  for (const votes of [slot.prepares, slot.commits])
+    for (const [sender, vote] of votes) if (isDropped(vote)) votes.delete(sender)
 }
 
 function fold(s: State, record: WalRecord): void {
@@ -234,6 +253,7 @@ function isOfOtherEpoch(s: State, record: WalRecord): boolean {
 function foldState(s: State, record: StateRecord): void {
   setMembers(s, record.members)
   s.epochs = record.epochs ?? []
+  if (s.epoch < FIRST_EPOCH + s.epochs.length) s.floor = 0
   s.epoch = FIRST_EPOCH + s.epochs.length
   s.view = record.view
   s.active = record.active

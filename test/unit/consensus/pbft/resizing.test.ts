@@ -182,6 +182,29 @@ describe('a log whose first record is two epochs ahead of its end', () => {
   })
 })
 
+it('a log that has lost the end of an epoch forgets what that epoch committed after it', () => {
+  const c = running(5)
+  const n1 = c.replica('n1')
+  const later = n1.records.filter(({ type }) => /^(Accepted|Prepared|Committed)$/.test(type))
+  order(c, c.resize('remove', 'n5', 1))
+  // The records of index 1, as if they were those of an index after the epoch's last one.
+  const at3 = <T>(vote: T): T => ({ ...vote, index: 3 })
+  const dropped = later.map((record): WalRecord => {
+    if (record.type === 'Accepted') return { ...record, proposed: at3(record.proposed) }
+    if (record.type === 'Committed') return { ...record, commits: record.commits.map(at3) }
+    if (record.type !== 'Prepared') return record
+    const { proposed, prepares } = record.certificate
+    return { ...record, certificate: { proposed: at3(proposed), prepares: prepares.map(at3) } }
+  })
+  const head = n1.core.stateRecord()
+  const before = n1.records.slice(0, n1.records.findIndex(isEnd))
+  n1.crash()
+  n1.rewrite([...before, ...dropped, { type: 'Lost' }, head])
+  n1.start()
+  expect(n1.core.state).toMatchObject({ epoch: 1, lastExecuted: 2 })
+  expect(n1.core.state.slots.get(3)).toMatchObject({ prepared: null, committed: null })
+})
+
 function isEnd(record: WalRecord): boolean {
   return record.type === 'Stable' && record.end !== undefined
 }
