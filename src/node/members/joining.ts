@@ -245,15 +245,17 @@ export function joinRoute(
     // An empty uid would look like a member that has not joined, and use up its token.
     if (!UID.test(request.uid))
       throw new RpcError(Code.FAILED_PRECONDITION, 'the id of the data directory is malformed')
-    // Any other node may not know the new member yet. It asks all members, including the leader.
-    if (!(await leads(replica))) throw new RpcError(Code.UNAVAILABLE, 'this node does not lead')
+    if (!(await isUpToDate(replica))) throw notLeading()
     const { members } = replica
     const answer = (nodeId: string): JoinResponse => {
       const response = { ...cluster(), nodeId, members: [...replica.members], proof: EMPTY }
       return { ...response, proof: proof.of(responseBytes(request, response)) }
     }
     const { uid, name, peerUrls } = request
+    // It asks all members, including the leader. Any of them tells a node that nobody has added.
+    const leads = replica.progress.leader === replica.name
     if (request.clusterId !== '') {
+      if (!leads) throw notLeading()
       await bindLate(replica, request)
       return answer(name)
     }
@@ -272,6 +274,7 @@ export function joinRoute(
         Code.NOT_FOUND,
         `no member was added with ${peerUrls.join()}: add it first, as with \`etcdctl member add\``,
       )
+    if (!leads) throw notLeading()
     const shown = request.token.length === 0 ? {} : { tokenHash: toHex(digest(request.token)) }
     const change = { type: 'Join', id: known.id, uid, name, ...shown } as const
     const outcome = await replica.changeMembers(change)
@@ -285,11 +288,14 @@ export function joinRoute(
   })
 }
 
-/** Asks a quorum, because a leader that is cut off does not know of its successor at once. */
-async function leads(replica: NodeReplica): Promise<boolean> {
-  if (replica.progress.leader !== replica.name) return false
+/** Asks a quorum. A follower may not know the new member yet, nor a leader that is cut off. */
+async function isUpToDate(replica: NodeReplica): Promise<boolean> {
   const { type } = await new Promise<ReadOutcome>((done) => replica.read(TIMEOUT_MS, done))
-  return type === 'Ready' || type === 'Unsupported'
+  return type === 'Ready' || (type === 'Unsupported' && replica.progress.leader === replica.name)
+}
+
+function notLeading(): RpcError {
+  return new RpcError(Code.UNAVAILABLE, 'this node does not lead')
 }
 
 /**

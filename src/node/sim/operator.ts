@@ -92,11 +92,12 @@ export class Operator {
     await cluster.until(`${member.label} votes`, async () => {
       if ((await this.#listed(member))?.isLearner === true && isLearner)
         await this.#change(`promote ${member.label}`, () => this.#etcd.memberPromote(ID))
-      return (
-        member.node?.replica.running?.driver.coreStatus.configuration.voters.includes(
-          member.node.replica.name,
-        ) === true && (await this.#listed(member))?.isLearner === false
-      )
+      const replica = member.node?.replica
+      const { voters = [], votersOutgoing = [] } =
+        replica?.running?.driver.coreStatus.configuration ?? {}
+      // Until the joint configuration is left, the former majority is needed as well.
+      const isVoter = voters.includes(replica?.name ?? '') && votersOutgoing.length === 0
+      return isVoter && (await this.#listed(member))?.isLearner === false
     })
     if (replaced !== null)
       await cluster.until(`${replaced.label} leaves`, async () => !(await this.#listed(replaced)))

@@ -65,6 +65,13 @@ it('a new member joins under the id that was added with its URL', async () => {
   }
 })
 
+it('a follower refuses a node that nobody has added, and leaves an added one to the leader', async () => {
+  const { asked, call } = joining({ leader: 'n2' })
+  await expect(call({ peerUrls: ['http://n5:1'] })).rejects.toMatchObject({ code: Code.NOT_FOUND })
+  await expect(call()).rejects.toMatchObject({ code: Code.UNAVAILABLE })
+  expect(asked).toEqual([])
+})
+
 it('a leader that still restores its snapshot has the new member ask again', async () => {
   const { call } = joining({ refusal: 'not-enabled' })
   await expect(call()).rejects.toMatchObject({ code: Code.UNAVAILABLE })
