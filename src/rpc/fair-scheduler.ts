@@ -6,8 +6,8 @@
  * 3. The leader does nothing else for 20 s, and the others elect a new one.
  */
 
-/** Short enough not to delay heartbeats. A single task may take longer. */
-const SHARE_MS = 20
+/** Consensus and the machine need their part of a turn of 20 ms, too. A single task may take longer. */
+const SHARE_MS = 8
 
 export class FairScheduler {
   /** By client. */

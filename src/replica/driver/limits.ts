@@ -59,7 +59,7 @@ export const DEFAULT_LIMITS: Limits = {
   quietTicks: 1,
   electionTimeoutMs: 1_000,
   turnMessagesMax: 1_024,
-  turnBytesMax: 4 * MIB,
+  turnBytesMax: MIB,
   turnProposalsMax: 512,
   inboxMessagesMax: 8_192,
   inboxBytesMax: 64 * MIB,
