@@ -252,7 +252,7 @@ export function joinRoute(
       return { ...response, proof: proof.of(responseBytes(request, response)) }
     }
     const { uid, name, peerUrls } = request
-    // It asks all members, including the leader. Any of them tells a node that nobody has added.
+    // Any member can refuse a node. Only the leader can admit it, so the node asks all members.
     const leads = replica.progress.leader === replica.name
     if (request.clusterId !== '') {
       if (!leads) throw notLeading()
@@ -288,7 +288,7 @@ export function joinRoute(
   })
 }
 
-/** Asks a quorum. A follower may not know the new member yet, nor a leader that is cut off. */
+/** Asks a quorum, since a follower or a former leader may not know the new member yet. */
 async function isUpToDate(replica: NodeReplica): Promise<boolean> {
   const { type } = await new Promise<ReadOutcome>((done) => replica.read(TIMEOUT_MS, done))
   return type === 'Ready' || (type === 'Unsupported' && replica.progress.leader === replica.name)
