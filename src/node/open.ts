@@ -98,6 +98,8 @@ export async function open<
     throw error
   }
 
+  // Both halves of this start run code for the first time, which is slow, so each gets its own turn.
+  await new Promise<void>((resolve) => life.clock.soon(resolve))
   // Health checks and `status` are answered while the log is read, which may take long.
   const clients = await listenToClients(config, { ...node, replica: served }).catch(uncount)
   if (clients !== null) {

@@ -59,7 +59,7 @@ export class EndingDisk implements FileSystem {
       path,
       read: (at, length, done, spare) =>
         this.#run('read', path, done, (over) => file.read(at, length, over, spare)),
-      readNow: (at, length) => (this.#ended ? ended('read', path) : file.readNow(at, length)),
+      readNow: (...read) => (this.#ended ? ended('read', path) : file.readNow(...read)),
       write: (at, bytes, done) =>
         this.#run('write', path, done, (over) => file.write(at, bytes, over)),
       writeNow: (at, bytes) => (this.#ended ? ended('write', path) : file.writeNow(at, bytes)),

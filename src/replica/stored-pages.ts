@@ -1,5 +1,6 @@
 /** Lets a restored machine read the pages of its checkpoint, and stops the node if it cannot. */
 import { present } from '../base/assert.js'
+import { EMPTY } from '../base/bytes.js'
 import type { PageFile, StoredPages } from '../machine/pages/files.js'
 import type { Done, FileError } from '../wal/file-system.js'
 import type { PageFiles } from '../wal/page-files.js'
@@ -35,6 +36,9 @@ class OpenPages implements StoredPages {
   readonly #readers: ReadonlyMap<PageFile, SnapshotReader>
   readonly #events: Events
   #isDamaged = false
+  /** Memory for `readNow` and for `read`. New memory for each would cost more than the read. */
+  #forNow: Uint8Array = EMPTY
+  #forAhead: Uint8Array = EMPTY
 
   constructor(store: PageFiles, readers: ReadonlyMap<PageFile, SnapshotReader>, events: Events) {
     this.files = [...readers.keys()]
@@ -44,16 +48,18 @@ class OpenPages implements StoredPages {
   }
 
   readNow(file: PageFile, at: number, length: number): Uint8Array | null {
-    const bytes = present(this.#readers.get(file)).readUnverifiedNow(at, length)
+    this.#forNow = atLeast(this.#forNow, length)
+    const bytes = present(this.#readers.get(file)).readUnverifiedNow(at, length, this.#forNow)
     if (bytes instanceof Uint8Array) return bytes
     this.#fail(bytes)
     return null
   }
 
   read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void {
-    present(this.#readers.get(file)).readUnverified(at, length, (error, bytes) =>
-      bytes === null ? this.#fail(error) : done(bytes),
-    )
+    this.#forAhead = atLeast(this.#forAhead, length)
+    const read: Done<Uint8Array> = (error, bytes) =>
+      bytes === null ? this.#fail(error) : done(bytes)
+    present(this.#readers.get(file)).readUnverified(at, length, read, this.#forAhead)
   }
 
   /** A restart helps, as recovery then treats the checkpoint like any snapshot that is lost. */
@@ -79,4 +85,8 @@ class OpenPages implements StoredPages {
   #fail(error: FileError | null): void {
     this.#events.failed(fileFailed(error))
   }
+}
+
+function atLeast(memory: Uint8Array, length: number): Uint8Array {
+  return memory.length >= length ? memory : new Uint8Array(length)
 }

@@ -19,6 +19,8 @@ const IS_NODE = !('bun' in process.versions || 'deno' in process.versions)
 
 /** All sockets read into it, one after the other. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024)
+/** After so many in a row a socket waits for the next turn. Node would read 2 MiB in one. */
+const FULL_READS_MAX = 8
 
 const CLOCK: StreamClock = {
   now: () => performance.now(),
@@ -82,8 +84,18 @@ export class SocketStream implements ByteStream {
   }
 
   onData(callback: (bytes: Buffer) => void): void {
-    this.#socket.on('data', callback)
-    if (IS_NODE && !this.#isTls) readDirectly(this.#socket, callback)
+    let fullReads = 0
+    const read = (bytes: Buffer): void => {
+      fullReads = bytes.length < READ_BUFFER.length ? 0 : fullReads + 1
+      if (fullReads === FULL_READS_MAX) {
+        fullReads = 0
+        this.#socket.pause()
+        setImmediate(() => this.#socket.resume())
+      }
+      callback(bytes)
+    }
+    this.#socket.on('data', read)
+    if (IS_NODE && !this.#isTls) readDirectly(this.#socket, read)
   }
 
   onDrain(callback: () => void): void {

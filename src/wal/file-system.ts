@@ -21,7 +21,7 @@ export interface File {
    */
   read(at: number, length: number, done: Done<Uint8Array>, spare?: Uint8Array): void
   /** The same before it returns, for a few bytes that the caller cannot go on without. */
-  readNow(at: number, length: number): Uint8Array | FileError
+  readNow(at: number, length: number, spare?: Uint8Array): Uint8Array | FileError
   /**
    * May write fewer bytes than given. Returns their number, and the caller continues from there.
    */

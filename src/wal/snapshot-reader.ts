@@ -75,12 +75,12 @@ export class SnapshotReader {
     this.#readAt(offset, length, this.#counted(done))
   }
 
-  readUnverified(offset: number, length: number, done: Done<Uint8Array>): void {
-    this.#file.read(SNAPSHOT_HEADER_BYTES + offset, length, this.#counted(done))
+  readUnverified(offset: number, length: number, done: Done<Uint8Array>, spare?: Uint8Array): void {
+    this.#file.read(SNAPSHOT_HEADER_BYTES + offset, length, this.#counted(done), spare)
   }
 
-  readUnverifiedNow(offset: number, length: number): Uint8Array | FileError {
-    return this.#file.readNow(SNAPSHOT_HEADER_BYTES + offset, length)
+  readUnverifiedNow(offset: number, length: number, spare?: Uint8Array): Uint8Array | FileError {
+    return this.#file.readNow(SNAPSHOT_HEADER_BYTES + offset, length, spare)
   }
 
   #counted(done: Done<Uint8Array>): Done<Uint8Array> {

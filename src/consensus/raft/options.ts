@@ -65,7 +65,7 @@ export const DEFAULT_OPTIONS: Options = {
   appendBytesMax: 1024 * 1024,
   appendEntriesMax: 1024,
   inflightMessagesMax: 256,
-  inflightBytesMax: 8 * 1024 * 1024,
+  inflightBytesMax: 4 * 1024 * 1024,
   entryBytesMax: 1024 * 1024,
   entryRequestsMax: 4096,
   uncommittedRequestsMax: 4096,

@@ -52,7 +52,7 @@ export function* restoreStore(
         break
       case PAGES:
         demand(paged !== null, 'pages without their trees')
-        paged.pages.readTable(reader)
+        yield* paged.pages.readTable(reader)
         break
       case BASE:
         while (reader.left > 0) filling.addBase(readVersion(reader))

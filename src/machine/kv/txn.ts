@@ -24,8 +24,8 @@ import type { Version } from './version.js'
 import { walk } from './walk.js'
 import { checkTxnPutState, runDeleteRange, runPut } from './writes.js'
 
-/** Operations of one step. During a checkpoint each Put may have to copy a page. */
-const STEP_OPERATIONS = 32
+/** Operations of one step. Each Put may have to read or copy a page of both trees. */
+const STEP_OPERATIONS = 8
 
 /** A transaction with its chosen branches. */
 interface Plan {

@@ -26,9 +26,9 @@ export interface PageWrite {
 /** The files of a checkpoint that is restored. The host stops the node if one cannot be read. */
 export interface StoredPages {
   readonly files: readonly PageFile[]
-  /** Returns null after an error. */
+  /** Returns null after an error. The bytes are valid until the next call. */
   readNow(file: PageFile, at: number, length: number): Uint8Array | null
-  /** Never calls back after an error. */
+  /** One at a time. Never calls back after an error. The bytes are valid until the next call. */
   read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void
   /** The page at this offset is not what was written. */
   damaged(file: PageFile, at: number): void

@@ -3,6 +3,7 @@
  * it is first needed, and the others are read in the background. None leaves the memory again.
  */
 import { assert, present } from '../../base/assert.js'
+import type { Steps } from '../../base/steps.js'
 import type { Reader } from '../../base/varint.js'
 import { Checkpoint, isIntact, leaveFile, readPage, readPlace } from './checkpoint.js'
 import { filesToKeep, type KeptFile, PageError, type StoredPages } from './files.js'
@@ -18,7 +19,9 @@ export interface PageLimits {
 }
 
 /** So many pages are read at once in the background. */
-const READ_AHEAD_PAGES = 128
+const READ_AHEAD_PAGES = 32
+/** Rows of a checkpoint's table that are read in one step. */
+const STEP_ROWS = 256
 /** Share of the written bytes that renews the oldest file, so that its decay cannot go unnoticed. */
 const RENEWED_SHARE = 1 / 8
 
@@ -144,7 +147,7 @@ export class Pages {
   }
 
   /** Reads the next rows of a checkpoint's table. Throws SnapshotError. */
-  readTable(reader: Reader): void {
+  *readTable(reader: Reader): Steps<void> {
     const { pageBytes } = this.limits
     while (reader.left > 0) {
       const id = this.#byId.length
@@ -152,6 +155,7 @@ export class Pages {
       this.#byId.push(page)
       if (page === null) this.#freeIds.push(id)
       else this.#unread.get(present(page.file))?.push(page)
+      if (this.#byId.length % STEP_ROWS === 0) yield
     }
   }
 

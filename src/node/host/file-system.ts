@@ -140,8 +140,8 @@ function fileOf(
         done(wrap(error, 'read', path), error ? null : buffer.subarray(0, filled)),
       )
     },
-    readNow(at, length) {
-      const buffer = Buffer.allocUnsafe(length)
+    readNow(at, length, spare) {
+      const buffer = spare ?? Buffer.allocUnsafe(length)
       let filled = 0
       try {
         for (let count = 1; count > 0 && filled < length; filled += count)

@@ -2,6 +2,7 @@
 import type { ErrorCode } from './errors.js'
 import type { Fields, HeaderList } from './fields.js'
 import type { ReceiveWindow } from './flow-control.js'
+import { HeldBytes } from './held-bytes.js'
 
 /**
  * A header block to be sent. `common`: fields that are sent repeatedly, ideally in the same array.
@@ -83,6 +84,7 @@ export class Stream implements ReceiveWindow {
   next: Stream | null = null
 
   #isPaused = false
+  #isResuming = false
   #held: HeldBytes | null = null
   #heldEnd: { readonly trailers: HeaderList | null } | null = null
 
@@ -143,11 +145,21 @@ export class Stream implements ReceiveWindow {
     this.#isPaused = true
   }
 
+  /** Delivers the held data, until the user pauses again. */
   resume(): void {
     this.#isPaused = false
-    const held = this.#held
-    this.#held = null
-    if (held !== null) this.onData(held.bytes)
+    // The user is still reading a block, and the loop below it goes on.
+    if (this.#isResuming) return
+    this.#isResuming = true
+    try {
+      while (this.#held !== null && !this.#isPaused) {
+        const block = this.#held.take()
+        if (this.#held.length === 0) this.#held = null
+        this.onData(block)
+      }
+    } finally {
+      this.#isResuming = false
+    }
     const end = this.#heldEnd
     if (end === null || this.#isPaused) return
     this.#heldEnd = null
@@ -197,33 +209,10 @@ export class Stream implements ReceiveWindow {
   onClosed(code: ErrorCode | null): void {
     this.isClosed = true
     // This data will not be read, so it counts as consumed in the connection's window.
-    if (this.#held !== null) this.#link.onConsumed(this, this.#held.bytes.length)
+    if (this.#held !== null) this.#link.onConsumed(this, this.#held.length)
     if (!this.isLocalDone) this.dropUnsent()
     this.#held = null
     this.#heldEnd = null
     this.user?.onClosed(code)
-  }
-}
-
-/**
- * Data that arrived for a paused stream, in one buffer, as many small ones would take more memory.
- */
-class HeldBytes {
-  #buffer = Buffer.allocUnsafe(0)
-  #length = 0
-
-  add(bytes: Buffer): void {
-    const length = this.#length + bytes.length
-    if (length > this.#buffer.length) {
-      const larger = Buffer.allocUnsafeSlow(Math.max(length, 2 * this.#length))
-      this.#buffer.copy(larger, 0, 0, this.#length)
-      this.#buffer = larger
-    }
-    bytes.copy(this.#buffer, this.#length)
-    this.#length = length
-  }
-
-  get bytes(): Buffer {
-    return this.#buffer.subarray(0, this.#length)
   }
 }

@@ -51,7 +51,8 @@ export class Backups {
     this.#open++
     const store = this.#source.freeze()
     const sending = new Sending(stream, exportStore(store, this.#source.origin()))
-    stream.onDrain(() => sending.goOn())
+    // A fast client drains the stream within the same turn, which would then get slice after slice.
+    stream.onDrain(() => setImmediate(() => sending.goOn()))
     stream.onClose((error) => {
       sending.stop()
       store.close()

@@ -63,3 +63,26 @@ test('dialled and accepted sockets read into the same buffer, and still see thei
   server.close()
   expect([first[0], second[0], first[1] === second[1]]).toEqual(['hello', 'hello', true])
 })
+
+test('a socket with much to read gets 512 KiB in a turn, and all of it in the end', async () => {
+  const sent = Buffer.alloc(16 * 1024 * 1024, 'abcdefg')
+  const server = createServer((socket) => socket.end(sent)).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const stream = new SocketStream(connect((server.address() as AddressInfo).port, '127.0.0.1'))
+  const parts: Buffer[] = []
+  const turns: number[] = []
+  let inTurn = 0
+  const endTurn = () => {
+    turns.push(inTurn)
+    inTurn = 0
+  }
+  stream.onData((bytes) => {
+    if (inTurn === 0) setImmediate(endTurn)
+    inTurn += bytes.length
+    parts.push(Buffer.from(bytes))
+  })
+  await new Promise((done) => stream.onClose(done))
+  server.close()
+  expect(Buffer.concat(parts).equals(sent)).toBe(true)
+  expect(Math.max(...turns)).toBeLessThanOrEqual(512 * 1024)
+})
