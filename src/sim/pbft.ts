@@ -138,6 +138,7 @@ export const pbftSim: PbftSim = {
       windowIndices: checkpointInterval * (swarm.inflightMessagesMax < 8 ? 2 : 3),
       pipelineIndices: Math.max(4, Math.min(16, swarm.inflightMessagesMax)),
       unpreparedIndices: swarm.inflightMessagesMax < 8 ? 1 : 4,
+      lockstepClientsMin: swarm.awaitsClients === true ? 2 : DEFAULT_OPTIONS.lockstepClientsMin,
       // An index takes three round trips and syncs, so single requests would be slower than the
       // clients.
       batchRequestsMax: Math.max(

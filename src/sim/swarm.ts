@@ -55,6 +55,8 @@ export interface SwarmOptions {
   readonly operationsMin: number
   /** Whether members are added and removed during the faults. With PBFT they also get new keys. */
   readonly memberChanges?: boolean
+  /** Whether a PBFT primary waits for the clients of a batch even if they are only two. */
+  readonly awaitsClients?: boolean
   /** Whether a disk may also lose just the end of the log instead of everything. */
   readonly losesLogEnds?: boolean
   /** Numbers of strikes that are drawn but not executed. For shrinking. */
@@ -138,7 +140,13 @@ export function drawSwarm(seed: number): SwarmOptions {
     kept: ALL_KEPT,
   }
   const isLater = seed > STABLE_SEEDS && !hopeless
-  return { ...drawn, memberChanges: isLater, losesLogEnds: isLater, limits: PRODUCTION_LIMITS }
+  const later = { memberChanges: isLater, losesLogEnds: isLater }
+  return {
+    ...drawn,
+    ...later,
+    awaitsClients: isLater && chance(r, 1 / 3),
+    limits: PRODUCTION_LIMITS,
+  }
 }
 
 /** Returns the same seed with changing members. Then a last good copy always remains. */

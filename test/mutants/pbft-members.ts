@@ -186,6 +186,18 @@ export const BUGS: Bugs = {
       test: 'has only a change of them',
     },
   },
+  'resize-ended-epoch-recovered': {
+    protocol: 'pbft-members',
+    file: 'consensus/pbft/recovery.ts',
+    find: `    forgetEndedEpochs(s, slot)
+`,
+    replace: '',
+    why: 'A replica whose log has lost the end of an epoch executes what that epoch committed after it.',
+    killer: {
+      file: 'consensus/pbft/resizing.test.ts',
+      test: 'has lost the end of an epoch',
+    },
+  },
   'resize-catching-up-keeps-all-slots': {
     protocol: 'pbft-members',
     file: 'consensus/pbft/checkpoint.ts',

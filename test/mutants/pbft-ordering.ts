@@ -386,4 +386,16 @@ export const BUGS: Bugs = {
   if (slot === undefined) {`,
     why: 'Each vote iterates over all open indices, so its cost grows with their number (sawtooth, Fabric).',
   },
+  'primary-awaits-clients-for-ever': {
+    protocol: 'pbft',
+    file: 'consensus/pbft/step.ts',
+    find: `  if (tickLockstep(s)) Ordering.proposeQueued(s, out)
+`,
+    replace: '',
+    why: 'The clients of a batch end, and the primary proposes nothing of the others.',
+    killer: {
+      file: 'consensus/pbft/lockstep.test.ts',
+      test: 'do not return',
+    },
+  },
 }

@@ -240,9 +240,11 @@ export class PbftEngine {
   }
 
   #agreed({ answers }: InFlightRequest, on: Uint8Array): void {
-    if (this.#cluster?.subscriptions.isReduced === true) return
+    if (this.#cluster === null || this.#cluster.subscriptions.isReduced) return
+    const { core, links, subscriptions } = this.#cluster
     const by = answers.filter(({ answer }) => equalBytes(answer, on)).map(({ link }) => link)
-    this.#cluster?.subscriptions.agreed(new Set(by))
+    const primary = links.find(({ name }) => name === believedPrimary(core))
+    subscriptions.agreed(new Set(by), primary)
   }
 
   #onLost(link: ReplicaLink, { why, denied, unsent }: Loss): void {

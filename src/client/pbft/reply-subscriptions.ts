@@ -1,7 +1,7 @@
 /**
  * Decides which replicas send replies to a client. A result counts once f+1 replicas have sent it,
- * so the replies of the others are wasted work. After a number of successful operations only the
- * f+1 replicas that agreed first remain subscribed. At the first missing reply all replicas are
+ * so the replies of the others are wasted work. After a number of successful operations only f+1
+ * remain subscribed: the primary, and those that agreed first. At the first missing reply all replicas are
  * subscribed again, and the next reduction takes twice as many operations. So a replica gains
  * little by behaving well until it is one of the f+1.
  */
@@ -33,12 +33,15 @@ export class ReplySubscriptions<L extends ReplySource> {
   }
 
   /** An operation succeeded. `by`: the links that brought the accepted reply. */
-  agreed(by: ReadonlySet<L>): void {
+  agreed(by: ReadonlySet<L>, primary?: L): void {
     if (this.#subscribed !== null || ++this.#successes < this.#needed) return
     // A link may also bring replies of other replicas, so these can be fewer than f+1.
     if (by.size <= this.#faultyMax) return
-    this.#subscribed = by
-    for (const link of this.#links) if (!by.has(link)) link.subscribe(false)
+    // The primary replies to what it was sent in any case, so it is one of them until that fails.
+    const first = primary !== undefined && this.#needed === SUCCESSES_MIN ? [primary] : []
+    const chosen = new Set([...new Set([...first, ...by])].slice(0, by.size))
+    this.#subscribed = chosen
+    for (const link of this.#links) if (!chosen.has(link)) link.subscribe(false)
   }
 
   /** Called when a reply did not come in time. */

@@ -13,6 +13,7 @@ import { advance, inWindow, markProposed, prepare, proposeQueued, slotAt } from 
 import { viewChangeProblem } from './proofs.js'
 import { areDistinctReplicas, primaryOf, quorum } from './quorum.js'
 import { forwardToPrimary } from './requests/forwarding.js'
+import { newLockstep } from './requests/lockstep.js'
 import { addBatch, batchAt, enterView } from './slot.js'
 import { isPrimary, others, type PbftOut, primary, type State } from './state.js'
 import { digestOf, signNewView, signProposed } from './statements.js'
@@ -188,6 +189,7 @@ export function lead(s: State, m: NewView | null, out: PbftOut): void {
     proposed,
     lastProposed: Math.max(from, proposals.at(-1)?.index ?? 0, s.stable.index),
     timedBatch: { index: 0, time: 0 },
+    lockstep: newLockstep(),
   }
   proposeQueued(s, out)
 }

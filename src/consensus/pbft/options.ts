@@ -32,6 +32,8 @@ export interface Options {
   readonly pipelineIndices: number
   /** With so many indices that are proposed and not prepared, only full batches are proposed. */
   readonly unpreparedIndices: number
+  /** The primary waits for the clients of a batch with so many of them (requests/lockstep.ts). */
+  readonly lockstepClientsMin: number
   readonly batchBytesMax: number
   /** At most BATCH_REQUESTS_MAX. */
   readonly batchRequestsMax: number
@@ -112,6 +114,7 @@ export const DEFAULT_OPTIONS: Omit<Options, 'crypto' | 'clusterId'> = {
   windowIndices: 256,
   pipelineIndices: 16,
   unpreparedIndices: 1,
+  lockstepClientsMin: 16,
   batchBytesMax: MIB,
   batchRequestsMax: BATCH_REQUESTS_MAX,
   requestTicks: 50,

@@ -8,6 +8,7 @@ import type { Index, NodeId } from '../ids.js'
 import { executeCommitted } from './execution.js'
 import type { Batch, Commit, PrePrepare, Prepare, Proposed } from './messages.js'
 import { quorum } from './quorum.js'
+import { awaitClients, isAwaiting } from './requests/lockstep.js'
 import { cutBatch, fillsABatch } from './requests/queue.js'
 import { bytesOf } from './requests/size.js'
 import * as Slots from './slot.js'
@@ -58,6 +59,7 @@ export function proposeQueued(s: State, out: PbftOut): void {
 function isWorthAnIndex(s: State, p: Primary): boolean {
   const { unpreparedIndices } = s.options
   if (fillsABatch(p.queue, s.options)) return true
+  if (isAwaiting(p.lockstep)) return false
   let unprepared = 0
   for (let index = p.lastProposed; index > s.lastExecuted; index--)
     if (s.slots.get(index)?.committedIn !== s.view) unprepared++
@@ -81,6 +83,7 @@ export function propose(s: State, p: Primary, queued: readonly Request[], out: P
   const digest = digestOf(s, batch)
   const proposed = signProposed(s, { view: s.view, index, digest })
   p.lastProposed = index
+  awaitClients(s, p, requests)
   for (const request of requests) p.proposed.add(requestKey(request))
   accept(s, { slot: slotAt(s, index), proposed, batch }, out)
   const message: PrePrepare = { type: 'PrePrepare', proposed, batch }

@@ -1,4 +1,5 @@
 /** The state of one PBFT replica: plain data, grouped by what survives a restart. */
+
 import type { Usage } from '../../base/fair-quota.js'
 import type { Configuration, Member, Request, SnapshotMeta } from '../contract.js'
 import type { Features } from '../features.js'
@@ -20,6 +21,7 @@ import type { PbftNote } from './notes.js'
 import type { Options } from './options.js'
 import { primaryOf } from './quorum.js'
 import type { WalRecord } from './records.js'
+import type { Lockstep } from './requests/lockstep.js'
 import type { Slot } from './slot.js'
 import type { Tenure } from './tenure.js'
 
@@ -72,6 +74,7 @@ export interface Primary {
   /** The last index with a proposal. */
   lastProposed: Index
   timedBatch: { index: Index; time: number }
+  readonly lockstep: Lockstep
 }
 
 /** A snapshot certified by W replicas, which are asked for it one after the other. */

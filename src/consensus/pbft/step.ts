@@ -11,6 +11,7 @@ import type { Message } from './messages.js'
 import * as NewViews from './new-view.js'
 import * as Ordering from './ordering.js'
 import * as Requests from './requests/forwarding.js'
+import { tickLockstep } from './requests/lockstep.js'
 import { addVote } from './slot.js'
 import * as Snapshots from './snapshot.js'
 import { isReplica, type PbftOut, type State } from './state.js'
@@ -114,6 +115,7 @@ function onTick(s: State, input: Tick, out: PbftOut): void {
   if (tickConnectivity(s)) Requests.resendAll(s)
   Ordering.retryParked(s, out)
   Requests.tickForward(s, out)
+  if (tickLockstep(s)) Ordering.proposeQueued(s, out)
   proposeTimedBatch(s, out)
   ViewChanges.tickRequests(s, out)
   if (Tenures.tickTenure(s)) Status.broadcastStatus(s, out)

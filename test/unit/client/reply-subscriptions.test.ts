@@ -31,6 +31,18 @@ describe('subscribed replicas', () => {
     expect(heard()).toEqual([false, true, false, true])
   })
 
+  it('include the primary, which replies in any case, until that has failed once', () => {
+    const { links, heard, subscriptions } = four()
+    const calm = () => {
+      for (let i = 0; i < 32; i++) subscriptions.agreed(new Set([links[3], links[1]]), links[0])
+    }
+    calm()
+    expect(heard()).toEqual([true, false, false, true])
+    subscriptions.subscribeAll()
+    calm()
+    expect(heard()).toEqual([false, true, false, true])
+  })
+
   it('are all again after the first problem, each time for longer', () => {
     const { calm, heard, subscriptions } = four()
     for (const needed of [16, 32, 64]) {

@@ -39,6 +39,7 @@ import {
   unexecuted,
   type Waiting,
 } from '../state.js'
+import { onQueued } from './lockstep.js'
 import { chargeQuota, fitsQuota, recordAnswered, releaseQuota, unanswered } from './quota.js'
 import { isLarge, largeBytesOf, ticksFor } from './size.js'
 
@@ -170,6 +171,7 @@ export function enqueue(s: State, requests: readonly Request[], out: PbftOut): v
     if (p.proposed.has(key)) continue
     p.proposed.add(key)
     p.queue.push(request)
+    onQueued(p, request)
   }
   proposeQueued(s, out)
 }
