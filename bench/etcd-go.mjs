@@ -7,6 +7,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { EtcdCluster } from '../dist/cli/bench/etcd-cluster.js'
+import { connect } from '../dist/rpc/channel.js'
+import { etcdMaintenance } from '../dist/rpc/etcd-services.js'
 import { cpuOf } from './support/cpu.mjs'
 import { buildGoClient, runGoClient } from './support/go-client.mjs'
 import { makeCertificates, startTlsCluster } from './support/tls-cluster.mjs'
@@ -51,7 +53,23 @@ function median(numbers) {
 
 const meanUs = (all) => all.reduce((sum, { us }) => sum + us, 0) / all.length
 
-async function measure({ endpoints, pids, tls }, load) {
+/** A lone client uses the first endpoint, and a follower would cost it more. So the leader is first on each side. */
+async function leaderFirst(endpoints) {
+  for (const endpoint of endpoints) {
+    const channel = connect(endpoint)
+    const { leader, header } = await channel.unary(
+      etcdMaintenance.status,
+      {},
+      { timeoutMs: 10_000 },
+    )
+    channel.close()
+    if (leader === header.memberId) return [...new Set([endpoint, ...endpoints])]
+  }
+  return endpoints
+}
+
+async function measure({ endpoints: all, pids, tls }, load) {
+  const endpoints = tls === undefined ? await leaderFirst(all) : all
   const cpu = []
   const onWindow = () => cpu.push(cpuOf(pids))
   const seen = await runGoClient(program, endpoints, { ...load, seconds: 3, tls, onWindow })

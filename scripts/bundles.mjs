@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 
 /** Compiled addons stay outside. */
-const EXTERNAL = ['sodium-native', '@node-rs/bcrypt']
+const EXTERNAL = ['sodium-native', '@node-rs/bcrypt', '@node-rs/crc32']
 
 /** Returns CommonJS files. `names` are options of rolldown. */
 export async function bundle(input, names) {

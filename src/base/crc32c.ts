@@ -43,11 +43,24 @@ const [
   Table, Table, Table, Table,
 ]
 
+export type Crc32c = (bytes: Uint8Array, seed: number) => number
+
+/** Minimum length for which a call of compiled code pays. */
+const COMPILED_MIN = 1_024
+const compiled: { crc32c: Crc32c | null } = { crc32c: null }
+
+/** Has long inputs summed by code that gives the same results sooner, or by this code again. */
+export function useCompiledCrc32c(crc32c: Crc32c | null): void {
+  compiled.crc32c = crc32c
+}
+
 /**
  * Returns the checksum of `bytes[from..to)`, continued from `seed`, the checksum of everything
  * before.
  */
 export function crc32c(bytes: Uint8Array, seed = 0, from = 0, to = bytes.length): number {
+  if (to - from >= COMPILED_MIN && compiled.crc32c !== null)
+    return compiled.crc32c(bytes.subarray(from, to), seed >>> 0)
   let crc = ~seed
   let i = from
   if (to - from >= WORDS_MIN && LITTLE_ENDIAN) {

@@ -31,7 +31,7 @@ export function raftOf(
   hasPages = false,
 ): NodeProtocol<Message, WalRecord> {
   const options = { ...optionsOf(config, memoryBytes), ...(hasPages ? EARLY_CHECKPOINT : {}) }
-  const encodeMessage = withoutRepeats(config.timing.heartbeatMs / 2, () => performance.now())
+  const encodeMessage = messageEncoder(config.timing.heartbeatMs / 2, () => performance.now())
   let core: Raft | null = null
   return {
     protocol: { ...protocols.raft, encodeMessage },
@@ -80,12 +80,13 @@ type AppendEntries = Message & { readonly type: 'AppendEntries' }
 type Reply = Message & { readonly type: 'AppendEntriesReply'; readonly accepted: true }
 
 /**
- * Leaves out a reply that was just sent to the leader. For a single client's Put, a follower sends
- * two of them: one when it has the entry, and the same again when it learns of the commit. After
- * `repeatMs` the same reply is sent again, so that heartbeats with a longer interval are all
- * answered. These replies also replace lost ones.
+ * Returns an encoder that does no work twice. Followers in step get the same bytes, and a reply that
+ * was just sent to the leader is left out. For a single client's Put, a follower sends two of them:
+ * one when it has the entry, and the same again when it learns of the commit. After `repeatMs` the
+ * same reply is sent again, so that heartbeats with a longer interval are all answered. These
+ * replies also replace lost ones.
  */
-export function withoutRepeats(
+export function messageEncoder(
   repeatMs: number,
   now: () => number,
 ): (message: Message) => Uint8Array | null {

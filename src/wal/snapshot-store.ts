@@ -3,7 +3,7 @@
  * renamed, and its directory is synced. Only then may the log refer to it. The log's record has the
  * digest, so that no other file is accepted.
  */
-import { toHex } from '../base/bytes.js'
+import { equalBytes, toHex } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
 import type { Hasher } from '../base/sha256.js'
 import { type Done, type File, type FileError, type FileSystem, writeAll } from './file-system.js'
@@ -285,8 +285,7 @@ export class Receiving {
     const end = SNAPSHOT_HEADER_BYTES + this.#bytes
     const writeHeader = (): void =>
       writeAll(this.#file, 0, writeSnapshotHeader(header, digest), then(sync))
-    const sync = (): void =>
-      this.#file.datasync(then(() => this.#readBack(written.digest, then(close))))
+    const sync = (): void => this.#file.datasync(then(() => this.#readBack(table, then(close))))
     const close = (): void => this.#file.close((error) => (error === null ? name() : remove(error)))
     const name = (): void =>
       fs.rename(path, `${dir}/${nameOf(written)}`, (error) => {
@@ -309,19 +308,19 @@ export class Receiving {
   }
 
   /** Reads the file again. The previous snapshot may be deleted once this one has its name. */
-  #readBack(digest: string, done: Done<void>): void {
-    const hasher = this.#options.newHasher()
+  #readBack(table: Uint8Array, done: Done<void>): void {
+    const sums = new PieceSums()
     const spare = new Uint8Array(Math.min(READ_BACK_BYTES, this.#bytes))
     const next = (at: number): void => {
       if (at >= this.#bytes) {
         const { path } = this.#target
-        const same = toHex(hasher.digest()) === digest
+        const same = equalBytes(sums.table(), table)
         return done(same ? null : unlikeWritten(path), null)
       }
       const length = Math.min(READ_BACK_BYTES, this.#bytes - at)
       const read: Done<Uint8Array> = (error, piece) => {
         if (error !== null || piece === null) return done(error, null)
-        hasher.update(piece)
+        sums.update(piece)
         if (piece.length < length) return done(unlikeWritten(this.#target.path), null)
         this.bytesRead = at + length
         this.#options.soon(() => next(at + length))

@@ -178,8 +178,8 @@ export const BUGS: Bugs = {
   },
   'snapshot-not-synced': {
     file: 'wal/snapshot-store.ts',
-    find: 'this.#file.datasync(then(() => this.#readBack(written.digest, then(close))))',
-    replace: 'this.#readBack(written.digest, then(close))',
+    find: 'this.#file.datasync(then(() => this.#readBack(table, then(close))))',
+    replace: 'this.#readBack(table, then(close))',
     why: 'A snapshot gets its final name before its content is on disk, so a power loss leaves an incomplete file.',
   },
   'sync-reports-the-newest-batch': {

@@ -2,11 +2,13 @@
  * The machine that a node runs on: its network, its disk, its limits, and work on other threads. A
  * process has the real one, and a run of whole nodes passes in a simulated one.
  */
+import { useCompiledCrc32c } from '../../base/crc32c.js'
 import type { Network } from '../../rpc/byte-stream.js'
 import { SharedPort } from '../../rpc/port.js'
 import { dialSocket } from '../../rpc/socket-stream.js'
 import { bcrypt } from '../../server/etcd/users/bcrypt.js'
 import type { Bcrypt } from '../../server/etcd/users/passwords.js'
+import { loadCrc32c } from './checksums.js'
 import { descriptorsMax } from './descriptors.js'
 import { type Disk, realDisk } from './disk.js'
 import { MemoryWatch, memoryMax } from './memory.js'
@@ -26,6 +28,7 @@ export interface Host {
 
 /** `collect` runs a quick garbage collection. */
 export function realHost(collect?: () => void): Host {
+  useCompiledCrc32c(loadCrc32c())
   return {
     isProcess: true,
     network: { dial: dialSocket, openPort: (options) => new SharedPort(options) },

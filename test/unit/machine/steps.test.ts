@@ -148,7 +148,7 @@ test('a snapshot is restored in steps, and the old state can be read until the l
 
 test.each([
   [2, 1],
-  [100, 4],
+  [100, 13],
 ])('a transaction of %i Puts takes %i steps', (puts, wanted) => {
   const success = Array.from({ length: puts }, (_, i) => op.put({ key: `k${i}`, value: 'v' }))
   const work = new KvMachine().applyInSteps(command.txn(txn({ success })), { index: 1, time: 1 })

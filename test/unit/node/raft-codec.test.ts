@@ -3,7 +3,7 @@ import { encodeMessage } from '../../../src/consensus/raft/codec.js'
 import { encodeEntry, packEntry } from '../../../src/consensus/raft/codec-parts.js'
 import { memoryOf } from '../../../src/consensus/raft/log.js'
 import type { AppendEntries, AppendEntriesReply } from '../../../src/consensus/raft/messages.js'
-import { withoutRepeats } from '../../../src/node/raft.js'
+import { messageEncoder } from '../../../src/node/raft.js'
 
 const base = { type: 'AppendEntriesReply', term: 2, round: 1, incarnation: 5 } as const
 const accepted: AppendEntriesReply = { ...base, accepted: true, matchIndex: 7 }
@@ -16,7 +16,7 @@ const rejected: AppendEntriesReply = {
 
 it('leaves out the same reply within half a heartbeat, and sends it with the next heartbeat', () => {
   let now = 0
-  const encode = withoutRepeats(50, () => now)
+  const encode = messageEncoder(50, () => now)
   const isSentAt = (ms: number) => {
     now = ms
     return encode(accepted) !== null
@@ -29,13 +29,13 @@ it.each([
   ['a round of reads', { ...accepted, round: 2 }],
   ['a term', { ...accepted, term: 3 }],
 ])('sends a reply at once that acknowledges %s more', (_, next) => {
-  const encode = withoutRepeats(50, () => 0)
+  const encode = messageEncoder(50, () => 0)
   expect(encode(accepted)).not.toBeNull()
   expect(encode(next)).not.toBeNull()
 })
 
 it('sends a reply again after a rejection, for which the leader waits', () => {
-  const encode = withoutRepeats(50, () => 0)
+  const encode = messageEncoder(50, () => 0)
   const sent = [accepted, rejected, accepted, rejected, rejected].map((one) => encode(one) !== null)
   expect(sent).toEqual([true, true, true, true, true])
 })
@@ -58,7 +58,7 @@ it.each([
   { round: 2 },
   { agreedTime: 6 },
 ])('gives the next follower the same bytes, but not with %j', (other) => {
-  const encode = withoutRepeats(50, () => 0)
+  const encode = messageEncoder(50, () => 0)
   expect(encode({ ...append })).toBe(encode({ ...append }))
   expect(encode({ ...append, ...other })).toEqual(encodeMessage({ ...append, ...other }))
 })
