@@ -85,6 +85,8 @@ interface Sync {
 }
 
 const CHUNK_BYTES = 8 * 1024
+/** A longer piece does not grow, since copying all that waits for a slow sync would take long. */
+const COPIED_BYTES_MAX = 256 * 1024
 /** Larger buffers are not reused. */
 const KEPT_BYTES_MAX = 2 * 1024 * 1024
 
@@ -255,7 +257,9 @@ export class Wal {
   /** Returns the last piece of the queue, with space for `size` more bytes. */
   #chunk(size: number): Piece {
     const last = this.#queue.at(-1)
-    if (last?.type === 'bytes') {
+    const isFull = (one: Piece) =>
+      one.length > COPIED_BYTES_MAX && one.length + size > one.bytes.length
+    if (last?.type === 'bytes' && !isFull(last)) {
       if (last.length + size > last.bytes.length) {
         const grown = new Uint8Array(Math.max(last.length + size, last.bytes.length * 2))
         grown.set(last.bytes.subarray(0, last.length))
