@@ -10,13 +10,16 @@ export interface Hasher {
   digest(): Uint8Array
 }
 
-const BLOCK_BYTES = 64
+export const BLOCK_BYTES = 64
 const K = constants(64, 1 / 3)
 const INITIAL = constants(8, 1 / 2)
+/** Memory for the block that is being compressed, and for the state in `digestFrom`. */
+const SCHEDULE = new Int32Array(64)
+const ENDING = new Int32Array(8)
 
 /** Returns the first 32 fractional bits of the roots of the first primes. */
-function constants(count: number, power: number): Uint32Array {
-  const out = new Uint32Array(count)
+function constants(count: number, power: number): Int32Array {
+  const out = new Int32Array(count)
   let found = 0
   for (let n = 2; found < count; n++) {
     let prime = true
@@ -28,7 +31,6 @@ function constants(count: number, power: number): Uint32Array {
 
 export class Sha256 implements Hasher {
   readonly #state = INITIAL.slice()
-  readonly #schedule = new Uint32Array(64)
   readonly #block = new Uint8Array(BLOCK_BYTES)
   #filled = 0
   #length = 0
@@ -42,76 +44,100 @@ export class Sha256 implements Hasher {
       this.#filled += taken
       at = taken
       if (this.#filled < BLOCK_BYTES) return
-      this.#compress(this.#block, 0)
+      addBlock(this.#state, this.#block, 0)
       this.#filled = 0
     }
-    for (; at + BLOCK_BYTES <= bytes.length; at += BLOCK_BYTES) this.#compress(bytes, at)
+    for (; at + BLOCK_BYTES <= bytes.length; at += BLOCK_BYTES) addBlock(this.#state, bytes, at)
     this.#block.set(bytes.subarray(at), 0)
     this.#filled = bytes.length - at
   }
 
   digest(): Uint8Array {
-    const bits = this.#length * 8
-    const padding = new Uint8Array(this.#filled < 56 ? 64 - this.#filled : 128 - this.#filled)
-    padding[0] = 0x80
-    const view = new DataView(padding.buffer)
-    view.setUint32(padding.length - 8, Math.floor(bits / 0x1_0000_0000))
-    view.setUint32(padding.length - 4, bits % 0x1_0000_0000)
-    this.update(padding)
-    const out = new Uint8Array(32)
-    const words = new DataView(out.buffer)
-    this.#state.forEach((word, i) => {
-      words.setUint32(4 * i, word)
-    })
-    return out
+    const rest = this.#block.subarray(0, this.#filled)
+    return digestFrom(this.#state, this.#length - this.#filled, rest)
   }
+}
 
-  #compress(bytes: Uint8Array, at: number): void {
-    const w = this.#schedule
-    for (let i = 0; i < 16; i++) {
-      const j = at + 4 * i
-      w[i] =
-        ((bytes[j] as number) << 24) |
-        ((bytes[j + 1] as number) << 16) |
-        ((bytes[j + 2] as number) << 8) |
-        (bytes[j + 3] as number)
-    }
-    for (let i = 16; i < 64; i++) {
-      const a = w[i - 15] as number
-      const b = w[i - 2] as number
-      const s0 = rotate(a, 7) ^ rotate(a, 18) ^ (a >>> 3)
-      const s1 = rotate(b, 17) ^ rotate(b, 19) ^ (b >>> 10)
-      w[i] = ((w[i - 16] as number) + s0 + (w[i - 7] as number) + s1) | 0
-    }
-    let [a, b, c, d, e, f, g, h] = this.#state as unknown as [
-      number,
-      number,
-      number,
-      number,
-      number,
-      number,
-      number,
-      number,
-    ]
-    for (let i = 0; i < 64; i++) {
-      const s1 = rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)
-      const choice = (e & f) ^ (~e & g)
-      const t1 = (h + s1 + choice + (K[i] as number) + (w[i] as number)) | 0
-      const s0 = rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)
-      const t2 = (s0 + ((a & b) ^ (a & c) ^ (b & c))) | 0
-      h = g
-      g = f
-      f = e
-      e = (d + t1) | 0
-      d = c
-      c = b
-      b = a
-      a = (t1 + t2) | 0
-    }
-    const s = this.#state
-    const added = [a, b, c, d, e, f, g, h]
-    for (let i = 0; i < 8; i++) s[i] = ((s[i] as number) + (added[i] as number)) >>> 0
+/** Returns the state after a first block, for many hashes that begin with it. */
+export function stateAfter(block: Uint8Array): Int32Array {
+  const state = INITIAL.slice()
+  addBlock(state, block, 0)
+  return state
+}
+
+/** Returns the hash of the blocks that led to `state`, followed by less than a block. */
+export function digestFrom(state: Int32Array, bytesBefore: number, rest: Uint8Array): Uint8Array {
+  const w = SCHEDULE
+  for (let i = 0; i < 8; i++) ENDING[i] = state[i] as number
+  for (let i = 0; i < 16; i++) w[i] = 0
+  for (let i = 0; i <= rest.length; i++) {
+    const byte = i < rest.length ? (rest[i] as number) : 0x80
+    w[i >> 2] = (w[i >> 2] as number) | (byte << (24 - 8 * (i & 3)))
   }
+  if (rest.length >= BLOCK_BYTES - 8) {
+    compress(ENDING)
+    w.fill(0, 0, 16)
+  }
+  const bits = 8 * (bytesBefore + rest.length)
+  w[14] = bits / 0x1_0000_0000
+  w[15] = bits
+  compress(ENDING)
+  const out = new Uint8Array(32)
+  for (let i = 0; i < 32; i++) out[i] = (ENDING[i >> 2] as number) >>> (24 - 8 * (i & 3))
+  return out
+}
+
+function addBlock(state: Int32Array, bytes: Uint8Array, at: number): void {
+  for (let i = 0, j = at; i < 16; i++, j += 4)
+    SCHEDULE[i] =
+      ((bytes[j] as number) << 24) |
+      ((bytes[j + 1] as number) << 16) |
+      ((bytes[j + 2] as number) << 8) |
+      (bytes[j + 3] as number)
+  compress(state)
+}
+
+/** Adds the first 16 words of SCHEDULE to the state. */
+function compress(state: Int32Array): void {
+  const w = SCHEDULE
+  for (let i = 16; i < 64; i++) {
+    const a = w[i - 15] as number
+    const b = w[i - 2] as number
+    const s0 = rotate(a, 7) ^ rotate(a, 18) ^ (a >>> 3)
+    const s1 = rotate(b, 17) ^ rotate(b, 19) ^ (b >>> 10)
+    w[i] = ((w[i - 16] as number) + s0 + (w[i - 7] as number) + s1) | 0
+  }
+  let a = state[0] as number
+  let b = state[1] as number
+  let c = state[2] as number
+  let d = state[3] as number
+  let e = state[4] as number
+  let f = state[5] as number
+  let g = state[6] as number
+  let h = state[7] as number
+  for (let i = 0; i < 64; i++) {
+    const s1 = rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)
+    const choice = (e & f) ^ (~e & g)
+    const t1 = (h + s1 + choice + (K[i] as number) + (w[i] as number)) | 0
+    const s0 = rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)
+    const t2 = (s0 + ((a & b) ^ (a & c) ^ (b & c))) | 0
+    h = g
+    g = f
+    f = e
+    e = (d + t1) | 0
+    d = c
+    c = b
+    b = a
+    a = (t1 + t2) | 0
+  }
+  state[0] = (state[0] as number) + a
+  state[1] = (state[1] as number) + b
+  state[2] = (state[2] as number) + c
+  state[3] = (state[3] as number) + d
+  state[4] = (state[4] as number) + e
+  state[5] = (state[5] as number) + f
+  state[6] = (state[6] as number) + g
+  state[7] = (state[7] as number) + h
 }
 
 function rotate(x: number, n: number): number {

@@ -47,6 +47,16 @@ export const libsodium: Ed25519 | null = bySodium(load())
 
 export const fastest: Ed25519 = libsodium ?? openSsl
 
+/** V8 would move each short array out of its heap for libsodium, which costs more than a copy. */
+const SIGNATURE = new Uint8Array(SIGNATURE_BYTES)
+const SHORT = new Uint8Array(64)
+
+function outsideHeap(bytes: Uint8Array): Uint8Array {
+  if (bytes.length > SHORT.length) return bytes
+  SHORT.set(bytes)
+  return SHORT.subarray(0, bytes.length)
+}
+
 function bySodium(sodium: Sodium | null): Ed25519 | null {
   if (sodium === null) return null
   return {
@@ -56,14 +66,14 @@ function bySodium(sodium: Sodium | null): Ed25519 | null {
       secretKey.set(rawPrivateKey(key))
       secretKey.set(rawPublicKey(key), PRIVATE_KEY_BYTES)
       return (bytes) => {
-        const signature = new Uint8Array(SIGNATURE_BYTES)
-        sodium.crypto_sign_detached(signature, bytes, secretKey)
-        return signature
+        sodium.crypto_sign_detached(SIGNATURE, outsideHeap(bytes), secretKey)
+        return SIGNATURE.slice()
       }
     },
     verifying: (publicKey) => {
       const key = new Uint8Array(publicKey)
-      return (bytes, signature) => sodium.crypto_sign_verify_detached(signature, bytes, key)
+      return (bytes, signature) =>
+        sodium.crypto_sign_verify_detached(signature, outsideHeap(bytes), key)
     },
   }
 }

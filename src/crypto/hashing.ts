@@ -2,11 +2,9 @@
  * Digests and MACs for servers. Separate from node.ts, so that processes without signatures need
  * not load those.
  */
-import { hash } from 'node:crypto'
+import { createHmac, hash } from 'node:crypto'
 import { latin1Encode } from '../base/latin1.js'
-
-/** Block size of SHA-256. */
-const BLOCK_BYTES = 64
+import { BLOCK_BYTES, digestFrom, stateAfter } from '../base/sha256.js'
 
 /**
  * Computed in one call and through a string, which takes a third of the time of a Hash object and
@@ -16,23 +14,24 @@ export function digest(bytes: Uint8Array): Uint8Array {
   return latin1Encode(hash('sha256', bytes, 'binary'))
 }
 
-/** A reused buffer for short inputs, as allocating one takes longer than hashing. */
-const INNER = new Uint8Array(BLOCK_BYTES + 1_024)
-const OUTER = new Uint8Array(BLOCK_BYTES + 32)
+/** The states of the inner and the outer hash after their first blocks, which depend on the key alone. */
+const STARTS = new WeakMap<Uint8Array, readonly [Int32Array, Int32Array]>()
 
 /**
- * Computes an HMAC (RFC 2104) with two hashes of one call each, in half the time of an Hmac object.
+ * Computes an HMAC (RFC 2104). The key must not change afterwards. That of a digest takes two blocks
+ * here, which costs less than calls into Node.
  */
 export function mac(key: Uint8Array, bytes: Uint8Array): Uint8Array {
-  const short = key.length <= BLOCK_BYTES ? key : digest(key)
-  const length = BLOCK_BYTES + bytes.length
-  const inner = length <= INNER.length ? INNER.subarray(0, length) : new Uint8Array(length)
-  for (let i = 0; i < BLOCK_BYTES; i++) {
-    const byte = short[i] ?? 0
-    inner[i] = 0x36 ^ byte
-    OUTER[i] = 0x5c ^ byte
+  if (bytes.length >= BLOCK_BYTES || key.length > BLOCK_BYTES)
+    return latin1Encode(createHmac('sha256', key).update(bytes).digest('binary'))
+  let starts = STARTS.get(key)
+  if (starts === undefined) {
+    starts = [stateAfter(padded(key, 0x36)), stateAfter(padded(key, 0x5c))]
+    STARTS.set(key, starts)
   }
-  inner.set(bytes, BLOCK_BYTES)
-  OUTER.set(digest(inner), BLOCK_BYTES)
-  return digest(OUTER)
+  return digestFrom(starts[1], BLOCK_BYTES, digestFrom(starts[0], BLOCK_BYTES, bytes))
+}
+
+function padded(key: Uint8Array, pad: number): Uint8Array {
+  return new Uint8Array(BLOCK_BYTES).map((_, i) => pad ^ (key[i] ?? 0))
 }

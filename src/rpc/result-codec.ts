@@ -2,16 +2,17 @@
  * Encodes and decodes the results of commands without the generated code, like command-codec.ts.
  * Rare rejections are left to the generated code.
  */
-import { BinaryReader } from '@bufbuild/protobuf/wire'
+import { getTextEncoding } from '@bufbuild/protobuf/wire'
 import { EMPTY } from '../base/bytes.js'
-import { Reader, varintLength } from '../base/varint.js'
+import { latin1Decode } from '../base/latin1.js'
+import { Reader, varintLength, Writer } from '../base/varint.js'
 import {
   Result,
   SubmitCommandResponse,
   SubmitCommandsResponse,
   type VouchedAnswer,
   type VouchedAnswers,
-  Voucher,
+  type Voucher,
 } from '../gen/quorate/v1/quorate.js'
 import type { Codec } from './types.js'
 import {
@@ -45,7 +46,7 @@ function encodeBatch(message: SubmitCommandsResponse): Uint8Array {
     total += chunkLength(encoded === null ? resultLength(result) : encoded.length)
   })
   const vouchers = vouched.map(({ voucher }) =>
-    voucher === undefined ? null : Voucher.encode(voucher).finish(),
+    voucher === undefined ? null : encodeVoucher(voucher),
   )
   vouched.forEach((one, i) => {
     total += chunkLength(vouchedLength(one, vouchers[i] ?? null))
@@ -60,6 +61,14 @@ function encodeBatch(message: SubmitCommandsResponse): Uint8Array {
     at = writeVouched(out, at, one, vouchers[i] ?? null)
   })
   return out
+}
+
+function encodeVoucher({ replica, view, seal }: Voucher): Uint8Array {
+  const out = new Writer(32 + replica.length + seal.length)
+  if (replica !== '') out.byte(tag(1, BYTES)).text(replica)
+  if (view !== 0) out.byte(tag(2, VARINT)).varint(view)
+  if (seal.length > 0) out.byte(tag(3, BYTES)).chunk(seal)
+  return out.finish()
 }
 
 function resultLength({ session, seq, outcome }: Result): number {
@@ -162,7 +171,8 @@ function readVouched(r: Reader, to: number): VouchedAnswers | null {
   while (r.at < to) {
     const field = r.byte()
     if (field === tag(1, BYTES) && voucher === undefined) {
-      const read = readVoucher(r.chunk())
+      const length = r.varint()
+      const read = readVoucher(r, r.at + length)
       if (read === null) return null
       voucher = read
     } else {
@@ -175,18 +185,18 @@ function readVouched(r: Reader, to: number): VouchedAnswers | null {
   return r.ok && r.at === to ? { voucher, answers } : null
 }
 
-/**
- * The generated reader stops silently at a tag of zero. What follows is left to the reader of the
- * whole message.
- */
-function readVoucher(bytes: Uint8Array): Voucher | null {
-  try {
-    const reader = new BinaryReader(bytes)
-    const voucher = Voucher.decode(reader, bytes.length)
-    return reader.pos === bytes.length ? voucher : null
-  } catch {
-    return null
+function readVoucher(r: Reader, to: number): Voucher | null {
+  let [name, view, seal] = [EMPTY, 0, EMPTY]
+  while (r.at < to) {
+    const field = r.byte()
+    if (field === tag(1, BYTES)) name = r.chunk()
+    else if (field === tag(2, VARINT)) view = r.varint()
+    else if (field === tag(3, BYTES)) seal = r.chunk()
+    else return null
   }
+  if (!r.ok || r.at !== to) return null
+  const isAscii = name.every((byte) => byte < 0x80)
+  return { replica: isAscii ? latin1Decode(name) : getTextEncoding().decodeUtf8(name), view, seal }
 }
 
 function readAnswer(r: Reader, to: number): VouchedAnswer | null {

@@ -1,4 +1,5 @@
 /** Every implementation of the crypto interface passes the same tests, and the real ones agree on every signature. */
+import { createHmac } from 'node:crypto'
 import { ed25519 } from '@noble/curves/ed25519.js'
 import { sha512 } from '@noble/hashes/sha2.js'
 import { describe, expect, it } from 'vitest'
@@ -73,6 +74,12 @@ describe.each(REAL)('standard test vectors for Ed25519, SHA-256 and HMAC: %s', (
   it('SHA-256 of abc, and HMAC-SHA256 of RFC 4231, case 2', () => {
     const abc = 'ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad'
     expect(toHex(suite.digest(text('abc')))).toBe(abc)
+    const bytesOf = (length: number) => Uint8Array.from({ length }, (_, i) => 251 * i + length)
+    for (const key of [0, 1, 32, 64, 65].map(bytesOf))
+      for (const bytes of Array.from({ length: 130 }, (_, length) => bytesOf(length)))
+        expect(toHex(suite.mac(key, bytes))).toBe(
+          createHmac('sha256', key).update(bytes).digest('hex'),
+        )
     const mac = '5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843'
     expect(toHex(suite.mac(text('Jefe'), text('what do ya want for nothing?')))).toBe(mac)
   })
