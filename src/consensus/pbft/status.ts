@@ -172,7 +172,10 @@ function offerSnapshot(s: State, to: NodeId, executed: Index, out: PbftOut): voi
     out.send(to, { type: 'SnapshotProof', votes })
 }
 
-/** Sends the same votes again, byte for byte, in case they were lost. */
+/**
+ * Sends the same votes again, byte for byte, in case they were lost. A backup that has prepared a
+ * proposal has it on disk, and does not get it again while the index waits for others.
+ */
 function repeatVotes(s: State, to: NodeId, executed: Index, out: PbftOut): void {
   const through = Math.min(executed + s.options.catchUpBatchesMax, highWatermark(s))
   let bytes = 0
@@ -180,7 +183,8 @@ function repeatVotes(s: State, to: NodeId, executed: Index, out: PbftOut): void 
     const slot = s.slots.get(index)
     if (slot === undefined) continue
     const { proposed } = slot
-    const batch = isPrimary(s) ? batchAt(slot, proposed?.digest) : null
+    const mayLack = isPrimary(s) && slot.prepares.get(to)?.view !== s.view
+    const batch = mayLack ? batchAt(slot, proposed?.digest) : null
     if (proposed !== null && batch != null && bytes < s.options.repeatBytesMax) {
       const size = bytesOf(batch)
       if (isDue(s, slot.elapsed, size)) {

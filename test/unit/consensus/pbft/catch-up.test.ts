@@ -98,3 +98,19 @@ describe('catching up', () => {
     expect(cluster.flights.some(({ message }) => message.type === 'FetchedBatch')).toBe(true)
   })
 })
+
+it('a proposal that waits for commits is sent again only to the backup that has not prepared it', () => {
+  const c = new PbftCluster(4)
+  c.meet()
+  const receivers: string[] = []
+  c.tamper = (flight) => {
+    const { type } = flight.message
+    if (type === 'PrePrepare') receivers.push(flight.to)
+    return type === 'Commit' || (type === 'PrePrepare' && flight.to === 'n4') ? [] : [flight]
+  }
+  c.ask(['n1'])
+  c.settle()
+  expect(receivers.splice(0)).toEqual(['n2', 'n3', 'n4'])
+  c.pass(c.optionsOf('n1').statusTicks)
+  expect(receivers).toEqual(['n4'])
+})
