@@ -20,8 +20,8 @@ const SKIPPED_MAX = 255
 export interface Lockstep {
   /** The clients of the last batch without a new request. Empty if the primary does not wait. */
   readonly awaited: Set<string>
-  /** The number of its requests, and the ticks since it was executed. */
-  requests: number
+  /** The number of its clients, and the ticks since it was executed. */
+  clients: number
   ticks: number
   /** The size of `awaited` at the last tick. */
   awaitedBefore: number
@@ -33,7 +33,7 @@ export interface Lockstep {
 export function newLockstep(): Lockstep {
   return {
     awaited: new Set(),
-    requests: 0,
+    clients: 0,
     ticks: 0,
     awaitedBefore: 0,
     skippedLeft: 0,
@@ -41,8 +41,8 @@ export function newLockstep(): Lockstep {
   }
 }
 
-export function isAwaiting({ awaited, requests }: Lockstep): boolean {
-  return awaited.size > SHARE * requests
+export function isAwaiting({ awaited, clients }: Lockstep): boolean {
+  return awaited.size > SHARE * clients
 }
 
 /** The primary has proposed these requests. */
@@ -55,9 +55,9 @@ export function awaitClients(s: State, { lockstep }: Primary, requests: readonly
   }
   if (requests.length < s.options.lockstepClientsMin) return
   for (const request of requests) awaited.add(clientOf(request) ?? '')
-  lockstep.requests = requests.length
+  lockstep.clients = awaited.size
   lockstep.ticks = 0
-  lockstep.awaitedBefore = requests.length
+  lockstep.awaitedBefore = awaited.size
   // Clients with several requests do not wait for their replies, and nothing keeps them together.
   if (awaited.size < (1 - SHARE) * requests.length) giveUp(lockstep)
 }
@@ -74,12 +74,12 @@ export function tickLockstep(s: State): boolean {
   const p = s.primary
   if (p === null || !isAwaiting(p.lockstep) || s.lastExecuted < p.lastProposed) return false
   const { lockstep } = p
-  const { awaited, awaitedBefore, requests } = lockstep
+  const { awaited, awaitedBefore, clients } = lockstep
   lockstep.awaitedBefore = awaited.size
   const isInTime =
-    awaitedBefore === requests
-      ? awaited.size < requests || ++lockstep.ticks < REPLY_TICKS
-      : awaitedBefore - awaited.size >= SHARE * requests
+    awaitedBefore === clients
+      ? awaited.size < clients || ++lockstep.ticks < REPLY_TICKS
+      : awaitedBefore - awaited.size >= SHARE * clients
   if (!isInTime) giveUp(lockstep)
   return !isInTime
 }

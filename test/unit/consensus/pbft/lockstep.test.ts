@@ -41,6 +41,10 @@ describe('after a batch of many clients the primary', () => {
     expect(afterBatchOf(from(0, 16)).ticksOf([99])).toBe(4)
   })
 
+  it('does not count the second request of a client as one that has returned', () => {
+    expect(afterBatchOf([...from(0, 16), 0, 1]).ticksOf([99])).toBe(4)
+  })
+
   it('waits for one whole tick if the others are slower', () => {
     expect(afterBatchOf(from(0, 32)).ticksOf(from(0, 23))).toBe(2)
   })
