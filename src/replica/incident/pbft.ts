@@ -10,6 +10,7 @@ import { type Message, Pbft, type State } from '../../consensus/pbft/index.js'
 import { checkState } from '../../consensus/pbft/invariants.js'
 import type { Batch, Commit, Prepare, Proposed } from '../../consensus/pbft/messages.js'
 import type { Crypto } from '../../consensus/pbft/options.js'
+import { newLockstep } from '../../consensus/pbft/requests/lockstep.js'
 import { bytesOf } from '../../consensus/pbft/requests/size.js'
 import type { Slot } from '../../consensus/pbft/slot.js'
 import { isPrimary, primary } from '../../consensus/pbft/state.js'
@@ -64,7 +65,7 @@ export const replayablePbft: Replayable<Message, Pbft> = {
   restore: (d) => {
     const rest = d.plain<State>()
     const slots = new Map(d.list(() => readSlot(d)).map((slot) => [slot.index, slot]))
-    const core = new Pbft({ ...rest, slots })
+    const core = new Pbft({ ...withLockstep(rest), slots })
     let due: string[] = []
     const computed = () => present(due.shift(), 'the digest of this step in the recording')
     setCrypto(core.state, { digest: () => NO_HASH, sign: () => EMPTY, computed })
@@ -86,6 +87,16 @@ export const replayablePbft: Replayable<Message, Pbft> = {
   },
   contentOf: ({ time, requests }) =>
     `${time} ${requests.map(({ session, seq, command }) => [session, seq, command.length])}`,
+}
+
+/** Earlier builds recorded none, as their primary waited for no client. */
+function withLockstep(s: State): State {
+  if (s.options.lockstepClientsMin !== undefined) return s
+  return {
+    ...s,
+    options: { ...s.options, lockstepClientsMin: Number.POSITIVE_INFINITY },
+    primary: s.primary === null ? null : { ...s.primary, lockstep: newLockstep() },
+  }
 }
 
 /** The options may be shared with other cores, so this one gets a copy. */
