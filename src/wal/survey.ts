@@ -84,7 +84,7 @@ export interface SurveyOptions extends HeaderOptions {
 }
 
 /** How much of a segment is verified in one step. */
-export const STEP_BYTES: number = 2 * 1024 * 1024
+export const STEP_BYTES: number = 256 * 1024
 
 /** Throws WalError if this node cannot read the log. */
 export function* survey(files: readonly SegmentFile[], options: SurveyOptions): Steps<Survey> {
