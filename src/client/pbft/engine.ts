@@ -240,10 +240,12 @@ export class PbftEngine {
   }
 
   #agreed({ answers }: InFlightRequest, on: Uint8Array): void {
-    if (this.#cluster === null || this.#cluster.subscriptions.isReduced) return
+    if (this.#cluster === null) return
     const { core, links, subscriptions } = this.#cluster
+    const believed = believedPrimary(core)
+    const primary = links.find(({ name }) => name === believed)
+    if (subscriptions.isReduced) return subscriptions.ledBy(primary)
     const by = answers.filter(({ answer }) => equalBytes(answer, on)).map(({ link }) => link)
-    const primary = links.find(({ name }) => name === believedPrimary(core))
     subscriptions.agreed(new Set(by), primary)
   }
 

@@ -19,7 +19,7 @@ export class ReplySubscriptions<L extends ReplySource> {
   #faultyMax: number
   #successes = 0
   #needed = SUCCESSES_MIN
-  #subscribed: ReadonlySet<L> | null = null
+  #subscribed: Set<L> | null = null
 
   /** Begins with all links subscribed. `faultyMax`: f. */
   constructor(links: readonly L[], faultyMax: number) {
@@ -42,6 +42,24 @@ export class ReplySubscriptions<L extends ReplySource> {
     const chosen = new Set([...new Set([...first, ...by])].slice(0, by.size))
     this.#subscribed = chosen
     for (const link of this.#links) if (!chosen.has(link)) link.subscribe(false)
+  }
+
+  /**
+   * An operation succeeded after the reduction. A new primary takes the place of the replica that
+   * was subscribed longest, once that one is no longer needed for requests to the old primary.
+   */
+  ledBy(primary: L | undefined): void {
+    const chosen = this.#subscribed
+    if (chosen === null || primary === undefined || this.#needed > SUCCESSES_MIN) return
+    if (!chosen.has(primary)) {
+      chosen.add(primary)
+      primary.subscribe(true)
+      this.#successes = 0
+    } else if (chosen.size > this.#faultyMax + 1 && ++this.#successes >= SUCCESSES_MIN) {
+      const [spare] = [...chosen].filter((link) => link !== primary) as [L]
+      chosen.delete(spare)
+      spare.subscribe(false)
+    }
   }
 
   /** Called when a reply did not come in time. */

@@ -43,6 +43,27 @@ describe('subscribed replicas', () => {
     expect(heard()).toEqual([false, true, false, true])
   })
 
+  it('follow a new primary, and leave out the old one when its requests are done', () => {
+    const { links, heard, subscriptions } = four()
+    for (let i = 0; i < 16; i++) subscriptions.agreed(new Set([links[3], links[1]]), links[0])
+    for (let i = 0; i < 16; i++) subscriptions.ledBy(links[1])
+    expect(heard()).toEqual([true, true, false, true])
+    subscriptions.ledBy(links[1])
+    expect(heard()).toEqual([false, true, false, true])
+    for (let i = 0; i < 32; i++) subscriptions.ledBy(links[3])
+    expect(heard()).toEqual([false, true, false, true])
+  })
+
+  it('do not follow a new primary after a failure', () => {
+    const { links, heard, subscriptions } = four()
+    for (const _ of [1, 2]) {
+      subscriptions.subscribeAll()
+      for (let i = 0; i < 32; i++) subscriptions.agreed(new Set([links[3], links[1]]), links[0])
+    }
+    for (let i = 0; i < 32; i++) subscriptions.ledBy(links[2])
+    expect(heard()).toEqual([false, true, false, true])
+  })
+
   it('are all again after the first problem, each time for longer', () => {
     const { calm, heard, subscriptions } = four()
     for (const needed of [16, 32, 64]) {
