@@ -10,8 +10,10 @@
  * decoder.ts reads it.
  */
 import { assert } from '../../base/assert.js'
+import { equalBytes } from '../../base/bytes.js'
 import { crc32c } from '../../base/crc32c.js'
 import { PRINCIPAL_BYTES } from '../../consensus/auth.js'
+import { isList } from '../../consensus/authentication/manifest.js'
 import type { Request } from '../../consensus/contract.js'
 import { decodeFeatures } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -72,9 +74,11 @@ export class Encoder {
   #lastDigest = ''
   #lastDigestNumber = 0
   /** PBFT counts a manifest once if requests share the object, or elsewhere its content. */
-  readonly #manifests = new WeakMap<Uint8Array, number>()
+  readonly #lists = new WeakMap<Uint8Array, number>()
+  readonly #listContents = new Map<number, number>()
   #manifestCount = 0
-  readonly #manifestContents = new Map<number, number>()
+  #lastManifest = 0
+  #lastSignature = 0
 
   /** `names` gets the ids of nodes, numbered from 1. */
   constructor(names: Map<NodeId, number>, w = new Output()) {
@@ -125,7 +129,7 @@ export class Encoder {
       if (auth !== undefined) w.varint(auth.length)
       if (auth !== undefined && (has & HAS.principal) !== 0)
         w.raw(auth.subarray(0, PRINCIPAL_BYTES))
-      if (manifest !== undefined) this.#manifest(manifest)
+      if (manifest !== undefined) this.#manifest(manifest, before?.manifest)
       before = request
     }
   }
@@ -183,18 +187,28 @@ export class Encoder {
     }
   }
 
-  #manifest(manifest: Uint8Array): void {
-    const known = this.#manifests.get(manifest)
-    if (known !== undefined) return void this.w.varint(2 * known)
+  #manifest(manifest: Uint8Array, before: Uint8Array | undefined): void {
+    const isShared = isList(manifest)
+    const known = manifest === before ? this.#lastManifest : isShared && this.#lists.get(manifest)
+    if (typeof known === 'number') {
+      this.#lastManifest = known
+      return void this.w.varint(2 * known)
+    }
     const number = ++this.#manifestCount
-    this.#manifests.set(manifest, number)
-    const { length } = manifest
-    const head = crc32c(manifest, 0, 0, Math.min(length, MANIFEST_END_BYTES))
-    const tail = crc32c(manifest, 0, Math.max(0, length - MANIFEST_END_BYTES))
-    const content = numberIn(this.#manifestContents, (head >>> 0) * 2 ** 21 + (tail >>> 11))
+    this.#lastManifest = number
+    if (isShared) this.#lists.set(manifest, number)
+    // A signature for one request is valid for no other, so it can only equal its neighbour's.
+    else if (before === undefined || !equalBytes(manifest, before)) this.#lastSignature++
+    const content = isShared ? numberIn(this.#listContents, endsOf(manifest)) : this.#lastSignature
     this.w.varint(2 * number + 1)
-    this.w.varint(length).varint(content)
+    this.w.varint(manifest.length).varint(content)
   }
+}
+
+function endsOf(list: Uint8Array): number {
+  const head = crc32c(list, 0, 0, MANIFEST_END_BYTES)
+  const tail = crc32c(list, 0, list.length - MANIFEST_END_BYTES)
+  return (head >>> 0) * 2 ** 21 + (tail >>> 11)
 }
 
 function numberIn<K>(table: Map<K, number>, key: K): number {
