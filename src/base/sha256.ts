@@ -13,7 +13,7 @@ export interface Hasher {
 export const BLOCK_BYTES = 64
 const K = constants(64, 1 / 3)
 const INITIAL = constants(8, 1 / 2)
-/** Memory for the block that is being compressed, and for the state in `digestFrom`. */
+/** Memory for the block that is being compressed, and for the state in `finish`. */
 const SCHEDULE = new Int32Array(64)
 const ENDING = new Int32Array(8)
 
@@ -54,7 +54,8 @@ export class Sha256 implements Hasher {
 
   digest(): Uint8Array {
     const rest = this.#block.subarray(0, this.#filled)
-    return digestFrom(this.#state, this.#length - this.#filled, rest)
+    finish(this.#state, this.#length - this.#filled, rest)
+    return endingBytes()
   }
 }
 
@@ -65,15 +66,30 @@ export function stateAfter(block: Uint8Array): Int32Array {
   return state
 }
 
-/** Returns the hash of the blocks that led to `state`, followed by less than a block. */
-export function digestFrom(state: Int32Array, bytesBefore: number, rest: Uint8Array): Uint8Array {
+/** Returns the HMAC of less than a block, given the states after the two blocks with the key. */
+export function macFrom(inner: Int32Array, outer: Int32Array, bytes: Uint8Array): Uint8Array {
+  finish(inner, BLOCK_BYTES, bytes)
+  for (let i = 0; i < 8; i++) {
+    SCHEDULE[i] = ENDING[i] as number
+    SCHEDULE[8 + i] = 0
+    ENDING[i] = outer[i] as number
+  }
+  SCHEDULE[8] = 0x80 << 24
+  SCHEDULE[15] = 8 * (BLOCK_BYTES + 32)
+  compress(ENDING)
+  return endingBytes()
+}
+
+/** Leaves in ENDING the hash of the blocks that led to `state`, followed by less than a block. */
+function finish(state: Int32Array, bytesBefore: number, rest: Uint8Array): void {
   const w = SCHEDULE
   for (let i = 0; i < 8; i++) ENDING[i] = state[i] as number
-  for (let i = 0; i < 16; i++) w[i] = 0
-  for (let i = 0; i <= rest.length; i++) {
-    const byte = i < rest.length ? (rest[i] as number) : 0x80
-    w[i >> 2] = (w[i >> 2] as number) | (byte << (24 - 8 * (i & 3)))
-  }
+  const words = rest.length >> 2
+  for (let i = 0; i < words; i++) w[i] = wordAt(rest, 4 * i)
+  let last = 0x80 << (24 - 8 * (rest.length & 3))
+  for (let i = 4 * words; i < rest.length; i++) last |= (rest[i] as number) << (24 - 8 * (i & 3))
+  w[words] = last
+  for (let i = words + 1; i < 16; i++) w[i] = 0
   if (rest.length >= BLOCK_BYTES - 8) {
     compress(ENDING)
     w.fill(0, 0, 16)
@@ -82,18 +98,31 @@ export function digestFrom(state: Int32Array, bytesBefore: number, rest: Uint8Ar
   w[14] = bits / 0x1_0000_0000
   w[15] = bits
   compress(ENDING)
+}
+
+function endingBytes(): Uint8Array {
   const out = new Uint8Array(32)
-  for (let i = 0; i < 32; i++) out[i] = (ENDING[i >> 2] as number) >>> (24 - 8 * (i & 3))
+  for (let i = 0; i < 32; i += 4) {
+    const word = ENDING[i >> 2] as number
+    out[i] = word >>> 24
+    out[i + 1] = word >>> 16
+    out[i + 2] = word >>> 8
+    out[i + 3] = word
+  }
   return out
 }
 
+function wordAt(bytes: Uint8Array, at: number): number {
+  return (
+    ((bytes[at] as number) << 24) |
+    ((bytes[at + 1] as number) << 16) |
+    ((bytes[at + 2] as number) << 8) |
+    (bytes[at + 3] as number)
+  )
+}
+
 function addBlock(state: Int32Array, bytes: Uint8Array, at: number): void {
-  for (let i = 0, j = at; i < 16; i++, j += 4)
-    SCHEDULE[i] =
-      ((bytes[j] as number) << 24) |
-      ((bytes[j + 1] as number) << 16) |
-      ((bytes[j + 2] as number) << 8) |
-      (bytes[j + 3] as number)
+  for (let i = 0; i < 16; i++) SCHEDULE[i] = wordAt(bytes, at + 4 * i)
   compress(state)
 }
 

@@ -4,7 +4,7 @@
  */
 import { createHmac, hash } from 'node:crypto'
 import { latin1Encode } from '../base/latin1.js'
-import { BLOCK_BYTES, digestFrom, stateAfter } from '../base/sha256.js'
+import { BLOCK_BYTES, macFrom, stateAfter } from '../base/sha256.js'
 
 /**
  * Computed in one call and through a string, which takes a third of the time of a Hash object and
@@ -29,7 +29,7 @@ export function mac(key: Uint8Array, bytes: Uint8Array): Uint8Array {
     starts = [stateAfter(padded(key, 0x36)), stateAfter(padded(key, 0x5c))]
     STARTS.set(key, starts)
   }
-  return digestFrom(starts[1], BLOCK_BYTES, digestFrom(starts[0], BLOCK_BYTES, bytes))
+  return macFrom(starts[0], starts[1], bytes)
 }
 
 function padded(key: Uint8Array, pad: number): Uint8Array {

@@ -51,7 +51,7 @@ function encodeBatch(message: SubmitCommandsResponse): Uint8Array {
   vouched.forEach((one, i) => {
     total += chunkLength(vouchedLength(one, vouchers[i] ?? null))
   })
-  const out = new Uint8Array(total)
+  const out = Buffer.allocUnsafe(total)
   let at = 0
   results.forEach((result, i) => {
     const encoded = rare[i] ?? null

@@ -51,7 +51,7 @@ export function isMacAt(
 ): boolean {
   const at = place * MAC_BYTES
   if (place < 0 || vector.length < at + MAC_BYTES) return false
-  const mac = macOf(of.suite, of.key, of.bytes)
+  const mac = of.suite.mac(of.key, of.bytes)
   // In constant time, wherever they differ.
   let difference = 0
   for (let i = 0; i < MAC_BYTES; i++) difference |= (mac[i] ?? 0) ^ (vector[at + i] ?? 0)

@@ -17,7 +17,7 @@ import { equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { keepNewest } from '../../base/oldest.js'
 import type { NodeId } from '../ids.js'
-import { inOrder, isMacAt, MAC_BYTES, type MacOptions, macKey, macOf } from './macs.js'
+import { inOrder, isMacAt, MAC_BYTES, type MacOptions, macKey } from './macs.js'
 import type { NamedKey } from './suite.js'
 
 /**
@@ -83,9 +83,11 @@ export class RequestMacs {
   /** `request`: the request's digest. */
   of(request: Uint8Array): Uint8Array {
     const macs = new Uint8Array(this.#replicas.length * MAC_BYTES)
-    this.#replicas.forEach((replica, i) => {
+    this.#replicas.forEach((replica, place) => {
       const key = this.#keyWith(replica)
-      if (key !== null) macs.set(macOf(this.#options.suite, key, request), i * MAC_BYTES)
+      if (key === null) return
+      const mac = this.#options.suite.mac(key, request)
+      for (let i = 0; i < MAC_BYTES; i++) macs[place * MAC_BYTES + i] = mac[i] ?? 0
     })
     return macs
   }

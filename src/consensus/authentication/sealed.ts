@@ -2,7 +2,7 @@
  * What clients and replicas sign for each other: requests, replies, and the proof that a client may
  * receive replies. Each is only valid in its cluster and epoch, and as its own kind.
  */
-import { concat, EMPTY } from '../../base/bytes.js'
+import { EMPTY } from '../../base/bytes.js'
 import { utf8Encode } from '../../base/utf8.js'
 import { Writer } from '../../base/varint.js'
 import { makeAuth, principalOf } from '../auth.js'
@@ -128,7 +128,8 @@ export function signRequests(voice: Voice, requests: readonly Request[]): Reques
     const macs = voice.macs?.areDue(some.length) === true ? voice.macs : undefined
     return some.map((request, place) => {
       const digest = digests[place] ?? EMPTY
-      const proof = concat([Uint8Array.of(place), macs?.of(digest) ?? EMPTY])
+      const vector = macs?.of(digest) ?? EMPTY
+      const proof = new Writer(1 + vector.length).byte(place).raw(vector).finish()
       return withProof(voice, request, { digest, proof, manifest })
     })
   })
