@@ -9,7 +9,6 @@ import { Errors } from './http2/errors.js'
 import type { HeaderList } from './http2/fields.js'
 import type { Stream, StreamUser } from './http2/stream.js'
 import { MessageReader } from './message-reader.js'
-import { writeMessage } from './message-writer.js'
 import { headerText } from './metadata.js'
 import type { MayStall, OpenCalls, StallLimits } from './open-calls.js'
 import { Code, callerDisconnected, messageFor, RpcError, serverStopped } from './status.js'
@@ -211,11 +210,10 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     return !this.stream.isClosed
   }
 
-  /** Sends one message at a time. It must not change until it was sent. */
-  protected send(message: Uint8Array): void {
+  /** To be called before each message, or group of messages, is written to the stream. */
+  protected beginSending(): void {
     if (!this.stream.hasUnsent) this.#sentAt = this.open.tick
     if (!this.stream.hasHeaders) this.stream.send(HEADERS)
-    writeMessage(this.stream, message)
   }
 
   /** Sends the status after the messages, or alone if there were none. Null: OK. */

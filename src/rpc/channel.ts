@@ -1,5 +1,7 @@
 /** The client side of the transport: calls to one endpoint. */
+
 import type { X509Certificate } from 'node:crypto'
+import { EMPTY } from '../base/bytes.js'
 import { VERSION } from '../base/version.js'
 import type { Network } from './byte-stream.js'
 import { ClientCall } from './client-call.js'
@@ -122,7 +124,7 @@ class LinkedChannel implements Channel {
         answer = message
         answers++
       })
-      call.write(bytes, () => {})
+      call.write([{ bytes, seal: EMPTY }], () => {})
       call.end()
     })
   }

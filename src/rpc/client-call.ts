@@ -9,7 +9,7 @@ import { BLOCK_BYTES_MAX } from './http2/output.js'
 import type { Stream, StreamUser } from './http2/stream.js'
 import type { Link } from './link.js'
 import { MessageReader } from './message-reader.js'
-import { writeMessage } from './message-writer.js'
+import { type Outgoing, writeMessages } from './message-writer.js'
 import { headerText } from './metadata.js'
 import { Code, RpcError, type Trailers, toCode } from './status.js'
 import type { CallOptions } from './types.js'
@@ -34,7 +34,7 @@ export class ClientCall implements StreamUser, RawStream {
   #giveUp: () => void = () => {}
   #stream: Stream | null = null
   /** Waits for the stream. */
-  #message: Uint8Array | null = null
+  #messages: readonly Outgoing[] | null = null
   #onWritten: (() => void) | null = null
   #isEnding = false
   #isPaused = false
@@ -62,8 +62,8 @@ export class ClientCall implements StreamUser, RawStream {
       if (own === null) return process.nextTick(() => this.#finish(tooMuchMetadata()))
       const stream = session.connection.request({ common: options.headers, own }, this)
       this.#stream = stream
-      if (this.#message !== null) writeMessage(stream, this.#message)
-      this.#message = null
+      if (this.#messages !== null) writeMessages(stream, this.#messages)
+      this.#messages = null
       if (this.#isEnding) stream.end()
     })
   }
@@ -78,12 +78,11 @@ export class ClientCall implements StreamUser, RawStream {
     this.#onEnd = listener
   }
 
-  /** Sends one message at a time. `written` is called when it was sent or never will be. */
-  write(message: Uint8Array, written: () => void): void {
+  write(messages: readonly Outgoing[], written: () => void): void {
     if (this.#isOver) return process.nextTick(written)
     this.#onWritten = written
-    if (this.#stream === null) this.#message = message
-    else writeMessage(this.#stream, message)
+    if (this.#stream === null) this.#messages = messages
+    else writeMessages(this.#stream, messages)
   }
 
   end(): void {

@@ -1,10 +1,11 @@
 /**
  * The common part of the server's and the client's side of a stream. The transport sends one
- * message at a time, so messages queue here. If the method permits it, queued messages are joined
- * and sent as one.
+ * large message or a few small ones at a time, so messages queue here. If the method permits it,
+ * queued messages are joined and sent as one.
  */
-import { concat } from '../base/bytes.js'
+import { concat, EMPTY } from '../base/bytes.js'
 import type { ByteBudget } from './byte-budget.js'
+import { COPIED_BYTES_MAX, type Outgoing, sizeOf } from './message-writer.js'
 import { Code, RpcError } from './status.js'
 import type { ClientStream, Codec, Sealing, ServerStream } from './types.js'
 
@@ -15,7 +16,8 @@ const JOINED_BYTES_MAX = 256 * 1024
 export interface RawStream {
   on(event: 'data', listener: (bytes: Buffer) => void): unknown
   once(event: 'end', listener: () => void): unknown
-  write(bytes: Uint8Array, written: () => void): unknown
+  /** `written` is called when they were sent or never will be. No others are written before. */
+  write(messages: readonly Outgoing[], written: () => void): unknown
   pause(): unknown
   resume(): unknown
 }
@@ -48,13 +50,13 @@ export interface StreamOptions<In, Out> {
 export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<In, Out> {
   readonly #raw: RawStream
   readonly #options: StreamOptions<In, Out>
-  #queue: Uint8Array[] = []
+  #queue: Outgoing[] = []
   #queuedBytes = 0
   #flushing = false
   #full = false
   /** `end` was called. */
   #ending = false
-  /** Size of the message that is being sent. */
+  /** Size of the messages that are being sent. */
   #sending = 0
   /** `finish` was called. */
   #finished = false
@@ -82,19 +84,20 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
 
   write(message: Out): boolean {
     if (this.#ending || this.#closed) return true
-    const encoded = this.#options.outgoing.encode(message)
-    const bytes = this.#sealing?.seal(encoded) ?? encoded
-    if (this.#queuedBytes + bytes.length > this.#options.queuedBytesMax) {
+    const bytes = this.#options.outgoing.encode(message)
+    const outgoing = { bytes, seal: this.#sealing?.sealOf(bytes) ?? EMPTY }
+    const size = sizeOf(outgoing)
+    if (this.#queuedBytes + size > this.#options.queuedBytesMax) {
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, 'the reader is too slow'))
       return true
     }
-    if (this.#options.budget?.reserve(bytes.length) === false) {
+    if (this.#options.budget?.reserve(size) === false) {
       const text = 'too many answers are waiting to be read'
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, text))
       return true
     }
-    this.#queue.push(bytes)
-    this.#queuedBytes += bytes.length
+    this.#queue.push(outgoing)
+    this.#queuedBytes += size
     this.#flushSoon()
     if (this.#queuedBytes >= this.#options.highWaterBytes) this.#full = true
     return !this.#full
@@ -187,16 +190,14 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
   }
 
   #flush(): void {
-    const next = this.#closed ? null : this.#takeNext()
-    if (next === null) {
+    if (this.#closed || this.#queue.length === 0) {
       this.#flushing = false
       if (!this.#ending || this.#closed || this.#aborted || this.#finished) return
       this.#finished = true
       this.#options.finish()
       return
     }
-    this.#sending = next.length
-    this.#raw.write(next, this.#written)
+    this.#raw.write(this.#takeNext(), this.#written)
   }
 
   readonly #written = (): void => {
@@ -209,14 +210,20 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
     this.#flush()
   }
 
-  #takeNext(): Uint8Array | null {
-    if (!this.#options.joins || this.#queue.length <= 1) return this.#queue.shift() ?? null
-    let count = 1
-    for (let bytes = this.#queue[0]?.length ?? 0; count < this.#queue.length; count++) {
-      bytes += this.#queue[count]?.length ?? 0
-      if (bytes > JOINED_BYTES_MAX) break
+  /** Returns at least one message, and sets `#sending`. */
+  #takeNext(): Outgoing[] {
+    const joins = this.#options.joins && this.#sealing === null
+    const bytesMax = joins ? JOINED_BYTES_MAX : COPIED_BYTES_MAX
+    let count = 0
+    this.#sending = 0
+    for (const message of this.#queue) {
+      if (count > 0 && this.#sending + sizeOf(message) > bytesMax) break
+      this.#sending += sizeOf(message)
+      count++
     }
-    return count === 1 ? (this.#queue.shift() ?? null) : concat(this.#queue.splice(0, count))
+    const taken = this.#queue.splice(0, count)
+    if (!joins || count === 1) return taken
+    return [{ bytes: concat(taken.map(({ bytes }) => bytes)), seal: EMPTY }]
   }
 
   #receive(bytes: Buffer): void {

@@ -2,6 +2,7 @@
 import { Call, type CallOrigin } from './call.js'
 import type { RawStream } from './grpc-stream.js'
 import { Errors } from './http2/errors.js'
+import { type Outgoing, writeMessages } from './message-writer.js'
 import type { OpenCalls } from './open-calls.js'
 import { Code, callerDisconnected, RpcError } from './status.js'
 
@@ -58,14 +59,14 @@ export class StreamCall extends Call implements RawStream {
     this.#onOver = callback
   }
 
-  /** Sends one message at a time. `written` is called when it was sent or never will be. */
-  write(bytes: Uint8Array, written: () => void): void {
+  write(messages: readonly Outgoing[], written: () => void): void {
     if (this.isOver || this.stream.isClosed) {
       process.nextTick(written)
       return
     }
     this.#onWritten = written
-    this.send(bytes)
+    this.beginSending()
+    writeMessages(this.stream, messages)
   }
 
   pause(): void {

@@ -111,7 +111,8 @@ export function streaming<Req, Res>(
  * Seals and opens every encoded message of a stream. A message that `opens` rejects ends the call.
  */
 export interface Sealing {
-  seal(encoded: Uint8Array): Uint8Array
+  /** Returns what is sent at the end of the message. */
+  sealOf(encoded: Uint8Array): Uint8Array
   opens(encoded: Uint8Array): boolean
 }
 

@@ -1,7 +1,9 @@
 /** A unary call on the server: one request and one response. Codes and texts are those of gRPC. */
+import { EMPTY } from '../base/bytes.js'
 import { Call, type CallOrigin } from './call.js'
 import { Errors } from './http2/errors.js'
 import { tooManyRequests } from './message-reader.js'
+import { writeMessages } from './message-writer.js'
 import { isEndless } from './methods.js'
 import type { OpenCalls } from './open-calls.js'
 import { answerNotBuffered, Code, RpcError } from './status.js'
@@ -33,7 +35,8 @@ export class UnaryCall extends Call {
       return
     }
     this.#unread = message.length
-    this.send(message)
+    this.beginSending()
+    writeMessages(this.stream, [{ bytes: message, seal: EMPTY }])
     this.sendStatus(null)
   }
 

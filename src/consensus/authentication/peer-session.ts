@@ -52,13 +52,12 @@ export class PeerSession {
     this.#receiving = isDialler ? fromListener : fromDialler
   }
 
-  /** Returns the next outgoing message with its seal. */
-  seal(message: Uint8Array): Uint8Array {
-    const sealed = new Uint8Array(message.length + SEAL_BYTES)
-    sealed.set(message)
-    sealed.set(TAG, message.length)
-    sealed.set(this.#macOf(this.#sending, message), message.length + TAG.length)
-    return sealed
+  /** Returns the seal that has to follow the next outgoing message. */
+  sealOf(message: Uint8Array): Uint8Array {
+    const seal = new Uint8Array(SEAL_BYTES)
+    seal.set(TAG)
+    seal.set(this.#macOf(this.#sending, message), TAG.length)
+    return seal
   }
 
   /**

@@ -95,7 +95,7 @@ export class CallerProof {
     const session = this.#session
     if (session === null) return
     seal(this.#stream, {
-      seal: (message) => session.seal(message),
+      sealOf: (message) => session.sealOf(message),
       opens: (message) => session.opens(message) || this.#isForged(),
     })
   }

@@ -128,8 +128,8 @@ export class Output {
     this.dataBytes += length
     stream.sent += length
     if (length === left) {
-      stream.data = stream.rest
-      stream.rest = null
+      stream.data = stream.rest?.shift() ?? null
+      if (stream.rest?.length === 0) stream.rest = null
       stream.sent = 0
     }
     if (stream.data !== null) this.enqueue(stream)

@@ -71,7 +71,7 @@ export class Stream implements ReceiveWindow {
   headers: Block | null = null
   data: Uint8Array | null = null
   /** Sent after `data`, without being copied into it. */
-  rest: Uint8Array | null = null
+  rest: Uint8Array[] | null = null
   /** Bytes of `data` that were sent. */
   sent = 0
   trailers: Block | null = null
@@ -115,13 +115,14 @@ export class Stream implements ReceiveWindow {
 
   /** Bytes of DATA that were not sent. */
   get unsentBytes(): number {
-    return (this.data?.length ?? 0) - this.sent + (this.rest?.length ?? 0)
+    const bytes = (this.data?.length ?? 0) - this.sent
+    return this.rest?.reduce((sum, part) => sum + part.length, bytes) ?? bytes
   }
 
   /**
    * Sends data. The previous data must have been sent. The bytes must not change until they are.
    */
-  write(bytes: Uint8Array, rest: Uint8Array | null = null): void {
+  write(bytes: Uint8Array, rest: Uint8Array[] | null = null): void {
     this.data = bytes
     this.rest = rest
     this.sent = 0

@@ -16,12 +16,15 @@ const dialler = (of: StreamEnds = ends) => new PeerSession(hashing, secret, of, 
 const listener = (of: StreamEnds = ends) => new PeerSession(hashing, secret, of, 'listener')
 const HELLO = Buffer.from('hello')
 
+const withSeal = (from: PeerSession, message: Uint8Array) =>
+  Buffer.concat([message, from.sealOf(message)])
+
 describe('a sealed message', () => {
   it('can be opened at the other end, in both directions and in order', () => {
     const [n1, n2] = [dialler(), listener()]
     for (const text of ['a', '', 'a', 'b'.repeat(5_000)]) {
-      expect(n2.opens(n1.seal(Buffer.from(text)))).toBe(true)
-      expect(n1.opens(n2.seal(Buffer.from(text)))).toBe(true)
+      expect(n2.opens(withSeal(n1, Buffer.from(text)))).toBe(true)
+      expect(n1.opens(withSeal(n2, Buffer.from(text)))).toBe(true)
     }
   })
 
@@ -40,22 +43,26 @@ describe('a sealed message', () => {
     ['another start of the listener', { ...ends, listener: { ...ends.listener, incarnation: 9 } }],
     ['another start of the dialler', { ...ends, dialler: { ...ends.dialler, incarnation: 9 } }],
   ])('does not open in %s', (_, other) => {
-    expect(listener(other).opens(dialler().seal(HELLO))).toBe(false)
+    expect(listener(other).opens(withSeal(dialler(), HELLO))).toBe(false)
   })
 
   it('cannot be opened with another secret', () => {
     const stranger = new PeerSession(hashing, new Uint8Array(32).fill(2), ends, 'dialler')
-    expect(listener().opens(stranger.seal(HELLO))).toBe(false)
+    expect(listener().opens(withSeal(stranger, HELLO))).toBe(false)
   })
 
   it('cannot be opened by its sender', () => {
     const n1 = dialler()
-    expect(n1.opens(n1.seal(HELLO))).toBe(false)
+    expect(n1.opens(withSeal(n1, HELLO))).toBe(false)
   })
 
   it('cannot be opened twice, late, or after a missing one', () => {
     const [n1, n2] = [dialler(), listener()]
-    const [first, second, third] = [n1.seal(HELLO), n1.seal(HELLO), n1.seal(HELLO)] as const
+    const [first, second, third] = [
+      withSeal(n1, HELLO),
+      withSeal(n1, HELLO),
+      withSeal(n1, HELLO),
+    ] as const
     expect(n2.opens(first)).toBe(true)
     expect(n2.opens(first)).toBe(false)
     const late = listener()
@@ -64,7 +71,7 @@ describe('a sealed message', () => {
   })
 
   it.each([0, 4, 5, 6, 7, 22])('cannot be opened if byte %i has changed', (at) => {
-    const sealed = dialler().seal(HELLO)
+    const sealed = withSeal(dialler(), HELLO)
     sealed[at] = (sealed[at] ?? 0) ^ 1
     expect(listener().opens(sealed)).toBe(false)
   })
@@ -78,7 +85,7 @@ describe('a sealed message', () => {
     const message = {
       content: { $case: 'header', value: { meta: new Uint8Array(HELLO), bytesTotal: 7 } },
     } as const
-    const sealed = dialler().seal(SnapshotRequest.encode(message).finish())
+    const sealed = withSeal(dialler(), SnapshotRequest.encode(message).finish())
     expect(SnapshotRequest.decode(sealed)).toEqual(message)
   })
 })
