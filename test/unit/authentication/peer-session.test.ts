@@ -1,5 +1,6 @@
 /** A sealed message between two members can be opened once, in order, and only at the other end of its stream. */
 import { describe, expect, it } from 'vitest'
+import { concat } from '../../../src/base/bytes.js'
 import { PeerSession, type StreamEnds } from '../../../src/consensus/authentication/peer-session.js'
 import { digest, mac } from '../../../src/crypto/hashing.js'
 import { SnapshotRequest } from '../../../src/gen/quorate/peer/v1/peer.js'
@@ -16,8 +17,7 @@ const dialler = (of: StreamEnds = ends) => new PeerSession(hashing, secret, of, 
 const listener = (of: StreamEnds = ends) => new PeerSession(hashing, secret, of, 'listener')
 const HELLO = Buffer.from('hello')
 
-const withSeal = (from: PeerSession, message: Uint8Array) =>
-  Buffer.concat([message, from.sealOf(message)])
+const withSeal = (from: PeerSession, message: Uint8Array) => concat([message, from.sealOf(message)])
 
 describe('a sealed message', () => {
   it('can be opened at the other end, in both directions and in order', () => {

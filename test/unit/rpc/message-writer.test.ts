@@ -1,0 +1,28 @@
+import { expect, it } from 'vitest'
+import { type Outgoing, writeMessages } from '../../../src/rpc/message-writer.js'
+
+function partsOf(messages: Outgoing[]): Uint8Array[] {
+  const parts: Uint8Array[] = []
+  const write = (bytes: Uint8Array, rest?: Uint8Array[]) => parts.push(bytes, ...(rest ?? []))
+  writeMessages({ write } as never, messages)
+  return parts
+}
+
+it('writes small messages in one piece, each with its length and its seal', () => {
+  const parts = partsOf([
+    { bytes: Uint8Array.of(1, 2), seal: Uint8Array.of(9) },
+    { bytes: Uint8Array.of(), seal: Uint8Array.of() },
+    { bytes: Uint8Array.of(3), seal: Uint8Array.of() },
+  ])
+  expect(parts.map((part) => Buffer.from(part).toString('hex'))).toEqual([
+    ['0000000003010209', '0000000000', '000000000103'].join(''),
+  ])
+})
+
+it('does not copy a large message for its seal', () => {
+  const message = { bytes: new Uint8Array(0x1_0000), seal: Uint8Array.of(9) }
+  const [head = [], bytes, seal] = partsOf([message])
+  expect([...head]).toEqual([0, 0, 1, 0, 1])
+  expect(bytes).toBe(message.bytes)
+  expect(seal).toBe(message.seal)
+})
