@@ -34,9 +34,11 @@ type Task = (() => void) | Steps<void>
  * How long (ms) the machine may block the event loop. A start applies tens of thousands of entries
  * in a row, a single entry may delete a million keys, and health checks must be answered in between.
  */
-const SLICE_MS = 5
+const SLICE_MS = 3
 /** The same for all long queries together. */
-const QUERIES_SLICE_MS = 5
+const QUERIES_SLICE_MS = 3
+/** The same for a query that is answered at once or not at all. */
+const BRIEF_QUERY_MS = 5
 /** Maximum number of long queries that take turns. Others wait, as each may hold a large answer. */
 const QUERIES_MAX = 16
 
@@ -106,13 +108,13 @@ export class MachineQueue implements MachinePort {
 
   /**
    * Queries the state, which must be between two entries. Returns null if the machine throws, or
-   * needs more than a slice.
+   * takes too long.
    */
   queryBriefly(query: Uint8Array, signer: Signer): Uint8Array | null {
     try {
       const result = this.#machine.queryInSteps(query, signer)
       if (ArrayBuffer.isView(result)) return result
-      const ended = advance(result, this.#clock.slice(QUERIES_SLICE_MS))
+      const ended = advance(result, this.#clock.slice(BRIEF_QUERY_MS))
       // Frees what the query holds.
       if (ended === null) result.return(query)
       return ended?.value ?? null

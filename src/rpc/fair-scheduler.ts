@@ -7,7 +7,7 @@
  */
 
 /** Consensus and the machine need their part of a turn of 20 ms, too. A single task may take longer. */
-const SHARE_MS = 8
+const SHARE_MS = 5
 
 export class FairScheduler {
   /** By client. */

@@ -161,10 +161,10 @@ export function decodeResult(bytes: Uint8Array): Result | null {
 }
 
 /** Encoded before other work gets its turn. */
-const STEP_KVS = 250
+const STEP_KVS = 50
 const STEP_BYTES = 1024 * 1024
 /** From this size on, the versions of one step take less memory as they are than encoded. */
-const PACKED_BYTES_MAX = 128 * 1024
+const PACKED_BYTES_MAX = STEP_KVS * 512
 
 /** Tags of the lists of keys in a RangeResponse and in a DeleteRangeResponse. */
 const KVS_TAG = 0x12
