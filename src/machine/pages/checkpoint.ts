@@ -8,6 +8,7 @@ import { type Reader, Writer } from '../../base/varint.js'
 import { demand } from '../state-machine.js'
 import type { KeptFile, PageFile, PageWrite } from './files.js'
 import { copy, Page, SLOT_BYTES } from './page.js'
+import type { PageList } from './page-list.js'
 import type { PageLimits, Pages } from './pages.js'
 
 /** A page on disk: its level, its number of cells, the slots, and the cells. */
@@ -22,19 +23,21 @@ export class Checkpoint implements PageWrite {
   readonly #owner: Pages
   readonly #limits: PageLimits
   /** By id, the pages that are not in the table yet, or copies of them. */
-  readonly #waiting: (Page | null)[]
+  readonly #waiting: PageList
+  readonly #pages: number
   readonly #copies = new Set<Page>()
   readonly #table: Float64Array
   #next = 0
   #bytes = 0
   #isOver = false
 
-  constructor(owner: Pages, pages: (Page | null)[], kept: readonly KeptFile[]) {
+  constructor(owner: Pages, pages: PageList, kept: readonly KeptFile[]) {
     this.kept = kept.map(({ file }) => present(file))
     this.newFile = { file: null, liveBytes: 0, number: kept.length }
     this.#owner = owner
     this.#limits = owner.limits
     this.#waiting = pages
+    this.#pages = pages.length
     this.#table = new Float64Array(FIELDS * pages.length)
   }
 
@@ -43,21 +46,21 @@ export class Checkpoint implements PageWrite {
   }
 
   get share(): number {
-    return this.#next / this.#waiting.length
+    return this.#next / this.#pages
   }
 
   /** The page is about to change, or to be freed. */
   preserve(page: Page): void {
-    if (this.#waiting[page.id] !== page) return
+    if (this.#waiting.at(page.id) !== page) return
     if (isKept(page)) return this.#enter(page)
     const old = this.#owner.copyOf(page)
     this.#copies.add(old)
-    this.#waiting[page.id] = old
+    this.#waiting.set(page.id, old)
   }
 
   /** Yields the table in chunks that begin with `kind`, once the content has ended. */
   *table(kind: number): Generator<Uint8Array> {
-    assert(this.#next === this.#waiting.length, 'the table is written before its pages')
+    assert(this.#next === this.#pages, 'the table is written before its pages')
     const out = new Writer(this.#limits.snapshotChunkBytes + 1024)
     for (let at = 0; at < this.#table.length; ) {
       out.restart().byte(kind)
@@ -75,15 +78,15 @@ export class Checkpoint implements PageWrite {
     this.newFile.file = file
     for (const old of this.#copies) this.#owner.dropCopy(old)
     this.#copies.clear()
-    this.#waiting.fill(null)
+    this.#waiting.clear()
   }
 
   *#content(): Generator<Uint8Array> {
     const { snapshotChunkBytes, snapshotChunkKeys, pageBytes } = this.#limits
     let out = new Uint8Array(snapshotChunkBytes + HEAD_BYTES + pageBytes)
     let filled = 0
-    while (this.#next < this.#waiting.length) {
-      const page = this.#waiting[this.#next++] ?? null
+    while (this.#next < this.#pages) {
+      const page = this.#waiting.at(this.#next++) ?? null
       if (page !== null && isKept(page)) this.#enter(page)
       else if (page !== null) {
         const length = HEAD_BYTES + this.#owner.loaded(page).usedBytes
@@ -122,7 +125,7 @@ export class Checkpoint implements PageWrite {
     this.#table[at + 1] = fileAt
     this.#table[at + 2] = fileBytes
     this.#table[at + 3] = checksum >>> 0
-    this.#waiting[id] = null
+    this.#waiting.set(id, null)
   }
 }
 

@@ -8,6 +8,7 @@ import type { Reader } from '../../base/varint.js'
 import { Checkpoint, isIntact, leaveFile, readPage, readPlace } from './checkpoint.js'
 import { filesToKeep, type KeptFile, PageError, type StoredPages } from './files.js'
 import { Page } from './page.js'
+import { PageList } from './page-list.js'
 import { Slabs } from './slabs.js'
 
 export interface PageLimits {
@@ -29,13 +30,13 @@ export class Pages {
   readonly limits: PageLimits
   readonly #slabs: Slabs
   /** Emptied when a page cannot be read, as a tree may be half changed then. */
-  #byId: (Page | null)[] = []
+  readonly #byId = new PageList()
   readonly #freeIds: number[] = []
   /** Oldest first. */
   #files: KeptFile[]
   readonly #stored: StoredPages | null
   /** The pages that were in each stored file, by their offsets. */
-  readonly #unread = new Map<KeptFile, Page[]>()
+  readonly #unread = new Map<KeptFile, PageList>()
   #checkpoints = 0
   #checkpoint: Checkpoint | null = null
   #changedBytes = 0
@@ -47,7 +48,7 @@ export class Pages {
     this.#slabs = new Slabs(limits.pageBytes, limits.slabValuesMax)
     this.#stored = stored
     this.#files = stored?.files.map((file, number) => ({ file, number, liveBytes: 0 })) ?? []
-    for (const file of this.#files) this.#unread.set(file, [])
+    for (const file of this.#files) this.#unread.set(file, new PageList())
   }
 
   /** Whether `shrink` has work. */
@@ -62,7 +63,7 @@ export class Pages {
 
   /** Throws PageError. */
   get(id: number): Page {
-    const page = this.#byId[id]
+    const page = this.#byId.at(id)
     if (page === undefined) throw new PageError()
     return this.loaded(present(page, 'page'))
   }
@@ -73,7 +74,7 @@ export class Pages {
     const file = present(page.file?.file, 'file of a page')
     const bytes = present(this.#stored).readNow(file, page.fileAt, page.fileBytes)
     if (bytes !== null && this.#install(page, bytes)) return page
-    this.#byId = []
+    this.#byId.clear()
     throw new PageError()
   }
 
@@ -93,14 +94,14 @@ export class Pages {
     this.#slabs.place(page, page.size)
     page.level = level
     page.changedIn = this.#checkpoints
-    this.#byId[page.id] = page
+    this.#byId.set(page.id, page)
     this.#changedBytes += page.size
     return page
   }
 
   free(page: Page): void {
     this.#slabs.release(this.change(page))
-    this.#byId[page.id] = null
+    this.#byId.set(page.id, null)
     this.#freeIds.push(page.id)
   }
 
@@ -139,7 +140,7 @@ export class Pages {
     })
     if (kept[0] !== this.#files[0]) this.#renewedBytes = 0
     for (const file of this.#files) file.number = kept.indexOf(file)
-    this.#checkpoint = new Checkpoint(this, this.#byId.slice(), kept)
+    this.#checkpoint = new Checkpoint(this, this.#byId.copy(), kept)
     this.#files = [...kept, this.#checkpoint.newFile]
     this.#checkpoints++
     this.#changedBytes = 0
@@ -187,7 +188,7 @@ export class Pages {
       for (let i = 0; i < pages.length; ) {
         const run: Page[] = []
         for (; i < pages.length; i++) {
-          const page = present(pages[i])
+          const page = present(pages.at(i))
           if (!isUnread(page)) continue
           if (page.fileAt - (run[0] ?? page).fileAt >= spanBytes) break
           run.push(page)
