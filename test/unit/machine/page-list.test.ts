@@ -13,7 +13,7 @@ it.each([0, 1, 4_096, 10_000])('a list of %i pages and its copies change indepen
     for (const index of [size, 0, size >> 1, size + 1]) {
       const page = new Page(100_000 * (n + 1) + index, 256)
       list.set(index, page)
-      expected[n][index] = page.id
+      expected[n]?.splice(index, 1, page.id)
     }
   expect(lists.map(idsOf)).toEqual(expected)
   expect(first.at(size + 2)).toBeUndefined()

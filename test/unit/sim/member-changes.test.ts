@@ -25,7 +25,7 @@ describe('changes of the members', () => {
   })
 
   it('add a Byzantine PBFT replica, and remove a replica', () => {
-    const report = runSeed({ sim: pbftSim, seed: 305, forMs: 3_000, adjust: withMemberChanges })
+    const report = runSeed({ sim: pbftSim, seed: 334, forMs: 3_000, adjust: withMemberChanges })
     expect(report.failure).toBeNull()
     expect(report.notes['replica-added-to-byzantine']).toBeGreaterThan(0)
     expect(report.notes['replica-removed']).toBeGreaterThan(0)

@@ -6,7 +6,9 @@ import { status } from '../../../support/pbft-statements.js'
 
 it('a primary with a damaged log neither proposes nor votes, not even repeatedly', () => {
   const cluster = new PbftCluster(4)
-  cluster.tamper = (flight) => (flight.message.type === 'Commit' ? [] : [flight])
+  // n4 prepares nothing, so an intact primary would send it the proposal again.
+  cluster.tamper = (flight) =>
+    flight.message.type === 'Commit' || flight.from === 'n4' ? [] : [flight]
   cluster.ask(['n1'])
   cluster.settle()
   const n1 = cluster.replica('n1')
@@ -16,7 +18,7 @@ it('a primary with a damaged log neither proposes nor votes, not even repeatedly
   n1.start()
   cluster.flights = []
   const told = status()
-  n1.step({ type: 'Receive', from: 'n2', message: told })
+  n1.step({ type: 'Receive', from: 'n4', message: told })
   expect(cluster.flights.filter(({ from }) => from === 'n1')).toEqual([])
 })
 
