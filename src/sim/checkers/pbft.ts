@@ -239,8 +239,10 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
     for (const { index, digest } of proposals) {
       const committed = this.#committed.get(inEpoch(view, index))
       // A replica that is behind may enter a view that the others have left before they committed.
+      // And a faulty primary may begin its view twice, with and without a batch that one replica had
+      // prepared. Only one of the two can be committed.
       check(
-        committed === undefined || committed.view > view || committed.digest === digest,
+        committed === undefined || committed.view >= view || committed.digest === digest,
         'new-view-keeps',
         () => `${id} accepted view ${view} with another batch at ${index} than was committed there`,
       )
