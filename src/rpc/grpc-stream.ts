@@ -84,8 +84,7 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
 
   write(message: Out): boolean {
     if (this.#ending || this.#closed) return true
-    const bytes = this.#options.outgoing.encode(message)
-    const outgoing = { bytes, seal: this.#sealing?.sealOf(bytes) ?? EMPTY }
+    const outgoing = sealed(this.#options.outgoing.encode(message), this.#sealing)
     const size = sizeOf(outgoing)
     if (this.#queuedBytes + size > this.#options.queuedBytesMax) {
       this.fail(new RpcError(Code.RESOURCE_EXHAUSTED, 'the reader is too slow'))
@@ -259,4 +258,10 @@ export class GrpcStream<In, Out> implements ServerStream<In, Out>, ClientStream<
       this.fail(known(error))
     }
   }
+}
+
+function sealed(bytes: Uint8Array, sealing: Sealing | null): Outgoing {
+  if (sealing === null) return { bytes, seal: EMPTY }
+  if ('sealOf' in sealing) return { bytes, seal: sealing.sealOf(bytes) }
+  return { bytes: sealing.seal(bytes), seal: EMPTY }
 }

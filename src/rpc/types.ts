@@ -110,11 +110,16 @@ export function streaming<Req, Res>(
 /**
  * Seals and opens every encoded message of a stream. A message that `opens` rejects ends the call.
  */
-export interface Sealing {
-  /** Returns what is sent at the end of the message. */
-  sealOf(encoded: Uint8Array): Uint8Array
-  opens(encoded: Uint8Array): boolean
-}
+export type Sealing = { opens(encoded: Uint8Array): boolean } & (
+  | {
+      /** Returns what is sent at the end of the message, which so needs no copy. */
+      sealOf(encoded: Uint8Array): Uint8Array
+    }
+  | {
+      /** Returns the message with its seal. For programs: `Connections` exports this type. */
+      seal(encoded: Uint8Array): Uint8Array
+    }
+)
 
 /**
  * One side of an open stream. Set all callbacks in the turn in which you get the stream, as
