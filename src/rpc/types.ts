@@ -112,7 +112,7 @@ export function streaming<Req, Res>(
  */
 export type Sealing = { opens(encoded: Uint8Array): boolean } & (
   | {
-      /** Returns what is sent at the end of the message, which so needs no copy. */
+      /** Returns only the seal, which is sent after the message. This saves a copy. */
       sealOf(encoded: Uint8Array): Uint8Array
     }
   | {

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { GrpcStream } from '../../../src/rpc/grpc-stream.js'
 import { type Outgoing, writeMessages } from '../../../src/rpc/message-writer.js'
 
 function partsOf(messages: Outgoing[]): Uint8Array[] {
@@ -25,4 +26,26 @@ it('does not copy a large message for its seal', () => {
   expect([...head]).toEqual([0, 0, 1, 0, 1])
   expect(bytes).toBe(message.bytes)
   expect(seal).toBe(message.seal)
+})
+
+it.each([
+  ['the seal', { sealOf: () => Uint8Array.of(9) }],
+  ['the whole message', { seal: (bytes: Uint8Array) => Uint8Array.of(...bytes, 9) }],
+])('a stream seals its messages with a function that returns %s', async (_, sealing) => {
+  const codec = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
+  const written = await new Promise<readonly Outgoing[]>((write) => {
+    const raw = { on() {}, once() {}, pause() {}, resume() {}, write }
+    const stream = new GrpcStream(raw, {
+      incoming: codec,
+      outgoing: codec,
+      joins: false,
+      highWaterBytes: 100,
+      queuedBytesMax: 100,
+      finish() {},
+      abort() {},
+    })
+    stream.sealWith({ ...sealing, opens: () => true })
+    stream.write(Uint8Array.of(1))
+  })
+  expect(Buffer.concat(partsOf([...written])).toString('hex')).toBe('00000000020109')
 })
