@@ -15,12 +15,17 @@ const ROUND_TRIP_MS_MAX = 500
 
 /** When each message was first seen. Of many, the same part is kept at the sender and the receiver. */
 class Samples {
-  readonly firstMs = new Map<number, number>()
+  /** Null: the other end may know another message by this key, or a later copy. */
+  readonly firstMs = new Map<number, number | null>()
+  /** When the connection to the peer last closed. The peer may have started again since. */
+  closedMs = Number.NEGATIVE_INFINITY
   #mask = 0
 
-  add(key: number, atMs: number): void {
-    if ((key & this.#mask) !== 0 || this.firstMs.has(key)) return
-    this.firstMs.set(key, atMs)
+  add(key: number, atMs: number | null): void {
+    if ((key & this.#mask) !== 0) return
+    const firstMs = this.firstMs.get(key)
+    if (firstMs === undefined) this.firstMs.set(key, atMs)
+    else if (firstMs !== null && firstMs < this.closedMs) this.firstMs.set(key, null)
     if (this.firstMs.size <= SAMPLES_MAX) return
     this.#mask = 2 * this.#mask + 1
     for (const one of this.firstMs.keys()) if ((one & this.#mask) !== 0) this.firstMs.delete(one)
@@ -31,13 +36,21 @@ class Samples {
 export class Exchange {
   readonly to = new Map<NodeId, Samples>()
   readonly from = new Map<NodeId, Samples>()
+  readonly #closed = new Set<NodeId>()
 
   sent(to: NodeId, key: number, atMs: number): void {
-    samplesOf(this.to, to).add(key, atMs)
+    samplesOf(this.to, to).add(key, this.#closed.has(to) ? null : atMs)
   }
 
   received(from: NodeId, key: number, atMs: number): void {
     samplesOf(this.from, from).add(key, atMs)
+  }
+
+  connection(peer: NodeId, isOpen: boolean, atMs: number): void {
+    if (isOpen) return void this.#closed.delete(peer)
+    if (this.#closed.has(peer)) return
+    this.#closed.add(peer)
+    for (const all of [this.to, this.from]) samplesOf(all, peer).closedMs = atMs
   }
 }
 
@@ -102,8 +115,9 @@ function fastest(from: NodeClock, to: NodeClock): Estimate | null {
   const received = to.exchange.from.get(from.node)?.firstMs
   const differences: number[] = []
   for (const [key, sentMs] of from.exchange.to.get(to.node)?.firstMs ?? []) {
-    const receivedMs = received?.get(key)
-    if (receivedMs !== undefined && sentMs >= from.trustedFromMs && receivedMs >= to.trustedFromMs)
+    const receivedMs = received?.get(key) ?? null
+    if (sentMs === null || receivedMs === null) continue
+    if (sentMs >= from.trustedFromMs && receivedMs >= to.trustedFromMs)
       differences.push(receivedMs - sentMs)
   }
   const last = differences.slice(-PAIRS_MAX).sort((a, b) => a - b)

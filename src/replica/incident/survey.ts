@@ -84,7 +84,7 @@ export class Survey<M extends { readonly type: string }, C> {
 
   #take(played: Played<M, C>): void {
     const { atMs } = played
-    if (played.type === 'observation') this.observed.push(played)
+    if (played.type === 'observation') this.#observe(played)
     else if (played.type === 'gap') this.hasInvalid ||= played.isInvalid
     else if (played.type === 'thrown') this.thrown ??= played
     else if (played.type === 'state') {
@@ -102,6 +102,12 @@ export class Survey<M extends { readonly type: string }, C> {
       if (effects !== null) this.replayedInputs++
       for (const effect of effects ?? []) this.#effect(effect, atMs)
     }
+  }
+
+  #observe(observed: Observed): void {
+    const { seen, atMs } = observed
+    this.observed.push(observed)
+    if (seen.type === 'connection') this.exchange.connection(seen.peer, seen.isOpen, atMs)
   }
 
   #received(from: NodeId, message: M, atMs: number): void {
