@@ -4,15 +4,14 @@
  */
 import { assert, present } from '../../base/assert.js'
 import { crc32c } from '../../base/crc32c.js'
-import { type Reader, Writer } from '../../base/varint.js'
-import { demand } from '../state-machine.js'
+import { Writer } from '../../base/varint.js'
 import type { KeptFile, PageFile, PageWrite } from './files.js'
-import { copy, Page, SLOT_BYTES } from './page.js'
-import type { PageList } from './page-list.js'
+import { copy, type Page, SLOT_BYTES } from './page.js'
+import { type PageList, UNREAD } from './page-list.js'
 import type { PageLimits, Pages } from './pages.js'
 
 /** A page on disk: its level, its number of cells, the slots, and the cells. */
-const HEAD_BYTES = 5
+export const HEAD_BYTES = 5
 /** In the table: the number of a page's file plus 1, its offset, length and checksum. */
 const FIELDS = 4
 
@@ -51,7 +50,8 @@ export class Checkpoint implements PageWrite {
 
   /** The page is about to change, or to be freed. */
   preserve(page: Page): void {
-    if (this.#waiting.at(page.id) !== page) return
+    const waiting = this.#waiting.at(page.id)
+    if (waiting !== page && waiting !== UNREAD) return
     if (isKept(page)) return this.#enter(page)
     const old = this.#owner.copyOf(page)
     this.#copies.add(old)
@@ -86,7 +86,9 @@ export class Checkpoint implements PageWrite {
     let out = new Uint8Array(snapshotChunkBytes + HEAD_BYTES + pageBytes)
     let filled = 0
     while (this.#next < this.#pages) {
-      const page = this.#waiting.at(this.#next++) ?? null
+      const id = this.#next++
+      const waiting = this.#waiting.at(id) ?? null
+      const page = waiting === UNREAD ? this.#owner.find(id) : waiting
       if (page !== null && isKept(page)) this.#enter(page)
       else if (page !== null) {
         const length = HEAD_BYTES + this.#owner.loaded(page).usedBytes
@@ -142,26 +144,6 @@ function longer(bytes: Uint8Array, length: number): Uint8Array<ArrayBuffer> {
   const out = new Uint8Array(length)
   out.set(bytes)
   return out
-}
-
-/** Reads a row of the table. Returns null if no page has this id. */
-export function readPlace(
-  reader: Reader,
-  { id, pageBytes }: { readonly id: number; readonly pageBytes: number },
-  files: readonly KeptFile[],
-): Page | null {
-  const number = reader.varint()
-  if (number === 0) return null
-  const [file, fileAt, fileBytes] = [files[number - 1], reader.varint(), reader.varint()]
-  const isWithin = fileBytes >= HEAD_BYTES && fileAt + fileBytes <= (file?.file?.bytes ?? 0)
-  demand(file !== undefined && isWithin, 'a page is in none of the files')
-  const page = new Page(id, Math.max(pageBytes, fileBytes - HEAD_BYTES))
-  page.file = file
-  page.fileAt = fileAt
-  page.fileBytes = fileBytes
-  page.checksum = reader.varint() | 0
-  file.liveBytes += fileBytes
-  return page
 }
 
 /** Whether these are the bytes that were written for the page. */

@@ -3,7 +3,10 @@
  * would need megabytes of new memory in one step.
  */
 import { present } from '../../base/assert.js'
-import type { Page } from './page.js'
+import { Page } from './page.js'
+
+/** Stands for each page that is still only on disk. */
+export const UNREAD = new Page(-1, 0)
 
 const PART_BITS = 12
 const IN_PART = 2 ** PART_BITS - 1

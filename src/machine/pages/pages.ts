@@ -5,11 +5,12 @@
 import { assert, present } from '../../base/assert.js'
 import type { Steps } from '../../base/steps.js'
 import type { Reader } from '../../base/varint.js'
-import { Checkpoint, isIntact, leaveFile, readPage, readPlace } from './checkpoint.js'
+import { Checkpoint, isIntact, leaveFile, readPage } from './checkpoint.js'
 import { filesToKeep, type KeptFile, PageError, type StoredPages } from './files.js'
 import { Page } from './page.js'
-import { PageList } from './page-list.js'
+import { PageList, UNREAD } from './page-list.js'
 import { Slabs } from './slabs.js'
+import { StoredTable } from './stored-table.js'
 
 export interface PageLimits {
   readonly pageBytes: number
@@ -35,8 +36,8 @@ export class Pages {
   /** Oldest first. */
   #files: KeptFile[]
   readonly #stored: StoredPages | null
-  /** The pages that were in each stored file, by their offsets. */
-  readonly #unread = new Map<KeptFile, PageList>()
+  /** Null once all pages are read. */
+  #table: StoredTable | null
   #checkpoints = 0
   #checkpoint: Checkpoint | null = null
   #changedBytes = 0
@@ -48,7 +49,7 @@ export class Pages {
     this.#slabs = new Slabs(limits.pageBytes, limits.slabValuesMax)
     this.#stored = stored
     this.#files = stored?.files.map((file, number) => ({ file, number, liveBytes: 0 })) ?? []
-    for (const file of this.#files) this.#unread.set(file, new PageList())
+    this.#table = stored === null ? null : new StoredTable(this.#files, limits.pageBytes)
   }
 
   /** Whether `shrink` has work. */
@@ -63,9 +64,14 @@ export class Pages {
 
   /** Throws PageError. */
   get(id: number): Page {
+    return this.loaded(this.find(id))
+  }
+
+  /** Returns the page without reading it. One that is unread is kept only by `loaded`. */
+  find(id: number): Page {
     const page = this.#byId.at(id)
     if (page === undefined) throw new PageError()
-    return this.loaded(present(page, 'page'))
+    return page === UNREAD ? present(this.#table).pageOf(id) : present(page, 'page')
   }
 
   /** Throws PageError. */
@@ -149,13 +155,11 @@ export class Pages {
 
   /** Reads the next rows of a checkpoint's table. Throws SnapshotError. */
   *readTable(reader: Reader): Steps<void> {
-    const { pageBytes } = this.limits
     while (reader.left > 0) {
       const id = this.#byId.length
-      const page = readPlace(reader, { id, pageBytes }, this.#files)
-      this.#byId.push(page)
-      if (page === null) this.#freeIds.push(id)
-      else this.#unread.get(present(page.file))?.push(page)
+      const isUsed = present(this.#table).read(reader, id)
+      this.#byId.push(isUsed ? UNREAD : null)
+      if (!isUsed) this.#freeIds.push(id)
       if (this.#byId.length % STEP_ROWS === 0) yield
     }
   }
@@ -171,7 +175,7 @@ export class Pages {
       const last = present(pages.at(-1))
       const from = first.fileAt
       stored.read(present(first.file?.file), from, last.fileAt + last.fileBytes - from, (bytes) => {
-        for (const page of pages.filter(isUnread)) {
+        for (const page of pages.filter(({ id }) => this.#byId.at(id) === UNREAD)) {
           const at = page.fileAt - from
           if (!this.#install(page, bytes.subarray(at, at + page.fileBytes))) return
         }
@@ -184,18 +188,20 @@ export class Pages {
   /** Yields unread pages that are close to each other in one file. */
   *#runs(): Generator<Page[], undefined> {
     const spanBytes = READ_AHEAD_PAGES * this.limits.pageBytes
-    for (const pages of this.#unread.values())
-      for (let i = 0; i < pages.length; ) {
-        const run: Page[] = []
-        for (; i < pages.length; i++) {
-          const page = present(pages.at(i))
-          if (!isUnread(page)) continue
-          if (page.fileAt - (run[0] ?? page).fileAt >= spanBytes) break
-          run.push(page)
-        }
-        if (run.length > 0) yield run
+    const table = present(this.#table)
+    let run: Page[] = []
+    for (const id of table.ids()) {
+      if (this.#byId.at(id) !== UNREAD) continue
+      const page = table.pageOf(id)
+      const [first = page] = run
+      if (page.file !== first.file || page.fileAt - first.fileAt >= spanBytes) {
+        yield run
+        run = []
       }
-    this.#unread.clear()
+      run.push(page)
+    }
+    if (run.length > 0) yield run
+    this.#table = null
   }
 
   /** Returns false if the bytes are damaged. */
@@ -206,11 +212,7 @@ export class Pages {
     }
     this.#slabs.place(page, page.size)
     readPage(page, bytes)
+    this.#byId.set(page.id, page)
     return true
   }
-}
-
-/** A freed page has no memory either, but it has left its file. */
-function isUnread({ slab, file }: Page): boolean {
-  return slab === null && file !== null
 }
