@@ -9,6 +9,7 @@ import type { KeptFile, PageFile, PageWrite } from './files.js'
 import { copy, type Page, SLOT_BYTES } from './page.js'
 import { type PageList, UNREAD } from './page-list.js'
 import type { PageLimits, Pages } from './pages.js'
+import { Rows } from './rows.js'
 
 /** A page on disk: its level, its number of cells, the slots, and the cells. */
 export const HEAD_BYTES = 5
@@ -25,7 +26,7 @@ export class Checkpoint implements PageWrite {
   readonly #waiting: PageList
   readonly #pages: number
   readonly #copies = new Set<Page>()
-  readonly #table: Float64Array
+  readonly #table = new Rows(FIELDS)
   #next = 0
   #bytes = 0
   #isOver = false
@@ -37,7 +38,6 @@ export class Checkpoint implements PageWrite {
     this.#limits = owner.limits
     this.#waiting = pages
     this.#pages = pages.length
-    this.#table = new Float64Array(FIELDS * pages.length)
   }
 
   get isOver(): boolean {
@@ -62,13 +62,12 @@ export class Checkpoint implements PageWrite {
   *table(kind: number): Generator<Uint8Array> {
     assert(this.#next === this.#pages, 'the table is written before its pages')
     const out = new Writer(this.#limits.snapshotChunkBytes + 1024)
-    for (let at = 0; at < this.#table.length; ) {
+    for (let id = 0; id < this.#pages; ) {
       out.restart().byte(kind)
       do {
-        const fields = this.#table[at] === 0 ? 1 : FIELDS
-        for (let i = 0; i < fields; i++) out.varint(this.#table[at + i] ?? 0)
-        at += FIELDS
-      } while (at < this.#table.length && out.length < this.#limits.snapshotChunkBytes)
+        const fields = this.#table.get(id, 0) === 0 ? 1 : FIELDS
+        for (let i = 0; i < fields; i++) out.varint(this.#table.get(id, i))
+      } while (++id < this.#pages && out.length < this.#limits.snapshotChunkBytes)
       yield out.finish()
     }
   }
@@ -122,11 +121,10 @@ export class Checkpoint implements PageWrite {
   }
 
   #enter({ id, file, fileAt, fileBytes, checksum }: Page): void {
-    const at = FIELDS * id
-    this.#table[at] = present(file).number + 1
-    this.#table[at + 1] = fileAt
-    this.#table[at + 2] = fileBytes
-    this.#table[at + 3] = checksum >>> 0
+    this.#table.set(id, 0, present(file).number + 1)
+    this.#table.set(id, 1, fileAt)
+    this.#table.set(id, 2, fileBytes)
+    this.#table.set(id, 3, checksum >>> 0)
     this.#waiting.set(id, null)
   }
 }

@@ -8,6 +8,7 @@ import { demand } from '../state-machine.js'
 import { HEAD_BYTES } from './checkpoint.js'
 import type { KeptFile } from './files.js'
 import { Page } from './page.js'
+import { Rows } from './rows.js'
 
 /** The fields of a row. `NEXT` is the id of the next page in the same file, or 0. */
 const FILE = 0
@@ -16,12 +17,11 @@ const BYTES = 2
 const CHECKSUM = 3
 const NEXT = 4
 const FIELDS = 5
-const PART_ROWS = 1024
 
 export class StoredTable {
   readonly #files: readonly KeptFile[]
   readonly #pageBytes: number
-  readonly #parts: Float64Array[] = []
+  readonly #rows = new Rows(FIELDS)
   /** By the number of a file, the ids of its first and last page. */
   readonly #ends = new Map<number, { readonly first: number; last: number }>()
 
@@ -32,21 +32,20 @@ export class StoredTable {
 
   /** Reads the row of the next id. Returns false if no page has it. Throws SnapshotError. */
   read(reader: Reader, id: number): boolean {
-    if (id % PART_ROWS === 0) this.#parts.push(new Float64Array(FIELDS * PART_ROWS))
     const number = reader.varint() - 1
     if (number < 0) return false
     const [file, at, bytes] = [this.#files[number], reader.varint(), reader.varint()]
     const isWithin = bytes >= HEAD_BYTES && at + bytes <= (file?.file?.bytes ?? 0)
     demand(file !== undefined && isWithin, 'a page is in none of the files')
     file.liveBytes += bytes
-    this.#set(id, FILE, number)
-    this.#set(id, AT, at)
-    this.#set(id, BYTES, bytes)
-    this.#set(id, CHECKSUM, reader.varint())
+    this.#rows.set(id, FILE, number)
+    this.#rows.set(id, AT, at)
+    this.#rows.set(id, BYTES, bytes)
+    this.#rows.set(id, CHECKSUM, reader.varint())
     const ends = this.#ends.get(number)
     if (ends === undefined) this.#ends.set(number, { first: id, last: id })
     else {
-      this.#set(ends.last, NEXT, id)
+      this.#rows.set(ends.last, NEXT, id)
       ends.last = id
     }
     return true
@@ -54,12 +53,12 @@ export class StoredTable {
 
   /** Returns a new page without memory. */
   pageOf(id: number): Page {
-    const fileBytes = this.#get(id, BYTES)
+    const fileBytes = this.#rows.get(id, BYTES)
     const page = new Page(id, Math.max(this.#pageBytes, fileBytes - HEAD_BYTES))
-    page.file = present(this.#files[this.#get(id, FILE)])
-    page.fileAt = this.#get(id, AT)
+    page.file = present(this.#files[this.#rows.get(id, FILE)])
+    page.fileAt = this.#rows.get(id, AT)
     page.fileBytes = fileBytes
-    page.checksum = this.#get(id, CHECKSUM) | 0
+    page.checksum = this.#rows.get(id, CHECKSUM) | 0
     return page
   }
 
@@ -67,17 +66,7 @@ export class StoredTable {
   *ids(): Generator<number> {
     for (const number of this.#files.keys()) {
       let id = this.#ends.get(number)?.first
-      for (; id !== undefined; id = this.#get(id, NEXT) || undefined) yield id
+      for (; id !== undefined; id = this.#rows.get(id, NEXT) || undefined) yield id
     }
-  }
-
-  /** `floor` gives a small integer where it can, which a field of a page holds without a box. */
-  #get(id: number, field: number): number {
-    const part = present(this.#parts[Math.floor(id / PART_ROWS)])
-    return Math.floor(part[FIELDS * (id % PART_ROWS) + field] ?? 0)
-  }
-
-  #set(id: number, field: number, value: number): void {
-    present(this.#parts[Math.floor(id / PART_ROWS)])[FIELDS * (id % PART_ROWS) + field] = value
   }
 }
