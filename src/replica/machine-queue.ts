@@ -34,7 +34,7 @@ type Task = (() => void) | Steps<void>
  * How long (ms) the machine may block the event loop. A start applies tens of thousands of entries
  * in a row, a single entry may delete a million keys, and health checks must be answered in between.
  */
-const SLICE_MS = 3
+const SLICE_MS = 2
 /** The same for all long queries together. */
 const QUERIES_SLICE_MS = 3
 /** The same for a query that is answered at once or not at all. */

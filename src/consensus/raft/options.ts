@@ -14,7 +14,7 @@ export interface Options {
   /** Limits of one AppendEntries. A larger entry is sent alone. */
   readonly appendBytesMax: number
   readonly appendEntriesMax: number
-  /** Limits of what is sent to a peer and not acknowledged. */
+  /** Limits of what is sent to a peer and not acknowledged. One step may have to encode it all. */
   readonly inflightMessagesMax: number
   readonly inflightBytesMax: number
   /** Limits of one entry, which is a batch of requests. */
@@ -62,10 +62,10 @@ export const DEFAULT_OPTIONS: Options = {
   electionTicks: 50,
   firstElectionTicks: 5,
   heartbeatTicks: 5,
-  appendBytesMax: 1024 * 1024,
+  appendBytesMax: 256 * 1024,
   appendEntriesMax: 1024,
   inflightMessagesMax: 256,
-  inflightBytesMax: 4 * 1024 * 1024,
+  inflightBytesMax: 2 * 1024 * 1024,
   entryBytesMax: 1024 * 1024,
   entryRequestsMax: 4096,
   uncommittedRequestsMax: 4096,
