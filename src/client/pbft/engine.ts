@@ -244,9 +244,9 @@ export class PbftEngine {
     const { core, links, subscriptions } = this.#cluster
     const believed = believedPrimary(core)
     const primary = links.find(({ name }) => name === believed)
-    if (subscriptions.isReduced) return subscriptions.ledBy(primary)
     const by = answers.filter(({ answer }) => equalBytes(answer, on)).map(({ link }) => link)
-    subscriptions.agreed(new Set(by), primary)
+    if (!subscriptions.isReduced) subscriptions.agreed(new Set(by), primary)
+    else if (primary !== undefined) subscriptions.ledBy(primary, by.includes(primary))
   }
 
   #onLost(link: ReplicaLink, { why, denied, unsent }: Loss): void {

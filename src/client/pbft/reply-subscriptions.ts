@@ -47,11 +47,13 @@ export class ReplySubscriptions<L extends ReplySource> {
   /**
    * An operation succeeded after the reduction. A new primary takes the place of the replica that
    * was subscribed longest, once that one is no longer needed for requests to the old primary.
+   * After a failure it has to show first that it replies: `hasAgreed`, to this operation.
    */
-  ledBy(primary: L | undefined): void {
+  ledBy(primary: L, hasAgreed: boolean): void {
     const chosen = this.#subscribed
-    if (chosen === null || primary === undefined || this.#needed > SUCCESSES_MIN) return
+    if (chosen === null) return
     if (!chosen.has(primary)) {
+      if (!hasAgreed && this.#needed > SUCCESSES_MIN) return
       chosen.add(primary)
       primary.subscribe(true)
       this.#successes = 0

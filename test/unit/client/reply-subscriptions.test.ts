@@ -46,22 +46,25 @@ describe('subscribed replicas', () => {
   it('follow a new primary, and leave out the old one when its requests are done', () => {
     const { links, heard, subscriptions } = four()
     for (let i = 0; i < 16; i++) subscriptions.agreed(new Set([links[3], links[1]]), links[0])
-    for (let i = 0; i < 16; i++) subscriptions.ledBy(links[1])
+    for (let i = 0; i < 16; i++) subscriptions.ledBy(links[1], false)
     expect(heard()).toEqual([true, true, false, true])
-    subscriptions.ledBy(links[1])
+    subscriptions.ledBy(links[1], false)
     expect(heard()).toEqual([false, true, false, true])
-    for (let i = 0; i < 32; i++) subscriptions.ledBy(links[3])
+    for (let i = 0; i < 32; i++) subscriptions.ledBy(links[3], false)
     expect(heard()).toEqual([false, true, false, true])
   })
 
-  it('do not follow a new primary after a failure', () => {
+  it('follow a primary after a failure only when its reply has counted', () => {
     const { links, heard, subscriptions } = four()
     for (const _ of [1, 2]) {
       subscriptions.subscribeAll()
       for (let i = 0; i < 32; i++) subscriptions.agreed(new Set([links[3], links[1]]), links[0])
     }
-    for (let i = 0; i < 32; i++) subscriptions.ledBy(links[2])
+    for (let i = 0; i < 32; i++) subscriptions.ledBy(links[2], false)
     expect(heard()).toEqual([false, true, false, true])
+    subscriptions.ledBy(links[2], true)
+    for (let i = 0; i < 16; i++) subscriptions.ledBy(links[2], false)
+    expect(heard()).toEqual([false, true, true, false])
   })
 
   it('are all again after the first problem, each time for longer', () => {
