@@ -71,7 +71,7 @@ function encodeBatch(message: SubmitCommandsRequest): Uint8Array {
   if (message.listen.length > 0) return SubmitCommandsRequest.encode(message).finish()
   let total = 0
   for (const command of commands) total += chunkLength(commandLength(command))
-  const out = new Uint8Array(total)
+  const out = Buffer.allocUnsafe(total)
   let at = 0
   for (const command of commands)
     at = writeCommand(out, writeHead(out, at, 1, commandLength(command)), command)

@@ -33,8 +33,6 @@ export interface CommandEvents {
 }
 
 export interface CommandStream {
-  /** Messages written in one turn are sent as one. */
-  readonly gathers: boolean
   /** Returns false if too much is queued: the message is accepted, but wait for `drained`. */
   write(message: SubmitCommandsRequest): boolean
   /**
@@ -127,7 +125,6 @@ function ownStream(stream: RawCommandStream, events: CommandEvents): CommandStre
   stream.onEnd(() => stream.end())
   stream.onClose(close)
   return {
-    gathers: false,
     write: (message) => stream.write(manifestsOnce(message)),
     // All results on this stream are for this client.
     claim: () => {},

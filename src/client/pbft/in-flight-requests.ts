@@ -117,6 +117,7 @@ export class InFlightRequests implements SigningClient {
         link.send(unordered === true ? { ...entry.signed, unordered } : entry.signed)
       }
     }
+    for (const link of this.#links) link.flush()
   }
 
   /** Whether its operation is still open. */

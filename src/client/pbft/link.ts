@@ -73,7 +73,6 @@ export class ReplicaLink {
   /** Why it was lost last. Requests fail with this reason until it may be opened again. */
   #reason: Pick<Loss, 'why' | 'denied'> = { why: 'connection lost', denied: false }
   #outgoing: Outgoing[] = []
-  #flushDue = false
   #held = false
   #closed = false
 
@@ -84,10 +83,17 @@ export class ReplicaLink {
     this.#events = events
   }
 
+  /** Requests leave with the next `flush`, together. */
   send(request: Outgoing): void {
     this.#outgoing.push(request)
     if (this.#stream === null) this.open(performance.now())
-    else this.#schedule()
+  }
+
+  flush(): void {
+    while (this.#stream !== null && this.#outgoing.length > 0 && !this.#held) {
+      const commands = takeMessage(this.#outgoing).map(toCommand)
+      if (!this.#stream.write({ commands, listen: [] })) this.#held = true
+    }
   }
 
   /**
@@ -171,7 +177,7 @@ export class ReplicaLink {
       refused: (result) => this.#events.refused(this, result),
       drained: () => {
         this.#held = false
-        this.#flush()
+        this.flush()
       },
       closed: (error) => {
         if (this.#stream === stream) this.#onLost(error)
@@ -181,28 +187,7 @@ export class ReplicaLink {
     for (const session of this.#sessions) stream.claim(session)
     if (this.#subscribed) stream.write({ commands: [], listen: [this.#events.proof(name)] })
     this.#events.up(this)
-    this.#flush()
-  }
-
-  #schedule(): void {
-    if (this.#flushDue || this.#held) return
-    if (this.#stream?.gathers === true) {
-      this.#flush()
-      return
-    }
-    this.#flushDue = true
-    // The requests of a turn are signed together and come at once, so no further turn is needed.
-    queueMicrotask(() => {
-      this.#flushDue = false
-      this.#flush()
-    })
-  }
-
-  #flush(): void {
-    while (this.#stream !== null && this.#outgoing.length > 0 && !this.#held) {
-      const commands = takeMessage(this.#outgoing).map(toCommand)
-      if (!this.#stream.write({ commands, listen: [] })) this.#held = true
-    }
+    this.flush()
   }
 
   #onLost(error: RpcError | null): void {

@@ -187,7 +187,6 @@ export class SharedStream {
 }
 
 class Share implements CommandStream {
-  readonly gathers = true
   /** Claimed sessions, newest last. */
   readonly sessions: number[] = []
   /**

@@ -158,7 +158,8 @@ export class OwnMacs {
     const id = latin1Decode(client)
     const key = this.#keyWith(id, client)
     if (key === null || !isMacAt(macs, this.#place, { suite, key, bytes: request })) return null
-    setNewest(this.#keys, id, key)
+    // The order matters only when keys are about to be dropped.
+    if (this.#keys.size > KEYS_MAX / 2) setNewest(this.#keys, id, key)
     return key
   }
 
