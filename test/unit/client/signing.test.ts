@@ -228,7 +228,12 @@ describe('a client', () => {
     }
     const voice = { suite: nodeSuite, signer: { ...signer, sign }, clusterId: 'c', epoch: 0 }
     const sent: Request[] = []
-    const link = { name: 'n1', claim: () => {}, send: (one: Request) => sent.push(one) }
+    const link = {
+      name: 'n1',
+      claim: () => {},
+      flush: () => {},
+      send: (one: Request) => sent.push(one),
+    }
     const byNumber = { has: () => true }
     const met = { voice, links: [link], core: { byNumber } } as unknown as ConnectedCluster
     const asked = new InFlightRequests(met, new Signing())
