@@ -87,7 +87,7 @@ export function sendAppend(s: State, to: NodeId, out: RaftOut): void {
 /**
  * Sends an empty AppendEntries, which carries the heartbeat, the commit index and the round of
  * reads (§5.2). A peer in state `probe` gets its probe again without entries. The reply is just as
- * useful, and an unreachable peer is not sent the same megabyte ten times a second.
+ * useful, and an unreachable peer is not sent the same entries ten times a second.
  */
 export function sendHeartbeat(s: State, to: NodeId, out: RaftOut): void {
   assert(s.role.type === 'leader')
