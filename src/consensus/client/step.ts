@@ -194,16 +194,18 @@ function onReply(
     if (onAnswer(c, operation, outcome.bytes, current, out)) return
   }
   // This attempt was certainly not appended. A late answer to an abandoned attempt counts as well.
-  const definite = outcome.type !== 'Indeterminate'
+  // A rejection by the state machine does not prove that:
+  // 1. A node forwards the request twice, as the first copy seems to be lost.
+  // 2. The second copy is rejected, because the session is full.
+  // 3. The first copy arrives when there is space again, and is executed.
+  const definite = outcome.type !== 'Indeterminate' && outcome.type !== 'Answer'
   if (current === null) {
     if (definite) operation.unknown = operation.unknown.filter((one) => one !== reply.attempt)
     return
   }
   operation.attempt = null
-  if (!definite) {
-    operation.unknown.push(reply.attempt)
-    operation.unanswered++
-  }
+  if (!definite) operation.unknown.push(reply.attempt)
+  if (outcome.type === 'Indeterminate') operation.unanswered++
   operation.failures++
   operation.retryAt = retryAt(c, current.to, operation.failures, outcome)
 }

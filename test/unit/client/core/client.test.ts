@@ -268,6 +268,15 @@ describe('at the deadline', () => {
     expect(doneOf(k.tick(120))).toMatchObject([{ id: 1, outcome: { type: 'Failed' } }])
   })
 
+  it('a command that the machine rejected is Indeterminate, as another copy may follow', () => {
+    const k = client()
+    const [opening] = k.command(1, 120)
+    const [first] = k.answer(opening, 'session 9')
+    k.answer(first, 'overloaded')
+    k.c.underWay.get(1)!.retryAt = 1_000
+    expect(doneOf(k.tick(120))).toMatchObject([{ id: 1, outcome: { type: 'Indeterminate' } }])
+  })
+
   it('a command without an answer is Indeterminate', () => {
     const k = client()
     const [opening] = k.command(1, 90)
