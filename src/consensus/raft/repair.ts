@@ -77,7 +77,7 @@ export function tickRepair(s: State, out: RaftOut): void {
   if (repair.askElapsed < repair.askTicks) return
   repair.askElapsed = 0
   repair.askTicks = Math.min(2 * repair.askTicks, s.options.electionTicks)
-  const peers = otherMembers(s)
+  const peers = peersToAsk(s)
   const peer = peers[repair.asked % Math.max(1, peers.length)]
   repair.asked++
   if (peer !== undefined) ask(s, repair, peer, out)
@@ -118,7 +118,7 @@ function wantedNow(s: State, repair: Repair): EntryId[] {
   const { holes } = s.log
   const { repairEntriesMax } = s.options
   const room = repairEntriesMax - 1
-  const rounds = Math.floor(repair.asked / Math.max(1, otherMembers(s).length))
+  const rounds = Math.floor(repair.asked / Math.max(1, peersToAsk(s).length))
   const from = 1 + ((rounds * room) % Math.max(1, holes.length - 1))
   const chosen =
     holes.length <= repairEntriesMax
@@ -219,6 +219,18 @@ export function onFetchEntriesReply(
 /** Returns the first missing index, or 0 if the snapshot is lost. */
 function firstWanted(s: State): Index {
   return s.log.lostBase === null ? (s.log.holes[0] ?? 0) : 0
+}
+
+/**
+ * Includes a leader that is no known member:
+ * 1. A node loses its snapshot, and knows only the members that came before it.
+ * 2. All of them have been replaced since.
+ * 3. The leader sends a snapshot only if it is asked, as the node acknowledges nothing.
+ */
+function peersToAsk(s: State): NodeId[] {
+  const members = otherMembers(s)
+  const leader = s.role.type === 'follower' ? s.role.leader : null
+  return leader === null || members.includes(leader) ? members : [...members, leader]
 }
 
 function otherMembers(s: State): NodeId[] {

@@ -477,6 +477,20 @@ describe('a snapshot of a peer', () => {
     return step(core, { type: 'SnapshotReceived', from: 'n3', snapshot })
   }
 
+  it('is also asked of a leader that is none of the known members', () => {
+    const core = withoutBase()
+    const asked = new Set<string>()
+    const empty = { entries: [], leaderCommit: 0, round: 0, agreedTime: 0 }
+    const prev = { index: 0, term: 0 }
+    const heartbeat = { type: 'AppendEntries', term: 3, prev, ...empty } as const
+    for (let i = 0; i < 10 * TEST_OPTIONS.electionTicks; i++) {
+      receive(core, 'n9', heartbeat)
+      for (const { to, message } of sends(tick(core, 1)))
+        if (message.type === 'FetchEntries') asked.add(to)
+    }
+    expect([...asked].sort()).toEqual(['n2', 'n3', 'n9'])
+  })
+
   it('replaces missing entries up to its index, and keeps later ones', () => {
     const core = damaged([1, 2, 2, 3, 3], 3, 4)
     const effects = received(core, meta(4, 2))
