@@ -45,7 +45,11 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
     nemesis.stop()
     run.operator.finish()
     const settled = () => run.operator?.isSettled === true
+    // A leader keeps a limited log for a slow snapshot. Clients that write more meanwhile would
+    // keep a learner from ever catching up.
+    workload.resting = (swarm.limits?.snapshotMs ?? 0) > 0
     yield until(healMs, settled, 'liveness: changes of the members are completed')
+    workload.resting = false
   }
   const core = run.quorum ?? new Set(cluster.sound)
   world.tell(() => `faults end; who goes on: ${[...core].sort()}`)
