@@ -146,7 +146,8 @@ export class MachineQueue implements MachinePort {
     let read: [Iterable<Uint8Array>, (StoredPages | undefined)?] = [[]]
     this.inOrder(() => {
       this.#isReading = true
-      this.#files.read(snapshot, (...found) => {
+      const inOrder = (task: () => void): void => this.inOrder(task)
+      this.#files.read(snapshot, inOrder, (...found) => {
         read = found
         this.#isReading = false
         this.#work()
