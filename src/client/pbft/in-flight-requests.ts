@@ -41,6 +41,8 @@ export class InFlightRequests implements SigningClient {
   #toSend: Send[] = []
   /** What is being signed now. */
   #beingSigned: Send[] = []
+  /** The last request that was signed, if no other was in flight then. */
+  #lone: InFlightRequest | null = null
   #closed = false
 
   constructor(
@@ -63,7 +65,11 @@ export class InFlightRequests implements SigningClient {
   }
 
   send(one: Send): void {
-    if (this.#toSend.push(one) === 1) this.#signing.ask(this)
+    if (this.#toSend.push(one) > 1) return
+    // Only after a reply. A loop of requests that fail at once would never let input in.
+    const isAlone = this.#byNumber.size === 0 && (this.#lone?.answers.length ?? 0) > 0
+    this.#lone = null
+    this.#signing.ask(this, isAlone)
   }
 
   forget(numbered: Numbered): void {
@@ -92,13 +98,9 @@ export class InFlightRequests implements SigningClient {
   signed(requests: readonly Request[]): void {
     for (const signed of requests) {
       const digest = requestDigest(this.voice, signed)
-      this.#byNumber.set(numberOf(signed), {
-        digest,
-        signed,
-        copies: new Map(),
-        answers: [],
-        invalid: new Map(),
-      })
+      const entry = { digest, signed, copies: new Map(), answers: [], invalid: new Map() }
+      this.#byNumber.set(numberOf(signed), entry)
+      this.#lone = this.#byNumber.size === 1 ? entry : null
     }
     this.#send()
   }

@@ -41,9 +41,14 @@ export class Signing {
     this.#program = program
   }
 
-  /** Signs the client's requests at the end of this turn. To be called once per turn. */
-  ask(asker: SigningClient): void {
-    if (this.#askers.push(asker) === 1) setImmediate(() => this.#sign())
+  /**
+   * Signs the client's requests at the end of this turn. To be called once per turn. `isAlone`: no
+   * more of its requests are expected, so the primary can begin while this process reads other input.
+   */
+  ask(asker: SigningClient, isAlone = false): void {
+    if (this.#askers.push(asker) > 1) return
+    if (isAlone && this.#program === null) process.nextTick(() => this.#sign())
+    else setImmediate(() => this.#sign())
   }
 
   #sign(): void {

@@ -250,6 +250,41 @@ describe('a client', () => {
   })
 })
 
+describe('a request that follows others', () => {
+  /** Returns whether it is sent before the turn ends. */
+  async function isSentEarly(before: { requests: number; isAnswered: boolean }, signing: Signing) {
+    const voice = { suite: nodeSuite, signer: signerOf(100), clusterId: 'c', epoch: 0 }
+    const sent: Request[] = []
+    const link = { name: 'n1', claim() {}, flush() {}, forget() {}, send: sent.push.bind(sent) }
+    const met = { voice, links: [link], core: { byNumber: { has: () => true } } }
+    const asked = new InFlightRequests(met as unknown as ConnectedCluster, signing)
+    const command = Uint8Array.of(1)
+    const ask = (seq: number) =>
+      asked.send({ to: 'n1', request: { session: 4, seq, ackedThrough: 0, command } })
+    for (let seq = 1; seq <= before.requests; seq++) ask(seq)
+    await new Promise((done) => setImmediate(done))
+    for (const request of sent.splice(0)) {
+      if (before.isAnswered) asked.of(request)!.answers.push({ link, answer: command } as never)
+      asked.forget(request)
+    }
+    ask(9)
+    await new Promise((done) => process.nextTick(done))
+    return sent.length > 0
+  }
+
+  it('leaves early after one that was alone and answered', async () => {
+    expect(await isSentEarly({ requests: 1, isAnswered: true }, new Signing())).toBe(true)
+  })
+
+  it('waits for the end of the turn after several, after a failure, and in a program', async () => {
+    expect([
+      await isSentEarly({ requests: 2, isAnswered: true }, new Signing()),
+      await isSentEarly({ requests: 1, isAnswered: false }, new Signing()),
+      await isSentEarly({ requests: 1, isAnswered: true }, new Signing(new Program())),
+    ]).toEqual([false, false, false])
+  })
+})
+
 describe('clients of one program over PBFT', () => {
   const closing: { close(): unknown }[] = []
   afterEach(async () => {
