@@ -193,16 +193,9 @@ export type Effect<M, R> =
     }
   /**
    * A durable message is sent once every Persist emitted before it is on disk. It is never
-   * cancelled. `mayWait`, only without a gate: it may be delayed by some ms, and the next message of
-   * its type to this peer replaces it.
+   * cancelled.
    */
-  | {
-      readonly type: 'Send'
-      readonly to: NodeId
-      readonly message: M
-      readonly gate: Gate
-      readonly mayWait?: true
-    }
+  | { readonly type: 'Send'; readonly to: NodeId; readonly message: M; readonly gate: Gate }
   /**
    * Apply, TakeSnapshot, Restore and Answer are carried out in the order of their emission, without
    * waiting for the disk.

@@ -9,7 +9,7 @@ import type { Index, NodeId } from '../ids.js'
 import { advanceCommit } from './commitment.js'
 import * as Log from './log.js'
 import { configurationsAppended } from './membership.js'
-import type { AppendEntries, AppendEntriesReply, EntryId, LogEntry } from './messages.js'
+import type { AppendEntries, AppendEntriesReply, LogEntry } from './messages.js'
 import * as Progress from './progress.js'
 import { confirmReads } from './reads.js'
 import { sendSnapshot } from './snapshot.js'
@@ -96,7 +96,7 @@ export function sendHeartbeat(s: State, to: NodeId, out: RaftOut): void {
   // matches.
   if (p.state === 'snapshot' || needsSnapshot(s, p)) {
     if (p.state !== 'snapshot') sendSnapshot(s, to, p, out)
-    out.send(to, appendOf(s, p, { index: 0, term: 0 }, []))
+    sendFrom(s, to, p, { prev: { index: 0, term: 0 }, entries: [] }, out)
     return
   }
   sendEntries(s, to, p, [], out)
@@ -105,7 +105,7 @@ export function sendHeartbeat(s: State, to: NodeId, out: RaftOut): void {
 /**
  * Sends the new commit index at once to followers whose clients wait for it. If no entries are
  * under way that would carry it, all followers get it, so that their clients soon read the new
- * state. That may wait a moment for the next entries.
+ * state.
  */
 export function sendCommitNotices(s: State, leader: Leader, out: RaftOut): void {
   const isIdle = s.commitIndex === Log.lastIndex(s.log)
@@ -115,9 +115,7 @@ export function sendCommitNotices(s: State, leader: Leader, out: RaftOut): void 
     if (isAwaited) leader.owedNews.delete(peer)
     // Entries that are still to be sent carry the commit index themselves.
     const hasAll = p.state === 'replicate' && p.nextIndex > s.commitIndex
-    if (!hasAll || p.sentCommit >= s.commitIndex || !(isAwaited || isIdle)) continue
-    if (isAwaited || needsSnapshot(s, p)) sendHeartbeat(s, peer, out)
-    else out.sendWithoutHurry(peer, appendOf(s, p, prevOf(s, p), []))
+    if ((isAwaited || isIdle) && hasAll && p.sentCommit < s.commitIndex) sendHeartbeat(s, peer, out)
   }
 }
 
@@ -145,33 +143,30 @@ function sendEntries(
   entries: readonly LogEntry[],
   out: RaftOut,
 ): void {
-  out.send(to, appendOf(s, p, prevOf(s, p), entries))
+  const prevIndex = p.nextIndex - 1
+  const term = present(Log.termAt(s.log, prevIndex), 'term of prev')
+  sendFrom(s, to, p, { prev: { index: prevIndex, term }, entries }, out)
 }
 
-function prevOf(s: State, p: Progress.Progress): EntryId {
-  const index = p.nextIndex - 1
-  return { index, term: present(Log.termAt(s.log, index), 'term of prev') }
-}
-
-/** Returns a message that the caller sends. */
-function appendOf(
+function sendFrom(
   s: State,
+  to: NodeId,
   p: Progress.Progress,
-  prev: EntryId,
-  entries: readonly LogEntry[],
-): AppendEntries {
+  part: Pick<AppendEntries, 'prev' | 'entries'>,
+  out: RaftOut,
+): void {
   assert(s.role.type === 'leader')
   // The receiver commits at most up to the last entry of this message.
-  p.sentCommit = Math.min(s.commitIndex, prev.index + entries.length)
-  return {
+  p.sentCommit = Math.min(s.commitIndex, part.prev.index + part.entries.length)
+  out.send(to, {
     type: 'AppendEntries',
     term: s.term,
-    prev,
-    entries,
+    prev: part.prev,
+    entries: part.entries,
     leaderCommit: s.commitIndex,
     round: s.role.round,
     agreedTime: leaderTime(s, s.role),
-  }
+  })
 }
 
 /** Handles the reply of a follower: a match or a conflict (§5.3). `step` has compared the terms. */
