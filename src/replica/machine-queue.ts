@@ -146,8 +146,7 @@ export class MachineQueue implements MachinePort {
     let read: [Iterable<Uint8Array>, (StoredPages | undefined)?] = [[]]
     this.inOrder(() => {
       this.#isReading = true
-      const inOrder = (task: () => void): void => this.inOrder(task)
-      this.#files.read(snapshot, inOrder, (...found) => {
+      this.#files.read(snapshot, (...found) => {
         read = found
         this.#isReading = false
         this.#work()

@@ -189,11 +189,10 @@ export class Snapshots {
 
   /**
    * `done` receives the verified chunks, which can be iterated once, and the pages of a checkpoint.
-   * Without them the node stops. `inOrder`: runs a task after the work that the machine has.
+   * Without them the node stops.
    */
   read(
     snapshot: SnapshotMeta,
-    inOrder: (task: () => void) => void,
     done: (chunks: Iterable<Uint8Array>, stored?: StoredPages) => void,
   ): void {
     const loaded = this.#loaded
@@ -203,12 +202,8 @@ export class Snapshots {
       const { files = [], length = 0 } = decodePageList(chunks[0]) ?? {}
       if (files.length === 0) return done(this.#usedUp(chunks))
       chunks[0] = present(chunks[0]).subarray(length)
-      openPages(
-        this.#store.pages,
-        files,
-        { events: this.#around.events, inOrder },
-        (error, stored) =>
-          stored === null ? this.#fail(error) : done(this.#usedUp(chunks), stored),
+      openPages(this.#store.pages, files, this.#around.events, (error, stored) =>
+        stored === null ? this.#fail(error) : done(this.#usedUp(chunks), stored),
       )
     }
     if (loaded?.snapshot.digest !== snapshot.digest) this.#store.read(snapshot, read)

@@ -8,23 +8,19 @@ import { corruptSnapshot, type SnapshotReader } from '../wal/snapshot-reader.js'
 import { diskFailed, fileFailed } from './errors.js'
 import type { ReplicaEvents } from './surroundings.js'
 
-interface Host {
-  readonly events: Pick<ReplicaEvents, 'failed' | 'note'>
-  /** Runs a task after the work that the machine has now. */
-  inOrder(task: () => void): void
-}
+type Events = Pick<ReplicaEvents, 'failed' | 'note'>
 
 /** The files stay open, so that they can be read even after later checkpoints have deleted them. */
 export function openPages(
   store: PageFiles,
   files: readonly PageFile[],
-  host: Host,
+  events: Events,
   done: Done<StoredPages>,
 ): void {
   const readers = new Map<PageFile, SnapshotReader>()
   const next = (i: number): void => {
     const file = files[i]
-    if (file === undefined) return done(null, new OpenPages(store, readers, host))
+    if (file === undefined) return done(null, new OpenPages(store, readers, events))
     store.open(file, (error, reader) => {
       if (reader === null) return done(error, null)
       readers.set(file, reader)
@@ -38,17 +34,17 @@ class OpenPages implements StoredPages {
   readonly files: readonly PageFile[]
   readonly #store: PageFiles
   readonly #readers: ReadonlyMap<PageFile, SnapshotReader>
-  readonly #host: Host
+  readonly #events: Events
   #isDamaged = false
   /** Memory for `readNow` and for `read`. New memory for each would cost more than the read. */
   #forNow: Uint8Array = EMPTY
   #forAhead: Uint8Array = EMPTY
 
-  constructor(store: PageFiles, readers: ReadonlyMap<PageFile, SnapshotReader>, host: Host) {
+  constructor(store: PageFiles, readers: ReadonlyMap<PageFile, SnapshotReader>, events: Events) {
     this.files = [...readers.keys()]
     this.#store = store
     this.#readers = readers
-    this.#host = host
+    this.#events = events
   }
 
   readNow(file: PageFile, at: number, length: number): Uint8Array | null {
@@ -59,20 +55,18 @@ class OpenPages implements StoredPages {
     return null
   }
 
-  /** Waits for the machine, so that a start applies its log first. */
   read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void {
     this.#forAhead = atLeast(this.#forAhead, length)
     const read: Done<Uint8Array> = (error, bytes) =>
       bytes === null ? this.#fail(error) : done(bytes)
-    const reader = present(this.#readers.get(file))
-    this.#host.inOrder(() => reader.readUnverified(at, length, read, this.#forAhead))
+    present(this.#readers.get(file)).readUnverified(at, length, read, this.#forAhead)
   }
 
   /** A restart helps, as recovery then treats the checkpoint like any snapshot that is lost. */
   damaged(file: PageFile, at: number): void {
     if (this.#isDamaged) return
     this.#isDamaged = true
-    this.#host.events.note({ rule: 'recovery', event: 'page-damaged' })
+    this.#events.note({ rule: 'recovery', event: 'page-damaged' })
     const { message } = corruptSnapshot(this.#store.pathOf(file), at, 'a page has changed since')
     this.#store.setAside(file, (error) => {
       const moved =
@@ -80,7 +74,7 @@ class OpenPages implements StoredPages {
           ? 'The file is set aside'
           : `It cannot be set aside (${error.message}), so move it out of its folder`
       const advice = 'Start the node again: it recovers without it if it can'
-      this.#host.events.failed(diskFailed(`${message}. ${moved}. ${advice}`))
+      this.#events.failed(diskFailed(`${message}. ${moved}. ${advice}`))
     })
   }
 
@@ -89,7 +83,7 @@ class OpenPages implements StoredPages {
   }
 
   #fail(error: FileError | null): void {
-    this.#host.events.failed(fileFailed(error))
+    this.#events.failed(fileFailed(error))
   }
 }
 

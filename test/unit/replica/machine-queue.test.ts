@@ -69,17 +69,3 @@ it('answers a shorter query before a longer one that began earlier', () => {
   run()
   expect(answered).toEqual([10, 100])
 })
-
-it('lets pages be read ahead only after the entries that wait', () => {
-  const t = simulatedSurroundings()
-  const seen: string[] = []
-  const read = (_snapshot, inOrder, done) => {
-    inOrder(() => seen.push('read ahead'))
-    t.around.clock.soon(() => done(Array.from(new SessionMachine(new Counter()).snapshot(), (chunk) => chunk.slice())))
-  }
-  const queue = new MachineQueue(new SessionMachine(new Counter()), { ...NO_FILES, read }, t.around)
-  queue.restore({} as never, () => seen.push('restored'))
-  queue.apply([{ index: 1, time: 0, requests: [] }], () => seen.push('applied'))
-  t.run()
-  expect([t.failures, seen]).toEqual([[], ['restored', 'applied', 'read ahead']])
-})
