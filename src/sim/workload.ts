@@ -110,8 +110,6 @@ export class Workload {
   #busy = false
   faulty = true
   hurried = false
-  /** While it is set, the clients start no operations. */
-  resting = false
 
   constructor(setup: {
     readonly world: World
@@ -225,7 +223,7 @@ export class Workload {
     const think = () => {
       if (!this.#issuing) return
       // A closed loop: a client with many unanswered operations starts no new ones.
-      const room = this.resting ? 0 : UNANSWERED_MAX - client.asked.size
+      const room = UNANSWERED_MAX - client.asked.size
       const burst = Math.min(room, this.#world.int(1, this.#options.burstMax))
       for (let i = 0; i < burst; i++) this.#next(client)
       const pace = this.hurried ? HURRIED_FACTOR : this.#busy ? 1 : CALM_FACTOR

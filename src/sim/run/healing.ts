@@ -44,16 +44,8 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
     // All changes are completed first, as every final member has to recover.
     nemesis.stop()
     run.operator.finish()
-    // A leader keeps a limited log for a slow snapshot. Clients that write more meanwhile keep a
-    // learner from ever catching up, so they rest after half of the time.
-    const isSlow = (swarm.limits?.snapshotMs ?? 0) > 0
-    const restAt = world.now + healMs / 2
-    const settled = () => {
-      workload.resting = isSlow && world.now >= restAt
-      return run.operator?.isSettled === true
-    }
+    const settled = () => run.operator?.isSettled === true
     yield until(healMs, settled, 'liveness: changes of the members are completed')
-    workload.resting = false
   }
   const core = run.quorum ?? new Set(cluster.sound)
   world.tell(() => `faults end; who goes on: ${[...core].sort()}`)
