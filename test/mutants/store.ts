@@ -42,8 +42,8 @@ export const BUGS: Bugs = {
   'page-not-verified': {
     protocol: 'raft-etcd',
     file: 'machine/pages/pages.ts',
-    find: 'if (!isIntact(page, bytes)) {',
-    replace: 'if (bytes.length === 0 && !isIntact(page, bytes)) {',
+    find: 'if (!isIntact(place, bytes)) {',
+    replace: 'if (bytes.length === 0 && !isIntact(place, bytes)) {',
     why: 'A damaged page is used, so the node answers with data that nobody wrote.',
     killer: { file: 'machine/pages.test.ts', test: 'after a damaged page' },
   },

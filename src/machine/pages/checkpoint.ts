@@ -6,38 +6,44 @@ import { assert, present } from '../../base/assert.js'
 import { crc32c } from '../../base/crc32c.js'
 import { Writer } from '../../base/varint.js'
 import type { KeptFile, PageFile, PageWrite } from './files.js'
-import { copy, type Page, SLOT_BYTES } from './page.js'
-import { type PageList, UNREAD } from './page-list.js'
+import { copy, copyRowOf, type Page, rowOf, SLOT_BYTES } from './page.js'
 import type { PageLimits, Pages } from './pages.js'
+import { HEAD_BYTES, type Place, type Places } from './places.js'
 import { Rows } from './rows.js'
+import type { Slabs } from './slabs.js'
 
-/** A page on disk: its level, its number of cells, the slots, and the cells. */
-export const HEAD_BYTES = 5
 /** In the table: the number of a page's file plus 1, its offset, length and checksum. */
 const FIELDS = 4
+
+interface Setup {
+  readonly slabs: Slabs
+  readonly places: Places
+  /** The number of ids, and of checkpoints with this one. */
+  readonly pages: number
+  readonly checkpoints: number
+  readonly kept: readonly KeptFile[]
+  readonly newFile: KeptFile
+}
 
 export class Checkpoint implements PageWrite {
   readonly kept: readonly PageFile[]
   content: Iterator<Uint8Array> = this.#content()
-  readonly newFile: KeptFile
   readonly #owner: Pages
   readonly #limits: PageLimits
-  /** By id, the pages that are not in the table yet, or copies of them. */
-  readonly #waiting: PageList
+  readonly #setup: Setup
   readonly #pages: number
-  readonly #copies = new Set<Page>()
   readonly #table = new Rows(FIELDS)
+  /** The pages before this id are in the table. */
   #next = 0
   #bytes = 0
   #isOver = false
 
-  constructor(owner: Pages, pages: PageList, kept: readonly KeptFile[]) {
-    this.kept = kept.map(({ file }) => present(file))
-    this.newFile = { file: null, liveBytes: 0, number: kept.length }
+  constructor(owner: Pages, setup: Setup) {
+    this.kept = setup.kept.map(({ file }) => present(file))
     this.#owner = owner
     this.#limits = owner.limits
-    this.#waiting = pages
-    this.#pages = pages.length
+    this.#setup = setup
+    this.#pages = setup.pages
   }
 
   get isOver(): boolean {
@@ -48,14 +54,13 @@ export class Checkpoint implements PageWrite {
     return this.#next / this.#pages
   }
 
-  /** The page is about to change, or to be freed. */
+  /** The page is about to change or to be freed, for the first time since this has begun. */
   preserve(page: Page): void {
-    const waiting = this.#waiting.at(page.id)
-    if (waiting !== page && waiting !== UNREAD) return
-    if (isKept(page)) return this.#enter(page)
-    const old = this.#owner.copyOf(page)
-    this.#copies.add(old)
-    this.#waiting.set(page.id, old)
+    if (this.#isOver || page.id < this.#next) return
+    const { places, slabs } = this.#setup
+    const place = places.of(page.id)
+    if (place !== null && place.file.number >= 0) this.#enter(place)
+    else slabs.add(copyRowOf(page.id), page.size).fill(page.level, page.slots, page.cells)
   }
 
   /** Yields the table in chunks that begin with `kind`, once the content has ended. */
@@ -74,23 +79,23 @@ export class Checkpoint implements PageWrite {
 
   end(file: PageFile | null): void {
     this.#isOver = true
-    this.newFile.file = file
-    for (const old of this.#copies) this.#owner.dropCopy(old)
-    this.#copies.clear()
-    this.#waiting.clear()
+    const { newFile, slabs } = this.#setup
+    newFile.file = file
+    for (let id = this.#next; id < this.#pages; id++) {
+      const old = slabs.pageAt(copyRowOf(id))
+      if (old !== null) slabs.release(old)
+    }
   }
 
   *#content(): Generator<Uint8Array> {
     const { snapshotChunkBytes, snapshotChunkKeys, pageBytes } = this.#limits
     let out = new Uint8Array(snapshotChunkBytes + HEAD_BYTES + pageBytes)
     let filled = 0
-    while (this.#next < this.#pages) {
-      const id = this.#next++
-      const waiting = this.#waiting.at(id) ?? null
-      const page = waiting === UNREAD ? this.#owner.find(id) : waiting
-      if (page !== null && isKept(page)) this.#enter(page)
-      else if (page !== null) {
-        const length = HEAD_BYTES + this.#owner.loaded(page).usedBytes
+    while (this.#next < this.#pages && !this.#isOver) {
+      const page = this.#toWrite(this.#next)
+      this.#next++
+      if (page !== null) {
+        const length = HEAD_BYTES + page.usedBytes
         if (filled + length > out.length) out = longer(out, filled + length)
         this.#write(page, out.subarray(filled, filled + length))
         filled += length
@@ -103,39 +108,41 @@ export class Checkpoint implements PageWrite {
     yield out.subarray(0, filled)
   }
 
+  /** Returns the page as it was at the beginning. Null if there was none, or a kept file has it. */
+  #toWrite(id: number): Page | null {
+    const { slabs, places, checkpoints } = this.#setup
+    const old = slabs.pageAt(copyRowOf(id))
+    if (old !== null) return old
+    const place = places.of(id)
+    if (place === null) {
+      const page = slabs.pageAt(rowOf(id))
+      return page?.changedIn === checkpoints ? null : page
+    }
+    if (place.file.number < 0) return this.#owner.get(id)
+    this.#enter(place)
+    return null
+  }
+
   #write(page: Page, out: Uint8Array): void {
-    const { count } = page
+    const { id, count } = page
     out[0] = page.level
     for (let i = 1; i < HEAD_BYTES; i++) out[i] = count >>> (8 * (HEAD_BYTES - 1 - i))
     copy(out, HEAD_BYTES, page.slots)
     copy(out, HEAD_BYTES + SLOT_BYTES * count, page.cells)
-    leaveFile(page)
-    page.fileAt = this.#bytes
-    page.fileBytes = out.length
-    page.checksum = crc32c(out, page.id) | 0
-    page.file = this.newFile
-    this.newFile.liveBytes += out.length
+    const { newFile: file, places, slabs } = this.#setup
+    const place = { id, file, at: this.#bytes, bytes: out.length, checksum: crc32c(out, id) | 0 }
     this.#bytes += out.length
-    this.#enter(page)
-    if (this.#copies.delete(page)) this.#owner.dropCopy(page)
+    this.#enter(place)
+    if (page.row === copyRowOf(id)) slabs.release(page)
+    else places.set(place)
   }
 
-  #enter({ id, file, fileAt, fileBytes, checksum }: Page): void {
-    this.#table.set(id, 0, present(file).number + 1)
-    this.#table.set(id, 1, fileAt)
-    this.#table.set(id, 2, fileBytes)
+  #enter({ id, file, at, bytes, checksum }: Place): void {
+    this.#table.set(id, 0, file.number + 1)
+    this.#table.set(id, 1, at)
+    this.#table.set(id, 2, bytes)
     this.#table.set(id, 3, checksum >>> 0)
-    this.#waiting.set(id, null)
   }
-}
-
-function isKept({ file }: Page): boolean {
-  return file !== null && file.number >= 0
-}
-
-export function leaveFile(page: Page): void {
-  if (page.file !== null) page.file.liveBytes -= page.fileBytes
-  page.file = null
 }
 
 function longer(bytes: Uint8Array, length: number): Uint8Array<ArrayBuffer> {
@@ -145,8 +152,8 @@ function longer(bytes: Uint8Array, length: number): Uint8Array<ArrayBuffer> {
 }
 
 /** Whether these are the bytes that were written for the page. */
-export function isIntact(page: Page, bytes: Uint8Array): boolean {
-  return bytes.length === page.fileBytes && (crc32c(bytes, page.id) | 0) === page.checksum
+export function isIntact(place: Place, bytes: Uint8Array): boolean {
+  return bytes.length === place.bytes && (crc32c(bytes, place.id) | 0) === place.checksum
 }
 
 /** Fills a page's memory from its bytes on disk. */

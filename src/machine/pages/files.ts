@@ -58,6 +58,8 @@ export function unlessUnreadable(task: () => void): () => void {
 
 /** A file, as its pages know it. */
 export interface KeptFile {
+  /** Above 0, and that of no other file of the store since its start. */
+  readonly serial: number
   /** Null while it is written, and for good if that has failed. */
   file: PageFile | null
   /** Bytes of its pages that have not changed since. */

@@ -4,10 +4,8 @@
  *
  * A cell is ordered by its key's bytes, then by revision, place in the revision and part.
  */
-import { EMPTY, type Span } from '../../base/bytes.js'
+import type { Span } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
-import type { KeptFile } from './files.js'
-import type { Slab } from './slabs.js'
 
 /** The fields of a cell, after the length of its key. Key and value follow. */
 const VALUE_LENGTH = 4
@@ -20,7 +18,6 @@ export const SLOT_BYTES = 4
 /** The value of a cell in an inner page: a child's id, and how many of its cells count. */
 export const CHILD_BYTES = 8
 
-const NO_VIEW = new DataView(EMPTY.buffer)
 const PROBE_BYTES = 256
 
 /** What is searched or inserted: the beginning of a cell. */
@@ -59,31 +56,101 @@ export class Probe {
   }
 }
 
+export interface Memory {
+  /** Of its slab, or 0. */
+  readonly number: number
+  readonly bytes: Uint8Array
+  readonly view: DataView
+}
+
+export function memoryOf(size: number): Memory {
+  const bytes = new Uint8Array(size)
+  return { number: 0, bytes, view: new DataView(bytes.buffer) }
+}
+
+const NO_MEMORY = memoryOf(0)
+
+/** The fields of a page's row. Rows are kept in parts. */
+const SLAB = 0
+const BASE = 1
+const SIZE = 2
+const LEVEL = 3
+const COUNT = 4
+const CELL_BYTES = 5
+const CHANGED_IN = 6
+export const ROW_FIELDS = 7
+export const PART_BITS = 8
+
+const startOf = (row: number): number => ROW_FIELDS * (row & ((1 << PART_BITS) - 1))
+
+/** Each page has a row, and its copy for a checkpoint the next one. */
+export const rowOf = (id: number): number => 2 * id
+export const copyRowOf = (id: number): number => 2 * id + 1
+
+export function slabIn(part: Int32Array, row: number): number {
+  return part[startOf(row) + SLAB] as number
+}
+
+/** Returns an empty page that is in no tree and no slab. */
+export function loosePage(size: number): Page {
+  const page = new Page(0, new Int32Array(ROW_FIELDS))
+  page.place(memoryOf(size), 0, size)
+  return page
+}
+
+/**
+ * A short-lived way to a page's row and memory. There may be several to one page. If one of them is
+ * moved, the others become invalid.
+ */
 export class Page {
-  readonly id: number
-  /** 0 for a leaf. */
-  level = 0
-  count = 0
-  cellBytes = 0
-
-  /** Its memory is `bytes[base..base + size)`. `slab` is null until it is read from its file. */
-  slab: Slab | null = null
-  bytes: Uint8Array = EMPTY
-  view: DataView = NO_VIEW
-  base = 0
+  readonly row: number
+  /** Its memory is `bytes[base..base + size)`. */
+  bytes: Uint8Array
+  view: DataView
+  base: number
   size: number
+  readonly #part: Int32Array
+  readonly #at: number
 
-  /** Where it is on disk. Null if it has changed since. */
-  file: KeptFile | null = null
-  fileAt = 0
-  fileBytes = 0
-  checksum = 0
+  constructor(row: number, part: Int32Array, { bytes, view }: Memory = NO_MEMORY) {
+    const at = startOf(row)
+    this.row = row
+    this.bytes = bytes
+    this.view = view
+    this.base = part[at + BASE] as number
+    this.size = part[at + SIZE] as number
+    this.#part = part
+    this.#at = at
+  }
+
+  get id(): number {
+    return this.row >> 1
+  }
+
+  get slab(): number {
+    return this.#part[this.#at + SLAB] as number
+  }
+
+  /** 0 for a leaf. */
+  get level(): number {
+    return this.#part[this.#at + LEVEL] as number
+  }
+
+  get count(): number {
+    return this.#part[this.#at + COUNT] as number
+  }
+
+  get cellBytes(): number {
+    return this.#part[this.#at + CELL_BYTES] as number
+  }
+
   /** The number of checkpoints before its last change. */
-  changedIn = -1
+  get changedIn(): number {
+    return this.#part[this.#at + CHANGED_IN] as number
+  }
 
-  constructor(id: number, size: number) {
-    this.id = id
-    this.size = size
+  set changedIn(checkpoints: number) {
+    this.#part[this.#at + CHANGED_IN] = checkpoints
   }
 
   get usedBytes(): number {
@@ -99,11 +166,30 @@ export class Page {
     return { bytes: this.bytes, from: to - this.cellBytes, to }
   }
 
+  /** Gives it other memory, without the content. */
+  place({ number, bytes, view }: Memory, base: number, size: number): void {
+    this.bytes = bytes
+    this.view = view
+    this.base = base
+    this.size = size
+    this.#part[this.#at + SLAB] = number
+    this.#part[this.#at + BASE] = base
+    this.#part[this.#at + SIZE] = size
+  }
+
+  release(): void {
+    this.place(NO_MEMORY, 0, 0)
+  }
+
+  empty(level: number): void {
+    this.#part[this.#at + LEVEL] = level
+    this.#setCells(0, 0)
+  }
+
   /** Replaces the content. It must fit. */
   fill(level: number, slots: Span, cells: Span): void {
-    this.level = level
-    this.count = (slots.to - slots.from) / SLOT_BYTES
-    this.cellBytes = cells.to - cells.from
+    this.empty(level)
+    this.#setCells((slots.to - slots.from) / SLOT_BYTES, cells.to - cells.from)
     copy(this.bytes, this.base, slots)
     copy(this.bytes, this.base + this.size - this.cellBytes, cells)
   }
@@ -224,28 +310,33 @@ export class Page {
     const length = this.endOf(slot) - at
     const first = base + this.size - this.cellBytes
     const removed = view.getInt32(base + SLOT_BYTES * slot)
-    const slotsEnd = base + SLOT_BYTES * --this.count
+    const slotsEnd = base + SLOT_BYTES * (this.count - 1)
     bytes.copyWithin(first + length, first, at)
     bytes.copyWithin(
       base + SLOT_BYTES * slot,
       base + SLOT_BYTES * (slot + 1),
       slotsEnd + SLOT_BYTES,
     )
-    this.cellBytes -= length
+    this.#setCells(this.count - 1, this.cellBytes - length)
     for (let i = base; i < slotsEnd; i += SLOT_BYTES) {
       const other = view.getInt32(i)
       if (other > removed) view.setInt32(i, other - 2 * length)
     }
   }
 
-  #open(slot: number, cellBytes: number, weight: number): number {
-    const at = this.base + SLOT_BYTES * slot
-    if (slot < this.count)
-      this.bytes.copyWithin(at + SLOT_BYTES, at, this.base + SLOT_BYTES * this.count)
-    this.count++
-    this.cellBytes += cellBytes
-    this.view.setInt32(at, 2 * this.cellBytes + weight)
-    return this.base + this.size - this.cellBytes
+  #open(slot: number, length: number, weight: number): number {
+    const { base, count } = this
+    const at = base + SLOT_BYTES * slot
+    if (slot < count) this.bytes.copyWithin(at + SLOT_BYTES, at, base + SLOT_BYTES * count)
+    const cellBytes = this.cellBytes + length
+    this.#setCells(count + 1, cellBytes)
+    this.view.setInt32(at, 2 * cellBytes + weight)
+    return base + this.size - cellBytes
+  }
+
+  #setCells(count: number, bytes: number): void {
+    this.#part[this.#at + COUNT] = count
+    this.#part[this.#at + CELL_BYTES] = bytes
   }
 }
 

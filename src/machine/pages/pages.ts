@@ -5,12 +5,11 @@
 import { assert, present } from '../../base/assert.js'
 import type { Steps } from '../../base/steps.js'
 import type { Reader } from '../../base/varint.js'
-import { Checkpoint, isIntact, leaveFile, readPage } from './checkpoint.js'
-import { filesToKeep, type KeptFile, PageError, type StoredPages } from './files.js'
-import { Page } from './page.js'
-import { PageList, UNREAD } from './page-list.js'
+import { Checkpoint, isIntact, readPage } from './checkpoint.js'
+import { filesToKeep, type KeptFile, PageError, type PageFile, type StoredPages } from './files.js'
+import { loosePage, type Page, rowOf } from './page.js'
+import { HEAD_BYTES, type Place, Places } from './places.js'
 import { Slabs } from './slabs.js'
-import { StoredTable } from './stored-table.js'
 
 export interface PageLimits {
   readonly pageBytes: number
@@ -30,14 +29,15 @@ const RENEWED_SHARE = 1 / 8
 export class Pages {
   readonly limits: PageLimits
   readonly #slabs: Slabs
-  /** Emptied when a page cannot be read, as a tree may be half changed then. */
-  readonly #byId = new PageList()
+  readonly #places = new Places()
+  #ids = 0
   readonly #freeIds: number[] = []
   /** Oldest first. */
   #files: KeptFile[]
   readonly #stored: StoredPages | null
-  /** Null once all pages are read. */
-  #table: StoredTable | null
+  /** A page could not be read, so a tree may be half changed. */
+  #isBroken = false
+  #copy = loosePage(0)
   #checkpoints = 0
   #checkpoint: Checkpoint | null = null
   #changedBytes = 0
@@ -48,8 +48,7 @@ export class Pages {
     this.limits = limits
     this.#slabs = new Slabs(limits.pageBytes, limits.slabValuesMax)
     this.#stored = stored
-    this.#files = stored?.files.map((file, number) => ({ file, number, liveBytes: 0 })) ?? []
-    this.#table = stored === null ? null : new StoredTable(this.#files, limits.pageBytes)
+    this.#files = (stored?.files ?? []).map((file, number) => keptFile(number + 1, file, number))
   }
 
   /** Whether `shrink` has work. */
@@ -57,38 +56,26 @@ export class Pages {
     return this.#slabs.isSparse
   }
 
-  /** Gives some free memory back. Offsets into pages become invalid. */
+  get shrinks(): number {
+    return this.#slabs.shrinks
+  }
+
+  /** Gives some free memory back. Every `Page` becomes invalid if that changes `shrinks`. */
   shrink(): void {
     this.#slabs.shrink()
   }
 
   /** Throws PageError. */
   get(id: number): Page {
-    return this.loaded(this.find(id))
-  }
-
-  /** Returns the page without reading it. One that is unread is kept only by `loaded`. */
-  find(id: number): Page {
-    const page = this.#byId.at(id)
-    if (page === undefined) throw new PageError()
-    return page === UNREAD ? present(this.#table).pageOf(id) : present(page, 'page')
-  }
-
-  /** Throws PageError. */
-  loaded(page: Page): Page {
-    if (page.slab !== null) return page
-    const file = present(page.file?.file, 'file of a page')
-    const bytes = present(this.#stored).readNow(file, page.fileAt, page.fileBytes)
-    if (bytes !== null && this.#install(page, bytes)) return page
-    this.#byId.clear()
-    throw new PageError()
+    if (this.#isBroken) throw new PageError()
+    return this.#slabs.pageAt(rowOf(id)) ?? this.#read(id)
   }
 
   /** Must be called before a page is changed. */
   change(page: Page): Page {
     if (page.changedIn === this.#checkpoints) return page
     this.#checkpoint?.preserve(page)
-    leaveFile(page)
+    this.#places.leave(page.id)
     page.changedIn = this.#checkpoints
     this.#changedBytes += page.usedBytes
     return page
@@ -96,38 +83,29 @@ export class Pages {
 
   /** Returns a new, empty page that may be changed. */
   add(level: number): Page {
-    const page = new Page(this.#freeIds.pop() ?? this.#byId.length, this.limits.pageBytes)
-    this.#slabs.place(page, page.size)
-    page.level = level
+    const page = this.#slabs.add(rowOf(this.#freeIds.pop() ?? this.#ids++), this.limits.pageBytes)
+    page.empty(level)
     page.changedIn = this.#checkpoints
-    this.#byId.set(page.id, page)
     this.#changedBytes += page.size
     return page
   }
 
   free(page: Page): void {
     this.#slabs.release(this.change(page))
-    this.#byId.set(page.id, null)
     this.#freeIds.push(page.id)
   }
 
   /** Gives a changed page the usual size, or more if so many bytes need it. */
   resize(page: Page, usedBytes: number): void {
     const size = Math.max(this.limits.pageBytes, usedBytes)
-    if (size !== page.size) this.#slabs.place(page, size)
+    if (size !== page.size) this.#slabs.move(page, size)
   }
 
-  /** Returns a copy that is no part of a tree, until `dropCopy`. */
+  /** Returns a copy that is no part of a tree, and valid until the next one is made. */
   copyOf(page: Page): Page {
-    const other = new Page(page.id, page.size)
-    this.#slabs.place(other, page.size)
-    other.fill(page.level, page.slots, page.cells)
-    return other
-  }
-
-  dropCopy(page: Page): void {
-    leaveFile(page)
-    this.#slabs.release(page)
+    if (this.#copy.size < page.size) this.#copy = loosePage(page.size)
+    this.#copy.fill(page.level, page.slots, page.cells)
+    return this.#copy
   }
 
   /**
@@ -135,7 +113,7 @@ export class Pages {
    * pages have to be written again.
    */
   checkpoint(unreadable: ReadonlySet<string>): Checkpoint {
-    if (this.#byId.length === 0) throw new PageError()
+    if (this.#isBroken) throw new PageError()
     assert(this.#checkpoint?.isOver !== false, 'two checkpoints at once')
     const readable = this.#files.filter(({ file }) => !unreadable.has(file?.digest ?? ''))
     this.#renewedBytes += RENEWED_SHARE * this.#changedBytes
@@ -146,9 +124,11 @@ export class Pages {
     })
     if (kept[0] !== this.#files[0]) this.#renewedBytes = 0
     for (const file of this.#files) file.number = kept.indexOf(file)
-    this.#checkpoint = new Checkpoint(this, this.#byId.copy(), kept)
-    this.#files = [...kept, this.#checkpoint.newFile]
-    this.#checkpoints++
+    const checkpoints = ++this.#checkpoints
+    const newFile = keptFile((this.#stored?.files.length ?? 0) + checkpoints, null, kept.length)
+    const [slabs, places, pages] = [this.#slabs, this.#places, this.#ids]
+    this.#checkpoint = new Checkpoint(this, { slabs, places, pages, checkpoints, kept, newFile })
+    this.#files = [...kept, newFile]
     this.#changedBytes = 0
     return this.#checkpoint
   }
@@ -156,11 +136,9 @@ export class Pages {
   /** Reads the next rows of a checkpoint's table. Throws SnapshotError. */
   *readTable(reader: Reader): Steps<void> {
     while (reader.left > 0) {
-      const id = this.#byId.length
-      const isUsed = present(this.#table).read(reader, id)
-      this.#byId.push(isUsed ? UNREAD : null)
-      if (!isUsed) this.#freeIds.push(id)
-      if (this.#byId.length % STEP_ROWS === 0) yield
+      const id = this.#ids++
+      if (!this.#places.read(reader, id, this.#files)) this.#freeIds.push(id)
+      if (this.#ids % STEP_ROWS === 0) yield
     }
   }
 
@@ -169,15 +147,14 @@ export class Pages {
     const stored = present(this.#stored)
     const runs = this.#runs()
     const next = (): void => {
-      const { done, value: pages } = runs.next()
+      const { done, value: places } = runs.next()
       if (done === true) return stored.close()
-      const first = present(pages[0])
-      const last = present(pages.at(-1))
-      const from = first.fileAt
-      stored.read(present(first.file?.file), from, last.fileAt + last.fileBytes - from, (bytes) => {
-        for (const page of pages.filter(({ id }) => this.#byId.at(id) === UNREAD)) {
-          const at = page.fileAt - from
-          if (!this.#install(page, bytes.subarray(at, at + page.fileBytes))) return
+      const { file, at: from } = present(places[0])
+      const last = present(places.at(-1))
+      stored.read(present(file.file), from, last.at + last.bytes - from, (bytes) => {
+        for (const place of places.filter(({ id }) => this.#unread(id) !== null)) {
+          const at = place.at - from
+          if (this.#install(place, bytes.subarray(at, at + place.bytes)) === null) return
         }
         next()
       })
@@ -185,34 +162,52 @@ export class Pages {
     next()
   }
 
-  /** Yields unread pages that are close to each other in one file. */
-  *#runs(): Generator<Page[], undefined> {
+  /** Yields the places of unread pages that are close to each other in one file. */
+  *#runs(): Generator<Place[], undefined> {
     const spanBytes = READ_AHEAD_PAGES * this.limits.pageBytes
-    const table = present(this.#table)
-    let run: Page[] = []
-    for (const id of table.ids()) {
-      if (this.#byId.at(id) !== UNREAD) continue
-      const page = table.pageOf(id)
-      const [first = page] = run
-      if (page.file !== first.file || page.fileAt - first.fileAt >= spanBytes) {
+    let run: Place[] = []
+    for (const id of this.#places.idsRead()) {
+      const place = this.#unread(id)
+      if (place === null) continue
+      const [first = place] = run
+      if (place.file !== first.file || place.at - first.at >= spanBytes) {
         yield run
         run = []
       }
-      run.push(page)
+      run.push(place)
     }
     if (run.length > 0) yield run
-    this.#table = null
   }
 
-  /** Returns false if the bytes are damaged. */
-  #install(page: Page, bytes: Uint8Array): boolean {
-    if (!isIntact(page, bytes)) {
-      this.#stored?.damaged(present(page.file?.file), page.fileAt)
-      return false
-    }
-    this.#slabs.place(page, page.size)
-    readPage(page, bytes)
-    this.#byId.set(page.id, page)
-    return true
+  /** Returns the place of a page that is still to be read, or null. */
+  #unread(id: number): Place | null {
+    return this.#isBroken || this.#slabs.pageAt(rowOf(id)) !== null ? null : this.#places.of(id)
   }
+
+  #read(id: number): Page {
+    const place = present(this.#places.of(id), 'page')
+    const file = present(place.file.file, 'file of a page')
+    const bytes = present(this.#stored).readNow(file, place.at, place.bytes)
+    const page = bytes === null ? null : this.#install(place, bytes)
+    if (page !== null) return page
+    this.#isBroken = true
+    throw new PageError()
+  }
+
+  /** Returns null if the bytes are damaged. */
+  #install(place: Place, bytes: Uint8Array): Page | null {
+    if (!isIntact(place, bytes)) {
+      this.#stored?.damaged(present(place.file.file), place.at)
+      return null
+    }
+    const size = Math.max(this.limits.pageBytes, place.bytes - HEAD_BYTES)
+    const page = this.#slabs.add(rowOf(place.id), size)
+    page.changedIn = -1
+    readPage(page, bytes)
+    return page
+  }
+}
+
+function keptFile(serial: number, file: PageFile | null, number: number): KeptFile {
+  return { serial, file, liveBytes: 0, number }
 }

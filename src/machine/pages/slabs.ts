@@ -1,15 +1,16 @@
 /**
  * The memory of pages: slabs outside the JavaScript heap, each with frames of the same size. A page
  * that is larger, because of a very long key, has a slab of its own.
+ *
+ * What is known of each page is outside the heap too, in a row of numbers. With an object for each of
+ * half a million pages, the collector would stop the event loop for tens of milliseconds.
  */
 import { present } from '../../base/assert.js'
-import type { Page } from './page.js'
+import { type Memory, memoryOf, PART_BITS, Page, ROW_FIELDS, slabIn } from './page.js'
 
-export interface Slab {
-  readonly bytes: Uint8Array
-  readonly view: DataView
-  /** By frame. Empty in the slab of a larger page. */
-  readonly pages: (Page | null)[]
+interface Slab extends Memory {
+  /** By frame, the row of its page, or -1. Empty in the slab of a larger page. */
+  readonly rows: number[]
   readonly free: number[]
 }
 
@@ -18,8 +19,15 @@ const GROWTH = 1 / 8
 const FRAMES_MIN = 4
 
 export class Slabs {
+  /** How often `shrink` has moved pages. */
+  shrinks = 0
   readonly #frameBytes: number
   readonly #framesMax: number
+  /** The rows, in parts. */
+  readonly #parts: Int32Array[] = []
+  /** 0 stands for no slab. */
+  readonly #byNumber: (Slab | null)[] = [null]
+  readonly #freeNumbers: number[] = []
   /** Slabs with free frames. */
   readonly #spare: Slab[] = []
   #frames = 0
@@ -36,50 +44,72 @@ export class Slabs {
     return this.#freeFrames > 2 * this.#framesMax && this.#freeFrames > GROWTH * this.#frames
   }
 
-  /** Gives a page new memory of this size, and moves its content there. */
-  place(page: Page, size: number): void {
-    const { slab: old, base, level, slots, cells } = page
+  /** Returns null if the row has no memory. */
+  pageAt(row: number): Page | null {
+    const part = this.#parts[row >> PART_BITS]
+    if (part === undefined) return null
+    const slab = this.#byNumber[slabIn(part, row)] ?? null
+    return slab === null ? null : new Page(row, part, slab)
+  }
+
+  /** Gives memory to a row that has none. The page has to be filled. */
+  add(row: number, size: number): Page {
+    const number = row >> PART_BITS
+    while (this.#parts.length <= number) this.#parts.push(new Int32Array(ROW_FIELDS << PART_BITS))
+    const page = new Page(row, present(this.#parts[number]))
     this.#give(page, size)
-    if (old === null) return
+    return page
+  }
+
+  /** Gives a page new memory of this size, and moves its content there. */
+  move(page: Page, size: number): void {
+    const { slab, base, level, slots, cells } = page
+    this.#give(page, size)
     page.fill(level, slots, cells)
-    this.#free(old, base)
+    this.#free(slab, base)
   }
 
   release(page: Page): void {
-    if (page.slab !== null) this.#free(page.slab, page.base)
-    page.slab = null
+    this.#free(page.slab, page.base)
+    page.release()
   }
 
-  /** Moves the pages out of the emptiest slab and drops it. Offsets into pages become invalid. */
+  /** Moves the pages out of the emptiest slab and drops it. Every `Page` becomes invalid. */
   shrink(): void {
     if (!this.isSparse) return
-    const used = ({ pages, free }: Slab): number => pages.length - free.length
+    const used = ({ rows, free }: Slab): number => rows.length - free.length
     const slab = this.#spare.reduce((best, one) => (used(one) < used(best) ? one : best))
     this.#spare.splice(this.#spare.indexOf(slab), 1)
-    this.#frames -= slab.pages.length
+    this.#frames -= slab.rows.length
     this.#freeFrames -= slab.free.length
-    for (const page of slab.pages.splice(0)) if (page !== null) this.place(page, page.size)
+    const pages = slab.rows.filter((row) => row >= 0).map((row) => present(this.pageAt(row)))
+    // Its number is not free before they have left.
+    this.#byNumber[slab.number] = null
+    for (const page of pages) this.move(page, page.size)
+    this.#freeNumbers.push(slab.number)
+    this.shrinks++
   }
 
   #give(page: Page, size: number): void {
-    const slab = size > this.#frameBytes ? slabOf(size, 0) : (this.#spare.at(-1) ?? this.#grow())
-    page.slab = slab
-    page.bytes = slab.bytes
-    page.view = slab.view
-    page.size = size
-    page.base = 0
-    if (size > this.#frameBytes) return
+    if (size > this.#frameBytes) return page.place(this.#newSlab(size, 0), 0, size)
+    const slab = this.#spare.at(-1) ?? this.#grow()
     const frame = present(slab.free.pop())
     if (slab.free.length === 0) this.#spare.pop()
     this.#freeFrames--
-    slab.pages[frame] = page
-    page.base = frame * this.#frameBytes
+    slab.rows[frame] = page.row
+    page.place(slab, frame * this.#frameBytes, size)
   }
 
-  #free(slab: Slab, base: number): void {
-    if (slab.pages.length === 0) return
+  #free(number: number, base: number): void {
+    const slab = this.#byNumber[number] ?? null
+    if (slab === null) return
+    if (slab.rows.length === 0) {
+      this.#byNumber[number] = null
+      this.#freeNumbers.push(number)
+      return
+    }
     const frame = base / this.#frameBytes
-    slab.pages[frame] = null
+    slab.rows[frame] = -1
     this.#freeFrames++
     if (slab.free.push(frame) === 1) this.#spare.push(slab)
   }
@@ -87,16 +117,19 @@ export class Slabs {
   #grow(): Slab {
     const wanted = Math.max(FRAMES_MIN, Math.floor(GROWTH * this.#frames))
     const frames = Math.min(this.#framesMax, wanted)
-    const slab = slabOf(frames * this.#frameBytes, frames)
+    const slab = this.#newSlab(frames * this.#frameBytes, frames)
     this.#spare.push(slab)
     this.#frames += frames
     this.#freeFrames += frames
     return slab
   }
-}
 
-function slabOf(size: number, frames: number): Slab {
-  const bytes = new Uint8Array(size)
-  const free = Array.from({ length: frames }, (_, i) => frames - 1 - i)
-  return { bytes, view: new DataView(bytes.buffer), pages: free.map(() => null), free }
+  #newSlab(size: number, frames: number): Slab {
+    const number = this.#freeNumbers.pop() ?? this.#byNumber.length
+    const { bytes, view } = memoryOf(size)
+    const free = Array.from({ length: frames }, (_, i) => frames - 1 - i)
+    const slab = { number, bytes, view, rows: free.map(() => -1), free }
+    this.#byNumber[number] = slab
+    return slab
+  }
 }

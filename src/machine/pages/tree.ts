@@ -10,14 +10,14 @@
  */
 import { assert, present } from '../../base/assert.js'
 import type { Span } from '../../base/bytes.js'
-import { CHILD_BYTES, Page, Probe, SLOT_BYTES } from './page.js'
+import { CHILD_BYTES, loosePage, type Page, Probe, SLOT_BYTES } from './page.js'
 import type { Pages } from './pages.js'
 
 /** Neighbours are joined if they fill at most this share of a page. */
 const JOINED_SHARE_MAX = 0.9
 
 /** The leaf of a cursor that has not been used. */
-const NOWHERE = new Page(-1, 0)
+const NOWHERE = loosePage(0)
 
 export interface Tree {
   readonly pages: Pages
@@ -34,7 +34,7 @@ export function newTree(pages: Pages, fill: number): Tree {
   return { pages, root: pages.add(0).id, weight: 0, bytes: 0, fill }
 }
 
-/** A place in a tree. It is valid until another cursor changes the tree. */
+/** A place in a tree. It is valid until another cursor changes the tree, or its pages shrink. */
 export class Cursor {
   /** After `seek` the slot may be the one after the leaf's last cell. */
   leaf: Page = NOWHERE
@@ -44,8 +44,8 @@ export class Cursor {
   readonly #path: Page[] = []
   readonly #slots: number[] = []
   #depth = 0
-  /** Whether the way is that of `seekEnd`. */
-  #isInLastLeaf = false
+  /** If the way is that of `seekEnd`, how often the pages had shrunk by then. Otherwise -1. */
+  #atEndAfter = -1
 
   constructor(tree: Tree) {
     this.#tree = tree
@@ -62,7 +62,7 @@ export class Cursor {
 
   /** The same, faster if the probe belongs behind the last cell. For the tree's only writer. */
   seekFromEnd(probe: Probe): this {
-    const { leaf } = this.#isInLastLeaf ? this : this.seekEnd()
+    const { leaf } = this.#atEndAfter === this.#tree.pages.shrinks ? this : this.seekEnd()
     this.slot = leaf.count
     return this.slot > 0 && leaf.compare(this.slot - 1, probe) < 0 ? this : this.seek(probe)
   }
@@ -73,7 +73,7 @@ export class Cursor {
     while (page.level > 0) page = this.#descend(page, page.count - 1)
     this.leaf = page
     this.slot = page.count
-    this.#isInLastLeaf = true
+    this.#atEndAfter = this.#tree.pages.shrinks
     return this
   }
 
@@ -181,7 +181,7 @@ export class Cursor {
 
   #root(): Page {
     this.#depth = 0
-    this.#isInLastLeaf = false
+    this.#atEndAfter = -1
     return this.#tree.pages.get(this.#tree.root)
   }
 
@@ -213,7 +213,7 @@ export class Cursor {
     const parent = this.#pageAt(depth)
     const slot = this.#slotAt(depth) + side
     this.#depth = depth
-    this.#isInLastLeaf = false
+    this.#atEndAfter = -1
     let page = this.#descend(parent, slot)
     while (page.level > 0) page = this.#descend(page, side > 0 ? 0 : page.count - 1)
     this.leaf = page
@@ -269,13 +269,11 @@ export class Cursor {
   #move(page: Page, from: number, right: Page): void {
     const { pages } = this.#tree
     const old = pages.copyOf(pages.change(page))
-    page.count = 0
-    page.cellBytes = 0
+    page.empty(page.level)
     page.append(old, 0, from)
     pages.resize(page, page.usedBytes)
     pages.resize(right, old.usedBytes - page.usedBytes)
     right.append(old, from, old.count)
-    pages.dropCopy(old)
   }
 
   #link(parent: Page, slot: number, head: Span, child: Page): void {

@@ -9,6 +9,7 @@ import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { KV_LIMITS } from '../../../src/machine/kv/limits.js'
 import type { Version } from '../../../src/machine/kv/version.js'
 import { PageError, type PageFile, type StoredPages } from '../../../src/machine/pages/files.js'
+import { Pages } from '../../../src/machine/pages/pages.js'
 import { ReferenceVersions } from '../../../src/sim/etcd/reference-versions.js'
 import { piecesOf } from '../../support/snapshot.js'
 import { command, del, op, put, range, speak, txn } from './helpers.js'
@@ -311,4 +312,19 @@ test('a long list of small keys is the same as its pages', () => {
   )
   expect(kv.list(ALL)).toEqual(pages)
   expect(kv.del({ ...ALL, prevKv: true }).prevKvs).toHaveLength(1_000)
+})
+
+test('pages leave no objects for the collector to visit', () => {
+  setFlagsFromString('--expose-gc')
+  const gc: () => void = runInNewContext('gc')
+  const heap = () => [gc(), process.memoryUsage().heapUsed][1]!
+  const PAGES = 100_000
+  const pages = new Pages({ ...KV_LIMITS, pageBytes: 256 })
+  const before = heap()
+  for (let i = 0; i < PAGES; i++) pages.add(0)
+  // Each is copied.
+  pages.checkpoint(new Set())
+  for (let id = 0; id < PAGES; id++) pages.change(pages.get(id))
+  expect((heap() - before) / (2 * PAGES)).toBeLessThan(40)
+  expect(pages.get(PAGES - 1).count).toBe(0)
 })

@@ -1,0 +1,86 @@
+/** Where each page is on disk, unless it has changed since. */
+import { present } from '../../base/assert.js'
+import type { Reader } from '../../base/varint.js'
+import { demand } from '../state-machine.js'
+import type { KeptFile } from './files.js'
+import { Rows } from './rows.js'
+
+/** A page on disk: its level, its number of cells, the slots, and the cells. */
+export const HEAD_BYTES = 5
+
+export interface Place {
+  readonly id: number
+  readonly file: KeptFile
+  readonly at: number
+  readonly bytes: number
+  readonly checksum: number
+}
+
+/** The fields of a row. `NEXT` is the id of the next page in the same file at the start, or 0. */
+const FILE = 0
+const AT = 1
+const BYTES = 2
+const CHECKSUM = 3
+const NEXT = 4
+const FIELDS = 5
+
+export class Places {
+  readonly #rows = new Rows(FIELDS)
+  /** The files that have pages, by their serial numbers. */
+  readonly #files = new Map<number, KeptFile>()
+  /** By the number of a file at the start, the ids of its first and last page. */
+  readonly #ends = new Map<number, { readonly first: number; last: number }>()
+
+  of(id: number): Place | null {
+    const rows = this.#rows
+    const serial = rows.get(id, FILE)
+    if (serial === 0) return null
+    const file = present(this.#files.get(serial))
+    const checksum = rows.get(id, CHECKSUM)
+    return { id, file, at: rows.get(id, AT), bytes: rows.get(id, BYTES), checksum }
+  }
+
+  set({ id, file, at, bytes, checksum }: Place): void {
+    this.leave(id)
+    if (file.liveBytes === 0) this.#files.set(file.serial, file)
+    file.liveBytes += bytes
+    this.#rows.set(id, FILE, file.serial)
+    this.#rows.set(id, AT, at)
+    this.#rows.set(id, BYTES, bytes)
+    this.#rows.set(id, CHECKSUM, checksum)
+  }
+
+  leave(id: number): void {
+    const place = this.of(id)
+    if (place === null) return
+    const { file } = place
+    file.liveBytes -= place.bytes
+    if (file.liveBytes === 0) this.#files.delete(file.serial)
+    this.#rows.set(id, FILE, 0)
+  }
+
+  /** Reads a row of a checkpoint's table. Returns false if no page has the id. Throws SnapshotError. */
+  read(reader: Reader, id: number, files: readonly KeptFile[]): boolean {
+    const number = reader.varint() - 1
+    if (number < 0) return false
+    const [file, at, bytes] = [files[number], reader.varint(), reader.varint()]
+    const isWithin = bytes >= HEAD_BYTES && at + bytes <= (file?.file?.bytes ?? 0)
+    demand(file !== undefined && isWithin, 'a page is in none of the files')
+    this.set({ id, file, at, bytes, checksum: reader.varint() | 0 })
+    const ends = this.#ends.get(number)
+    if (ends === undefined) this.#ends.set(number, { first: id, last: id })
+    else {
+      this.#rows.set(ends.last, NEXT, id)
+      ends.last = id
+    }
+    return true
+  }
+
+  /** Yields the ids of the rows that were read, file by file and by their offsets. */
+  *idsRead(): Generator<number> {
+    for (const [, { first }] of [...this.#ends].sort(([a], [b]) => a - b)) {
+      let id: number | undefined = first
+      for (; id !== undefined; id = this.#rows.get(id, NEXT) || undefined) yield id
+    }
+  }
+}
