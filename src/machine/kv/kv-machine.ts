@@ -24,6 +24,7 @@ import { FrozenStore } from './frozen.js'
 import { expireLeases } from './lease-commands.js'
 import type { Leases } from './leases.js'
 import { KV_LIMITS, type KvLimits } from './limits.js'
+import { plainPutsOf, runPlainPuts } from './plain-puts.js'
 import { PutFields } from './put-fields.js'
 import { encodeError, encodePutReply } from './replies.js'
 import { restoreStore } from './restore.js'
@@ -183,7 +184,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     const before = this.#store.revision
     const call = this.#callOf(bytes, context)
     const result = this.#applyPlainPut(call)
-    if (result === null) return this.#applyDecoded(call, context)
+    if (result === null) return this.#applyInSteps(call, context)
     this.#applied(before)
     return result
   }
@@ -394,23 +395,25 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     }
   }
 
-  *#applyDecoded(
-    { caller, command: bytes }: Call,
+  *#applyInSteps(
+    call: Call,
     context: Pick<ApplyContext, 'index' | 'time' | 'principal'>,
   ): Steps<Uint8Array> {
     const store = this.#store
     const before = store.revision
-    const command = decodeCommand(bytes)
-    const error = checkCommand(command) ?? permit(this.#store, caller, command)
-    const refusal = error ?? store.alarms.refusal(command)
-    let result: Uint8Array
-    if (refusal !== null) result = encodeError(refusal)
-    else {
-      result = yield* runCommand(store, command, this.#runContext(caller, context, null))
-      store.commit()
-    }
+    const puts = store.alarms.size > 0 || store.auth.enabled ? null : plainPutsOf(call.command)
+    const result = yield* puts === null ? this.#run(call, context) : runPlainPuts(store, puts)
+    store.commit()
     this.#applied(before)
     return result
+  }
+
+  *#run({ caller, command: bytes }: Call, context: RunContext['context']): Steps<Uint8Array> {
+    const command = decodeCommand(bytes)
+    const error = checkCommand(command) ?? permit(this.#store, caller, command)
+    const refusal = error ?? this.#store.alarms.refusal(command)
+    if (refusal !== null) return encodeError(refusal)
+    return yield* runCommand(this.#store, command, this.#runContext(caller, context, null))
   }
 }
 

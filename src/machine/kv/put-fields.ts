@@ -18,15 +18,18 @@ export class PutFields {
   /** Returns false unless the command is a valid Put without previous value, lease or flags. */
   readPlain(command: Uint8Array): boolean {
     if (command[0] !== CommandTag.PUT || command.length > COMMAND_BYTES_MAX) return false
-    if (!this.read(command, 1) || this.keyTo === this.keyFrom) return false
-    return !this.prevKv && !this.ignoreValue && !this.ignoreLease
+    return this.read(command, 1) && this.isPlain
+  }
+
+  get isPlain(): boolean {
+    return this.keyTo > this.keyFrom && !this.prevKv && !this.ignoreValue && !this.ignoreLease
   }
 
   /** Returns false if the message, which starts at `from`, must be decoded otherwise. */
-  read(bytes: Uint8Array, from: number): boolean {
+  read(bytes: Uint8Array, from: number, end: number = bytes.length): boolean {
     this.keyFrom = this.keyTo = this.valueFrom = this.valueTo = 0
     this.prevKv = this.ignoreValue = this.ignoreLease = false
-    const reader = new Reader(bytes, from)
+    const reader = new Reader(bytes, from, end)
     while (reader.left > 0) {
       const tag = reader.byte()
       const number = reader.varint()

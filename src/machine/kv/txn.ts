@@ -25,7 +25,7 @@ import { walk } from './walk.js'
 import { checkTxnPutState, runDeleteRange, runPut } from './writes.js'
 
 /** Operations of one step. Each Put may have to read or copy a page of both trees. */
-const STEP_OPERATIONS = 8
+export const STEP_OPERATIONS = 8
 
 /** A transaction with its chosen branches. */
 interface Plan {

@@ -6,7 +6,8 @@
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import { restOf } from '../../base/bytes.js'
 import { Writer } from '../../base/varint.js'
-import { CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
+import { type CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
+import { plainPutsOf } from '../../machine/kv/plain-puts.js'
 import { PutFields } from '../../machine/kv/put-fields.js'
 import { checkCommand } from '../../machine/kv/validate.js'
 import { firstStep, stepAfterRead } from '../../replica/etcd/requests.js'
@@ -32,16 +33,18 @@ export type CommandCall = Pick<
   'remainingMs' | 'yieldTurn' | 'metadata' | 'certificate'
 >
 
-/** A faster way for a plain Put, the most common command, which is not decoded at all. */
-export function runPut(
+/** As `runCommand`, with a faster way for plain Puts, the most common writes. They are not decoded. */
+export function runWrite(
   parts: CommandParts,
+  tag: CommandTag,
   request: Uint8Array,
   caller: CommandCall,
 ): Promise<Uint8Array> {
   const { backend, headers, space } = parts
-  const command = new Writer(1 + request.length).byte(CommandTag.PUT).raw(request).finish()
-  const isPlain = parts.identity?.enabled !== true && new PutFields().readPlain(command)
-  if (!backend.serving() || !isPlain) return run(parts, command, caller)
+  const command = new Writer(1 + request.length).byte(tag).raw(request).finish()
+  const isPlain = new PutFields().readPlain(command) || plainPutsOf(command) !== null
+  if (!backend.serving() || parts.identity?.enabled === true || !isPlain)
+    return run(parts, command, caller)
   space.admit(null, command.length)
   const timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
   return backend.submit(command, timeoutMs).then((outcome) => headers.complete(answerOf(outcome)))

@@ -2,18 +2,18 @@
 import { CommandTag } from '../../machine/kv/commands.js'
 import { etcdKv } from '../../rpc/etcd-services.js'
 import { type Route, streaming, unary } from '../../rpc/types.js'
-import { type CommandParts, runCommand, runPut } from './commands.js'
+import { type CommandParts, runCommand, runWrite } from './commands.js'
 import { notYet } from './errors.js'
 
 export function kvRoutes(parts: CommandParts): Route[] {
-  const { RANGE, DELETE_RANGE, TXN, COMPACT } = CommandTag
+  const { RANGE, PUT, DELETE_RANGE, TXN, COMPACT } = CommandTag
   return [
     unary(etcdKv.range, (request, context) => runCommand(parts, RANGE, request, context)),
-    unary(etcdKv.put, (request, context) => runPut(parts, request, context)),
+    unary(etcdKv.put, (request, context) => runWrite(parts, PUT, request, context)),
     unary(etcdKv.deleteRange, (request, context) =>
       runCommand(parts, DELETE_RANGE, request, context),
     ),
-    unary(etcdKv.txn, (request, context) => runCommand(parts, TXN, request, context)),
+    unary(etcdKv.txn, (request, context) => runWrite(parts, TXN, request, context)),
     streaming(etcdKv.rangeStream, (stream) => stream.fail(notYet('RangeStream'))),
     unary(etcdKv.compact, (request, context) => runCommand(parts, COMPACT, request, context)),
   ]

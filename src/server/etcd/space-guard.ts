@@ -76,7 +76,7 @@ export class SpaceGuard {
     return this.#quotaBytes
   }
 
-  /** Throws if the command needs space and there is none. `command` is null for a Put. */
+  /** Throws if the command needs space and there is none. `command` is null for Puts. */
   admit(command: Command | null, bytes: number): void {
     if (!this.#isOver(bytes) || (command !== null && !needsSpace(command))) return
     this.#raise(bytes)
