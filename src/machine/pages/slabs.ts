@@ -23,8 +23,8 @@ export class Slabs {
   shrinks = 0
   readonly #frameBytes: number
   readonly #framesMax: number
-  /** The rows, in parts. */
-  readonly #parts: Int32Array[] = []
+  /** The rows, in parts that are made when they are first needed. */
+  readonly #parts: (Int32Array | null)[] = []
   /** 0 stands for no slab. */
   readonly #byNumber: (Slab | null)[] = [null]
   readonly #freeNumbers: number[] = []
@@ -46,8 +46,8 @@ export class Slabs {
 
   /** Returns null if the row has no memory. */
   pageAt(row: number): Page | null {
-    const part = this.#parts[row >> PART_BITS]
-    if (part === undefined) return null
+    const part = this.#parts[row >> PART_BITS] ?? null
+    if (part === null) return null
     const slab = this.#byNumber[slabIn(part, row)] ?? null
     return slab === null ? null : new Page(row, part, slab)
   }
@@ -55,8 +55,9 @@ export class Slabs {
   /** Gives memory to a row that has none. The page has to be filled. */
   add(row: number, size: number): Page {
     const number = row >> PART_BITS
-    while (this.#parts.length <= number) this.#parts.push(new Int32Array(ROW_FIELDS << PART_BITS))
-    const page = new Page(row, present(this.#parts[number]))
+    while (this.#parts.length <= number) this.#parts.push(null)
+    this.#parts[number] ??= new Int32Array(ROW_FIELDS << PART_BITS)
+    const page = new Page(row, this.#parts[number])
     this.#give(page, size)
     return page
   }
