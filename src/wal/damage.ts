@@ -130,12 +130,13 @@ function hasHole(bytes: Uint8Array, from: number, to: number): boolean {
 export function usedBytes(bytes: Uint8Array): number {
   const first = -bytes.byteOffset & 3
   const length = Math.max(0, bytes.length - first) >> 2
-  const words = new Uint32Array(bytes.buffer, length === 0 ? 0 : bytes.byteOffset + first, length)
+  const words = new Int32Array(bytes.buffer, length === 0 ? 0 : bytes.byteOffset + first, length)
   let end = bytes.length
   while (end > first + 4 * length && bytes[end - 1] === 0) end--
   if (end === first + 4 * length) {
     let used = length
-    while (used > 0 && words[used - 1] === 0) used--
+    const back = (by: number): number => words[used - by] as number
+    while (used >= 4 && (back(1) | back(2) | back(3) | back(4)) === 0) used -= 4
     end = first + 4 * used
   }
   while (end > 0 && bytes[end - 1] === 0) end--

@@ -56,7 +56,7 @@ export const KV_LIMITS: Required<KvLimits> = {
   pageBytes: 8 * KIB,
   pageFileBytes: 8 * KIB * KIB,
   quietKeysMax: 1_000,
-  stepKeys: 50,
+  stepKeys: 20,
   snapshotChunkBytes: 64 * KIB,
   snapshotChunkKeys: 4_096,
   snapshotsMax: 4,

@@ -160,8 +160,8 @@ export function decodeResult(bytes: Uint8Array): Result | null {
   return { ok: false, error: { code, message: utf8Decode(body) } }
 }
 
-/** Encoded before other work gets its turn. */
-const STEP_KVS = 50
+/** Encoded before other work gets its turn. After a start, each may have to read its page. */
+const STEP_KVS = 20
 const STEP_BYTES = 1024 * 1024
 /** From this size on, the versions of one step take less memory as they are than encoded. */
 const PACKED_BYTES_MAX = STEP_KVS * 512
