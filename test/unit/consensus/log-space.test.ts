@@ -1,5 +1,6 @@
 /** The size limit of the log while a snapshot is written, and the requests that wait for it. */
 import { describe, expect, it } from 'vitest'
+import { NO_FEATURES, READABLE } from '../../../src/consensus/features.js'
 import type { Raft } from '../../../src/consensus/raft/index.js'
 import {
   accept,
@@ -89,4 +90,22 @@ describe('while a snapshot is written', () => {
     expect(core.state.log.entries.at(-1)?.requests).toEqual([request])
     expect(core.status().lastIndex).toBe(full + 1)
   })
+})
+
+it.each([
+  { bytes: 50, laterMs: 60_000, features: READABLE, isTaken: false },
+  { bytes: 1_500, laterMs: 20, features: READABLE, isTaken: false },
+  { bytes: 1_500, laterMs: 60_000, features: READABLE, isTaken: true },
+  { bytes: 1_500, laterMs: 60_000, features: NO_FEATURES, isTaken: false },
+])('an early checkpoint after $bytes bytes and $laterMs ms: $isTaken', (row) => {
+  const earlyCheckpoint = { bytes: 1_500, afterMs: 30_000 }
+  const core = coreOf({ members: ['n1'], options: { snapshotBytes: LIMIT, earlyCheckpoint } })
+  toLeader(core)
+  persist(core)
+  propose(core, 1, row.bytes)
+  persist(core)
+  const { features } = row
+  for (let at = 20; at <= row.laterMs; at += 20)
+    step(core, { type: 'Tick', now: at, nextDeadline: null, features })
+  expect(core.state.takingSnapshot !== null).toBe(row.isTaken)
 })
