@@ -21,6 +21,8 @@ export interface PageLimits {
 
 /** So many pages are read at once in the background. */
 const READ_AHEAD_PAGES = 32
+/** So many pages that need no read are passed in one turn. */
+const PASSED_MAX = 1_024
 /** Rows of a checkpoint's table that are read in one step. */
 const STEP_ROWS = 256
 /** Share of the written bytes that renews the oldest file, so that its decay cannot go unnoticed. */
@@ -149,6 +151,8 @@ export class Pages {
     const next = (): void => {
       const { done, value: places } = runs.next()
       if (done === true) return stored.close()
+      // Any read lets other work run.
+      if (places.length === 0) return stored.read(present(stored.files[0]), 0, 1, next)
       const { file, at: from } = present(places[0])
       const last = present(places.at(-1))
       stored.read(present(file.file), from, last.at + last.bytes - from, (bytes) => {
@@ -162,19 +166,24 @@ export class Pages {
     next()
   }
 
-  /** Yields the places of unread pages that are close to each other in one file. */
+  /** Yields the places of unread pages that are close to each other in one file, or none to pause. */
   *#runs(): Generator<Place[], undefined> {
     const spanBytes = READ_AHEAD_PAGES * this.limits.pageBytes
     let run: Place[] = []
+    let passed = 0
     for (const id of this.#places.idsRead()) {
       const place = this.#unread(id)
-      if (place === null) continue
       const [first = place] = run
-      if (place.file !== first.file || place.at - first.at >= spanBytes) {
+      const isOver =
+        place === null || first === null
+          ? ++passed > PASSED_MAX
+          : place.file !== first.file || place.at - first.at >= spanBytes
+      if (isOver) {
         yield run
         run = []
+        passed = 0
       }
-      run.push(place)
+      if (place !== null) run.push(place)
     }
     if (run.length > 0) yield run
   }

@@ -328,3 +328,15 @@ test('pages leave no objects for the collector to visit', () => {
   expect((heap() - before) / (2 * PAGES)).toBeLessThan(40)
   expect(pages.get(PAGES - 1).count).toBe(0)
 })
+
+test('reading ahead pauses among thousands of pages that are in memory already', () => {
+  const disk = new Disk()
+  const first = new KvMachine(SMALL)
+  const talk = speak(first)
+  for (let i = 0; i < 5_000; i++) talk.put({ key: `k${i}`, value: 'v'.repeat(150) })
+  disk.save(first)
+  speak(disk.open()).list(ALL)
+  let pauses = 0
+  while (disk.readAhead()) pauses++
+  expect([pauses > 4, pauses < 20, disk.isOpen]).toEqual([true, true, false])
+})
