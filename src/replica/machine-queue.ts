@@ -146,12 +146,11 @@ export class MachineQueue implements MachinePort {
     let read: [Iterable<Uint8Array>, (StoredPages | undefined)?] = [[]]
     this.inOrder(() => {
       this.#isReading = true
-      const goOn = (...found: typeof read): void => {
+      this.#files.read(snapshot, (...found) => {
         read = found
         this.#isReading = false
         this.#work()
-      }
-      this.#files.read(snapshot, goOn, (task) => this.inOrder(task))
+      })
     })
     this.#push(this.#restore(() => this.#machine.restoreInSteps(...read), done))
   }
