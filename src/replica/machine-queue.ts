@@ -146,11 +146,12 @@ export class MachineQueue implements MachinePort {
     let read: [Iterable<Uint8Array>, (StoredPages | undefined)?] = [[]]
     this.inOrder(() => {
       this.#isReading = true
-      this.#files.read(snapshot, (...found) => {
+      const goOn = (...found: typeof read): void => {
         read = found
         this.#isReading = false
         this.#work()
-      })
+      }
+      this.#files.read(snapshot, goOn, (task) => this.inOrder(task))
     })
     this.#push(this.#restore(() => this.#machine.restoreInSteps(...read), done))
   }

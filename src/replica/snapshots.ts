@@ -18,7 +18,7 @@ import type { Loaded } from './recovery.js'
 import { COVERED, Sink, type SnapshotSink } from './snapshot-sink.js'
 import type { TargetFile } from './state-transfer/fetcher.js'
 import type { OpenFile } from './state-transfer/part-server.js'
-import { openPages } from './stored-pages.js'
+import { type InOrder, openPages } from './stored-pages.js'
 import type { Surroundings } from './surroundings.js'
 
 /** A snapshot on disk, ready to be sent. */
@@ -194,6 +194,7 @@ export class Snapshots {
   read(
     snapshot: SnapshotMeta,
     done: (chunks: Iterable<Uint8Array>, stored?: StoredPages) => void,
+    inOrder: InOrder = (task) => task(),
   ): void {
     const loaded = this.#loaded
     this.#loaded = null
@@ -202,8 +203,12 @@ export class Snapshots {
       const { files = [], length = 0 } = decodePageList(chunks[0]) ?? {}
       if (files.length === 0) return done(this.#usedUp(chunks))
       chunks[0] = present(chunks[0]).subarray(length)
-      openPages(this.#store.pages, files, this.#around.events, (error, stored) =>
-        stored === null ? this.#fail(error) : done(this.#usedUp(chunks), stored),
+      openPages(
+        this.#store.pages,
+        files,
+        { events: this.#around.events, inOrder },
+        (error, stored) =>
+          stored === null ? this.#fail(error) : done(this.#usedUp(chunks), stored),
       )
     }
     if (loaded?.snapshot.digest !== snapshot.digest) this.#store.read(snapshot, read)

@@ -10,17 +10,25 @@ import type { ReplicaEvents } from './surroundings.js'
 
 type Events = Pick<ReplicaEvents, 'failed' | 'note'>
 
+/** Runs a task after the work that the machine has now. */
+export type InOrder = (task: () => void) => void
+
+interface Around {
+  readonly events: Events
+  readonly inOrder: InOrder
+}
+
 /** The files stay open, so that they can be read even after later checkpoints have deleted them. */
 export function openPages(
   store: PageFiles,
   files: readonly PageFile[],
-  events: Events,
+  around: Around,
   done: Done<StoredPages>,
 ): void {
   const readers = new Map<PageFile, SnapshotReader>()
   const next = (i: number): void => {
     const file = files[i]
-    if (file === undefined) return done(null, new OpenPages(store, readers, events))
+    if (file === undefined) return done(null, new OpenPages(store, readers, around))
     store.open(file, (error, reader) => {
       if (reader === null) return done(error, null)
       readers.set(file, reader)
@@ -35,16 +43,18 @@ class OpenPages implements StoredPages {
   readonly #store: PageFiles
   readonly #readers: ReadonlyMap<PageFile, SnapshotReader>
   readonly #events: Events
+  readonly #inOrder: InOrder
   #isDamaged = false
   /** Memory for `readNow` and for `read`. New memory for each would cost more than the read. */
   #forNow: Uint8Array = EMPTY
   #forAhead: Uint8Array = EMPTY
 
-  constructor(store: PageFiles, readers: ReadonlyMap<PageFile, SnapshotReader>, events: Events) {
+  constructor(store: PageFiles, readers: ReadonlyMap<PageFile, SnapshotReader>, around: Around) {
     this.files = [...readers.keys()]
     this.#store = store
     this.#readers = readers
-    this.#events = events
+    this.#events = around.events
+    this.#inOrder = around.inOrder
   }
 
   readNow(file: PageFile, at: number, length: number): Uint8Array | null {
@@ -55,11 +65,13 @@ class OpenPages implements StoredPages {
     return null
   }
 
+  /** Waits for the machine, since reading ahead would slow down the log that a start applies. */
   read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void {
     this.#forAhead = atLeast(this.#forAhead, length)
     const read: Done<Uint8Array> = (error, bytes) =>
       bytes === null ? this.#fail(error) : done(bytes)
-    present(this.#readers.get(file)).readUnverified(at, length, read, this.#forAhead)
+    const reader = present(this.#readers.get(file))
+    this.#inOrder(() => reader.readUnverified(at, length, read, this.#forAhead))
   }
 
   /** A restart helps, as recovery then treats the checkpoint like any snapshot that is lost. */

@@ -1,5 +1,5 @@
 /** Checkpoints of the store on a disk that loses power, rots and fills up, and on their way to a peer. */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { seededRandom } from '../../../src/base/random.js'
 import { finish } from '../../../src/base/steps.js'
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
@@ -14,6 +14,7 @@ import { Snapshots } from '../../../src/replica/snapshots.js'
 import { SMALL_PAGES } from '../../../src/sim/limits.js'
 import { readSnapshot, type SentSnapshot, storeSnapshot } from '../../../src/sim/snapshot-stream.js'
 import { SNAPSHOT_HEADER_BYTES } from '../../../src/wal/snapshot-file.js'
+import { SnapshotReader } from '../../../src/wal/snapshot-reader.js'
 import { SnapshotStore } from '../../../src/wal/snapshot-store.js'
 import { simulatedSurroundings } from '../../support/surroundings.js'
 import { speak } from '../machine/helpers.js'
@@ -47,7 +48,7 @@ function node(t = simulatedSurroundings(), verifiedBytesMax = 0) {
     queue.takeSnapshot(meta, done)
   }
   return {
-    ...{ t, kv, machine, store, snapshots, received, outcome, begin },
+    ...{ t, kv, machine, store, snapshots, received, queue, outcome, begin },
     enable() {
       const command = encodeFeatures(['checkpoints'])
       const request = { session: 0, seq: 1, ackedThrough: 0, command, enables: true } as const
@@ -114,6 +115,25 @@ test('the last complete checkpoint opens after a power loss at each step of the 
     expect(restarted(next, last.meta), `after ${steps} steps`).toEqual(last.content)
   }
   expect([steps > 40, completed > 5]).toEqual([true, true])
+})
+
+test('no page is read ahead while the log after a checkpoint is applied', () => {
+  const one = node().enable()
+  one.write(1, 200)
+  const meta = one.save(1)
+  const clock = { ...one.t.around.clock, slice: () => () => true }
+  const next = node({ ...one.t, around: { ...one.t.around, clock } })
+  const reads = vi.spyOn(SnapshotReader.prototype, 'readUnverified')
+  const entries = Array.from({ length: 500 }, (_, i) => ({ index: i + 2, time: 1, requests: [] }))
+  let readsMeanwhile = -1
+  next.queue.restore(meta, () => {})
+  for (const entry of entries)
+    next.queue.apply([entry], () => {
+      readsMeanwhile = reads.mock.calls.length
+    })
+  one.t.run(5_000)
+  expect([readsMeanwhile, reads.mock.calls.length > 0]).toEqual([0, true])
+  reads.mockRestore()
 })
 
 test('files of pages are deleted with the last snapshot that lists them', () => {
