@@ -232,7 +232,9 @@ function onAccepted(
     return
   }
   const isNew = Progress.acknowledged(p, matchIndex)
-  if (p.state === 'probe') {
+  // An acceptance of less than the probe asks for is late. If it opened the window, replies that are
+  // out of order would have the same entries sent over and over.
+  if (p.state === 'probe' && matchIndex >= p.nextIndex - 1) {
     Progress.becomeReplicate(p)
     out.note({ rule: '§5.3', event: 'progress-replicate', peer: from, index: p.nextIndex })
   } else if (p.state === 'snapshot' && p.matchIndex >= p.pendingSnapshot) {

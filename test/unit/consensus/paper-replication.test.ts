@@ -307,6 +307,15 @@ describe('§5.3 finding the last matching entry', () => {
     expect(sends(reject(core, 'n2', 7, { index: 2, term: 1 }))).toEqual([])
   })
 
+  it('a late acceptance of less than the probe asks for does not open the window', () => {
+    const core = readyLeader()
+    for (let i = 0; i < 4; i++) propose(core)
+    accept(core, 'n2', 4)
+    expect(sentOf(reject(core, 'n2', 6, { index: 4, term: 2 }), 'AppendEntries')).toHaveLength(1)
+    expect(sends(accept(core, 'n2', 3))).toEqual([])
+    expect(sentOf(accept(core, 'n2', 5), 'AppendEntries')).toMatchObject([{ prev: { index: 5 } }])
+  })
+
   it('every rejection lowers the index of the probe, whatever the hint says', () => {
     for (const hint of [
       { index: 7, term: 9 },

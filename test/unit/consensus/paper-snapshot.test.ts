@@ -12,6 +12,7 @@ import {
   notes,
   persist,
   propose,
+  receive,
   records,
   replyOf,
   sends,
@@ -202,7 +203,15 @@ describe('§7 a snapshot for a follower whose next entries are deleted', () => {
   it('is sent again to a follower that has restarted meanwhile', () => {
     const core = sending()
     accept(core, 'n3', 0, { incarnation: 10 })
-    const again = accept(core, 'n3', 0, { incarnation: 10, round: 99 })
+    const again = receive(core, 'n3', {
+      type: 'AppendEntriesReply',
+      term: 2,
+      round: 99,
+      incarnation: 10,
+      accepted: false,
+      rejected: 4,
+      hint: { index: 0, term: 0 },
+    })
     expect(again).toContainEqual(expect.objectContaining({ type: 'SendSnapshot', to: 'n3' }))
   })
 
