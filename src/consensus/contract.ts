@@ -193,9 +193,16 @@ export type Effect<M, R> =
     }
   /**
    * A durable message is sent once every Persist emitted before it is on disk. It is never
-   * cancelled.
+   * cancelled. `mayWait`, only without a gate: it may be delayed by some ms, and the next message of
+   * its type to this peer replaces it.
    */
-  | { readonly type: 'Send'; readonly to: NodeId; readonly message: M; readonly gate: Gate }
+  | {
+      readonly type: 'Send'
+      readonly to: NodeId
+      readonly message: M
+      readonly gate: Gate
+      readonly mayWait?: true
+    }
   /**
    * Apply, TakeSnapshot, Restore and Answer are carried out in the order of their emission, without
    * waiting for the disk.

@@ -2,6 +2,7 @@
  * Collects the effects of one step, in order. Records persisted within a step share a batch where
  * possible. A batch is closed when a durable message must wait for it, and at the end of the step.
  */
+import { assert } from '../base/assert.js'
 import type { Effect, Entry, Gate, Note, Outcome, SnapshotMeta } from './contract.js'
 import type { Index, NodeId, ReadId, RequestId } from './ids.js'
 
@@ -35,6 +36,12 @@ export class Out<M extends { readonly type: string }, R, N extends Note = Note> 
     const gate = this.#gate[message.type] ?? 'durable'
     if (gate === 'durable') this.#closeBatch()
     this.#effects.push({ type: 'Send', to, message, gate })
+  }
+
+  /** Sends a message without a gate, which the next one of its type would make unnecessary. */
+  sendWithoutHurry(to: NodeId, message: M): void {
+    assert(this.#gate[message.type] === 'none', 'a message that may wait has no gate')
+    this.#effects.push({ type: 'Send', to, message, gate: 'none', mayWait: true })
   }
 
   apply(entries: readonly Entry[]): void {

@@ -124,7 +124,7 @@ export const BUGS: Bugs = {
     file: 'consensus/raft/leader-replication.ts',
     find: `  sendEntries(s, to, p, [], out)
 `,
-    replace: `  sendFrom(s, to, p, { prev: { index: 0, term: 0 }, entries: [] }, out)
+    replace: `  out.send(to, appendOf(s, p, { index: 0, term: 0 }, []))
 `,
     why: "Heartbeats do not check the follower's log, so the loss of a whole window of messages is never noticed.",
   },

@@ -9,7 +9,7 @@ import type { Index, NodeId } from '../ids.js'
 import { advanceCommit } from './commitment.js'
 import * as Log from './log.js'
 import { configurationsAppended } from './membership.js'
-import type { AppendEntries, AppendEntriesReply, LogEntry } from './messages.js'
+import type { AppendEntries, AppendEntriesReply, EntryId, LogEntry } from './messages.js'
 import * as Progress from './progress.js'
 import { confirmReads } from './reads.js'
 import { sendSnapshot } from './snapshot.js'
@@ -96,7 +96,7 @@ export function sendHeartbeat(s: State, to: NodeId, out: RaftOut): void {
   // matches.
   if (p.state === 'snapshot' || needsSnapshot(s, p)) {
     if (p.state !== 'snapshot') sendSnapshot(s, to, p, out)
-    sendFrom(s, to, p, { prev: { index: 0, term: 0 }, entries: [] }, out)
+    out.send(to, appendOf(s, p, { index: 0, term: 0 }, []))
     return
   }
   sendEntries(s, to, p, [], out)
@@ -105,7 +105,7 @@ export function sendHeartbeat(s: State, to: NodeId, out: RaftOut): void {
 /**
  * Sends the new commit index at once to followers whose clients wait for it. If no entries are
  * under way that would carry it, all followers get it, so that their clients soon read the new
- * state.
+ * state. That may wait a moment for the next entries.
  */
 export function sendCommitNotices(s: State, leader: Leader, out: RaftOut): void {
   const isIdle = s.commitIndex === Log.lastIndex(s.log)
@@ -115,7 +115,9 @@ export function sendCommitNotices(s: State, leader: Leader, out: RaftOut): void 
     if (isAwaited) leader.owedNews.delete(peer)
     // Entries that are still to be sent carry the commit index themselves.
     const hasAll = p.state === 'replicate' && p.nextIndex > s.commitIndex
-    if ((isAwaited || isIdle) && hasAll && p.sentCommit < s.commitIndex) sendHeartbeat(s, peer, out)
+    if (!hasAll || p.sentCommit >= s.commitIndex || !(isAwaited || isIdle)) continue
+    if (isAwaited || needsSnapshot(s, p)) sendHeartbeat(s, peer, out)
+    else out.sendWithoutHurry(peer, appendOf(s, p, prevOf(s, p), []))
   }
 }
 
@@ -143,30 +145,33 @@ function sendEntries(
   entries: readonly LogEntry[],
   out: RaftOut,
 ): void {
-  const prevIndex = p.nextIndex - 1
-  const term = present(Log.termAt(s.log, prevIndex), 'term of prev')
-  sendFrom(s, to, p, { prev: { index: prevIndex, term }, entries }, out)
+  out.send(to, appendOf(s, p, prevOf(s, p), entries))
 }
 
-function sendFrom(
+function prevOf(s: State, p: Progress.Progress): EntryId {
+  const index = p.nextIndex - 1
+  return { index, term: present(Log.termAt(s.log, index), 'term of prev') }
+}
+
+/** Returns a message that the caller sends. */
+function appendOf(
   s: State,
-  to: NodeId,
   p: Progress.Progress,
-  part: Pick<AppendEntries, 'prev' | 'entries'>,
-  out: RaftOut,
-): void {
+  prev: EntryId,
+  entries: readonly LogEntry[],
+): AppendEntries {
   assert(s.role.type === 'leader')
   // The receiver commits at most up to the last entry of this message.
-  p.sentCommit = Math.min(s.commitIndex, part.prev.index + part.entries.length)
-  out.send(to, {
+  p.sentCommit = Math.min(s.commitIndex, prev.index + entries.length)
+  return {
     type: 'AppendEntries',
     term: s.term,
-    prev: part.prev,
-    entries: part.entries,
+    prev,
+    entries,
     leaderCommit: s.commitIndex,
     round: s.role.round,
     agreedTime: leaderTime(s, s.role),
-  })
+  }
 }
 
 /** Handles the reply of a follower: a match or a conflict (§5.3). `step` has compared the terms. */

@@ -3,12 +3,13 @@
  * come back as inputs, and answers go to the waiting callers.
  */
 import { assert, unreachable } from '../../base/assert.js'
-import type { Effect, Entry, Input, Outcome, SnapshotMeta } from '../../consensus/contract.js'
+import type { Effect, Entry, Gate, Input, Outcome, SnapshotMeta } from '../../consensus/contract.js'
 import type { Index, NodeId, ReadId, RequestId } from '../../consensus/ids.js'
 import type { GroupCommit } from './group-commit.js'
 import type { Pending } from './pending.js'
 import type { Reads } from './reads.js'
 import type { DriverSetup, Ports } from './setup.js'
+import { Throttle } from './throttle.js'
 
 interface EffectsSetup<M extends { readonly type: string }, R> {
   readonly setup: DriverSetup<M, R>
@@ -29,6 +30,7 @@ export class Effects<M extends { readonly type: string }, R> {
   readonly #reads: Reads
   readonly #complete: (input: Input<M>) => void
   readonly #atIndex: (index: Index) => void
+  readonly #throttle: Throttle<M>
   #stopped = false
 
   constructor({ setup, commit, pending, reads, complete, applied }: EffectsSetup<M, R>) {
@@ -39,6 +41,7 @@ export class Effects<M extends { readonly type: string }, R> {
     this.#reads = reads
     this.#complete = complete
     this.#atIndex = applied
+    this.#throttle = new Throttle(setup.ports.scheduler, (to, m) => this.#send(to, m, 'none'))
   }
 
   carryOut(effects: readonly Effect<M, R>[]): void {
@@ -53,20 +56,21 @@ export class Effects<M extends { readonly type: string }, R> {
   /** Carries out no further effects and ignores completions. */
   stop(): void {
     this.#stopped = true
+    this.#throttle.stop()
   }
 
   #run(effect: Effect<M, R>): void {
-    const { machine, communicator, notes } = this.#ports
+    const { machine, notes } = this.#ports
     switch (effect.type) {
       case 'Persist':
         this.#commit.append(effect)
         return
       case 'Send': {
-        assert(effect.to !== this.#setup.id, 'a node sends nothing to itself')
-        const bytes = this.#setup.protocol.encodeMessage(effect.message)
-        if (bytes !== null && effect.gate === 'none') communicator.send(effect.to, bytes)
-        else if (bytes === null || !this.#commit.sendDurable(effect.to, bytes))
-          notes.note({ rule: 'driver', event: 'not-sent', peer: effect.to })
+        const { to, message, gate } = effect
+        assert(to !== this.#setup.id, 'a node sends nothing to itself')
+        if (effect.mayWait === true) return this.#throttle.offer(to, message)
+        this.#throttle.makeWay(to, message)
+        this.#send(to, message, gate)
         return
       }
       case 'Apply': {
@@ -110,6 +114,13 @@ export class Effects<M extends { readonly type: string }, R> {
       default:
         unreachable(effect)
     }
+  }
+
+  #send(to: NodeId, message: M, gate: Gate): void {
+    const bytes = this.#setup.protocol.encodeMessage(message)
+    if (bytes !== null && gate === 'none') this.#ports.communicator.send(to, bytes)
+    else if (bytes === null || !this.#commit.sendDurable(to, bytes))
+      this.#ports.notes.note({ rule: 'driver', event: 'not-sent', peer: to })
   }
 
   #takeSnapshot(snapshot: SnapshotMeta): void {

@@ -75,6 +75,7 @@ export interface CommitMarkPort {
 export interface SchedulerPort {
   /** Runs the task once, soon: with setImmediate in production, as a simulated event in the simulator. */
   soon(task: () => void): void
+  after(ms: number, task: () => void): void
 }
 
 export interface NotesPort {

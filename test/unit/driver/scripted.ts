@@ -226,7 +226,10 @@ export function harness(
         storedAnswer: ({ session, seq }) => h.stored.get(`${session}/${seq}`) ?? null,
         nextDeadline: () => h.nextDeadline,
       },
-      scheduler: { soon: (task) => void tasks.push(task) },
+      scheduler: {
+        soon: (task) => void tasks.push(task),
+        after: (_, task) => void tasks.push(task),
+      },
       notes: { note: (note) => void h.notes.push(note) },
     },
   })
