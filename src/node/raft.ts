@@ -21,8 +21,11 @@ import type { NodeProtocol } from './protocol.js'
  */
 const LOG_ENTRIES_MIN = 10_000
 
-/** So much of the log is applied in less than a second. Each checkpoint writes the busy pages again. */
-const EARLY_CHECKPOINT = { earlyCheckpoint: { bytes: 2 * 1024 * 1024, afterMs: 30_000 } }
+/**
+ * A start applies up to twice `bytes`, which takes a second or two with millions of small keys. Less
+ * would slow writes down, as each checkpoint writes the busy pages again.
+ */
+const CHECKPOINTS = { bytes: 24 * 1024 * 1024, oldBytes: 2 * 1024 * 1024, oldMs: 30_000 }
 
 /** `hasPages`: whether the state machine writes checkpoints. */
 export function raftOf(
@@ -30,7 +33,7 @@ export function raftOf(
   memoryBytes: number = memoryMax(),
   hasPages = false,
 ): NodeProtocol<Message, WalRecord> {
-  const options = { ...optionsOf(config, memoryBytes), ...(hasPages ? EARLY_CHECKPOINT : {}) }
+  const options = { ...optionsOf(config, memoryBytes), ...(hasPages ? { checkpoints: CHECKPOINTS } : {}) }
   const encodeMessage = messageEncoder(config.timing.heartbeatMs / 2, () => performance.now())
   let core: Raft | null = null
   return {

@@ -5,6 +5,13 @@
 import * as Log from './log.js'
 import type { Leader, State } from './state.js'
 
+/** Returns after how many applied bytes a snapshot is taken. */
+export function snapshotBytesDue({ options, features }: State): number {
+  const { snapshotBytes, checkpoints } = options
+  if (checkpoints === undefined || !features.has('checkpoints')) return snapshotBytes
+  return Math.min(snapshotBytes, checkpoints.bytes)
+}
+
 /** Whether requests have to wait until more of a snapshot is written. */
 export function isLogFull(s: State): boolean {
   return s.role.type === 'leader' && (s.role.isLogFull || logRefusal(s, s.role) !== null)
@@ -20,11 +27,11 @@ export function isSpaceUsed(s: State, leader: Leader): boolean {
   const { appliedBytesSinceSnapshot, takingSnapshotBytes, takingSnapshot, log } = s
   const written = Math.min(1, s.writtenSnapshotBytes / Math.max(1, snapshotBytesExpected(s)))
   const usable = (from: number, max: number): number => from + ((max - from) * (1 + written)) / 2
-  const { entriesMax, bytesMax } = logLimits(s, leader)
+  const bytesMax = 2 * snapshotBytesDue(s)
   const before = takingSnapshot.index - Log.snapshotIndex(log)
   return (
     appliedBytesSinceSnapshot + leader.uncommitted.bytes >= usable(takingSnapshotBytes, bytesMax) ||
-    Log.lastIndex(log) - Log.snapshotIndex(log) >= usable(before, entriesMax)
+    Log.lastIndex(log) - Log.snapshotIndex(log) >= usable(before, entriesMax(s, leader))
   )
 }
 
@@ -35,15 +42,14 @@ export function snapshotBytesExpected({ log, takingSnapshotBytes }: State): numb
 
 /** Returns why the log may not grow at all until the next snapshot is complete, or null. */
 export function logRefusal(s: State, leader: Leader): string | null {
-  const { entriesMax, bytesMax } = logLimits(s, leader)
-  if (Log.lastIndex(s.log) - Log.snapshotIndex(s.log) >= entriesMax)
+  if (Log.lastIndex(s.log) - Log.snapshotIndex(s.log) >= entriesMax(s, leader))
     return 'the log has grown faster than snapshots are written'
-  if (s.appliedBytesSinceSnapshot >= bytesMax)
+  if (s.appliedBytesSinceSnapshot >= 2 * s.options.snapshotBytes)
     return 'the log has grown to twice the snapshot threshold'
   return null
 }
 
-function logLimits({ options }: State, { progress }: Leader) {
-  const { snapshotEntries, logEntriesMax = 2 * snapshotEntries, snapshotBytes } = options
-  return { entriesMax: logEntriesMax + progress.size, bytesMax: 2 * snapshotBytes }
+function entriesMax({ options }: State, { progress }: Leader): number {
+  const { snapshotEntries, logEntriesMax = 2 * snapshotEntries } = options
+  return logEntriesMax + progress.size
 }

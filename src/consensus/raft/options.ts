@@ -37,10 +37,15 @@ export interface Options {
   readonly logEntriesMax?: number
   readonly snapshotBytes: number
   /**
-   * With the feature `checkpoints`, a snapshot is also taken after so many bytes once the last one
-   * is so old in agreed time, which keeps a start short. Absent: snapshots are whole, and expensive.
+   * What keeps a start short with the feature `checkpoints`: `bytes` lowers `snapshotBytes`, and a
+   * snapshot is also taken after `oldBytes` once the last one is `oldMs` old in agreed time.
+   * Absent: snapshots are whole, and expensive.
    */
-  readonly earlyCheckpoint?: { readonly bytes: number; readonly afterMs: number }
+  readonly checkpoints?: {
+    readonly bytes: number
+    readonly oldBytes: number
+    readonly oldMs: number
+  }
   /** What is kept in memory before a snapshot for slow followers. Both limits apply. */
   readonly keepEntries: number
   readonly keepBytes: number

@@ -8,6 +8,7 @@ import { addedAt, type Index, type NodeId } from '../ids.js'
 import { advanceDurable, applyCommitted } from './commitment.js'
 import { becomeFollower } from './election.js'
 import * as Log from './log.js'
+import { snapshotBytesDue } from './log-space.js'
 import { configurationAt, configurationsCompacted, configurationsIn } from './membership.js'
 import * as Progress from './progress.js'
 import { noteIfHealed } from './repair.js'
@@ -26,7 +27,7 @@ export function maybeTakeSnapshot(s: State, out: RaftOut): void {
   const entries = s.lastApplied - Log.snapshotIndex(s.log)
   const due =
     entries >= s.options.snapshotEntries ||
-    (entries > 0 && s.appliedBytesSinceSnapshot >= s.options.snapshotBytes) ||
+    (entries > 0 && s.appliedBytesSinceSnapshot >= snapshotBytesDue(s)) ||
     (entries > 0 && coversDamage(s, s.lastApplied)) ||
     (entries > 0 && isCheckpointOld(s)) ||
     s.snapshotUnreadable
@@ -34,10 +35,10 @@ export function maybeTakeSnapshot(s: State, out: RaftOut): void {
 }
 
 function isCheckpointOld(s: State): boolean {
-  const early = s.options.earlyCheckpoint
-  if (early === undefined || s.appliedBytesSinceSnapshot < early.bytes) return false
+  const { checkpoints } = s.options
+  if (checkpoints === undefined || s.appliedBytesSinceSnapshot < checkpoints.oldBytes) return false
   const time = s.role.type === 'leader' ? leaderTime(s, s.role) : s.agreedTime
-  return s.features.has('checkpoints') && time - (s.log.snapshot?.time ?? 0) >= early.afterMs
+  return s.features.has('checkpoints') && time - (s.log.snapshot?.time ?? 0) >= checkpoints.oldMs
 }
 
 /**

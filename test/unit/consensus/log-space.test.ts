@@ -97,14 +97,17 @@ it.each([
   { bytes: 1_500, laterMs: 20, features: READABLE, isTaken: false },
   { bytes: 1_500, laterMs: 60_000, features: READABLE, isTaken: true },
   { bytes: 1_500, laterMs: 60_000, features: NO_FEATURES, isTaken: false },
+  { bytes: 5_000, laterMs: 20, features: READABLE, isTaken: true },
+  { bytes: 5_000, laterMs: 20, features: NO_FEATURES, isTaken: false },
 ])('an early checkpoint after $bytes bytes and $laterMs ms: $isTaken', (row) => {
-  const earlyCheckpoint = { bytes: 1_500, afterMs: 30_000 }
-  const core = coreOf({ members: ['n1'], options: { snapshotBytes: LIMIT, earlyCheckpoint } })
+  const checkpoints = { bytes: 5_000, oldBytes: 1_500, oldMs: 30_000 }
+  const core = coreOf({ members: ['n1'], options: { snapshotBytes: LIMIT, checkpoints } })
   toLeader(core)
   persist(core)
+  const { features } = row
+  step(core, { type: 'Tick', now: 0, nextDeadline: null, features })
   propose(core, 1, row.bytes)
   persist(core)
-  const { features } = row
   for (let at = 20; at <= row.laterMs; at += 20)
     step(core, { type: 'Tick', now: at, nextDeadline: null, features })
   expect(core.state.takingSnapshot !== null).toBe(row.isTaken)
