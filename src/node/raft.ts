@@ -25,7 +25,7 @@ const LOG_ENTRIES_MIN = 10_000
  * A start applies up to twice `bytes`, which takes a second or two with millions of small keys. Less
  * would slow writes down, as each checkpoint writes the busy pages again.
  */
-const CHECKPOINTS = { bytes: 24 * 1024 * 1024, oldBytes: 2 * 1024 * 1024, oldMs: 30_000 }
+const CHECKPOINTS = { bytes: 16 * 1024 * 1024, oldBytes: 2 * 1024 * 1024, oldMs: 30_000 }
 
 /** `hasPages`: whether the state machine writes checkpoints. */
 export function raftOf(

@@ -1,10 +1,11 @@
 /** A table of numbers outside the JavaScript heap, whose memory is taken in small parts. */
 
-const PART_ROWS = 1024
+const PART_BITS = 10
+const PART_ROWS = 1 << PART_BITS
 
 export class Rows {
   readonly #fields: number
-  readonly #parts = new Map<number, Float64Array>()
+  readonly #parts: (Float64Array | null)[] = []
 
   constructor(fields: number) {
     this.#fields = fields
@@ -12,18 +13,16 @@ export class Rows {
 
   /** Returns 0 unless it was set. */
   get(row: number, field: number): number {
-    const part = this.#parts.get(Math.floor(row / PART_ROWS))
+    const part = this.#parts[row >> PART_BITS]
     // `floor` gives a small integer where it can, which an object holds without a box.
     return Math.floor(part?.[this.#fields * (row % PART_ROWS) + field] ?? 0)
   }
 
   set(row: number, field: number, value: number): void {
-    const number = Math.floor(row / PART_ROWS)
-    let part = this.#parts.get(number)
-    if (part === undefined) {
-      part = new Float64Array(this.#fields * PART_ROWS)
-      this.#parts.set(number, part)
-    }
+    const number = row >> PART_BITS
+    while (this.#parts.length <= number) this.#parts.push(null)
+    const part = this.#parts[number] ?? new Float64Array(this.#fields * PART_ROWS)
+    this.#parts[number] = part
     part[this.#fields * (row % PART_ROWS) + field] = value
   }
 }
