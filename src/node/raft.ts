@@ -22,10 +22,10 @@ import type { NodeProtocol } from './protocol.js'
 const LOG_ENTRIES_MIN = 10_000
 
 /**
- * A start applies up to twice `bytes`, which takes a second or two with millions of small keys. Less
- * would slow writes down, as each checkpoint writes the busy pages again.
+ * A start applies up to twice `bytes` of small requests, a second or two among millions of keys.
+ * Less would slow writes down, as each checkpoint writes the busy pages again.
  */
-const CHECKPOINTS = { bytes: 16 * 1024 * 1024, oldBytes: 2 * 1024 * 1024, oldMs: 30_000 }
+const CHECKPOINTS = { bytes: 16 * 1024 * 1024, oldBytes: 4 * 1024 * 1024, oldMs: 30_000 }
 
 /** `hasPages`: whether the state machine writes checkpoints. */
 export function raftOf(
@@ -33,7 +33,10 @@ export function raftOf(
   memoryBytes: number = memoryMax(),
   hasPages = false,
 ): NodeProtocol<Message, WalRecord> {
-  const options = { ...optionsOf(config, memoryBytes), ...(hasPages ? { checkpoints: CHECKPOINTS } : {}) }
+  const options = {
+    ...optionsOf(config, memoryBytes),
+    ...(hasPages ? { checkpoints: CHECKPOINTS } : {}),
+  }
   const encodeMessage = messageEncoder(config.timing.heartbeatMs / 2, () => performance.now())
   let core: Raft | null = null
   return {

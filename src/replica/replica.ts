@@ -215,23 +215,22 @@ export class Replica<M extends { readonly type: string }, R> {
         wal.append(batch, payload, about)
       },
       sync: (done) => wal.sync(done),
-      release: (through) => {
+      release: (through, snapshotIndex) => {
         wal.release(through)
-        this.#removeSnapshots(through)
+        this.#removeSnapshots(through, snapshotIndex)
       },
     }
   }
 
   /**
-   * The rule for deleting snapshots: one stays besides the newest, whose record may not be on disk
-   * yet. The same can be true of that one, so only what is at or below `released` is certain:
-   * 1. A sync hangs, and two releases wait for it.
-   * 2. A newer snapshot is written meanwhile, and its record waits for the next sync.
-   * 3. Both releases continue. The second must not delete the file that the log on disk names.
+   * The rule for deleting snapshots: one stays besides the one that the log on disk names. Whole
+   * ones also stay with the log after them. Checkpoints are too frequent for that: each keeps the
+   * pages that have changed since.
    */
-  #removeSnapshots(released: Index): void {
-    const keepFrom = Math.min(this.#previousSnapshot, released)
-    this.#previousSnapshot = this.driver.coreStatus.snapshotIndex
+  #removeSnapshots(released: Index, named: Index): void {
+    const previous = this.#previousSnapshot
+    const keepFrom = this.snapshots.mayHavePages ? previous : Math.min(previous, released)
+    this.#previousSnapshot = named
     // In the machine's order, because a Restore that is still waiting there needs its file.
     this.queue.inOrder(() => this.snapshots.removeBelow(keepFrom))
   }

@@ -42,9 +42,9 @@ export const BUGS: Bugs = {
   },
   'log-released-before-the-record': {
     file: 'replica/driver/effects.ts',
-    find: `        this.#commit.gate.pass({ type: 'release', through: effect.through })
+    find: `        this.#commit.release(effect.through)
 `,
-    replace: `        this.#ports.wal.release(effect.through)
+    replace: `        this.#ports.wal.release(effect.through, this.#setup.core.status().snapshotIndex)
 `,
     why: 'Log segments are deleted before the record of the snapshot that replaces them is on disk, so a power loss removes both.',
   },
@@ -151,8 +151,8 @@ export const BUGS: Bugs = {
   },
   'snapshot-deleted-before-its-successor-is-recorded': {
     file: 'replica/replica.ts',
-    find: 'Math.min(this.#previousSnapshot, released)',
-    replace: 'this.driver.coreStatus.snapshotIndex + 0 * released',
+    find: 'this.snapshots.mayHavePages ? previous : Math.min(previous, released)',
+    replace: 'this.driver.coreStatus.snapshotIndex + 0 * (released + previous)',
     why: 'A node deletes the snapshot that the log on its disk names, so it cannot start after a power loss.',
     killer: { file: 'replica/replica.test.ts', test: 'stay while the log on disk may name them' },
   },

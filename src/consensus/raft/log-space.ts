@@ -3,13 +3,24 @@
  * snapshot takes minutes on a busy machine with a large store, and clients write meanwhile.
  */
 import * as Log from './log.js'
+import type { LogEntry } from './messages.js'
 import type { Leader, State } from './state.js'
 
-/** Returns after how many applied bytes a snapshot is taken. */
-export function snapshotBytesDue({ options, features }: State): number {
+/** Small keys that fill this much take longer to apply than a value of a megabyte. */
+const SLOW_REQUEST_BYTES_MAX = 16 * 1024
+
+/**
+ * Returns how much an applied entry counts towards the next snapshot: its memory, and with
+ * checkpoints also the time that a start would need for it.
+ */
+export function weightOf({ options, features }: State, entry: LogEntry): number {
   const { snapshotBytes, checkpoints } = options
-  if (checkpoints === undefined || !features.has('checkpoints')) return snapshotBytes
-  return Math.min(snapshotBytes, checkpoints.bytes)
+  const memory = Log.memoryOf(entry)
+  if (checkpoints === undefined || !features.has('checkpoints')) return memory
+  let slowBytes = 0
+  for (const { command } of entry.requests)
+    slowBytes += Math.min(command.length, SLOW_REQUEST_BYTES_MAX)
+  return Math.max(memory, Math.ceil((slowBytes * snapshotBytes) / checkpoints.bytes))
 }
 
 /** Whether requests have to wait until more of a snapshot is written. */
@@ -27,11 +38,11 @@ export function isSpaceUsed(s: State, leader: Leader): boolean {
   const { appliedBytesSinceSnapshot, takingSnapshotBytes, takingSnapshot, log } = s
   const written = Math.min(1, s.writtenSnapshotBytes / Math.max(1, snapshotBytesExpected(s)))
   const usable = (from: number, max: number): number => from + ((max - from) * (1 + written)) / 2
-  const bytesMax = 2 * snapshotBytesDue(s)
+  const { entriesMax, bytesMax } = logLimits(s, leader)
   const before = takingSnapshot.index - Log.snapshotIndex(log)
   return (
     appliedBytesSinceSnapshot + leader.uncommitted.bytes >= usable(takingSnapshotBytes, bytesMax) ||
-    Log.lastIndex(log) - Log.snapshotIndex(log) >= usable(before, entriesMax(s, leader))
+    Log.lastIndex(log) - Log.snapshotIndex(log) >= usable(before, entriesMax)
   )
 }
 
@@ -42,14 +53,15 @@ export function snapshotBytesExpected({ log, takingSnapshotBytes }: State): numb
 
 /** Returns why the log may not grow at all until the next snapshot is complete, or null. */
 export function logRefusal(s: State, leader: Leader): string | null {
-  if (Log.lastIndex(s.log) - Log.snapshotIndex(s.log) >= entriesMax(s, leader))
+  const { entriesMax, bytesMax } = logLimits(s, leader)
+  if (Log.lastIndex(s.log) - Log.snapshotIndex(s.log) >= entriesMax)
     return 'the log has grown faster than snapshots are written'
-  if (s.appliedBytesSinceSnapshot >= 2 * s.options.snapshotBytes)
+  if (s.appliedBytesSinceSnapshot >= bytesMax)
     return 'the log has grown to twice the snapshot threshold'
   return null
 }
 
-function entriesMax({ options }: State, { progress }: Leader): number {
-  const { snapshotEntries, logEntriesMax = 2 * snapshotEntries } = options
-  return logEntriesMax + progress.size
+function logLimits({ options }: State, { progress }: Leader) {
+  const { snapshotEntries, logEntriesMax = 2 * snapshotEntries, snapshotBytes } = options
+  return { entriesMax: logEntriesMax + progress.size, bytesMax: 2 * snapshotBytes }
 }

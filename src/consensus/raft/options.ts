@@ -37,8 +37,8 @@ export interface Options {
   readonly logEntriesMax?: number
   readonly snapshotBytes: number
   /**
-   * What keeps a start short with the feature `checkpoints`: `bytes` lowers `snapshotBytes`, and a
-   * snapshot is also taken after `oldBytes` once the last one is `oldMs` old in agreed time.
+   * What keeps a start short with the feature `checkpoints`: `bytes` of small requests count as
+   * `snapshotBytes`, and `oldBytes` so counted are enough once the last is `oldMs` old in agreed time.
    * Absent: snapshots are whole, and expensive.
    */
   readonly checkpoints?: {

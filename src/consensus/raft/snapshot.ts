@@ -8,7 +8,6 @@ import { addedAt, type Index, type NodeId } from '../ids.js'
 import { advanceDurable, applyCommitted } from './commitment.js'
 import { becomeFollower } from './election.js'
 import * as Log from './log.js'
-import { snapshotBytesDue } from './log-space.js'
 import { configurationAt, configurationsCompacted, configurationsIn } from './membership.js'
 import * as Progress from './progress.js'
 import { noteIfHealed } from './repair.js'
@@ -27,7 +26,7 @@ export function maybeTakeSnapshot(s: State, out: RaftOut): void {
   const entries = s.lastApplied - Log.snapshotIndex(s.log)
   const due =
     entries >= s.options.snapshotEntries ||
-    (entries > 0 && s.appliedBytesSinceSnapshot >= snapshotBytesDue(s)) ||
+    (entries > 0 && s.appliedBytesSinceSnapshot >= s.options.snapshotBytes) ||
     (entries > 0 && coversDamage(s, s.lastApplied)) ||
     (entries > 0 && isCheckpointOld(s)) ||
     s.snapshotUnreadable

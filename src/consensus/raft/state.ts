@@ -165,7 +165,8 @@ export interface State {
   /** The snapshot that is being written. */
   takingSnapshot: SnapshotMeta | null
   /**
-   * Bytes applied since the last complete snapshot, and the part of them in the one being written.
+   * Bytes applied since the last complete snapshot, by `weightOf`, and the part of them in the one
+   * being written.
    */
   appliedBytesSinceSnapshot: number
   takingSnapshotBytes: number

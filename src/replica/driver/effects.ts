@@ -103,7 +103,7 @@ export class Effects<M extends { readonly type: string }, R> {
         this.#fetchSnapshot(effect.from, effect.target)
         return
       case 'Release':
-        this.#commit.gate.pass({ type: 'release', through: effect.through })
+        this.#commit.release(effect.through)
         return
       case 'Answer':
         this.#answer(effect.id, effect.outcome)

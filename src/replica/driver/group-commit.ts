@@ -13,7 +13,7 @@ import type { DriverSetup } from './setup.js'
 
 type HeldItem =
   | { readonly type: 'message'; readonly to: NodeId; readonly bytes: Uint8Array }
-  | { readonly type: 'release'; readonly through: Index }
+  | { readonly type: 'release'; readonly through: Index; readonly snapshotIndex: Index }
 
 /** The buffer for encoding is reused for the next batch unless it has grown beyond this. */
 const REUSED_BYTES_MAX = 2 * 1024 * 1024
@@ -81,6 +81,12 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     return true
   }
 
+  /** Releases the log once the record of the core's snapshot is on disk. */
+  release(through: Index): void {
+    const { snapshotIndex } = this.#setup.core.status()
+    this.gate.pass({ type: 'release', through, snapshotIndex })
+  }
+
   /**
    * Starts a sync unless one is running or nothing waits for it. Batches with `deferSync` wait for
    * a message, another batch, or a whole tick without a sync, since their sync could delay one that
@@ -120,7 +126,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
 
   #leave(held: HeldItem): void {
     const { communicator, wal } = this.#setup.ports
-    if (held.type === 'release') return wal.release(held.through)
+    if (held.type === 'release') return wal.release(held.through, held.snapshotIndex)
     removeUsage(this.#held, held.to, held.bytes.length)
     communicator.send(held.to, held.bytes)
   }

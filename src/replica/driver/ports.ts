@@ -21,8 +21,11 @@ export interface WalPort {
    * driver runs one sync at a time.
    */
   sync(done: (batch: number) => void): void
-  /** Segments may be deleted if all their entries are at or below `through`. */
-  release(through: Index): void
+  /**
+   * Segments may be deleted if all their entries are at or below `through`. The log on disk names
+   * the snapshot at `snapshotIndex`, or a later one.
+   */
+  release(through: Index, snapshotIndex: Index): void
 }
 
 /** Sends messages to peers. They may be lost, duplicated, or reordered by a reconnection. */

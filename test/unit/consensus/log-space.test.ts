@@ -112,3 +112,19 @@ it.each([
     step(core, { type: 'Tick', now: at, nextDeadline: null, features })
   expect(core.state.takingSnapshot !== null).toBe(row.isTaken)
 })
+
+it('with checkpoints, small requests count for more than their memory and large ones do not', () => {
+  const checkpoints = { bytes: 1e7, oldBytes: 1e9, oldMs: 1e9 }
+  const core = coreOf({ members: ['n1'], options: { snapshotBytes: 4e7, checkpoints } })
+  toLeader(core)
+  step(core, { type: 'Tick', now: 0, nextDeadline: null, features: READABLE })
+  const counted = (bytes: number) => {
+    persist(core)
+    const before = core.state.appliedBytesSinceSnapshot
+    propose(core, 1, bytes)
+    persist(core)
+    return (core.state.appliedBytesSinceSnapshot - before) / bytes
+  }
+  expect(counted(10_000)).toBeCloseTo(4)
+  expect(counted(1_000_000)).toBeCloseTo(1)
+})

@@ -8,7 +8,9 @@ import {
   raft,
   type WalRecord,
 } from '../../../src/consensus/raft/index.js'
+import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
+import type { StateMachine } from '../../../src/machine/state-machine.js'
 import { nativeHasher } from '../../../src/node/storage.js'
 import { Replica } from '../../../src/replica/replica.js'
 import { openStorage, type Storage } from '../../../src/replica/storage.js'
@@ -24,7 +26,7 @@ const consensus: Consensus<Message, WalRecord> = {
 }
 
 /** A replica around a core whose status and effects the test decides. n2 is down, and n3 has most of the log. */
-function rig(first: Partial<CoreStatus>) {
+function rig(first: Partial<CoreStatus>, machine: StateMachine = new Counter()) {
   const t = simulatedSurroundings()
   const self = { id: 'n1', seed: 1, incarnation: 1 }
   const members = ['n1', 'n2', 'n3', 'n4'].map((id) => ({ id, uid: id }))
@@ -54,7 +56,7 @@ function rig(first: Partial<CoreStatus>) {
     ...{ ...t.around, log: SILENT, consensus, limits: {} },
     storage: opened[0] as Storage<WalRecord>,
     recovered: { core, effects: [], self, loaded: null, damage: null },
-    machine: new SessionMachine(new Counter()),
+    machine: new SessionMachine(machine),
     peers: {
       connected: (id) => connected.has(id),
       ...{ send: nothing, sendSnapshot: nothing, askPart: nothing, leaveParts: nothing },
@@ -129,6 +131,29 @@ describe('snapshot files', () => {
     expect(release(16, 8)).toEqual([8, 16])
     expect(release(16, 8)).toEqual([8, 16])
     expect(release(16, 16)).toEqual([16])
+  })
+
+  it('are two with checkpoints, however much of the log is kept, and one is named on disk', () => {
+    const t = rig({ snapshotIndex: 4 }, new KvMachine())
+    for (const index of [4, 8, 16, 20])
+      t.disk.overwrite(`d/snap/${snapshotName(index)}`, Uint8Array.of(1))
+    const left = () =>
+      t.disk.paths().flatMap((path) => snapshotIndex(path.slice('d/snap/'.length)) ?? [])
+    const syncs: (() => void)[] = []
+    const sync = t.storage.wal.sync.bind(t.storage.wal)
+    t.storage.wal.sync = (done) => sync((batch) => syncs.push(() => done(batch)))
+    const persist = { type: 'Persist', batch: 1, records: [] } as const
+    t.step({ snapshotIndex: 8 }, persist, { type: 'Release', through: 0 })
+    t.step({ snapshotIndex: 16 }, { type: 'Release', through: 0 })
+    t.step({ snapshotIndex: 20 }, { ...persist, batch: 2 }, { type: 'Release', through: 0 })
+    for (const kept of [
+      [8, 16, 20],
+      [16, 20],
+    ]) {
+      syncs.shift()!()
+      t.run()
+      expect(left()).toEqual(kept)
+    }
   })
 
   it('stay until a Restore that waits for the machine has read them', () => {
