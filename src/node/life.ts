@@ -64,6 +64,11 @@ export class Life {
     return this.#hasEnded
   }
 
+  /** For a start: code is slow when it runs for the first time, so its parts get turns of their own. */
+  nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.clock.soon(resolve))
+  }
+
   atEnd(stage: Stage, task: () => unknown): void {
     this.#tasks.push({ stage, task })
   }

@@ -27,6 +27,7 @@ import { type EtcdApi, etcdApi, etcdMembers } from './etcd.js'
 import { connectionsFor, MORE_FILES, rejections } from './host/descriptors.js'
 import type { Host } from './host/host.js'
 import { httpListener } from './http.js'
+import type { Life } from './life.js'
 import type { PassedChanges } from './members/passed-changes.js'
 import type { NodeReplica } from './node-replica.js'
 import type { Notices } from './notices.js'
@@ -51,6 +52,7 @@ interface ClientParts {
   readonly kv: KvMachine | null
   readonly metrics: Metrics
   readonly incidents: IncidentSource
+  readonly life: Life
   readonly log: Log
   readonly notices: Notices
   readonly audit: AuditTrail
@@ -105,7 +107,9 @@ export async function listenToClients(
     ms: notices.slow.requestMs,
     report: (path, ms) => notices.answeredLate(path, ms),
   })
+  await parts.life.nextTurn()
   readMetrics(config, parts, { tally, etcd })
+  await parts.life.nextTurn()
   const pages = {
     onError,
     notReady: () => replica.notReady(),

@@ -90,6 +90,7 @@ export async function open<
   if (newCluster?.isComplete === false)
     throw dataRefused('--force-new-cluster was interrupted: start this node with it once more')
   const config = { ...given, restoredFrom, hasFormed }
+  await life.nextTurn()
   const node = assemble({ config, consensus, tls, dataDir }, parts)
   const { forming, served, self, metrics } = node
   // A port that cannot be opened: no peer has seen this start, so it does not count.
@@ -98,8 +99,7 @@ export async function open<
     throw error
   }
 
-  // Both halves of this start run code for the first time, which is slow, so each gets its own turn.
-  await new Promise<void>((resolve) => life.clock.soon(resolve))
+  await life.nextTurn()
   // Health checks and `status` are answered while the log is read, which may take long.
   const clients = await listenToClients(config, { ...node, replica: served }).catch(uncount)
   if (clients !== null) {
