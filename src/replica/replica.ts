@@ -228,8 +228,8 @@ export class Replica<M extends { readonly type: string }, R> {
    * pages that have changed since.
    */
   #removeSnapshots(released: Index, named: Index): void {
-    const previous = this.#previousSnapshot
-    const keepFrom = this.snapshots.mayHavePages ? previous : Math.min(previous, released)
+    const needed = this.snapshots.mayHavePages ? named : released
+    const keepFrom = Math.min(this.#previousSnapshot, needed)
     this.#previousSnapshot = named
     // In the machine's order, because a Restore that is still waiting there needs its file.
     this.queue.inOrder(() => this.snapshots.removeBelow(keepFrom))

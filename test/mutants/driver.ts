@@ -151,8 +151,8 @@ export const BUGS: Bugs = {
   },
   'snapshot-deleted-before-its-successor-is-recorded': {
     file: 'replica/replica.ts',
-    find: 'this.snapshots.mayHavePages ? previous : Math.min(previous, released)',
-    replace: 'this.driver.coreStatus.snapshotIndex + 0 * (released + previous)',
+    find: 'Math.min(this.#previousSnapshot, needed)',
+    replace: 'this.driver.coreStatus.snapshotIndex + 0 * needed',
     why: 'A node deletes the snapshot that the log on its disk names, so it cannot start after a power loss.',
     killer: { file: 'replica/replica.test.ts', test: 'stay while the log on disk may name them' },
   },
