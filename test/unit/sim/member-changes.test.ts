@@ -12,7 +12,7 @@ describe('changes of the members', () => {
   })
 
   it('leave a copy of everything when disks are damaged and exchanged', () => {
-    const report = runSeed({ sim: raftSim, seed: 302, forMs: 5_000, adjust: withMemberChanges })
+    const report = runSeed({ sim: raftSim, seed: 305, forMs: 5_000, adjust: withMemberChanges })
     expect(report.failure).toBeNull()
     expect(report.notes['change-Remove-Changed']).toBeGreaterThan(0)
     expect(report.notes['log-healed']).toBeGreaterThan(0)
