@@ -49,6 +49,7 @@ export interface RecoverySetup<
   readonly events: Pick<ReplicaEvents, 'note'>
   readonly storage: Pick<Storage<R>, 'records' | 'damage' | 'snapshots' | 'isAlone'> & {
     readonly commitFile: Pick<Storage<R>['commitFile'], 'found'>
+    readonly wal: Pick<Storage<R>['wal'], 'keepAll'>
   }
   readonly consensus: Consensus<M, R, C>
   readonly self: Self
@@ -101,6 +102,8 @@ function* recovery<M extends { readonly type: string }, R, C extends Core<M, R>>
   // Index 0 is the initial state of a restored PBFT cluster. Without it this node would start with
   // an empty state.
   if (newest.index === 0) throw damaged(read, storage.isAlone)
+  // New segments name no snapshot now, so only the old ones tell what is missing.
+  storage.wal.keepAll()
   const without = replay(
     setup,
     [...storage.records, consensus.protocol.snapshotLost()],

@@ -76,6 +76,10 @@ export class Retention {
     this.#removeNext()
   }
 
+  keepAll(): void {
+    this.#through = -1
+  }
+
   release(through: number): void {
     this.#through = Math.max(this.#through, through)
     this.#removeNext()

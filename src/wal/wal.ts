@@ -218,6 +218,11 @@ export class Wal {
     if (!this.#failed && !this.#closed) this.#retention.release(through)
   }
 
+  /** Deletes nothing until the next `release`, not even segments without entries. */
+  keepAll(): void {
+    this.#retention.keepAll()
+  }
+
   /**
    * Closes the log after the current sync. What was appended since is not written. No file is used
    * after `done`. To be called once.

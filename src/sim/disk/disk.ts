@@ -159,6 +159,7 @@ export class SimDisk {
             done(batch)
           }),
         release: (through) => wal.release(through),
+        keepAll: () => wal.keepAll(),
         mark: (done) => wal.mark(done),
         close: (done) => wal.close(done),
       },

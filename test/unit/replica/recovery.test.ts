@@ -2,7 +2,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import { encodeCommitMark } from '../../../src/consensus/commit-mark.js'
 import type { EntryId, SnapshotMeta } from '../../../src/consensus/contract.js'
@@ -22,8 +22,10 @@ import { append, BOOTSTRAP, hard, meta, opened } from '../../support/raft-life.j
 
 let folder = ''
 let snapshots: SnapshotStore
+const wal = { keepAll: vi.fn() }
 
 beforeEach(async () => {
+  wal.keepAll.mockClear()
   folder = await mkdtemp(join(tmpdir(), 'quorate-recovery-'))
   snapshots = new SnapshotStore(nodeFileSystem, folder, {
     newHasher: nativeHasher,
@@ -50,7 +52,7 @@ async function damage({ index }: SnapshotMeta): Promise<void> {
 function recover(records: WalRecord[], isAlone = true, committed?: EntryId) {
   const found = committed === undefined ? null : { ...committed, shown: 0, isOfLastStart: true }
   return recoverCore<Message, WalRecord>({
-    storage: { records, damage: null, snapshots, isAlone, commitFile: { found } },
+    storage: { records, damage: null, snapshots, isAlone, commitFile: { found }, wal },
     consensus: {
       protocol: raft,
       recover: (known, self) => raft.recover(known, self, DEFAULT_OPTIONS),
@@ -107,6 +109,7 @@ describe('a damaged snapshot', () => {
     const { core, loaded } = await recover(recordsOf(older, newest))
     expect(loaded).toBeNull()
     expect(core.status().missing).toBeGreaterThan(0)
+    expect(wal.keepAll).toHaveBeenCalled()
   })
 
   it('is not replaced by the log if the cluster began with a backup, which is in no log', async () => {

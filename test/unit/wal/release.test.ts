@@ -36,6 +36,24 @@ describe('release', () => {
     expect(batches.at(-1)).toBe(150)
   })
 
+  it('is not needed for segments without entries, unless all are to be kept', () => {
+    for (const isKept of [false, true]) {
+      const disk = memory()
+      const { wal } = opened(disk)
+      if (isKept) wal.keepAll()
+      const about = { lastIndex: 0, shape: Uint8Array.of(1), stateRecord: () => Uint8Array.of(2) }
+      for (let batch = 1; batch <= 3; batch++) {
+        wal.append(batch, new Uint8Array(3_000).fill(3), about)
+        wal.sync(() => {})
+        disk.turns.drain()
+      }
+      expect(segmentPaths(disk.fs)).toHaveLength(isKept ? 3 : 1)
+      wal.release(1)
+      disk.turns.drain()
+      expect(segmentPaths(disk.fs)).toHaveLength(1)
+    }
+  })
+
   it('makes progress during continuous appends', () => {
     const disk = memory()
     const { wal } = opened(disk)
