@@ -45,7 +45,15 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
     nemesis.stop()
     run.operator.finish()
     const settled = () => run.operator?.isSettled === true
-    yield until(healMs, settled, 'liveness: changes of the members are completed')
+    const demand = 'liveness: changes of the members are completed'
+    const half = world.now + healMs / 2
+    yield until(healMs, () => settled() || world.now >= half, demand)
+    // A learner gains nothing while clients write all that replication can carry.
+    if (!settled()) {
+      workload.calm = true
+      yield until(healMs / 2, settled, demand)
+      workload.calm = false
+    }
   }
   const core = run.quorum ?? new Set(cluster.sound)
   world.tell(() => `faults end; who goes on: ${[...core].sort()}`)
