@@ -67,8 +67,8 @@ function spaceGuardOf({ limits, kv, backend, member, log, memory }: MaintenanceP
 
 /** Length of one slice. With a pause of V8's garbage collector in it, it still stays below 5 ms. */
 const SLICE_MS = 1
-/** Revisions freed between two readings of the clock. */
-const EVENTS_PER_CLOCK_READ = 64
+/** Revisions freed between two readings of the clock. After a start each may read two pages. */
+const EVENTS_PER_CLOCK_READ = 16
 
 /** Receives the durations for the metrics. */
 export interface CompactionTimes {
