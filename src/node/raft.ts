@@ -22,7 +22,7 @@ import type { NodeProtocol } from './protocol.js'
 const LOG_ENTRIES_MIN = 10_000
 
 /**
- * A start applies up to twice `bytes` of small requests, a second or two among millions of keys.
+ * A start applies up to twice `bytes` of small requests (docs/performance.md has the times).
  * Less would slow writes down, as each checkpoint writes the busy pages again.
  */
 const CHECKPOINTS = { bytes: 16 * 1024 * 1024, oldBytes: 4 * 1024 * 1024, oldMs: 30_000 }
