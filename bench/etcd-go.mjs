@@ -29,7 +29,7 @@ const program = buildGoClient(dir)
 
 async function openBuild(path) {
   const { BenchCluster } = await import(resolve(path, 'dist/cli/bench/cluster.js'))
-  const cluster = await BenchCluster.start('raft', null)
+  const cluster = await BenchCluster.start('raft', null, resolve(path, 'bin/quorate.js'))
   const pids = (await cluster.status()).map(({ pid }) => pid)
   return { endpoints: cluster.endpoints, pids, close: () => cluster.stop() }
 }

@@ -96,8 +96,13 @@ export function setNumber(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, Math.floor(value / 0x1_0000_0000), true)
 }
 
+/**
+ * Does not multiply if it need not. V8 would take the result for a fraction, and so every index that
+ * is computed from it, and compile all code again that has one.
+ */
 export function getNumber(view: DataView, at: number): number {
-  return view.getUint32(at, true) + view.getUint32(at + 4, true) * 0x1_0000_0000
+  const [low, high] = [view.getUint32(at, true), view.getUint32(at + 4, true)]
+  return high === 0 ? low : low + high * 0x1_0000_0000
 }
 
 /**

@@ -36,23 +36,9 @@ export class Hasher {
 
   /** Adds the content and the length. */
   bytes(bytes: Uint8Array, from = 0, to = bytes.length): this {
-    let a = this.a
-    let b = this.b
-    let i = from
-    const view = to - from < VIEW_BYTES_MIN ? null : new DataView(bytes.buffer, bytes.byteOffset)
-    for (; i + 8 <= to; i += 8) {
-      const low = view === null ? wordAt(bytes, i) : view.getInt32(i, true)
-      const high = view === null ? wordAt(bytes, i + 4) : view.getInt32(i + 4, true)
-      a ^= scrambleA(low)
-      a = (a << 19) | (a >>> 13)
-      a = (Math.imul((a + b) | 0, 5) + 0x561ccd1b) | 0
-      b ^= scrambleB(high)
-      b = (b << 17) | (b >>> 15)
-      b = (Math.imul((b + a) | 0, 5) + 0x0bcaa747) | 0
-    }
-    this.a = a
-    this.b = b
-    this.#words += (i - from) / 4
+    let i = to - ((to - from) & 7)
+    if (i - from >= VIEW_BYTES_MIN) this.#mixAll(new DataView(bytes.buffer, bytes.byteOffset + from, i - from))
+    else for (let at = from; at < i; at += 8) this.#mix(wordAt(bytes, at), wordAt(bytes, at + 4))
     let low = 0
     let high = 0
     for (let shift = 0; i < to; i++, shift += 8) {
@@ -99,6 +85,27 @@ export class Hasher {
   /** Returns the lanes as 16 hex digits. */
   hex(): string {
     return hex32(this.a) + hex32(this.b)
+  }
+
+  /** As `#mix` for each eight bytes, written out so that the speed does not depend on inlining. */
+  #mixAll(view: DataView): void {
+    const { imul } = Math
+    const c1 = C1 | 0
+    const c2 = C2 | 0
+    const end = view.byteLength | 0
+    let a = this.a | 0
+    let b = this.b | 0
+    for (let i = 0; i < end; i = (i + 8) | 0) {
+      const low = imul(view.getInt32(i, true), c1)
+      const high = imul(view.getInt32((i + 4) | 0, true), c2)
+      a ^= imul((low << 15) | (low >>> 17), c2)
+      a = (imul((((a << 19) | (a >>> 13)) + b) | 0, 5) + 0x561ccd1b) | 0
+      b ^= imul((high << 16) | (high >>> 16), c1)
+      b = (imul((((b << 17) | (b >>> 15)) + a) | 0, 5) + 0x0bcaa747) | 0
+    }
+    this.a = a
+    this.b = b
+    this.#words += end >> 2
   }
 
   #mix(low: number, high: number): void {

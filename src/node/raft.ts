@@ -25,7 +25,7 @@ const LOG_ENTRIES_MIN = 10_000
  * A start applies up to twice `bytes` of small requests (docs/performance.md has the times).
  * Less would slow writes down, as each checkpoint writes the busy pages again.
  */
-const CHECKPOINTS = { bytes: 16 * 1024 * 1024, oldBytes: 4 * 1024 * 1024, oldMs: 30_000 }
+const CHECKPOINTS = { bytes: 8 * 1024 * 1024, oldBytes: 4 * 1024 * 1024, oldMs: 30_000 }
 
 /** `hasPages`: whether the state machine writes checkpoints. */
 export function raftOf(

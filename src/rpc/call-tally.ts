@@ -126,6 +126,8 @@ export class CallTally {
    * sent.
    */
   counting<T>(codec: Codec<T>, path: string): Codec<T> {
+    const tally = this.#byPath.get(path)
+    if (tally === undefined) return codec
     return {
       decode: (bytes) => {
         this.received(path, bytes.length)
@@ -133,7 +135,8 @@ export class CallTally {
       },
       encode: (message) => {
         const bytes = codec.encode(message)
-        this.sent(path, bytes.length)
+        tally.sent++
+        this.bytesSent += bytes.length
         return bytes
       },
     }

@@ -55,7 +55,7 @@ export class BenchCluster {
     return this.clientOptions.endpoints
   }
 
-  static async start(protocol: BenchProtocol, parentDir: string | null): Promise<BenchCluster> {
+  static async start(protocol: BenchProtocol, parentDir: string | null, program?: string): Promise<BenchCluster> {
     const dir = mkdtempSync(join(parentDir ?? tmpdir(), 'quorate-bench-'))
     const nodes = NODES[protocol]
     const flags = { dataDir: dir, protocol, nodes, basePort: 0, restart: false }
@@ -71,6 +71,7 @@ export class BenchCluster {
         dir,
         cluster: plan,
         seat,
+        program,
         onDeath: (death) => cluster.#died(child, death),
       })
       children.push(child)

@@ -19,6 +19,8 @@ export interface ChildOptions {
   readonly cluster: Cluster
   readonly seat: Seat
   readonly onDeath: (death: Death) => void
+  /** Default: the one that is running. */
+  readonly program?: string | undefined
 }
 
 /**
@@ -60,7 +62,7 @@ export class Child {
 
   start(): void {
     const bornAt = performance.now()
-    const child = fork(MAIN, serveArguments(this.#options), {
+    const child = fork(this.#options.program ?? MAIN, serveArguments(this.#options), {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       execArgv: EXEC_ARGV,
       // Only cluster.json determines the cluster, not the environment.

@@ -80,15 +80,22 @@ export class ChangeLog {
     }
   }
 
-  /** Removes a version, and returns how many parts it had. */
-  remove(at: Position): number {
-    let parts = 0
-    for (let isFull = true; isFull && this.#seek(at, parts).isAt(this.#probe); parts++) {
-      const { leaf, slot } = this.#cursor
-      isFull = leaf.endOf(slot) - leaf.valueAt(slot) >= this.#partBytes
-      this.#cursor.remove()
+  /**
+   * Removes a version, and returns how many parts it had. It goes leaf by leaf from the last part,
+   * so that none is moved before it is removed.
+   */
+  remove({ mod, sub }: Position): number {
+    for (let parts = 0; ; ) {
+      const cursor = this.#seek({ mod, sub: sub + 1 }, 0)
+      if (!cursor.previous()) return parts
+      const { leaf, slot } = cursor
+      if (leaf.modOf(slot) !== mod || leaf.subOf(slot) !== sub) return parts
+      const left = leaf.partOf(slot) + 1
+      const count = Math.min(left, slot + 1)
+      cursor.remove(count)
+      parts += count
+      if (count === left) return parts
     }
-    return parts
   }
 
   /** Returns the number of versions before a position. */

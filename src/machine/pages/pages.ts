@@ -118,7 +118,7 @@ export class Pages {
     if (this.#isBroken) throw new PageError()
     assert(this.#checkpoint?.isOver !== false, 'two checkpoints at once')
     const readable = this.#files.filter(({ file }) => !unreadable.has(file?.digest ?? ''))
-    this.#renewedBytes += RENEWED_SHARE * this.#changedBytes
+    this.#renewedBytes += Math.floor(RENEWED_SHARE * this.#changedBytes)
     const kept = filesToKeep(readable, {
       changedBytes: this.#changedBytes,
       fileBytes: this.limits.pageFileBytes,

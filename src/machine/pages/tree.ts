@@ -159,13 +159,15 @@ export class Cursor {
     return this.leaf.insert(this.slot, head, valueBytes)
   }
 
-  /** Removes the cell. The cursor has to seek again. */
-  remove(): void {
+  /** Removes so many cells of the leaf, from this one backwards. The cursor has to seek again. */
+  remove(count = 1): void {
     const tree = this.#tree
     const { pages } = tree
-    if (this.leaf.weightOf(this.slot) === 1) this.addWeight(-1)
-    tree.bytes -= SLOT_BYTES + this.leaf.endOf(this.slot) - this.leaf.cellAt(this.slot)
-    this.#removeFrom(this.leaf, this.slot)
+    for (let left = count; left > 0; left--, this.slot--) {
+      if (this.leaf.weightOf(this.slot) === 1) this.addWeight(-1)
+      tree.bytes -= SLOT_BYTES + this.leaf.endOf(this.slot) - this.leaf.cellAt(this.slot)
+      this.#removeFrom(this.leaf, this.slot)
+    }
     for (let depth = this.#depth; depth > 0; depth--) {
       const page = this.#pageAt(depth)
       if (2 * page.usedBytes > pages.limits.pageBytes && !hasTooFew(page)) break

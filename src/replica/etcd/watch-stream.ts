@@ -54,7 +54,7 @@ export class WatchStream implements WatchSink {
   readonly #watchers = new Map<number, Watcher>()
   /** First revisions of watches that begin in the future. */
   readonly #future = new Map<Watcher, number>()
-  /** Watches that received something since the last progress report. */
+  /** Watches with progress reports that received something since the last one. */
   readonly #notified = new Set<Watcher>()
   /** Encoded events of a large revision, which waits for its last ones. */
   #large: { readonly watcher: Watcher; readonly parts: Uint8Array[]; bytes: number } | null = null
@@ -140,7 +140,7 @@ export class WatchStream implements WatchSink {
     let bytes = 0
     for (const version of events) bytes += size(version)
     if (bytes > RESPONSE_BYTES_MAX) return this.#refuseLarge(revision)
-    this.#notified.add(watcher)
+    if (watcher.progressNotify) this.#notified.add(watcher)
     const all = sharedEventsOf(events, watcher.prevKv, compactRevision)
     if (!watcher.fragment || bytes <= FRAGMENT_BYTES) {
       const header = this.#parts.headers.of(revision)
@@ -158,7 +158,7 @@ export class WatchStream implements WatchSink {
   }
 
   #sendLarge(watcher: Watcher, encoded: readonly Uint8Array[], revision: number): void {
-    this.#notified.add(watcher)
+    if (watcher.progressNotify) this.#notified.add(watcher)
     const parts = watcher.fragment ? parted(encoded, (part) => part.length) : [encoded]
     for (const [i, encodedEvents] of parts.entries())
       this.#send(watcher.id, revision, { encodedEvents, fragment: i < parts.length - 1 })
