@@ -37,7 +37,8 @@ export class Hasher {
   /** Adds the content and the length. */
   bytes(bytes: Uint8Array, from = 0, to = bytes.length): this {
     let i = to - ((to - from) & 7)
-    if (i - from >= VIEW_BYTES_MIN) this.#mixAll(new DataView(bytes.buffer, bytes.byteOffset + from, i - from))
+    if (i - from >= VIEW_BYTES_MIN)
+      this.#mixAll(new DataView(bytes.buffer, bytes.byteOffset + from, i - from))
     else for (let at = from; at < i; at += 8) this.#mix(wordAt(bytes, at), wordAt(bytes, at + 4))
     let low = 0
     let high = 0

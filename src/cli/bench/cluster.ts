@@ -55,7 +55,11 @@ export class BenchCluster {
     return this.clientOptions.endpoints
   }
 
-  static async start(protocol: BenchProtocol, parentDir: string | null, program?: string): Promise<BenchCluster> {
+  static async start(
+    protocol: BenchProtocol,
+    parentDir: string | null,
+    program?: string,
+  ): Promise<BenchCluster> {
     const dir = mkdtempSync(join(parentDir ?? tmpdir(), 'quorate-bench-'))
     const nodes = NODES[protocol]
     const flags = { dataDir: dir, protocol, nodes, basePort: 0, restart: false }
