@@ -5,7 +5,7 @@
  */
 import { concat, EMPTY } from '../base/bytes.js'
 import type { FileError } from '../wal/file-system.js'
-import { decodePageList, pageFileName } from '../wal/page-files.js'
+import { decodePageList } from '../wal/page-files.js'
 import { PIECE_BYTES, type SnapshotFile } from '../wal/snapshot-file.js'
 import type { SnapshotReader } from '../wal/snapshot-reader.js'
 import type { Receiving, SnapshotStore } from '../wal/snapshot-store.js'
@@ -129,7 +129,7 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
             if (receiving === null) done(error)
             else this.#write(bytes, done)
           },
-          pageFileName,
+          'pages',
         ),
       )
     const own = bytes.subarray(0, file.bytes - pages.bytes)

@@ -8,7 +8,7 @@ import type { Index, NodeId } from '../consensus/ids.js'
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../consensus/raft/codec.js'
 import type { PageWrite, StoredPages } from '../machine/pages/files.js'
 import type { Done, FileError } from '../wal/file-system.js'
-import { decodePageList, encodePageList, pageFileName, readPageList } from '../wal/page-files.js'
+import { decodePageList, encodePageList, readPageList } from '../wal/page-files.js'
 import type { SnapshotFile } from '../wal/snapshot-file.js'
 import { SNAPSHOT_CORRUPT } from '../wal/snapshot-reader.js'
 import type { Receiving, SnapshotStore } from '../wal/snapshot-store.js'
@@ -184,7 +184,7 @@ export class Snapshots {
       store.write(index, content, (error, file) => end(error, file, own))
     }
     this.#pages = pages
-    store.write(index, this.#joined(pages.content), written, pageFileName)
+    store.write(index, this.#joined(pages.content), written, 'pages')
   }
 
   /**

@@ -7,7 +7,7 @@ import { equalBytes, toHex } from '../base/bytes.js'
 import { crc32c } from '../base/crc32c.js'
 import type { Hasher } from '../base/sha256.js'
 import { type Done, type File, type FileError, type FileSystem, writeAll } from './file-system.js'
-import { decodePageList, isPageFile, PageFiles } from './page-files.js'
+import { decodePageList, isPageFile, PageFiles, pageFileName } from './page-files.js'
 import {
   isUnfinished,
   PIECE_BYTES,
@@ -37,10 +37,11 @@ export interface SnapshotStoreOptions {
 
 const VERIFIED_BYTES_MAX = 32 * 1024 * 1024
 
-/** Returns the name of a complete file. */
-type Naming = (file: SnapshotFile) => string
-
-const BY_INDEX: Naming = ({ index }) => snapshotName(index)
+/**
+ * The digest of a file of pages is that of its table of checksums. Pages are verified by checksums
+ * alone, and SHA-256 would double the cost of writing them.
+ */
+type Kind = 'snapshot' | 'pages'
 
 export class SnapshotStore {
   readonly pages: PageFiles
@@ -84,7 +85,7 @@ export class SnapshotStore {
     index: number,
     chunks: Iterable<Uint8Array>,
     ended: Done<SnapshotFile>,
-    nameOf: Naming = BY_INDEX,
+    kind: Kind = 'snapshot',
   ): void {
     const { mayTake = (_, answer) => answer(true) } = this.#options
     const done: Done<SnapshotFile> = (error, file) => {
@@ -115,18 +116,18 @@ export class SnapshotStore {
       }
       next()
     }
-    this.receive(index, opened, nameOf)
+    this.receive(index, opened, kind)
   }
 
   /**
    * Begins a snapshot that arrives in pieces, in order. It has no name until `finish` calls back.
    */
-  receive(index: number, done: Done<Receiving>, nameOf: Naming = BY_INDEX): void {
+  receive(index: number, done: Done<Receiving>, kind: Kind = 'snapshot'): void {
     // With a name of its own, as an abandoned one may still be being deleted.
     const path = `${this.#dir}/${snapshotName(index)}.${++this.#received}.tmp`
     this.#fs.open(path, 'create', (error, file) => {
       if (error !== null || file === null) return done(error, null)
-      const target = { fs: this.#fs, dir: this.#dir, path, index, nameOf }
+      const target = { fs: this.#fs, dir: this.#dir, path, index, kind }
       done(null, new Receiving(file, target, this.#options))
     })
   }
@@ -207,7 +208,7 @@ interface Target {
   readonly dir: string
   readonly path: string
   readonly index: number
-  readonly nameOf: Naming
+  readonly kind: Kind
 }
 
 /** How much of a snapshot may be unsynced. A sync of more would delay those of the log. */
@@ -241,7 +242,7 @@ export class Receiving {
 
   write(piece: Uint8Array, done: Done<void>): void {
     const at = SNAPSHOT_HEADER_BYTES + this.#bytes
-    this.#hasher.update(piece)
+    if (this.#target.kind === 'snapshot') this.#hasher.update(piece)
     this.#sums.update(piece)
     this.#bytes += piece.length
     this.#writing = true
@@ -263,7 +264,9 @@ export class Receiving {
    * another content is rejected (code DIGEST) and deleted.
    */
   finish(expected: SnapshotFile | null, done: Done<SnapshotFile>): void {
-    const { fs, dir, path, index, nameOf } = this.#target
+    const { fs, dir, path, index, kind } = this.#target
+    const table = this.#sums.table()
+    if (kind === 'pages') this.#hasher.update(table)
     const digest = this.#hasher.digest()
     const written = { index, digest: toHex(digest), bytes: this.#bytes }
     const same =
@@ -280,15 +283,15 @@ export class Receiving {
     const then = (next: () => void): Done<unknown> => {
       return (error) => (error === null ? next() : fail(error))
     }
-    const table = this.#sums.table()
     const header = { index, bytes: this.#bytes, tableSum: crc32c(table) }
     const end = SNAPSHOT_HEADER_BYTES + this.#bytes
     const writeHeader = (): void =>
       writeAll(this.#file, 0, writeSnapshotHeader(header, digest), then(sync))
     const sync = (): void => this.#file.datasync(then(() => this.#readBack(table, then(close))))
     const close = (): void => this.#file.close((error) => (error === null ? name() : remove(error)))
+    const fileName = kind === 'pages' ? pageFileName(written) : snapshotName(index)
     const name = (): void =>
-      fs.rename(path, `${dir}/${nameOf(written)}`, (error) => {
+      fs.rename(path, `${dir}/${fileName}`, (error) => {
         if (error !== null) return remove(error)
         fs.syncDirectory(dir, (lost) => done(lost, lost === null ? written : null))
       })

@@ -1,6 +1,8 @@
+import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.js'
 import type { FileError } from '../../../src/wal/file-system.js'
+import { pageFileName } from '../../../src/wal/page-files.js'
 import { type SnapshotFile, snapshotName } from '../../../src/wal/snapshot-file.js'
 import type { SnapshotReader } from '../../../src/wal/snapshot-reader.js'
 import { type Receiving, SnapshotStore } from '../../../src/wal/snapshot-store.js'
@@ -59,6 +61,25 @@ it('a snapshot ends before it takes the space that the log needs, and leaves no 
   expect(result).toMatchObject({ error: { code: 'ENOSPC' }, value: null })
   expect(free).toBeGreaterThan(0)
   expect(run<string[]>(disk, (done) => disk.fs.list(DIR, done))?.value ?? []).toEqual([])
+})
+
+it('a file of pages has the hash of its table, and is received only with that', () => {
+  const disk = memory()
+  const store = storeOn(disk)
+  const file = run<SnapshotFile>(disk, (done) =>
+    store.write(5, contentOf(5, 70_000), done, 'pages'),
+  )!.value!
+  const table = disk.fs.content(`${DIR}/${pageFileName(file)}`)!.subarray(-8)
+  expect(file.digest).toBe(createHash('sha256').update(table).digest('hex'))
+  const receive = (content: Uint8Array) => {
+    const receiving = run<Receiving>(disk, (done) => store.receive(5, done, 'pages'))!.value!
+    run<void>(disk, (done) => receiving.write(content, done))
+    return run<SnapshotFile>(disk, (done) => receiving.finish(file, done))
+  }
+  const content = Buffer.concat(contentOf(5, 70_000))
+  expect(receive(content)).toEqual({ error: null, value: file })
+  for (const at of [0, 69_999])
+    expect(receive(content.with(at, content[at]! ^ 1))?.error?.code).toBe('DIGEST')
 })
 
 describe('a snapshot on disk', () => {
