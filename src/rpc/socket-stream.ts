@@ -18,9 +18,9 @@ const TLS_WRITE_MS = 100
 const IS_NODE = !('bun' in process.versions || 'deno' in process.versions)
 
 /** All sockets read into it, one after the other. */
-const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024)
+const READ_BUFFER = Buffer.allocUnsafeSlow(256 * 1024)
 /** After so many in a row a socket waits for the next turn. Node would read 2 MiB in one. */
-const FULL_READS_MAX = 8
+const FULL_READS_MAX = 2
 
 const CLOCK: StreamClock = {
   now: () => performance.now(),
