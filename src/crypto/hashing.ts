@@ -2,7 +2,7 @@
  * Digests and MACs for servers. Separate from node.ts, so that processes without signatures need
  * not load those.
  */
-import { createHmac, hash } from 'node:crypto'
+import { createCipheriv, createHmac, hash } from 'node:crypto'
 import { latin1Encode } from '../base/latin1.js'
 import { BLOCK_BYTES, macFrom, stateAfter } from '../base/sha256.js'
 
@@ -30,6 +30,13 @@ export function mac(key: Uint8Array, bytes: Uint8Array): Uint8Array {
     STARTS.set(key, starts)
   }
   return macFrom(starts[0], starts[1], bytes)
+}
+
+/** AES-256-GCM without anything to encrypt (NIST SP 800-38D). A nonce is used once with a key. */
+export function gmac(key: Uint8Array, nonce: Uint8Array, bytes: Uint8Array): Uint8Array {
+  const cipher = createCipheriv('aes-256-gcm', key, nonce).setAAD(bytes)
+  cipher.final()
+  return cipher.getAuthTag()
 }
 
 function padded(key: Uint8Array, pad: number): Uint8Array {

@@ -2,7 +2,8 @@
  * Proves on a stream between two members that both know a secret. Each end has chosen a nonce for
  * the stream. The keys depend on both nonces, so that a recording is invalid on another stream.
  * Every message ends with a seal: a MAC over the message and its position on the stream, with a
- * different key in each direction.
+ * different key in each direction. The MAC is taken of a digest, which for long messages may be a
+ * GMAC: it takes a quarter of the time of SHA-256.
  */
 import { Writer } from '../../base/varint.js'
 import type { NodeId } from '../ids.js'
@@ -14,6 +15,14 @@ const TAG = [(15 << 3) | 2, MAC_BYTES]
 const SEAL_BYTES = TAG.length + MAC_BYTES
 const DIGEST_BYTES = 32
 const PLACE_BYTES = 8
+const NONCE_BYTES = 12
+/** Shorter messages cost less with SHA-256. Both ends must have the same limit. */
+const GMAC_BYTES_MIN = 32 * 1024
+
+export interface SealHashing extends Hashing {
+  /** AES-256-GMAC. */
+  readonly gmac?: (key: Uint8Array, nonce: Uint8Array, bytes: Uint8Array) => Uint8Array
+}
 
 /** One end of a stream. */
 export interface StreamEnd {
@@ -29,23 +38,27 @@ export interface StreamEnds {
   /** The end that opened the stream. */
   readonly dialler: StreamEnd
   readonly listener: StreamEnd
+  /** They have agreed on GMAC for long messages. */
+  readonly gmac?: boolean
 }
 
 export class PeerSession {
   readonly #hashing: Hashing
+  readonly #gmac: SealHashing['gmac']
   readonly #sending: Direction
   readonly #receiving: Direction
 
   /** `secret`: known to both ends only. */
   constructor(
-    hashing: Hashing,
+    hashing: SealHashing,
     secret: Uint8Array,
     ends: StreamEnds,
     side: 'dialler' | 'listener',
   ) {
     this.#hashing = hashing
+    this.#gmac = ends.gmac === true ? hashing.gmac : undefined
     const [fromDialler, fromListener] = (['dialler', 'listener'] as const).map(
-      (speaker) => new Direction(hashing.mac(secret, contextOf(ends, speaker))),
+      (speaker) => new Direction(hashing, secret, contextOf(ends, speaker)),
     ) as [Direction, Direction]
     const isDialler = side === 'dialler'
     this.#sending = isDialler ? fromDialler : fromListener
@@ -79,25 +92,40 @@ export class PeerSession {
   }
 
   #macOf(direction: Direction, message: Uint8Array): Uint8Array {
-    return macOf(this.#hashing, direction.key, direction.next(this.#hashing.digest(message)))
+    const digest =
+      this.#gmac === undefined || message.length < GMAC_BYTES_MIN
+        ? this.#hashing.digest(message)
+        : this.#gmac(direction.gmacKey, direction.nonce, message)
+    return macOf(this.#hashing, direction.key, direction.next(digest))
   }
 }
 
 class Direction {
   readonly key: Uint8Array
+  readonly gmacKey: Uint8Array
   readonly #input = new Uint8Array(PLACE_BYTES + DIGEST_BYTES)
   readonly #view = new DataView(this.#input.buffer)
   #place = 0
 
-  constructor(key: Uint8Array) {
-    this.key = key
+  constructor(hashing: Hashing, secret: Uint8Array, context: Uint8Array) {
+    this.key = hashing.mac(secret, context)
+    this.gmacKey = hashing.mac(secret, new Writer(256).raw(context).text('gmac').finish())
+  }
+
+  /** For the next message: its position on the stream. */
+  get nonce(): Uint8Array {
+    const nonce = new Uint8Array(NONCE_BYTES)
+    new DataView(nonce.buffer).setFloat64(0, this.#place)
+    return nonce
   }
 
   /** Returns what the seal covers: the message's position on the stream, and its digest. */
   next(digest: Uint8Array): Uint8Array {
     this.#view.setFloat64(0, this.#place++)
     this.#input.set(digest, PLACE_BYTES)
-    return this.#input
+    return digest.length === DIGEST_BYTES
+      ? this.#input
+      : this.#input.subarray(0, PLACE_BYTES + digest.length)
   }
 }
 

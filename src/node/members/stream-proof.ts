@@ -8,7 +8,7 @@ import type { NodeId } from '../../consensus/ids.js'
 import { decodeKeyChange, encodeKeyChange } from '../../consensus/key-change.js'
 import type { ProtocolName } from '../../consensus/protocols.js'
 import { readSecretFile } from '../../crypto/cluster-secret.js'
-import { digest, mac } from '../../crypto/hashing.js'
+import { digest, gmac, mac } from '../../crypto/hashing.js'
 import { KeyFileError } from '../../crypto/private-file.js'
 import { NodeError } from '../../replica/errors.js'
 import type { MemberProof } from '../../rpc/communicator/types.js'
@@ -49,7 +49,7 @@ export function memberProofOf(
   replicaKeys: ReplicaKeys | undefined,
 ): MemberProof | undefined {
   const { secret, mode } = peerAuth
-  const hashing = { digest: sharingDigests(), mac }
+  const hashing = { digest: sharingDigests(), mac, gmac }
   if (pbft !== null && replicaKeys !== undefined) {
     // Members with 0.1.0 have no proof. They take part until the log needs a later release.
     const isRequired = (features: ReadonlySet<string>) =>

@@ -9,16 +9,19 @@ import type { PeerFrame } from '../../gen/quorate/peer/v1/peer.js'
 export class Frames {
   readonly #groupId: number
   #last: PeerFrame | null = null
+  #isLastSealed = false
 
   constructor(groupId: number) {
     this.#groupId = groupId
   }
 
-  /** Messages are never changed after they are sent. */
-  of(messages: Uint8Array[]): PeerFrame {
-    if (this.#last !== null && areSame(this.#last.messages, messages)) return this.#last
+  /** Messages are never changed after they are sent. A frame that will be sealed needs no checksum. */
+  of(messages: Uint8Array[], isSealed = false): PeerFrame {
+    const last = isSealed === this.#isLastSealed ? this.#last : null
+    if (last !== null && areSame(last.messages, messages)) return last
+    this.#isLastSealed = isSealed
     let checksum = 0
-    for (const bytes of messages) checksum = crc32c(bytes, checksum)
+    if (!isSealed) for (const bytes of messages) checksum = crc32c(bytes, checksum)
     const of = { configurationEpoch: FIRST_EPOCH, groupId: this.#groupId }
     this.#last = { ...of, messages, crc32c: checksum }
     return this.#last

@@ -60,6 +60,7 @@ export function makeHello(
     proves,
     endpoint: '',
     label: '',
+    gmac: false,
   }
 }
 
@@ -120,6 +121,7 @@ export function makeReply(
     features: [...READABLE],
     challenge: EMPTY,
     keyChanges: [],
+    gmac: false,
   }
 }
 
@@ -127,12 +129,12 @@ export function makeReply(
 export function makeChallenge(
   self: Identity,
   hello: Hello,
-  { challenge, keyChanges }: Pick<HelloReply, 'challenge' | 'keyChanges'>,
+  terms: Pick<HelloReply, 'challenge' | 'gmac' | 'keyChanges'>,
 ): HelloReply {
   const { nodeId, incarnation } = self
   const nonce = hello.nonce.subarray(0, NONCE_BYTES)
   const nothing = { uid: '', bootstrap: EMPTY, refusal: undefined, features: [] }
-  return { ...nothing, nodeId, incarnation, nonce, challenge, keyChanges }
+  return { ...nothing, nodeId, incarnation, nonce, ...terms }
 }
 
 /**

@@ -77,9 +77,8 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
     // The data directory of a replica follows from its key.
     const isFormer = judged?.code === RefusalCode.UID
     const keyChanges = isFormer ? [...(host.options.proof?.keyChanges?.all() ?? [])] : []
-    const { challenge } = missing
     return {
-      reply: makeChallenge(identity, hello, { challenge, keyChanges }),
+      reply: makeChallenge(identity, hello, { ...missing, keyChanges }),
       outcome: 'challenged',
     }
   }

@@ -308,7 +308,7 @@ export class PeerLink {
     }
     counters.messagesSent += messages.length
     counters.framesSent++
-    const value = frames.of(messages)
+    const value = frames.of(messages, connection.proof.isGiven)
     connection.writing = !connection.stream.write({ content: { $case: 'frame', value } })
   }
 }

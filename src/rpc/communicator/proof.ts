@@ -31,9 +31,11 @@ interface Sealable {
 
 /** Returns the first Hello for a stream to this member. */
 export function helloTo(host: Host, id: NodeId): Hello {
-  const proves = (host.options.proof?.secretWith(id) ?? null) !== null
+  const { proof } = host.options
+  const proves = (proof?.secretWith(id) ?? null) !== null
   return {
     ...makeHello(host.identity, id, host.bootstrap, proves),
+    gmac: proof?.hashing.gmac !== undefined,
     ...host.options.introduction?.(),
   }
 }
@@ -63,7 +65,7 @@ export class CallerProof {
    * Returns what the Hello lacks: the answer to this challenge, or any possibility of a proof. Null
    * if nothing is missing.
    */
-  demand(hello: Hello): { readonly challenge: Uint8Array } | Refusal | null {
+  demand(hello: Hello): Pick<HelloReply, 'challenge' | 'gmac'> | Refusal | null {
     const { identity, members, options } = this.#host
     const { nodeId, incarnation, nonce } = hello
     const names =
@@ -84,10 +86,11 @@ export class CallerProof {
       clusterId: identity.clusterId,
       dialler: { id: nodeId, incarnation, nonce },
       listener: { id: identity.nodeId, incarnation: identity.incarnation, nonce: challenge },
+      gmac: hello.gmac && options.proof.hashing.gmac !== undefined,
     }
     this.#session = new PeerSession(options.proof.hashing, secret, ends, 'listener')
     this.#caller = { nodeId, incarnation }
-    return { challenge }
+    return { challenge, gmac: ends.gmac }
   }
 
   /** Called when the challenge is written: everything is sealed from now on. */
@@ -125,6 +128,11 @@ export class ListenerProof {
     this.#stream = stream
   }
 
+  /** Whether every message is sealed. */
+  get isGiven(): boolean {
+    return this.#isGiven
+  }
+
   /** It is proven to be the member that we called, or does not have to prove it. */
   get isEnough(): boolean {
     const { options, members } = this.#host
@@ -143,6 +151,7 @@ export class ListenerProof {
         clusterId: identity.clusterId,
         dialler: { id: identity.nodeId, incarnation, nonce },
         listener: { id, incarnation: reply.incarnation, nonce: reply.challenge },
+        gmac: reply.gmac,
       }
       this.#isGiven = true
       seal(this.#stream, new PeerSession(options.proof.hashing, secret, ends, 'dialler'))

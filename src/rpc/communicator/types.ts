@@ -1,6 +1,6 @@
 /** The configuration of a communicator, and the events that it reports. */
 
-import type { Hashing } from '../../consensus/authentication/suite.js'
+import type { SealHashing } from '../../consensus/authentication/peer-session.js'
 import type { SnapshotMeta } from '../../consensus/contract.js'
 import type { Features } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -68,7 +68,7 @@ export interface PartsHost {
 
 /** How members prove their identity to each other. */
 export interface MemberProof {
-  readonly hashing: Hashing
+  readonly hashing: SealHashing
   /** Returns a secret that only this member and this node know, or null if there is none. */
   secretWith(id: NodeId): Uint8Array | null
   /** Whether members without proof are refused once the cluster has enabled these features. */

@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest'
 import { concat } from '../../../src/base/bytes.js'
 import { PeerSession, type StreamEnds } from '../../../src/consensus/authentication/peer-session.js'
-import { digest, mac } from '../../../src/crypto/hashing.js'
+import { digest, gmac, mac } from '../../../src/crypto/hashing.js'
 import { SnapshotRequest } from '../../../src/gen/quorate/peer/v1/peer.js'
 
-const hashing = { digest, mac }
+const hashing = { digest, mac, gmac }
 const secret = new Uint8Array(32).fill(1)
 const nonce = (byte: number) => new Uint8Array(12).fill(byte)
 const ends: StreamEnds = {
@@ -87,5 +87,52 @@ describe('a sealed message', () => {
     } as const
     const sealed = withSeal(dialler(), SnapshotRequest.encode(message).finish())
     expect(SnapshotRequest.decode(sealed)).toEqual(message)
+  })
+})
+
+describe('a long message, where both ends have GMAC', () => {
+  const agreed = { ...ends, gmac: true }
+  const LONG = Buffer.alloc(32 * 1024, 'long')
+
+  it('is summed as NIST specifies (gcmEncryptExtIV256.rsp)', () => {
+    const hex = (text: string) => Buffer.from(text, 'hex')
+    const key = hex('78dc4e0aaf52d935c3c01eea57428f00ca1fd475f5da86a49c8dd73d68c8e223')
+    const tag = gmac(key, hex('d79cf22d504cc793c3fb6c8a'), hex('b96baa8c1c75a671bfb2d08d06be5f36'))
+    expect(tag).toEqual(hex('3e5d486aa2e30b22e040b85723a06e76'))
+  })
+
+  it('can be opened between short ones, once, and only at the other end', () => {
+    const [n1, n2] = [dialler(agreed), listener(agreed)]
+    for (const message of [LONG, HELLO, LONG, LONG.subarray(1)]) {
+      expect(n2.opens(withSeal(n1, message))).toBe(true)
+      expect(n1.opens(withSeal(n2, message))).toBe(true)
+    }
+    const sealed = withSeal(n1, LONG)
+    expect([n1.opens(sealed), n2.opens(sealed), n2.opens(sealed)]).toEqual([false, true, false])
+  })
+
+  it.each([0, 20_000, LONG.length - 1])('cannot be opened if byte %i has changed', (at) => {
+    const sealed = withSeal(dialler(agreed), LONG)
+    sealed[at] = (sealed[at] ?? 0) ^ 1
+    expect(listener(agreed).opens(sealed)).toBe(false)
+  })
+
+  it('begins at 32 KiB, and is sealed differently only if they have agreed', () => {
+    expect(listener().opens(withSeal(dialler(agreed), LONG.subarray(1)))).toBe(true)
+    expect(listener().opens(withSeal(dialler(agreed), LONG))).toBe(false)
+    expect(listener().opens(withSeal(dialler(), LONG))).toBe(true)
+  })
+
+  it('never has the key and the nonce of another', () => {
+    const used = new Set<string>()
+    const noting: typeof gmac = (key, nonce, bytes) => {
+      used.add(Buffer.concat([key, nonce]).toString('hex'))
+      return gmac(key, nonce, bytes)
+    }
+    for (const side of ['dialler', 'listener'] as const) {
+      const session = new PeerSession({ ...hashing, gmac: noting }, secret, agreed, side)
+      for (let i = 0; i < 3; i++) session.sealOf(LONG)
+    }
+    expect(used.size).toBe(6)
   })
 })

@@ -38,3 +38,10 @@ it('creates a new frame for other messages or another order', () => {
     expect(read.content?.$case === 'frame' && read.content.value.messages).toEqual(said[i])
   }
 })
+
+it('leaves the checksum out of a sealed frame, and does not give that one to other peers', () => {
+  const frames = new Frames(0)
+  const messages = [bytes(1, 2)]
+  const sums = [true, false, true].map((isSealed) => frames.of(messages, isSealed).crc32c)
+  expect(sums).toEqual([0, crc32c(bytes(1, 2)), 0])
+})

@@ -1,7 +1,7 @@
 /** Members that share a secret, on real sockets, and callers without it or with recorded messages. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { PeerSession } from '../../../src/consensus/authentication/peer-session.js'
-import { digest, mac } from '../../../src/crypto/hashing.js'
+import { digest, gmac, mac } from '../../../src/crypto/hashing.js'
 import { type Hello, type HelloReply, RefusalCode } from '../../../src/gen/quorate/peer/v1/peer.js'
 import { connect } from '../../../src/rpc/channel.js'
 import { makeHello, makeReply } from '../../../src/rpc/communicator/handshake.js'
@@ -103,6 +103,26 @@ describe('members with the same secret', () => {
     const sent = await new Promise((done) => n1.communicator.sendSnapshot('n2', META, done))
     expect(sent).toBe('delivered')
     expect(n2.sinks.all[0]?.sink.bytes.equals(bytes)).toBe(true)
+  })
+
+  it.each([
+    ['both have', true, 4],
+    ['only one has', false, 0],
+  ])('exchange long messages if %s GMAC', async (_, isInBoth, expected) => {
+    let count = 0
+    const counting: typeof gmac = (...input) => {
+      count++
+      return gmac(...input)
+    }
+    const newer = { proof: { ...proof(), hashing: { ...hashing, gmac: counting } } }
+    const [n1, n2] = [await node('n1', newer), await node('n2', isInBoth ? newer : required)]
+    await Promise.all([n1.reaches(n2), n2.reaches(n1)])
+    const long = 'x'.repeat(100_000)
+    n1.send(n2, long)
+    n2.send(n1, long)
+    await Promise.all([n1.messages.count(1), n2.messages.count(1)])
+    expect([...n1.messages.all, ...n2.messages.all]).toEqual([`n2: ${long}`, `n1: ${long}`])
+    expect(count).toBe(expected)
   })
 
   it('accept a member without it only if proof is optional', async () => {

@@ -165,6 +165,8 @@ export interface Hello {
   /** Of a member that was added, for a receiver whose log does not have that yet: where it listens, and its name. */
   endpoint: string;
   label: string;
+  /** The sender can seal long messages with GMAC. 0.2.0 cannot. */
+  gmac: boolean;
 }
 
 export interface HelloReply {
@@ -186,6 +188,8 @@ export interface HelloReply {
    * the cluster formed. Each proves itself, so a replaced replica learns that it has to end.
    */
   keyChanges: Uint8Array[];
+  /** With a challenge: both ends can, and so long messages on this stream are sealed with GMAC. */
+  gmac: boolean;
 }
 
 export interface Refusal {
@@ -202,7 +206,10 @@ export interface PeerFrame {
   groupId: number;
   /** Encoded messages of the consensus protocol, in order. */
   messages: Uint8Array[];
-  /** CRC-32C over all messages, one after the other: TCP's own checksum lets flipped bits through. */
+  /**
+   * CRC-32C over all messages, one after the other: TCP's own checksum lets flipped bits through.
+   * Not checked in a sealed frame, and left out there.
+   */
   crc32c: number;
 }
 
@@ -983,6 +990,7 @@ function createBaseHello(): Hello {
     proves: false,
     endpoint: "",
     label: "",
+    gmac: false,
   };
 }
 
@@ -1032,6 +1040,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.label !== "") {
       writer.uint32(122).string(message.label);
+    }
+    if (message.gmac !== false) {
+      writer.uint32(128).bool(message.gmac);
     }
     return writer;
   },
@@ -1169,6 +1180,14 @@ export const Hello: MessageFns<Hello> = {
             message.label = reader.string();
             continue;
           }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.gmac = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1193,6 +1212,7 @@ function createBaseHelloReply(): HelloReply {
     features: [],
     challenge: new Uint8Array(0),
     keyChanges: [],
+    gmac: false,
   };
 }
 
@@ -1224,6 +1244,9 @@ export const HelloReply: MessageFns<HelloReply> = {
     }
     for (const v of message.keyChanges) {
       writer.uint32(74).bytes(v!);
+    }
+    if (message.gmac !== false) {
+      writer.uint32(80).bool(message.gmac);
     }
     return writer;
   },
@@ -1311,6 +1334,14 @@ export const HelloReply: MessageFns<HelloReply> = {
             }
 
             message.keyChanges.push(reader.bytes());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.gmac = reader.bool();
             continue;
           }
         }
