@@ -2,6 +2,7 @@
  * Limits the log after the last snapshot. All of it is in memory, and is applied again at a start. A
  * snapshot takes minutes on a busy machine with a large store, and clients write meanwhile.
  */
+import { requestCount } from './codec-parts.js'
 import * as Log from './log.js'
 import type { LogEntry } from './messages.js'
 import type { Leader, State } from './state.js'
@@ -17,9 +18,8 @@ export function weightOf({ options, features }: State, entry: LogEntry): number 
   const { snapshotBytes, checkpoints } = options
   const memory = Log.memoryOf(entry)
   if (checkpoints === undefined || !features.has('checkpoints')) return memory
-  let slowBytes = 0
-  for (const { command } of entry.requests)
-    slowBytes += Math.min(command.length, SLOW_REQUEST_BYTES_MAX)
+  // A recording has the number and the size of an entry's requests, and nothing else of them.
+  const slowBytes = Math.min(entry.sizeBytes, requestCount(entry) * SLOW_REQUEST_BYTES_MAX)
   return Math.max(memory, Math.ceil((slowBytes * snapshotBytes) / checkpoints.bytes))
 }
 

@@ -125,6 +125,6 @@ it('with checkpoints, small requests count for more than their memory and large 
     persist(core)
     return (core.state.appliedBytesSinceSnapshot - before) / bytes
   }
-  expect(counted(10_000)).toBeCloseTo(4)
+  expect(counted(10_000)).toBeCloseTo(4.02)
   expect(counted(1_000_000)).toBeCloseTo(1)
 })

@@ -1,5 +1,6 @@
 /** Three recorded Raft cores on a perfect network, in time that a test advances. */
 import type { Input, Request } from '../../../src/consensus/contract.js'
+import { READABLE } from '../../../src/consensus/features.js'
 import { DEFAULT_OPTIONS, type Message, raft } from '../../../src/consensus/raft/index.js'
 import type { Reason } from '../../../src/replica/incident/format.js'
 import type { IncidentFile } from '../../../src/replica/incident/incident.js'
@@ -9,6 +10,11 @@ import { fileOf } from './support.js'
 
 const IDS = ['n1', 'n2', 'n3']
 const TICK_MS = 20
+/** With every feature: what a core reads only with one of them has to be recorded, too. */
+const OPTIONS = {
+  ...DEFAULT_OPTIONS,
+  checkpoints: { bytes: 2 ** 23, oldBytes: 2 ** 22, oldMs: 1e6 },
+}
 
 export class RecordedNode {
   readonly id: string
@@ -27,7 +33,7 @@ export class RecordedNode {
     const self = { id, seed: IDS.indexOf(id) + 1, incarnation: 2 ** 40 + IDS.indexOf(id) }
     const formed = raft.bootstrap(IDS.map((one) => ({ id: one, uid: `${uid}-${one}` })))
     this.id = id
-    this.core = raft.recover([formed], self, DEFAULT_OPTIONS).core
+    this.core = raft.recover([formed], self, OPTIONS).core
     this.recorder = new Recorder({
       ...{ self, bytes, core: recordableRaft(this.core), release: '9.9.9' },
       clock: { now: () => cluster.nowMs, wall: () => 1_800_000_000_000 + cluster.nowMs },
@@ -80,7 +86,7 @@ export class RecordedCluster {
     for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
       this.nowMs += TICK_MS
       for (const node of this.nodes) {
-        this.give(node, { type: 'Tick', now: this.nowMs, nextDeadline: null })
+        this.give(node, { type: 'Tick', now: this.nowMs, nextDeadline: null, features: READABLE })
       }
     }
   }

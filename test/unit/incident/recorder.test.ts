@@ -106,6 +106,18 @@ describe('a recording', () => {
       expect(replayWords(track)).toContain('replayed to the recorded state')
   })
 
+  it.each([0, 300, 20_000])('of Raft replays commands of %i bytes on every node', (bytes) => {
+    const cluster = new RecordedCluster()
+    cluster.put({ command: new Uint8Array(bytes) })
+    cluster.run(200)
+    const replayed = expect.stringContaining('replayed to the recorded state')
+    expect(openIncident(cluster.files).tracks.map(replayWords)).toEqual([
+      replayed,
+      replayed,
+      replayed,
+    ])
+  })
+
   it('keeps within its memory, and replays from its oldest state', () => {
     const { file } = busyCluster(32_768, 500).leader
     const blocks = decodeFrames(file.bytes).slice(1, -2)
