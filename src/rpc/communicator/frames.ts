@@ -22,8 +22,13 @@ export class Frames {
     this.#isLastSealed = isSealed
     let checksum = 0
     if (!isSealed) for (const bytes of messages) checksum = crc32c(bytes, checksum)
-    const of = { configurationEpoch: FIRST_EPOCH, groupId: this.#groupId }
-    this.#last = { ...of, messages, crc32c: checksum }
+    // No spread: V8 would add the fields after it in a slow way, for a hundredth of a Put's CPU.
+    this.#last = {
+      configurationEpoch: FIRST_EPOCH,
+      groupId: this.#groupId,
+      messages,
+      crc32c: checksum,
+    }
     return this.#last
   }
 }
