@@ -212,3 +212,52 @@ describe('reads that may be forwarded', () => {
     expect(h.driver.status().pendingReads).toBe(0)
   })
 })
+
+describe('a follower whose log is being synced', () => {
+  /** It has forwarded so many requests, and none is answered. */
+  function syncing(forwarded: number): Harness {
+    const h = follower()
+    for (let seq = 1; seq <= forwarded; seq++) submit(h, seq)
+    h.run()
+    let batch = 0
+    h.core.on('Receive', () => [{ type: 'Persist', batch: ++batch, records: ['entry'] }])
+    h.driver.receive('n2', bytes('entry'))
+    h.run()
+    h.core.inputs.length = 0
+    return h
+  }
+
+  it('forwards a request at once while it has few', () => {
+    const h = syncing(6)
+    submit(h, 20)
+    h.run()
+    expect(handedOn(h)).toEqual([[20]])
+  })
+
+  it('forwards further ones together when the sync ends, also if another one follows', () => {
+    const h = syncing(7)
+    for (const seq of [20, 21]) {
+      submit(h, seq)
+      h.driver.receive('n2', bytes('entry'))
+      h.run()
+    }
+    expect(handedOn(h)).toEqual([])
+    h.synced()
+    expect(handedOn(h)).toEqual([[20, 21]])
+  })
+
+  it('lets them wait for one tick at most', () => {
+    const h = syncing(7)
+    submit(h, 20)
+    h.run()
+    advance(h, 20)
+    expect(handedOn(h)).toEqual([[20]])
+  })
+
+  it('does not let them wait once they fill a turn', () => {
+    const h = syncing(7)
+    for (let seq = 20; seq < 20 + 512; seq++) submit(h, seq)
+    h.run()
+    expect(handedOn(h).flat()).toHaveLength(512)
+  })
+})
