@@ -87,8 +87,6 @@ const SLOW_SNAPSHOT_SHARE = 0.5
 const SLOW_SNAPSHOT_TIMEOUTS = 3
 /** Share of the seeds in which a node writes its snapshots slowly: a piece in each tick. */
 const SLOW_WRITING_SHARE = 0.25
-/** Share of the seeds in which few requests make a Raft node gather the next. */
-const BUSY_SHARE = 0.4
 /**
  * Share of the PBFT seeds that lead to a NEW-VIEW with two certificates for one index
  * (PREPARED_BY_ONE). Of six replicas, four can continue without the primary and the disconnected
@@ -217,7 +215,6 @@ function drawLimits(seed: number, swarm: SwarmOptions): SimLimits {
   const keepsLog = raft.keepBytes === undefined && raft.snapshotBytes === undefined
   const isSlow = keepsLog && chance(r, SLOW_SNAPSHOT_SHARE)
   const writesSlowly = chance(streamOf(seed, STREAM.limits, 2), SLOW_WRITING_SHARE)
-  const busy = chance(streamOf(seed, STREAM.limits, 3), BUSY_SHARE) ? { busyRequests: 2 } : {}
   return {
     areSmall: true,
     preparesAlone: false,
@@ -228,8 +225,8 @@ function drawLimits(seed: number, swarm: SwarmOptions): SimLimits {
     machine: { ...MACHINE_LIMITS, ...some(r, { ...MACHINE, ...sessions }) },
     kv: { ...KV_LIMITS, ...some(r, KV) },
     watch: { ...WATCH_LIMITS, ...some(r, WATCH) },
-    driver: { ...some(r, DRIVER), ...busy },
-    raft: { ...raft, ...busy },
+    driver: some(r, DRIVER),
+    raft,
     pbft: some(r, PBFT),
   }
 }

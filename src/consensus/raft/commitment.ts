@@ -2,7 +2,6 @@
 import { assert, present } from '../../base/assert.js'
 import type { Index } from '../ids.js'
 import { committedIndex } from '../quorum.js'
-import { appendIfEnough } from './gathering.js'
 import { sendCommitNotices } from './leader-replication.js'
 import * as Log from './log.js'
 import { weightOf } from './log-space.js'
@@ -44,7 +43,6 @@ export function advanceCommit(s: State, out: RaftOut): void {
   if (index <= s.commitIndex || Log.termAt(s.log, index) !== s.term) return
   commitTo(s, index, out)
   s.ledCommitIndex = index
-  appendIfEnough(s, s.role, out)
   startRound(s, out)
   sendCommitNotices(s, s.role, out)
 }

@@ -153,7 +153,6 @@ export function becomeLeader(s: State, out: RaftOut): void {
     time: { base, at: NO_TICK },
     timedBatch: { index: 0, time: 0 },
     uncommitted: { requests: 0, bytes: 0 },
-    gathered: { requests: [], bytes: 0, from: [] },
     isLogFull: false,
     delayed: new Map(),
     owedNews: new Map(),

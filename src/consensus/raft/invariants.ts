@@ -89,11 +89,9 @@ function checkBounds(s: State): string | null {
   const { readsMax, uncommittedRequestsMax, inflightMessagesMax, inflightBytesMax } = s.options
   if (s.role.type === 'follower' && s.role.reads.length > readsMax) return 'too many reads wait'
   if (s.role.type !== 'leader') return null
-  const { uncommitted, gathered, transfer, queued, confirming, progress } = s.role
+  const { uncommitted, queued, confirming, progress } = s.role
   if (uncommitted.requests < 0 || uncommitted.bytes < 0) return 'uncommitted went below zero'
-  if (uncommitted.requests + gathered.requests.length > uncommittedRequestsMax)
-    return 'too many uncommitted requests'
-  if (gathered.requests.length > 0 && transfer !== null) return 'requests wait during a transfer'
+  if (uncommitted.requests > uncommittedRequestsMax) return 'too many uncommitted requests'
   if (queued.length > readsMax || (confirming?.reads.length ?? 0) > readsMax)
     return 'too many reads wait for a round'
   if (s.snapshotsOut.size > progress.size) return 'more snapshots are out than there are peers'

@@ -23,8 +23,6 @@ export interface Options {
   /** Limits of what is appended and not committed. More requests are answered with Overloaded. */
   readonly uncommittedRequestsMax: number
   readonly uncommittedBytesMax: number
-  /** With so many uncommitted requests a leader gathers the next (gathering.ts). Absent: never. */
-  readonly busyRequests?: number
   /** Committed entries in one Apply, so that no effect is arbitrarily large. */
   readonly applyEntriesMax: number
   /**
@@ -77,7 +75,6 @@ export const DEFAULT_OPTIONS: Options = {
   entryRequestsMax: 4096,
   uncommittedRequestsMax: 4096,
   uncommittedBytesMax: 64 * 1024 * 1024,
-  busyRequests: 16,
   applyEntriesMax: 1024,
   snapshotEntries: 10_000,
   snapshotBytes: 64 * 1024 * 1024,

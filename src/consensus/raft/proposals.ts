@@ -1,8 +1,8 @@
 /** Client requests. The leader appends them; any other node forwards or rejects them. */
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
-import { appendIfEnough, gather, inBatches } from './gathering.js'
 import { appendOwn, broadcastAppend, requestBytes } from './leader-replication.js'
+import * as Log from './log.js'
 import { isLogFull, isSpaceUsed, logRefusal } from './log-space.js'
 import type { Forward } from './messages.js'
 import { type Leader, leaderOf, type RaftOut, type State } from './state.js'
@@ -21,7 +21,7 @@ export function onPropose(
 ): void {
   const transfer = s.role.type === 'leader' ? s.role.transfer : null
   if (s.role.type === 'leader' && transfer === null) {
-    const { refused, reason } = propose(s, s.role, null, requests, out)
+    const { refused, reason } = propose(s, s.role, requests, out)
     for (const id of refused) out.answer(id, { type: 'Overloaded', reason })
     if (refused.length > 0) noteRefused(reason, out)
     return closeIfUsed(s, s.role)
@@ -67,7 +67,8 @@ function proposeFor(
   requests: readonly Request[],
   out: RaftOut,
 ): void {
-  const { refused, reason } = propose(s, leader, from, requests, out)
+  const { refused, reason } = propose(s, leader, requests, out)
+  if (refused.length < requests.length) leader.owedNews.set(from, Log.lastIndex(s.log))
   if (refused.length > 0) noteRefused(reason, out)
 }
 
@@ -116,34 +117,50 @@ function noteRefused(reason: string, out: RaftOut): void {
   out.note({ rule: 'PROTOCOL 2', event: 'proposal-refused', detail: reason })
 }
 
-/** Accepts as many requests as there is room for. `from`: a follower, or null for this node. */
+/**
+ * Appends the requests in entries of bounded size and sends them to all followers in parallel
+ * (§5.3).
+ */
 function propose(
   s: State,
   leader: Leader,
-  from: NodeId | null,
   requests: readonly Request[],
   out: RaftOut,
 ): { readonly refused: readonly Request[]; readonly reason: string } {
   const full = refusal(s, leader)
   const reason = full ?? TOO_MANY
-  const room = full === null ? roomOf(s, leader) : 0
+  const room = full === null ? s.options.uncommittedRequestsMax - leader.uncommitted.requests : 0
   const refused = requests.slice(room)
   if (room === 0) return { refused, reason }
-  gather(leader, requests.slice(0, room), from)
-  appendIfEnough(s, leader, out)
+  for (const batch of inBatches(s, requests.slice(0, room))) appendOwn(s, batch, out)
+  broadcastAppend(s, out)
   return { refused, reason }
 }
 
-function roomOf({ options }: State, { uncommitted, gathered }: Leader): number {
-  return options.uncommittedRequestsMax - uncommitted.requests - gathered.requests.length
+function inBatches(s: State, requests: readonly Request[]): Request[][] {
+  const { entryBytesMax, entryRequestsMax } = s.options
+  const batches: Request[][] = []
+  let batch: Request[] = []
+  let bytes = 0
+  for (const request of requests) {
+    const size = requestBytes(request)
+    if (batch.length >= entryRequestsMax || (batch.length > 0 && bytes + size > entryBytesMax)) {
+      batches.push(batch)
+      batch = []
+      bytes = 0
+    }
+    batch.push(request)
+    bytes += size
+  }
+  if (batch.length > 0) batches.push(batch)
+  return batches
 }
 
 /** Returns why no request can be appended now, or null. */
 function refusal(s: State, leader: Leader): string | null {
   if (leader.transfer !== null) return 'leadership is being transferred'
-  if (roomOf(s, leader) <= 0) return TOO_MANY
-  const bytes = leader.uncommitted.bytes + leader.gathered.bytes
-  if (bytes >= s.options.uncommittedBytesMax) return 'too many uncommitted bytes'
+  if (leader.uncommitted.requests >= s.options.uncommittedRequestsMax) return TOO_MANY
+  if (leader.uncommitted.bytes >= s.options.uncommittedBytesMax) return 'too many uncommitted bytes'
   return logRefusal(s, leader)
 }
 

@@ -71,8 +71,6 @@ export interface Leader {
   /** The last empty entry that carried the time. The next one waits until it is committed. */
   timedBatch: { index: Index; time: number }
   uncommitted: { requests: number; bytes: number }
-  /** Accepted for the next entry (gathering.ts), and the followers that have forwarded some. */
-  gathered: { readonly requests: Request[]; bytes: number; readonly from: NodeId[] }
   /** Whether requests have to wait for a snapshot. Decided at each tick. */
   isLogFull: boolean
   /** Forwarded requests that wait for it, by session and seq, the last received last. */

@@ -7,7 +7,6 @@ import { voteResult } from '../quorum.js'
 import { advanceCommit, advanceDurable } from './commitment.js'
 import * as Election from './election.js'
 import { onAppendEntries } from './follower-append.js'
-import { appendGathered } from './gathering.js'
 import { onAppendEntriesReply, sendHeartbeat } from './leader-replication.js'
 import * as Members from './member-changes.js'
 import type { FetchEntries, FetchEntriesReply, Message } from './messages.js'
@@ -172,7 +171,6 @@ function tickLeader(s: State, leader: Leader, out: RaftOut): void {
   }
   Transfer.tickTransfer(s, out)
   Proposals.tickDelayed(s, leader, out)
-  appendGathered(s, leader, out)
   Proposals.proposeTimedBatch(s, leader, out)
   leader.heartbeatElapsed++
   const heartbeat = leader.heartbeatElapsed >= s.options.heartbeatTicks

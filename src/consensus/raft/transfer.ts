@@ -4,7 +4,6 @@
  */
 import type { NodeId } from '../ids.js'
 import { becomeCandidate, mayCampaign } from './election.js'
-import { appendGathered } from './gathering.js'
 import { sendAppend } from './leader-replication.js'
 import { lastIndex } from './log.js'
 import type { TimeoutNow } from './messages.js'
@@ -17,8 +16,6 @@ export function onTransferLeadership(s: State, to: NodeId, out: RaftOut): void {
     out.note({ rule: 'thesis §3.10', event: 'transfer-refused', peer: to })
     return
   }
-  // The successor needs every entry, so none may follow.
-  appendGathered(s, s.role, out)
   s.role.transfer = { to, elapsed: 0, sent: false }
   out.note({ rule: 'thesis §3.10', event: 'transfer-started', peer: to })
   sendAppend(s, to, out)

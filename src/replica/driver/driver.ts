@@ -97,10 +97,7 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#leadership = new Leadership(l.electionTimeoutMs, (term) =>
       this.#pending.leadershipEnded(term),
     )
-    this.#commit = new GroupCommit(setup, l, () =>
-      // At once, so that gathered requests leave in the frame of the acknowledgement.
-      this.#gathers() ? this.#turn() : this.#schedule(),
-    )
+    this.#commit = new GroupCommit(setup, l, () => this.#schedule())
     this.#serving = setup.serving
     this.#commitMark = { ...setup.serving.marked, shown: setup.serving.target }
     this.#effects = new Effects({
@@ -271,10 +268,10 @@ export class Driver<M extends { readonly type: string }, R> {
     try {
       if (this.#initial.length > 0) this.#effects.carryOut(this.#initial.splice(0))
       const ticked = this.#runTicks()
-      const synced = this.#runCompletions()
+      this.#runCompletions()
       this.#runPeerMessages()
       this.#forwardToNewLeader()
-      if (ticked || synced || !this.#awaitsSync()) this.#runProposals()
+      this.#runProposals()
       this.#runReads()
       this.#markCommitted()
       this.#commit.startSync(ticked)
@@ -283,7 +280,7 @@ export class Driver<M extends { readonly type: string }, R> {
       this.#halt()
       throw error
     }
-    if (this.#inbox.length > 0 || (this.#mayPropose() && !this.#awaitsSync())) this.#schedule()
+    if (this.#inbox.length > 0 || this.#mayPropose()) this.#schedule()
   }
 
   /**
@@ -384,13 +381,13 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#reads.askAgain()
   }
 
-  /** Returns whether a sync has ended. */
-  #runCompletions(): boolean {
+  #runCompletions(): void {
     const batch = this.#commit.takePersisted()
     if (batch !== null) this.#step({ type: 'Persisted', batch })
-    if (this.#completions.length > 0)
-      for (const input of this.#completions.splice(0)) this.#step(input)
-    return batch !== null
+    if (this.#completions.length === 0) return
+    const completions = this.#completions
+    this.#completions = []
+    for (const input of completions) this.#step(input)
   }
 
   #runPeerMessages(): void {
@@ -416,18 +413,6 @@ export class Driver<M extends { readonly type: string }, R> {
   /** While the log is full, requests wait until their deadline. Each tick may end that. */
   #mayPropose(): boolean {
     return this.#pending.queued > 0 && this.coreStatus.isLogFull !== true
-  }
-
-  /** A busy follower forwards requests together: when its sync ends, or at the next tick. */
-  #gathers(): boolean {
-    const { busyRequests, turnProposalsMax, turnBytesMax } = this.#limits
-    const { size, queued, queuedBytes } = this.#pending
-    const isFew = queued > 0 && queued < turnProposalsMax && queuedBytes < turnBytesMax
-    return size >= busyRequests && isFew && this.coreStatus.role === 'follower'
-  }
-
-  #awaitsSync(): boolean {
-    return this.#commit.unsyncedBatches > 0 && this.#gathers()
   }
 
   #runProposals(): void {

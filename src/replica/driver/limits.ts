@@ -22,8 +22,6 @@ export interface Limits {
    * that the peers work on these meanwhile.
    */
   readonly turnProposalsMax: number
-  /** With so many requests under way, a follower forwards the next with an acknowledgement. */
-  readonly busyRequests: number
   /** Peer messages that wait for a turn. Further ones are dropped. */
   readonly inboxMessagesMax: number
   readonly inboxBytesMax: number
@@ -63,7 +61,6 @@ export const DEFAULT_LIMITS: Limits = {
   turnMessagesMax: 1_024,
   turnBytesMax: MIB,
   turnProposalsMax: 512,
-  busyRequests: 8,
   inboxMessagesMax: 8_192,
   inboxBytesMax: 64 * MIB,
   crowdedMessages: 256,

@@ -74,7 +74,7 @@ export class Pending {
   /** Requests that may be forwarded, by their numbers. */
   readonly #forwarded = new PassingMap<PendingRequest>()
   #queue: PendingRequest[] = []
-  queuedBytes = 0
+  #queuedBytes = 0
   /** Requests in the current proposal. */
   #proposed: readonly PendingRequest[] = []
   /** No deadline is earlier than this one. */
@@ -167,7 +167,7 @@ export class Pending {
     const toForward: Request[] = []
     const proposed: PendingRequest[] = []
     for (const pending of taken) {
-      this.queuedBytes -= pending.request.command.length
+      this.#queuedBytes -= pending.request.command.length
       pending.queued = false
       if (pending.ended) continue
       proposed.push(pending)
@@ -296,7 +296,7 @@ export class Pending {
   #fullness(request: Request, size = this.size): string | null {
     if (size >= this.#limits.pendingRequestsMax) return 'too many requests wait'
     if (this.#queue.length >= this.#limits.queuedRequestsMax) return 'too many proposals wait'
-    const bytes = this.queuedBytes + request.command.length
+    const bytes = this.#queuedBytes + request.command.length
     if (this.#queue.length > 0 && bytes > this.#limits.queuedBytesMax)
       return 'too many bytes of proposals wait'
     return null
@@ -305,7 +305,7 @@ export class Pending {
   #enqueue(pending: PendingRequest): void {
     pending.queued = true
     this.#queue.push(pending)
-    this.queuedBytes += pending.request.command.length
+    this.#queuedBytes += pending.request.command.length
   }
 
   /** Returns a new array, since a callback may call `submit`. */
