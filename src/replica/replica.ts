@@ -104,6 +104,8 @@ export class Replica<M extends { readonly type: string }, R> {
     this.queue = new MachineQueue(this.machine, snapshots, setup)
     const { tickMs, heartbeatMs, electionTimeoutMs } = timing
     const quietTicks = Math.min(DEFAULT_LIMITS.catchUpTicksMax, Math.floor(heartbeatMs / tickMs))
+    // PBFT's primary forms its batches itself.
+    const busyRequests = parts === undefined ? DEFAULT_LIMITS.busyRequests : Number.MAX_SAFE_INTEGER
     const connected = (id: NodeId) => setup.peers.connected(id)
     this.recorder =
       recording === undefined
@@ -127,7 +129,7 @@ export class Replica<M extends { readonly type: string }, R> {
       lastBatch: storage.wal.lastBatch,
       serving: closedGate(appliedIndex, storage.commitFile.found),
       readClocks: () => this.#readClocks(),
-      limits: { tickMs, electionTimeoutMs, quietTicks, ...limits.driver },
+      limits: { tickMs, electionTimeoutMs, quietTicks, busyRequests, ...limits.driver },
       ...(trace === undefined ? {} : { trace }),
     })
     this.#tickLater()

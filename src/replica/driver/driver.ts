@@ -8,7 +8,7 @@
  * 1. Inputs are handled in this order: clock ticks, completions of the disk and the machine, a
  *    limited amount of peer messages, a limited amount of requests as one Propose, and all reads as
  *    one Read. The rest waits for the next turn, so that followers already work on the first
- *    requests.
+ *    requests. A busy node lets few requests wait for more (gathering.ts).
  * 2. If there are unsynced bytes and no sync is running, one sync starts for everything appended so
  *    far. It does not wait for an empty inbox, since under load there is none.
  */
@@ -28,6 +28,7 @@ import type { NodeId } from '../../consensus/ids.js'
 import type { ChangeOutcome, MemberChange } from '../../consensus/member-change.js'
 import { Effects } from './effects.js'
 import { type FencedReadDone, FencedReads } from './fenced-reads.js'
+import { Gathering } from './gathering.js'
 import { GroupCommit } from './group-commit.js'
 import { Inbox, InvalidMessageLimiter, type PeerMessage } from './inbox.js'
 import { DEFAULT_LIMITS, type Limits } from './limits.js'
@@ -48,6 +49,7 @@ export class Driver<M extends { readonly type: string }, R> {
   readonly #inbox: Inbox
   readonly #invalidMessages: InvalidMessageLimiter
   readonly #pending: Pending
+  readonly #gathering: Gathering
   readonly #reads: Reads
   readonly #fencedReads: FencedReads
   /** Updated after each Tick and Propose. */
@@ -92,6 +94,7 @@ export class Driver<M extends { readonly type: string }, R> {
       () => this.#leadership.term !== null,
       (ms) => setup.trace?.waited?.(ms),
     )
+    this.#gathering = new Gathering(l, setup.ports.scheduler, () => this.#schedule())
     this.#reads = new Reads(l.readsMax)
     this.#fencedReads = new FencedReads(setup.core, setup.ports.machine, l.readsMax)
     this.#leadership = new Leadership(l.electionTimeoutMs, (term) =>
@@ -296,6 +299,7 @@ export class Driver<M extends { readonly type: string }, R> {
     if (due === 0) return false
     const { now, time } = this.#ticks
     this.#invalidMessages.decay(due)
+    this.#gathering.tick()
     const { machine } = this.#ports
     const nextDeadline = machine.nextDeadline()
     const features = machine.features?.() ?? NO_FEATURES
@@ -412,7 +416,8 @@ export class Driver<M extends { readonly type: string }, R> {
 
   /** While the log is full, requests wait until their deadline. Each tick may end that. */
   #mayPropose(): boolean {
-    return this.#pending.queued > 0 && this.coreStatus.isLogFull !== true
+    if (this.#pending.queued === 0 || this.coreStatus.isLogFull === true) return false
+    return !this.#gathering.holds(this.#pending)
   }
 
   #runProposals(): void {

@@ -22,6 +22,8 @@ export interface Limits {
    * that the peers work on these meanwhile.
    */
   readonly turnProposalsMax: number
+  /** From so many pending requests on, the next ones are gathered (gathering.ts). */
+  readonly busyRequests: number
   /** Peer messages that wait for a turn. Further ones are dropped. */
   readonly inboxMessagesMax: number
   readonly inboxBytesMax: number
@@ -61,6 +63,7 @@ export const DEFAULT_LIMITS: Limits = {
   turnMessagesMax: 1_024,
   turnBytesMax: MIB,
   turnProposalsMax: 512,
+  busyRequests: 16,
   inboxMessagesMax: 8_192,
   inboxBytesMax: 64 * MIB,
   crowdedMessages: 256,

@@ -101,6 +101,10 @@ export class Pending {
     return this.#queue.length
   }
 
+  get queuedBytes(): number {
+    return this.#queuedBytes
+  }
+
   /** Number of requests that wait for a leader. */
   get parked(): number {
     let parked = 0

@@ -127,6 +127,8 @@ export function harness(
     lastBatch?: number
     /** Default: the gate is open. */
     serving?: Serving
+    /** Default: timers are due at once. */
+    after?: (ms: number, task: () => void) => void
   } = {},
 ): Harness {
   const core = new ScriptedCore()
@@ -228,7 +230,7 @@ export function harness(
       },
       scheduler: {
         soon: (task) => void tasks.push(task),
-        after: (_, task) => void tasks.push(task),
+        after: options.after ?? ((_, task) => void tasks.push(task)),
       },
       notes: { note: (note) => void h.notes.push(note) },
     },

@@ -1,0 +1,61 @@
+/**
+ * Lets a busy node gather requests before it proposes them. Each proposal costs every node a
+ * message, a sync and a reply, whatever its size. Callers that were answered together tend to come
+ * back together, so the first of them wait a moment for the others.
+ */
+import type { Limits } from './limits.js'
+import type { Pending } from './pending.js'
+import type { SchedulerPort } from './ports.js'
+
+/** The share of the recent callers that is waited for. */
+const AWAITED_SHARE = 0.8
+/** Larger proposals save little more. */
+const ENOUGH_REQUESTS = 128
+const ENOUGH_BYTES = 64 * 1024
+/** The longest wait grows with the number of callers, as their latency does anyway. */
+const CALLERS_PER_MS = 8
+const WAIT_MS_MAX = 4
+
+export class Gathering {
+  readonly #limits: Limits
+  readonly #scheduler: SchedulerPort
+  readonly #ended: () => void
+  /** The most requests that were pending at once: since the last tick, and in the tick before. */
+  #peak = 0
+  #peakBefore = 0
+  #wait: { isOver: boolean } | null = null
+
+  /** Calls `ended` when requests have waited long enough. */
+  constructor(limits: Limits, scheduler: SchedulerPort, ended: () => void) {
+    this.#limits = limits
+    this.#scheduler = scheduler
+    this.#ended = ended
+  }
+
+  tick(): void {
+    this.#peakBefore = this.#peak
+    this.#peak = 0
+  }
+
+  /** Whether the queued requests wait for more. */
+  holds({ size, queued, queuedBytes }: Pending): boolean {
+    const { busyRequests, turnProposalsMax, turnBytesMax } = this.#limits
+    this.#peak = Math.max(this.#peak, size)
+    const callers = Math.max(this.#peak, this.#peakBefore)
+    const isEnough =
+      queued >= Math.min(AWAITED_SHARE * callers, ENOUGH_REQUESTS, turnProposalsMax) ||
+      queuedBytes >= Math.min(ENOUGH_BYTES, turnBytesMax)
+    if (callers < busyRequests || isEnough || this.#wait?.isOver === true) this.#wait = null
+    else if (this.#wait === null) this.#begin(callers)
+    return this.#wait !== null
+  }
+
+  #begin(callers: number): void {
+    const wait = { isOver: false }
+    this.#wait = wait
+    this.#scheduler.after(Math.min(WAIT_MS_MAX, Math.ceil(callers / CALLERS_PER_MS)), () => {
+      wait.isOver = true
+      if (this.#wait === wait) this.#ended()
+    })
+  }
+}
