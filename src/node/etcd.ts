@@ -135,6 +135,7 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
     member: who.member,
     log,
     memory,
+    clock,
   })
   replica.holds(() => ({ bytes: kv.bytesHeld, quotaBytes: space.quotaBytes }))
   const backups = new Backups({

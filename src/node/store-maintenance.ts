@@ -13,8 +13,14 @@ import type { NodeLimits } from './config.js'
 import { defaultQuota, fits, type MemoryWatch } from './host/memory.js'
 import type { StateChecks } from './members/state-checks.js'
 import type { NodeReplica } from './node-replica.js'
+import { PageReserve } from './page-reserve.js'
 
 const CHECK_EVERY_MS = 500
+
+interface SliceClock {
+  readonly now: () => number
+  readonly soon: (task: () => void) => void
+}
 
 export interface MaintenanceParts {
   readonly limits: NodeLimits
@@ -25,6 +31,7 @@ export interface MaintenanceParts {
   readonly member: string
   readonly log: Log
   readonly memory: MemoryWatch
+  readonly clock: SliceClock
   /** Null if members do not compare their states. */
   readonly checks: StateChecks | null
 }
@@ -42,10 +49,13 @@ export function startStoreMaintenance(parts: MaintenanceParts): SpaceGuard {
     autoCompaction === null
       ? null
       : new AutoCompaction(compactor, autoCompaction, performance.now())
+  const reserve = new PageReserve(kv)
+  const surplus = new RevisionCollector((eventsMax) => kv.collect(eventsMax), parts.clock)
   const timer = setInterval(() => {
     if (!replica.healthy) return clearInterval(timer)
     if (replica.catchingUp() !== null) return
     space.look()
+    if (reserve.adjust(performance.now(), parts.memory.isTight)) surplus.start()
     compaction?.tick(performance.now())
     checks?.tick(performance.now())
   }, CHECK_EVERY_MS)
@@ -114,7 +124,7 @@ export class RevisionCollector {
   /** `collect` frees up to `eventsMax` revisions and returns whether there are more. */
   constructor(
     collect: (eventsMax: number) => boolean,
-    host: { readonly now: () => number; readonly soon: (task: () => void) => void },
+    host: SliceClock,
     times: CompactionTimes | null = null,
   ) {
     this.#collect = collect

@@ -24,6 +24,7 @@ import { FrozenStore } from './frozen.js'
 import { expireLeases } from './lease-commands.js'
 import type { Leases } from './leases.js'
 import { KV_LIMITS, type KvLimits } from './limits.js'
+import { PagedVersions } from './paged-versions.js'
 import { plainPutsOf, runPlainPuts } from './plain-puts.js'
 import { PutFields } from './put-fields.js'
 import { encodeError, encodePutReply } from './replies.js'
@@ -315,6 +316,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
    */
   collect(eventsMax: number): boolean {
     return this.#store.collect(eventsMax)
+  }
+
+  /** Sets how much of the memory that `collect` frees is kept for new writes, until a restore. */
+  keepFree(bytes: number): void {
+    const { versions } = this.#store
+    if (versions instanceof PagedVersions) versions.pages.keepFree(bytes)
   }
 
   /**

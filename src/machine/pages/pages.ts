@@ -62,6 +62,11 @@ export class Pages {
     return this.#slabs.shrinks
   }
 
+  /** Sets how much free memory `shrink` leaves for new pages. */
+  keepFree(bytes: number): void {
+    this.#slabs.keptBytes = bytes
+  }
+
   /** Gives some free memory back. Every `Page` becomes invalid if that changes `shrinks`. */
   shrink(): void {
     this.#slabs.shrink()

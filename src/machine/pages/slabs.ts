@@ -21,6 +21,8 @@ const FRAMES_MIN = 4
 export class Slabs {
   /** How often `shrink` has moved pages. */
   shrinks = 0
+  /** So much free memory is not given back. */
+  keptBytes = 0
   readonly #frameBytes: number
   readonly #framesMax: number
   /** The rows, in parts that are made when they are first needed. */
@@ -41,7 +43,8 @@ export class Slabs {
 
   /** Whether so many frames are free that `shrink` would give memory back. */
   get isSparse(): boolean {
-    return this.#freeFrames > 2 * this.#framesMax && this.#freeFrames > GROWTH * this.#frames
+    const surplus = this.#freeFrames - this.keptBytes / this.#frameBytes
+    return surplus > 2 * this.#framesMax && this.#freeFrames > GROWTH * this.#frames
   }
 
   /** Returns null if the row has no memory. */

@@ -112,6 +112,8 @@ const SMALL_HEAP_BYTES_MAX = 512 * MIB
 /** Reports when a process comes close to its memory limit. */
 export class MemoryWatch {
   readonly maxBytes: number
+  /** Whether so much was used at the last look that nothing should be kept in reserve. */
+  isTight = false
   readonly #collect: () => void
   readonly #usedShare: () => number
   #written = 0
@@ -143,6 +145,7 @@ export class MemoryWatch {
       used = this.#usedShare()
       this.#collectAt = Math.max(COLLECTED_AT, used + STEP)
     }
+    this.isTight = used >= COLLECTED_AT
     this.#isLow = used > (this.#isLow ? ENOUGH_AT : LOW_AT)
   }
 }

@@ -83,7 +83,7 @@ export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
         dbSizeQuota: parts.space.quotaBytes ?? 0,
       }
     }),
-    // Unnecessary here: compaction frees memory at once, and the log deletes its segments itself.
+    // Unnecessary here: compaction frees memory, and the log deletes its segments itself.
     unary(etcdMaintenance.defragment, () => {
       requireCaughtUp(parts)
       return { header: undefined }
