@@ -14,6 +14,7 @@ import {
 } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { bundle, licensesOf } from './bundles.mjs'
+import { withConstants } from './constants.mjs'
 
 /** What runs may yet read files of the build that it was started from. */
 const OLD_MS = 24 * 60 * 60 * 1000
@@ -36,7 +37,7 @@ const entries = chunks.filter((chunk) => chunk.isEntry)
 
 mkdirSync(dir, { recursive: true })
 const texts = new Map([
-  ...chunks.map(({ fileName, code }) => [fileName, code]),
+  ...chunks.map(({ fileName, code }) => [fileName, withConstants(code)]),
   ['load.cjs', loader.code],
   // Last, so that whoever starts meanwhile finds what they load.
   ...entries.map(({ name, fileName }) => [

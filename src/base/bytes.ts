@@ -13,6 +13,26 @@ export function spanOf(bytes: Uint8Array): Span {
   return { bytes, from: 0, to: bytes.length }
 }
 
+const { set } = Uint8Array.prototype
+
+/**
+ * `out.set(bytes, at)` for the hot path. Node 20 looks a method of a typed array up at each call,
+ * even in optimized code.
+ */
+export function setBytes(out: Uint8Array, at: number, bytes: Uint8Array): void {
+  set.call(out, bytes, at)
+}
+
+/** Reads 32 bits, big-endian. */
+export function int32At(bytes: Uint8Array, at: number): number {
+  return (
+    ((bytes[at] as number) << 24) |
+    ((bytes[at + 1] as number) << 16) |
+    ((bytes[at + 2] as number) << 8) |
+    (bytes[at + 3] as number)
+  )
+}
+
 export function concat(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0
   for (const part of parts) length += part.length
@@ -26,7 +46,7 @@ export function concat(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /** V8 keeps arrays up to this length inside its heap. */
-const IN_HEAP_BYTES_MAX = 64
+export const IN_HEAP_BYTES_MAX = 64
 
 /** Returns the bytes from an offset on, not to be changed. Of a short array a copy costs less than a view. */
 export function restOf(bytes: Uint8Array, from: number): Uint8Array {

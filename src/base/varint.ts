@@ -1,5 +1,5 @@
 import { assert } from './assert.js'
-import { writeHex } from './bytes.js'
+import { setBytes, writeHex } from './bytes.js'
 import { utf8Encode } from './utf8.js'
 
 /**
@@ -154,7 +154,7 @@ export class Writer {
   /** Writes the bytes only. */
   raw(bytes: Uint8Array): this {
     this.#reserve(bytes.length)
-    this.#bytes.set(bytes, this.#at)
+    setBytes(this.#bytes, this.#at, bytes)
     this.#at += bytes.length
     return this
   }

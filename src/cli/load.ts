@@ -33,7 +33,9 @@ export function start(file: string): void {
   new Loader().load(file)
 }
 
-const BEFORE = '(function (exports, require, module, __filename, __dirname) {'
+/** Node has getters for these globals, which would be called at each use. */
+const GLOBALS = 'const { Buffer, performance, process } = globalThis;'
+const BEFORE = `{${GLOBALS} (function (exports, require, module, __filename, __dirname) {`
 
 interface Module {
   exports: unknown
@@ -51,7 +53,7 @@ export class Loader {
     this.#modules.set(file, module)
     const text = readFileSync(file)
     const cachedData = readCode(cacheOf(file), text)
-    const script = new Script(`${BEFORE}${text}\n})`, {
+    const script = new Script(`${BEFORE}${text}\n})}`, {
       filename: file,
       columnOffset: -BEFORE.length,
       ...(cachedData === null ? {} : { cachedData }),

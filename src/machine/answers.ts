@@ -1,5 +1,5 @@
 /** Encodes the answers to ordered requests: one tag byte, then the body. */
-import { restOf } from '../base/bytes.js'
+import { restOf, setBytes } from '../base/bytes.js'
 import { copyInto, type Steps } from '../base/steps.js'
 import { Reader, varintLength, writeVarint } from '../base/varint.js'
 
@@ -23,7 +23,7 @@ export const ANSWER_TAG = { Ok: 1, SessionOpened: 2, SessionExpired: 3, Overload
 export function encodeOk(result: Uint8Array): Uint8Array {
   const out = new Uint8Array(1 + result.length)
   out[0] = ANSWER_TAG.Ok
-  out.set(result, 1)
+  setBytes(out, 1, result)
   return out
 }
 

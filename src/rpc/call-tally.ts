@@ -51,6 +51,7 @@ export class CallTally {
   bytesSent = 0
   readonly #byPath = new Map<string, Tally>()
   readonly #byClient = new Map<string, ClientCalls>()
+  #lastClient: ClientCalls | null = null
   readonly #slow: SlowCalls | null
   /** The paths whose slow calls are reported. */
   readonly #timed = new Set<string>()
@@ -81,7 +82,10 @@ export class CallTally {
         tally.received++
         this.bytesReceived += request
       }
-      this.#clientCalls(tally.type === 'unary' ? 'unary' : 'stream', version).calls++
+      const type = tally.type === 'unary' ? 'unary' : 'stream'
+      if (this.#lastClient?.type !== type || this.#lastClient.version !== version)
+        this.#lastClient = this.#clientCalls(type, version)
+      this.#lastClient.calls++
     }
     return performance.now()
   }

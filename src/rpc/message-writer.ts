@@ -2,6 +2,7 @@
  * Writes gRPC messages to an HTTP/2 stream, each with a prefix of five bytes that contains its
  * length. What was written before must have been sent, and nothing may change until it is.
  */
+import { IN_HEAP_BYTES_MAX, setBytes } from '../base/bytes.js'
 import type { Stream } from './http2/stream.js'
 
 const HEAD_BYTES = 5
@@ -29,19 +30,20 @@ export function writeMessages(stream: Stream, messages: readonly Outgoing[]): vo
   }
   let length = 0
   for (const message of messages) length += HEAD_BYTES + sizeOf(message)
-  const out = Buffer.allocUnsafe(length)
+  const out = length <= IN_HEAP_BYTES_MAX ? new Uint8Array(length) : Buffer.allocUnsafe(length)
   let at = 0
   for (const message of messages) {
     const { bytes, seal } = message
     at = writeHead(out, at, sizeOf(message))
-    out.set(bytes, at)
-    if (seal.length > 0) out.set(seal, at + bytes.length)
+    setBytes(out, at, bytes)
+    if (seal.length > 0) setBytes(out, at + bytes.length, seal)
     at += sizeOf(message)
   }
   stream.write(out)
 }
 
-function writeHead(out: Buffer, at: number, length: number): number {
+function writeHead(out: Uint8Array, at: number, length: number): number {
   out[at] = 0
-  return out.writeUInt32BE(length, at + 1)
+  for (let i = 1; i < HEAD_BYTES; i++) out[at + i] = length >>> (8 * (HEAD_BYTES - 1 - i))
+  return at + HEAD_BYTES
 }

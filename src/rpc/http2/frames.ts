@@ -3,6 +3,7 @@
  *
  *     length (24) | type (8) | flags (8) | 0 (1) | stream (31) | payload ...
  */
+import { int32At } from '../../base/bytes.js'
 import { type ErrorCode, Errors, Http2Error } from './errors.js'
 
 /** The first bytes that a client sends (RFC 9113, 3.4). */
@@ -53,13 +54,13 @@ export function emptyFrame(): Frame {
  */
 export function readFrame(bytes: Buffer, at: number, frame: Frame): boolean {
   if (bytes.length - at < HEAD_BYTES) return false
-  const length = bytes.readUIntBE(at, 3)
+  const length = int32At(bytes, at) >>> 8
   if (length > PAYLOAD_BYTES_MAX) throw new Http2Error(Errors.FRAME_SIZE_ERROR, 'frame too large')
   frame.end = at + HEAD_BYTES + length
   if (frame.end > bytes.length) return false
   frame.type = bytes[at + 3] ?? 0
   frame.flags = bytes[at + 4] ?? 0
-  frame.stream = bytes.readUInt32BE(at + 5) & 0x7fffffff
+  frame.stream = int32At(bytes, at + 5) & 0x7fffffff
   frame.length = length
   frame.from = at + HEAD_BYTES
   frame.to = frame.end

@@ -91,6 +91,9 @@ export class Decoder {
   readonly #listBytesMax: number
   /** Decoded blocks since entries last moved, as clients repeat the same few. */
   readonly #known = new Map<string, HeaderList>()
+  /** The one that was used last. Comparing with it needs no new string. */
+  #lastKey = ''
+  #lastList: HeaderList | null = null
   #bytes: Buffer = Buffer.alloc(0)
   #at = 0
   #end = 0
@@ -110,8 +113,11 @@ export class Decoder {
    * (COMPRESSION_ERROR).
    */
   decode(bytes: Buffer, from: number, to: number): HeaderList {
+    if (this.#lastList !== null && isText(this.#lastKey, bytes, from, to)) return this.#lastList
     const key = to - from <= KNOWN_BYTES_MAX ? bytes.toString('latin1', from, to) : null
     const known = key === null ? undefined : this.#known.get(key)
+    this.#lastKey = key ?? ''
+    this.#lastList = known ?? null
     if (known !== undefined) return known
     this.#bytes = bytes
     this.#at = from
@@ -211,7 +217,7 @@ const NONE: Fields = []
 export class Encoder {
   readonly #table = new DynamicTable(TABLE_BYTES)
   /** Encoded lists since entries last moved, as the same ones are sent repeatedly. */
-  readonly #known = new Map<Fields, Buffer>()
+  readonly #known = new Map<Fields, string>()
   #tableBytes = TABLE_BYTES
   /** The smallest size since the last block; null if unchanged. */
   #resizedTo: number | null = null
@@ -235,7 +241,7 @@ export class Encoder {
   encode(out: Buffer, from: number, common: Fields, own: Fields = NONE): number {
     let at = this.#resizedTo === null ? from : this.#writeResize(out, from)
     const known = this.#known.get(common)
-    if (known !== undefined) for (const byte of known) out[at++] = byte
+    if (known !== undefined) for (let i = 0; i < known.length; i++) out[at++] = known.charCodeAt(i)
     else at = this.#encodeCommon(out, at, common)
     for (const field of own) at = writePlain(out, at, field)
     return at
@@ -253,7 +259,7 @@ export class Encoder {
       }
     }
     if (this.#table.moves !== moves || this.#known.size === KNOWN_BLOCKS_MAX) this.#known.clear()
-    else this.#known.set(fields, Buffer.from(out.subarray(from, at)))
+    else this.#known.set(fields, out.toString('latin1', from, at))
     return at
   }
 
@@ -325,4 +331,10 @@ function writeText(out: Buffer, at: number, text: string): number {
 function writePlainText(out: Buffer, at: number, text: string): number {
   const start = writeInteger(out, at, { value: text.length, prefix: 7, first: 0 })
   return start + out.write(text, start, 'latin1')
+}
+
+function isText(text: string, bytes: Buffer, from: number, to: number): boolean {
+  if (text.length !== to - from) return false
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) !== bytes[from + i]) return false
+  return true
 }

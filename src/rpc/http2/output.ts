@@ -3,6 +3,7 @@
  * large answer does not delay the others. Header blocks are encoded when they are written, so that
  * the other side's table changes in the same order.
  */
+import { setBytes } from '../../base/bytes.js'
 import { widen } from './flow-control.js'
 import { Flag, FrameType, HEAD_BYTES, PAYLOAD_BYTES_MAX, writeHead } from './frames.js'
 import { Encoder } from './hpack.js'
@@ -24,7 +25,9 @@ export class Output {
   #last: Stream | null = null
   /** Streams with DATA that wait for the connection's window. */
   readonly #starved = new Set<Stream>()
-  readonly #control: Buffer[] = []
+  /** The first control frame is kept apart. Mostly there is no other, and an emptied array needs new memory. */
+  #control: Buffer | null = null
+  readonly #moreControl: Buffer[] = []
   #controlBytes = 0
   /** Size of all DATA that was sent. */
   dataBytes = 0
@@ -40,12 +43,13 @@ export class Output {
   }
 
   control(frame: Buffer): void {
-    this.#control.push(frame)
+    if (this.#control === null) this.#control = frame
+    else this.#moreControl.push(frame)
     this.#controlBytes += frame.length
   }
 
   enqueue(stream: Stream): void {
-    if (stream.isQueued || this.#starved.has(stream)) return
+    if (stream.isQueued || (this.#starved.size > 0 && this.#starved.has(stream))) return
     stream.isQueued = true
     stream.next = null
     if (this.#last === null) this.#first = stream
@@ -65,7 +69,7 @@ export class Output {
 
   /** Called when a stream is closed. */
   forget(stream: Stream): void {
-    this.#starved.delete(stream)
+    if (this.#starved.size > 0) this.#starved.delete(stream)
   }
 
   /** Writes what can be sent now, up to the size of the buffer. Returns the length. */
@@ -73,10 +77,11 @@ export class Output {
     let at = 0
     for (;;) {
       if (out.length - at < STEP_BYTES_MAX) return at
-      const frame = this.#control.shift()
-      if (frame !== undefined) {
+      const frame = this.#control
+      if (frame !== null) {
         this.#controlBytes -= frame.length
-        out.set(frame, at)
+        this.#control = this.#moreControl.shift() ?? null
+        setBytes(out, at, frame)
         at += frame.length
         continue
       }
@@ -121,7 +126,7 @@ export class Output {
     const isAll = length === left && stream.rest === null
     const isLast = isAll && stream.isEnding && stream.trailers === null
     const at = writeHead(out, from, length, FrameType.DATA, isLast ? Flag.END_STREAM : 0, stream.id)
-    if (length === data.length) out.set(data, at)
+    if (length === data.length) setBytes(out, at, data)
     else out.set(data.subarray(stream.sent, stream.sent + length), at)
     stream.sendable -= length
     this.#sendable -= length

@@ -4,7 +4,7 @@
  */
 
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import { EMPTY, restOf } from '../../base/bytes.js'
+import { EMPTY, restOf, setBytes } from '../../base/bytes.js'
 import { copyInto, type Steps } from '../../base/steps.js'
 import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 
@@ -58,9 +58,9 @@ export class Headers {
     const out = new Uint8Array(HEADER_AT + length + response.length - end)
     out[0] = HEADER_TAG
     out[1] = length
-    out.set(who, HEADER_AT)
+    setBytes(out, HEADER_AT, who)
     for (let at = HEADER_AT; at < end; at++) out[who.length + at] = response[at] as number
-    out.set(this.#termField, HEADER_AT + who.length + revisionBytes)
+    setBytes(out, HEADER_AT + who.length + revisionBytes, this.#termField)
     if (end < response.length) out.set(restOf(response, end), HEADER_AT + length)
     return out
   }
