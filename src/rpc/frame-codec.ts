@@ -4,6 +4,7 @@
  * would block the node for a second.
  */
 import { EMPTY } from '../base/bytes.js'
+import { enclose, isWorthEnclosing } from '../base/margins.js'
 import { Reader } from '../base/varint.js'
 import { ExchangeRequest, type PeerFrame } from '../gen/quorate/peer/v1/peer.js'
 import type { Codec } from './types.js'
@@ -43,16 +44,22 @@ function encodeFrame(frame: PeerFrame): Uint8Array {
   let length = numberLength(frame.configurationEpoch) + numberLength(frame.groupId)
   for (const bytes of frame.messages) length += chunkLength(bytes.length)
   if (frame.crc32c !== 0) length += 5
-  const out = Buffer.allocUnsafe(chunkLength(length))
+  // A message that is nearly all of the frame is not copied.
+  const inner = frame.messages.find((bytes) => isWorthEnclosing(bytes, length))
+  const out = Buffer.allocUnsafe(chunkLength(length) - (inner?.length ?? 0))
+  let innerAt = 0
   let at = writeHead(out, 0, 2, length)
   at = writeNumber(out, at, 1, frame.configurationEpoch)
   at = writeNumber(out, at, 2, frame.groupId)
-  for (const bytes of frame.messages) at = writeChunk(out, at, 3, bytes)
+  for (const bytes of frame.messages) {
+    at = bytes === inner ? writeHead(out, at, 3, bytes.length) : writeChunk(out, at, 3, bytes)
+    if (bytes === inner) innerAt = at
+  }
   if (frame.crc32c !== 0) {
     out[at] = tag(4, FIXED32)
     out.writeUInt32LE(frame.crc32c, at + 1)
   }
-  return out
+  return inner === undefined ? out : enclose(out.subarray(0, innerAt), inner, out.subarray(innerAt))
 }
 
 /** Throws if the frame is malformed or too large. The messages are views of the bytes. */

@@ -1,6 +1,7 @@
 /** Encodes the parts of messages and records: entries, entry ids and requests. */
 import { present } from '../../base/assert.js'
-import { Reader, Writer } from '../../base/varint.js'
+import { writerAround } from '../../base/margins.js'
+import { Reader, type Writer } from '../../base/varint.js'
 import type { Request } from '../contract.js'
 import {
   hasLongCommands,
@@ -123,7 +124,7 @@ export function totalSize(entries: readonly LogEntry[]): number {
 export function encodeEntry(entry: LogEntry): Uint8Array {
   const known = entry instanceof PackedEntry ? entry.bytes : ENCODED.get(entry)
   if (known !== undefined) return known
-  const w = new Writer(entry.sizeBytes + 64)
+  const w = writerAround(entry.sizeBytes + 64, entry.requests[0]?.command)
   w.varint(entry.index).varint(entry.term).varint(entry.time)
   w.byte(entry.configuration === null ? 0 : 1)
   if (entry.configuration !== null) writeConfiguration(w, entry.configuration)

@@ -2,6 +2,7 @@
  * Encodes messages and records. An entry is encoded once and goes unchanged to the log and to
  * peers. A follower keeps the bytes that it received from the leader.
  */
+import { writerAround } from '../../base/margins.js'
 import { Reader, Writer } from '../../base/varint.js'
 import type { SnapshotMeta } from '../contract.js'
 import {
@@ -16,6 +17,7 @@ import {
 import type { NodeId } from '../ids.js'
 import {
   ascend,
+  encodeEntry,
   readEntries,
   readEntryId,
   readEntryIds,
@@ -59,7 +61,7 @@ const RECORD_TAGS = {
 } as const satisfies { [K in WalRecord['type']]: number }
 
 export function encodeMessage(m: Message): Uint8Array {
-  const w = new Writer(sizeHint(m))
+  const w = writerFor(m)
   w.byte(MESSAGE_TAGS[m.type]).varint(m.term)
   switch (m.type) {
     case 'RequestVote':
@@ -113,10 +115,12 @@ export function encodeMessage(m: Message): Uint8Array {
   return w.finish()
 }
 
-function sizeHint(m: Message): number {
-  if ('entries' in m) return 64 + totalSize(m.entries)
-  if (m.type !== 'Forward') return 64
-  return m.requests.reduce((sum, request) => sum + request.command.length + 32, 64)
+function writerFor(m: Message): Writer {
+  if ('entries' in m)
+    return writerAround(64 + totalSize(m.entries), m.entries[0] && encodeEntry(m.entries[0]))
+  if (m.type !== 'Forward') return new Writer(64)
+  const bytes = m.requests.reduce((sum, request) => sum + request.command.length + 32, 64)
+  return writerAround(bytes, m.requests[0]?.command)
 }
 
 export function decodeMessage(bytes: Uint8Array): Message | null {

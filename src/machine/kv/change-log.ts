@@ -70,13 +70,14 @@ export class ChangeLog {
     bytes[at++] = lease.length
     for (let i = 0; i < lease.length; i++) bytes[at++] = lease.charCodeAt(i)
     cursor.addWeight(1)
+    const source = total > this.#partBytes ? plain(value) : value
     for (let part = 0, from = 0; from < total; part++, from += this.#partBytes) {
       const to = Math.min(total, from + this.#partBytes)
       if (part > 0) at = seek(part).insert(this.#probe, to - from)
       const out = cursor.leaf.bytes
       if (from < keyBytes) copy(out, at, within(key, from, to))
       const valueFrom = Math.max(from, keyBytes)
-      copy(out, at + valueFrom - from, within(value, valueFrom - keyBytes, to - keyBytes))
+      copy(out, at + valueFrom - from, within(source, valueFrom - keyBytes, to - keyBytes))
     }
   }
 
@@ -187,6 +188,11 @@ export class ChangeLog {
 /** Returns the bytes of a span from one offset to another, as far as it has them. */
 function within({ bytes, from, to }: Span, begin: number, end: number): Span {
   return { bytes, from: from + begin, to: Math.min(to, from + end) }
+}
+
+/** Views of a plain array are made much faster than those of a Buffer. */
+function plain({ bytes, from, to }: Span): Span {
+  return { bytes: new Uint8Array(bytes.buffer, bytes.byteOffset, to), from, to }
 }
 
 function sumsAt({ leaf, slot }: Cursor): Sums {

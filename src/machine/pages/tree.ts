@@ -151,8 +151,10 @@ export class Cursor {
     const head = { bytes: probe.bytes, from: 0, to: probe.length }
     const bytes = SLOT_BYTES + head.to + valueBytes
     while (this.#isFull(this.leaf, bytes)) {
+      const isAtEnd = this.#atEndAfter >= 0 && this.slot === this.leaf.count
       this.#split(this.#depth, head)
-      this.seek(probe)
+      if (isAtEnd) this.seekEnd()
+      else this.seek(probe)
     }
     pages.resize(pages.change(this.leaf), this.leaf.usedBytes + bytes)
     this.#tree.bytes += bytes

@@ -416,8 +416,8 @@ export class Driver<M extends { readonly type: string }, R> {
 
   /** While the log is full, requests wait until their deadline. Each tick may end that. */
   #mayPropose(): boolean {
-    if (this.#pending.queued === 0 || this.coreStatus.isLogFull === true) return false
-    return !this.#gathering.holds(this.#pending)
+    const hasWork = this.#pending.queued > 0 && this.coreStatus.isLogFull !== true
+    return hasWork && !this.#gathering.holds(this.#pending)
   }
 
   #runProposals(): void {

@@ -5,7 +5,7 @@
  */
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import { restOf } from '../../base/bytes.js'
-import { Writer } from '../../base/varint.js'
+import { writerAround } from '../../base/margins.js'
 import { type CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
 import { plainPutsOf } from '../../machine/kv/plain-puts.js'
 import { PutFields } from '../../machine/kv/put-fields.js'
@@ -41,7 +41,10 @@ export function runWrite(
   caller: CommandCall,
 ): Promise<Uint8Array> {
   const { backend, headers, space } = parts
-  const command = new Writer(1 + request.length).byte(tag).raw(request).finish()
+  const command = writerAround(1 + request.length, request)
+    .byte(tag)
+    .raw(request)
+    .finish()
   const isPlain = new PutFields().readPlain(command) || plainPutsOf(command) !== null
   if (!backend.serving() || parts.identity?.enabled === true || !isPlain)
     return run(parts, command, caller)

@@ -1,0 +1,64 @@
+/**
+ * Spares a long value a copy in each layer: command, entry, message and frame. Its memory
+ * has free margins, and each layer writes its few bytes there. Only the first to enclose a value
+ * gets the margins, so no byte that anybody can see ever changes.
+ */
+import { assert } from './assert.js'
+import { EMPTY } from './bytes.js'
+import { Writer } from './varint.js'
+
+const MARGIN_BYTES = 256
+/** Shorter values are copied. */
+export const ENCLOSED_BYTES_MIN: number = 64 * 1024
+
+/** The rest of their buffers is unused. */
+const WITH_MARGINS = new WeakSet<Uint8Array>()
+
+/** Whether it is long, and the rest of the whole is not. */
+export function isWorthEnclosing(inner: Uint8Array, wholeBytes: number): boolean {
+  return inner.length >= ENCLOSED_BYTES_MIN && wholeBytes - inner.length < ENCLOSED_BYTES_MIN
+}
+
+/** Returns the three in one piece, not to be changed. */
+export function enclose(before: Uint8Array, inner: Uint8Array, after: Uint8Array): Uint8Array {
+  const length = before.length + inner.length + after.length
+  const from = inner.byteOffset - before.length
+  const fits = from >= 0 && from + length <= inner.buffer.byteLength
+  const isInPlace = fits && WITH_MARGINS.delete(inner)
+  const out = isInPlace
+    ? new Uint8Array(inner.buffer, from, length)
+    : new Uint8Array(new ArrayBuffer(length + 2 * MARGIN_BYTES), MARGIN_BYTES, length)
+  out.set(before)
+  if (!isInPlace) out.set(inner, before.length)
+  out.set(after, length - after.length)
+  WITH_MARGINS.add(out)
+  return out
+}
+
+/** Returns a writer for about `capacity` bytes, one part of which will be `inner`. */
+export function writerAround(capacity: number, inner: Uint8Array = EMPTY): Writer {
+  return isWorthEnclosing(inner, capacity) ? new EnclosingWriter(inner) : new Writer(capacity)
+}
+
+/** Its `length` does not count the inner part. */
+class EnclosingWriter extends Writer {
+  readonly #inner: Uint8Array
+  #innerAt = -1
+
+  constructor(inner: Uint8Array) {
+    super()
+    this.#inner = inner
+  }
+
+  override raw(bytes: Uint8Array): this {
+    if (bytes !== this.#inner || this.#innerAt >= 0) return super.raw(bytes)
+    this.#innerAt = this.length
+    return this
+  }
+
+  override finish(): Uint8Array {
+    assert(this.#innerAt >= 0, 'the inner part was not written')
+    const outer = super.finish()
+    return enclose(outer.subarray(0, this.#innerAt), this.#inner, outer.subarray(this.#innerAt))
+  }
+}
