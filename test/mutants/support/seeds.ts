@@ -146,7 +146,7 @@ export const SEEDS: Seeds = {
   'shown-state-not-marked': [288, 'shown-state', true],
   'snapshot-ack-vouches-for-the-tail': [4, 'acknowledged-hole', true],
   'snapshot-acknowledged-before-its-record': [2, 'released-early', true],
-  'snapshot-keeps-a-conflicting-log': [4, 'raft-state', true],
+  'snapshot-keeps-a-conflicting-log': [54, 'raft-state', true],
   'snapshot-lowers-the-term': [4, 'monotonic', true],
   'snapshot-never-recorded': [1, 'released-early', false],
   'snapshot-not-synced': [2, 'liveness', true],
