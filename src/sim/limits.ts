@@ -87,6 +87,8 @@ const SLOW_SNAPSHOT_SHARE = 0.5
 const SLOW_SNAPSHOT_TIMEOUTS = 3
 /** Share of the seeds in which a node writes its snapshots slowly: a piece in each tick. */
 const SLOW_WRITING_SHARE = 0.25
+/** Share of the Raft seeds in which two requests make a node gather the next. */
+const BUSY_SHARE = 0.4
 /**
  * Share of the PBFT seeds that lead to a NEW-VIEW with two certificates for one index
  * (PREPARED_BY_ONE). Of six replicas, four can continue without the primary and the disconnected
@@ -185,6 +187,8 @@ export function withSmallLimits(
   { seed, protocol }: { readonly seed: number; readonly protocol: string },
 ): SwarmOptions {
   const limits = drawLimits(seed, swarm)
+  if (protocol === 'raft' && chance(streamOf(seed, STREAM.limits, 3), BUSY_SHARE))
+    return { ...swarm, limits: { ...limits, driver: { ...limits.driver, busyRequests: 2 } } }
   const preparesAlone = chance(streamOf(seed, STREAM.limits, 1), PREPARED_BY_ONE_SHARE)
   if (protocol !== 'pbft' || swarm.faultFree || !preparesAlone) return { ...swarm, limits }
   const { link, workload } = swarm

@@ -4,9 +4,8 @@ import type { Bugs } from './support/mutant.js'
 export const BUGS: Bugs = {
   'failed-snapshot-never-sent-again': {
     file: 'consensus/raft/snapshot.ts',
-    find: `  Progress.becomeProbe(p, p.matchIndex + 1)
-  // The next heartbeat`,
-    replace: '  // The next heartbeat',
+    find: 'Progress.becomeProbe(p, Log.snapshotIndex(s.log) + 1)',
+    replace: '',
     why: 'A leader does not send a snapshot again after its delivery failed, so the follower never catches up.',
   },
   'log-goes-under-a-travelling-snapshot': {

@@ -152,9 +152,9 @@ export function onSnapshotFailed(
   const p = s.role.progress.get(failed.peer)
   if (p === undefined || p.state !== 'snapshot' || p.pendingSnapshot !== failed.snapshot.index)
     return
-  Progress.becomeProbe(p, p.matchIndex + 1)
-  // The next heartbeat tries again, so that an unreachable peer is not sent one snapshot after the
-  // other.
+  // The next heartbeat asks whether the peer has the snapshot's last entry, and only a rejection
+  // sends it again. The peer may be down, or have got it from an earlier transfer.
+  Progress.becomeProbe(p, Log.snapshotIndex(s.log) + 1)
   p.probeSent = true
   out.note({ rule: '§7', event: 'snapshot-failed', peer: failed.peer })
 }

@@ -147,12 +147,23 @@ describe('§7 a snapshot for a follower whose next entries are deleted', () => {
     expect(sentOf(effects, 'AppendEntries')).toMatchObject([{ prev: { index: 3 }, entries: [{}] }])
   })
 
-  it('that was not delivered is sent again with a heartbeat, not at once', () => {
+  it('that was not delivered is sent again when the follower says that it lacks it', () => {
     const core = sending()
     const failed = step(core, { type: 'SnapshotFailed', snapshot: meta(core, 3, 2), peer: 'n3' })
     expect(failed.map((effect) => effect.type)).toEqual(['Note'])
-    const again = [...tick(core, 2), ...accept(core, 'n3', 0, { incarnation: 9 })]
+    expect(tick(core, 4).map((effect) => effect.type)).not.toContain('SendSnapshot')
+    const reply = { type: 'AppendEntriesReply', term: 2, round: 0, incarnation: 9 } as const
+    const hint = { index: 1, term: 1 }
+    const again = receive(core, 'n3', { ...reply, accepted: false, rejected: 3, hint })
     expect(again).toContainEqual(expect.objectContaining({ type: 'SendSnapshot', to: 'n3' }))
+  })
+
+  it('is not sent again to a follower that has it from an earlier transfer', () => {
+    const core = sending()
+    step(core, { type: 'SnapshotFailed', snapshot: meta(core, 3, 2), peer: 'n3' })
+    const effects = [...tick(core, 2), ...accept(core, 'n3', 3, { incarnation: 9 })]
+    expect(effects.map((effect) => effect.type)).not.toContain('SendSnapshot')
+    expect(sends(effects).at(-1)).toMatchObject({ to: 'n3', message: { entries: [{ index: 4 }] } })
   })
 
   describe('with a damaged file', () => {
