@@ -144,7 +144,7 @@ export const SEEDS: Seeds = {
   'session-of-anybody': [6, 'foreign-session', false],
   'sessions-left-out-of-the-snapshot': [1, 'state-hash', false],
   'shown-state-not-marked': [288, 'shown-state', true],
-  'snapshot-ack-vouches-for-the-tail': [4, 'acknowledged-hole', true],
+  'snapshot-ack-vouches-for-the-tail': [37, 'acknowledged-hole', true],
   'snapshot-acknowledged-before-its-record': [2, 'released-early', true],
   'snapshot-keeps-a-conflicting-log': [54, 'raft-state', true],
   'snapshot-lowers-the-term': [4, 'monotonic', true],
