@@ -14,6 +14,10 @@ export interface Repair {
   asked: number
   /** The first missing index, or 0 for a lost base, that each peer has reported not to have. */
   readonly absent: Map<NodeId, Index>
+  /** The voters that have campaigned lately, so their logs are whole. */
+  readonly candidates: Set<NodeId>
+  /** Ticks for which these voters are expected to elect a leader. */
+  electionTicksLeft: number
   /** The first missing index in the last note, so that each is noted once. */
   noted: Index
   /** Whether it was reported that no peer has what is missing. */
@@ -33,6 +37,8 @@ export function newRepair(askTicks: number): Repair {
     askTicks,
     asked: 0,
     absent: new Map(),
+    candidates: new Set(),
+    electionTicksLeft: 0,
     noted: 0,
     hopeless: false,
   }

@@ -7,7 +7,7 @@
  * Invariant: nothing from the first missing entry on is acknowledged, committed or applied here.
  */
 import type { Index, NodeId } from '../ids.js'
-import { replicaIds } from '../quorum.js'
+import { isVoter, replicaIds, voteResult } from '../quorum.js'
 import { commitTo } from './commitment.js'
 import * as Log from './log.js'
 import { configurationsIn } from './membership.js'
@@ -68,6 +68,7 @@ export function tickRepair(s: State, out: RaftOut): void {
   const { repair } = s
   if (repair === null) return
   repair.silentTicks++
+  if (repair.electionTicksLeft > 0) repair.electionTicksLeft--
   // A node under repair never campaigns, so nothing else would make it drop a leader that has
   // failed.
   const silent = repair.silentTicks >= 2 * s.options.electionTicks
@@ -84,11 +85,30 @@ export function tickRepair(s: State, out: RaftOut): void {
 }
 
 /**
+ * Notes that a peer campaigns. A majority of such peers needs no help to elect a leader:
+ * 1. Only n3 has entry 180, which is not committed. Its disk damages the entry.
+ * 2. n1 and n2 say that they lack it. Restarts and lost votes delay their election.
+ * 3. n3 must not give up, as the winner will overwrite the hole.
+ */
+export function onCandidate(s: State, from: NodeId): void {
+  const { repair } = s
+  if (repair === null) return
+  const configuration = configurationOf(s)
+  if (!isVoter(configuration, from)) return
+  repair.candidates.add(from)
+  if (voteResult(configuration, (id) => repair.candidates.has(id)) !== 'won') return
+  // Each of them has to campaign again for the wait to go on, as its log may be damaged later.
+  repair.candidates.clear()
+  repair.electionTicksLeft = HOPELESS_TIMEOUTS * s.options.electionTicks
+}
+
+/**
  * Reports once that entries are lost, when every other member has said that it lacks them and there
- * is no leader who could overwrite them.
+ * is no leader who could overwrite them, nor a majority that can elect one.
  */
 function giveUp(s: State, repair: Repair, out: RaftOut): void {
   if (repair.hopeless || repair.silentTicks < HOPELESS_TIMEOUTS * s.options.electionTicks) return
+  if (repair.electionTicksLeft > 0) return
   const missing = firstWanted(s)
   if (!otherMembers(s).every((peer) => repair.absent.get(peer) === missing)) return
   repair.hopeless = true

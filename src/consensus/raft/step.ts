@@ -56,6 +56,7 @@ function onReceive(s: State, from: NodeId, m: Message, out: RaftOut): void {
   // it nor are outdated.
   if (m.type === 'FetchEntries') return Repair.onFetchEntries(s, from, m, out)
   if (m.type === 'FetchEntriesReply') return Repair.onFetchEntriesReply(s, from, m, out)
+  if (m.type === 'PreVote' || m.type === 'RequestVote') Repair.onCandidate(s, from)
   if (m.term > s.term && !meetHigherTerm(s, from, m, out)) return
   if (m.term < s.term) return answerLowerTerm(s, from, m, out)
   switch (m.type) {

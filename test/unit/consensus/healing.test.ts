@@ -603,6 +603,27 @@ describe('entries that no peer has', () => {
     }
   })
 
+  /** Returns the notes of three times the limit, in which these peers campaign in vain. */
+  function whileCampaigning(core: Raft, candidates: string[]): string[] {
+    const events: string[] = []
+    for (let i = 0; i < 30; i++) {
+      for (const id of candidates)
+        receive(core, id, { type: 'PreVote', term: 3, lastLog: { index: 2, term: 1 } })
+      events.push(...told(core, { n2: LACKS_3, n3: LACKS_3 }, LONG / 10))
+    }
+    return events
+  }
+
+  it('are not reported while a majority campaigns, as the winner overwrites them', () => {
+    const core = damaged([1, 2, 2], 3, 4)
+    expect(whileCampaigning(core, ['n2', 'n3'])).not.toContain('repair-hopeless')
+    expect(whileCampaigning(core, ['n2'])).toContain('repair-hopeless')
+  })
+
+  it('are reported although a minority and a stranger campaign', () => {
+    expect(whileCampaigning(damaged([1, 2, 2], 3, 4), ['n2', 'n9'])).toContain('repair-hopeless')
+  })
+
   it('are not reported while the peers that lack them are unreachable, as they may have a leader', () => {
     const c = new RaftCluster(['n1', 'n2', 'n3'])
     const events: string[] = []
