@@ -17,7 +17,8 @@ const REASONS: ReadonlyMap<string, string> = new Map([
 
 /** Returns the reason, or null if the code of Node's error does not stand for an alert. */
 export function alertOf(code: string): string | null {
-  const [, name] = /^ERR_SSL_(?:SSLV3|TLSV13?)_ALERT_(\w+)$/.exec(code) ?? []
+  // The OpenSSL of Node 22 and later says SSL/TLS where that of Node 20 says SSLV3.
+  const [, name] = /^ERR_SSL_(?:SSLV3|SSL\/TLS|TLSV13?)_ALERT_(\w+)$/.exec(code) ?? []
   if (name === undefined) return null
   return REASONS.get(name) ?? `it sent the TLS alert "${name.toLowerCase().replaceAll('_', ' ')}"`
 }

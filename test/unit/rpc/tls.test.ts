@@ -12,6 +12,7 @@ import { connect } from '../../../src/rpc/channel.js'
 import { CLIENT_PORT_LIMITS, type ServerLimits } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
 import type { ServerTls } from '../../../src/rpc/tls/acceptor.js'
+import { alertOf } from '../../../src/rpc/tls/alerts.js'
 import { Credentials, type CredentialsOptions } from '../../../src/rpc/tls/credentials.js'
 import type { ClientTls } from '../../../src/rpc/tls/dial.js'
 import { serialsIn } from '../../../src/rpc/tls/pem.js'
@@ -355,4 +356,8 @@ describe('changed files', () => {
     expect(() => new Credentials({ ca: { file } })).toThrow(`${file}: `)
     expect(() => new Credentials({ ca: { file } })).toThrow(message)
   })
+})
+
+it.each(['SSLV3', 'SSL/TLS'])('knows an alert that OpenSSL names with %s', (prefix) => {
+  expect(alertOf(`ERR_SSL_${prefix}_ALERT_CERTIFICATE_EXPIRED`)).toContain('has expired')
 })
