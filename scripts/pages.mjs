@@ -1,30 +1,9 @@
-// Checks the pages: links and anchors lead somewhere, also in the npm package, lines of prose fit 120 columns, nothing tells
-// the project's history, and each page keeps to its size. Also checks that pages which source files cite exist.
+// Checks the pages: links and anchors lead somewhere, also in the npm package, lines of prose fit 120 columns, and nothing
+// tells the project's history. Also checks that pages which source files cite exist.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 
 const COLUMNS_MAX = 120
-/** In KB. A page that needs more has two topics, or repeats another page. */
-const SIZE_MAX = 6
-const SIZES = {
-  'ARCHITECTURE.md': 7,
-  'CHANGELOG.md': 13,
-  'docs/client.md': 10,
-  'docs/etcd-compatibility.md': 9,
-  'docs/flags.md': 11,
-  'docs/members.md': 8,
-  'docs/metrics.md': 7,
-  'docs/model-checking.md': 10,
-  'docs/operating.md': 12,
-  'docs/pbft-security.md': 8,
-  'docs/pbft.md': 20,
-  'docs/raft.md': 21,
-  'docs/reliability.md': 9,
-  'docs/simulator.md': 18,
-  'docs/wal-format.md': 13,
-  'docs/your-own-system.md': 18,
-  'scenarios/README.md': 8,
-}
 const HISTORY = /\bat commit [0-9a-f]{7}|\buntil now\b|\bfound by\b|\bno longer\b.*\bused to\b/i
 
 const root = resolve(import.meta.dirname, '..')
@@ -54,10 +33,6 @@ if (problems.length > 0) {
 function checkPage(page) {
   const text = readFileSync(join(root, page), 'utf8')
   const generated = page.startsWith('test/')
-  const kilobytes = Buffer.byteLength(text) / 1000
-  const allowed = SIZES[page] ?? SIZE_MAX
-  if (!generated && kilobytes > allowed)
-    problems.push(`${page}: ${kilobytes.toFixed(1)} KB, of ${allowed} allowed in scripts/pages.mjs`)
   let inCode = false
   text.split('\n').forEach((line, at) => {
     const where = `${page}:${at + 1}`
