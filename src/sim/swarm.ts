@@ -68,11 +68,8 @@ export interface SwarmOptions {
 }
 
 const FAULT_FREE_SHARE = 0.1
-/**
- * Members change in all seeds above this one, and logs lose their ends, unless a last
- * good copy may be lost. Planted bugs and tests name lower ones, whose runs stay the same.
- */
-const STABLE_SEEDS = 256
+const MEMBER_CHANGES_SHARE = 0.7
+const LOST_LOG_ENDS_SHARE = 0.8
 const FORWARDING_SHARE = 0.3
 /** Share of the seeds in which damage may affect the last good copy. */
 const HOPELESS_SHARE = 0.02
@@ -139,12 +136,12 @@ export function drawSwarm(seed: number): SwarmOptions {
     mutedLinkWindows: [],
     kept: ALL_KEPT,
   }
-  const isLater = seed > STABLE_SEEDS && !hopeless
-  const later = { memberChanges: isLater, losesLogEnds: isLater }
   return {
     ...drawn,
-    ...later,
-    awaitsClients: isLater && chance(r, 1 / 3),
+    // Both rely on a last good copy.
+    memberChanges: chance(r, MEMBER_CHANGES_SHARE) && !hopeless,
+    losesLogEnds: chance(r, LOST_LOG_ENDS_SHARE) && !hopeless,
+    awaitsClients: chance(r, 1 / 3),
     limits: PRODUCTION_LIMITS,
   }
 }

@@ -56,7 +56,7 @@ export function etcdApplication(options: EtcdSimOptions): Application {
       truth.limits = drawn.kv
       const runsAway = RUNAWAY.some((kind) => kinds.has(kind))
       const lasting = options.wallClock && runsAway
-      const load = new EtcdLoad(made, truth, { members, lasting, moves: drawn.areSmall })
+      const load = new EtcdLoad(made, truth, { members, lasting })
       if (!options.wallClock && !runsAway)
         truth.onExpired = (id) =>
           load.expired(id, { driftMax: clockDriftMax, earlyMs: EARLY_TICKS * tickMs })
@@ -92,23 +92,17 @@ class EtcdLoad implements Load {
    * agreed time stands still until they are there again.
    */
   readonly #lasting: boolean
-  readonly #moves: boolean
   #clock = 0
   #unique = 0
 
   constructor(
     world: World,
     truth: Truth,
-    {
-      members,
-      lasting,
-      moves,
-    }: { readonly members: readonly Member[]; readonly lasting: boolean; readonly moves: boolean },
+    { members, lasting }: { readonly members: readonly Member[]; readonly lasting: boolean },
   ) {
     this.#world = world
     this.#truth = truth
     this.#lasting = lasting
-    this.#moves = moves
     this.#watchers = new WatchClients(world, members)
     new MemberClients(world, members, {
       started: (operation, isStale) =>
@@ -158,8 +152,7 @@ class EtcdLoad implements Load {
     const value = `v${++this.#unique}`
     const mine = this.#mine.get(client) ?? []
     const id = mine[world.int(0, Math.max(0, mine.length - 1))] ?? '1'
-    // Moves are drawn only with small limits, so that other seeds keep their histories.
-    const drawn = world.int(1, this.#moves ? 108 : 100)
+    const drawn = world.int(1, 108)
     if (drawn <= 20) return { f: 'put', key, value, lease: '0' }
     if (drawn <= 35) return { f: 'put', key, value, lease: id }
     if (drawn <= 50) return { f: 'get', key }

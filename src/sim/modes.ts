@@ -1,0 +1,33 @@
+/** The named ways to run the simulator. CI, planted bugs and tests all take theirs from this table. */
+import type { Job } from './job.js'
+
+export type Mode = Omit<Job, 'seed'>
+
+const AS_DRAWN = { machine: 'ledger', nodes: null, faults: null, liars: null } as const
+const RAFT: Mode = { ...AS_DRAWN, protocol: 'raft', forMs: 30_000 }
+const PBFT: Mode = { ...AS_DRAWN, protocol: 'pbft', forMs: 10_000 }
+const RAFT_ETCD: Mode = { ...RAFT, machine: 'etcd', forMs: 10_000 }
+const RAFT_NODES: Mode = { ...RAFT, wholeNodes: true, forMs: 15_000 }
+
+const TABLE = {
+  raft: RAFT,
+  'raft-small': { ...RAFT, smallLimits: true },
+  'raft-members': { ...RAFT, memberChanges: true },
+  'raft-members-small': { ...RAFT, memberChanges: true, smallLimits: true },
+  'raft-etcd': RAFT_ETCD,
+  'raft-etcd-small': { ...RAFT_ETCD, smallLimits: true },
+  'raft-nodes': RAFT_NODES,
+  'raft-first-start': {
+    ...RAFT_NODES,
+    faults: ['first-start', 'kill', 'power-loss', 'partition', 'one-way-cut'],
+  },
+  pbft: PBFT,
+  'pbft-small': { ...PBFT, smallLimits: true },
+  'pbft-members': { ...PBFT, memberChanges: true },
+  'pbft-etcd': { ...PBFT, machine: 'etcd', forMs: 5_000 },
+  'pbft-nodes': { ...PBFT, wholeNodes: true, forMs: 8_000 },
+} satisfies Record<string, Mode>
+
+export type ModeName = keyof typeof TABLE
+
+export const MODES: Readonly<Record<ModeName, Mode>> = TABLE
