@@ -10,6 +10,7 @@ const shared = {
   deps: { interopDefault: false },
   server: { deps: { external: [COMPILED] } },
   setupFiles: ['test/support/equal-bytes.ts'],
+  tags: [{ name: 'slow', description: 'Takes about a second or more. `npm test` leaves it out.' }],
   // The default is a second, in which a busy machine may do nothing for a test.
   expect: { poll: { timeout: 20_000 } },
 }
