@@ -20,6 +20,11 @@ export function note(line: string): void {
   write(process.stderr, line)
 }
 
+/** Escapes what a terminal would obey. A pipe or file gets the text unchanged. */
+export function escapedFor(to: NodeJS.WriteStream, text: string): string {
+  return to.isTTY ? visible(text) : text
+}
+
 function write(to: NodeJS.WriteStream, line: string): void {
-  to.write(`${to.isTTY ? visible(line) : line}\n`)
+  to.write(`${escapedFor(to, line)}\n`)
 }

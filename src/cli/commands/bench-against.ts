@@ -2,8 +2,8 @@
 import { COMPARED_HEAD, comparedCells, Rivals } from '../bench/against.js'
 import { benchJson } from '../bench/report.js'
 import { complain, EXIT } from '../errors.js'
-import { table } from '../format/table.js'
-import { note, print, printJson } from '../output.js'
+import { printTable } from '../format/table.js'
+import { note, printJson } from '../output.js'
 import { takeSignals } from '../signals.js'
 
 export interface AgainstFlags {
@@ -31,7 +31,7 @@ export async function benchAgainst(flags: AgainstFlags): Promise<number> {
   try {
     const times = { warmUpMs: WARM_UP_MS, measureMs: (flags.seconds ?? SECONDS) * 1_000 }
     const rows = await rivals.compare(times, (row) => note(comparedCells(row).join('  ')))
-    print(table(COMPARED_HEAD, rows.map(comparedCells)))
+    printTable(COMPARED_HEAD, rows.map(comparedCells))
     if (flags.json === true)
       printJson({
         ...benchJson(rows.flatMap(({ etcd, quorate }) => [etcd, quorate])),

@@ -18,8 +18,8 @@ import {
 } from '../bench/scenarios.js'
 import { runStreamLoad } from '../bench/stream-load.js'
 import { CliError, complain, EXIT, usageError } from '../errors.js'
-import { table } from '../format/table.js'
-import { note, print, printJson } from '../output.js'
+import { printTable } from '../format/table.js'
+import { note, printJson } from '../output.js'
 import { progressBar } from '../progress.js'
 import { takeSignals } from '../signals.js'
 
@@ -72,7 +72,7 @@ export async function bench(flags: BenchFlags): Promise<number> {
     clearTimeout(limit)
     await cluster?.stop()
   }
-  print(table(BENCH_HEAD, results.map(benchCells)))
+  printTable(BENCH_HEAD, results.map(benchCells))
   if (flags.json === true) printJson(benchJson(results))
   return EXIT.ok
 }

@@ -35,7 +35,7 @@ import {
   type Value,
 } from '../../check/index.js'
 import { EXIT, usageError } from '../errors.js'
-import { table } from '../format/table.js'
+import { printTable } from '../format/table.js'
 import { note, print, printJson } from '../output.js'
 import { decodeText } from '../text-file.js'
 
@@ -137,7 +137,7 @@ function report(result: CheckResult, ms: number, flags: CheckFlags): void {
   for (const line of counterexampleWords(counterexample)) print(line)
   print('')
   const [head = [], ...rows] = counterexampleRows(counterexample)
-  print(table(head, rows))
+  printTable(head, rows)
 }
 
 async function draw(result: CheckResult, file: string, to: string): Promise<void> {

@@ -18,7 +18,7 @@ import { pickPorts, requireFree } from '../dev/ports.js'
 import { newRestarts, onDeath } from '../dev/restarts.js'
 import { ClusterWatch, type Leadership } from '../dev/watch.js'
 import { CliError, EXIT } from '../errors.js'
-import { print } from '../output.js'
+import { note, print } from '../output.js'
 import { DEFAULT_ENDPOINTS, NODES_HERE_MAX } from '../program/options.js'
 import { STOP_SIGNALS, takeSignals } from '../signals.js'
 
@@ -125,7 +125,7 @@ class DevCluster {
       return
     }
     if (delayMs === null) {
-      for (const line of child.lastLines(LAST_LINES)) process.stderr.write(`${name}: ${line}\n`)
+      for (const line of child.lastLines(LAST_LINES)) note(`${name}: ${line}`)
       this.#fail(
         EXIT.generic,
         `${name} failed five times within 10 s (${how}); its last log lines are above, the rest is in ${log}`,

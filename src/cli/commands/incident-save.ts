@@ -15,7 +15,7 @@ import {
   silence,
 } from '../cluster-view.js'
 import { CliError, complain, exitCodeOf, lineOf, usageError } from '../errors.js'
-import { table } from '../format/table.js'
+import { printTable } from '../format/table.js'
 import { visible } from '../format/visible.js'
 import { note, print } from '../output.js'
 import { type ClientFlags, endpointsOf, withClient, withEtcd, withPassword } from '../session.js'
@@ -59,7 +59,7 @@ export async function listIncidents(flags: ClientFlags): Promise<void> {
     }
   })
   if (rows.length === 0) print('no node has written an incident')
-  else print(table(['time (UTC)', 'node', 'reason', 'size', 'file'], rows.sort().reverse()))
+  else printTable(['time (UTC)', 'node', 'reason', 'size', 'file'], rows.sort().reverse())
 }
 
 /** Names the nodes that are left out. Throws CliError if that is all of them. */

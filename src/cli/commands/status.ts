@@ -3,7 +3,7 @@ import { answered, lookAround, silence } from '../cluster-view.js'
 import { EXIT } from '../errors.js'
 import { statusJson, statusTable, unseenLines, warningLines } from '../format/status.js'
 import { epochLines, suspicionLines } from '../format/status-pbft.js'
-import { table } from '../format/table.js'
+import { printTable } from '../format/table.js'
 import { print, printJson } from '../output.js'
 import { type ClientFlags, withClient } from '../session.js'
 
@@ -17,7 +17,7 @@ export async function status(flags: StatusFlags): Promise<number> {
   if (flags.json === true) printJson(statusJson(seen))
   else {
     const { head, rows } = statusTable(seen)
-    print(table(head, rows))
+    printTable(head, rows)
     const notes = [epochLines, suspicionLines, unseenLines, warningLines]
     for (const line of notes.flatMap((linesOf) => linesOf(seen))) print(line)
   }

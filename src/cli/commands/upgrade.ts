@@ -2,7 +2,7 @@
 import type { Client } from '../../client/client.js'
 import { answered, lookAround, MemberNames, type Seen, silence } from '../cluster-view.js'
 import { CliError, EXIT } from '../errors.js'
-import { table } from '../format/table.js'
+import { printTable } from '../format/table.js'
 import { print, printJson } from '../output.js'
 import { type ClientFlags, withClient, withSubmitter } from '../session.js'
 
@@ -88,7 +88,7 @@ export async function upgradeStatus(
   const upgrade = await withClient(flags, (client) => look(client, flags))
   if (flags.json === true) return printJson({ ...upgrade, waitsFor: waitsFor(upgrade) })
   const rows = upgrade.members.map((one) => [one.name, one.version ?? '-', one.reads ?? '-'])
-  print(table(['member', 'version', 'reads up to'], rows))
+  printTable(['member', 'version', 'reads up to'], rows)
   print(summary(upgrade))
 }
 

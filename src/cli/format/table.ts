@@ -1,6 +1,7 @@
 /** A table without lines, readable for people and easy to split with `awk`. */
 import Table from 'cli-table3'
 import colors from 'picocolors'
+import { escapedFor } from '../output.js'
 
 const NO_LINES = {
   top: '',
@@ -20,24 +21,18 @@ const NO_LINES = {
   middle: '  ',
 } as const
 
-export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+/**
+ * On a terminal the headings are bold, unless NO_COLOR is set. Cells are escaped first and styled
+ * afterwards: in the finished text, the table's own codes cannot be told from those in a cell.
+ */
+export function printTable(head: readonly string[], rows: readonly (readonly string[])[]): void {
+  const { stdout, env } = process
+  const { bold } = colors.createColors(stdout.isTTY === true && !env.NO_COLOR)
   const grid = new Table({
     chars: NO_LINES,
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0, compact: true },
   })
-  grid.push([...head].map((text) => palette().bold(text)))
-  for (const row of rows) grid.push([...row])
-  return grid
-    .toString()
-    .split('\n')
-    .map((line) => line.trimEnd())
-    .join('\n')
-}
-
-/** Uses colours only on a terminal, and not if NO_COLOR is set. */
-export function palette(): ReturnType<typeof colors.createColors> {
-  const { NO_COLOR } = process.env
-  return colors.createColors(
-    process.stdout.isTTY === true && (NO_COLOR === undefined || NO_COLOR === ''),
-  )
+  grid.push(head.map((text) => bold(escapedFor(stdout, text))))
+  for (const row of rows) grid.push(row.map((text) => escapedFor(stdout, text)))
+  for (const line of grid.toString().split('\n')) stdout.write(`${line.trimEnd()}\n`)
 }

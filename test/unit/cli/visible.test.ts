@@ -1,4 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
+import { writeOut } from '../../../src/cli/format/etcd/write-out.js'
+import { printTable } from '../../../src/cli/format/table.js'
 import { visible, visibleBytes } from '../../../src/cli/format/visible.js'
 import { print, printBytes } from '../../../src/cli/output.js'
 
@@ -17,12 +19,12 @@ test('bytes that are no text are escaped one by one', () => {
   expect(visibleBytes(Uint8Array.of(0x9b, 0x41, 0x0a, 0xff, 0xc3))).toBe('\\x9bA\n\\xff\\xc3')
 })
 
-afterEach(() => vi.restoreAllMocks())
+afterEach(() => {
+  vi.restoreAllMocks()
+  vi.unstubAllEnvs()
+})
 
-test.each([
-  [true, '\\x1bk\n\\x1bk\n'],
-  [false, '\u001bk\n\u001bk\n'],
-])('escapes only what a terminal gets: %s', (isTTY, expected) => {
+function printed(isTTY: boolean, work: () => void): string {
   let written = ''
   vi.spyOn(process.stdout, 'write').mockImplementation((chunk) => {
     written += Buffer.from(chunk as string).toString()
@@ -31,10 +33,47 @@ test.each([
   const before = process.stdout.isTTY
   process.stdout.isTTY = isTTY
   try {
-    print('\u001bk')
-    printBytes(Buffer.from('\u001bk'))
+    work()
   } finally {
     process.stdout.isTTY = before
   }
+  return written
+}
+
+test.each([
+  [true, '\\x1bk\n\\x1bk\n'],
+  [false, '\u001bk\n\u001bk\n'],
+])('escapes only what a terminal gets: %s', (isTTY, expected) => {
+  const written = printed(isTTY, () => {
+    print('\u001bk')
+    printBytes(Buffer.from('\u001bk'))
+  })
   expect(written).toBe(expected)
+})
+
+const bold = (text: string) => `\u001b[1m${text}\u001b[22m`
+
+test.each([
+  [
+    'a terminal',
+    true,
+    '',
+    `${bold('a')}                 ${bold('b\\x07')}\n\\x1b[1mx\\x1b[22m  y\n`,
+  ],
+  ['a terminal with NO_COLOR', true, '1', 'a                 b\\x07\n\\x1b[1mx\\x1b[22m  y\n'],
+  ['a pipe', false, '', `a  b\u0007\n${bold('x')}  y\n`],
+])('a table with control codes in its cells is aligned on %s', (_, isTTY, noColor, expected) => {
+  vi.stubEnv('NO_COLOR', noColor)
+  expect(printed(isTTY, () => printTable(['a', 'b\u0007'], [[bold('x'), 'y']]))).toBe(expected)
+})
+
+test('`-w table` is as wide as its escaped cells', () => {
+  const printers = {
+    simple() {},
+    json: () => null,
+    table: () => ({ head: ['ID'], rows: [['\u001b']] }),
+  }
+  expect(printed(true, () => writeOut({ writeOut: 'table' }, printers))).toBe(
+    '+------+\n|  ID  |\n+------+\n| \\x1b |\n+------+\n',
+  )
 })

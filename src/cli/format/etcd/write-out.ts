@@ -1,6 +1,6 @@
 /** `-w`: etcdctl's formats, with exactly its names, order and omissions. */
 import { usageError } from '../../errors.js'
-import { print } from '../../output.js'
+import { escapedFor, print } from '../../output.js'
 import type { WriteOut } from './write-out-names.js'
 
 export interface WriteOutFlag {
@@ -26,7 +26,9 @@ export function writeOut(flags: WriteOutFlag, printers: Printers): void {
   }
   if (format === 'table' && table !== undefined) {
     const { head, rows } = table()
-    return print(boxed(head, rows))
+    // An escaped cell is wider, so it is escaped before the columns are measured.
+    const cells = rows.map((row) => row.map((text) => escapedFor(process.stdout, text)))
+    return print(boxed(head, cells))
   }
   // The variable is for all commands, of which not every one has each format.
   if (process.env.QUORATE_WRITE_OUT === format) return printers.simple()
