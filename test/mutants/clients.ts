@@ -7,6 +7,7 @@ export const BUGS: Bugs = {
     find: "operation.kind === 'query' || (operation.unknown.length === 0 && operation.attempt === null)",
     replace: "operation.kind === 'query' || operation.attempt === null",
     why: 'A client reports a command as failed at its deadline, although an earlier attempt may still be executed.',
+    caughtBy: { mode: 'raft' },
   },
   'client-follows-a-hint-as-new': {
     file: 'consensus/client/step.ts',
@@ -16,15 +17,18 @@ export const BUGS: Bugs = {
   if (outcome.type === 'NotLeader') operation.seq = 0
   if (!definite)`,
     why: 'A client that is redirected to another leader sends its command under a new sequence number, so it can be executed twice.',
+    caughtBy: { mode: 'raft' },
   },
   'client-repeats-unknown-writes': {
     file: 'consensus/client/retry.ts',
     find: "failure === 'Unknown' && repeat !== 'write'",
     replace: "failure === 'Unknown'",
     why: 'An etcd client repeats a write with an unknown outcome, so it can be executed twice.',
-    killer: {
-      file: 'client/lost-answers.test.ts',
-      test: 'reports the true outcome of each write, whatever happens to it at three members',
+    caughtBy: {
+      test: {
+        file: 'client/lost-answers.test.ts',
+        title: 'reports the true outcome of each write, whatever happens to it at three members',
+      },
     },
   },
   'client-repeats-what-is-exhausted': {
@@ -32,9 +36,11 @@ export const BUGS: Bugs = {
     find: "return REJECTIONS.has(code) ? 'Rejected' : null",
     replace: "return code === Code.RESOURCE_EXHAUSTED ? 'Overloaded' : null",
     why: 'A client treats every RESOURCE_EXHAUSTED as not executed, so a write whose answer was reset is executed twice (this happened).',
-    killer: {
-      file: 'client/lost-answers.test.ts',
-      test: 'does not repeat a write if its answer is a RST_STREAM with code 11',
+    caughtBy: {
+      test: {
+        file: 'client/lost-answers.test.ts',
+        title: 'does not repeat a write if its answer is a RST_STREAM with code 11',
+      },
     },
   },
   'client-retries-under-a-new-session': {
@@ -42,6 +48,7 @@ export const BUGS: Bugs = {
     find: '  if (operation.seq === 0) {',
     replace: '  if (operation.seq === 0 || (c.session !== 0 && operation.session !== c.session)) {',
     why: 'A client repeats a command under another session than the first attempt, so it can be executed twice.',
+    caughtBy: { mode: 'raft' },
   },
   'client-retries-unknown-as-new': {
     file: 'consensus/client/step.ts',
@@ -49,46 +56,55 @@ export const BUGS: Bugs = {
     replace: `operation.unanswered++
     operation.seq = 0`,
     why: 'A client that got no answer repeats its command under a new sequence number, so it can be executed twice.',
+    caughtBy: { mode: 'raft' },
   },
   'client-takes-overloaded-for-unknown': {
     file: 'consensus/client/step.ts',
     find: "const definite = outcome.type !== 'Indeterminate'",
     replace: "const definite = outcome.type === 'NotLeader' || outcome.type === 'Unreachable'",
     why: 'A client reports a command as having an unknown outcome although every attempt was rejected.',
+    caughtBy: { mode: 'raft' },
   },
   'client-takes-unknown-for-refused': {
     file: 'consensus/client/step.ts',
     find: "const definite = outcome.type !== 'Indeterminate'",
     replace: 'const definite = outcome.type.length > 0',
     why: 'A client treats an unanswered attempt as never appended, and reports a command as failed that may be executed.',
+    caughtBy: { mode: 'raft' },
   },
   'ended-seqs-outlive-their-session': {
-    protocol: 'raft-small',
     file: 'consensus/client/session.ts',
     find: `  c.endedBeyond.clear()
 `,
     replace: '',
     why: 'Sequence numbers that ended in a replaced session count as ended in the new one, so commands are acknowledged too early.',
+    caughtBy: { mode: 'raft-small' },
   },
   'ends-in-the-next-session': {
-    protocol: 'raft-small',
     file: 'consensus/client/step.ts',
     find: '  if (operation.session !== 0 && operation.session === c.session) seqEnded(',
     replace: '  if (operation.session !== 0) seqEnded(',
     why: 'The end of a command in a replaced session acknowledges the same sequence number in the new one, where it is still in progress.',
+    caughtBy: { mode: 'raft-small' },
   },
   'pbft-client-believes-one': {
-    protocol: 'pbft',
     file: 'consensus/client/pbft-step.ts',
     find: 'if (countOf(operation.answers, answer) <= c.faultyMax) return',
     replace: '',
     why: 'The client accepts the first reply instead of f+1 that agree, so one faulty replica can deceive it.',
+    caughtBy: { mode: 'pbft' },
   },
   'pbft-replies-without-distinct-senders': {
-    protocol: 'pbft',
     file: 'consensus/client/pbft-step.ts',
     find: 'operation.answers.set(replica, answer)',
     replace: `operation.answers.set(\`\${replica} \${operation.answers.size}\`, answer)`,
     why: 'The client counts replies instead of replicas, so one faulty replica can deceive it by repeating itself.',
+    caughtBy: {
+      test: {
+        file: 'client/core/pbft.test.ts',
+        title: '2: count each replica once, however often it answers',
+      },
+    },
+    attack: { numbers: [2], defence: 'the client counts replicas, not replies' },
   },
 }

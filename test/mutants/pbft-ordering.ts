@@ -3,101 +3,150 @@ import type { Bugs } from './support/mutant.js'
 
 export const BUGS: Bugs = {
   'epochs-executed-beyond-the-end': {
-    protocol: 'pbft-members',
     file: 'consensus/pbft/execution.ts',
     find: `  if (s.ending !== null) return
 `,
     replace: '',
     why: 'A replica executes batches after the last index of an epoch, although the next epoch assigns those indices anew.',
-    killer: {
-      file: 'consensus/pbft/epochs.test.ts',
-      test: 'executes nothing after that index, even if it was committed',
+    caughtBy: {
+      mode: 'pbft-members',
+      test: {
+        file: 'consensus/pbft/epochs.test.ts',
+        title: 'executes nothing after that index, even if it was committed',
+      },
+      world: 'pbft/adding',
     },
   },
   'epochs-last-state-offered-early': {
-    protocol: 'pbft-members',
     file: 'consensus/pbft/execution.ts',
     find: 's.takingSnapshot !== null || s.ending !== null',
     replace: 's.takingSnapshot !== null',
     why: 'A replica sends the last state of an epoch before the next one has begun, so the receiver does not know that the epoch has ended.',
-    killer: {
-      file: 'consensus/pbft/epochs.test.ts',
-      test: 'offers its last state to others only in the next epoch',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/epochs.test.ts',
+        title: 'offers its last state to others only in the next epoch',
+      },
     },
   },
   'epochs-old-votes-count': {
-    protocol: 'pbft-members',
     file: 'consensus/pbft/ordering.ts',
     find: 'return m.epoch === s.epoch && s.replicas.includes(m.sender)',
     replace: 'return s.replicas.includes(m.sender)',
     why: 'Votes of an earlier epoch count in the next one, in which the voter may have another key.',
-    killer: {
-      file: 'consensus/pbft/epochs.test.ts',
-      test: 'does not count votes of the previous one',
+    caughtBy: {
+      mode: 'pbft-members',
+      test: {
+        file: 'consensus/pbft/epochs.test.ts',
+        title: 'does not count votes of the previous one',
+      },
     },
   },
   'epochs-state-before-not-certified': {
-    protocol: 'pbft-members',
     file: 'consensus/pbft/execution.ts',
     find: ' && !isStateCertified(s)',
     replace: ' && false',
     why: 'Replicas execute a key change before others can get the state before it, so the epoch never ends if it needs a replica with an empty disk.',
-    killer: {
-      file: 'consensus/pbft/epochs.test.ts',
-      test: 'begins to end only when a replica without a state can get the one before it',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/epochs.test.ts',
+        title: 'begins to end only when a replica without a state can get the one before it',
+      },
     },
   },
   'pbft-accepted-not-recorded': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: `  out.persist({ type: 'Accepted', proposed, batch })
 `,
     replace: '',
     why: 'A replica does not write accepted proposals to its log, so after a restart it can vote for other ones.',
+    caughtBy: {
+      mode: 'pbft',
+      test: {
+        file: 'consensus/pbft/attacks-restart.test.ts',
+        title: '14: accepted proposals are prepared after a restart as well, with the same bytes',
+      },
+    },
+    attack: {
+      numbers: [14],
+      defence: 'accepted proposals are on disk, and their votes are repeated after a restart',
+    },
   },
   'pbft-agreed-time-goes-back': {
-    protocol: 'pbft',
     file: 'consensus/pbft/execution.ts',
     find: 's.agreedTime = Math.max(s.agreedTime, batch?.time ?? 0)',
     replace: 's.agreedTime = batch?.time ?? s.agreedTime',
     why: "Agreed time goes back when the clock of the primary's machine is set back, so leases and sessions live too long.",
-    killer: {
-      file: 'consensus/pbft/agreed-time.test.ts',
-      test: 'agreed time does not go back',
+    caughtBy: {
+      test: { file: 'consensus/pbft/agreed-time.test.ts', title: 'agreed time does not go back' },
     },
   },
   'pbft-answered-takes-the-clients-room': {
-    protocol: 'pbft',
     file: 'consensus/pbft/requests/quota.ts',
     find: '  return client !== null && isAnswered(s, request) ? ANSWERED : client\n',
     replace: '  return client\n',
     why: "Repeated old requests count towards a client's quota, so anybody who recorded them can block the client.",
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-flooding.test.ts',
+        title: '28: repeated old requests use no quota of their client and start no timer',
+      },
+    },
+    attack: {
+      numbers: [28],
+      defence: "repeated requests that were answered do not count towards the client's quota",
+    },
   },
   'pbft-batch-not-compared-with-its-digest': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: 'if (digestOf(s, batch) !== proposed.digest)',
     replace: `if (proposed.digest === '')`,
     why: 'The digest of a proposal is not compared with its batch, so replicas can execute different batches (Fabric-X 1035).',
+    caughtBy: {
+      mode: 'pbft',
+      test: {
+        file: 'consensus/pbft/attacks-votes.test.ts',
+        title: '20: a batch with the digest of another is rejected',
+      },
+      world: 'pbft/lying-primary',
+    },
+    attack: {
+      numbers: [20],
+      defence: 'the digest of every received batch is computed and compared',
+    },
   },
   'pbft-batches-of-any-size': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: 'bytesOf(batch) > 2 * s.options.batchBytesMax',
     replace: 'bytesOf(batch) < 0',
     why: 'The size of proposed batches has no limit, so a faulty primary can make each replica store 1.8 GB.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/stored-messages.test.ts',
+        title: '29: rejects batches that are too large, and parks at most what fits one log record',
+      },
+    },
+    attack: { numbers: [29], defence: 'proposed batches have a maximum size' },
   },
   'pbft-certificates-not-checked': {
-    protocol: 'pbft',
     file: 'consensus/pbft/proofs.ts',
     find: `    if (problem !== null) return \`index \${index}: \${problem}\`
 `,
     replace: `    if (problem !== null && certificate.prepares.length === 0) return \`index \${index}: \${problem}\`
 `,
     why: 'Certificates in a VIEW-CHANGE are not checked beyond their signatures, so a faulty replica can invent a prepared batch (themis, light-pbft).',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-certificates.test.ts',
+        title: '6: a certificate of two batches',
+      },
+    },
+    attack: {
+      numbers: [6],
+      defence: 'every certificate is checked for its proposer, its signers and a common digest',
+    },
   },
   'pbft-certified-proposal-judged-again': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: `  if (slot.preparedIn === s.view || !inWindow(s, slot.index)) return
 `,
@@ -105,9 +154,19 @@ export const BUGS: Bugs = {
   if ((slot.batches.get(proposed.digest)?.time ?? 0) > s.now + s.options.clockBoundMs) return
 `,
     why: 'Proposals that a NEW-VIEW carries over are checked like new ones and can be rejected, so the view makes no progress (Besu 7875).',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-durability.test.ts',
+        title:
+          '12: accepts a proposal that a new view takes over by its certificate, whatever its time',
+      },
+    },
+    attack: {
+      numbers: [12],
+      defence: 'proposals that a NEW-VIEW carries over are not checked like new ones',
+    },
   },
   'pbft-checkpoint-without-certificate': {
-    protocol: 'pbft',
     file: 'consensus/pbft/proofs.ts',
     find: `    const problem = stableProblem(m.checkpoints, rules)
     if (problem !== null) return \`its stable checkpoint: \${problem}\`
@@ -115,80 +174,135 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: 'The h of a VIEW-CHANGE is accepted without a proof, so a faulty replica can move the window (Fabric 0.6 moveWatermarks).',
+    caughtBy: {
+      test: { file: 'consensus/pbft/attacks-certificates.test.ts', title: '6: an h without proof' },
+      world: 'pbft/lying-successor',
+    },
+    attack: { numbers: [6], defence: 'the h of a VIEW-CHANGE needs a certificate' },
   },
   'pbft-clients-not-served-in-turns': {
-    protocol: 'pbft',
     file: 'consensus/pbft/requests/queue.ts',
     find: 'of roundRobin(queue.slice(first), bounds)',
     replace: 'of queue.slice(first)',
     why: 'The primary proposes requests in the order of arrival instead of taking turns among clients, so all wait behind a client that floods.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-flooding.test.ts',
+        title: '28: a flooding client delays itself, and the others are in the next batch',
+      },
+    },
+    attack: { numbers: [28], defence: "clients take turns in the primary's batches" },
   },
   'pbft-cluster-too-large-for-its-messages': {
-    protocol: 'pbft',
     file: 'consensus/pbft/options.ts',
     find: '  return Math.min(DEFAULT_OPTIONS.checkpointInterval, fitting)',
     replace: '  return Math.max(DEFAULT_OPTIONS.checkpointInterval, fitting)',
     why: 'The window does not shrink with the size of the cluster, so a NEW-VIEW can exceed the largest message and record (CometBFT 1253, 6015).',
+    caughtBy: {
+      test: { file: 'authentication/largest-message.test.ts', title: '17: the largest NEW-VIEW' },
+    },
+    attack: {
+      numbers: [17],
+      defence:
+        'the window is small enough for the largest NEW-VIEW to fit into a message and a record',
+    },
   },
   'pbft-commit-before-the-disk': {
-    protocol: 'pbft',
     file: 'consensus/pbft/messages.ts',
     find: `  Commit: 'durable',`,
     replace: `  Commit: 'none',`,
     why: 'A COMMIT is sent before its certificate is on disk, so a restarted replica can contradict it.',
+    caughtBy: { mode: 'pbft' },
   },
   'pbft-commits-of-another-digest': {
-    protocol: 'pbft',
     file: 'consensus/pbft/slot.ts',
     find: 'one.view === view && one.digest === digest',
     replace: 'one.view === view',
     why: 'COMMITs for different digests are counted together, so a batch can be committed without a quorum.',
+    caughtBy: {
+      mode: 'pbft',
+      test: {
+        file: 'consensus/pbft/attacks-votes.test.ts',
+        title: '19: commits of two batches are not added up',
+      },
+      world: 'pbft/lying-primary',
+      twins: true,
+    },
+    attack: { numbers: [19], defence: 'a COMMIT counts only for its digest' },
   },
   'pbft-dead-batches-kept': {
-    protocol: 'pbft',
     file: 'consensus/pbft/slot.ts',
     find: '    for (const digest of slot.batches.keys()) if (digest !== committed) slot.batches.delete(digest)\n',
     replace: "    slot.batches.delete('')\n",
     why: 'Batches that were not committed are kept until the next snapshot, so a faulty primary can use up the memory of a replica.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/stored-messages.test.ts',
+        title: '29: drops the batches of a faulty primary once the index is stable',
+      },
+    },
+    attack: {
+      numbers: [29],
+      defence: 'batches that were not committed are deleted once their index is stable',
+    },
   },
   'pbft-digest-of-any-order': {
-    protocol: 'pbft',
     file: 'consensus/pbft/encoding.ts',
     find: `  writeRequests(w, batch.requests)
 `,
     replace: `  writeRequests(w, [...batch.requests].sort((a, b) => a.seq - b.seq))
 `,
     why: 'The digest of a batch does not depend on the order of its requests, so replicas can execute them in different orders.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-votes.test.ts',
+        title: '20: cannot change the order or the clients of a batch under its digest',
+      },
+    },
+    attack: { numbers: [20], defence: 'the digest of a batch covers the order of its requests' },
   },
   'pbft-far-votes-kept': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: `  if (m.index > highWatermark(s) || m.index <= s.lastExecuted)
 `,
     replace: `  if (m.index <= s.lastExecuted)
 `,
     why: 'Votes for indices beyond the window are kept, so a faulty replica can use up the memory of others (sawtooth).',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-flooding.test.ts',
+        title: '25: far indices, views and checkpoints use no memory',
+      },
+    },
+    attack: { numbers: [25], defence: 'votes above H are not stored' },
   },
   'pbft-joined-at-f': {
-    protocol: 'pbft',
     file: 'consensus/pbft/quorum.ts',
     find: 'return faultsMax(n) + 1',
     replace: 'return faultsMax(n)',
     why: 'f replicas instead of f+1 can make others join a view change, so faulty ones alone can change views forever.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/view-change.test.ts',
+        title: '9: one replica alone causes no view change',
+      },
+    },
+    attack: { numbers: [9], defence: 'a replica joins a view change of f+1 others, not of f' },
   },
   'pbft-large-told-to-all': {
-    protocol: 'pbft',
     file: 'consensus/pbft/requests/forwarding.ts',
     find: 'const own = isOnlyHere || !isLarge(request, s.options)',
     replace: 'const own = true',
     why: 'Large requests that clients send to all replicas are also forwarded by each to each, which leaves no capacity for other messages.',
-    killer: {
-      file: 'consensus/pbft/large-requests.test.ts',
-      test: 'that a client sent to all replicas go to no other, and may take longer while there is progress',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/large-requests.test.ts',
+        title:
+          'that a client sent to all replicas go to no other, and may take longer while there is progress',
+      },
     },
   },
   'pbft-locked-on-what-it-prepared': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: `  if (slot.preparedIn === s.view || !inWindow(s, slot.index)) return
 `,
@@ -196,90 +310,178 @@ export const BUGS: Bugs = {
   if (slot.prepared !== null && slot.prepared.proposed.digest !== proposed.digest) return
 `,
     why: 'A replica that prepared a batch never votes for another at that index, whatever a NEW-VIEW proves, so the view can block (IBFT, neo dBFT 792).',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-new-view.test.ts',
+        title:
+          '10: a replica that prepared a batch alone votes for another one after a NEW-VIEW without it',
+      },
+    },
+    attack: {
+      numbers: [10],
+      defence:
+        'a prepared batch does not keep a replica from voting for another one that a NEW-VIEW proves',
+    },
   },
   'pbft-muteness-goes-with-the-damage': {
     file: 'consensus/pbft/index.ts',
     find: 'if (state.mute) out.persist(core.stateRecord())',
     replace: 'if (state.mute && out === null) out.persist(core.stateRecord())',
     why: 'A replica that lost votes remembers that only by the damaged segment, and votes again once the segment is deleted.',
-    killer: {
-      file: 'wal/mute.test.ts',
-      test: 'a mute replica stays mute after the damaged segment is removed',
+    caughtBy: {
+      test: {
+        file: 'wal/mute.test.ts',
+        title: 'a mute replica stays mute after the damaged segment is removed',
+      },
     },
   },
   'pbft-nested-statements-not-verified': {
-    protocol: 'pbft',
     file: 'consensus/pbft/messages.ts',
     find: '[message, ...message.proposals, ...message.viewChanges.flatMap(statementsOfViewChange)]',
     replace: '[message, ...message.proposals]',
     why: 'The statements of other replicas inside a NEW-VIEW are not verified, so a faulty primary can invent them (light-pbft).',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-durability.test.ts',
+        title: '6: verifies every statement in a NEW-VIEW, including nested ones',
+      },
+    },
+    attack: {
+      numbers: [6],
+      defence: 'the statements of others inside a NEW-VIEW are verified as well',
+    },
   },
   'pbft-nothing-executed-between-views': {
-    protocol: 'pbft',
     file: 'consensus/pbft/execution.ts',
     find: 'if (s.diverged) return',
     replace: 'if (s.diverged || !s.active) return',
     why: 'A replica that has left its view does not execute what the others commit, and falls behind.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/view-change.test.ts',
+        title: '9: one replica alone causes no view change',
+      },
+    },
+    attack: {
+      numbers: [9],
+      defence: 'a replica between two views executes what the others commit',
+    },
   },
   'pbft-one-client-takes-all-the-room': {
-    protocol: 'pbft',
     file: 'consensus/pbft/requests/quota.ts',
     find: '  if (payer !== null) addUsage(s.waitingOf, payer, bytes)\n',
     replace: '',
     why: 'Waiting requests are not counted for each client, so one that floods leaves no capacity for others.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-flooding.test.ts',
+        title:
+          '28: a flooding client leaves the others their quota, and has its own again after execution',
+      },
+    },
+    attack: {
+      numbers: [28],
+      defence: 'no client can use more than half of the capacity for waiting requests',
+    },
   },
   'pbft-parked-beyond-a-record': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: '  if (bytes > s.options.parkedBytesMax) return\n',
     replace: '  void s.options.parkedBytesMax\n',
     why: 'The size of proposals that wait for their time has no limit, so accepting them exceeds the largest record and stops the replica.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/stored-messages.test.ts',
+        title: '29: rejects batches that are too large, and parks at most what fits one log record',
+      },
+    },
+    attack: {
+      numbers: [29],
+      defence: 'proposals that wait for their time fit into one record of the log',
+    },
   },
   'pbft-prepare-before-the-disk': {
-    protocol: 'pbft',
     file: 'consensus/pbft/messages.ts',
     find: `  Prepare: 'durable',`,
     replace: `  Prepare: 'none',`,
     why: 'A PREPARE is sent before the accepted proposal is on disk, so a restarted replica can vote for another one.',
+    caughtBy: {
+      mode: 'pbft',
+      test: {
+        file: 'consensus/pbft/attacks-durability.test.ts',
+        title: '15: signed statements are sent only once everything they promise is on disk',
+      },
+    },
+    attack: {
+      numbers: [15],
+      defence: 'signed statements are sent once what they promise is on disk',
+    },
   },
   'pbft-prepares-of-another-digest': {
-    protocol: 'pbft',
     file: 'consensus/pbft/slot.ts',
     find: `      vote.digest === proposed.digest &&
 `,
     replace: '',
     why: 'PREPAREs for different digests are counted together, so a batch can be prepared without a quorum (Rustchain 2087).',
+    caughtBy: {
+      mode: 'pbft',
+      test: {
+        file: 'consensus/pbft/attacks-votes.test.ts',
+        title: '19: votes for another digest do not count',
+      },
+      world: 'pbft/lying-primary',
+      twins: true,
+    },
+    attack: { numbers: [19], defence: 'a PREPARE counts only for its digest' },
   },
   'pbft-proposal-before-the-disk': {
-    protocol: 'pbft',
     file: 'consensus/pbft/messages.ts',
     find: `  PrePrepare: 'durable',`,
     replace: `  PrePrepare: 'none',`,
     why: 'A PRE-PREPARE is sent before it is on disk, so a restarted primary can propose another batch for the index.',
+    caughtBy: { mode: 'pbft' },
   },
   'pbft-proposal-in-a-view-not-open': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: 'if (view !== s.view || !s.active) return',
     replace: 'if (view !== s.view) return',
     why: 'Proposals are accepted before the NEW-VIEW of their view, so they can contradict it.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-votes.test.ts',
+        title: '9: proposals for a view that is not open are ignored',
+      },
+    },
+    attack: { numbers: [9], defence: 'there are no votes in a view before its NEW-VIEW' },
   },
   'pbft-quorum-of-2f-plus-1': {
-    protocol: 'pbft',
     file: 'consensus/pbft/quorum.ts',
     find: 'return Math.ceil((n + faultsMax(n) + 1) / 2)',
     replace: 'return 2 * faultsMax(n) + 1',
     why: 'Q is 2f+1 for every n, so with five or six replicas two quorums may have no correct replica in common.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/quorum.test.ts',
+        title: 'of 6: any two quorums share an honest replica',
+      },
+      world: 'pbft/six',
+    },
+    attack: { numbers: [], defence: 'any two quorums share a correct replica, for every n' },
   },
   'pbft-request-twice-in-a-batch': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: 'return keys.size === batch.requests.length ? null :',
     replace: 'return keys.size <= batch.requests.length ? null :',
     why: 'A batch may contain the same request twice.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-votes.test.ts',
+        title: '20: a batch with a request twice is rejected, and its primary suspected',
+      },
+    },
+    attack: { numbers: [20], defence: 'a batch contains no request twice' },
   },
   'pbft-signature-without-the-cluster': {
-    protocol: 'pbft',
     file: 'consensus/pbft/encoding.ts',
     find: `  writeText(w, 'quorate-pbft-statement-1')
   writeText(w, clusterId)
@@ -287,16 +489,28 @@ export const BUGS: Bugs = {
     replace: `  writeText(w, clusterId === '' ? '' : 'quorate-pbft-statement-1')
 `,
     why: 'Signatures of replicas do not include the cluster, so statements of one are valid in others.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-durability.test.ts',
+        title: '21: another cluster and another type make the signature worthless as well',
+      },
+    },
+    attack: { numbers: [21], defence: 'signatures of replicas cover the cluster' },
   },
   'pbft-signature-without-the-epoch': {
-    protocol: 'pbft',
     file: 'consensus/pbft/encoding.ts',
     find: 'w.byte(TAGS[s.type]).varint(s.epoch)',
     replace: 'w.byte(TAGS[s.type]).varint(0)',
     why: 'Signatures of replicas do not include the epoch, so votes remain valid after a change of keys.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-durability.test.ts',
+        title: "21: 'another epoch' makes the signature worthless",
+      },
+    },
+    attack: { numbers: [21], defence: 'signatures of replicas cover the epoch' },
   },
   'pbft-signature-without-the-index': {
-    protocol: 'pbft',
     file: 'consensus/pbft/encoding.ts',
     find: `      w.varint(s.view).varint(s.index)
       writeDigest(w, s.digest)
@@ -305,18 +519,31 @@ export const BUGS: Bugs = {
       writeDigest(w, s.digest)
 `,
     why: 'The signature of a vote does not include the index, so it is valid for the same batch at any index.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-durability.test.ts',
+        title: "21: 'another index' makes the signature worthless",
+      },
+    },
+    attack: { numbers: [21], defence: 'signatures of replicas cover the index' },
   },
   'pbft-signature-without-the-type': {
-    protocol: 'pbft',
     file: 'consensus/pbft/encoding.ts',
     find: `  w.byte(TAGS[s.type]).varint(s.epoch)
 `,
     replace: `  w.byte(s.type === 'SnapshotVote' ? TAGS[s.type] : 0).varint(s.epoch)
 `,
     why: 'Signatures of replicas do not include the type of the statement, so one type can be used as another (sawtooth, Seal for NewView).',
+    caughtBy: {
+      test: {
+        file: 'authentication/keyring.test.ts',
+        title:
+          '21: are valid only with the key of their sender, in its cluster and epoch, and for their type',
+      },
+    },
+    attack: { numbers: [21], defence: 'signatures of replicas cover the type of the statement' },
   },
   'pbft-signature-without-the-view': {
-    protocol: 'pbft',
     file: 'consensus/pbft/encoding.ts',
     find: `      w.varint(s.view).varint(s.index)
       writeDigest(w, s.digest)
@@ -325,35 +552,59 @@ export const BUGS: Bugs = {
       writeDigest(w, s.digest)
 `,
     why: 'The signature of a vote does not include the view, so it is valid in every later one (FISCO).',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-durability.test.ts',
+        title: "21: 'another view' makes the signature worthless",
+      },
+    },
+    attack: { numbers: [21], defence: 'signatures of replicas cover the view' },
   },
   'pbft-signers-not-deduplicated': {
-    protocol: 'pbft',
     file: 'consensus/pbft/proofs.ts',
     find: 'if (!areDistinctReplicas(statements, rules.replicas))',
     replace: 'if (statements.some(({ sender }) => !rules.replicas.includes(sender)))',
     why: 'A certificate may contain Q statements of one replica, so a faulty one needs no quorum (FISCO checkPrecommitWeight).',
+    caughtBy: {
+      mode: 'pbft',
+      test: {
+        file: 'consensus/pbft/attacks-certificates.test.ts',
+        title: '2: prepared: a signer twice',
+      },
+      world: 'pbft/lying-successor',
+    },
+    attack: { numbers: [2], defence: 'a certificate needs distinct signers' },
   },
   'pbft-snapshots-by-index-alone': {
-    protocol: 'pbft',
     file: 'consensus/pbft/execution.ts',
     find: ` || s.executedBytes >= snapshotBytes`,
     replace: ``,
     why: 'Snapshots are due by the number of indices only, so large batches since the last one can use up the memory.',
-    killer: {
-      file: 'consensus/pbft/snapshot-by-size.test.ts',
-      test: 'all replicas take a snapshot at the first checkpoint after so many bytes',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/snapshot-by-size.test.ts',
+        title: 'all replicas take a snapshot at the first checkpoint after so many bytes',
+      },
     },
   },
   'pbft-time-of-any-height': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: `  if (batch.time > latestTime(s)) return park(s, m, out)
 `,
     replace: '',
     why: 'The time of a batch may be far in the future, so a faulty primary can make all leases and sessions expire.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-votes.test.ts',
+        title: '22: with a time ahead gets no vote until the time has come',
+      },
+    },
+    attack: {
+      numbers: [22],
+      defence: "a proposal with a time ahead of the replica's clock gets no vote before that time",
+    },
   },
   'pbft-timer-restarted-by-any-progress': {
-    protocol: 'pbft',
     file: 'consensus/pbft/requests/forwarding.ts',
     find: `  s.primary?.proposed.delete(key)
   s.justExecuted`,
@@ -361,41 +612,86 @@ export const BUGS: Bugs = {
   s.primary?.proposed.delete(key)
   s.justExecuted`,
     why: 'Any executed request restarts the timers of all others, so a faulty primary can ignore one client forever.',
+    caughtBy: {
+      mode: 'pbft',
+      test: {
+        file: 'consensus/pbft/attacks-votes.test.ts',
+        title: '26, 27: that ignores one client is replaced',
+      },
+    },
+    attack: { numbers: [27], defence: 'the request timeout runs for the oldest request' },
   },
   'pbft-view-change-before-the-disk': {
-    protocol: 'pbft',
     file: 'consensus/pbft/messages.ts',
     find: `  ViewChange: 'durable',`,
     replace: `  ViewChange: 'none',`,
     why: 'A VIEW-CHANGE is sent before it is on disk, so a restarted replica can vote in the view that it had left.',
+    caughtBy: { mode: 'pbft' },
   },
   'pbft-view-change-of-any-size': {
-    protocol: 'pbft',
     file: 'consensus/pbft/proofs.ts',
     find: `    if (index > m.stable + rules.windowIndices) return 'a certificate beyond its window'
 `,
     replace: '',
     why: 'A VIEW-CHANGE may contain certificates beyond its window, and so any number of them.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-certificates.test.ts',
+        title: '30: a certificate beyond the window',
+      },
+    },
+    attack: { numbers: [30], defence: 'a VIEW-CHANGE contains at most one window of certificates' },
   },
   'pbft-votes-looked-for': {
-    protocol: 'pbft',
     file: 'consensus/pbft/ordering.ts',
     find: `  let slot = s.slots.get(index)
   if (slot === undefined) {`,
     replace: `  let slot = [...s.slots.values()].find((one) => one.index === index)
   if (slot === undefined) {`,
     why: 'Each vote iterates over all open indices, so its cost grows with their number (sawtooth, Fabric).',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/attacks-flooding.test.ts',
+        title: '31: the cost of a vote does not depend on the number of open indices',
+      },
+    },
+    attack: { numbers: [31], defence: 'votes are found by index and sender' },
   },
   'primary-awaits-clients-for-ever': {
-    protocol: 'pbft',
     file: 'consensus/pbft/step.ts',
     find: `  if (tickLockstep(s)) Ordering.proposeQueued(s, out)
 `,
     replace: '',
     why: 'The clients of a batch end, and the primary proposes nothing of the others.',
-    killer: {
-      file: 'consensus/pbft/lockstep.test.ts',
-      test: 'do not return',
-    },
+    caughtBy: { test: { file: 'consensus/pbft/lockstep.test.ts', title: 'do not return' } },
+  },
+  'pbft-proposal-of-a-backup-accepted': {
+    file: 'consensus/pbft/ordering.ts',
+    find: 'sender !== primary(s) || sender === s.id)',
+    replace: 'sender === s.id)',
+    why: 'A replica accepts a proposal that does not come from the primary.',
+    caughtBy: { world: 'pbft/lying-backup' },
+  },
+  'pbft-quorum-of-f-plus-1': {
+    file: 'consensus/pbft/quorum.ts',
+    find: 'Math.ceil((n + faultsMax(n) + 1) / 2)',
+    replace: 'faultsMax(n) + 1',
+    why: 'A quorum is f+1 replicas, so two quorums may share only a faulty one.',
+    caughtBy: { world: 'pbft/lying-primary', twins: true },
+  },
+  'pbft-prepare-of-the-primary-counted': {
+    file: 'consensus/pbft/slot.ts',
+    find: ' &&\n      vote.sender !== proposed.sender,',
+    replace: ',',
+    why: "The primary's PREPARE counts beside its proposal, so it votes twice.",
+    caughtBy: { world: 'pbft/lying-primary' },
+  },
+  'pbft-second-proposal-accepted': {
+    file: 'consensus/pbft/ordering.ts',
+    find: 'slot.proposed !== null && slot.proposed.view === view',
+    replace: 'slot.proposed?.view === -1',
+    also: [{ find: 'slot.preparedIn === s.view || ', replace: '' }],
+    why: 'A replica votes for a second proposal with the same view and index.',
+    caughtBy: { world: 'pbft/lying-primary', twins: true },
   },
 }

@@ -3,91 +3,93 @@ import type { Bugs } from './support/mutant.js'
 
 export const BUGS: Bugs = {
   'unordered-read-ignores-prepared': {
-    protocol: 'pbft',
     file: 'consensus/pbft/reads.ts',
     find: 'slot.prepared !== null || slot.committed !== null',
     replace: 'slot.committed !== null',
     why: 'A replica answers a read before it has executed what it has voted to commit, so Q answers can miss a write that f+1 have confirmed.',
-    killer: {
-      file: 'consensus/pbft/reads.test.ts',
-      test: 'is the last index that the replica has sent a COMMIT for',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/reads.test.ts',
+        title: 'is the last index that the replica has sent a COMMIT for',
+      },
     },
   },
   'unordered-read-ignores-h': {
-    protocol: 'pbft',
     file: 'consensus/pbft/reads.ts',
     find: 'Math.max(s.lastExecuted, lowWatermark(s))',
     replace: 's.lastExecuted',
     why: 'A replica answers a read from a state below its stable checkpoint, such as a new one from none.',
-    killer: {
-      file: 'consensus/pbft/reads.test.ts',
-      test: 'is at least the last index of the epoch before',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/reads.test.ts',
+        title: 'is at least the last index of the epoch before',
+      },
     },
   },
   'unordered-read-while-ending': {
-    protocol: 'pbft',
     file: 'consensus/pbft/reads.ts',
     find: 's.ending !== null || !isReplica(s)',
     replace: '!isReplica(s)',
     why: 'Replicas of an epoch that is over answer reads, although the next one has executed writes.',
-    killer: {
-      file: 'consensus/pbft/reads.test.ts',
-      test: 'is missing while an epoch is ending',
+    caughtBy: {
+      test: { file: 'consensus/pbft/reads.test.ts', title: 'is missing while an epoch is ending' },
     },
   },
   'unordered-read-at-a-mute-replica': {
-    protocol: 'pbft',
     file: 'consensus/pbft/reads.ts',
     find: 's.mute || s.diverged',
     replace: 's.diverged',
     why: 'A replica that has lost its certificates answers reads.',
-    killer: {
-      file: 'consensus/pbft/reads.test.ts',
-      test: 'is missing at a replica that has lost its promises',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/reads.test.ts',
+        title: 'is missing at a replica that has lost its promises',
+      },
     },
   },
   'unordered-read-outlasts-its-epoch': {
-    protocol: 'pbft',
     file: 'replica/driver/fenced-reads.ts',
     find: 'this.#core.readFence?.()?.epoch !== epoch',
     replace: 'false',
     why: 'A read that has waited for the last index of an epoch is answered in the name of that epoch.',
-    killer: {
-      file: 'driver/fenced-reads.test.ts',
-      test: 'is declined if its fence has ended the epoch: null',
+    caughtBy: {
+      test: {
+        file: 'driver/fenced-reads.test.ts',
+        title: 'is declined if its fence has ended the epoch: null',
+      },
     },
   },
   'unordered-read-by-f-plus-1': {
-    protocol: 'pbft',
     file: 'consensus/client/pbft-step.ts',
     find: 'countOf(reads, answer) < quorum(c.replicas.length)',
     replace: 'countOf(reads, answer) <= c.faultyMax',
     why: 'The client accepts f+1 answers that were not ordered, which may be those of a faulty replica and one that is behind.',
-    killer: {
-      file: 'client/core/pbft.test.ts',
-      test: 'is answered by Q replicas that agree without ordering',
+    caughtBy: {
+      test: {
+        file: 'client/core/pbft.test.ts',
+        title: 'is answered by Q replicas that agree without ordering',
+      },
     },
   },
   'unordered-read-of-any-epoch': {
-    protocol: 'pbft-members',
     file: 'consensus/client/pbft-step.ts',
     find: 'readEpoch === c.epoch ? answer : null',
     replace: 'answer',
     why: 'Answers of different epochs add up to a quorum.',
-    killer: {
-      file: 'client/core/pbft.test.ts',
-      test: 'does not count answers of another epoch',
+    caughtBy: {
+      test: { file: 'client/core/pbft.test.ts', title: 'does not count answers of another epoch' },
     },
   },
   'unordered-answer-passes-for-ordered': {
-    protocol: 'pbft',
     file: 'server/signed-replies.ts',
     find: 'readEpoch === undefined ? digest : readDigest(voice, digest, readEpoch)',
     replace: 'digest',
     why: 'The answer of a replica that is behind can be shown to a client that has ordered its read, and counts among f+1.',
-    killer: {
-      file: 'server/signed-replies.test.ts',
-      test: 'gets an answer that is valid neither',
+    caughtBy: {
+      test: {
+        file: 'server/signed-replies.test.ts',
+        title: 'gets an answer that is valid neither',
+      },
     },
   },
 }

@@ -7,36 +7,34 @@ export const BUGS: Bugs = {
     find: 'if (read.index === null || read.index > s.lastApplied) waiting.push(read)',
     replace: 'if (read.index === null) waiting.push(read)',
     why: 'A follower answers a read before it has applied entries up to the index from the leader, and so returns old data.',
+    caughtBy: { mode: 'raft' },
   },
   'members-new-majority-confirms-reads': {
-    protocol: 'raft-members',
     file: 'consensus/raft/reads.ts',
     find: "if (voteResult(configurationOf(s), heard) !== 'won') return",
     replace:
       "if (voteResult({ ...configurationOf(s), votersOutgoing: [] }, heard) !== 'won') return",
     why: 'In a joint configuration the new majority alone confirms a read, so a leader that the old one has replaced returns old data.',
-    killer: { file: 'consensus/scenario.test.ts', test: 'joint-read.txt' },
+    caughtBy: { test: { file: 'consensus/scenario.test.ts', title: 'joint-read.txt' } },
   },
   'members-new-majority-reads-alone': {
-    protocol: 'raft-members',
     file: 'consensus/raft/reads.ts',
     find: "if (voteResult(configurationOf(s), heard) !== 'won') return",
     replace:
       "if (voteResult({ ...configurationOf(s), votersOutgoing: [] }, heard) !== 'won') return",
     why: 'In a joint configuration the new majority confirms a read alone, which returns old data if the old majority has elected another leader.',
-    killer: {
-      file: 'consensus/membership.test.ts',
-      test: 'a round of reads needs',
-    },
+    caughtBy: { test: { file: 'consensus/membership.test.ts', title: 'a round of reads needs' } },
   },
   'read-answer-of-an-earlier-start': {
     file: 'consensus/raft/reads.ts',
     find: 'one.id.number === m.id.number && one.id.incarnation === m.id.incarnation',
     replace: 'one.id.number === m.id.number',
     why: 'The reply to a forwarded read is matched without the incarnation of the node, so an old reply answers a new read (etcd 21375).',
-    killer: {
-      file: 'consensus/paper-reads.test.ts',
-      test: 'a reply to an earlier incarnation of this node does not count',
+    caughtBy: {
+      test: {
+        file: 'consensus/paper-reads.test.ts',
+        title: 'a reply to an earlier incarnation of this node does not count',
+      },
     },
   },
   'read-before-the-first-commit': {
@@ -45,18 +43,21 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: 'A new leader answers reads before it has committed an entry of its own term, and so may return old data.',
+    caughtBy: { mode: 'raft' },
   },
   'read-by-a-recent-heartbeat': {
     file: 'consensus/raft/reads.ts',
     find: '(progress.get(id)?.round ?? 0) >= confirming.round ? true',
     replace: 'progress.get(id)?.recentActive === true ? true',
     why: 'A recent reply of a follower confirms a read instead of one to a later round, so a deposed leader can return old data.',
+    caughtBy: { mode: 'raft' },
   },
   'read-joins-the-round-under-way': {
     file: 'consensus/raft/reads.ts',
     find: 's.role.queued.push(read)',
     replace: ';(s.role.confirming?.reads ?? s.role.queued).push(read)',
     why: 'A read is confirmed by a round of heartbeats that was sent before it arrived, and can return old data after a pause (etcd 20418).',
+    caughtBy: { mode: 'raft' },
   },
   'read-without-a-quorum': {
     file: 'consensus/raft/reads.ts',
@@ -65,5 +66,6 @@ export const BUGS: Bugs = {
     replace: `  if (heard(s.id) !== true) return
 `,
     why: 'A leader answers reads without confirmation by a majority, so a deposed leader returns old data.',
+    caughtBy: { mode: 'raft' },
   },
 }

@@ -7,23 +7,26 @@ export const BUGS: Bugs = {
     find: 'Progress.becomeProbe(p, Log.snapshotIndex(s.log) + 1)',
     replace: '',
     why: 'A leader does not send a snapshot again after its delivery failed, so the follower never catches up.',
+    caughtBy: { mode: 'raft' },
   },
   'log-goes-under-a-travelling-snapshot': {
-    protocol: 'raft-small',
     file: 'consensus/raft/snapshot.ts',
     find: 'Log.compact(s.log, Math.min(point, Math.max(held, oldestInTransit(s))))',
     replace: 'Log.compact(s.log, point)',
     why: 'The log after a snapshot is deleted while the snapshot is being sent, so under load a follower needs one snapshot after the other.',
+    caughtBy: { mode: 'raft-small' },
   },
   'members-configuration-left-out-of-the-snapshot': {
-    protocol: 'raft-members',
     file: 'consensus/raft/snapshot.ts',
     find: 'configurationAt(s, last.index)?.configuration',
     replace: 's.configurations[0]?.configuration',
     why: 'A snapshot contains an older configuration than the one at its index, so a restored node counts the wrong voters.',
-    killer: {
-      file: 'consensus/member-changes.test.ts',
-      test: 'snapshots of the entries after its addition',
+    caughtBy: {
+      mode: 'raft-members',
+      test: {
+        file: 'consensus/member-changes.test.ts',
+        title: 'snapshots of the entries after its addition',
+      },
     },
   },
   'old-snapshot-over-a-lost-one': {
@@ -31,9 +34,11 @@ export const BUGS: Bugs = {
     find: 'if (s.log.lostBase !== null && snapshot.index < s.log.offset.index)',
     replace: 'if (s.log.lostBase !== null && snapshot.index < 0)',
     why: 'A lost snapshot is replaced by an older one, which drops acknowledged entries after it.',
-    killer: {
-      file: 'consensus/healing.test.ts',
-      test: 'is rejected below a lost one, as later entries were acknowledged',
+    caughtBy: {
+      test: {
+        file: 'consensus/healing.test.ts',
+        title: 'is rejected below a lost one, as later entries were acknowledged',
+      },
     },
   },
   'old-snapshot-taken-for-news': {
@@ -41,6 +46,7 @@ export const BUGS: Bugs = {
     find: 'if (snapshot.index <= s.commitIndex) {',
     replace: 'if (snapshot.index <= Log.snapshotIndex(s.log)) {',
     why: 'A follower installs a snapshot that is older than its commitIndex, and loses committed entries.',
+    caughtBy: { mode: 'raft' },
   },
   'snapshot-ack-vouches-for-the-tail': {
     file: 'consensus/raft/snapshot.ts',
@@ -49,6 +55,7 @@ export const BUGS: Bugs = {
     replace: `    matchIndex: Math.max(s.commitIndex, s.log.offset.index + s.log.entries.length),
 `,
     why: "The reply to a snapshot acknowledges later entries in the log as well, which may differ from the leader's.",
+    caughtBy: { mode: 'raft' },
   },
   'snapshot-acknowledged-before-its-record': {
     file: 'consensus/raft/snapshot.ts',
@@ -56,6 +63,7 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: 'A node acknowledges a snapshot without recording it, so a restart does not know about it.',
+    caughtBy: { mode: 'raft' },
   },
   'snapshot-keeps-a-conflicting-log': {
     file: 'consensus/raft/snapshot.ts',
@@ -67,6 +75,7 @@ export const BUGS: Bugs = {
   s.log.batches = entries.map(() => 0)
 `,
     why: 'Entries after an installed snapshot are kept although the log does not match it (hashicorp/raft 697).',
+    caughtBy: { mode: 'raft' },
   },
   'snapshot-lowers-the-term': {
     file: 'consensus/raft/snapshot.ts',
@@ -78,6 +87,7 @@ export const BUGS: Bugs = {
   s.lastApplied = snapshot.index
 `,
     why: "An installed snapshot sets the node's term back to its own, so the node can vote twice in a term (PySyncObj 166, WRaft 118.4).",
+    caughtBy: { mode: 'raft' },
   },
   'snapshot-never-recorded': {
     file: 'consensus/raft/snapshot.ts',
@@ -85,6 +95,7 @@ export const BUGS: Bugs = {
   out.note(`,
     replace: '  out.note(',
     why: 'The log is deleted up to a snapshot that no record names, so a restart finds a gap.',
+    caughtBy: { mode: 'raft' },
   },
   'snapshot-with-the-term-of-the-node': {
     file: 'consensus/raft/snapshot.ts',
@@ -93,5 +104,6 @@ export const BUGS: Bugs = {
     replace: `    term: s.term,
 `,
     why: "A snapshot has the node's current term instead of that of its last entry, so later entries do not match it.",
+    caughtBy: { mode: 'raft' },
   },
 }

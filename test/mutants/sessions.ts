@@ -8,6 +8,7 @@ export const BUGS: Bugs = {
     replace: `if (session === null) return EXPIRED
     if (seq <= session.ackedThrough) return encodeOk(this.#inner.apply(request.command, context))`,
     why: 'A session executes a late copy of a command whose answer the client has already acknowledged.',
+    caughtBy: { mode: 'raft' },
   },
   'agreed-time-not-restored': {
     file: 'machine/machine.ts',
@@ -15,6 +16,7 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: 'A restored machine does not continue from the time in its snapshot, so leases and sessions expire at other times than elsewhere.',
+    caughtBy: { mode: 'raft' },
   },
   'features-left-out-of-the-snapshot': {
     file: 'machine/snapshot.ts',
@@ -22,14 +24,15 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: 'A snapshot does not contain the enabled features, so a node that starts from it executes commands differently.',
+    caughtBy: { mode: 'raft' },
   },
   'leases-wait-for-a-command': {
-    protocol: 'raft-etcd',
     file: 'machine/machine.ts',
     find: '    const advancing = this.#steps.advanceInSteps(context)',
     replace:
       '    const advancing = entry.requests.length > 0 ? this.#steps.advanceInSteps(context) : null',
     why: "An entry without requests does not advance the machine's time, so leases in an idle cluster never expire.",
+    caughtBy: { mode: 'raft-etcd' },
   },
   'only-the-last-answer-kept': {
     file: 'machine/sessions.ts',
@@ -39,6 +42,7 @@ export const BUGS: Bugs = {
     session.answers.set(seq, answer)
 `,
     why: 'A session keeps only the last answer, so a repeated earlier command is executed again.',
+    caughtBy: { mode: 'raft' },
   },
   'ordinal-not-restored': {
     file: 'machine/machine.ts',
@@ -46,6 +50,7 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: 'A restored machine starts counting session ids again, so two clients can get the same session.',
+    caughtBy: { mode: 'raft' },
   },
   'retry-executed': {
     file: 'machine/machine.ts',
@@ -53,9 +58,19 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: 'A session does not recognize a repeated command, and executes it twice (fabric 1454).',
+    caughtBy: {
+      mode: 'raft',
+      test: {
+        file: 'machine/sessions.test.ts',
+        title: '20: a known sequence number gets the stored answer',
+      },
+    },
+    attack: {
+      numbers: [20],
+      defence: 'a request that is ordered again is answered, but not executed',
+    },
   },
   'session-bytes-never-given-back': {
-    protocol: 'raft-small',
     file: 'machine/sessions.ts',
     find: `    session.answerBytes -= answer.length
     this.#answerBytes -= answer.length
@@ -63,14 +78,15 @@ export const BUGS: Bugs = {
     replace: `    this.#answerBytes -= answer.length
 `,
     why: "Acknowledged answers still count towards a session's limit, so in the end all its requests are rejected.",
+    caughtBy: { mode: 'raft-small' },
   },
   'session-bytes-not-restored': {
-    protocol: 'raft-small',
     file: 'machine/session-records.ts',
     find: `    session.answerBytes += answer.length
 `,
     replace: '',
     why: "The size of stored answers is not restored with a snapshot, so a session's limit differs between nodes.",
+    caughtBy: { mode: 'raft-small' },
   },
   'session-of-anybody': {
     file: 'machine/machine.ts',
@@ -78,6 +94,7 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: "A user who names another one's session gets the answers stored in it, and uses up its numbers (this happened).",
+    caughtBy: { mode: 'raft' },
   },
   'sessions-left-out-of-the-snapshot': {
     file: 'machine/snapshot.ts',
@@ -88,15 +105,18 @@ export const BUGS: Bugs = {
     replace: `varint(0).finish())
 `,
     why: 'A snapshot does not contain the sessions, so a repeated command is executed again after a restore.',
+    caughtBy: { mode: 'raft' },
   },
   'snapshot-sees-later-sessions': {
     file: 'machine/sessions.ts',
     find: 'for (const view of this.#views) if (view.number > session.keptAt) view.keep(session)',
     replace: 'session.keptAt = this.#captures',
     why: 'A snapshot contains sessions from a later moment than its data, so a restored node can lose a command (etcd 13766).',
-    killer: {
-      file: 'machine/snapshot.test.ts',
-      test: 'changes that happen while the chunks are read are not in the snapshot',
+    caughtBy: {
+      test: {
+        file: 'machine/snapshot.test.ts',
+        title: 'changes that happen while the chunks are read are not in the snapshot',
+      },
     },
   },
 }

@@ -10,96 +10,99 @@ export const BUGS: Bugs = {
     this.users ??= store.auth.capture()
 `,
     why: 'A backup has the keys of one revision and the users of a later one.',
-    killer: {
-      file: 'backup/users.test.ts',
-      test: 'a file of etcd has the users of its revision',
+    caughtBy: {
+      test: { file: 'backup/users.test.ts', title: 'a file of etcd has the users of its revision' },
     },
   },
   'checkpoint-with-later-changes': {
-    protocol: 'raft-etcd-small',
     file: 'machine/pages/pages.ts',
     find: '    this.#checkpoint?.preserve(page)\n',
     replace: '',
     why: 'A page that changes while a checkpoint is written is in it with the change, which the log then applies again.',
-    killer: { file: 'machine/pages.test.ts', test: 'through checkpoints and restarts: seed 1' },
+    caughtBy: {
+      test: { file: 'machine/pages.test.ts', title: 'through checkpoints and restarts: seed 1' },
+    },
   },
   'checkpoint-relies-on-a-failed-one': {
-    protocol: 'raft-etcd',
     file: 'replica/snapshots.ts',
     find: 'pages.end(file === null ? null : own)',
     replace: 'pages.end(own)',
     why: 'A checkpoint lists the pages of one that has failed, whose file was deleted.',
-    killer: { file: 'replica/checkpoints.test.ts', test: 'found no space leaves nothing behind' },
+    caughtBy: {
+      test: { file: 'replica/checkpoints.test.ts', title: 'found no space leaves nothing behind' },
+    },
   },
   'pages-deleted-while-written': {
-    protocol: 'raft-etcd',
     file: 'wal/page-files.ts',
     find: 'const spared = new Set([...this.#holds].flat())',
     replace: 'const spared = new Set<number>()',
     why: 'A file of pages is deleted while it is sent, or before the snapshot that lists it is on disk.',
-    killer: { file: 'replica/checkpoints.test.ts', test: 'that is being sent outlives' },
+    caughtBy: {
+      test: { file: 'replica/checkpoints.test.ts', title: 'that is being sent outlives' },
+    },
   },
   'page-not-verified': {
-    protocol: 'raft-etcd',
     file: 'machine/pages/pages.ts',
     find: 'if (!isIntact(place, bytes)) {',
     replace: 'if (bytes.length === 0 && !isIntact(place, bytes)) {',
     why: 'A damaged page is used, so the node answers with data that nobody wrote.',
-    killer: { file: 'machine/pages.test.ts', test: 'after a damaged page' },
+    caughtBy: { test: { file: 'machine/pages.test.ts', title: 'after a damaged page' } },
   },
   'pages-joined-without-their-count': {
-    protocol: 'raft-etcd',
     file: 'machine/pages/tree.ts',
     find: 'pages.change(parent).addWeight(slot, parent.weightOf(slot + 1))',
     replace: 'pages.change(parent)',
     why: 'The keys of a page that was joined to its neighbour are missing in counts.',
-    killer: { file: 'machine/pages.test.ts', test: 'through checkpoints and restarts: seed 1' },
+    caughtBy: {
+      test: { file: 'machine/pages.test.ts', title: 'through checkpoints and restarts: seed 1' },
+    },
   },
   'expiry-forgets-the-rest': {
-    protocol: 'raft-etcd-small',
     file: 'machine/kv/kv-machine.ts',
     find: '    return first === null ? null : Math.max(first.deadline, this.#time)',
     replace: '    return first === null || first.deadline <= this.#time ? null : first.deadline',
     why: 'Leases beyond the number that one entry expires wait for the next command, in an idle cluster indefinitely.',
-    killer: { file: 'machine/leases.test.ts', test: 'an entry expires at most a thousand leases' },
+    caughtBy: {
+      test: { file: 'machine/leases.test.ts', title: 'an entry expires at most a thousand leases' },
+    },
   },
   'lease-deadline-not-told': {
-    protocol: 'raft-etcd',
     file: 'machine/kv/kv-machine.ts',
     find: `    return first === null ? null : Math.max(first.deadline, this.#time)
 `,
     replace: `    return first === null ? null : Number.MAX_SAFE_INTEGER
 `,
     why: 'The machine does not report the next deadline, so in an idle cluster no lease expires.',
+    caughtBy: { mode: 'raft-etcd' },
   },
   'lease-expires-early': {
-    protocol: 'raft-etcd',
     file: 'machine/kv/lease-commands.ts',
     find: `    if (lease === null || lease.deadline > time) return
 `,
     replace: `    if (lease === null || lease.deadline > time + 500) return
 `,
     why: 'A lease expires half a second before its TTL has passed.',
+    caughtBy: { mode: 'raft-etcd' },
   },
   'lease-expiry-by-the-order-of-the-heap': {
-    protocol: 'raft-etcd',
     file: 'machine/kv/deadlines.ts',
     find: `a.deadline === b.deadline && a.number < b.number`,
     replace: `a.deadline === b.deadline && false`,
     why: 'Leases with the same deadline expire in the order of the heap, which differs after a snapshot, so states differ.',
-    killer: { file: 'machine/leases.test.ts', test: 'a lease expires exactly at its deadline' },
+    caughtBy: {
+      test: { file: 'machine/leases.test.ts', title: 'a lease expires exactly at its deadline' },
+    },
   },
   'lease-kept-alive-for-nothing': {
-    protocol: 'raft-etcd',
     file: 'machine/kv/leases.ts',
     find: `    lease.deadline = time + lease.ttl * 1000
 `,
     replace: `    lease.deadline = Math.max(lease.deadline, time)
 `,
     why: 'A keep-alive does not extend the lease, so it expires although its client renews it.',
+    caughtBy: { mode: 'raft-etcd' },
   },
   'lease-without-its-keys-behind-a-snapshot': {
-    protocol: 'raft-etcd',
     file: 'machine/kv/paged-versions.ts',
     find: `    this.#leases = treeOf(FILLS.leases)
 `,
@@ -107,10 +110,11 @@ export const BUGS: Bugs = {
     if (from !== undefined) this.#leases.weight = 0
 `,
     why: 'A restored store does not know which keys belong to a lease, and keeps them when the lease expires.',
-    killer: { file: 'machine/pages.test.ts', test: 'through checkpoints and restarts: seed 1' },
+    caughtBy: {
+      test: { file: 'machine/pages.test.ts', title: 'through checkpoints and restarts: seed 1' },
+    },
   },
   'leases-end-in-one-revision': {
-    protocol: 'raft-etcd',
     file: 'machine/kv/lease-commands.ts',
     find: `    yield* end(store, lease)
     store.commit()
@@ -118,29 +122,32 @@ export const BUGS: Bugs = {
     replace: `    yield* end(store, lease)
 `,
     why: 'Leases that expire together share one revision, or that of the next command, instead of having one each.',
+    caughtBy: { mode: 'raft-etcd' },
   },
   'linearizable-range-not-confirmed': {
-    protocol: 'raft-etcd',
     file: 'replica/etcd/requests.ts',
     find: "  if (kind === 'linearizable') return { type: 'Confirm' }\n",
     replace: '',
     why: 'A member answers linearizable reads without confirmation by the leader, and so can return old data.',
+    caughtBy: { mode: 'raft-etcd' },
   },
   'txn-reads-the-state-before': {
-    protocol: 'raft-etcd-small',
     file: 'machine/kv/txn.ts',
     find: 'runRange(store, step.request, readAt ?? store.visibleRevision)',
     replace: 'runRange(store, { ...step.request, revision: store.revision })',
     why: "A read in a transaction does not see the transaction's own earlier writes.",
+    caughtBy: { mode: 'raft-etcd-small' },
   },
   'users-checked-on-arrival-alone': {
     file: 'machine/kv/kv-machine.ts',
     find: '    const error = checkCommand(command) ?? permit(this.#store, caller, command)\n',
     replace: '    const error = checkCommand(command)\n',
     why: 'Permissions are checked when a request arrives instead of when it is applied, although they may have changed since.',
-    killer: {
-      file: 'machine/auth/permit.test.ts',
-      test: 'is rejected if users have changed since it was identified',
+    caughtBy: {
+      test: {
+        file: 'machine/auth/permit.test.ts',
+        title: 'is rejected if users have changed since it was identified',
+      },
     },
   },
   'users-lease-of-others': {
@@ -148,9 +155,11 @@ export const BUGS: Bugs = {
     find: "      this.#lease('write', lease)\n",
     replace: '      lease.length > 0\n',
     why: 'A user can attach keys to any lease, whose owner can then delete them (etcd before 3.6.11).',
-    killer: {
-      file: 'machine/auth/permit.test.ts',
-      test: 'whose keys a user may not write can neither get its keys',
+    caughtBy: {
+      test: {
+        file: 'machine/auth/permit.test.ts',
+        title: 'whose keys a user may not write can neither get its keys',
+      },
     },
   },
   'users-nested-transaction-not-checked': {
@@ -158,9 +167,11 @@ export const BUGS: Bugs = {
     find: '        return this.#txn(request.value)\n',
     replace: '        return true\n',
     why: 'Permissions are not checked in nested transactions, which may read and write everything (CVE-2026-33343 of etcd).',
-    killer: {
-      file: 'machine/auth/permit.test.ts',
-      test: 'nested transactions are checked, in both branches',
+    caughtBy: {
+      test: {
+        file: 'machine/auth/permit.test.ts',
+        title: 'nested transactions are checked, in both branches',
+      },
     },
   },
   'users-previous-value-not-checked': {
@@ -168,37 +179,32 @@ export const BUGS: Bugs = {
     find: "      (!prevKv || allows(this.#rights, 'read', range)) &&\n",
     replace: '',
     why: 'A write returns the previous value to a user without permission to read the key (etcd before 3.6.11).',
-    killer: { file: 'machine/auth/permit.test.ts', test: 'prev_kv needs READ too' },
+    caughtBy: { test: { file: 'machine/auth/permit.test.ts', title: 'prev_kv needs READ too' } },
   },
   'watch-progress-before-its-start': {
-    protocol: 'raft-etcd',
     file: 'replica/etcd/watch-stream.ts',
     find: '    if (this.#parts.hub.sentRevision < start) return false\n',
     replace: '',
     why: 'A watch gets a progress notification from before its start revision (happened in 0.1.0).',
+    caughtBy: { mode: 'raft-etcd' },
   },
   'watch-resumes-one-late': {
-    protocol: 'raft-etcd',
     file: 'machine/watch/hub.ts',
     find: `    const events = batchSince(this.#source, watcher.next, this.#limits)
 `,
     replace: `    const events = batchSince(this.#source, watcher.next + 1, this.#limits)
 `,
     why: 'A watch that resumes misses the changes of its first revision.',
+    caughtBy: { mode: 'raft-etcd' },
   },
   'watch-second-compaction-drops-the-first': {
-    protocol: 'raft-etcd',
     file: 'machine/watch/hub.ts',
     find: 'this.#saved = [...this.#saved, ...keepValues(lost)]',
     replace: 'this.#saved = keepValues(lost)',
     why: 'Of two compactions before a watch is served, the second drops the changes that were kept at the first, so the watch silently misses them.',
-    killer: {
-      file: 'machine/watch-compacted.test.ts',
-      test: 'two compactions',
-    },
+    caughtBy: { test: { file: 'machine/watch-compacted.test.ts', title: 'two compactions' } },
   },
   'watchers-in-step-behind-a-snapshot': {
-    protocol: 'raft-etcd',
     file: 'machine/watch/hub.ts',
     find: `  restored(): void {
 `,
@@ -206,5 +212,6 @@ export const BUGS: Bugs = {
     this.#skipToCurrent()
 `,
     why: 'Watchers do not receive the changes that a restored snapshot contains (etcd 15271).',
+    caughtBy: { mode: 'raft-etcd' },
   },
 }

@@ -10,10 +10,7 @@ export const BUGS: Bugs = {
     replace: `      if (readable === null) continue
 `,
     why: 'A feature is enabled although a member that was not heard of may be of an earlier release, which then cannot read the log.',
-    killer: {
-      file: 'node/features.test.ts',
-      test: 'a feature can be enabled once',
-    },
+    caughtBy: { test: { file: 'node/features.test.ts', title: 'a feature can be enabled once' } },
   },
   'lock-after-one-wait': {
     file: 'server/etcd/concurrency/lock-order.ts',
@@ -23,129 +20,147 @@ export const BUGS: Bugs = {
       state.waited = true
 `,
     why: 'A waiting client gets the lock once the key before its own is deleted, although another client still holds it.',
-    killer: {
-      file: 'server/etcd/concurrency.test.ts',
-      test: 'stay with their holder',
+    caughtBy: {
+      test: { file: 'server/etcd/concurrency.test.ts', title: 'stay with their holder' },
     },
   },
   'member-proof-not-needed-twice': {
-    protocol: 'pbft',
     file: 'node/members/forming.ts',
     find: 'return !isProven && this.#proven.get(start.id) === start.incarnation',
     replace: 'return !isProven && start.incarnation < 0',
     why: 'A peer that has proved its identity may connect without proof later, so a recorded Hello is accepted as one of an older release.',
+    caughtBy: {
+      test: {
+        file: 'formation/forming.test.ts',
+        title:
+          'a start that has been proved is rejected without a proof, but the next one may be of an earlier release',
+      },
+    },
+    attack: { numbers: [], defence: 'a peer that has proved its identity must do so each time' },
   },
   'node-accepts-before-it-serves': {
-    protocol: 'raft-nodes',
     file: 'node/listen.ts',
     find: 'const ready = replica.readiness.connectable',
     replace: 'const ready = Promise.resolve()',
     why: "A member accepts etcd's clients before it can serve them, so they do not use another one.",
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-believes-a-strangers-user': {
-    protocol: 'raft-nodes',
     file: 'node/members/passed-changes.ts',
     find: 'const standing = standingOf({ certificate, isSealed }, port, replica.members)',
     replace: "const standing = 'member'",
     why: 'The peer port believes the user that a request names, without a proof that a member sent it.',
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-ended-token-changes-users': {
-    protocol: 'raft-nodes',
     file: 'server/etcd/users/identity.ts',
     find: 'if (needsRoot(command)) await this.confirmToken(call)',
     replace: '',
     why: 'A simple token of root still changes users after its password was changed, at a member that has not heard of that.',
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-first-writes-fail-together': {
-    protocol: 'raft-nodes',
     file: 'node/session-client.ts',
     find: "while (session !== null && 'type' in session && isUnanswered(session))",
     replace: 'while (false)',
     why: "A member's first writes share one attempt to open a session, and all fail when its time is over.",
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-late-login-counts-as-rejected': {
-    protocol: 'raft-nodes',
     file: 'client/etcd/login.ts',
     find: '!TRANSIENT.includes(error.code) &&',
     replace: 'error.code !== Code.UNAVAILABLE &&',
     why: "A login that times out counts as a wrong password, and the client's watches end for good.",
-    killer: {
-      file: 'client/etcd-login.test.ts',
-      test: 'unless the last login was rejected: status 4',
+    caughtBy: {
+      test: {
+        file: 'client/etcd-login.test.ts',
+        title: 'unless the last login was rejected: status 4',
+      },
     },
   },
   'node-long-names-refused': {
-    protocol: 'raft-nodes',
     file: 'consensus/raft/member-changes.ts',
     find: "if (bytes > CONFIGURATION_BYTES_MAX) return 'too-long'",
     replace: "if (bytes > CONFIGURATION_BYTES_BEFORE) return 'too-long'",
     why: 'The members of a cluster with long names cannot be changed, not even to fewer.',
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-new-leader-is-a-stranger': {
-    protocol: 'raft-nodes',
     file: 'rpc/communicator/incoming.ts',
     find: 'const isNew = isNewMember(host, hello)',
     replace: 'const isNew = false',
     why: 'A member that was down while another was added refuses it, and never catches up while that one leads.',
-    killer: {
-      file: 'communicator/communicator.test.ts',
-      test: 'is a peer until the log has removed it',
+    caughtBy: {
+      mode: 'raft-nodes',
+      test: {
+        file: 'communicator/communicator.test.ts',
+        title: 'is a peer until the log has removed it',
+      },
     },
   },
   'node-no-space-ends-by-itself': {
-    protocol: 'raft-nodes',
     file: 'server/etcd/space-guard.ts',
     find: 'this.#isOver(this.#rejectedBytes)',
     replace: 'this.#isOver(0)',
     why: 'NOSPACE ends although nothing was freed, and the same write is rejected again.',
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-old-jwt-changes-users': {
-    protocol: 'raft-nodes',
     file: 'machine/auth/permit.ts',
     find: 'caller.mustBeCurrent === true && caller.revision < auth.revision',
     replace: 'false',
     why: 'A JSON Web Token of root still changes users after its password was changed, at a member that has not heard of that.',
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-ready-before-its-users': {
-    protocol: 'raft-nodes',
     file: 'node/etcd.ts',
     find: "first.isDone ? null : 'the first users are being created'",
     replace: 'null',
     why: 'A new cluster is ready before root exists, so the first login fails.',
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-session-of-anybody': {
-    protocol: 'raft-nodes',
     file: 'machine/machine.ts',
     find: 'if (session.user !== user && !mayTakeOver(session.user, user)) return false',
     replace: '',
     why: "Any user may name any session, and so reads another's answers and uses up its numbers.",
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-starts-without-its-log-end': {
-    protocol: 'raft-nodes',
     file: 'replica/recovery.ts',
     find: 'consensus.protocol.hasLostEnd?.(records, committed) === true',
     replace: 'false',
     why: 'A node starts and votes although its log ends before the entry in its commit mark.',
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-status-before-catching-up': {
-    protocol: 'raft-nodes',
     file: 'server/etcd/maintenance-service.ts',
     find: 'function requireCaughtUp(',
     replace: 'function requireCaughtUp() {}\nfunction unused(',
     why: 'Status of a restarted member reports an older revision than it did before.',
+    caughtBy: { mode: 'raft-nodes' },
   },
   'node-writes-wait-for-the-snapshot': {
-    protocol: 'raft-nodes',
     file: 'consensus/raft/log-space.ts',
     find: 'if (s.takingSnapshot === null) return false',
     replace: 'return false',
     why: 'Writers use all space of the log at once, and then fail until the snapshot is complete.',
+    caughtBy: { mode: 'raft-nodes' },
   },
   'pbft-each-start-written-down': {
-    protocol: 'pbft',
     file: 'node/members/forming.ts',
     find: 'now - before < START_MS_MIN',
     replace: 'now - before < 0',
     why: 'Every start number that a peer reports is written to disk at once, so a faulty replica can block the others with syncs.',
+    caughtBy: {
+      test: {
+        file: 'formation/forming.test.ts',
+        title: '29: a member that sends new starts all the time causes only one write',
+      },
+    },
+    attack: {
+      numbers: [29],
+      defence: 'a replica writes at most a few reported start numbers of a member per second',
+    },
   },
 }

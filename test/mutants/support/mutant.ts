@@ -1,62 +1,65 @@
-/**
- * `raft-etcd`: Raft with etcd's machine instead of the simulator's own. `-members`: the members, or the keys of
- * PBFT replicas, change in every seed.
- */
-type World = 'raft' | 'pbft' | 'raft-etcd' | 'raft-members' | 'pbft-members'
+/** A row of the catalogue of planted bugs. */
+import type { ModeName } from '../../../src/sim/modes.js'
 
-/** `-small`: with small limits, as `quorate sim --small-limits` draws them. */
-export type SimProtocolName =
-  | World
-  | `${World}-small`
-  /** Whole nodes with their clients, as `quorate sim --whole-nodes` runs them. */
-  | 'raft-nodes'
+interface Edit {
+  /** Text that occurs exactly once in the file. */
+  readonly find: string
+  readonly replace: string
+}
 
 export interface NamedTest {
   /** A path below test/unit. */
   readonly file: string
-  /** A part of the test's title that no other title in the file contains. */
-  readonly test: string
+  /** A part of the test's title. */
+  readonly title: string
 }
 
-/** A bug that is planted to check that the simulator catches it. Nothing in `src` depends on it. */
-export interface Mutant {
-  /** The protocol that the simulator runs. Default: Raft. */
-  readonly protocol?: SimProtocolName
+/** Each of these has to catch the bug. */
+export interface CaughtBy {
+  /** The mode in which the simulator's seeds are searched. */
+  readonly mode?: ModeName
+  /** The search usually needs dozens of seeds or more, so it may miss. Such a bug needs a `test`. */
+  readonly rare?: true
+  /** A test that passes without the bug and fails with it. */
+  readonly test?: NamedTest
+  /** A small world of `quorate explore`. */
+  readonly world?: `${'raft' | 'pbft'}/${string}`
+  /** Twins can send different messages to both halves, or one message twice. They cannot forge proofs. */
+  readonly twins?: true
+}
+
+export interface Mutant extends Edit {
   /** A path below `src`. */
   readonly file: string
-  /** Text that occurs exactly once in the file. */
-  readonly find: string
-  readonly replace: string
+  /** Further edits of the same file, for a rule that is enforced in several places. */
+  readonly also?: readonly Edit[]
   /** The broken rule and what goes wrong, in one sentence, with the systems in which it happened. */
   readonly why: string
-  /** A test that passes without the bug and fails with it. The tests of attacks are in attacks.ts. */
-  readonly killer?: NamedTest
+  readonly caughtBy: CaughtBy
+  /** The defence that the bug removes. No numbers: a rule of the protocol that no attack is named after. */
+  readonly attack?: { readonly numbers: readonly number[]; readonly defence: string }
 }
 
 /** The bugs of one subject, by name. */
 export type Bugs = Readonly<Record<string, Mutant>>
 
-/** By name, for the bugs that a seed catches: `seed`, `caughtBy` and `needsFaults` of Named. */
-export type Seeds = Readonly<Record<string, readonly [number, string, boolean]>>
-
 export interface Named extends Mutant {
   readonly name: string
-  /** The first seed, counted from 1, in which a check reported the bug. Null: no seed did. */
-  readonly seed: number | null
-  /** The check that reported it. */
-  readonly caughtBy: string | null
-  /** True if the mutant passes 20 seeds without faults. */
-  readonly needsFaults: boolean
 }
 
-export function occurrences(text: string, part: string): number {
-  return text.split(part).length - 1
+/** The result of one way to catch a bug. */
+export interface Verdict {
+  readonly passed: boolean
+  readonly line: string
 }
 
-export function mutated(text: string, mutant: Named): string {
-  const count = occurrences(text, mutant.find)
-  if (count !== 1)
-    throw new Error(`${mutant.name}: \`find\` matches ${count} times in src/${mutant.file}`)
-  const at = text.indexOf(mutant.find)
-  return text.slice(0, at) + mutant.replace + text.slice(at + mutant.find.length)
+/** Returns the source with the bug. Throws unless each edit matches exactly one place. */
+export function mutated(source: string, mutant: Named): string {
+  return [mutant, ...(mutant.also ?? [])].reduce((text, { find, replace }) => {
+    const parts = text.split(find)
+    if (parts.length === 2) return parts.join(replace)
+    throw new Error(
+      `${mutant.name}: \`find\` matches ${parts.length - 1} times in src/${mutant.file}`,
+    )
+  }, source)
 }

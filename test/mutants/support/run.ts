@@ -1,139 +1,79 @@
-/**
- * `npm run test:mutants`: each planted bug must be caught by its recorded seed, or by one of the first few, and by
- * its test if it names one. A bug with neither fails. --search looks for the seeds again, from 1 up, and --write
- * records them. --page prints all bugs and attacks as Markdown.
- */
-import { availableParallelism } from 'node:os'
+/** The command line of `npm run test:mutants`. ../README.md describes its flags. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { availableParallelism, tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { loadMutants } from './catalog.js'
-import { type Bench, confirm, search, type Verdict } from './judge.js'
-import { type KillerVerdict, runKillerTests } from './killer-tests.js'
-import { killersOf } from './killers.js'
+import { loadMutants, REPOSITORY } from './catalog.js'
+import { judgeAll } from './judge.js'
 import type { Named } from './mutant.js'
-import { recordSeeds } from './record.js'
-import { page, totals } from './table.js'
-import { Tree } from './tree.js'
-import { Baseline } from './trial.js'
+import { changedFiles, sample } from './sample.js'
+import { page } from './table.js'
 
-const SEARCHED_SEEDS = 5_000
+const WAYS = ['mode', 'test', 'world', 'twins'] as const
 
 const { values } = parseArgs({
   options: {
-    search: { type: 'boolean', default: false },
-    write: { type: 'boolean', default: false },
-    page: { type: 'boolean', default: false },
+    sample: { type: 'boolean', default: false },
     only: { type: 'string', multiple: true, default: [] },
-    /** Number of random seeds for each mutant, which do not decide. */
-    fresh: { type: 'string', default: '0' },
-    'fault-free': { type: 'boolean', default: true },
-    /** Continues a search that ended at a lower `--max-seeds`. */
+    by: { type: 'string' },
     'first-seed': { type: 'string', default: '1' },
-    'max-seeds': { type: 'string', default: String(SEARCHED_SEEDS) },
-    jobs: { type: 'string', default: String(Math.min(2, availableParallelism())) },
-    /** Set by the script that compiles this file. */
-    repository: { type: 'string', default: process.cwd() },
-    mutants: { type: 'string', default: '' },
+    'max-seeds': { type: 'string', default: '500' },
+    catches: { type: 'string', default: '1' },
+    jobs: { type: 'string', default: String(Math.min(4, availableParallelism())) },
+    page: { type: 'boolean', default: false },
   },
-  allowNegative: true,
 })
-const { repository } = values
-const all = await loadMutants(values.mutants)
-const unknown = values.only.filter((name) => !all.some((mutant) => mutant.name === name))
-if (unknown.length > 0) {
-  console.error(`no such mutant: ${unknown.join(', ')}`)
+const mutants = chosen(await loadMutants())
+if (mutants.length === 0) usage('these flags leave no bug to judge')
+if (values.page) console.log(page(mutants))
+else process.exit((await judge()) ? 0 : 1)
+
+function chosen(all: readonly Named[]): Named[] {
+  const { only, by } = values
+  const find = (name: string) =>
+    all.find((one) => one.name === name) ?? usage(`no such bug: ${name}`)
+  const named = only.length === 0 ? [...all] : only.map(find)
+  const wanted = values.sample ? sample(named, changedFiles(REPOSITORY)) : named
+  if (by === undefined) return wanted
+  const way = WAYS.find((one) => one === by) ?? usage(`--by: expected one of ${WAYS.join(', ')}`)
+  return wanted
+    .filter(({ caughtBy }) => way in caughtBy)
+    .map((mutant) => ({ ...mutant, caughtBy: { [way]: mutant.caughtBy[way] } }))
+}
+
+async function judge(): Promise<boolean> {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-mutants-'))
+  process.on('exit', () => rmSync(dir, { recursive: true, force: true, maxRetries: 3 }))
+  const failed: string[] = []
+  await judgeAll(mutants, {
+    dir,
+    firstSeed: wholeNumber('first-seed', 0),
+    seedsMax: wholeNumber('max-seeds', 1),
+    catches: wholeNumber('catches', 1),
+    jobs: wholeNumber('jobs', 1),
+    report({ name }, verdicts, ms) {
+      const isCaught = verdicts.length > 0 && verdicts.every(({ passed }) => passed)
+      if (!isCaught) failed.push(name)
+      const lines = verdicts.map(({ line }) => line).join('; ')
+      console.log(
+        `${isCaught ? 'passed' : 'FAILED'} ${name} (${(ms / 1_000).toFixed(1)} s): ${lines}`,
+      )
+    },
+  })
+  const again = `npm run test:mutants -- --first-seed ${values['first-seed']}`
+  if (failed.length > 0) console.log(`again: ${[again, ...failed].join(' --only ')}`)
+  const counts = `${mutants.length - failed.length} passed, ${failed.length} failed, 0 skipped`
+  console.log(`mutants: ${counts}; ${Math.round(performance.now() / 1_000)} s`)
+  return failed.length === 0
+}
+
+function wholeNumber(flag: 'first-seed' | 'max-seeds' | 'catches' | 'jobs', min: number): number {
+  const text = values[flag]
+  if (/^\d{1,15}$/.test(text) && Number(text) >= min) return Number(text)
+  return usage(`--${flag}: expected a whole number from ${min} up, got ${text}`)
+}
+
+function usage(problem: string): never {
+  console.error(`mutants: ${problem}`)
   process.exit(2)
-}
-const wanted = all.filter(({ name }) => values.only.length === 0 || values.only.includes(name))
-if (values.page) {
-  // A reader such as `head` may leave early.
-  process.stdout.on('error', () => {})
-  await new Promise((done) => process.stdout.write(page(all), done))
-  process.exit(0)
-}
-const failed = values.search ? await searchAll() : await confirmAll()
-process.exit(failed ? 1 : 0)
-
-async function confirmAll(): Promise<boolean> {
-  const killers = killersOf(wanted)
-  const awaitTests: Verdict[] = []
-  const counts = { passed: 0, failed: 0 }
-  const tell = ({ name, line }: Verdict, passed: boolean): void => {
-    counts[passed ? 'passed' : 'failed']++
-    console.log(`${passed ? 'passed' : 'failed'} ${name}: ${line}`)
-  }
-  const seeds = eachOf(async (bench, mutant) => {
-    const verdict = await confirm(bench, mutant, Number(values.fresh))
-    if (killers.some((killer) => killer.mutant === verdict.name)) awaitTests.push(verdict)
-    else tell(verdict, verdict.result === 'passed')
-  })
-  const tests = await runKillerTests(repository, killers, all)
-  await seeds
-  tellTests(tests)
-  for (const verdict of awaitTests) {
-    const survives = tests.some(({ killer, killed }) => killer.mutant === verdict.name && !killed)
-    tell(verdict, verdict.result !== 'failed' && !survives)
-  }
-  const broken = wanted.length - counts.passed - counts.failed
-  const seconds = Math.round(performance.now() / 1_000)
-  console.log(
-    `mutants: ${counts.passed} passed, ${counts.failed + broken} failed, 0 skipped; ${seconds} s`,
-  )
-  return counts.failed + broken > 0
-}
-
-function tellTests(verdicts: readonly KillerVerdict[]): void {
-  for (const { killer, killed, line } of verdicts)
-    console.log(`${killed ? 'passed' : 'failed'} test of ${killer.mutant}: ${line}`)
-  const killed = verdicts.filter((one) => one.killed).length
-  console.log(`tests: ${killed} passed, ${verdicts.length - killed} failed, 0 skipped`)
-}
-
-async function searchAll(): Promise<boolean> {
-  const found = new Map<string, Named>()
-  const known = () => all.map((mutant) => found.get(mutant.name) ?? mutant)
-  await eachOf(async (bench, mutant) => {
-    const { line, ...seen } = await search(bench, mutant, {
-      firstSeed: Number(values['first-seed']),
-      seedsMax: Number(values['max-seeds']),
-      faultFree: values['fault-free'],
-    })
-    const now = { ...mutant, ...seen }
-    found.set(mutant.name, now)
-    console.log(`${mutant.name}: ${line}`)
-    if (values.write) recordSeeds(repository, known())
-  })
-  const searched = known().filter(({ name }) => found.has(name))
-  const caught = searched.filter(({ seed }) => seed !== null).length
-  console.log(totals(searched))
-  console.log(`mutants: ${caught} passed, ${wanted.length - caught} failed, 0 skipped`)
-  return caught < wanted.length
-}
-
-/** Runs all mutants in a number of trees at once. One that does not match its source is reported as an error. */
-async function eachOf(judge: (bench: Bench, mutant: Named) => Promise<void>): Promise<void> {
-  const queue = [...wanted]
-  const sane = new Tree(repository)
-  const baseline = new Baseline(sane.root)
-  const lane = async (): Promise<void> => {
-    const tree = new Tree(repository)
-    try {
-      for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-        try {
-          await judge({ tree, baseline }, next)
-        } catch (error) {
-          console.log(`failed  ${next.name}: ${error instanceof Error ? error.message : error}`)
-        }
-      }
-    } finally {
-      tree.remove()
-    }
-  }
-  const lanes: Promise<void>[] = []
-  for (let i = 0; i < Math.min(Number(values.jobs), wanted.length); i++) lanes.push(lane())
-  try {
-    await Promise.all(lanes)
-  } finally {
-    baseline.close()
-    sane.remove()
-  }
 }

@@ -1,48 +1,35 @@
-/** A copy of the build in a folder of its own that contains one mutant at a time. */
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+/** A copy of the build in a folder of its own that contains one planted bug at a time. */
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformWithOxc } from 'vite'
+import { REPOSITORY } from './catalog.js'
 import { mutated, type Named } from './mutant.js'
 
 export class Tree {
   readonly root: string
-  readonly #repository: string
-  #planted: { readonly path: string; readonly original: string } | null = null
 
-  /** `repository`: a built checkout. */
-  constructor(repository: string) {
-    this.#repository = repository
-    this.root = mkdtempSync(join(tmpdir(), 'quorate-mutants-'))
-    for (const name of ['dist', 'package.json'])
-      cpSync(join(repository, name), join(this.root, name), { recursive: true })
-    symlinkSync(join(repository, 'node_modules'), join(this.root, 'node_modules'), 'junction')
-  }
-
-  /** The source with the bug. Throws if the mutant's text does not match. */
-  bent(mutant: Named): string {
-    return mutated(readFileSync(join(this.#repository, 'src', mutant.file), 'utf8'), mutant)
+  constructor(root: string) {
+    this.root = root
+    const filter = (path: string) => !/\.(map|d\.ts)$/.test(path)
+    for (const name of ['dist', 'package.json', 'test/twins'])
+      cpSync(join(REPOSITORY, name), join(root, name), { recursive: true, filter })
+    symlinkSync(join(REPOSITORY, 'node_modules'), join(root, 'node_modules'), 'junction')
   }
 
   /**
-   * Plants a mutant in place of the previous one. Throws if it does not match or cannot be parsed. Types are
-   * removed, but not checked: that is a thousand times faster, and a seed cannot catch a bug that only the
-   * compiler sees.
+   * Plants a bug while `use` runs. Throws if it does not match or cannot be parsed. Types are removed, but not
+   * checked: that is a thousand times faster, and a seed cannot catch a bug that only the compiler sees.
    */
-  async plant(mutant: Named): Promise<void> {
-    this.#restore()
-    const { code } = await transformWithOxc(this.bent(mutant), mutant.file)
+  async withBug<T>(mutant: Named, use: () => Promise<T>): Promise<T> {
+    const source = readFileSync(join(REPOSITORY, 'src', mutant.file), 'utf8')
+    const { code } = await transformWithOxc(mutated(source, mutant), mutant.file)
     const path = join(this.root, 'dist', mutant.file.replace(/\.ts$/, '.js'))
-    this.#planted = { path, original: readFileSync(path, 'utf8') }
+    const original = readFileSync(path)
     writeFileSync(path, code)
-  }
-
-  remove(): void {
-    rmSync(this.root, { recursive: true, force: true })
-  }
-
-  #restore(): void {
-    if (this.#planted !== null) writeFileSync(this.#planted.path, this.#planted.original)
-    this.#planted = null
+    try {
+      return await use()
+    } finally {
+      writeFileSync(path, original)
+    }
   }
 }

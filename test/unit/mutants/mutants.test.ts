@@ -1,18 +1,14 @@
-import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
+import { existsSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { ATTACKS, numbersWithout } from '../../mutants/support/attacks.js'
-import { loadMutants } from '../../mutants/support/catalog.js'
-import { killersOf } from '../../mutants/support/killers.js'
-import { mutated, type Named, occurrences } from '../../mutants/support/mutant.js'
-import { SEEDS } from '../../mutants/support/seeds.js'
-import { markdown, median, page, totals } from '../../mutants/support/table.js'
-import { PBFT_MUTANTS } from '../../worlds/pbft-mutants.mjs'
-import { asOne } from '../../worlds/planting.mjs'
+import { PBFT_WORLDS } from '../../../src/sim/explore/pbft/list.js'
+import { RAFT_WORLDS } from '../../../src/sim/explore/raft-worlds.js'
+import { loadMutants, REPOSITORY } from '../../mutants/support/catalog.js'
+import { mutated, type Named } from '../../mutants/support/mutant.js'
+import { page } from '../../mutants/support/table.js'
 
-const root = fileURLToPath(new URL('../../..', import.meta.url))
-const source = (file: string) => readFileSync(`${root}/src/${file}`, 'utf8')
-const mutants = await loadMutants(`${root}/test/mutants`)
+const source = (file: string) => readFileSync(`${REPOSITORY}/src/${file}`, 'utf8')
+const mutants = await loadMutants()
+const attacks = mutants.flatMap(({ attack, ...row }) => (attack ? { ...row, ...attack } : []))
 
 /**
  * Bugs that unit tests find as well. The simulator must find them, too, since it has no log, gate, snapshot or
@@ -31,64 +27,60 @@ const example: Named = {
   find: 'a < b',
   replace: 'a <= b',
   why: 'An example.',
-  seed: 3,
-  caughtBy: 'one-leader',
-  needsFaults: true,
+  caughtBy: { mode: 'raft' },
 }
 
 describe('the planted bugs', () => {
-  it('are at least forty', () => {
-    expect(mutants.length).toBeGreaterThanOrEqual(40)
+  it('are more than 350', () => {
+    expect(mutants.length).toBeGreaterThan(350)
   })
 
   // If the source text of a bug has changed, change the bug in the same commit.
   it.each(mutants)('$name matches exactly one place of src/$file', (mutant) => {
-    expect(occurrences(source(mutant.file), mutant.find)).toBe(1)
     expect(mutated(source(mutant.file), mutant)).not.toBe(source(mutant.file))
-  })
-
-  it.each(PBFT_MUTANTS)('$name, for small worlds and Twins, matches as well', (bug) => {
-    const { find, replace } = asOne(bug)
-    expect(replace).not.toBe(find)
   })
 
   it('have a description of one line', () => {
     for (const { why, name } of mutants) expect(why, name).toMatch(/^\S.{19,}\.$/)
   })
 
-  it('have a seed and a check, or neither', () => {
-    for (const { seed, caughtBy, name } of mutants)
-      expect(seed === null, name).toBe(caughtBy === null)
+  it('name what catches them, and a test if seeds rarely do', () => {
+    for (const { name, caughtBy } of mutants) {
+      const { mode, rare, test, world } = caughtBy
+      expect(rare ? mode && test : (mode ?? test ?? world), name).toBeDefined()
+    }
   })
 
-  it('have a seed or a test that finds them', () => {
-    const byTest = new Set(killersOf(mutants).map(({ mutant }) => mutant))
-    const open = mutants.filter(({ name, seed }) => seed === null && !byTest.has(name))
-    expect(open.map(({ name }) => name)).toEqual([])
+  it('name test files and worlds that exist', () => {
+    const worlds = [
+      ...RAFT_WORLDS.map(({ name }) => `raft/${name}`),
+      ...PBFT_WORLDS.map(({ name }) => `pbft/${name}`),
+    ]
+    for (const { name, caughtBy } of mutants) {
+      const { test, world } = caughtBy
+      if (test) expect(existsSync(`${REPOSITORY}/test/unit/${test.file}`), name).toBe(true)
+      if (world) expect(worlds, name).toContain(world)
+    }
   })
 
   it('of the log, the gate, the sessions and the client are found by the simulator', () => {
-    const seeds = new Map(mutants.map(({ name, seed }) => [name, seed]))
-    for (const name of OF_THE_SIMULATOR) expect(seeds.get(name), name).toBeGreaterThan(0)
-  })
-
-  it('are all that have a recorded seed', () => {
-    expect(mutants.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(SEEDS)))
+    const bySeeds = mutants.filter(({ caughtBy }) => caughtBy.mode && !caughtBy.rare)
+    for (const name of OF_THE_SIMULATOR) expect(bySeeds.map((one) => one.name)).toContain(name)
   })
 })
 
-describe('the attack list', () => {
-  it('has a row for each attack that names a defence', () => {
-    expect(numbersWithout(ATTACKS)).toEqual([])
-    expect(numbersWithout(ATTACKS.filter(({ numbers }) => !numbers.includes(17)))).toEqual([17])
+describe('the attacks', () => {
+  it('have a defence each, except for the three that do not apply', () => {
+    const defended = attacks.flatMap(({ numbers }) => numbers)
+    const all = Array.from({ length: 32 }, (_, i) => i + 1)
+    expect(all.filter((number) => !defended.includes(number))).toEqual([8, 11, 32])
   })
 
-  it.each(ATTACKS)(
-    '$mutant is a planted bug, and the title of its test begins with the numbers',
-    (attack) => {
-      const { mutant, numbers, test } = attack
-      expect(mutants.map(({ name }) => name)).toContain(mutant)
-      const named = /^(\d+(?:, \d+)*): /.exec(test)?.[1]?.split(', ').map(Number) ?? []
+  it.each(attacks)(
+    '$name has a test whose title begins with its numbers',
+    ({ numbers, caughtBy }) => {
+      const named = caughtBy.test?.title.split(':')[0]?.split(', ').map(Number)
+      expect(named).toBeDefined()
       for (const number of numbers) expect(named).toContain(number)
     },
   )
@@ -97,6 +89,12 @@ describe('the attack list', () => {
 describe('mutated', () => {
   it('changes exactly one place', () => {
     expect(mutated('if (a < b) c()', example)).toBe('if (a <= b) c()')
+  })
+
+  it('applies further edits', () => {
+    expect(mutated('a < b; c', { ...example, also: [{ find: 'c', replace: 'd' }] })).toBe(
+      'a <= b; d',
+    )
   })
 
   it('does not interpret the replacement', () => {
@@ -109,27 +107,9 @@ describe('mutated', () => {
   })
 })
 
-describe('the table', () => {
-  it('counts a bug that was not caught as more than any number of seeds', () => {
-    expect(median([1, 2, 30])).toBe(2)
-    expect(median([4, 1, 2, 30])).toBe(3)
-    expect(median([1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY])).toBe(
-      Number.POSITIVE_INFINITY,
-    )
-    const lost = { ...example, seed: null, caughtBy: null }
-    expect(totals([example, lost, { ...example, seed: 9 }])).toBe(
-      '3 bugs, 2 caught by seeds, 0 by their test alone; ' +
-        'seeds until caught: median 9, at most 9; ' +
-        'not seen in 20 seeds without faults: 3',
-    )
-    expect(markdown([lost])).toContain('**not caught**')
-    const killer = { file: 'wal/x.test.ts', test: 'is refused' }
-    expect(markdown([{ ...lost, killer }])).toContain('| | [its test](../unit/wal/x.test.ts) |')
-    expect(totals([example, { ...lost, killer }])).toContain('1 caught by seeds, 1 by their test')
-  })
-
-  it('has a row for each bug and each attack', () => {
-    expect(page([example])).toContain('| 3 | `one-leader` |')
-    expect(page([example]).match(/^\| (?!bug|attack )/gm)).toHaveLength(1 + ATTACKS.length)
-  })
+it('the page has a row for each bug and each attack', () => {
+  expect(page([example])).toContain('| example | An example. | seeds of `raft` |')
+  expect(page(mutants).match(/^\| (?!bug |attack |---)/gm)).toHaveLength(
+    mutants.length + attacks.length,
+  )
 })

@@ -1,4 +1,4 @@
-/** Attacks with invalid certificates. Their numbers are those of test/mutants/support/attacks.ts. */
+/** Attacks with invalid certificates. Their numbers are those of test/mutants/README.md. */
 import { describe, expect, it } from 'vitest'
 import {
   preparedProblem,

@@ -1,6 +1,6 @@
 /**
  * Attacks and bugs of real systems that concern disks, restarts and identity. Their numbers are those of
- * test/mutants/support/attacks.ts.
+ * test/mutants/README.md.
  */
 import { describe, expect, it } from 'vitest'
 import { signedBytes } from '../../../../src/consensus/pbft/encoding.js'

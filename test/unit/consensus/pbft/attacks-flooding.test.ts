@@ -1,4 +1,4 @@
-/** Attacks on the memory and the work of a replica. Their numbers are those of test/mutants/support/attacks.ts. */
+/** Attacks on the memory and the work of a replica. Their numbers are those of test/mutants/README.md. */
 import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
 import type { Slot } from '../../../../src/consensus/pbft/slot.js'

@@ -1,4 +1,4 @@
-/** Attacks with view changes and NEW-VIEWs. Their numbers are those of test/mutants/support/attacks.ts. */
+/** Attacks with view changes and NEW-VIEWs. Their numbers are those of test/mutants/README.md. */
 import { describe, expect, it } from 'vitest'
 import type { ViewChange } from '../../../../src/consensus/pbft/messages.js'
 import { newViewProblem } from '../../../../src/consensus/pbft/new-view.js'

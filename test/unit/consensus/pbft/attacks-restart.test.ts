@@ -1,4 +1,4 @@
-/** Attacks and bugs of restarts. Their numbers are those of test/mutants/support/attacks.ts. */
+/** Attacks and bugs of restarts. Their numbers are those of test/mutants/README.md. */
 import { describe, expect, it } from 'vitest'
 import { present } from '../../../../src/base/assert.js'
 import { pbft, type WalRecord } from '../../../../src/consensus/pbft/index.js'

@@ -1,6 +1,6 @@
 /**
  * Attacks with proposals and votes, by a faulty primary and by faulty backups. Their numbers are those of
- * test/mutants/support/attacks.ts.
+ * test/mutants/README.md.
  */
 import { describe, expect, it } from 'vitest'
 import { present } from '../../../../src/base/assert.js'

@@ -1,6 +1,6 @@
 /**
  * Requests with the session and sequence number of another client. Attack numbers are those of
- * test/mutants/support/attacks.ts.
+ * test/mutants/README.md.
  */
 import { expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'

@@ -1,4 +1,4 @@
-/** Which messages of others a replica stores. Attack numbers are those of test/mutants/support/attacks.ts. */
+/** Which messages of others a replica stores. Attack numbers are those of test/mutants/README.md. */
 import { expect, it } from 'vitest'
 import { batchDigest } from '../../../../src/consensus/pbft/encoding.js'
 import type { Checkpoint, Proposed } from '../../../../src/consensus/pbft/messages.js'
