@@ -1,69 +1,81 @@
 import { availableParallelism } from 'node:os'
-import { defineConfig } from 'vitest/config'
+import { defineConfig, type TestUserConfig } from 'vitest/config'
 import { COMPILED, compiled } from './test/support/compiled.js'
 import { CountReporter } from './test/support/count-reporter.js'
 
 /** No test takes a minute on a machine of its own; on a busy one some do. */
 const STUCK_MS = 300_000
-
-const shared = {
-  deps: { interopDefault: false },
-  server: { deps: { external: [COMPILED] } },
-  setupFiles: ['test/support/equal-bytes.ts'],
-  tags: [{ name: 'slow', description: 'Takes about a second or more. `npm test` leaves it out.' }],
-  // The default is a second, in which a busy machine may do nothing for a test.
-  expect: { poll: { timeout: 20_000 } },
-}
-
 /** One file after the other would leave a core to itself while a test waits for a process, a timer or a socket. */
 const FILES_MORE_THAN_CORES = 1
 /** As many clusters as a machine of two cores has room for. */
 const CLUSTERS = 2
 
+/** The part of test/process that `npm test` runs: real clusters of each protocol. */
+const FIRST_STEPS = ['test/process/{dev,terminal}.test.ts']
+/** Checks latencies, so nothing else may run beside it. */
+const CHECK_PERF = ['test/interop/check-perf.test.ts']
+
+const shared: TestUserConfig = {
+  deps: { interopDefault: false },
+  server: { deps: { external: [COMPILED] } },
+  setupFiles: ['test/support/equal-bytes.ts'],
+  tags: [
+    { name: 'slow', description: 'Takes about a second or more. `npm test` leaves it out.' },
+    { name: 'timed', description: 'Fails if the machine is too slow. Only `.ci/long` runs it.' },
+  ],
+  // The default is a second, in which a busy machine may do nothing for a test.
+  expect: { poll: { timeout: 20_000 } },
+  testTimeout: STUCK_MS,
+  hookTimeout: STUCK_MS,
+  maxWorkers: 1,
+}
+
+/** Each has the tests in the folder of its name, unless it says otherwise. They run in this order. */
+const PROJECTS: Record<string, TestUserConfig> = {
+  unit: {
+    // Most of what a test makes dies young.
+    execArgv: ['--max-semi-space-size=32'],
+    // Nothing in a module changes once it is loaded: a worker loads each once, for all of its files.
+    isolate: false,
+    maxWorkers: availableParallelism() + FILES_MORE_THAN_CORES,
+  },
+  'first-steps': { include: FIRST_STEPS, isolate: false, maxWorkers: CLUSTERS },
+  process: { exclude: FIRST_STEPS, isolate: false, maxWorkers: CLUSTERS },
+  alone: {},
+}
+
+/** These take hours or need other programs. One takes part only if the command names it or its folder. */
+const SUITES: Record<string, typeof PROJECTS> = {
+  chaos: { chaos: {} },
+  soak: { soak: { disableConsoleIntercept: true } },
+  browser: { browser: {} },
+  interop: {
+    interop: { exclude: CHECK_PERF, maxWorkers: CLUSTERS },
+    'interop-perf': { include: CHECK_PERF },
+  },
+}
+
+const command = process.argv.slice(2).join(' ')
+const named = Object.entries(SUITES).filter(([name]) =>
+  new RegExp(`(--project[ =]|test/)${name}`).test(command),
+)
+
 export default defineConfig({
   test: {
-    reporters: ['default', new CountReporter()],
+    reporters: ['default', new CountReporter(named[0]?.[0])],
     globalSetup: 'test/support/compiled.ts',
-    projects: [
-      {
-        plugins: [compiled],
+    projects: [PROJECTS, ...named.map(([, projects]) => projects)]
+      .flatMap((projects) => Object.entries(projects))
+      .map(([name, own], groupOrder) => ({
+        // The tests of `alone` mock modules, which Vitest can do only in code that it loads itself.
+        plugins: name === 'alone' ? [] : [compiled],
         test: {
           ...shared,
-          name: 'unit',
-          // Most of what a test makes dies young.
-          execArgv: ['--max-semi-space-size=32'],
-          include: ['test/unit/**/*.test.ts'],
-          // Nothing in a module changes once it is loaded: a worker loads each once, for all of its files.
-          isolate: false,
-          maxWorkers: availableParallelism() + FILES_MORE_THAN_CORES,
-          testTimeout: STUCK_MS,
-          sequence: { groupOrder: 0 },
+          name,
+          include: [`test/${name}/**/*.test.ts`],
+          sequence: { groupOrder },
+          ...own,
         },
-      },
-      {
-        plugins: [compiled],
-        test: {
-          ...shared,
-          name: 'process',
-          include: ['test/process/**/*.test.ts'],
-          // As above.
-          isolate: false,
-          maxWorkers: CLUSTERS,
-          testTimeout: STUCK_MS,
-          hookTimeout: STUCK_MS,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        test: {
-          ...shared,
-          // Holds a process to a time so short that nothing else may run beside it, or changes a module for itself.
-          name: 'alone',
-          include: ['test/alone/**/*.test.ts'],
-          maxWorkers: 1,
-          sequence: { groupOrder: 2 },
-        },
-      },
-    ],
+      })),
   },
 })

@@ -1,19 +1,32 @@
-// `npm run test:projects`: the packed library in a fresh project of each kind. Each one starts a node, writes and reads.
+// `npm run test:projects -- [--only TEXT]`: the packed library in a fresh project of each kind, or of those whose names
+// contain TEXT. Each one starts a node, writes and reads.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { parseArgs } from 'node:util'
 import { FOUND, PROJECTS } from './projects.mjs'
 
-const TOOLS = [
-  ...['typescript@5.9', '@types/node@20', 'jest@30', 'esbuild@0.28'],
-  ...['bun@1', 'deno@2', 'pm2@7'],
-]
+/** The packages that each command of a step needs. */
+const TOOLS = {
+  node: [],
+  tsc: ['typescript@5.9', '@types/node@20'],
+  jest: ['jest@30'],
+  esbuild: ['esbuild@0.28'],
+  bun: ['bun@1'],
+  deno: ['deno@2'],
+  'pm2-runtime': ['pm2@7'],
+}
 /** Of one step, on a busy machine. */
 const TIMEOUT_MS = 180_000
 
+const { values } = parseArgs({ options: { only: { type: 'string', default: '' } } })
+const projects = Object.entries(PROJECTS).filter(([name]) => name.includes(values.only))
+if (projects.length === 0) {
+  console.error(`projects: --only: expected a part of one of: ${Object.keys(PROJECTS).join('; ')}`)
+  process.exit(2)
+}
 const root = mkdtempSync(join(tmpdir(), 'quorate-projects-'))
-const projects = Object.entries(PROJECTS)
 let failed = 0
 try {
   install()
@@ -36,7 +49,8 @@ function install() {
   execFileSync('npm', ['pack', ...silent, '--ignore-scripts', '--pack-destination', root], quiet)
   const packed = readdirSync(root).find((name) => name.endsWith('.tgz'))
   writeFileSync(join(root, 'package.json'), '{ "private": true }')
-  execFileSync('npm', ['install', ...silent, `./${packed}`, ...TOOLS], { ...quiet, cwd: root })
+  const tools = new Set(projects.flatMap(([, { steps }]) => steps.flatMap(([name]) => TOOLS[name])))
+  execFileSync('npm', ['install', ...silent, `./${packed}`, ...tools], { ...quiet, cwd: root })
 }
 
 /** Returns what the last step printed. */

@@ -21,7 +21,8 @@ export const compiled = {
   },
 }
 
-/** Vitest calls it before the first test, so that no test runs outdated code. */
+/** Vitest calls it before the first test, so that no test runs outdated code. Scripts that have built set SKIP_BUILD. */
 export function setup(): void {
+  if (process.env.SKIP_BUILD === '1') return
   execSync('npm run build --silent', { cwd: ROOT, stdio: 'inherit' })
 }

@@ -1,5 +1,5 @@
 /** Ends a run with one line that counts its tests: `test: N passed, N failed, N skipped`. */
-import type { Reporter, TestModule } from 'vitest/node'
+import type { Reporter, TestCase, TestModule } from 'vitest/node'
 
 export class CountReporter implements Reporter {
   readonly #suite: string
@@ -11,7 +11,8 @@ export class CountReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], outside: readonly unknown[]): void {
     const counts = { passed: 0, failed: 0, skipped: 0, pending: 0 }
     for (const module of modules) {
-      for (const test of module.children.allTests()) counts[test.result().state]++
+      for (const test of module.children.allTests())
+        if (!isOfOtherLevel(test)) counts[test.result().state]++
       // A file that could not be loaded has no tests, but counts as a failure.
       if (module.state() === 'failed' && module.errors().length > 0) counts.failed++
     }
@@ -20,4 +21,12 @@ export class CountReporter implements Reporter {
     const failures = failed + pending + outside.length
     console.log(`${this.#suite}: ${passed} passed, ${failures} failed, ${skipped} skipped`)
   }
+}
+
+/** Vitest calls a test skipped if `--tagsFilter TAG` or `!TAG` leaves it out. That would hide those that cannot run here. */
+function isOfOtherLevel({ project, tags }: TestCase): boolean {
+  const filters = project.config.tagsFilter ?? []
+  return project.config.tags.some(({ name }) =>
+    filters.includes(tags.includes(name) ? `!${name}` : name),
+  )
 }

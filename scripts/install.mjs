@@ -1,0 +1,36 @@
+// `node scripts/install.mjs PACKAGE...`: installs those of these Debian packages that are missing, through sudo unless
+// it runs as root. A suite whose tool cannot be installed fails; it is not skipped.
+import { spawnSync } from 'node:child_process'
+import { onPath } from './on-path.mjs'
+
+/** A program or file that shows that a package is installed, where it differs from the package's name. */
+const PROOFS = {
+  'etcd-client': 'etcdctl',
+  'etcd-server': 'etcd',
+  'fiu-utils': 'fiu-run',
+  'golang-etcd-server-dev': '/usr/share/gocode/src/go.etcd.io/etcd/tests/e2e',
+  'golang-go': 'go',
+  iproute2: 'ip',
+  postgresql: 'pg_ctlcluster',
+  'python3-etcd': '/usr/lib/python3/dist-packages/etcd/__init__.py',
+  systemd: 'systemctl',
+}
+
+const missing = process.argv.slice(2).filter((name) => onPath(PROOFS[name] ?? name) === undefined)
+if (missing.length > 0) {
+  console.log(`installing ${missing.join(' ')}`)
+  apt('update')
+  apt('install', '--no-install-recommends', ...missing)
+}
+
+function apt(...words) {
+  const [program, ...args] = [
+    ...(process.getuid?.() === 0 ? [] : ['sudo']),
+    // Otherwise systemd starts the packaged etcd, which takes the ports of `npm start`.
+    ...['env', 'SYSTEMD_OFFLINE=1', 'DEBIAN_FRONTEND=noninteractive'],
+    ...['apt-get', '-qy', '-o', 'DPkg::Lock::Timeout=300', ...words],
+  ]
+  if (spawnSync(program, args, { stdio: 'inherit' }).status === 0) return
+  console.error(`cannot install ${missing.join(' ')}: that needs apt-get, and root or sudo`)
+  process.exit(1)
+}
