@@ -76,7 +76,7 @@ describe('the dashboard of three Raft nodes', () => {
     await page.close()
   })
 
-  it('shows a killed node as down within two seconds', async () => {
+  it('shows a killed node as down within two seconds', { tags: 'timed' }, async () => {
     const { page, errors } = await open('')
     await page.getByText('Healthy.').waitFor()
     await cluster.stopNode('n3')

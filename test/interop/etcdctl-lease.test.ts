@@ -53,20 +53,24 @@ describe.each(OURS_AND_GATEWAY)('etcdctl on %s', (_, start) => {
       return seen
     }))
 
-  it('a lease that is not kept alive deletes its key, and a watch reports that', () =>
-    alike(async (target) => {
-      const id = idIn((await etcdctl(target, ['lease', 'grant', '2'])).stdout)
-      const watching = startEtcdctl(target, ['watch', 'e/1'])
-      await listening(target, watching, 'e/1')
-      await etcdctl(target, ['put', 'e/1', 'v', `--lease=${id}`])
-      const lines = await watching.lines(8)
-      watching.child.kill('SIGKILL')
-      await watching.ended
-      // The empty line after them may have arrived already.
-      return lines.slice(3, 8)
-    }))
+  it(
+    'a lease that is not kept alive deletes its key, and a watch reports that',
+    { tags: 'timed' },
+    () =>
+      alike(async (target) => {
+        const id = idIn((await etcdctl(target, ['lease', 'grant', '2'])).stdout)
+        const watching = startEtcdctl(target, ['watch', 'e/1'])
+        await listening(target, watching, 'e/1')
+        await etcdctl(target, ['put', 'e/1', 'v', `--lease=${id}`])
+        const lines = await watching.lines(8)
+        watching.child.kill('SIGKILL')
+        await watching.ended
+        // The empty line after them may have arrived already.
+        return lines.slice(3, 8)
+      }),
+  )
 
-  it('keep-alive keeps a lease beyond its TTL', () =>
+  it('keep-alive keeps a lease beyond its TTL', { tags: 'timed' }, () =>
     alike(async (target) => {
       const id = idIn((await etcdctl(target, ['lease', 'grant', '2'])).stdout)
       const keeping = startEtcdctl(target, ['lease', 'keep-alive', id])
@@ -76,7 +80,8 @@ describe.each(OURS_AND_GATEWAY)('etcdctl on %s', (_, start) => {
       await etcdctl(target, ['lease', 'revoke', id])
       const { code } = await keeping.ended
       return [lines.map((line) => line.replace(id, '#')), alive.stdout.includes('remaining'), code]
-    }))
+    }),
+  )
 
   it('lock runs a command while it holds the lock, and passes it the key', () =>
     alike(async (target) => {

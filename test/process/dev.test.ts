@@ -99,10 +99,8 @@ it('`quorate dev` serves, survives a partition, restarts killed nodes, stops cle
     const pids = (await status()).map(({ pid }) => pid)
     await runHere(['user', 'add', 'root:secret', ...at])
     expect(await runHere(['auth', 'enable', ...at])).toMatchObject({ code: 0 })
-    const stoppedAt = performance.now()
     dev.child.kill('SIGINT')
     expect(await dev.exit).toBe(0)
-    expect(performance.now() - stoppedAt).toBeLessThan(3_000)
     for (const pid of pids) expect(() => process.kill(pid, 0)).toThrow('ESRCH')
     expect(await readFile(join(dir, 'data', 'n1', 'quorate.log'), 'utf8')).not.toBe('')
 
@@ -126,6 +124,25 @@ it('`quorate dev` serves, survives a partition, restarts killed nodes, stops cle
     const other = await runHere(['dev', '--data-dir', join(dir, 'data'), '--nodes', '5'])
     expect(other.code).toBe(2)
     expect(other.stderr).toMatch(/a cluster of 3/)
+  } finally {
+    dev.child.kill('SIGKILL')
+    await rm(dir, { recursive: true, force: true })
+  }
+})
+
+it('`quorate dev` stops within three seconds', { tags: 'timed' }, async () => {
+  const dir = await mkdtemp(join(tmpdir(), 'quorate-dev-'))
+  const [base] = await freePorts(22)
+  const dev = startDev(['--data-dir', dir, '--base-port', String(base)])
+  try {
+    await dev.line(/^quorate: cluster ready/)
+    const at = ['--endpoints', `127.0.0.1:${base}`]
+    await runHere(['user', 'add', 'root:secret', ...at])
+    expect(await runHere(['auth', 'enable', ...at])).toMatchObject({ code: 0 })
+    const stoppedAt = performance.now()
+    dev.child.kill('SIGINT')
+    expect(await dev.exit).toBe(0)
+    expect(performance.now() - stoppedAt).toBeLessThan(3_000)
   } finally {
     dev.child.kill('SIGKILL')
     await rm(dir, { recursive: true, force: true })

@@ -68,7 +68,9 @@ async function deletion(channel: Channel, key: string): Promise<{ deleted: Promi
   return { deleted }
 }
 
-it('a lease expires on time in an idle cluster, and one that is kept alive does not', async () => {
+it('a lease expires on time in an idle cluster, and one that is kept alive does not', {
+  tags: 'timed',
+}, async () => {
   const { cluster } = shared
   const leader = await cluster.leader()
   const follower = cluster.seats.map((seat) => seat.name).find((name) => name !== leader)!
@@ -101,7 +103,7 @@ it('a lease expires on time in an idle cluster, and one that is kept alive does 
   }
 })
 
-it('a lease does not expire early when the leader is killed', async () => {
+it('a lease does not expire early when the leader is killed', { tags: 'timed' }, async () => {
   const { cluster } = shared
   const leader = await cluster.leader()
   const follower = cluster.seats.map((seat) => seat.name).find((name) => name !== leader)!

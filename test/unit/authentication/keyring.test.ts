@@ -109,7 +109,7 @@ describe('statements of replicas', () => {
     expect(keys.counters.verifications).toBe(4)
   })
 
-  it('are remembered up to a limit', () => {
+  it('are remembered up to a limit', { tags: 'slow' }, () => {
     const signer = fakeSuite.signer(new Uint8Array(32))
     const keys = keyring({ suite: fakeSuite, replicas: [named('n1', signer)], clients: [] })
     const first = prepare(signer, { index: 1 })

@@ -145,7 +145,9 @@ describe('a damaged file', () => {
     expect(restored(bytes).revision).toBe(machine.revision)
   })
 
-  test('with any flipped bit is rejected or has another value, but causes no other error', () => {
+  test('with any flipped bit is rejected or has another value, but causes no other error', {
+    tags: 'slow',
+  }, () => {
     fc.assert(
       fc.property(fc.nat(whole.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
         const bytes = whole.slice()

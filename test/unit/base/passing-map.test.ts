@@ -14,7 +14,11 @@ test('it has the entries of a Map in the same order, also after it was empty', (
       one.set(key, value)
       for (const gone of deleted) one.delete(gone)
     }
-    expect([map.size, map.get(key), [...map]]).toEqual([model.size, model.get(key), [...model]])
+    // Compared as text: a deep comparison in each step takes ten seconds in all.
+    const [ours, theirs] = [map, model].map((one) =>
+      JSON.stringify([one.size, one.get(key), [...one]]),
+    )
+    expect(ours).toBe(theirs)
   }
 })
 

@@ -60,7 +60,7 @@ test('a writer that starts again does not overwrite its earlier result in the sh
   )
 })
 
-test('text is written as UTF-8 with its length before it', () => {
+test('text is written as UTF-8 with its length before it', { tags: 'slow' }, () => {
   fc.assert(
     fc.property(fc.array(fc.string({ unit: 'binary', maxLength: 200 })), (texts) => {
       const w = new Writer(8)

@@ -42,7 +42,9 @@ it('shows the smallest part that is not linearizable, and draws it', async () =>
   expect(page).not.toContain('<script')
 })
 
-it('treats a failed compare-and-set in a Jepsen log as a read of the value', async () => {
+it('treats a failed compare-and-set in a Jepsen log as a read of the value', {
+  tags: 'slow',
+}, async () => {
   const lines = [
     '0\t:invoke\t:write\t1',
     '0\t:ok\t:write\t1',
@@ -111,7 +113,7 @@ it.each([
   expect(code).toBe(2)
 })
 
-it('rejects a missing file, and an unknown model or format', async () => {
+it('rejects a missing file, and an unknown model or format', { tags: 'slow' }, async () => {
   expect(await run(['check', join(dir, 'none')])).toMatchObject({
     code: 2,
     stderr: expect.stringContaining('cannot read'),

@@ -91,7 +91,7 @@ function scrambled(seed: number): HistoryEvent[] {
 }
 
 describe('the multi-version model', () => {
-  it('gives the same verdict as trying every order of small histories', () => {
+  it('gives the same verdict as trying every order of small histories', { tags: 'slow' }, () => {
     const counts = { ok: 0, violation: 0 }
     const empty: Store = { revision: 1, keys: new Map(), past: [] }
     for (let seed = 1; seed <= 2_000; seed++) {

@@ -131,7 +131,7 @@ const CASES = [
 ]
 
 describe('gives the same verdict as trying every order of small random histories', () => {
-  it.each(CASES)('$name', ({ name, model, draw, answer, seeds = 1_000 }) => {
+  it.each(CASES)('$name', { tags: 'slow' }, ({ name, model, draw, answer, seeds = 1_000 }) => {
     const counts = { ok: 0, violation: 0 }
     for (let seed = 1; seed <= seeds; seed++) {
       const events = scramble(randomFrom(seed), draw, answer)

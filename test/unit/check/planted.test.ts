@@ -23,60 +23,68 @@ const MODELS = {
 
 /** bench/checker.mjs does the same with large histories. */
 describe('seeded histories', () => {
-  it.each(Object.keys(MODELS) as (keyof typeof MODELS)[])('a correct %s is accepted', (model) => {
-    for (let seed = 1; seed <= 8; seed++) {
-      const r = randomFrom(seed)
-      const options = {
-        seed,
-        model,
-        operations: 400,
-        processes: r.pick([5, 50]),
-        keys: r.pick([1, 5]),
-        values: r.pick([5, 100, 'unique'] as const),
-        infoRate: r.pick([0, 0.03]),
-        failRate: 0.03,
+  it.each(Object.keys(MODELS) as (keyof typeof MODELS)[])(
+    'a correct %s is accepted',
+    { tags: 'slow' },
+    (model) => {
+      for (let seed = 1; seed <= 8; seed++) {
+        const r = randomFrom(seed)
+        const options = {
+          seed,
+          model,
+          operations: 400,
+          processes: r.pick([5, 50]),
+          keys: r.pick([1, 5]),
+          values: r.pick([5, 100, 'unique'] as const),
+          infoRate: r.pick([0, 0.03]),
+          failRate: 0.03,
+        }
+        const { verdict } = checkLinearizable(generate(options), MODELS[model], {
+          stepsMax: 3_000_000,
+        })
+        expect(verdict, JSON.stringify(options)).toBe('ok')
       }
-      const { verdict } = checkLinearizable(generate(options), MODELS[model], {
-        stepsMax: 3_000_000,
-      })
-      expect(verdict, JSON.stringify(options)).toBe('ok')
-    }
-  })
+    },
+  )
 
-  it.each(Object.keys(ANOMALIES) as AnomalyKind[])('a planted %s is detected', (kind) => {
-    const { model } = ANOMALIES[kind]
-    let planted = 0
-    for (let seed = 1; seed <= 6; seed++) {
-      const processes = seed % 2 === 0 ? 50 : 5
-      const events = generate({
-        seed,
-        model,
-        operations: 400,
-        processes,
-        keys: 2,
-        values: 'unique',
-        infoRate: 0.02,
-        failRate: 0.03,
-      })
-      const broken = plant(kind, events, randomFrom(seed))
-      if (broken === null) continue
-      planted++
-      const { verdict, counterexample } = checkLinearizable(broken, MODELS[model], {
-        stepsMax: 3_000_000,
-      })
-      expect(verdict, `seed ${seed}`).toBe('violation')
-      // The counterexample is a violation by itself, and the picture shows all of it.
-      const shown = counterexample?.operations ?? []
-      if (kind !== 'read of an old revision')
-        expect(checkLinearizable(shown, MODELS[model]).verdict, `seed ${seed}`).toBe('violation')
-      if (counterexample === null) continue
-      const html = pictureOf(counterexample, { title: '<b>', subtitle: '' })
-      expect(html).not.toContain('<b>')
-      for (const { id } of shown) expect(html).toContain(`<title>#${id}, process`)
-      expect(counterexampleRows(counterexample)).toHaveLength(shown.length + 1)
-    }
-    expect(planted).toBeGreaterThan(3)
-  })
+  it.each(Object.keys(ANOMALIES) as AnomalyKind[])(
+    'a planted %s is detected',
+    { tags: 'slow' },
+    (kind) => {
+      const { model } = ANOMALIES[kind]
+      let planted = 0
+      for (let seed = 1; seed <= 6; seed++) {
+        const processes = seed % 2 === 0 ? 50 : 5
+        const events = generate({
+          seed,
+          model,
+          operations: 400,
+          processes,
+          keys: 2,
+          values: 'unique',
+          infoRate: 0.02,
+          failRate: 0.03,
+        })
+        const broken = plant(kind, events, randomFrom(seed))
+        if (broken === null) continue
+        planted++
+        const { verdict, counterexample } = checkLinearizable(broken, MODELS[model], {
+          stepsMax: 3_000_000,
+        })
+        expect(verdict, `seed ${seed}`).toBe('violation')
+        // The counterexample is a violation by itself, and the picture shows all of it.
+        const shown = counterexample?.operations ?? []
+        if (kind !== 'read of an old revision')
+          expect(checkLinearizable(shown, MODELS[model]).verdict, `seed ${seed}`).toBe('violation')
+        if (counterexample === null) continue
+        const html = pictureOf(counterexample, { title: '<b>', subtitle: '' })
+        expect(html).not.toContain('<b>')
+        for (const { id } of shown) expect(html).toContain(`<title>#${id}, process`)
+        expect(counterexampleRows(counterexample)).toHaveLength(shown.length + 1)
+      }
+      expect(planted).toBeGreaterThan(3)
+    },
+  )
 
   it('a stale read is reduced to the write, the next write and the read', () => {
     const operation = (process: number, f: string, value: number | null, answer = value) => [

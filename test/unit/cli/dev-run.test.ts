@@ -51,7 +51,9 @@ class Dev {
 }
 
 describe('dev', () => {
-  it('does not restart a failed node with --no-restart, and ends with the last one', async () => {
+  it('does not restart a failed node with --no-restart, and ends with the last one', {
+    tags: 'slow',
+  }, async () => {
     const dir = join(root, 'left')
     const dev = new Dev('--nodes', '1', '--base-port', '0', '--data-dir', dir, '--no-restart')
     await dev.until('cluster ready')
@@ -61,7 +63,9 @@ describe('dev', () => {
     expect(await dev.ended).toBe(1)
   })
 
-  it("does not pass etcd's variables to its nodes, and ends with its terminal", async () => {
+  it("does not pass etcd's variables to its nodes, and ends with its terminal", {
+    tags: 'slow',
+  }, async () => {
     vi.stubEnv('ETCD_INITIAL_ADVERTISE_PEER_URLS', 'http://10.0.0.1:2380')
     try {
       const dir = join(root, 'environment')
@@ -74,7 +78,7 @@ describe('dev', () => {
     }
   })
 
-  it('locks its folder against a simultaneous first start', async () => {
+  it('locks its folder against a simultaneous first start', { tags: 'slow' }, async () => {
     const dir = join(root, 'twice')
     // Another first start has locked the folder before it writes anything.
     const other = await DataDir.open(dir, { clusterId: 'c', nodeId: 'n1', protocol: 'raft' })
@@ -88,7 +92,7 @@ describe('dev', () => {
     }
   })
 
-  it('ends its nodes when it is killed', async () => {
+  it('ends its nodes when it is killed', { tags: 'slow' }, async () => {
     const dir = join(root, 'killed')
     const dev = new Dev('--nodes', '1', '--base-port', '0', '--data-dir', dir)
     await dev.until('cluster ready')

@@ -92,7 +92,7 @@ describe('quorate gateway', () => {
     )
   })
 
-  it('exits with 2 if its port is taken', async () => {
+  it('exits with 2 if its port is taken', { tags: 'slow' }, async () => {
     const other = createServer()
     await new Promise<void>((done) => other.listen(0, '127.0.0.1', done))
     const { port } = other.address() as { port: number }

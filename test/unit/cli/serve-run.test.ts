@@ -103,47 +103,57 @@ describe('serve', () => {
     },
   )
 
-  it.skipIf(!existsSync('/dev/full'))('continues if its log cannot be written', async () => {
-    const [client, peer] = await freePorts(2)
-    const full = openSync('/dev/full', 'w')
-    const args = flags('full', [client!, peer!])
-    const child = spawn(process.execPath, [MAIN, ...args], { stdio: ['ignore', 'ignore', full] })
-    closeSync(full)
-    running.push(child)
-    const ended = new Promise<number | null>((done) => child.once('exit', (code) => done(code)))
-    const kv = new Client({ endpoints: [`127.0.0.1:${client}`], commandTimeoutMs: 20_000 })
-    try {
-      const put = kv.put('k', 'v').then(() => 'answered')
-      expect(await Promise.race([put, ended.then((code) => `ended with ${code}`)])).toBe('answered')
-    } finally {
-      kv.close()
-    }
-    child.kill('SIGTERM')
-    expect(await ended).toBe(0)
-  })
+  it.skipIf(!existsSync('/dev/full'))(
+    'continues if its log cannot be written',
+    { tags: 'slow' },
+    async () => {
+      const [client, peer] = await freePorts(2)
+      const full = openSync('/dev/full', 'w')
+      const args = flags('full', [client!, peer!])
+      const child = spawn(process.execPath, [MAIN, ...args], { stdio: ['ignore', 'ignore', full] })
+      closeSync(full)
+      running.push(child)
+      const ended = new Promise<number | null>((done) => child.once('exit', (code) => done(code)))
+      const kv = new Client({ endpoints: [`127.0.0.1:${client}`], commandTimeoutMs: 20_000 })
+      try {
+        const put = kv.put('k', 'v').then(() => 'answered')
+        expect(await Promise.race([put, ended.then((code) => `ended with ${code}`)])).toBe(
+          'answered',
+        )
+      } finally {
+        kv.close()
+      }
+      child.kill('SIGTERM')
+      expect(await ended).toBe(0)
+    },
+  )
 
-  it.each(['darwin', 'win32'])('runs and restarts with the answers of %s', async (system) => {
-    const answers = `${pathToFileURL(resolve('test/support/elsewhere.mjs'))}?${system}`
-    const [client, peer] = await freePorts(2)
-    const args = [...flags(system, [client!, peer!]), '--snapshot-count', '2']
-    const start = () =>
-      listening(
-        spawn(process.execPath, ['--import', answers, MAIN, ...args], { stdio: [...stdio] }),
-      )
-    const kv = new Client({ endpoints: [`127.0.0.1:${client}`], commandTimeoutMs: 20_000 })
-    try {
-      const first = await start()
-      for (const value of ['1', '2', '3', '4', '5']) await kv.put('k', value)
-      first.child.kill('SIGTERM')
-      expect(await first.ended).toBe(0)
-      const second = await start()
-      expect(Buffer.from((await kv.get('k'))!.value).toString()).toBe('5')
-      second.child.kill('SIGTERM')
-      expect(await second.ended).toBe(0)
-    } finally {
-      kv.close()
-    }
-  })
+  it.each(['darwin', 'win32'])(
+    'runs and restarts with the answers of %s',
+    { tags: 'slow' },
+    async (system) => {
+      const answers = `${pathToFileURL(resolve('test/support/elsewhere.mjs'))}?${system}`
+      const [client, peer] = await freePorts(2)
+      const args = [...flags(system, [client!, peer!]), '--snapshot-count', '2']
+      const start = () =>
+        listening(
+          spawn(process.execPath, ['--import', answers, MAIN, ...args], { stdio: [...stdio] }),
+        )
+      const kv = new Client({ endpoints: [`127.0.0.1:${client}`], commandTimeoutMs: 20_000 })
+      try {
+        const first = await start()
+        for (const value of ['1', '2', '3', '4', '5']) await kv.put('k', value)
+        first.child.kill('SIGTERM')
+        expect(await first.ended).toBe(0)
+        const second = await start()
+        expect(Buffer.from((await kv.get('k'))!.value).toString()).toBe('5')
+        second.child.kill('SIGTERM')
+        expect(await second.ended).toBe(0)
+      } finally {
+        kv.close()
+      }
+    },
+  )
 
   it('ends with its parent', async () => {
     const args = flags('parent', await freePorts(2))
@@ -153,7 +163,9 @@ describe('serve', () => {
     expect(await node.ended).toBe(0)
   })
 
-  it('exits with 7 for a locked directory, and with 2 for a taken port', async () => {
+  it('exits with 7 for a locked directory, and with 2 for a taken port', {
+    tags: 'slow',
+  }, async () => {
     const ports = await freePorts(4)
     const first = flags('locked', ports.slice(0, 2))
     await listening(spawn(process.execPath, [MAIN, ...first], { stdio: [...stdio] }))

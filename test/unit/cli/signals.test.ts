@@ -26,7 +26,7 @@ it('there is always a handler for signals, as Node drops them otherwise', () => 
 const HIDDEN = '\u001b[?25l'
 const SHOWN = '\u001b[?25h'
 
-it('interrupting a progress bar restores the cursor', async () => {
+it('interrupting a progress bar restores the cursor', { tags: 'slow' }, async () => {
   const terminal = 'data:text/javascript,process.stderr.isTTY=true'
   const args = ['--import', terminal, MAIN, 'sim', '--seeds', '1..100000', '--jobs', '1']
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] })

@@ -27,12 +27,12 @@ describe('--for', () => {
 })
 
 describe('--doublecheck', () => {
-  it('runs each seed in two processes with equal results', async () => {
+  it('runs each seed in two processes with equal results', { tags: 'slow' }, async () => {
     const ran = await run(['sim', '--seeds', '1..2', '--for', '1s', '--jobs', '1', '--doublecheck'])
     expect(ran.stdout.trimEnd().split('\n').at(-1)).toBe('sim-raft: 2 passed, 0 failed, 0 skipped')
   })
 
-  it('fails a seed with different results in two processes', () => {
+  it('fails a seed with different results in two processes', { tags: 'slow' }, () => {
     const report = runSeed({ sim: raftSim, seed: 2, forMs: 1_000 })
     const doublecheck = new Doublecheck()
     doublecheck.first(report)
@@ -45,7 +45,7 @@ describe('--doublecheck', () => {
 })
 
 describe('--history', () => {
-  it('writes a linearizable history of the clients', async () => {
+  it('writes a linearizable history of the clients', { tags: 'slow' }, async () => {
     const file = join(dir, 'history.jsonl')
     const seed = ['sim', '--seed', '7', '--for', '2s', '--nodes', '3', '--history', file]
     expect((await run(seed)).code).toBe(0)

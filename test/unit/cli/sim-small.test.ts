@@ -9,7 +9,7 @@ const dir = mkdtempSync(join(tmpdir(), 'quorate-small-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
 describe('sim --shrink and --recipe', () => {
-  it('exit with 0 if the run does not fail', async () => {
+  it('exit with 0 if the run does not fail', { tags: 'slow' }, async () => {
     const quiet = ['sim', '--seed', '1', '--for', '1s', '--faults', 'none', '--nodes', '1']
     const ran = await run([...quiet, '--shrink'])
     expect([ran.code, ran.stdout]).toEqual([
@@ -23,7 +23,7 @@ describe('sim --shrink and --recipe', () => {
     expect(replayed.stdout).toContain('does not fail')
   })
 
-  it('exit with 2 for invalid input', async () => {
+  it('exit with 2 for invalid input', { tags: 'slow' }, async () => {
     const broken = join(dir, 'broken.json')
     writeFileSync(broken, '{ "format": 1 }')
     for (const [args, message] of [

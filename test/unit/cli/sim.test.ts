@@ -71,7 +71,9 @@ function pool(): Promise<typeof import('../../../src/cli/sim/pool.js')> {
 const SHORT = ['sim', '--for', '3s']
 
 describe('quorate sim', () => {
-  it('runs seeds in processes, and prints a summary with a matching exit code', async () => {
+  it('runs seeds in processes, and prints a summary with a matching exit code', {
+    tags: 'slow',
+  }, async () => {
     const ran = await run([...SHORT, '--seeds', '1..3', '--jobs', '2', '--faults', 'none'])
     const last = ran.stdout.trimEnd().split('\n').at(-1) ?? ''
     const counts = /^sim-raft: (\d) passed, (\d) failed, (\d) skipped$/.exec(last)
@@ -104,7 +106,7 @@ describe('quorate sim', () => {
     await expect(ran).rejects.toThrow('seed 7 did not end within 0.05 s')
   })
 
-  it('accepts nodes and faults, and reports in JSON what occurred', async () => {
+  it('accepts nodes and faults, and reports in JSON what occurred', { tags: 'slow' }, async () => {
     const quiet = [...SHORT, '--seeds', '5', '--nodes', '1', '--faults', 'none', '--json']
     const ran = await run(quiet)
     expect(ran.code).toBe(0)
@@ -113,7 +115,7 @@ describe('quorate sim', () => {
     expect(Object.keys(JSON.parse(some.stdout).faults)).not.toContain('power-lost')
   })
 
-  it('supports Raft and PBFT', async () => {
+  it('supports Raft and PBFT', { tags: 'slow' }, async () => {
     const args = ['sim', '--protocol', 'pbft', '--seeds', '4..5', '--for', '2s', '--jobs', '1']
     const ran = await run([...args, '--nodes', '4'])
     expect(ran.stdout.trimEnd().split('\n').at(-1)).toBe('sim-pbft: 2 passed, 0 failed, 0 skipped')
@@ -122,7 +124,7 @@ describe('quorate sim', () => {
     expect([third.code, third.stderr]).toEqual([2, expect.stringContaining('raft or pbft')])
   })
 
-  it('always prints the same trace of a seed', async () => {
+  it('always prints the same trace of a seed', { tags: 'slow' }, async () => {
     const args = [...SHORT, '--seeds', '2', '--nodes', '3', '--faults', 'none', '--trace']
     const [a, b] = [await run(args), await run(args)]
     expect(a.stdout).toBe(b.stdout)

@@ -3,6 +3,9 @@ import { Client, ClientError, type ClientOptions, EtcdClient } from '../../../sr
 import { FakeCluster } from './fake-cluster.js'
 import { freezable } from './freezable.js'
 
+/** A call that waits for this timeout never ends within its test. */
+const HOUR_MS = 3_600_000
+
 const open: { close(): void | Promise<void> }[] = []
 
 afterEach(async () => {
@@ -208,11 +211,13 @@ describe('requests without an entry in the log', () => {
     const nodes = await cluster(2)
     const { endpoints } = nodes
     await nodes.close()
-    const c = client(endpoints, { failFast: true })
-    const began = performance.now()
+    const c = client(endpoints, {
+      failFast: true,
+      dialTimeoutMs: HOUR_MS,
+      commandTimeoutMs: HOUR_MS,
+    })
     expect((await failure(c.put('a', '1'))).kind).toBe('Unavailable')
     expect((await failure(c.get('a'))).kind).toBe('Unavailable')
-    expect(performance.now() - began).toBeLessThan(1_500)
   })
 
   it('read stale data without a leader, but no linearizable data', async () => {
@@ -254,12 +259,13 @@ describe('requests without an entry in the log', () => {
 
   it.each(['before', 'after'])(
     'take no more than the time of one call if two nodes were stopped %s the client connected',
+    { tags: 'slow' },
     async (when) => {
       const nodes = await cluster()
       nodes.leader = 'n3'
       const doors = await Promise.all(nodes.endpoints.map(freezable))
       open.push(...doors)
-      const times = { attemptTimeoutMs: 500, dialTimeoutMs: 5_000, commandTimeoutMs: 5_000 }
+      const times = { attemptTimeoutMs: 500, dialTimeoutMs: HOUR_MS, commandTimeoutMs: HOUR_MS }
       const c = client(
         doors.map(({ endpoint }) => endpoint),
         times,
@@ -267,14 +273,9 @@ describe('requests without an entry in the log', () => {
       const stale = () => c.get('a', { consistency: 'stale' })
       if (when === 'after') for (const _ of doors) await stale()
       for (const door of doors.slice(0, 2)) door.isFrozen = true
-      const tookMs = async (work: () => Promise<unknown>) => {
-        const began = performance.now()
-        await work()
-        return performance.now() - began
-      }
-      expect(await tookMs(() => c.transferLeadership('n1'))).toBeLessThan(5_000)
+      await c.transferLeadership('n1')
       expect(nodes.leader).toBe('n1')
-      for (const _ of doors) expect(await tookMs(stale)).toBeLessThan(5_000)
+      for (const _ of doors) await stale()
     },
   )
 

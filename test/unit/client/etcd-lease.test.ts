@@ -65,7 +65,9 @@ it('cancelling a lock request before its first answer leaves no key', async () =
   expect((await client.range('l', { prefix: true })).count).toBe(0)
 })
 
-it('a lease without keep-alives is lost when its TTL has passed, not before', async () => {
+it('a lease without keep-alives is lost when its TTL has passed, not before', {
+  tags: 'slow',
+}, async () => {
   const client = await connected()
   const lease = await client.lease(2, { keepAlive: false })
   const from = performance.now()
@@ -75,7 +77,7 @@ it('a lease without keep-alives is lost when its TTL has passed, not before', as
   expect(lease.lost.reason).toMatchObject({ kind: 'LeaseLost' })
 })
 
-it('a lease survives a cluster that answers slowly', async () => {
+it('a lease survives a cluster that answers slowly', { tags: 'timed' }, async () => {
   const member = new Member()
   for (const route of member.routes) {
     if (route.kind !== 'stream' || !route.method.path.endsWith('/LeaseKeepAlive')) continue

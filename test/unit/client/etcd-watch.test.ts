@@ -53,7 +53,9 @@ it('a watch without the right to read fails as not permitted', async () => {
 
 const served = servedMember()
 
-it('a watch with a slow reader opens one stream after a disconnection', async () => {
+it('a watch with a slow reader opens one stream after a disconnection', {
+  tags: 'slow',
+}, async () => {
   const endpoints = [served.channel.endpoint]
   const client = new EtcdClient({ endpoints, requestTimeoutMs: 400 })
   const writer = new EtcdClient({ endpoints })
@@ -74,7 +76,9 @@ it('a watch with a slow reader opens one stream after a disconnection', async ()
   expect(after - before).toBe(0)
 })
 
-it('a client with more watches than one connection carries can still write', async () => {
+it('a client with more watches than one connection carries can still write', {
+  tags: 'slow',
+}, async () => {
   const client = new EtcdClient({ endpoints: [served.channel.endpoint] })
   try {
     const watches = Array.from({ length: 1_100 }, (_, i) => client.watch(`k${i}`))

@@ -50,7 +50,9 @@ it('a late request does not take a released lock again', async () => {
   expect((await client.range('jobs/', { prefix: true })).kvs).toEqual([])
 })
 
-it('a lock whose release failed can be acquired again with the same lease', async () => {
+it('a lock whose release failed can be acquired again with the same lease', {
+  tags: 'slow',
+}, async () => {
   const { client, state, delayNext, deliver } = await slowMember()
   const lease = await client.lease(60)
   const lock = await client.lock('jobs', { lease })
@@ -104,7 +106,7 @@ it('a write whose answer does not fit into the memory of the member is executed 
   expect(error).toMatchObject({ kind: 'Indeterminate' })
 })
 
-it('a deletion returns 70 MiB of previous values', async () => {
+it('a deletion returns 70 MiB of previous values', { tags: 'slow' }, async () => {
   const member = new Member()
   const { channel, close } = await member.serve()
   const client = new EtcdClient({ endpoints: [channel.endpoint], requestTimeoutMs: 50_000 })

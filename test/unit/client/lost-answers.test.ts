@@ -58,7 +58,9 @@ describe('an EtcdClient', () => {
     expect(await write(one, how)).toEqual(['ok', 1])
   })
 
-  it('reports the true outcome of each write, whatever happens to it at three members', async () => {
+  it('reports the true outcome of each write, whatever happens to it at three members', {
+    tags: 'slow',
+  }, async () => {
     const random = seededRandom(1)
     const pick = (fates: typeof LOST): Fate => fates[nextInt(random, 0, fates.length - 1)]![1]
     for (const { fates } of servers)

@@ -90,7 +90,7 @@ it('an earlier rejection does not count after a connection was lost', async () =
   await writing
 })
 
-it('more large answers than a session can store are all delivered', async () => {
+it('more large answers than a session can store are all delivered', { tags: 'slow' }, async () => {
   const client = clientOf(await clusterFor(), { commandTimeoutMs: 240_000 })
   await client.put('large', 'x'.repeat(1_000_000))
   const again = { ignoreValue: true, prevKv: true }
@@ -126,6 +126,7 @@ it('a replica that uses the names of others excludes no client if the cluster fi
 
 it.each([false, true])(
   'a command that a replica received is not reported as failed if all become unreachable (failFast: %s)',
+  { tags: 'slow' },
   async (failFast) => {
     const cluster = await clusterFor()
     const client = clientOf(cluster, { failFast })

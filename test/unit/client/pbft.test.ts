@@ -216,7 +216,9 @@ describe('a client that accepts what f+1 replicas agree on', () => {
     expect(signatures.size).toBeLessThan(10)
   })
 
-  it('receives answers from only f+1 replicas in normal operation, and from all again if one of them is silent', async () => {
+  it('receives answers from only f+1 replicas in normal operation, and from all again if one of them is silent', {
+    tags: 'slow',
+  }, async () => {
     const cluster = await start()
     const results = new Map<string, number>()
     const client = clientOf(cluster, {
@@ -246,7 +248,7 @@ describe('a client that accepts what f+1 replicas agree on', () => {
     expect((await client.get('k'))?.version).toBe(written + 4)
   })
 
-  it('accepts no answer from fewer than f+1 replicas', async () => {
+  it('accepts no answer from fewer than f+1 replicas', { tags: 'slow' }, async () => {
     const cluster = await start()
     const client = clientOf(cluster)
     await client.put('a', '1')

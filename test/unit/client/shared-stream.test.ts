@@ -345,7 +345,9 @@ describe('clients of one program over PBFT', () => {
     expect(await writeAndRead(clients[1]!, 1, 200)).toBe('200')
   })
 
-  it('ask a replica for its name once, and again after its stream was lost', async () => {
+  it('ask a replica for its name once, and again after its stream was lost', {
+    tags: 'slow',
+  }, async () => {
     const cluster = await FakePbft.start()
     closing.push(cluster)
     const [first] = cluster.nodes

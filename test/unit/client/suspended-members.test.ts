@@ -14,6 +14,7 @@ afterEach(() => {
 
 it.each(['before', 'after'])(
   'a suspended member, stopped %s the client connected, delays one write instead of every third',
+  { tags: 'slow' },
   async (when) => {
     const doors = await Promise.all([1, 2, 3].map(() => freezable(served.channel.endpoint)))
     const endpoints = doors.map(({ endpoint }) => endpoint)
@@ -29,7 +30,9 @@ it.each(['before', 'after'])(
   },
 )
 
-it('a lease survives a suspended member, whatever the request timeout', async () => {
+it('a lease survives a suspended member, whatever the request timeout', {
+  tags: 'timed',
+}, async () => {
   const doors = await Promise.all([1, 2, 3].map(() => freezable(served.channel.endpoint)))
   const endpoints = doors.map(({ endpoint }) => endpoint)
   const client = new EtcdClient({ endpoints, attemptTimeoutMs: 60_000 })

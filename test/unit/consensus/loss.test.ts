@@ -328,7 +328,7 @@ describe('a shape after damage', () => {
 })
 
 describe('damage at random places', () => {
-  it('leaves the shape unchanged, and is repaired to the same log', () => {
+  it('leaves the shape unchanged, and is repaired to the same log', { tags: 'slow' }, () => {
     const seen = { holes: 0, bases: 0, whole: 0, unknown: 0 }
     for (let seed = 1; seed <= 1500; seed++) {
       const life = new Life(seed)

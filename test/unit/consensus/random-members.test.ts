@@ -154,5 +154,6 @@ function run(nodes: number, kind: keyof typeof KINDS, seeds: number): void {
 
 describe('safety holds while members change', () => {
   for (const kind of ['calm', 'stormy'] as const)
-    for (const nodes of [1, 3, 4]) it(`${nodes} nodes, ${kind}`, () => run(nodes, kind, 8))
+    for (const nodes of [1, 3, 4])
+      it(`${nodes} nodes, ${kind}`, { tags: 'slow' }, () => run(nodes, kind, 8))
 })

@@ -115,7 +115,7 @@ describe('restoring a node from its records', () => {
 })
 
 describe('restoring after random runs', () => {
-  it('gives the state of the running node from the remaining log', () => {
+  it('gives the state of the running node from the remaining log', { tags: 'slow' }, () => {
     let released = 0
     for (let seed = 1; seed <= 300; seed++) {
       const life = new Life(seed)

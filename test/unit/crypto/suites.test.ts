@@ -164,7 +164,7 @@ describe('the implementations', () => {
     expect(good).toBeLessThan(32)
   })
 
-  it('agree on 300 random signatures, valid and damaged', () => {
+  it('agree on 300 random signatures, valid and damaged', { tags: 'slow' }, () => {
     const random = seededRandom(8032)
     let good = 0
     const keys = Array.from({ length: 10 }, (_, i) => {

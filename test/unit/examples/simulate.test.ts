@@ -3,7 +3,7 @@ import { Bank, bankModel, simulateBank, workload } from '../../../examples/simul
 import { simulate } from '../../../src/sim/index.js'
 
 describe('examples/simulate: a bank under all kinds of faults', () => {
-  it('passes every seed when it is correct', () => {
+  it('passes every seed when it is correct', { tags: 'slow' }, () => {
     const report = simulateBank('none', 4)
     expect(report.failures).toEqual([])
     expect(report.ok).toBe(true)

@@ -159,7 +159,9 @@ function disturbed(seed: number): Machines {
 }
 
 describe('forming with a majority', () => {
-  it('agrees on one list in every schedule, and ends once all members run', () => {
+  it('agrees on one list in every schedule, and ends once all members run', {
+    tags: 'slow',
+  }, () => {
     const seen = new Set<string>()
     for (let seed = 1; seed <= Number(process.env.FORMATION_SEEDS ?? 500); seed++) {
       const cluster = disturbed(seed)

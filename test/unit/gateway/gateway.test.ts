@@ -163,7 +163,9 @@ describe('a gateway', () => {
     expect(await page(gateway, '/readyz')).toBe('ok\n')
   })
 
-  it('reports that it is not ready while the replicas are unavailable, and serves requests afterwards', async () => {
+  it('reports that it is not ready while the replicas are unavailable, and serves requests afterwards', {
+    tags: 'slow',
+  }, async () => {
     const cluster = await startCluster()
     const ports = cluster.endpoints.map((endpoint) => Number(endpoint.split(':')[1]))
     await cluster.close()

@@ -33,7 +33,7 @@ describe('a replay', () => {
     expect(incident.tracks.some(({ survey }) => survey.comparisons.length > 1)).toBe(true)
   })
 
-  it('ends in the state of each PBFT core, whose digests are inputs', () => {
+  it('ends in the state of each PBFT core, whose digests are inputs', { tags: 'slow' }, () => {
     const { files } = recordSeed(pbftSim, recordablePbft, { ...FAULTS, seed: 12, bytes: 400_000 })
     expectExact(openIncident(files), files)
   })

@@ -46,7 +46,9 @@ test('rejects a transaction with too large an answer before it writes anything',
   })
 })
 
-test('limits the size of previous values in answers to deletions, as for ranges', () => {
+test('limits the size of previous values in answers to deletions, as for ranges', {
+  tags: 'slow',
+}, () => {
   const { apply, machine, put: write } = filled()
   const value = 'x'.repeat(VALUE_BYTES)
   for (let i = 20; i < 200; i++) write({ key: `k${i}`, value })

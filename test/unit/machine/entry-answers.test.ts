@@ -9,7 +9,9 @@ import type { StateMachine } from '../../../src/machine/state-machine.js'
 /** More than the largest single answer (ANSWER_BYTES_MAX). */
 const ENOUGH = 512 * 1024 * 1024
 
-it('limits the answers of an entry, however many of its requests read the whole store', () => {
+it('limits the answers of an entry, however many of its requests read the whole store', {
+  tags: 'slow',
+}, () => {
   const machine = new SessionMachine(new KvMachine())
   let index = 0
   const apply = (requests: Request[]) => machine.applyEntry({ index: ++index, time: 1, requests })

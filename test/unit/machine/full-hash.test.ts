@@ -38,7 +38,9 @@ const whole = (machine: SessionMachine): Uint8Array => {
   return new Uint8Array(Buffer.concat(parts))
 }
 
-test('the incrementally updated hash equals one that is computed from a snapshot', () => {
+test('the incrementally updated hash equals one that is computed from a snapshot', {
+  tags: 'slow',
+}, () => {
   fc.assert(
     fc.property(entries, fc.array(fc.nat(39)), (list, asked) => {
       const kept = new SessionMachine(new KvMachine())

@@ -178,7 +178,9 @@ function runSteps(list: readonly Step[]): void {
   }
 }
 
-test('the store answers every request like a simple model that keeps all events', () => {
+test('the store answers every request like a simple model that keeps all events', {
+  tags: 'slow',
+}, () => {
   fc.assert(
     fc.property(steps, (list) => runSteps(list)),
     { numRuns: 400, seed: 1 },

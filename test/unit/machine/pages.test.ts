@@ -160,6 +160,7 @@ function same(seen: string | Uint8Array, wanted: string | Uint8Array, what: stri
 
 test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
   'pages give the answers and hashes of objects, through checkpoints and restarts: seed %i',
+  { tags: 'slow' },
   (seed) => {
     const r = seededRandom(seed)
     const reference = new KvMachine(KV_LIMITS, () => new ReferenceVersions())
@@ -285,7 +286,7 @@ test('damage is found in the background, before anybody needs the page', () => {
   expect(disk.damaged).toBe(1)
 })
 
-test('a compaction gives memory back to the system', () => {
+test('a compaction gives memory back to the system', { tags: 'slow' }, () => {
   setFlagsFromString('--expose-gc')
   const gc: () => void = runInNewContext('gc')
   // The memory of buffers is released concurrently, but before the next collection ends.

@@ -49,7 +49,7 @@ test('anything but a plain Put takes the general way', () => {
   expect(plainPutsOf(command.txn(txn({ success: [first], failure: [first] })))).toBeNull()
 })
 
-test('a changed or cut command has the same outcome on both ways', () => {
+test('a changed or cut command has the same outcome on both ways', { tags: 'slow' }, () => {
   const whole = command.txn(txn({ success: [...'abc'].map((key) => op.put({ key, value: key })) }))
   const at = fc.integer({ min: 1, max: whole.length - 1 })
   const byte = fc.constantFrom(0, 1, 2, 6, 8, 0x0a, 0x12, 0x1a, 0x61, 0x62, 0x80)

@@ -55,7 +55,9 @@ const doings = fc.array(
 const whole = (machine: SessionMachine): Uint8Array =>
   new Uint8Array(Buffer.concat(piecesOf(machine.snapshot())))
 
-test('a snapshot has the same bytes on every replica, whatever else happened there', () => {
+test('a snapshot has the same bytes on every replica, whatever else happened there', {
+  tags: 'slow',
+}, () => {
   let compared = 0
   fc.assert(
     fc.property(entries, doings, (list, did) => {

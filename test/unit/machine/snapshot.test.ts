@@ -89,7 +89,9 @@ describe('a snapshot that is restored', () => {
 })
 
 describe('a snapshot that is being written', () => {
-  test('changes that happen while the chunks are read are not in the snapshot', () => {
+  test('changes that happen while the chunks are read are not in the snapshot', {
+    tags: 'slow',
+  }, () => {
     const machine = new SessionMachine(new KvMachine())
     let index = 0
     const apply = (session: number, seq: number, bytes: Uint8Array, time: number): void => {
@@ -219,11 +221,13 @@ describe('an invalid snapshot', () => {
     throw new Error('accepted')
   }
 
-  test('is rejected wherever it is truncated, and the current state stays', () => {
+  test('is rejected wherever it is truncated, and the current state stays', {
+    tags: 'slow',
+  }, () => {
     for (let length = 0; length < good.length; length++) refused(good.subarray(0, length))
   })
 
-  test('is rejected with any flipped bit', () => {
+  test('is rejected with any flipped bit', { tags: 'slow' }, () => {
     for (let at = 0; at < good.length; at++) {
       const bytes = good.slice()
       bytes[at]! ^= 1 << (at % 8)

@@ -273,7 +273,9 @@ describe('bytes', () => {
   })
 })
 
-test('many small transactions beside one with 10^5 deletions are checked as fast as without it', () => {
+test('many small transactions beside one with 10^5 deletions are checked as fast as without it', {
+  tags: 'slow',
+}, () => {
   let keys = 0
   const one = () =>
     op.del(del({ key: String.fromCharCode(keys >> 14, (keys >> 7) & 127, keys++ & 127) }))

@@ -56,7 +56,7 @@ it('two compactions that are applied together with changes do not either', () =>
   expect(told).toEqual([2, 3, 4, 5, 6, 7])
 })
 
-it('changes are not kept after the last watcher has left', () => {
+it('changes are not kept after the last watcher has left', { tags: 'slow' }, () => {
   setFlagsFromString('--expose-gc')
   const gc: () => void = runInNewContext('gc')
   // The memory of buffers is released concurrently, but before the next collection ends.

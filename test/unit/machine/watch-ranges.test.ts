@@ -38,6 +38,7 @@ const inOrder = (items: Iterable<Item>) =>
 
 it.each(Array.from({ length: 20 }, (_, i) => i + 1))(
   'finds exactly the ranges that contain a key, seed %i',
+  { tags: 'slow' },
   (seed) => {
     const random = seededRandom(seed)
     const items = new Map<string, Item>()

@@ -119,7 +119,9 @@ it('the disk of a node that was stopped early is not checked', async () => {
  * 1. A follower's disk is nearly full, which is reported. 2. It is elected a moment later, and rejects every write
  * until it hands leadership over.
  */
-it('a node without disk space transfers its leadership when it leads again', async () => {
+it('a node without disk space transfers its leadership when it leads again', {
+  tags: 'slow',
+}, async () => {
   // The clock stands still, so the next periodic report does not come.
   vi.useFakeTimers({ toFake: ['performance'] })
   let leads = false

@@ -11,7 +11,7 @@ const MIB = 1024 * 1024
 it.each([
   ['a minute has passed', 60_000, 0.6],
   ['memory is tight', 30_500, 0.7],
-])('a store keeps what it has lately needed, until %s', (_, then, usedShare) => {
+])('a store keeps what it has lately needed, until %s', { tags: 'slow' }, (_, then, usedShare) => {
   setFlagsFromString('--expose-gc')
   const gc: () => void = runInNewContext('gc')
   const held = () => [gc(), gc(), process.memoryUsage().arrayBuffers][2]!

@@ -36,7 +36,9 @@ afterEach(async () => {
   await rm(dir, { recursive: true, force: true })
 })
 
-it('agreed time goes on evenly when the clock of the machine is set back or forward', async () => {
+it('agreed time goes on evenly when the clock of the machine is set back or forward', {
+  tags: 'slow',
+}, async () => {
   const [port] = await freePorts(1)
   const peers = { solo: `127.0.0.1:${port}` }
   const machine = new Expiring()

@@ -101,7 +101,7 @@ async function connection(random: RandomState): Promise<void> {
   if (!socket.closed) await once(socket, 'close')
 }
 
-test.each([1, 2])('a server survives random frames, seed %i', async (seed) => {
+test.each([1, 2])('a server survives random frames, seed %i', { tags: 'slow' }, async (seed) => {
   await open()
   const random = seededRandom(seed)
   let left = CONNECTIONS / 2

@@ -95,7 +95,7 @@ test('a Go client without an early request can send one later', async () => {
   socket.destroy()
 })
 
-test("a Go client's PING is answered even if its request is not", async () => {
+test("a Go client's PING is answered even if its request is not", { tags: 'slow' }, async () => {
   w = await world([unary(echo, () => new Promise<string>(() => {}))])
   const socket = await dial(w.port)
   socket.write(Buffer.concat([GO, ACKNOWLEDGED]))

@@ -17,7 +17,7 @@ it('rejects an answer whose JSON would not fit into memory before decoding it', 
   await expect(range.writeLong(large)).rejects.toThrow(refusal)
 })
 
-it('writes the same JSON in pieces', async () => {
+it('writes the same JSON in pieces', { tags: 'slow' }, async () => {
   const kv = (i: number) => ({
     key: b(`key ${i}`),
     value: b('"v"'.repeat(i % 7)),

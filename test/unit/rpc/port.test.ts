@@ -136,7 +136,9 @@ describe('bytes', () => {
     expect(await call).toBe('alive')
   })
 
-  test('closes a connection whose second HTTP/1.1 request arrives too slowly', async () => {
+  test('closes a connection whose second HTTP/1.1 request arrives too slowly', {
+    tags: 'slow',
+  }, async () => {
     w = await world(routes, { http1, limits: { handshakeMsMax: 500 } })
     const socket = await dial(w.port)
     const all = readAll(socket)
@@ -493,9 +495,10 @@ describe('gRPC frames', () => {
     ['99999999u', 99_999],
   ])('accepts a timeout of %s', async (timeout, ms) => {
     await open()
+    const began = performance.now()
     expect(await call(message('x'), { 'grpc-timeout': timeout })).toBe(Code.OK)
     expect(remainingMs).toBeLessThanOrEqual(ms)
-    expect(remainingMs).toBeGreaterThan(ms / 2)
+    expect(remainingMs).toBeGreaterThan(ms - (performance.now() - began) - 1)
   })
 
   test('opens the windows of a connection beyond the default size', async () => {

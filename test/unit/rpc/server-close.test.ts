@@ -55,7 +55,7 @@ test('ends endless calls at once, so that their clients use another server', asy
   await cancelled.promise
 })
 
-test('does not wait for a client that never acknowledges the end', async () => {
+test('does not wait for a client that never acknowledges the end', { tags: 'slow' }, async () => {
   w = await world([])
   const socket = await dial(w.port)
   socket.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')

@@ -132,7 +132,7 @@ test('incomplete requests share one memory budget and release it', async () => {
   expect(await w.channel.unary(echo, 'z'.repeat(9_500))).toHaveLength(9_500)
 })
 
-test('ends silent callers early when the memory budget is used up', async () => {
+test('ends silent callers early when the memory budget is used up', { tags: 'slow' }, async () => {
   await open([echoing], { receivingBytesMax: 10_000, stallMsMax: 600_000 })
   const half = message('y'.repeat(12_000)).subarray(0, 8_000)
   const first = call(echo.path)
@@ -142,7 +142,7 @@ test('ends silent callers early when the memory budget is used up', async () => 
   clearInterval(others)
 })
 
-test('resets an answer that is not read, and releases its memory', async () => {
+test('resets an answer that is not read, and releases its memory', { tags: 'slow' }, async () => {
   await open([sized], { stallMsMax: 1_000, unreadBytesMax: 500_000 })
   const stalled = call(echo.path)
   stalled.end(message('big'))
@@ -154,7 +154,7 @@ test('resets an answer that is not read, and releases its memory', async () => {
   expect(await w.channel.unary(echo, 'big')).toBe(BIG)
 })
 
-test('does not reset an answer that is sent in pieces', async () => {
+test('does not reset an answer that is sent in pieces', { tags: 'timed' }, async () => {
   const large = 'z'.repeat(8_000_000)
   await open([unary(echo, () => large)], { stallMsMax: 300 })
   const stream = call(echo.path)
@@ -364,7 +364,7 @@ test('messages of a failed stream count towards the budget until they are sent',
   expect(await w.channel.unary(echo, 'big')).toBe(BIG)
 })
 
-test('does not time out a client that sends slowly but steadily', async () => {
+test('does not time out a client that sends slowly but steadily', { tags: 'timed' }, async () => {
   const heard = { messages: 0 }
   await open([streaming(chat, (stream) => stream.onMessage(() => heard.messages++))], {
     stallMsMax: 250,
@@ -405,7 +405,9 @@ test('does not time out a client while its handler has paused reading', async ()
   expect(await whole.promise).toBe('second')
 })
 
-test('a full budget for requests does not end calls that read answers', async () => {
+test('a full budget for requests does not end calls that read answers', {
+  tags: 'slow',
+}, async () => {
   const writing = streaming(chat, (stream) => stream.onMessage(() => stream.write(BIG)))
   await open([writing, echoing], { receivingBytesMax: 10_000, stallMsMax: 300 })
   const reader = call(chat.path)
@@ -473,7 +475,9 @@ test('answers the open calls of a client that ends its connection', async () => 
   expect(await status).toBe(Code.OK)
 })
 
-test('completes many large answers that are read slowly in parallel', async () => {
+test('completes many large answers that are read slowly in parallel', {
+  tags: 'timed',
+}, async () => {
   const large = 'z'.repeat(300_000)
   await open([unary(echo, () => large)], { stallMsMax: 1_000 })
   const wire = createWire(w.port, 8_000_000)

@@ -23,7 +23,7 @@ it('simultaneous calls are served a few at a time', async () => {
   expect(turns.end()).toBeLessThanOrEqual(2)
 })
 
-it('messages of one stream are delivered a few at a time, in order', async () => {
+it('messages of one stream are delivered a few at a time, in order', { tags: 'slow' }, async () => {
   const turns = new TurnCount()
   const heard: string[] = []
   const over = deferred()
@@ -48,7 +48,7 @@ it('messages of one stream are delivered a few at a time, in order', async () =>
   expect(turns.end()).toBeLessThanOrEqual(10)
 })
 
-it('a client that waits for its turn does not time out as inactive', async () => {
+it('a client that waits for its turn does not time out as inactive', { tags: 'slow' }, async () => {
   const turns = new TurnCount()
   const heard: string[] = []
   let asked = 0

@@ -10,7 +10,9 @@ import { nodeSuite } from '../../../src/crypto/node.js'
 import { signerOf } from '../../support/keys.js'
 import { FakePbft } from '../client/fake-pbft.js'
 
-it('many requests for a large answer in one message do not stop a replica', async () => {
+it('many requests for a large answer in one message do not stop a replica', {
+  tags: 'slow',
+}, async () => {
   const signer = signerOf(77)
   const cluster = await FakePbft.start({ clients: [signer] })
   const voice = { suite: nodeSuite, signer, clusterId: 'c', epoch: 0 }

@@ -281,7 +281,7 @@ describe('a source that', () => {
     expect(turns.now).toBeLessThan(LIMITS.turnMs + 2_000)
   })
 
-  it('that is the only one and sends false parts leaves no file', () => {
+  it('that is the only one and sends false parts leaves no file', { tags: 'slow' }, () => {
     const { run, self, file, turns, fetcher } = fetching(content, {
       l: (part) => ({ part: part?.with(1, 3) ?? null }),
     })

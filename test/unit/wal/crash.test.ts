@@ -84,7 +84,9 @@ function fourLives(seed: number): number {
 }
 
 describe('a crash', () => {
-  it('loses nothing that was synced, restores nothing that was removed, and never looks like damage', () => {
+  it('loses nothing that was synced, restores nothing that was removed, and never looks like damage', {
+    tags: 'slow',
+  }, () => {
     let cuts = 0
     const seeds = ALL_CASES ? 8_000 : 800
     for (let seed = 1; seed <= seeds; seed++) cuts += fourLives(seed)

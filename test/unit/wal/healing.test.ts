@@ -276,7 +276,9 @@ describe('a damaged log', () => {
     expect(told(opened(now).records)).toMatch(/ \(\.\.[0-9]+\) s /)
   })
 
-  it('that is damaged repeatedly, with crashes in between, never returns a wrong record', () => {
+  it('that is damaged repeatedly, with crashes in between, never returns a wrong record', {
+    tags: 'slow',
+  }, () => {
     let healed = 0
     let refused = 0
     for (let seed = 1; seed <= 400; seed++) {

@@ -69,7 +69,9 @@ describe('a log of three segments', () => {
     )
   })
 
-  it('with any flipped bit, after a final mark: is read completely, repaired or rejected', () => {
+  it('with any flipped bit, after a final mark: is read completely, repaired or rejected', {
+    tags: 'slow',
+  }, () => {
     const seen = tally()
     const isChosen = sampler(1, 16)
     for (const [i, file] of marked.files.entries()) {
@@ -198,7 +200,9 @@ describe('a log of three segments', () => {
     expect(read([{ ...now, bytes }])).toBeInstanceOf(WalError)
   })
 
-  it('with any two records swapped, doubled or removed: reports every loss of promised data', () => {
+  it('with any two records swapped, doubled or removed: reports every loss of promised data', {
+    tags: 'slow',
+  }, () => {
     const seen = tally()
     const isChosen = sampler(5, 4)
     for (const [i, file] of marked.files.entries()) {

@@ -72,7 +72,9 @@ describe('release', () => {
     expect(segmentPaths(disk.fs).length).toBeLessThanOrEqual(4)
   })
 
-  it('keeps the old segment until the State record of the next one is on disk, not only its header', () => {
+  it('keeps the old segment until the State record of the next one is on disk, not only its header', {
+    tags: 'slow',
+  }, () => {
     // 1. Segment 1 is full and synced. 2. A batch opens segment 2: its header is on disk, its State record is not.
     // 3. Everything in segment 1 may go. 4. Power fails: the vote in segment 1 must still be there.
     for (let steps = 0; steps < 40; steps++) {
@@ -154,7 +156,9 @@ describe('release', () => {
     expect(segmentPaths(disk.fs).length).toBeLessThanOrEqual(2)
   })
 
-  it('through crashes and restarts leaves a log that starts with a State record and contains everything after it', () => {
+  it('through crashes and restarts leaves a log that starts with a State record and contains everything after it', {
+    tags: 'slow',
+  }, () => {
     for (let seed = 1; seed <= 400; seed++) {
       const random = seededRandom(seed)
       const disk = memory()

@@ -160,7 +160,9 @@ function tempt(cluster: PbftCluster, replica: TestReplica, said: Words): void {
   expect(replica.core.state.view).toBe(next)
 }
 
-it('13, 16: a replica that restarts at any record of its log only repeats earlier statements', () => {
+it('13, 16: a replica that restarts at any record of its log only repeats earlier statements', {
+  tags: 'slow',
+}, () => {
   const { cluster, sent } = live()
   for (const replica of cluster.replicas) {
     const log = replica.disk

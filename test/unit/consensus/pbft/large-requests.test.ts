@@ -46,7 +46,9 @@ describe('a backup forwards', () => {
     for (const request of asked) expect(cluster.timesExecuted(request)).toBe(1)
   })
 
-  it('a limited number of waiting requests per tick, so that votes are not delayed', () => {
+  it('a limited number of waiting requests per tick, so that votes are not delayed', {
+    tags: 'slow',
+  }, () => {
     const cluster = new PbftCluster(4)
     const n3 = cluster.replica('n3')
     cluster.tamper = () => []
@@ -112,7 +114,9 @@ describe('forwarded requests', () => {
     expect(sum(bytes)).toBeLessThan(COPY * MORE)
   })
 
-  it('with a silent primary go to it, to all once and to the next one, and are executed', () => {
+  it('with a silent primary go to it, to all once and to the next one, and are executed', {
+    tags: 'slow',
+  }, () => {
     const cluster = new PbftCluster(4, WIDE)
     cluster.replica('n1').crash()
     const bytes = forwarded(cluster, () => true)

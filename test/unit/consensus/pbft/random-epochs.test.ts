@@ -104,7 +104,7 @@ function isSettled(c: PbftCluster): boolean {
 }
 
 describe('safety holds while keys change', () => {
-  it(`four replicas, ${SEEDS} seeds`, () => {
+  it(`four replicas, ${SEEDS} seeds`, { tags: 'slow' }, () => {
     let epochs = 0
     for (let seed = 1; seed <= SEEDS; seed++) epochs += run(seed, 4)
     expect(epochs).toBeGreaterThan(SEEDS)

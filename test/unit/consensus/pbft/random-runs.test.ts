@@ -73,7 +73,9 @@ function run(seed: number, n: number): void {
 }
 
 describe('random runs of PBFT with correct replicas on bad networks and disks', () => {
-  it(`four replicas, ${SEEDS} seeds: one order, and everything is executed in the end`, () => {
+  it(`four replicas, ${SEEDS} seeds: one order, and everything is executed in the end`, {
+    tags: 'slow',
+  }, () => {
     for (let seed = 1; seed <= SEEDS; seed++) run(seed, 4)
   })
 

@@ -49,7 +49,9 @@ class Busy {
 describe('a primary', () => {
   const tenures = ({ ticks }: Busy) => ['n1', 'n2', 'n3', 'n4'].map((id) => ticks.get(id) ?? 0)
 
-  it('27: that is always just in time is replaced, after one trial each time', () => {
+  it('27: that is always just in time is replaced, after one trial each time', {
+    tags: 'slow',
+  }, () => {
     const busy = new Busy()
     busy.slow = 'n1'
     busy.run(10)
@@ -61,7 +63,9 @@ describe('a primary', () => {
     for (const ticks of others) expect(ticks).toBeGreaterThan(110)
   })
 
-  it('keeps its whole tenure in a healthy cluster, and continues in an idle one', () => {
+  it('keeps its whole tenure in a healthy cluster, and continues in an idle one', {
+    tags: 'slow',
+  }, () => {
     const busy = new Busy()
     busy.run(48 + 250)
     for (const ticks of tenures(busy)) expect(Math.abs(ticks - 72)).toBeLessThan(12)
@@ -81,7 +85,9 @@ describe('a primary', () => {
     expect(busy.cluster.replica('n1').notes.join()).not.toContain('timed-out')
   })
 
-  it('is compared again when there is less load: some short tenures, then long ones', () => {
+  it('is compared again when there is less load: some short tenures, then long ones', {
+    tags: 'slow',
+  }, () => {
     const busy = new Busy()
     busy.run(298)
     busy.clients = 2

@@ -24,6 +24,7 @@ beforeAll(async () => {
 afterAll(() => close())
 
 test('streams the file in pieces, with the remaining size and a checksum', async () => {
+  const began = performance.now()
   const stream = channel.stream(etcdMaintenance.snapshot)
   const responses: SnapshotResponse[] = []
   stream.onMessage((response) => responses.push(response))
@@ -44,7 +45,7 @@ test('streams the file in pieces, with the remaining size and a checksum', async
   expect(responses.at(-1)?.remainingBytes).toBe(0)
   expect(responses.every(({ version }) => version === '3.6.0')).toBe(true)
   expect(restored(file).hashAt(3_001)).toBe(member.kv.hashAt(3_001))
-  expect(member.backups.ageSeconds).toBeLessThan(10)
+  expect(member.backups.ageSeconds).toBeLessThan((performance.now() - began) / 1_000)
 })
 
 test('rejects a third concurrent backup, and accepts one when another is cancelled', () => {

@@ -231,7 +231,7 @@ describe('Watch', () => {
 })
 
 describe('Watch, without end', () => {
-  it('sends a history of large values in responses of limited size', async () => {
+  it('sends a history of large values in responses of limited size', { tags: 'slow' }, async () => {
     const value = 'x'.repeat(1_000_000)
     for (let i = 0; i < 100; i++) await ask(etcdKv.put, command.put(put({ key: 'a', value })))
     const stream = at.channel.stream(etcdWatch.watch)

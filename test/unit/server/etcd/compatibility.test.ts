@@ -52,7 +52,9 @@ async function answers(method: string, route: Route): Promise<'works' | 'not yet
   return 'works'
 }
 
-it('the page lists the methods that are not served yet, and no others', async () => {
+it('the page lists the methods that are not served yet, and no others', {
+  tags: 'slow',
+}, async () => {
   const listed: string[] = []
   for (const line of readFileSync(PAGE, 'utf8').split('\n')) {
     const method = /^\| ([A-Za-z]+\.[A-Za-z]+) \| not yet \|/.exec(line)?.[1]

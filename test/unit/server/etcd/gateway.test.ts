@@ -387,7 +387,7 @@ describe('bad input', () => {
     expect((await ask('GET', '/version')).status).toBe(200)
   })
 
-  test('an unread watch is paused without delaying others', async () => {
+  test('an unread watch is paused without delaying others', { tags: 'slow' }, async () => {
     const unread = await dial(port)
     unread.pause()
     const body = JSON.stringify({ create_request: { key: FOO } })
@@ -406,7 +406,9 @@ describe('bad input', () => {
     await expect.poll(() => member.hub.numbers.watchers).toBe(0)
   })
 
-  test('rejects a body above the limit with 413, with or without a length', async () => {
+  test('rejects a body above the limit with 413, with or without a length', {
+    tags: 'slow',
+  }, async () => {
     const value = 'A'.repeat(3 * 1024 * 1024)
     expect(await post('/v3/kv/put', { key: FOO, value })).toMatchObject({ status: 413, code: 8 })
     const socket = await dial(port)

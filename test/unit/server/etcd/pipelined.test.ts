@@ -85,7 +85,7 @@ describe('a client that does not read', () => {
   const at = memberOverHttp1({ stallMsMax: 300, unreadJsonBytesMax: 12_000_000 })
   const large = Buffer.alloc(900_000, 'x').toString('base64')
 
-  test('is disconnected when others need the budget', async () => {
+  test('is disconnected when others need the budget', { tags: 'slow' }, async () => {
     const writer = await dial(at.port)
     const written = readAll(writer)
     const puts = Array.from({ length: 8 }, (_, i) =>

@@ -315,6 +315,8 @@ function randomRun(seed: number): void {
   }
 }
 
-it('never misses or repeats a change, whatever is full or compacted meanwhile', () => {
+it('never misses or repeats a change, whatever is full or compacted meanwhile', {
+  tags: 'slow',
+}, () => {
   for (let seed = 1; seed <= 100; seed++) randomRun(seed)
 })
