@@ -69,7 +69,7 @@ export function waitsFor({ members, newest }: Upgrade, release = newest): string
   })
 }
 
-function summary(upgrade: Upgrade): string {
+export function summary(upgrade: Upgrade): string {
   const { writes, newest, finished } = upgrade
   const waits = waitsFor(upgrade)
   const behind =
@@ -78,6 +78,9 @@ function summary(upgrade: Upgrade): string {
       : `Members of a release before ${writes} are refused.`
   if (waits.length > 0) return `${behind} Not ready for ${newest}: ${waits.join(', ')}.`
   if (newest === FIRST_RELEASE) return `All members run ${newest}.`
+  const running = newestOf([newest, ...upgrade.members.flatMap(({ version }) => version ?? [])])
+  if (finished && running !== newest)
+    return `There is nothing left to finish: ${running} has the formats of ${newest}. ${behind}`
   if (finished) return `The upgrade to ${newest} is finished. ${behind}`
   return `${behind} To use all that ${newest} brought: quorate upgrade finish`
 }

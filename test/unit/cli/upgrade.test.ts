@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { Seen } from '../../../src/cli/cluster-view.js'
-import { upgradeOf, waitsFor } from '../../../src/cli/commands/upgrade.js'
+import { summary, upgradeOf, waitsFor } from '../../../src/cli/commands/upgrade.js'
 import { PeerStatus, StatusResponse, UpgradeStatus } from '../../../src/gen/quorate/v1/quorate.js'
 
 const EMPTY = new Uint8Array(0)
@@ -36,6 +36,15 @@ it.each<[string, Seen[], string[]]>([
 ])('an upgrade waits for members that cannot read the newest release: %s', (_, seen, waits) => {
   const upgrade = upgradeOf(seen)
   expect(upgrade === null ? null : waitsFor(upgrade)).toEqual(waits)
+})
+
+it.each([
+  ['0.3.0', 'The upgrade to 0.3.0 is finished.'],
+  ['0.3.1', 'There is nothing left to finish: 0.3.1 has the formats of 0.3.0.'],
+])('a finished upgrade names the release that runs: %s', (version, text) => {
+  const members = [{ name: 'n1', version, reads: '0.3.0' }]
+  const upgrade = { members, writes: '0.3.0', newest: '0.3.0', finished: true, features: [] }
+  expect(summary(upgrade)).toBe(`${text} Members of a release before 0.3.0 are refused.`)
 })
 
 it('reports nothing if the cluster does not answer', () => {
