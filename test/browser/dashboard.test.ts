@@ -1,7 +1,8 @@
 /** The dashboard of real nodes, used in a browser. */
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { TestCluster } from '../process/support/cluster.js'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
+import { testCluster } from '../process/support/cluster.js'
 import { openBrowser, openPage } from './support/browser.js'
 
 let browser: Browser
@@ -11,11 +12,11 @@ beforeAll(async () => {
 afterAll(() => browser?.close())
 
 describe('the dashboard of three Raft nodes', () => {
-  let cluster: TestCluster
+  let cluster: LocalCluster
   const open = (part: string) => openPage(browser, `http://${cluster.endpoint('n1')}/${part}`)
   beforeAll(async () => {
-    const extraFlags = ['--dashboard', 'write']
-    cluster = await TestCluster.start({ extraFlags, dumpLogsOnFailure: false })
+    const flags = ['--dashboard', 'write']
+    cluster = await testCluster({ flags, dumpLogsOnFailure: false })
   })
   afterAll(() => cluster?.close())
 
@@ -79,10 +80,10 @@ describe('the dashboard of three Raft nodes', () => {
   it('shows a killed node as down within two seconds', { tags: 'timed' }, async () => {
     const { page, errors } = await open('')
     await page.getByText('Healthy.').waitFor()
-    await cluster.stopNode('n3')
+    await cluster.node('n3').stop('SIGKILL')
     await page.locator('[data-node=n3]').getByText('down').waitFor({ timeout: 2_000 })
     await page.getByText(/^(Degraded|No leader)\./).waitFor()
-    cluster.startNode('n3')
+    cluster.node('n3').start()
     await page.getByText('Healthy.').waitFor()
     expect(errors).toEqual([])
     await page.close()
@@ -110,9 +111,9 @@ describe('the dashboard of three Raft nodes', () => {
 })
 
 describe('the dashboard of four PBFT replicas', () => {
-  let cluster: TestCluster
+  let cluster: LocalCluster
   beforeAll(async () => {
-    cluster = await TestCluster.start({ protocol: 'pbft', dumpLogsOnFailure: false })
+    cluster = await testCluster({ protocol: 'pbft', dumpLogsOnFailure: false })
   })
   afterAll(() => cluster?.close())
 

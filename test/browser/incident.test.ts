@@ -5,8 +5,9 @@ import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
 import { decodeFrames, encodeFrame, FRAME } from '../../src/replica/incident/format.js'
-import { MAIN, quorate, type TestCluster } from '../process/support/cluster.js'
+import { MAIN, quorate } from '../process/support/cluster.js'
 import { openBrowser, openPage } from './support/browser.js'
 import { type Fault, SECRET, save, startCluster, strike } from './support/faults.js'
 
@@ -50,8 +51,8 @@ function expectNone(secrets: readonly string[], files: readonly { readonly bytes
       expect(bytes.includes(form), String(form)).toBe(false)
 }
 
-function storedAt(cluster: TestCluster, name: string): string[] {
-  const folder = join(cluster.seat(name).dataDir, 'incidents')
+function storedAt(cluster: LocalCluster, name: string): string[] {
+  const folder = join(cluster.node(name).dataDir, 'incidents')
   mkdirSync(folder, { recursive: true })
   return readdirSync(folder).filter((file) => file.endsWith('.incident'))
 }
@@ -65,12 +66,12 @@ describe('an incident of a real cluster', () => {
   ])(
     '%s, %s: is replayed to the same states, and names its cause',
     async (protocol, fault, cause, words) => {
-      const cluster = await startCluster({ protocol, extraFlags: ['--snapshot-count', '20'] })
+      const cluster = await startCluster({ protocol, flags: ['--snapshot-count', '20'] })
       const { before, after } = await strike(cluster, fault)
       const { dir, files } = await save(cluster, 'saved')
       const { text, page, errors } = await openFiles(dir)
       expect(text).toMatch(new RegExp(`${words.replaceAll('OLD', before)}.* ${after} became`))
-      expect(text.match(/: \d+ steps replayed to the recorded/g)).toHaveLength(cluster.seats.length)
+      expect(text.match(/: \d+ steps replayed to the recorded/g)).toHaveLength(cluster.nodes.length)
       expectNone([SECRET, `${SECRET}-key-0`, `${SECRET}-value-0`, await cluster.converged()], files)
       expect(await factsOf(page)).toEqual([
         expect.stringContaining(cause.replace('OLD', before)),
@@ -88,12 +89,12 @@ describe('an incident of a real cluster', () => {
   it('is written by the nodes, listed, and opened from the dashboard', async () => {
     const cluster = await startCluster({ electionTimeoutMs: 600 })
     const before = await cluster.leader()
-    const others = cluster.seats.map(({ name }) => name).filter((name) => name !== before)
-    cluster.signal(before, 'SIGUSR2')
-    expect(await cluster.exit(before)).toBe(1)
+    const others = cluster.names.filter((name) => name !== before)
+    cluster.node(before).process.child.kill('SIGUSR2')
+    expect(await cluster.node(before).process.exited()).toBe(1)
     expect(storedAt(cluster, before)).toEqual([expect.stringContaining('-error-')])
     const after = await cluster.leader(others)
-    cluster.startNode(before)
+    cluster.node(before).start()
     await expect.poll(() => others.flatMap((name) => storedAt(cluster, name))).toHaveLength(2)
     const listed = await quorate(['incident', 'list', '--endpoints', cluster.endpoints.join()])
     expect(listed.stdout.match(/ (election|error) /g)).toHaveLength(3)
@@ -146,7 +147,7 @@ describe('an incident of a real cluster', () => {
       }
     const { dir, files } = await save(cluster, 'saved', asRoot)
     const [, token = ''] = /JOIN_TOKEN="?([^\s"]+)/.exec(added) ?? []
-    const log = join(cluster.seat('n1').dataDir, 'wal')
+    const log = join(cluster.node('n1').dataDir, 'wal')
     const written = readdirSync(log)
       .map((name) => readFileSync(join(log, name), 'latin1'))
       .join()

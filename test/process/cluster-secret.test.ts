@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { generateSecret } from '../../src/crypto/cluster-secret.js'
-import { TestCluster } from './support/cluster.js'
+import { testCluster } from './support/cluster.js'
 
 it('a member with a wrong cluster secret is rejected until it starts with the right one', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'quorate-secrets-'))
@@ -14,21 +14,21 @@ it('a member with a wrong cluster secret is rejected until it starts with the ri
     writeFileSync(file, generateSecret(), { mode: 0o600 })
     return ['--cluster-secret-file', file]
   }
-  const cluster = await TestCluster.start({ extraFlags: flagsOf('right') })
+  const cluster = await testCluster({ flags: flagsOf('right') })
   try {
     await cluster.client.put('a', '1')
     await cluster.converged()
-    await cluster.stopNode('n3')
-    cluster.startNode('n3', flagsOf('another'))
+    await cluster.node('n3').stop('SIGKILL')
+    cluster.node('n3').start({ flags: flagsOf('another') })
     const refusal = /"peer":"n3","code":"proof"/
     await cluster.until('n1 and n2 rejecting n3', async () =>
-      ['n1', 'n2'].every((name) => refusal.test(cluster.seat(name).log)) ? true : null,
+      ['n1', 'n2'].every((name) => refusal.test(cluster.node(name).log)) ? true : null,
     )
     await cluster.client.put('a', '2')
     const [n1, n3] = [await cluster.statusOf('n1'), await cluster.statusOf('n3')]
     expect(n3?.lastIndex).toBeLessThan(n1?.lastIndex ?? 0)
-    await cluster.stopNode('n3')
-    cluster.startNode('n3')
+    await cluster.node('n3').stop('SIGKILL')
+    cluster.node('n3').start()
     await cluster.converged()
   } finally {
     await cluster.close()

@@ -1,12 +1,12 @@
 import { cp, rename, rm } from 'node:fs/promises'
 import { expect, it } from 'vitest'
 import { utf8Decode } from '../../src/base/utf8.js'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
 import { Client, ClientError } from '../../src/client/index.js'
 import { encodePut, putRequest } from '../../src/client/kv.js'
 import { decodeAnswer } from '../../src/machine/answers.js'
 import { connect } from '../../src/rpc/channel.js'
 import { quorate } from '../../src/rpc/services.js'
-import type { TestCluster } from './support/cluster.js'
 import { sharedCluster } from './support/shared.js'
 
 const keyOf = (prefix: string, i: number) => `${prefix}${String(i).padStart(5, '0')}`
@@ -24,7 +24,7 @@ async function written(
 
 /** One attempt, at the current leader. */
 async function attempt(
-  cluster: TestCluster,
+  cluster: LocalCluster,
   request: { session: number; seq: number; command: Uint8Array },
 ): Promise<Uint8Array> {
   const channel = connect(cluster.endpoint(await cluster.leader()))
@@ -39,7 +39,7 @@ async function attempt(
 
 /** So that the log is compacted in between. */
 const SNAPSHOT_COUNT = 20
-const shared = sharedCluster({ extraFlags: ['--snapshot-count', String(SNAPSHOT_COUNT)] })
+const shared = sharedCluster({ flags: ['--snapshot-count', String(SNAPSHOT_COUNT)] })
 
 it('keeps 180 acknowledged writes, once and in order, when its leader is killed twice', async () => {
   const { cluster } = shared
@@ -50,8 +50,8 @@ it('keeps 180 acknowledged writes, once and in order, when its leader is killed 
     for (let i = 0; i < 180; i++) {
       if (i === 60 || i === 120) {
         const leader = await cluster.leader()
-        await cluster.stopNode(leader, 'SIGKILL')
-        cluster.startNode(leader)
+        await cluster.node(leader).stop('SIGKILL')
+        cluster.node(leader).start()
       }
       try {
         await client.put(keyOf('kills/', i), String(i))
@@ -97,9 +97,9 @@ it('keeps every acknowledged write when all nodes are killed at once under load'
     await cluster.until('200 acknowledged writes', async () =>
       acknowledged.size > 200 ? true : null,
     )
-    await Promise.all(cluster.seats.map((seat) => cluster.stopNode(seat.name, 'SIGKILL')))
+    await Promise.all(cluster.nodes.map((node) => node.stop('SIGKILL')))
     stop = true
-    for (const seat of cluster.seats) cluster.startNode(seat.name)
+    for (const node of cluster.nodes) node.start()
     await Promise.all(writers)
     await cluster.leader()
     await cluster.converged()
@@ -125,10 +125,10 @@ it('a repeated command is executed once over a leader change, a snapshot and a r
   expect(await attempt(cluster, request)).toEqual(first)
 
   const old = await cluster.leader()
-  await cluster.stopNode(old, 'SIGKILL')
-  const rest = cluster.seats.map((seat) => seat.name).filter((name) => name !== old)
+  await cluster.node(old).stop('SIGKILL')
+  const rest = cluster.names.filter((name) => name !== old)
   await cluster.leader(rest)
-  cluster.startNode(old)
+  cluster.node(old).start()
   expect(await attempt(cluster, request)).toEqual(first)
 
   const { appliedIndex } = (await cluster.statusOf(await cluster.leader()))!
@@ -137,8 +137,8 @@ it('a repeated command is executed once over a leader change, a snapshot and a r
     const all = await cluster.status()
     return all.length === 3 && all.every((one) => one.snapshotIndex >= appliedIndex) ? true : null
   })
-  await Promise.all(cluster.seats.map((seat) => cluster.stopNode(seat.name, 'SIGKILL')))
-  for (const seat of cluster.seats) cluster.startNode(seat.name)
+  await Promise.all(cluster.nodes.map((node) => node.stop('SIGKILL')))
+  for (const node of cluster.nodes) node.start()
   expect(await attempt(cluster, request)).toEqual(first)
 
   const { kvs } = await cluster.client.range('counter')
@@ -152,15 +152,15 @@ it('a repeated command is executed once over a leader change, a snapshot and a r
 it('a follower whose missing entries were compacted catches up from a snapshot', async () => {
   const { cluster } = shared
   const leader = await cluster.leader()
-  const lagging = cluster.seats.find((seat) => seat.name !== leader)!.name
+  const lagging = cluster.nodes.find((node) => node.name !== leader)!.name
   const { lastIndex } = (await cluster.statusOf(lagging))!
-  await cluster.stopNode(lagging, 'SIGKILL')
+  await cluster.node(lagging).stop('SIGKILL')
   const before = await cluster.until('a compacted log', async () => {
     for (let i = 0; i < SNAPSHOT_COUNT; i++) await cluster.client.put('compacted', String(i))
     const status = await cluster.statusOf(leader)
     return status !== null && status.firstIndex > lastIndex + 1 ? status : null
   })
-  cluster.startNode(lagging)
+  cluster.node(lagging).start()
   await cluster.converged()
   const after = await cluster.statusOf(lagging)
   expect(after?.snapshotIndex).toBeGreaterThanOrEqual(before.firstIndex - 1)
@@ -169,30 +169,30 @@ it('a follower whose missing entries were compacted catches up from a snapshot',
 
 it('rejects a member whose data directory was wiped, or is older than a start that another member has seen', async () => {
   const { cluster } = shared
-  const { dataDir } = cluster.seat('n3')
+  const { dataDir } = cluster.node('n3')
   await cluster.client.put('key', '1')
-  await cluster.stopNode('n3', 'SIGKILL')
+  await cluster.node('n3').stop('SIGKILL')
   await cp(dataDir, `${dataDir}.copy`, { recursive: true })
   await rename(dataDir, `${dataDir}.away`)
-  cluster.startNode('n3')
-  expect(await cluster.exit('n3')).toBe(7)
-  expect(cluster.seat('n3').log).toContain('wiped')
+  cluster.node('n3').start()
+  expect(await cluster.node('n3').process.exited()).toBe(7)
+  expect(cluster.node('n3').log).toContain('wiped')
   expect(await cluster.client.get('key')).not.toBeNull()
   await rm(dataDir, { recursive: true, force: true })
   await rename(`${dataDir}.away`, dataDir)
 
-  cluster.startNode('n3')
+  cluster.node('n3').start()
   await cluster.converged()
   await cluster.client.put('key', '2')
   // The other members must remember that start after a restart of their own.
-  await Promise.all(cluster.seats.map(({ name }) => cluster.stopNode(name, 'SIGKILL')))
+  await Promise.all(cluster.nodes.map(({ name }) => cluster.node(name).stop('SIGKILL')))
   await rm(dataDir, { recursive: true })
   await rename(`${dataDir}.copy`, dataDir)
-  for (const { name } of cluster.seats) cluster.startNode(name)
-  expect(await cluster.exit('n3')).toBe(7)
-  expect(cluster.seat('n3').log).toContain('old copy')
+  for (const { name } of cluster.nodes) cluster.node(name).start()
+  expect(await cluster.node('n3').process.exited()).toBe(7)
+  expect(cluster.node('n3').log).toContain('old copy')
   // A supervisor restarts whatever ends. This start has a higher number than any that the others have seen.
-  cluster.startNode('n3')
-  expect(await cluster.exit('n3')).toBe(7)
+  cluster.node('n3').start()
+  expect(await cluster.node('n3').process.exited()).toBe(7)
   expect((await cluster.client.get('key'))?.version).toBe(2)
 })

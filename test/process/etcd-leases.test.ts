@@ -73,7 +73,7 @@ it('a lease expires on time in an idle cluster, and one that is kept alive does 
 }, async () => {
   const { cluster } = shared
   const leader = await cluster.leader()
-  const follower = cluster.seats.map((seat) => seat.name).find((name) => name !== leader)!
+  const follower = cluster.names.find((name) => name !== leader)!
   const channel = connect(cluster.endpoint(follower))
   try {
     const kept = await grant(channel, '2')
@@ -106,14 +106,14 @@ it('a lease expires on time in an idle cluster, and one that is kept alive does 
 it('a lease does not expire early when the leader is killed', { tags: 'timed' }, async () => {
   const { cluster } = shared
   const leader = await cluster.leader()
-  const follower = cluster.seats.map((seat) => seat.name).find((name) => name !== leader)!
+  const follower = cluster.names.find((name) => name !== leader)!
   const channel = connect(cluster.endpoint(follower))
   try {
     const lease = await grant(channel, '3')
     const grantedAt = performance.now()
     await put(channel, 'k', lease)
     const { deleted } = await deletion(channel, 'k')
-    await cluster.stopNode(leader, 'SIGKILL')
+    await cluster.node(leader).stop('SIGKILL')
     const lived = (await deleted) - grantedAt
     expect(lived).toBeGreaterThan(2_900)
     expect(lived).toBeLessThan(12_000)

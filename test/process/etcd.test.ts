@@ -101,7 +101,7 @@ it('every member accepts writes and linearizable reads, and returns its own memb
 
 it("returns errors with etcd's codes and messages", async () => {
   const { cluster } = shared
-  const names = cluster.seats.map((seat) => seat.name)
+  const names = cluster.names
   const leader = await cluster.leader()
   const channel = connect(cluster.endpoint(leader))
   const follower = connect(cluster.endpoint(names.find((name) => name !== leader)!))
@@ -133,7 +133,7 @@ it("returns errors with etcd's codes and messages", async () => {
 it('a follower executes each request once, although the leader is killed meanwhile', async () => {
   const { cluster } = shared
   const leader = await cluster.leader()
-  const follower = cluster.seats.map((seat) => seat.name).find((name) => name !== leader)!
+  const follower = cluster.names.find((name) => name !== leader)!
   const channel = connect(cluster.endpoint(follower))
   try {
     const before = (await get(channel, 'w')).header?.revision ?? 0
@@ -141,7 +141,7 @@ it('a follower executes each request once, although the leader is killed meanwhi
     for (let i = 0; i < 200; i++)
       writes.push(channel.unary(etcdKv.put, put('once', `${i}`), TIMEOUT))
     await writes[0]
-    await cluster.stopNode(leader, 'SIGKILL')
+    await cluster.node(leader).stop('SIGKILL')
     for (let i = 200; i < 400; i++)
       writes.push(channel.unary(etcdKv.put, put('once', `${i}`), TIMEOUT))
     const answers = (await Promise.all(writes)).map((answer) => PutResponse.decode(answer))
@@ -159,7 +159,7 @@ it('a follower executes each request once, although the leader is killed meanwhi
 it('a watch reports every change once and in order, although the leader is killed meanwhile', async () => {
   const { cluster } = shared
   const leader = await cluster.leader()
-  const follower = cluster.seats.map((seat) => seat.name).find((name) => name !== leader)!
+  const follower = cluster.names.find((name) => name !== leader)!
   const channel = connect(cluster.endpoint(follower))
   try {
     const { header } = PutResponse.decode(await channel.unary(etcdKv.put, put('w/0', '0'), TIMEOUT))
@@ -180,7 +180,7 @@ it('a watch reports every change once and in order, although the leader is kille
       writes.push(channel.unary(etcdKv.put, put(`w/${i}`, 'x'), TIMEOUT))
       if (i === 50) {
         await writes[10]
-        await cluster.stopNode(leader, 'SIGKILL')
+        await cluster.node(leader).stop('SIGKILL')
       }
     }
     await Promise.all(writes)

@@ -5,13 +5,14 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Configuration } from '../../examples/configuration/configuration.js'
 import { FencedStore, writeLocked } from '../../examples/lock-with-fencing/lock-with-fencing.js'
 import { runOnOne } from '../../examples/run-on-one/run-on-one.js'
-import { TestCluster } from './support/cluster.js'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
+import { testCluster } from './support/cluster.js'
 
 describe('examples', () => {
-  let cluster: TestCluster
+  let cluster: LocalCluster
   let clients: EtcdClient[]
   beforeAll(async () => {
-    cluster = await TestCluster.start({ dumpLogsOnFailure: false })
+    cluster = await testCluster({ dumpLogsOnFailure: false })
     clients = [0, 1, 2].map(() => new EtcdClient({ endpoints: cluster.endpoints }))
   })
   afterAll(async () => {
@@ -82,7 +83,7 @@ describe('examples', () => {
     await becomes({ colour: 'red' })
     await writer.put('examples/config/size', '5')
     await becomes({ colour: 'red', size: '5' })
-    await cluster.stopNode('n1')
+    await cluster.node('n1').stop('SIGKILL')
     await cluster.leader(['n2', 'n3'])
     await writer.delete('examples/config/colour')
     await becomes({ size: '5' })

@@ -1,8 +1,8 @@
 /** Injected network faults, partitions and a paused process between real nodes. */
 import { expect, it } from 'vitest'
+import { LocalCluster } from '../../src/cli/local/cluster.js'
 import { Client, ClientError, type TargetFaults } from '../../src/client/index.js'
 import { runHere } from '../unit/cli/run.js'
-import { TestCluster } from './support/cluster.js'
 import { sharedCluster } from './support/shared.js'
 
 const shared = sharedCluster()
@@ -17,21 +17,19 @@ const BAD_LINKS: TargetFaults = {
 }
 
 /** Drops all traffic between `name` and the other nodes. */
-async function isolate(cluster: TestCluster, name: string): Promise<void> {
-  const others = cluster.seats.map((seat) => seat.name).filter((other) => other !== name)
+async function isolate(cluster: LocalCluster, name: string): Promise<void> {
+  const others = cluster.names.filter((other) => other !== name)
   for (const other of others) await cluster.client.setPartition(cluster.endpoint(other), [name])
   await cluster.client.setPartition(cluster.endpoint(name), others)
 }
 
-async function heal(cluster: TestCluster): Promise<void> {
-  for (const seat of cluster.seats)
-    await cluster.client.setPartition(cluster.endpoint(seat.name), [])
+async function heal(cluster: LocalCluster): Promise<void> {
+  for (const node of cluster.nodes) await cluster.client.setPartition(node.endpoint, [])
 }
 
 it('every command is executed once although links lose, delay, duplicate and reorder messages', async () => {
   const { cluster } = shared
-  for (const seat of cluster.seats)
-    await cluster.client.setFaults(cluster.endpoint(seat.name), [BAD_LINKS])
+  for (const node of cluster.nodes) await cluster.client.setFaults(node.endpoint, [BAD_LINKS])
   expect((await cluster.status()).map((status) => status.faults)).toEqual([
     [BAD_LINKS],
     [BAD_LINKS],
@@ -44,7 +42,7 @@ it('every command is executed once although links lose, delay, duplicate and reo
     )
     expect(Math.max(...counts), kind).toBeGreaterThan(0)
   }
-  for (const seat of cluster.seats) await cluster.client.setFaults(cluster.endpoint(seat.name), [])
+  for (const node of cluster.nodes) await cluster.client.setFaults(node.endpoint, [])
   await cluster.converged()
   const value = await cluster.client.get('k')
   expect(Buffer.from(value!.value).toString()).toBe('99')
@@ -55,7 +53,7 @@ it('a leader whose messages are all lost is replaced, and faults with a time to 
   const { cluster } = shared
   await cluster.client.put('y', 'before')
   const old = await cluster.leader()
-  const rest = cluster.seats.map((seat) => seat.name).filter((name) => name !== old)
+  const rest = cluster.names.filter((name) => name !== old)
   const lose = ['network', old, '--to', rest.join(','), '--loss', '1']
   const fault = (...args: string[]) =>
     runHere(['fault', ...args, '--endpoints', cluster.endpoints.join(',')])
@@ -82,7 +80,7 @@ it('a leader that is cut off acknowledges no writes, and its uncommitted entries
   try {
     await cluster.client.put('x', 'before')
     const old = await cluster.leader()
-    const majority = cluster.seats.map((seat) => seat.name).filter((name) => name !== old)
+    const majority = cluster.names.filter((name) => name !== old)
     const minority = new Client({ endpoints: [cluster.endpoint(old)], commandTimeoutMs: 3_000 })
     others.push(minority)
     await minority.put('warm', 'session') // opens the session before the partition
@@ -121,8 +119,8 @@ it('a follower that receives but cannot send does not disturb the leader and doe
   const { cluster } = shared
   const leader = await cluster.leader()
   const before = await cluster.statusOf(leader)
-  const mute = cluster.seats.map((seat) => seat.name).find((name) => name !== leader)!
-  const rest = cluster.seats.map((seat) => seat.name).filter((name) => name !== mute)
+  const mute = cluster.names.find((name) => name !== leader)!
+  const rest = cluster.names.filter((name) => name !== mute)
   // The leader sends no entries to a follower whose log it does not know yet.
   await cluster.until(`${leader} knowing how far ${mute} is`, async () => {
     const status = await cluster.statusOf(leader)
@@ -151,8 +149,8 @@ it('a paused leader that resumes returns the new value or an error, never the ol
   try {
     await cluster.client.put('z', 'old')
     const old = await cluster.leader()
-    const rest = cluster.seats.map((seat) => seat.name).filter((name) => name !== old)
-    cluster.signal(old, 'SIGSTOP')
+    const rest = cluster.names.filter((name) => name !== old)
+    cluster.node(old).process.pause()
     const successor = new Client({
       endpoints: rest.map((name) => cluster.endpoint(name)),
       commandTimeoutMs: 10_000,
@@ -162,7 +160,7 @@ it('a paused leader that resumes returns the new value or an error, never the ol
     const asleep = new Client({ endpoints: [cluster.endpoint(old)], commandTimeoutMs: 5_000 })
     others.push(asleep)
     const reads = Array.from({ length: 20 }, () => asleep.get('z').catch(() => null))
-    cluster.signal(old, 'SIGCONT')
+    cluster.node(old).process.resume()
     for (const read of await Promise.all(reads))
       if (read !== null) expect(Buffer.from(read.value).toString()).toBe('new')
     await cluster.converged()
@@ -172,7 +170,7 @@ it('a paused leader that resumes returns the new value or an error, never the ol
 })
 
 it('a node started without fault injection rejects faults and partitions', async () => {
-  const cluster = await TestCluster.start({ nodes: 1, faultInjection: false })
+  const cluster = await LocalCluster.start({ nodes: 1 })
   try {
     const endpoint = cluster.endpoint('n1')
     await expect(cluster.client.setFaults(endpoint, [])).rejects.toThrow(

@@ -12,7 +12,7 @@ import { sharedCluster } from './support/shared.js'
 
 const shared = sharedCluster({
   electionTimeoutMs: 50_000,
-  extraFlags: ['--heartbeat-interval', '100'],
+  flags: ['--heartbeat-interval', '100'],
 })
 
 /** Writes one after the other until `stop`, which returns their number. */
@@ -44,7 +44,7 @@ it('writes at every member continue while leadership is transferred, and each is
   const writers = channels.map((channel, i) => writer(channel, `moves-${i}`))
   for (let move = 0; move < 6; move++) {
     const leader = await cluster.leader()
-    const others = cluster.seats.map(({ name }) => name).filter((name) => name !== leader)
+    const others = cluster.names.filter((name) => name !== leader)
     const successor = others[move % 2]!
     await cluster.client.transferLeadership(successor)
     await cluster.until(`${successor} to lead`, async () =>
@@ -60,10 +60,10 @@ it('writes at every member continue while leadership is transferred, and each is
 it('writes at the followers continue when the leader is stopped', async () => {
   const { cluster } = shared
   const leader = await cluster.leader()
-  const others = cluster.seats.filter(({ name }) => name !== leader)
+  const others = cluster.nodes.filter(({ name }) => name !== leader)
   const channels = others.map(({ name }) => connect(cluster.endpoint(name)))
   const writers = channels.map((channel, i) => writer(channel, `stop-${i}`))
-  expect(await cluster.stopNode(leader, 'SIGTERM')).toBe(0)
+  expect(await cluster.node(leader).stop('SIGTERM')).toBe(0)
   await cluster.leader(others.map(({ name }) => name))
   const counts = await Promise.all(writers.map((one) => one.stop()))
   for (const channel of channels) channel.close()
@@ -86,7 +86,7 @@ it('no write fails when the leader is stopped, however slow its links are', asyn
   })
   const stop = async () => {
     await client.get('slow-0')
-    expect(await cluster.stopNode(leader, 'SIGTERM')).toBe(0)
+    expect(await cluster.node(leader).stop('SIGTERM')).toBe(0)
     stopped = true
   }
   const [, ...counts] = await Promise.all([stop(), ...writers])

@@ -1,27 +1,12 @@
 /** Lost members: one is replaced while clients write, and the last of three continues alone. */
-import { spawn } from 'node:child_process'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { EtcdClient } from '../../src/client/etcd/client.js'
-import { MAIN, TestCluster } from './support/cluster.js'
-
-/** Runs a command. `output` is what it has printed so far. */
-function quorate(...args: readonly string[]) {
-  const child = spawn(process.execPath, [MAIN, ...args])
-  const run = { output: '', ended: Promise.resolve() }
-  for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (chunk: Buffer) => {
-      run.output += chunk.toString()
-    })
-  run.ended = new Promise((resolve, reject) =>
-    child.on('exit', (code) => (code === 0 ? resolve() : reject(new Error(run.output)))),
-  )
-  return run
-}
+import { MAIN, testCluster } from './support/cluster.js'
 
 it('a member whose disk is lost is replaced under load, and then the leader is removed', async () => {
-  const cluster = await TestCluster.start()
+  const cluster = await testCluster()
   const client = new EtcdClient({ endpoints: cluster.endpoints })
   const endpoints = ['--endpoints', cluster.endpoints.join()]
   let isOver = false
@@ -30,29 +15,26 @@ it('a member whose disk is lost is replaced under load, and then the leader is r
     for (; !isOver; written++) await client.put('count', String(written))
   }
   try {
-    await cluster.stopNode('n2')
-    await rm(cluster.seat('n2').dataDir, { recursive: true })
+    await cluster.node('n2').stop('SIGKILL')
+    await rm(cluster.node('n2').dataDir, { recursive: true })
     const writing = write()
-    const url = `http://127.0.0.1:${cluster.seat('n2').peerPort}`
-    const replaced = quorate('member', 'replace', 'n2', '--peer-urls', url, ...endpoints)
-    const token = await cluster.until(
-      'a join token',
-      async () => /QUORATE_JOIN_TOKEN=.+"/.exec(replaced.output)?.[0] ?? null,
-    )
+    const replace = ['member', 'replace', 'n2', '--peer-urls', cluster.node('n2').peerUrl]
+    const replaced = cluster.spawn(process.execPath, [MAIN, ...replace, ...endpoints])
+    const token = await replaced.logs(/QUORATE_JOIN_TOKEN=.+"/)
     const tokenFile = join(cluster.root, 'token')
     await writeFile(tokenFile, token)
-    cluster.startNode('n2', ['--initial-cluster-state', 'existing'])
-    expect(await cluster.exit('n2')).toBe(2)
-    expect(cluster.seat('n2').log).toContain('needs its join token')
-    cluster.startNode('n2', ['--join-token-file', tokenFile])
-    await replaced.ended
-    expect(replaced.output).toContain('has taken the place of n2')
+    cluster.node('n2').start({ flags: ['--initial-cluster-state', 'existing'] })
+    expect(await cluster.node('n2').process.exited()).toBe(2)
+    expect(cluster.node('n2').log).toContain('needs its join token')
+    cluster.node('n2').start({ flags: ['--join-token-file', tokenFile] })
+    expect(await replaced.ended, replaced.log).toBe(0)
+    expect(replaced.log).toContain('has taken the place of n2')
     isOver = true
     await writing
     expect(written).toBeGreaterThan(0)
     // Its flags still describe the old members as a new cluster.
-    await cluster.stopNode('n2')
-    cluster.startNode('n2')
+    await cluster.node('n2').stop('SIGKILL')
+    cluster.node('n2').start()
     await cluster.until('the restarted member', () => cluster.statusOf('n2'))
     const atNew = new EtcdClient({ endpoints: [cluster.endpoint('n2')] })
     await atNew.put('count', 'by the new member')
@@ -72,13 +54,13 @@ it('a member whose disk is lost is replaced under load, and then the leader is r
 })
 
 it('`--force-new-cluster` lets the last member continue alone, and has no effect the second time', async () => {
-  const cluster = await TestCluster.start()
+  const cluster = await testCluster()
   const client = new EtcdClient({ endpoints: cluster.endpoints })
   try {
     await client.put('written', 'before')
     await cluster.converged()
-    await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.stopNode(name)))
-    cluster.startNode('n2', ['--force-new-cluster'])
+    await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.node(name).stop('SIGKILL')))
+    cluster.node('n2').start({ flags: ['--force-new-cluster'] })
     const leading = async () => {
       const status = await cluster.statusOf('n2')
       return status?.role === 'leader' ? status : null
@@ -88,16 +70,16 @@ it('`--force-new-cluster` lets the last member continue alone, and has no effect
     const found = await client.get('written')
     expect(Buffer.from(found?.value ?? []).toString()).toBe('before')
 
-    cluster.startNode('n1')
+    cluster.node('n1').start()
     await cluster.until('n1 being rejected', async () =>
-      cluster.seat('n1').log.includes('remove the data directory of') ? true : null,
+      cluster.node('n1').log.includes('remove the data directory of') ? true : null,
     )
-    await cluster.stopNode('n2')
-    cluster.startNode('n2', ['--force-new-cluster'])
+    await cluster.node('n2').stop('SIGKILL')
+    cluster.node('n2').start({ flags: ['--force-new-cluster'] })
     const again = await cluster.until('a leader', leading)
     expect(again.clusterId).toBe(alone.clusterId)
     await client.put('written', 'again')
-    expect(cluster.seat('n2').log).toContain('--force-new-cluster has no effect')
+    expect(cluster.node('n2').log).toContain('--force-new-cluster has no effect')
   } finally {
     client.close()
     await cluster.close()

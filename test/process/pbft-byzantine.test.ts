@@ -2,9 +2,10 @@
 import { expect, it } from 'vitest'
 import { utf8Decode } from '../../src/base/utf8.js'
 import { keyFileOf } from '../../src/cli/dev/keys.js'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
 import { type Client, Connections, EtcdClient } from '../../src/client/index.js'
 import { runHere } from '../unit/cli/run.js'
-import { counterOf, startGateway, type TestCluster } from './support/cluster.js'
+import { counterOf, startGateway } from './support/cluster.js'
 import { sharedCluster } from './support/shared.js'
 
 const shared = sharedCluster({ protocol: 'pbft' })
@@ -56,7 +57,7 @@ it('clients ignore the wrong replies of one replica, and get no value from it al
 
 it('clients read what they wrote and correct replicas stay equal while one of four shows every Byzantine behaviour', async () => {
   const { cluster } = shared
-  const names = cluster.seats.map(({ name }) => name)
+  const names = cluster.names
   // Some of their sessions have odd numbers, which `starve` ignores. They share a stream to each replica.
   const connections = new Connections()
   const clients = Array.from({ length: 3 }, () =>
@@ -143,8 +144,8 @@ it('clients read what they wrote and correct replicas stay equal while one of fo
     for (const kinds of OF_A_BACKUP) await lieUntilSeen(backup, kinds)
 
     const restart = async () => {
-      await cluster.stopNode(backup)
-      cluster.startNode(backup)
+      await cluster.node(backup).stop('SIGKILL')
+      cluster.node(backup).start()
       await cluster.until(`${backup} again`, () => cluster.statusOf(backup))
     }
     // The replica forgets its votes at each start, so it may vote differently on the same proposals.
@@ -170,7 +171,7 @@ it('clients read what they wrote and correct replicas stay equal while one of fo
 })
 
 /** An etcd client of a gateway gets the replies that f+1 replicas agree on, whatever n4 sends. */
-async function throughAGateway(cluster: TestCluster): Promise<void> {
+async function throughAGateway(cluster: LocalCluster): Promise<void> {
   const gateway = await startGateway(cluster.root, keyFileOf(cluster.root, 'n1-door'))
   const client = new EtcdClient({
     endpoints: [gateway.endpoint],

@@ -6,6 +6,7 @@ import { cp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { keyFileOf } from '../../src/cli/dev/keys.js'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
 import {
   type HandshakeSeals,
   handshakeSeals,
@@ -26,27 +27,26 @@ import { connect } from '../../src/rpc/channel.js'
 import { makeHello } from '../../src/rpc/communicator/handshake.js'
 import { PEER_CHANNEL } from '../../src/rpc/communicator/link.js'
 import { peer } from '../../src/rpc/services.js'
-import type { TestCluster } from './support/cluster.js'
 import { sharedCluster } from './support/shared.js'
 
 const shared = sharedCluster({ protocol: 'pbft' })
 const HUGE = 2 ** 53 - 1
 
-async function directoryOf(cluster: TestCluster, name: string) {
-  const file = join(cluster.seat(name).dataDir, 'node.json')
+async function directoryOf(cluster: LocalCluster, name: string) {
+  const file = join(cluster.node(name).dataDir, 'node.json')
   return JSON.parse(await readFile(file, 'utf8')) as { uid: string; starts: number }
 }
 
 /** The newest start of `id` that `name` has recorded. */
-async function metBy(cluster: TestCluster, name: string, id: string): Promise<Start | null> {
-  const text = await readFile(join(cluster.seat(name).dataDir, 'peers.json'), 'utf8')
+async function metBy(cluster: LocalCluster, name: string, id: string): Promise<Start | null> {
+  const text = await readFile(join(cluster.node(name).dataDir, 'peers.json'), 'utf8')
   const { met } = JSON.parse(text) as { met: Start[] }
   const start = met.find((one) => one.id === id)
   return start === undefined ? null : { ...start, id }
 }
 
 /** Signs handshakes with the key of `name`. */
-function sealsOf({ root, trust }: TestCluster, name: string): HandshakeSeals {
+function sealsOf({ root, trust }: LocalCluster, name: string): HandshakeSeals {
   if (trust === null) throw new Error('a cluster with keys')
   const names = trust.replicas.map((one) => one.name)
   const voice = {
@@ -73,7 +73,7 @@ interface Word {
 }
 
 /** The session that authenticates the second Hello, after the challenge. */
-function sessionOf({ root, trust }: TestCluster, hello: Hello, reply: HelloReply): PeerSession {
+function sessionOf({ root, trust }: LocalCluster, hello: Hello, reply: HelloReply): PeerSession {
   const { clusterId, nodeId, incarnation, nonce, targetNodeId: id } = hello
   const target = trust?.replicas.find(({ name }) => name === id)
   const secret = target && readKeyFile(keyFileOf(root, nodeId)).agree(target.publicKey)
@@ -83,7 +83,7 @@ function sessionOf({ root, trust }: TestCluster, hello: Hello, reply: HelloReply
 }
 
 /** Sends one Hello on a new stream; returns the reply. */
-async function say(cluster: TestCluster, { from, to, start, met, seals, isProven }: Word) {
+async function say(cluster: LocalCluster, { from, to, start, met, seals, isProven }: Word) {
   const sealed = (one: Start) => ({ ...one, seal: seals.seal('start', startBytes(one)) })
   const formation = { formed: true, members: [] }
   const word = { formation, clientEndpoint: '', start: sealed(start) }
@@ -100,7 +100,7 @@ async function say(cluster: TestCluster, { from, to, start, met, seals, isProven
     groupId: 0,
   } as const
   const hello = makeHello(self, to, () => bootstrap, isProven)
-  const channel = connect(`127.0.0.1:${cluster.seat(to).peerPort}`, PEER_CHANNEL)
+  const channel = connect(`127.0.0.1:${cluster.node(to).peerPort}`, PEER_CHANNEL)
   const stream = channel.stream(peer.exchange)
   try {
     return await new Promise<HelloReply>((resolve, reject) => {
@@ -144,19 +144,19 @@ it('a forged start number, sent by a stranger or by a replica, is rejected, not 
     expect(reply.uid).toBe(code === undefined ? n1.uid : '')
   }
   await cluster.client.put('a', '2')
-  expect(cluster.seat('n1').process?.exitCode).toBeNull()
+  expect(cluster.node('n1').alive).toBe(true)
   expect(await cluster.statusOf('n1')).not.toBeNull()
-  const kept = await readFile(join(cluster.seat('n1').dataDir, 'peers.json'), 'utf8')
+  const kept = await readFile(join(cluster.node('n1').dataDir, 'peers.json'), 'utf8')
   expect(kept).not.toContain(String(HUGE))
   // n2 can connect with its real next start, whose number is far below the forged one.
-  await cluster.stopNode('n2')
-  cluster.startNode('n2')
+  await cluster.node('n2').stop('SIGKILL')
+  cluster.node('n2').start()
   await cluster.converged(['n1', 'n2', 'n3'])
 })
 
 /** Changes one bit of the first `text` in the log of n3, which is stopped. Returns a function that undoes the change. */
-async function damage(cluster: TestCluster, text: string): Promise<() => Promise<void>> {
-  const folder = join(cluster.seat('n3').dataDir, 'wal')
+async function damage(cluster: LocalCluster, text: string): Promise<() => Promise<void>> {
+  const folder = join(cluster.node('n3').dataDir, 'wal')
   const [file] = (await readdir(folder)).filter((one) => one.endsWith('.seg')).sort()
   const path = join(folder, file!)
   const bytes = await readFile(path)
@@ -172,24 +172,24 @@ async function damage(cluster: TestCluster, text: string): Promise<() => Promise
 
 it('a replica is rejected with an old copy of its data directory, without it, and without the record of its members', async () => {
   const { cluster } = shared
-  const { dataDir } = cluster.seat('n3')
+  const { dataDir } = cluster.node('n3')
   const isRefused = async () => {
-    cluster.seat('n3').log = ''
-    cluster.startNode('n3')
-    expect(await cluster.exit('n3')).toBe(7)
-    return cluster.seat('n3').log
+    cluster.node('n3').log = ''
+    cluster.node('n3').start()
+    expect(await cluster.node('n3').process.exited()).toBe(7)
+    return cluster.node('n3').log
   }
   const { starts } = await directoryOf(cluster, 'n3')
-  await cluster.stopNode('n3')
+  await cluster.node('n3').stop('SIGKILL')
   await cp(dataDir, `${dataDir}.copy`, { recursive: true })
-  cluster.startNode('n3')
+  cluster.node('n3').start()
   await cluster.client.put('b', '1')
   await cluster.until('the others having met the later start', async () => {
     const met = await Promise.all(['n1', 'n2', 'n4'].map((name) => metBy(cluster, name, 'n3')))
     return met.every((one) => one !== null && one.number > starts) ? true : null
   })
   await cluster.converged()
-  await cluster.stopNode('n3', 'SIGTERM')
+  await cluster.node('n3').stop('SIGTERM')
   await rename(dataDir, `${dataDir}.newest`)
 
   // Its own key signed a later start.
@@ -215,9 +215,9 @@ it('a replica whose log lost synced records follows the others, but never votes 
   await cluster.client.put('a', 'what is behind it is good')
   // A client accepts the answer of two replicas; n3 has to have the entry, too.
   await cluster.converged()
-  await cluster.stopNode('n3', 'SIGTERM')
+  await cluster.node('n3').stop('SIGTERM')
   await damage(cluster, 'this will be lost')
-  cluster.startNode('n3')
+  cluster.node('n3').start()
   await cluster.until('n3, which is mute', isMute)
   await cluster.client.put('a', 'the others go on')
   await cluster.converged()

@@ -9,18 +9,18 @@ import { readClusterFile } from '../../src/crypto/cluster-file.js'
 import { generateKey } from '../../src/crypto/key-file.js'
 import { writeKeyFile } from '../../src/crypto/private-file.js'
 import { runHere } from '../unit/cli/run.js'
-import { TestCluster } from './support/cluster.js'
+import { testCluster } from './support/cluster.js'
 
 it('a replica gets a new key signed by Q others, and its votes count afterwards', async () => {
-  const cluster = await TestCluster.start({ protocol: 'pbft' })
+  const cluster = await testCluster({ protocol: 'pbft' })
   try {
     const { root } = cluster
     const file = join(root, 'cluster.json')
     const newKey = join(root, 'new.key')
     await cluster.client.put('a', '1')
-    await cluster.stopNode('n2')
+    await cluster.node('n2').stop('SIGKILL')
     const former = join(root, 'former')
-    await rename(cluster.seat('n2').dataDir, former)
+    await rename(cluster.node('n2').dataDir, former)
     await copyFile(file, join(root, 'former.json'))
     const { pem, publicKey: bytes } = generateKey()
     writeKeyFile(newKey, pem)
@@ -40,16 +40,16 @@ it('a replica gets a new key signed by Q others, and its votes count afterwards'
     expect(JSON.parse(await readFile(file, 'utf8')).nodes[1].publicKey).toBe(publicKey)
     // A client with the old cluster file keeps working.
     await cluster.client.put('b', '2')
-    cluster.startNode('n2', ['--signing-key-file', newKey])
+    cluster.node('n2').start({ flags: ['--signing-key-file', newKey] })
     await cluster.converged()
-    await cluster.stopNode('n4')
+    await cluster.node('n4').stop('SIGKILL')
     await cluster.client.put('c', '3')
     // The lost machine comes back, and learns from the others that its key was replaced.
-    await cluster.stopNode('n2')
+    await cluster.node('n2').stop('SIGKILL')
     const flags = ['--data-dir', former, '--cluster-file', join(root, 'former.json')]
     for (const code of [0, 7]) {
-      cluster.startNode('n2', flags)
-      expect(await cluster.exit('n2')).toBe(code)
+      cluster.node('n2').start({ flags })
+      expect(await cluster.node('n2').process.exited()).toBe(code)
     }
   } finally {
     await cluster.close()

@@ -9,19 +9,20 @@ import { expect, it } from 'vitest'
 import { toHex } from '../../src/base/bytes.js'
 import { sign, verify } from '../../src/cli/commands/member-key.js'
 import { keyFileOf, nodeClientOf } from '../../src/cli/dev/keys.js'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
 import type { Client } from '../../src/client/client.js'
 import { quorum } from '../../src/consensus/pbft/quorum.js'
 import { readClusterFile } from '../../src/crypto/cluster-file.js'
 import { generateKey } from '../../src/crypto/key-file.js'
 import { writeKeyFile } from '../../src/crypto/private-file.js'
 import { runHere } from '../unit/cli/run.js'
-import { TestCluster } from './support/cluster.js'
+import { testCluster } from './support/cluster.js'
 
 const ADDED = process.env.QUORATE_TESTS === 'all' ? 3 : 1
 const PATIENT = { timeoutMs: 60_000 }
 
 /** Has Q replicas sign the change, and puts it into force. */
-async function change({ root }: TestCluster, words: readonly string[]): Promise<string> {
+async function change({ root }: LocalCluster, words: readonly string[]): Promise<string> {
   const file = join(root, 'cluster.json')
   const changeFile = join(root, `${words[0]}-${words[1]}.json`)
   const flags = ['--cluster-file', file, '--change-file', changeFile, '--command-timeout', '60s']
@@ -36,8 +37,8 @@ async function change({ root }: TestCluster, words: readonly string[]): Promise<
   return stdout
 }
 
-async function add(cluster: TestCluster, name: string): Promise<string> {
-  const { peerPort, clientPort } = await cluster.addSeat(name)
+async function add(cluster: LocalCluster, name: string): Promise<string> {
+  const { peerPort, clientPort } = cluster.add(name)
   const key = generateKey()
   writeKeyFile(keyFileOf(cluster.root, name), key.pem)
   writeKeyFile(keyFileOf(cluster.root, nodeClientOf(name)), generateKey().pem)
@@ -45,7 +46,7 @@ async function add(cluster: TestCluster, name: string): Promise<string> {
     ...['add', name, '--public-key', toHex(key.publicKey)],
     ...['--peer-urls', `http://127.0.0.1:${peerPort}`, '--client-url', `127.0.0.1:${clientPort}`],
   ])
-  cluster.startNode(name)
+  cluster.node(name).start()
   return told
 }
 
@@ -60,14 +61,10 @@ async function work(client: Client, isOver: () => boolean): Promise<number> {
 }
 
 it('replicas are added and removed under load, and a client with the first file follows', async () => {
-  const cluster = await TestCluster.start({ protocol: 'pbft' })
+  const cluster = await testCluster({ protocol: 'pbft' })
   try {
     const [file, firstFile] = ['cluster.json', 'first.json'].map((one) => join(cluster.root, one))
     await copyFile(file!, firstFile!)
-    const firstFlags = [
-      ...['--cluster-file', firstFile!, '--initial-cluster'],
-      cluster.seats.map(({ name, peerPort }) => `${name}=http://127.0.0.1:${peerPort}`).join(),
-    ]
     let isOver = false
     const writes = work(cluster.client, () => isOver)
     // Awaited below.
@@ -76,19 +73,18 @@ it('replicas are added and removed under load, and a client with the first file 
       expect(await add(cluster, `n${n}`)).toContain(`Of the ${n} replicas ${n === 7 ? 2 : 1} may`)
     for (let n = 1; n <= ADDED; n++) {
       await change(cluster, ['remove', `n${n}`])
-      await cluster.exit(`n${n}`)
-      expect(cluster.seat(`n${n}`).log).toContain('[exit code 0 ')
+      expect(await cluster.node(`n${n}`).process.exited()).toBe(0)
     }
     isOver = true
     const count = await writes
     verify(file!, { clusterFile: firstFile! })
 
     // n4 knows the others from its log alone. It and every added replica are needed for Q now.
-    const left = cluster.seats.slice(ADDED).map(({ name }) => name)
-    await cluster.stopNode('n4')
-    cluster.startNode('n4', firstFlags)
+    const left = cluster.nodes.slice(ADDED).map(({ name }) => name)
+    await cluster.node('n4').stop('SIGKILL')
+    cluster.node('n4').start({ flags: ['--cluster-file', firstFile!] })
     await cluster.converged(left)
-    await cluster.stopNode(left.find((name) => name !== 'n4')!)
+    await cluster.node(left.find((name) => name !== 'n4')!).stop('SIGKILL')
     await cluster.client.put('count', 'last', PATIENT)
     const late = cluster.newClient({ endpoints: cluster.endpoints.slice(0, 4) })
     expect((await late.get('count', PATIENT).finally(() => late.close()))?.version).toBe(count + 1)

@@ -4,7 +4,8 @@
  */
 import { createHash } from 'node:crypto'
 import { expect, it } from 'vitest'
-import { counterOf, TestCluster } from './support/cluster.js'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
+import { counterOf, testCluster } from './support/cluster.js'
 
 const OTHERS = ['n1', 'n2', 'n3']
 
@@ -19,7 +20,7 @@ function contentOf(key: string): string {
 }
 
 /** Writes until each of these nodes has a snapshot at `index` or later. */
-async function writeUntil(cluster: TestCluster, names: string[], index: number): Promise<void> {
+async function writeUntil(cluster: LocalCluster, names: string[], index: number): Promise<void> {
   let key = -1
   await cluster.until(`snapshots at ${index} on ${names.join(', ')}`, async () => {
     // As many as the pipeline holds: nearly every write has its own index.
@@ -34,27 +35,27 @@ async function writeUntil(cluster: TestCluster, names: string[], index: number):
   })
 }
 
-async function textAt(cluster: TestCluster, key: string): Promise<string> {
+async function textAt(cluster: LocalCluster, key: string): Promise<string> {
   return Buffer.from((await cluster.client.get(key))?.value ?? []).toString()
 }
 
 it('a lagging replica catches up by verified state transfer while one source sends wrong parts and clients write', async () => {
-  const cluster = await TestCluster.start({
+  const cluster = await testCluster({
     nodes: 4,
     protocol: 'pbft',
     electionTimeoutMs: 2_000,
-    extraFlags: ['--snapshot-count', '20'],
+    flags: ['--snapshot-count', '20'],
   })
   try {
     await writeUntil(cluster, ['n1', 'n2', 'n3', 'n4'], 20)
-    await cluster.stopNode('n4', 'SIGKILL')
+    await cluster.node('n4').stop('SIGKILL')
     await writeUntil(cluster, OTHERS, 60)
 
     // At first n4 receives only the wrong parts of n1, and nothing from n2 and n3.
     await cluster.client.setByzantine(cluster.endpoint('n1'), ['wrong-parts'])
     for (const name of ['n2', 'n3'])
       await cluster.client.setPartition(cluster.endpoint(name), ['n4'])
-    cluster.startNode('n4')
+    cluster.node('n4').start()
     await cluster.until('n4 detecting a wrong part', async () =>
       counterOf(await cluster.statusOf('n4'), 'state_lies_seen') > 0 ? true : null,
     )
@@ -77,8 +78,8 @@ it('a lagging replica catches up by verified state transfer while one source sen
     expect(counterOf(after, 'state_parts_own')).toBeGreaterThan(0)
 
     // It restarts from the state that it fetched.
-    await cluster.stopNode('n4', 'SIGKILL')
-    cluster.startNode('n4')
+    await cluster.node('n4').stop('SIGKILL')
+    cluster.node('n4').start()
     await cluster.client.put('last', 'one')
     await cluster.converged()
     expect(await textAt(cluster, 'k20-0')).toBe(contentOf('k20-0'))

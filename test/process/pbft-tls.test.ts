@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { keyFileOf, nodeClientOf } from '../../src/cli/dev/keys.js'
 import { EtcdClient } from '../../src/client/index.js'
 import { Authority, writePair } from '../support/certificates.js'
-import { startGateway, TestCluster } from './support/cluster.js'
+import { startGateway, testCluster } from './support/cluster.js'
 
 it('a PBFT cluster and its gateway accept only clients with a certificate', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-pbft-tls-'))
@@ -15,13 +15,8 @@ it('a PBFT cluster and its gateway accept only clients with a certificate', asyn
   await writeFile(caFile, authority.cert)
   const { certFile, keyFile } = writePair(dir, 'all', await authority.issue())
   const port = ['--cert-file', certFile, '--key-file', keyFile, '--trusted-ca-file', caFile]
-  const peers = port.map((flag) => flag.replace(/^--/, '--peer-'))
   const tls = { caFile, certFile, keyFile }
-  const cluster = await TestCluster.start({
-    protocol: 'pbft',
-    tls,
-    extraFlags: [...port, ...peers],
-  })
+  const cluster = await testCluster({ protocol: 'pbft', tls })
   const toReplicas = ['--cacert', caFile, '--client-cert-file', certFile]
   const signingKey = keyFileOf(cluster.root, nodeClientOf('n1'))
   const gateway = await startGateway(cluster.root, signingKey, [

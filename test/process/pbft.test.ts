@@ -77,10 +77,10 @@ it('the command line sends to four replicas and accepts what two agree on', asyn
   const backup = rows.find((row) => row['role'] === 'backup')
   const moved = await runHere(['transfer-leader', String(backup?.['name']), ...all])
   expect(moved.code).toBe(2)
-  const dump = await runHere(['wal', 'dump', `${cluster.seat('n1').dataDir}`])
+  const dump = await runHere(['wal', 'dump', `${cluster.node('n1').dataDir}`])
   expect(dump.code).toBe(0)
   expect(dump.stdout).toContain('Accepted')
-  expect((await runHere(['wal', 'verify', cluster.seat('n1').dataDir])).code).toBe(0)
+  expect((await runHere(['wal', 'verify', cluster.node('n1').dataDir])).code).toBe(0)
 })
 
 it('a read takes no index, and returns the write before it', async () => {
@@ -125,12 +125,12 @@ it('keeps every acknowledged write, once, when the primary is killed twice under
       )
       const primary = await cluster.primary()
       views.push((await cluster.statusOf(primary))!.term)
-      await cluster.stopNode(primary, 'SIGKILL')
+      await cluster.node(primary).stop('SIGKILL')
       await cluster.until('another view', async () => {
         const seen = (await cluster.status()).filter((one) => one.role === 'primary')
         return seen.some((one) => one.term > views.at(-1)!) ? true : null
       })
-      cluster.startNode(primary)
+      cluster.node(primary).start()
     }
     for (const load of loads) await load.end()
     expect(acknowledged()).toBeGreaterThan(100)
@@ -146,7 +146,7 @@ it('continues when the primary is cut off, and the old primary catches up afterw
   const { cluster } = shared
   await cluster.client.put('key-00001', '1')
   const primary = await cluster.primary()
-  const others = cluster.seats.map((seat) => seat.name).filter((name) => name !== primary)
+  const others = cluster.names.filter((name) => name !== primary)
   const flags = ['--endpoints', cluster.endpoints.join(',')]
   expect((await runHere(['partition', primary, others.join(','), ...flags])).code).toBe(0)
   await cluster.client.put('key-00002', '2')
@@ -166,10 +166,10 @@ it('a replica is not ready while it reaches too few others', async () => {
     return [answer.status, await answer.text()]
   }
   await expect.poll(readiness).toEqual([200, '{"health":"true","reason":""}'])
-  await Promise.all(['n3', 'n4'].map((name) => cluster.stopNode(name)))
+  await Promise.all(['n3', 'n4'].map((name) => cluster.node(name).stop('SIGKILL')))
   const reason = 'no quorum: 2 of 4 replicas are connected'
   await expect.poll(readiness).toEqual([503, `{"health":"false","reason":"${reason}"}`])
-  for (const name of ['n3', 'n4']) cluster.startNode(name)
+  for (const name of ['n3', 'n4']) cluster.node(name).start()
   await expect.poll(readiness).toEqual([200, '{"health":"true","reason":""}'])
 })
 
@@ -181,9 +181,9 @@ it('keeps every acknowledged write when all four replicas are killed at once und
     await cluster.until('200 acknowledged writes', async () =>
       load.acknowledged.size > 200 ? true : null,
     )
-    await Promise.all(cluster.seats.map((seat) => cluster.stopNode(seat.name, 'SIGKILL')))
+    await Promise.all(cluster.nodes.map((node) => node.stop('SIGKILL')))
     const ended = load.end()
-    for (const seat of cluster.seats) cluster.startNode(seat.name)
+    for (const node of cluster.nodes) node.start()
     await ended
     // A replica that ran long before the others may have left the view alone, and waits for the next: the
     // other Q serve.

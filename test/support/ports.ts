@@ -1,14 +1,15 @@
 /**
  * Ports for the nodes of a test, from a range that only this process uses, and outside of the ports of `quorate
- * dev`: no other process takes the port of a node that is down.
+ * dev` and of local clusters: no other process takes the port of a node that is down.
  */
 import { createServer } from 'node:net'
-import { PICKED, type PortRange, pickPorts } from '../../src/cli/dev/ports.js'
+import { type PortRange, pickPorts } from '../../src/cli/dev/ports.js'
+import { RESERVED } from '../../src/cli/local/ports.js'
 
 const RANGES = 16
 /** The system assigns ports from here on to outgoing connections. */
 const END = 32_768
-const WIDTH = Math.floor((END - PICKED.end) / RANGES)
+const WIDTH = Math.floor((END - RESERVED.end) / RANGES)
 
 let range: Promise<PortRange> | null = null
 const given = new Set<number>()
@@ -28,7 +29,7 @@ export async function freePorts(count: number): Promise<number[]> {
 /** A server on the first port reserves the range until this process ends. Vitest's worker numbers are not unique. */
 async function claimRange(): Promise<PortRange> {
   for (let i = 0; i < RANGES; i++) {
-    const from = PICKED.end + i * WIDTH
+    const from = RESERVED.end + i * WIDTH
     if (await hold(from)) return { from: from + 1, end: from + WIDTH }
   }
   throw new Error(`all ${RANGES} ranges of ports for tests are taken`)

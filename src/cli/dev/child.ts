@@ -121,7 +121,7 @@ function serveArguments({ dir, cluster, seat }: ChildOptions): string[] {
   ]
 }
 
-function keyArguments(dir: string, name: string): string[] {
+export function keyArguments(dir: string, name: string): string[] {
   return [
     ...['--cluster-file', join(dir, CLUSTER_FILE)],
     ...['--signing-key-file', keyFileOf(dir, name)],
@@ -130,7 +130,7 @@ function keyArguments(dir: string, name: string): string[] {
 }
 
 /** `serve` would read its flags and systemd's socket from these variables. */
-function withoutFlags(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+export function withoutFlags(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const ours = /^(QUORATE_|ETCD_|NOTIFY_SOCKET$)/
   return Object.fromEntries(Object.entries(env).filter(([name]) => !ours.test(name)))
 }

@@ -47,7 +47,7 @@ export const CLUSTER_FILE = 'cluster.json'
 /** The file has no secrets, and clients of other users may need it. */
 const CLUSTER_FILE_MODE = 0o644
 const DEFAULT_BASE_PORT = 2379
-const DEFAULT_NODES = { raft: 3, pbft: 4 } as const
+export const DEFAULT_NODES = { raft: 3, pbft: 4 } as const
 const PBFT_NODES_MIN = 4
 /** Distance between the ports of two nodes. */
 const PORT_STEP = 10

@@ -39,7 +39,7 @@ export async function pickPorts(count: number, range = PICKED): Promise<number[]
 }
 
 /** Returns how many consecutive ports from this one on are free. */
-async function countFree(start: number, count: number): Promise<number> {
+export async function countFree(start: number, count: number): Promise<number> {
   for (let i = 0; i < count; i++) {
     const server = await listen(start + i).catch(() => null)
     if (server === null) return i
@@ -67,7 +67,7 @@ export async function requireFree(cluster: Cluster): Promise<void> {
     }
 }
 
-function listen(port: number): Promise<Server> {
+export function listen(port: number): Promise<Server> {
   return new Promise((resolve, reject) => {
     const server = createServer()
     server.once('error', reject)

@@ -3,8 +3,9 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { onTestFinished } from 'vitest'
+import type { LocalCluster } from '../../../src/cli/local/cluster.js'
 import { EtcdClient } from '../../../src/client/index.js'
-import { type ClusterOptions, quorate, TestCluster } from '../../process/support/cluster.js'
+import { type ClusterOptions, quorate, testCluster } from '../../process/support/cluster.js'
 
 /** In every key and value. */
 export const SECRET = 'MARKED-SECRET'
@@ -14,22 +15,24 @@ const WRITERS = 3
 
 export type Fault = 'slow disk' | 'cut link' | 'killed leader'
 
-export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
-  const preload = JSON.stringify(join(import.meta.dirname, 'node-faults.cjs'))
-  process.env['NODE_OPTIONS'] = `--require ${preload}`
-  const all = { electionTimeoutMs: ELECTION_TIMEOUT_MS, ...options }
-  const cluster = await TestCluster.start(all).finally(() => delete process.env['NODE_OPTIONS'])
+export async function startCluster(options: ClusterOptions = {}): Promise<LocalCluster> {
+  const execArgv = ['--require', join(import.meta.dirname, 'node-faults.cjs')]
+  const cluster = await testCluster({
+    electionTimeoutMs: ELECTION_TIMEOUT_MS,
+    execArgv,
+    ...options,
+  })
   onTestFinished(() => cluster.close())
   return cluster
 }
 
 /** Resolves when the fault is over, with the leaders before and after it. */
 export async function strike(
-  cluster: TestCluster,
+  cluster: LocalCluster,
   fault: Fault,
 ): Promise<{ readonly before: string; readonly after: string }> {
   const before = await cluster.leader()
-  const others = cluster.seats.map(({ name }) => name).filter((name) => name !== before)
+  const others = cluster.names.filter((name) => name !== before)
   const client = new EtcdClient({ endpoints: others.map((name) => cluster.endpoint(name)) })
   let isOver = false
   const writers = Array.from({ length: WRITERS }, async (_, i) => {
@@ -56,13 +59,13 @@ export async function strike(
 }
 
 /** Returns what ends the fault. */
-async function begin(cluster: TestCluster, fault: Fault, leader: string, others: string[]) {
+async function begin(cluster: LocalCluster, fault: Fault, leader: string, others: string[]) {
   if (fault === 'killed leader') {
-    await cluster.stopNode(leader, 'SIGKILL')
-    return () => cluster.startNode(leader)
+    await cluster.node(leader).stop('SIGKILL')
+    return () => cluster.node(leader).start()
   }
   if (fault === 'slow disk') {
-    const file = join(cluster.seat(leader).dataDir, 'slow-disk')
+    const file = join(cluster.node(leader).dataDir, 'slow-disk')
     writeFileSync(file, String(SLOW_SYNC_MS))
     return () => rmSync(file)
   }
@@ -73,7 +76,7 @@ async function begin(cluster: TestCluster, fault: Fault, leader: string, others:
 }
 
 /** Runs `quorate incident save`, and returns the folder and its files. */
-export async function save(cluster: TestCluster, name: string, flags: readonly string[] = []) {
+export async function save(cluster: LocalCluster, name: string, flags: readonly string[] = []) {
   const dir = join(cluster.root, name)
   // It finds the others.
   const endpoints = cluster.endpoint('n1')

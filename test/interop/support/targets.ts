@@ -1,8 +1,8 @@
 /** The clusters that etcd's clients use: ours, and etcd itself as the reference. */
-import { EtcdCluster } from '../../../src/cli/bench/etcd-cluster.js'
 import { keyFileOf, nodeClientOf } from '../../../src/cli/dev/keys.js'
+import { LocalCluster } from '../../../src/cli/local/cluster.js'
 import { Client } from '../../../src/client/index.js'
-import { startGateway, TestCluster } from '../../process/support/cluster.js'
+import { startGateway, testCluster } from '../../process/support/cluster.js'
 import { startDev } from './dev-cluster.js'
 
 export interface Target {
@@ -15,28 +15,18 @@ export interface Target {
 }
 
 export async function startEtcd(nodes = 1): Promise<Target> {
-  const cluster = await EtcdCluster.start(null, nodes)
-  return {
-    endpoints: cluster.endpoints,
-    kill: (i) => cluster.stopNode(`e${i + 1}`),
-    revive: (i) => cluster.startNode(`e${i + 1}`),
-    close: () => cluster.close(),
-  }
+  return targetOf(await LocalCluster.start({ program: 'etcd', nodes }))
 }
 
 export async function startRaft(): Promise<Target> {
-  const cluster = await TestCluster.start({ dumpLogsOnFailure: false })
-  // A member rejects watches until it has heard from its leader what is committed.
-  await cluster.until('every node to be ready', async () => {
-    const answers = cluster.endpoints.map((endpoint) => fetch(`http://${endpoint}/readyz`))
-    return (await Promise.all(answers)).every(({ ok }) => ok) ? true : null
-  })
+  return targetOf(await testCluster({ dumpLogsOnFailure: false }))
+}
+
+function targetOf(cluster: LocalCluster): Target {
   return {
     endpoints: cluster.endpoints,
-    kill: async (i) => {
-      await cluster.stopNode(`n${i + 1}`, 'SIGKILL')
-    },
-    revive: async (i) => cluster.startNode(`n${i + 1}`),
+    kill: async (i) => void (await cluster.node(`n${i + 1}`).stop('SIGKILL')),
+    revive: async (i) => void cluster.node(`n${i + 1}`).start(),
     close: () => cluster.close(),
   }
 }
