@@ -237,7 +237,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
       byzantine.set(id, kind)
       ids.add(id)
     }
-    this.protocolChecker.replaced?.(id)
+    this.protocolChecker.replaced?.(id, since)
     this.#shown.losesPower(id, 0)
     const node = this.#newNode(self, index, since)
     this.nodes[index] = node

@@ -107,4 +107,94 @@ export const BUGS: Bugs = {
     },
     attack: { numbers: [2], defence: 'the client counts replicas, not replies' },
   },
+  'client-keeps-a-replaced-mac-key': {
+    file: 'consensus/authentication/request-macs.ts',
+    find: 'now === undefined || !equalBytes(now.publicKey, publicKey)',
+    replace: 'now === undefined',
+    why: "A client keeps the secret that it shared with a replaced key, so the holder of that key still answers in the replica's name.",
+    caughtBy: {
+      test: { file: 'client/changed-replicas.test.ts', title: 'a replica that was replaced' },
+    },
+  },
+  'client-keeps-a-removed-mac-key': {
+    file: 'consensus/authentication/request-macs.ts',
+    find: 'now === undefined || !equalBytes(now.publicKey, publicKey)',
+    replace: 'now !== undefined && !equalBytes(now.publicKey, publicKey)',
+    why: 'A client keeps the secret of a removed replica, which counts again when another replica gets that name.',
+    caughtBy: {
+      test: {
+        file: 'client/changed-replicas.test.ts',
+        title: 'a replica that was removed and added again',
+      },
+    },
+  },
+  'client-macs-stay-in-their-epoch': {
+    file: 'client/pbft/connect-cluster.ts',
+    find: '    macs.follow(newest)\n',
+    replace: '',
+    why: "A client follows a change of the replicas with its signatures' keys, but not with its MACs.",
+    caughtBy: {
+      test: { file: 'client/changed-replicas.test.ts', title: 'a replica that was replaced' },
+    },
+  },
+  'client-macs-for-former-replicas': {
+    file: 'consensus/authentication/request-macs.ts',
+    find: '    this.#replicas = inOrder(replicas)\n',
+    replace: '',
+    why: 'A client derives its secrets from the former keys again after a change of the replicas.',
+    caughtBy: {
+      test: { file: 'client/changed-replicas.test.ts', title: 'a replica that was replaced' },
+    },
+  },
+  'client-macs-ahead-of-the-replicas': {
+    file: 'consensus/authentication/request-macs.ts',
+    find: '    this.#bare = BARE_SIGNATURES\n',
+    replace: '',
+    why: 'A client sends MACs for the new replicas at once, and a replica that is behind rejects their number.',
+    caughtBy: {
+      test: { file: 'client/changed-replicas.test.ts', title: 'has not reached the new epoch' },
+    },
+  },
+  'client-accepts-a-removed-signature': {
+    file: 'consensus/authentication/keyring.ts',
+    find: 'this.#replicas.at(replies.replica)',
+    replace: 'this.#replicas.lastOf(replies.replica)',
+    why: 'A client verifies replies with the last key of a replica that was removed.',
+    caughtBy: {
+      test: {
+        file: 'client/changed-replicas.test.ts',
+        title: 'a replica that was removed and added again',
+      },
+    },
+  },
+  'client-not-told-of-changed-keys': {
+    file: 'client/pbft/connect-cluster.ts',
+    find: 'changes.map(({ replica }) => replica)',
+    replace: '[]',
+    why: 'Replies that a replica gave with its former key still count towards f+1 in the next epoch.',
+    caughtBy: {
+      test: { file: 'client/changed-replicas.test.ts', title: 'a replica that was replaced' },
+    },
+  },
+  'client-keeps-former-reads': {
+    file: 'consensus/client/pbft-step.ts',
+    find: '    operation.reads?.clear()\n',
+    replace: '',
+    why: 'Answers to a read from before a change of the replicas count towards the quorum after it.',
+    caughtBy: {
+      test: { file: 'client/core/pbft.test.ts', title: 'from before a change of the replicas' },
+    },
+  },
+  'replica-seeks-its-mac-at-the-former-place': {
+    file: 'consensus/authentication/client-keys.ts',
+    find: '    this.#macs?.follow(replicas.newest)\n',
+    replace: '',
+    why: 'After a change of the replicas one looks for its MAC at its former place, and verifies every signature from then on.',
+    caughtBy: {
+      test: {
+        file: 'client/changed-replicas.test.ts',
+        title: 'whose place among the MACs has moved',
+      },
+    },
+  },
 }

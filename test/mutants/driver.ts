@@ -228,4 +228,24 @@ export const BUGS: Bugs = {
     },
     attack: { numbers: [29], defence: 'messages are read from peers in turns, by number and size' },
   },
+  'mark-not-renewed-at-a-start': {
+    file: 'replica/commit-file.ts',
+    find: 'if (this.found?.isOfLastStart === true) this.write(this.found)',
+    replace: '',
+    why: 'A start that commits nothing leaves no mark, so the next one serves nothing until it finds a leader.',
+    caughtBy: {
+      mode: 'raft',
+      test: { file: 'replica/commit-file.test.ts', title: 'outlasts starts that commit nothing' },
+    },
+  },
+  'outdated-mark-renewed': {
+    file: 'replica/commit-file.ts',
+    find: 'this.found?.isOfLastStart === true',
+    replace: 'this.found !== null',
+    why: 'A start renews a mark although a release without marks may have served later states, so the next one serves an older state.',
+    caughtBy: {
+      mode: 'raft',
+      test: { file: 'replica/commit-file.test.ts', title: 'stays outdated' },
+    },
+  },
 }

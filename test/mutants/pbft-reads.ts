@@ -92,4 +92,14 @@ export const BUGS: Bugs = {
       },
     },
   },
+  'unordered-read-ignores-earlier-views': {
+    file: 'consensus/pbft/reads.ts',
+    find: 'slot.prepared !== null ||',
+    replace: 'slot.prepared?.proposed.view === s.view ||',
+    why: 'Only batches of the present view hold a read back, so Q replicas between two views can answer without a confirmed write.',
+    caughtBy: {
+      mode: 'pbft',
+      test: { file: 'consensus/pbft/reads.test.ts', title: 'prepared in an earlier view' },
+    },
+  },
 }

@@ -214,4 +214,34 @@ export const BUGS: Bugs = {
     why: 'Watchers do not receive the changes that a restored snapshot contains (etcd 15271).',
     caughtBy: { mode: 'raft-etcd' },
   },
+  'sweep-ignores-later-holds': {
+    file: 'wal/page-files.ts',
+    find: '    for (const spared of this.#sweeps) for (const index of indices) spared.add(index)\n',
+    replace: '',
+    why: 'A running sweep does not learn of a new hold, and deletes pages that the next checkpoint needs.',
+    caughtBy: { test: { file: 'wal/page-files.test.ts', title: 'held after it began' } },
+  },
+  'sweep-ignores-earlier-holds': {
+    file: 'wal/page-files.ts',
+    find: 'new Set([...this.#holds].flat())',
+    replace: 'new Set<number>()',
+    why: 'A sweep deletes files of pages that were being written, sent or received when it began.',
+    caughtBy: { test: { file: 'wal/page-files.test.ts', title: 'the last of its holds' } },
+  },
+  'hold-overtakes-a-deletion': {
+    file: 'wal/page-files.ts',
+    find: 'if (this.#unlinks === 0) task()',
+    replace: 'if (this.#unlinks >= 0) task()',
+    why: 'A receiver relies on a file of pages whose deletion is already under way.',
+    caughtBy: { test: { file: 'wal/page-files.test.ts', title: 'held after it began' } },
+  },
+  'written-pages-not-held': {
+    file: 'replica/snapshots.ts',
+    find: 'pages.hold([index])',
+    replace: 'pages.hold([])',
+    why: 'A sweep deletes a new file of pages before the snapshot that lists it is written.',
+    caughtBy: {
+      test: { file: 'replica/checkpoints.test.ts', title: 'sweeps run while it is written' },
+    },
+  },
 }

@@ -163,4 +163,67 @@ export const BUGS: Bugs = {
       defence: 'a replica writes at most a few reported start numbers of a member per second',
     },
   },
+  'port-opens-before-catching-up': {
+    file: 'node/readiness.ts',
+    find: '    if (this.hasStarted || !isCaughtUp) return\n',
+    replace:
+      '    if (this.leaderlessMs(now) >= LEADERLESS_MS) this.#isConnectable()\n    if (this.hasStarted || !isCaughtUp) return\n',
+    why: 'A member without a leader accepts clients after 5 s although it cannot even serve stale reads.',
+    caughtBy: {
+      mode: 'raft-nodes',
+      test: { file: 'node/readiness.test.ts', title: 'however long there is no leader' },
+    },
+  },
+  'port-opens-without-a-leader': {
+    file: 'node/listen.ts',
+    find: 'replica.readiness.connectable',
+    replace: 'replica.readiness.caughtUp',
+    why: 'A member accepts clients as soon as it has caught up, so their writes wait there while other members have a leader.',
+    caughtBy: {
+      mode: 'raft-nodes',
+      test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' },
+    },
+  },
+  'port-stays-closed-without-a-leader': {
+    file: 'node/listen.ts',
+    find: 'replica.readiness.connectable',
+    replace: 'replica.readiness.started',
+    why: 'A member without a leader never accepts clients, although it could serve stale reads.',
+    caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' } },
+  },
+  'port-wait-counts-from-zero': {
+    file: 'node/node-replica.ts',
+    find: '    this.readiness.begins(this.#facts.now())\n',
+    replace: '',
+    why: 'The wait for a leader includes the time in which the log was read, so after a slow start there is none.',
+    caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' } },
+  },
+  'port-wait-ignores-the-last-leader': {
+    file: 'node/readiness.ts',
+    find: '    if (orders) this.#orderedAt = now\n',
+    replace: '',
+    why: 'A member that loses its leader while it catches up accepts clients without waiting for the next.',
+    caughtBy: { test: { file: 'node/readiness.test.ts', title: 'count from the last one' } },
+  },
+  'port-opens-without-a-quorum': {
+    file: 'node/node-replica.ts',
+    find: 'orders: this.cannotOrder() === null',
+    replace: 'orders: this.leaderKnown',
+    why: 'A PBFT replica accepts clients because it knows the primary of its view, although it reaches no other replica.',
+    caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of pbft' } },
+  },
+  'port-opens-to-any-settings': {
+    file: 'rpc/clients.ts',
+    find: 'limits !== null && limits.streamsMax === Number.POSITIVE_INFINITY',
+    replace: 'limits !== null',
+    why: "Clients in Java and C are taken for Quorate's, and get a connection to a member that cannot serve them.",
+    caughtBy: { test: { file: 'rpc/go-client.test.ts', title: 'a client that limits streams' } },
+  },
+  'node-does-not-renew-its-mark': {
+    file: 'node/open.ts',
+    find: '  storage.commitFile.begin()\n',
+    replace: '',
+    why: 'A node that restarts twice without a leader finds no mark of its last start, and serves no stale reads.',
+    caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' } },
+  },
 }

@@ -17,6 +17,7 @@ import { isReplica, type State, type Waiting } from '../../consensus/pbft/state.
 import { PbftMarks } from '../marks/pbft.js'
 import { Promises } from './promises.js'
 import type { ProtocolChecker } from './protocol.js'
+import { ReadFenceChecker } from './read-fence.js'
 import { check, Violation } from './violation.js'
 
 /** A replica from one start to the next. */
@@ -52,6 +53,7 @@ const NO_WAITS = { oldest: null, view: 0, ticks: 0, timeoutTicks: 0 }
 export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
   readonly #replicas = new Map<NodeId, Replica>()
   readonly #marks = new PbftMarks()
+  readonly #fences = new ReadFenceChecker()
   readonly #proven: Proven = new WeakSet()
   /**
    * By sender, type, view and index: the only digest that was signed, and the start in which it was
@@ -68,7 +70,8 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
     return this.#marks.counts
   }
 
-  replaced(id: NodeId): void {
+  replaced(id: NodeId, since = 0): void {
+    this.#fences.replaced(id, since)
     this.#replicas.delete(id)
   }
 
@@ -83,6 +86,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
       'durable-view',
       () => `${id} restarted in view ${core.state.view} after it had left for ${leftBelow}`,
     )
+    this.#fences.observe(id, core)
     const promised = new Promises(id)
     for (const record of records) promised.keep(record)
     this.#replicas.set(id, {
@@ -126,6 +130,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
         if (record.type === 'NewViewAccepted') this.#checkNewView(id, record.newView)
       }
     }
+    this.#fences.observe(id, core)
   }
 
   /**

@@ -118,9 +118,23 @@ export class SimDisk {
       if (storage instanceof NodeError) return around.events.failed(storage)
       this.#checkOpened(storage)
       // Power lost during this write would leave no mark, and nothing else shows that the end is lost.
-      if (!this.#hasLostEnd) storage.commitFile.begin()
+      if (!this.#hasLostEnd) this.#beginMark(storage)
       done(this.#followed(storage))
     })
+  }
+
+  /** Unless the write ends this process, the next start has to find the mark that this one found. */
+  #beginMark({ commitFile }: Storage<unknown>): void {
+    commitFile.begin()
+    const { found } = commitFile
+    if (found === null || !this.#isInUse) return
+    const next = this.#markIn(this.#fs.content(MARK_PATH))
+    const [before, after] = [JSON.stringify(found), JSON.stringify(next)]
+    check(
+      before === after,
+      'commit-mark',
+      () => `${this.#options.nodeId} found the mark ${before}; its next start would find ${after}`,
+    )
   }
 
   #checkOpened({ wal, damage }: Storage<unknown>): void {

@@ -104,6 +104,10 @@ export class Recorder<M extends { readonly type: string }, R, C extends Core<M, 
     return this.#checker?.marks ?? new Map()
   }
 
+  replaced(id: NodeId, since?: number): void {
+    this.#checker?.replaced?.(id, since)
+  }
+
   started(id: NodeId, core: C, records: readonly R[]): void {
     this.#checker?.started(id, core, records)
   }

@@ -26,3 +26,13 @@ it('clients may connect for stale reads if a node that has caught up finds no le
   const seen = await play([2_000, true, false], [6_000, true, false], [7_000, true, true])
   expect(seen).toEqual(['caughtUp', 'connectable', 'started'])
 })
+
+it('clients may not connect before the node has caught up, however long there is no leader', async () => {
+  const seen = await play([60_000, false, false], [60_020, true, false])
+  expect(seen).toEqual(['', 'caughtUp connectable'])
+})
+
+it('the 5 s without a leader count from the last one', async () => {
+  const seen = await play([4_000, false, true], [8_999, true, false], [9_000, true, false])
+  expect(seen).toEqual(['', 'caughtUp', 'connectable'])
+})

@@ -237,6 +237,27 @@ test('a transfer that is cut or damaged leaves nothing behind, and stops nobody'
   }
 })
 
+test.each(['written', 'received'])(
+  'a checkpoint keeps its files if sweeps run while it is %s',
+  (how) => {
+    const { leader, meta } = leaderWithFiles()
+    const whole = sent(leader, meta)!
+    const one = how === 'written' ? leader : node()
+    const stored = one.received
+    if (how === 'written') {
+      one.write(4)
+      one.begin(3, (next) => stored.push(next!))
+    } else storeSnapshot(one.snapshots, 'n1', whole, () => {})
+    for (let ms = 0; ms < 5_000 && stored.length === 0; ms++) {
+      one.store.pages.sweep(() => {})
+      one.t.run(1)
+    }
+    one.t.run()
+    expect(stored).toHaveLength(1)
+    expect(restarted(one.t, stored[0]!)).toEqual(leader.content())
+  },
+)
+
 test('a file that is being sent outlives the snapshots that list it', () => {
   const { leader, meta } = leaderWithFiles()
   const source = leader.outcome<Parameters<Parameters<Snapshots['openToSend']>[1]>[0]>((done) =>

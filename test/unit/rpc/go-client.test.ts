@@ -130,6 +130,15 @@ test('a Go client gets no SETTINGS until the server is ready, a Quorate client d
   await until(later, SETTINGS)
 })
 
+test('a client that limits streams, as in Java and C, gets no SETTINGS until the server is ready', async () => {
+  w = await world(routes, { ready: new Promise(() => {}) })
+  const socket = await dial(w.port)
+  const noStreams = Buffer.of(0, 3, 0, 0, 0, 0)
+  socket.write(Buffer.concat([PREFACE, rawFrame(SETTINGS, 0, 0, noStreams)]))
+  expect(await hears(socket)).toBe(false)
+  expect(await hears(socket)).toBe(false)
+})
+
 test('a request that does not wait for SETTINGS is answered before the server is ready', async () => {
   w = await world(routes, { ready: new Promise(() => {}) })
   const socket = await dial(w.port)

@@ -15,6 +15,8 @@ const { SERVING } = HealthCheckResponse_ServingStatus
 const QUICK = { timeoutMs: 1_000 }
 /** How gRPC's library for Go opens a connection: SETTINGS without any. */
 const GO_OPENING = Buffer.concat([PREFACE, Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0)])
+/** For so long, the manual says, a member without a leader accepts no clients. */
+const LEADERLESS_MS = 5_000
 const WAITED = /etcdserver: (request timed out|no leader)$/
 
 /** Runs until the faults end or the member is given up. */
@@ -84,21 +86,32 @@ function isNotServed(answer: unknown): boolean {
   return answer instanceof RpcError && answer.trailers[NOT_EXECUTED] === 'yes'
 }
 
-/** etcd's client uses the first member whose SETTINGS arrive. That one has to serve it. */
+/** Opens a connection as etcd's client does. Resolves with true when the member's SETTINGS arrive. */
+export async function acceptsGoClient(cluster: Cluster, member: Member): Promise<boolean> {
+  const target = { authority: member.endpoint, tls: null }
+  const stream = cluster.networkOf('probe').dial(target, () => stream.write(GO_OPENING))
+  const isAccepted = await new Promise<boolean>((resolve) => {
+    stream.onData(() => resolve(true))
+    stream.onClose(() => resolve(false))
+  })
+  stream.destroy()
+  return isAccepted
+}
+
+/** etcd's client uses the first member that accepts it. That one has to serve it. */
 async function connectAsGoDoes(cluster: Cluster, member: Member, isSame: () => boolean) {
-  const network = cluster.networkOf('probe')
   for (let isAccepted = false; !isAccepted; await cluster.sleep(10)) {
     if (!isSame()) return
     const beganAt = cluster.world.now
-    const target = { authority: member.endpoint, tls: null }
-    const stream = network.dial(target, () => stream.write(GO_OPENING))
-    isAccepted = await new Promise<boolean>((resolve) => {
-      stream.onData(() => resolve(true))
-      stream.onClose(() => resolve(false))
-    })
-    stream.destroy()
+    isAccepted = await acceptsGoClient(cluster, member)
     if (isAccepted && cluster.world.now - beganAt > 1_000) cluster.mark('connection-held')
   }
+  const ageMs = Math.round(member.process?.now ?? 0)
+  check(
+    !isSame() || member.node?.replica.readiness.leaderChanges !== 0 || ageMs >= LEADERLESS_MS,
+    'connectable',
+    () => `${member.label} accepts a client ${ageMs} ms after its start, and has known no leader`,
+  )
   const channel = cluster.dialFrom('probe')(member.endpoint)
   const status = await attempt(() => channel.unary(etcd.STATUS, {}, QUICK))
   channel.close()

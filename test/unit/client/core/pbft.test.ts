@@ -410,6 +410,15 @@ describe('a query', () => {
     expect(b.done.has(2)).toBe(false)
   })
 
+  it('does not count answers from before a change of the replicas', () => {
+    const b = unordered()
+    const answer = ask(b, 2)
+    for (const id of ['n1', 'n2']) answer(id, 'yes')
+    b.feed({ type: 'Epoch', epoch: 1, replicas: ['n1', 'n2', 'n3', 'n4'], changed: ['n1'] })
+    answer('n3', 'yes', 1)
+    expect(b.done.has(2)).toBe(false)
+  })
+
   it('is ordered as soon as Q cannot agree, and then needs f+1 new replies', () => {
     const b = unordered()
     const answer = ask(b, 2)

@@ -22,6 +22,19 @@ describe('the fence of a read', () => {
     expect(n4.core.readFence()).toEqual({ epoch: 0, index: 1 })
   })
 
+  it('includes what the replica prepared in an earlier view', () => {
+    const c = without('Commit')
+    c.ask(['n1'])
+    c.settle()
+    // n4 hears the others, but gets nothing that lets it execute, and so leaves the view.
+    c.tamper = (flight) => (flight.to !== 'n4' || flight.message.type === 'Status' ? [flight] : [])
+    c.ask(['n4'])
+    const { core } = c.replica('n4')
+    for (let ticks = 0; ticks < 200 && core.state.view === 0; ticks++) c.pass(1)
+    expect(core.state).toMatchObject({ view: 1, lastExecuted: 0 })
+    expect(core.readFence()).toEqual({ epoch: 0, index: 1 })
+  })
+
   it('does not move with proposals, which a faulty primary makes at will', () => {
     const c = without('Prepare', 'Commit')
     c.ask(['n1'])
