@@ -131,6 +131,15 @@ export interface Tick {
    * none is being written, or the host does not know.
    */
   readonly snapshotBytes?: number
+  /** Given while the status has `isLogHeld`. Absent: snapshots are small, and there is memory. */
+  readonly holding?: Holding
+}
+
+/** What limits the entries that a leader holds for peers that catch up. */
+export interface Holding {
+  /** The size of the last snapshot that was sent, with its files of pages. */
+  readonly snapshotBytes: number
+  readonly isMemoryLow: boolean
 }
 
 export type Input<M> =
@@ -288,6 +297,8 @@ export interface CoreStatus {
    * keeps them back meanwhile. Absent: there is space.
    */
   readonly isLogFull?: true | undefined
+  /** Raft: whether the log has entries that only peers which catch up still need. */
+  readonly isLogHeld?: true | undefined
   /** Raft: whether `leader` has sent nothing for an election timeout. A learner never forgets it. */
   readonly isLeaderSilent?: true | undefined
   /** What `snapshotBytes` of a Tick is compared with. Absent: no snapshot is being written. */

@@ -158,6 +158,7 @@ async function run<M extends { readonly type: string }, R extends { readonly typ
     peers: communicator,
     timing: config.timing,
     limits: { driver: { queuedBytesMax: logShare(opened.host.memory.maxBytes) } },
+    isMemoryLow: () => opened.host.memory.isNearlyLow(),
     recording: opened.incidents.recording(consensus.recordable()),
   })
   opened.incidents.follow(replica.recorder)

@@ -1,14 +1,16 @@
 /**
  * A checkpoint on its way to a member that is far behind: the content of its snapshot, and then that
  * of each file of pages that it lists. The files are sent as they are, so neither side converts or
- * holds the state, and the receiver starts from them as after a restart.
+ * holds the state, and the receiver starts from them as after a restart. Files that the receiver
+ * has from an earlier transfer, complete or not, are left out.
  */
 import { concat, EMPTY } from '../base/bytes.js'
 import type { FileError } from '../wal/file-system.js'
-import { decodePageList } from '../wal/page-files.js'
+import { decodePageList, type PageFiles } from '../wal/page-files.js'
 import { PIECE_BYTES, type SnapshotFile } from '../wal/snapshot-file.js'
 import type { SnapshotReader } from '../wal/snapshot-reader.js'
 import type { Receiving, SnapshotStore } from '../wal/snapshot-store.js'
+import type { SkippingSender } from './snapshot-sink.js'
 
 type Ended = (error: FileError | null) => void
 
@@ -35,10 +37,12 @@ export class CheckpointSource {
     this.#release = store.pages.hold(files.map(({ index }) => index))
   }
 
-  /** Returns fewer bytes than requested at the end of each file. */
+  /** Returns fewer bytes than requested at the end of each file. Whole files may be skipped. */
   read(offset: number, length: number, done: Parameters<SnapshotReader['readAt']>[2]): void {
-    const end = this.#from + this.#reader.snapshot.bytes
-    const next = offset < end ? undefined : this.#waiting.shift()
+    let end = this.#from + this.#reader.snapshot.bytes
+    let next = offset < end ? undefined : this.#waiting.shift()
+    for (; next !== undefined && offset >= end + next.bytes; next = this.#waiting.shift())
+      end += next.bytes
     if (next === undefined) return this.#reader.readAt(offset - this.#from, length, done)
     const { pages } = this.#store
     pages.close(this.#reader)
@@ -60,33 +64,70 @@ export class CheckpointSource {
   }
 }
 
+/** Keeps the complete files of the last interrupted transfer, as the next one probably lists them too. */
+export class InterruptedTransfer {
+  readonly #pages: PageFiles
+  readonly #swept: Ended
+  #release: (() => void) | null = null
+
+  /** `swept`: called when files have been deleted. */
+  constructor(pages: PageFiles, swept: Ended) {
+    this.#pages = pages
+    this.#swept = swept
+  }
+
+  /** Takes over a hold on files. */
+  keep(release: () => void): void {
+    this.discard()
+    this.#release = release
+  }
+
+  /** Deletes the files, unless a snapshot or another transfer needs them. */
+  discard(): void {
+    if (this.#release === null) return
+    this.#release()
+    this.#release = null
+    this.#pages.sweep(this.#swept)
+  }
+}
+
+interface TargetSetup {
+  readonly store: SnapshotStore
+  readonly interrupted: InterruptedTransfer
+  /** Absent: all files are sent. */
+  readonly sender: SkippingSender | undefined
+}
+
 /** Stores a checkpoint that arrives. Its snapshot gets its name last. */
 export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'abort'> {
   readonly #store: SnapshotStore
   readonly #snapshot: Receiving
   readonly #snapshotBytes: number
-  readonly #swept: Ended
+  readonly #interrupted: InterruptedTransfer
+  readonly #sender: SkippingSender | undefined
   /** The beginning of the snapshot, with the list. */
   #first = EMPTY
   /** The files that are not complete. Null until the snapshot is. */
   #waiting: SnapshotFile[] | null = null
   #pages: Receiving | null = null
-  #release = (): void => {}
+  #release: (() => void) | null = null
+  #hasFailed = false
   #isBusy = false
   #isAborted = false
 
-  /** `swept`: called when the files of a failed transfer have been deleted. */
-  constructor(store: SnapshotStore, snapshot: Receiving, snapshotBytes: number, swept: Ended) {
-    this.#store = store
+  constructor(snapshot: Receiving, snapshotBytes: number, setup: TargetSetup) {
+    this.#store = setup.store
     this.#snapshot = snapshot
     this.#snapshotBytes = snapshotBytes
-    this.#swept = swept
+    this.#interrupted = setup.interrupted
+    this.#sender = setup.sender
   }
 
   write(bytes: Uint8Array, done: (error: FileError | null, value: null) => void): void {
     this.#isBusy = true
     this.#write(bytes, (error) => {
       this.#isBusy = false
+      this.#hasFailed ||= error !== null
       if (this.#isAborted) this.abort()
       done(error, null)
     })
@@ -94,13 +135,15 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
 
   finish(expected: SnapshotFile | null, done: Parameters<Receiving['finish']>[1]): void {
     if (this.#waiting?.length !== 0) {
+      this.#hasFailed = true
       this.abort()
       return done(UNLIKE_ITS_LIST, null)
     }
     // It also syncs the folder with the names of the other files.
     this.#snapshot.finish(expected, (error, file) => {
-      this.#release()
-      if (error !== null) this.#store.pages.sweep(this.#swept)
+      this.#hasFailed = error !== null
+      if (error === null) this.#release?.()
+      else this.#leaveFiles()
       done(error, file)
     })
   }
@@ -110,8 +153,14 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
     if (this.#isBusy) return
     this.#snapshot.abort()
     this.#pages?.abort()
-    this.#release()
-    this.#store.pages.sweep(this.#swept)
+    this.#leaveFiles()
+  }
+
+  /** After an error nothing is kept, as the disk may be full. */
+  #leaveFiles(): void {
+    if (this.#release !== null) this.#interrupted.keep(this.#release)
+    this.#release = null
+    if (this.#hasFailed) this.#interrupted.discard()
   }
 
   #write(bytes: Uint8Array, done: Ended): void {
@@ -149,10 +198,35 @@ export class CheckpointTarget implements Pick<Receiving, 'write' | 'finish' | 'a
     if (this.#first.length < PIECE_BYTES) this.#first = concat([this.#first, own])
     this.#snapshot.write(own, (error) => {
       if (error !== null || this.#snapshot.bytes < this.#snapshotBytes) return done(error)
-      this.#waiting = decodePageList(this.#first)?.files ?? []
-      this.#release = this.#store.pages.hold(this.#waiting.map(({ index }) => index))
-      this.#write(bytes.subarray(own.length), done)
+      const { pages } = this.#store
+      const files = decodePageList(this.#first)?.files ?? []
+      this.#release = pages.hold(files.map(({ index }) => index))
+      this.#interrupted.discard()
+      pages.afterDeletions(() =>
+        this.#findMissing(files, (missing) => {
+          this.#waiting = missing
+          this.#write(bytes.subarray(own.length), done)
+        }),
+      )
     })
+  }
+
+  /** Reads each file that is here, since its damage may be why this node needs a snapshot. */
+  #findMissing(files: SnapshotFile[], done: (missing: SnapshotFile[]) => void): void {
+    const sender = this.#sender
+    if (sender === undefined) return done(files)
+    const missing: SnapshotFile[] = []
+    const next = (i: number, offset: number): void => {
+      const file = files[i]
+      if (file === undefined || this.#isAborted) return done(missing)
+      const checked: Ended = (error) => {
+        if (error === null) sender.present(offset, file.bytes)
+        else missing.push(file)
+        next(i + 1, offset + file.bytes)
+      }
+      this.#store.pages.check([file], true, checked, sender.verifying)
+    }
+    next(0, this.#snapshotBytes)
   }
 }
 

@@ -55,6 +55,8 @@ export interface ReplicaSetup<M extends { readonly type: string }, R> extends Su
   readonly peers: Peers
   readonly timing: Record<'tickMs' | 'heartbeatMs' | 'electionTimeoutMs', number>
   readonly limits: ReplicaLimits
+  /** Whether the process is close to its memory limit. Absent: never. */
+  readonly isMemoryLow?: () => boolean
   readonly trace?: Trace<M, R>
   /** With this, and without a `trace`, the replica records the inputs of its core. */
   readonly recording?: Recording<M> | undefined
@@ -129,6 +131,10 @@ export class Replica<M extends { readonly type: string }, R> {
       lastBatch: storage.wal.lastBatch,
       serving: closedGate(appliedIndex, storage.commitFile.found),
       readClocks: () => this.#readClocks(),
+      holding: () => ({
+        snapshotBytes: snapshots.lastSentBytes,
+        isMemoryLow: setup.isMemoryLow?.() === true,
+      }),
       limits: { tickMs, electionTimeoutMs, quietTicks, busyRequests, ...limits.driver },
       ...(trace === undefined ? {} : { trace }),
     })
@@ -225,12 +231,13 @@ export class Replica<M extends { readonly type: string }, R> {
   }
 
   /**
-   * The rule for deleting snapshots: one stays besides the one that the log on disk names. Whole
-   * ones also stay with the log after them. Checkpoints are too frequent for that: each keeps the
-   * pages that have changed since.
+   * The rule for deleting snapshots: one stays besides the one that the log on disk names. With PBFT
+   * they also stay with the log after them. Raft may hold its log through any number of snapshots.
    */
   #removeSnapshots(released: Index, named: Index): void {
-    const needed = this.snapshots.mayHavePages ? named : released
+    const isRaft = this.transfer === null
+    if (isRaft && named === this.#previousSnapshot) return
+    const needed = isRaft ? named : released
     const keepFrom = Math.min(this.#previousSnapshot, needed)
     this.#previousSnapshot = named
     // In the machine's order, because a Restore that is still waiting there needs its file.
@@ -249,8 +256,13 @@ export class Replica<M extends { readonly type: string }, R> {
   }
 
   #note(note: Note): void {
-    const { events, recovered } = this.#setup
+    const { events, recovered, log } = this.#setup
     events.note(note)
+    if (note.event === 'snapshot-repeated')
+      log.warn(
+        { peer: note.peer, index: note.index },
+        'a member needs another snapshot before it has caught up; check that its link, disk and CPU outpace the writes, and that this node has free memory',
+      )
     // No member has what this disk lost, and without it this node cannot take part correctly.
     if (note.event === 'repair-hopeless')
       events.failed(

@@ -3,6 +3,7 @@
  * the next one comes after that.
  */
 import { concat } from '../base/bytes.js'
+import type { PresentRanges } from './present-ranges.js'
 import type { TargetFile } from './state-transfer/fetcher.js'
 
 /** Receives one snapshot. Chunks come in order and were checked. */
@@ -21,12 +22,23 @@ export interface SnapshotSink {
   abort(): void
 }
 
+/** The sender of a snapshot, if it can leave out the files that this node has. */
+export interface SkippingSender {
+  /** Has all that was reported to `present`. */
+  readonly ranges: PresentRanges
+  /** Called before the chunk that completes the list of files is done. */
+  present(offset: number, bytes: number): void
+  /** Called often while files are verified, which may take longer than the sender waits. */
+  verifying(): void
+}
+
 export const COVERED = 'everything in it is committed on this node already'
 
 export class Sink implements SnapshotSink {
   readonly #bytesTotal: number
   readonly #isCovered: () => boolean
   readonly #received: () => void
+  readonly #present: PresentRanges | undefined
   #file: TargetFile | null = null
   #waiting: (() => void) | null = null
   #bytes = 0
@@ -37,7 +49,9 @@ export class Sink implements SnapshotSink {
     isCovered: () => boolean,
     open: (opened: (file: TargetFile | null) => void) => void,
     received: () => void,
+    present?: PresentRanges,
   ) {
+    this.#present = present
     this.#bytesTotal = bytesTotal
     this.#isCovered = isCovered
     this.#received = received
@@ -62,7 +76,10 @@ export class Sink implements SnapshotSink {
       return
     }
     this.#bytes += bytes.length
-    this.#file.write(bytes, done)
+    this.#file.write(bytes, (ok) => {
+      this.#bytes = this.#present?.skip(this.#bytes) ?? this.#bytes
+      done(ok)
+    })
   }
 
   finish(done: (problem: string | null) => void): void {

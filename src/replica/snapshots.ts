@@ -12,10 +12,10 @@ import { decodePageList, encodePageList, readPageList } from '../wal/page-files.
 import type { SnapshotFile } from '../wal/snapshot-file.js'
 import { SNAPSHOT_CORRUPT } from '../wal/snapshot-reader.js'
 import type { Receiving, SnapshotStore } from '../wal/snapshot-store.js'
-import { CheckpointSource, CheckpointTarget } from './checkpoint-transfer.js'
+import { CheckpointSource, CheckpointTarget, InterruptedTransfer } from './checkpoint-transfer.js'
 import { DISK_FULL, damaged, fileFailed } from './errors.js'
 import type { Loaded } from './recovery.js'
-import { COVERED, Sink, type SnapshotSink } from './snapshot-sink.js'
+import { COVERED, Sink, type SkippingSender, type SnapshotSink } from './snapshot-sink.js'
 import type { TargetFile } from './state-transfer/fetcher.js'
 import type { OpenFile } from './state-transfer/part-server.js'
 import { type InOrder, openPages } from './stored-pages.js'
@@ -26,6 +26,8 @@ export interface SnapshotSource {
   /** Describes what it covers; not interpreted here. */
   readonly meta: Uint8Array
   readonly bytesTotal: number
+  /** Where the files of pages begin, some of which the receiver may have. Absent: there are none. */
+  readonly filesAt?: number
   /** In order. Returns null if the file cannot be read, and may return fewer bytes. */
   read(offset: number, length: number, done: (bytes: Uint8Array | null) => void): void
   close(): void
@@ -77,7 +79,10 @@ export class Snapshots {
   readonly mayHavePages: boolean
   /** Digests of files of pages that could not be sent. The next checkpoint replaces them. */
   readonly unreadable: Set<string> = new Set()
+  /** The size of the last snapshot that was opened for a peer, with its files of pages. */
+  lastSentBytes = 0
   readonly #store: SnapshotStore
+  readonly #interrupted: InterruptedTransfer
   readonly #owner: SnapshotOwner
   readonly #around: Surroundings
   readonly #limits: SnapshotLimits
@@ -103,6 +108,7 @@ export class Snapshots {
   }: SnapshotsSetup) {
     this.mayHavePages = mayHavePages === true
     this.#store = store
+    this.#interrupted = new InterruptedTransfer(store.pages, this.#failIf)
     this.#owner = owner
     this.#around = { clock, log, events }
     this.#limits = limits ?? SNAPSHOT_LIMITS
@@ -139,6 +145,8 @@ export class Snapshots {
       return clock.soon(() => done(null))
     }
     this.#writing.add(snapshot.index)
+    // This node has made progress without that snapshot, and needs the space.
+    this.#interrupted.discard()
     const from = clock.now()
     const ended: Done<SnapshotFile> = (error, file) => {
       this.#writing.delete(snapshot.index)
@@ -226,9 +234,11 @@ export class Snapshots {
       const listed: Done<SnapshotFile[]> = (unread, files) => {
         if (files === null) return reader.close(() => done(this.#logged(unread, null)))
         const source = new CheckpointSource(this.#store, reader, files)
+        this.lastSentBytes = source.bytesTotal
         done({
           meta: encodeSnapshotMeta(snapshot),
           bytesTotal: source.bytesTotal,
+          filesAt: reader.snapshot.bytes,
           read: (offset, length, read) =>
             source.read(offset, length, (error, bytes) => {
               if (error !== null && source.file !== null) this.unreadable.add(source.file.digest)
@@ -260,7 +270,12 @@ export class Snapshots {
   }
 
   /** Returns where to write a snapshot that a leader sends whole, or the reason why it is refused. */
-  receive(from: NodeId, meta: Uint8Array, bytesTotal: number): SnapshotSink | string {
+  receive(
+    from: NodeId,
+    meta: Uint8Array,
+    bytesTotal: number,
+    sender?: SkippingSender,
+  ): SnapshotSink | string {
     const snapshot = decodeSnapshotMeta(meta)
     if (snapshot === null || snapshot.bytes > bytesTotal) return 'malformed description'
     // A file at or below the commit index could replace one of this node's own that has another
@@ -271,8 +286,9 @@ export class Snapshots {
     this.#incoming = new Sink(
       bytesTotal,
       covered,
-      (opened) => this.openTarget(snapshot, opened, bytesTotal > snapshot.bytes),
+      (opened) => this.openTarget(snapshot, opened, bytesTotal > snapshot.bytes, sender),
       () => this.#owner.received(from, snapshot),
+      sender?.ranges,
     )
     return this.#incoming
   }
@@ -282,6 +298,7 @@ export class Snapshots {
     target: SnapshotMeta,
     done: (file: TargetFile | null) => void,
     hasPages = false,
+    sender?: SkippingSender,
   ): void {
     const { clock } = this.#around
     if (this.#writing.has(target.index)) return clock.soon(() => done(null))
@@ -289,7 +306,8 @@ export class Snapshots {
     const opened: Done<Receiving> = (error, receiving) => {
       if (receiving !== null && !hasPages) return done(this.#targetFile(receiving, target))
       if (receiving !== null) {
-        const checkpoint = new CheckpointTarget(this.#store, receiving, target.bytes, this.#failIf)
+        const setup = { store: this.#store, interrupted: this.#interrupted, sender }
+        const checkpoint = new CheckpointTarget(receiving, target.bytes, setup)
         return done(this.#targetFile(checkpoint, target))
       }
       this.#writing.delete(target.index)

@@ -1,6 +1,7 @@
 /** Carries a snapshot from the source of one replica to the sink of another, as their communicators do. */
 import type { SnapshotMeta } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
+import { PresentRanges } from '../replica/present-ranges.js'
 import type { Snapshots } from '../replica/snapshots.js'
 
 const CHUNKS = 3
@@ -39,25 +40,37 @@ export function readSnapshot(
   })
 }
 
-/** `done` tells whether the snapshot is on disk. */
+/** `done` tells whether the snapshot is on disk. `skipped` is called for each file that was there. */
 export function storeSnapshot(
   snapshots: Snapshots,
   from: NodeId,
   { meta, bytesTotal, chunks }: SentSnapshot,
   done: (isDelivered: boolean) => void,
+  skipped: (bytes: number) => void = () => {},
 ): void {
-  const sink = snapshots.receive(from, meta, bytesTotal)
+  const ranges = new PresentRanges()
+  const present = (offset: number, bytes: number): void => {
+    ranges.add(offset, bytes)
+    skipped(bytes)
+  }
+  const sink = snapshots.receive(from, meta, bytesTotal, { ranges, present, verifying: () => {} })
   if (typeof sink === 'string') return done(false)
   const abort = (): void => {
     sink.abort()
     done(false)
   }
-  const next = (number: number, at: number): void => {
-    const chunk = chunks[number]
+  const byOffset = new Map<number, Uint8Array>()
+  let offset = 0
+  for (const chunk of chunks) {
+    byOffset.set(offset, chunk)
+    offset += chunk.length
+  }
+  const next = (at: number): void => {
+    const chunk = byOffset.get(at)
     if (chunk !== undefined)
-      sink.chunk(at, chunk, (ok) => (ok ? next(number + 1, at + chunk.length) : abort()))
+      sink.chunk(at, chunk, (ok) => (ok ? next(ranges.skip(at + chunk.length)) : abort()))
     else if (at < bytesTotal) abort()
     else sink.finish((problem) => done(problem === null))
   }
-  next(0, 0)
+  next(0)
 }

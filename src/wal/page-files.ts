@@ -101,17 +101,26 @@ export class PageFiles {
     reader.close(() => this.closeAll(done))
   }
 
-  /** Checks that the files are there. With `isThorough` it also verifies all of their content. */
-  check(files: readonly SnapshotFile[], isThorough: boolean, done: Done<void>): void {
+  /**
+   * Checks that the files are there. With `isThorough` it also verifies all of their content, and
+   * calls `advanced` for each piece.
+   */
+  check(
+    files: readonly SnapshotFile[],
+    isThorough: boolean,
+    done: Done<void>,
+    advanced?: () => void,
+  ): void {
     const [file, ...rest] = files
     if (file === undefined) return done(null, null)
     this.open(file, (unopened, reader) => {
       if (reader === null) return done(unopened, null)
       const next = (at: number, error: FileError | null): void => {
+        advanced?.()
         if (error === null && isThorough && at < file.bytes)
           return reader.readAt(at, PIECE_BYTES, (unread) => next(at + PIECE_BYTES, unread))
         this.close(reader)
-        if (error === null) this.check(rest, isThorough, done)
+        if (error === null) this.check(rest, isThorough, done, advanced)
         else done(error, null)
       }
       next(0, null)

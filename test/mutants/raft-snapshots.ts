@@ -10,11 +10,38 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'raft' },
   },
   'log-goes-under-a-travelling-snapshot': {
-    file: 'consensus/raft/snapshot.ts',
-    find: 'Log.compact(s.log, Math.min(point, Math.max(held, oldestInTransit(s))))',
-    replace: 'Log.compact(s.log, point)',
+    file: 'consensus/raft/compaction.ts',
+    find: "p.state === 'snapshot' ? sent :",
+    replace: "p.state === 'snapshot' ? NOTHING :",
     why: 'The log after a snapshot is deleted while the snapshot is being sent, so under load a follower needs one snapshot after the other.',
     caughtBy: { mode: 'raft-small' },
+  },
+  'log-goes-once-the-snapshot-has-arrived': {
+    file: 'consensus/raft/compaction.ts',
+    find: ': Math.max(p.matchIndex, log.offset.index)',
+    replace: ': NOTHING',
+    why: 'The log is held only until the snapshot has arrived, so the follower loses the entries that were written meanwhile.',
+    caughtBy: {
+      mode: 'raft-small',
+      test: { file: 'consensus/compaction.test.ts', title: 'with one slow snapshot' },
+    },
+  },
+  'damaged-page-file-not-sent-again': {
+    file: 'replica/checkpoint-transfer.ts',
+    find: 'check([file], true,',
+    replace: 'check([file], false,',
+    why: 'A follower reports a file of pages as present without reading it, so its new checkpoint is damaged.',
+    caughtBy: {
+      test: { file: 'replica/checkpoints.test.ts', title: "if the peer's copy is damaged" },
+    },
+  },
+  'lost-snapshot-given-up-at-once': {
+    file: 'consensus/raft/repair.ts',
+    find: '  if (without) s.repair.absent.set(from, missing)',
+    replace: `  if (without && missing === 0) out.note({ rule: RULE, event: 'repair-hopeless' })
+  if (without) s.repair.absent.set(from, missing)`,
+    why: 'A node without its snapshot gives up when one peer lacks it too, although another has it.',
+    caughtBy: { mode: 'raft' },
   },
   'members-configuration-left-out-of-the-snapshot': {
     file: 'consensus/raft/snapshot.ts',

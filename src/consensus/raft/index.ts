@@ -73,6 +73,7 @@ export class Raft implements Core<Message, WalRecord> {
       matchIndex,
       // Always there, since V8 compiles all readers again for each new set of fields.
       isLogFull: isLogFull(s) || undefined,
+      isLogHeld: s.held !== undefined || undefined,
       isLeaderSilent: (leaderOf(s) !== null && !leaderIsAlive(s)) || undefined,
       snapshotBytesExpected: s.takingSnapshot === null ? undefined : snapshotBytesExpected(s),
     }

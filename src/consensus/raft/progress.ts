@@ -35,6 +35,18 @@ export interface Progress {
   round: number
   /** The commit index that the last message gave the peer. */
   sentCommit: Index
+  /** Present while the peer is behind by more than an election timeout, or by a snapshot. */
+  catchUp?: CatchUp | undefined
+}
+
+interface CatchUp {
+  /** The last snapshot that the peer was sent since it fell behind, or 0. */
+  readonly snapshotIndex: Index
+  /** The most committed entries that it lacked in this period, and the period's election timeouts. */
+  lag: number
+  timeouts: number
+  /** False if it lacked the most at the end of the period before. */
+  readonly isGaining: boolean
 }
 
 export function newProgress(nextIndex: Index): Progress {
@@ -52,6 +64,7 @@ export function newProgress(nextIndex: Index): Progress {
     sessionRound: 0,
     round: 0,
     sentCommit: 0,
+    catchUp: undefined,
   }
 }
 
@@ -79,6 +92,7 @@ export function becomeSnapshot(p: Progress, index: Index): void {
   clearWindow(p)
   p.state = 'snapshot'
   p.pendingSnapshot = index
+  p.catchUp = { snapshotIndex: index, lag: 0, timeouts: 0, isGaining: true }
 }
 
 export function windowOpen(p: Progress, max: { messages: number; bytes: number }): boolean {

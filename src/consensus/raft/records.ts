@@ -184,6 +184,7 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
     writtenSnapshotBytes: 0,
     snapshotRetryTicks: 0,
     snapshotUnreadable: false,
+    held: undefined,
     repair: Log.isWhole(log) ? null : newRepair(options.heartbeatTicks),
     damagedThrough: folded.lostTerm > 0 ? Log.lastIndex(log) : 0,
     snapshotsOut: new Map(),

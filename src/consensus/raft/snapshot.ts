@@ -1,24 +1,19 @@
 /**
- * Snapshots and log compaction (§7). The host writes, sends and receives the files. The core
+ * Snapshots (§7). The host writes, sends and receives the files. The core
  * decides when, and what they change in the log.
  */
 import { assert, present } from '../../base/assert.js'
 import type { SnapshotMeta } from '../contract.js'
-import { addedAt, type Index, type NodeId } from '../ids.js'
+import { addedAt, type NodeId } from '../ids.js'
 import { advanceDurable, applyCommitted } from './commitment.js'
+import { compactLog, coversDamage } from './compaction.js'
 import { becomeFollower } from './election.js'
 import * as Log from './log.js'
-import { configurationAt, configurationsCompacted, configurationsIn } from './membership.js'
+import { configurationAt, configurationsIn } from './membership.js'
 import * as Progress from './progress.js'
 import { noteIfHealed } from './repair.js'
 import { NO_CONFIGURATION, type RaftOut, type State } from './state.js'
 import { hearTime, leaderTime } from './time.js'
-
-/**
- * Limit for entries kept while a snapshot is being sent, in multiples of the snapshot threshold.
- * One that never arrives must not keep the whole log.
- */
-const HELD = 4
 
 /** Takes a snapshot when enough was applied since the last one. Only one is written at a time. */
 export function maybeTakeSnapshot(s: State, out: RaftOut): void {
@@ -38,13 +33,6 @@ function isCheckpointOld(s: State): boolean {
   if (checkpoints === undefined || s.appliedBytesSinceSnapshot < checkpoints.oldBytes) return false
   const time = s.role.type === 'leader' ? leaderTime(s, s.role) : s.agreedTime
   return s.features.has('checkpoints') && time - (s.log.snapshot?.time ?? 0) >= checkpoints.oldMs
-}
-
-/**
- * Whether a snapshot at this index would allow the damaged part of the log on disk to be deleted.
- */
-function coversDamage(s: State, index: Index): boolean {
-  return s.damagedThrough > 0 && Log.isWhole(s.log) && index >= s.damagedThrough
 }
 
 /**
@@ -99,39 +87,6 @@ export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: RaftOut):
   maybeTakeSnapshot(s, out)
 }
 
-/**
- * Returns the index of the oldest snapshot that is being sent. The peer needs the entries after it
- * next:
- * 1. A snapshot takes a minute to arrive.
- * 2. Meanwhile two more are taken, and the entries after the first are dropped.
- * 3. The peer needs another snapshot, which takes a minute. While clients write, it would never
- *    catch up.
- */
-function oldestInTransit(s: State): Index {
-  let oldest = Number.POSITIVE_INFINITY
-  if (s.role.type !== 'leader') return oldest
-  for (const p of s.role.progress.values())
-    if (p.state === 'snapshot') oldest = Math.min(oldest, p.pendingSnapshot)
-  return oldest
-}
-
-function compactLog(s: State, out: RaftOut): void {
-  const { keepEntries, keepBytes } = s.options
-  const snapshotIndex = Log.snapshotIndex(s.log)
-  if (coversDamage(s, snapshotIndex)) {
-    // No entries are kept for slow followers this time, as the damaged part is among them.
-    Log.compact(s.log, snapshotIndex)
-    s.damagedThrough = 0
-  } else {
-    const point = Log.compactionPoint(s.log, keepEntries, keepBytes)
-    const held = Log.compactionPoint(s.log, HELD * s.options.snapshotEntries, HELD * keepBytes)
-    Log.compact(s.log, Math.min(point, Math.max(held, oldestInTransit(s))))
-  }
-  configurationsCompacted(s, Log.snapshotIndex(s.log))
-  out.release(s.log.offset.index)
-  out.note({ rule: '§7', event: 'log-compacted', index: s.log.offset.index })
-}
-
 export function onSnapshotFailed(
   s: State,
   failed: { snapshot: SnapshotMeta; peer?: NodeId; unreadable?: boolean },
@@ -177,6 +132,9 @@ export function sendSnapshot(s: State, to: NodeId, p: Progress.Progress, out: Ra
   const snapshot = present(s.log.snapshot, 'snapshot of a compacted log')
   // An unreachable peer could not receive it.
   if (!p.recentActive) return
+  const earlier = p.catchUp?.snapshotIndex ?? 0
+  if (earlier > 0 && p.matchIndex >= earlier)
+    out.note({ rule: '§7', event: 'snapshot-repeated', peer: to, index: snapshot.index })
   Progress.becomeSnapshot(p, snapshot.index)
   out.sendSnapshot(to, snapshot)
   out.note({ rule: '§7', event: 'progress-snapshot', peer: to, index: snapshot.index })
@@ -266,6 +224,7 @@ function restoreTo(s: State, snapshot: SnapshotMeta, out: RaftOut): void {
   s.appliedBytesSinceSnapshot = 0
   s.takingSnapshotBytes = 0
   s.snapshotUnreadable = false
+  s.held = undefined
   out.restore(snapshot)
   out.release(snapshot.index)
   noteIfHealed(s, out)

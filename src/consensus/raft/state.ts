@@ -101,6 +101,13 @@ export interface ConfigurationAt {
   readonly configuration: Configuration
 }
 
+/** The entries up to `through`, which are in the log only because peers need them to catch up. */
+export interface HeldLog {
+  readonly through: Index
+  readonly bytes: number
+  readonly memoryBytes: number
+}
+
 export interface State {
   readonly id: NodeId
   readonly incarnation: number
@@ -178,6 +185,7 @@ export interface State {
    * The newest snapshot's file could not be read when a peer needed it. It has to be taken again.
    */
   snapshotUnreadable: boolean
+  held?: HeldLog | undefined
 
   /** Progress of the repair while entries are missing from the log; otherwise null. */
   repair: Repair | null

@@ -5,6 +5,7 @@ import { NO_FEATURES } from '../features.js'
 import type { NodeId } from '../ids.js'
 import { voteResult } from '../quorum.js'
 import { advanceCommit, advanceDurable } from './commitment.js'
+import { measureGains, tickHeldLog } from './compaction.js'
 import * as Election from './election.js'
 import { onAppendEntries } from './follower-append.js'
 import { onAppendEntriesReply, sendHeartbeat } from './leader-replication.js'
@@ -145,6 +146,7 @@ function onTick(s: State, input: Tick, out: RaftOut): void {
   s.writtenSnapshotBytes = input.snapshotBytes ?? 0
   watchDisk(s)
   Snapshot.tickSnapshot(s, out)
+  tickHeldLog(s, input.holding, out)
   Repair.tickRepair(s, out)
   s.electionElapsed++
   if (s.role.type === 'leader') return tickLeader(s, s.role, out)
@@ -158,6 +160,7 @@ function tickLeader(s: State, leader: Leader, out: RaftOut): void {
   if (leader.time.at === NO_TICK) leader.time = { base: leader.time.base, at: s.now }
   if (s.electionElapsed >= s.options.electionTicks) {
     s.electionElapsed = 0
+    measureGains(s, leader)
     if (!quorumActive(s, leader)) {
       // Without a majority another node may lead already, and clients should not wait for this one
       // (thesis §6.2).

@@ -115,7 +115,7 @@ export class MemoryWatch {
   /** Whether so much was used at the last look that nothing should be kept in reserve. */
   isTight = false
   readonly #collect: () => void
-  readonly #usedShare: () => number
+  readonly #usedShare: (heapBytesMax?: number) => number
   #written = 0
   #collectAt = COLLECTED_AT
   #isLow = false
@@ -137,6 +137,14 @@ export class MemoryWatch {
     return this.#isLow
   }
 
+  /**
+   * Whether the node should free what it can do without, before writes are refused. A heap of any
+   * size counts, as a long log of short commands could fill it.
+   */
+  isNearlyLow(): boolean {
+    return this.#usedShare(Number.POSITIVE_INFINITY) > ENOUGH_AT
+  }
+
   look(): void {
     this.#written = 0
     let used = this.#usedShare()
@@ -150,10 +158,11 @@ export class MemoryWatch {
   }
 }
 
-function usedShareOf(maxBytes: number): () => number {
-  return () => {
+/** The heap counts too, if its limit is at most `heapBytesMax`. */
+function usedShareOf(maxBytes: number): (heapBytesMax?: number) => number {
+  return (heapBytesMax = SMALL_HEAP_BYTES_MAX) => {
     const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics()
-    const ofHeap = limit <= SMALL_HEAP_BYTES_MAX ? used / limit : 0
+    const ofHeap = limit <= heapBytesMax ? used / limit : 0
     return Math.max(process.memoryUsage.rss() / maxBytes, ofHeap)
   }
 }

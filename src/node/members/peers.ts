@@ -102,12 +102,12 @@ export function communicatorOf(setup: PeersSetup): Communicator {
       if (snapshots === undefined) setImmediate(() => done(null))
       else snapshots.openToSend(snapshot, done)
     },
-    receiveSnapshot: (from, meta, bytesTotal) =>
+    receiveSnapshot: (...transfer) =>
       // A leader that sends a whole snapshot is trusted. With PBFT each part is requested and
       // verified.
       config.protocol === 'pbft'
         ? 'PBFT replicas request snapshots and do not accept unrequested ones'
-        : (served().running?.snapshots.receive(from, meta, bytesTotal) ?? 'the node is starting'),
+        : (served().running?.snapshots.receive(...transfer) ?? 'the node is starting'),
     parts: partsHost(setup),
     onRoundTrip: (id, seconds) => metrics.roundTrip(memberOf(id), seconds),
     log: (event) =>

@@ -304,12 +304,14 @@ export class Driver<M extends { readonly type: string }, R> {
     const nextDeadline = machine.nextDeadline()
     const features = machine.features?.() ?? NO_FEATURES
     const snapshotBytes = machine.snapshotBytes?.() ?? 0
+    const holding = this.coreStatus.isLogHeld && this.#setup.holding?.()
     const tick: Tick = {
       type: 'Tick',
       now: time,
       nextDeadline,
       ...(features.size > 0 ? { features } : {}),
       ...(snapshotBytes > 0 ? { snapshotBytes } : {}),
+      ...(holding && { holding }),
     }
     for (let i = 0; i < due; i++) this.#step(tick)
     this.#observeLeadership()

@@ -1,5 +1,5 @@
 /** The parts from which a driver is constructed, and its status. */
-import type { Core, CoreStatus, Effect, Protocol } from '../../consensus/contract.js'
+import type { Core, CoreStatus, Effect, Holding, Protocol } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Limits } from './limits.js'
 import type {
@@ -52,6 +52,7 @@ export interface DriverSetup<M extends { readonly type: string }, R> {
   readonly serving: Serving
   /** Returns what `tick` would be called with now. Needed if `quietTicks` is above 1. */
   readonly readClocks?: () => readonly [now: number, time: number]
+  readonly holding?: () => Holding
   readonly limits?: Partial<Limits>
   readonly trace?: Trace<M, R>
 }

@@ -175,6 +175,11 @@ export class Recorder<M, R> implements Trace<M, R> {
       case 'Read':
         return void w.byte(TAG.read).varint(elapsed).varint(input.id.number)
       case 'Tick': {
+        if (input.holding !== undefined) {
+          w.byte(TAG.otherInput).varint(elapsed)
+          e.plain({ ...input, now: Math.max(0, Math.floor(input.now)) })
+          return this.#observer.ticked()
+        }
         // Both cores round the time down.
         w.byte(TAG.tick).varint(elapsed)
         w.varint(Math.max(0, Math.floor(input.now)))

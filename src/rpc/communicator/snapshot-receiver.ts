@@ -10,7 +10,8 @@ import type {
   SnapshotRequest,
   SnapshotResponse,
 } from '../../gen/quorate/peer/v1/peer.js'
-import type { SnapshotSink } from '../../replica/snapshot-sink.js'
+import { PresentRanges } from '../../replica/present-ranges.js'
+import type { SkippingSender, SnapshotSink } from '../../replica/snapshot-sink.js'
 import { peer } from '../services.js'
 import { Code, RpcError } from '../status.js'
 import { type Route, type ServerStream, streaming } from '../types.js'
@@ -22,6 +23,8 @@ type SnapshotStream = ServerStream<SnapshotRequest, SnapshotResponse>
 
 /** Longer than the sender waits, so that the sender gives up first. */
 const STALLS_MAX = 3
+/** While files are verified, the sender hears so often within the time that it waits. */
+const REPORTS_PER_STALL = 4
 
 export class SnapshotReceiver {
   readonly #host: Host
@@ -57,6 +60,7 @@ class Transfer {
   readonly #stream: SnapshotStream
   readonly #onWelcome: (from: NodeId) => void
   readonly #proof: CallerProof
+  readonly #present = new PresentRanges()
   #from: NodeId | null = null
   #sink: SnapshotSink | null = null
   #bytesTotal = 0
@@ -137,13 +141,33 @@ class Transfer {
       this.#refuse('the cluster has not formed here')
       return
     }
-    const sink = this.#host.options.receiveSnapshot(from, header.meta, header.bytesTotal)
+    const sender = header.skipsPresent ? this.#skippingSender() : undefined
+    const sink = this.#host.options.receiveSnapshot(from, header.meta, header.bytesTotal, sender)
     if (typeof sink === 'string') {
       this.#refuse(sink)
       return
     }
     this.#sink = sink
     this.#bytesTotal = header.bytesTotal
+  }
+
+  #skippingSender(): SkippingSender {
+    const pauseMs = this.#host.limits.snapshotStallMs / REPORTS_PER_STALL
+    let reportedAt = performance.now()
+    return {
+      ranges: this.#present,
+      present: (offset, bytes) => {
+        if (this.#over) return
+        this.#present.add(offset, bytes)
+        this.#stream.write({ content: { $case: 'present', value: { offset, bytes } } })
+      },
+      verifying: () => {
+        if (this.#over || performance.now() - reportedAt < pauseMs) return
+        reportedAt = performance.now()
+        this.#progress()
+        this.#stream.write({ content: { $case: 'acceptedBytes', value: this.#acceptedBytes } })
+      },
+    }
   }
 
   #onChunk(sink: SnapshotSink, chunk: SnapshotChunk): void {
@@ -168,7 +192,7 @@ class Transfer {
         this.#refuse('the snapshot cannot be stored')
         return
       }
-      this.#acceptedBytes = offset + data.length
+      this.#acceptedBytes = this.#present.skip(offset + data.length)
       const accepted = this.#acceptedBytes
       this.#stream.write({ content: { $case: 'acceptedBytes', value: accepted } })
       this.#release()

@@ -1,13 +1,19 @@
 /**
  * Sends one snapshot to one peer, on a separate connection so that it delays no message: Hello,
- * header, chunks within a window and a rate, finish. The peer only reports how much it has
- * accepted. If the peer becomes blocked, the transfer ends without notice, and its stream stays
- * open until the block is lifted.
+ * header, chunks within a window and a rate, finish. The peer reports how much it has accepted,
+ * and which files it has already. If the peer becomes blocked, the transfer ends without notice, and
+ * its stream stays open until the block is lifted.
  */
 import { crc32c } from '../../base/crc32c.js'
 import type { SnapshotDelivery } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { Hello, SnapshotRequest, SnapshotResponse } from '../../gen/quorate/peer/v1/peer.js'
+import type {
+  Hello,
+  SnapshotRange,
+  SnapshotRequest,
+  SnapshotResponse,
+} from '../../gen/quorate/peer/v1/peer.js'
+import { PresentRanges } from '../../replica/present-ranges.js'
 import type { SnapshotSource } from '../../replica/snapshots.js'
 import { peer } from '../services.js'
 import type { Channel, ClientStream } from '../types.js'
@@ -17,6 +23,8 @@ import { helloTo, ListenerProof } from './proof.js'
 
 /** The receiver verifies and syncs the whole file before it answers. */
 const FINISH_STALLS_MAX = 6
+/** More than the list of a checkpoint can name. */
+const PRESENT_RANGES_MAX = 65_536
 
 export class SnapshotSender {
   readonly #host: Host
@@ -27,6 +35,8 @@ export class SnapshotSender {
   readonly #proof: ListenerProof
   readonly #channel: Channel
   readonly #stream: ClientStream<SnapshotResponse, SnapshotRequest>
+  readonly #present = new PresentRanges()
+  #presentCount = 0
   #welcome = false
   #sentBytes = 0
   #acceptedBytes = 0
@@ -88,7 +98,9 @@ export class SnapshotSender {
         if (verdict.type !== 'welcome' || this.#welcome) return
         this.#welcome = true
         const { meta, bytesTotal } = this.#source
-        this.#write({ content: { $case: 'header', value: { meta, bytesTotal } } })
+        this.#write({
+          content: { $case: 'header', value: { meta, bytesTotal, skipsPresent: true } },
+        })
         this.#pump()
         return
       }
@@ -97,6 +109,8 @@ export class SnapshotSender {
           this.#acceptedBytes = content.value
         this.#pump()
         return
+      case 'present':
+        return this.#onPresent(content.value)
       case 'done':
         if (this.#finishSent) this.#end('delivered', null)
         else this.#fail('the peer has it before it was sent')
@@ -106,8 +120,23 @@ export class SnapshotSender {
     }
   }
 
+  #onPresent({ offset, bytes }: SnapshotRange): void {
+    const isAhead = offset >= this.#sentBytes && offset + bytes <= this.#source.bytesTotal
+    if (!this.#awaitsPresent || !isAhead || ++this.#presentCount > PRESENT_RANGES_MAX)
+      return this.#fail('the peer reports a file that was not offered')
+    this.#present.add(offset, bytes)
+    this.#sentBytes = this.#present.skip(this.#sentBytes)
+  }
+
+  /** Whether the list of files is sent, and the peer has not accepted it yet. */
+  get #awaitsPresent(): boolean {
+    const { filesAt = 0 } = this.#source
+    return this.#sentBytes >= filesAt && this.#acceptedBytes < filesAt
+  }
+
   #pump(): void {
     if (this.#over || !this.#welcome || this.#writing || this.#reading || this.#finishSent) return
+    if (this.#awaitsPresent) return
     const { snapshotChunkBytes, snapshotWindowBytes } = this.#host.limits
     const left = this.#source.bytesTotal - this.#sentBytes
     if (left === 0) {
@@ -132,7 +161,7 @@ export class SnapshotSender {
   #sendChunk(data: Uint8Array): void {
     if (!this.#mayWrite()) return
     const value = { offset: this.#sentBytes, data, crc32c: crc32c(data) }
-    this.#sentBytes += data.length
+    this.#sentBytes = this.#present.skip(this.#sentBytes + data.length)
     this.#host.counters.snapshotBytesSent += data.length
     this.#nextMs =
       Math.max(this.#nextMs, performance.now()) +

@@ -4,7 +4,7 @@ import type { SealHashing } from '../../consensus/authentication/peer-session.js
 import type { SnapshotMeta } from '../../consensus/contract.js'
 import type { Features } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { SnapshotSink } from '../../replica/snapshot-sink.js'
+import type { SkippingSender, SnapshotSink } from '../../replica/snapshot-sink.js'
 import type { SnapshotSource } from '../../replica/snapshots.js'
 import type { Network } from '../byte-stream.js'
 import type { ClientTls } from '../tls/dial.js'
@@ -136,6 +136,7 @@ export interface CommunicatorOptions {
     from: NodeId,
     meta: Uint8Array,
     bytesTotal: number,
+    sender?: SkippingSender,
   ) => SnapshotSink | string
   /** Absent: peers get no parts. */
   readonly parts?: PartsHost

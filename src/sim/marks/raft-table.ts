@@ -29,6 +29,7 @@ export const NOTED = {
   'snapshot-failed': 'A snapshot could not be written or delivered.',
   'snapshot-stale': 'A node received a snapshot of a state that it had already reached.',
   'snapshot-installed': 'A received snapshot replaced a log.',
+  'log-held': 'A leader kept entries that a snapshot covers, for a peer that was catching up.',
   'log-compacted': 'Entries that a snapshot covers were dropped from memory.',
   'transfer-started': 'A leader began to transfer its leadership.',
   'transfer-sent':
@@ -102,5 +103,6 @@ export const RAFT_MARKS: { readonly [mark in Mark]: string } = { ...NOTED, ...OB
 export const CHECKPOINT_MARKS = {
   'checkpoint-begun': 'A node began to write the pages that had changed.',
   'checkpoint-restored': "A node started from a checkpoint, its own or a leader's.",
+  'page-file-skipped': 'A node had a file of a checkpoint already, so it was not sent.',
   'page-damaged': 'A node that was running on a checkpoint read a damaged page, and stopped.',
 } as const

@@ -314,7 +314,8 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#life.run(() => {
       const snapshots = this.#incarnation?.running?.replica.snapshots
       if (snapshots === undefined) done(false)
-      else storeSnapshot(snapshots, from, sent, done)
+      else
+        storeSnapshot(snapshots, from, sent, done, () => this.#context.noted('page-file-skipped'))
     })
   }
 
@@ -352,8 +353,8 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     const { world, mayLoseSnapshots } = this.#context
     if (exitCode !== DISK_FAILED && !wasRunning) return this.#refuse(message)
     world.tell(() => `${this.id}: ${message}`)
-    // A snapshot is missing or was replaced, which the next start will find out, or no peer has what
-    // the log has lost.
+    // A snapshot is missing or was replaced, which the next start will find out. Whether a node may
+    // give up a repair has been checked at its note.
     const isExcused = exitCode === DISK_FAILED || mayLoseSnapshots || this.#context.mayRefuse
     check(isExcused, 'snapshot-file', () => `${this.id}: ${message}`)
     this.kill('process')

@@ -21,6 +21,7 @@ const SENTENCES: { readonly [K in NoteEvent]: string } = {
   'log-truncated': 'truncates its log from INDEX on',
   'progress-probe': 'probes PEER from INDEX on',
   'progress-replicate': 'streams to PEER from INDEX on',
+  'snapshot-repeated': 'sees that PEER has not caught up since its last snapshot',
   'progress-snapshot': 'sees that PEER needs the snapshot through INDEX',
   'peer-restarted': 'notices that PEER restarted and forgets what it had acknowledged',
   'window-full': 'reaches the limit of unacknowledged entries to PEER',
@@ -35,6 +36,7 @@ const SENTENCES: { readonly [K in NoteEvent]: string } = {
   'snapshot-stale': 'already has what the snapshot through INDEX covers',
   'snapshot-fast-forward': 'has the entries of the snapshot through INDEX and keeps its log',
   'snapshot-installed': 'replaces its log by the snapshot through INDEX',
+  'log-held': 'holds its log after INDEX for a peer that is behind',
   'log-compacted': 'compacts its log up to INDEX',
   'transfer-started':
     'begins to transfer its leadership to PEER, and accepts no proposals meanwhile',

@@ -8,7 +8,7 @@ import { makeHello } from '../../../src/rpc/communicator/handshake.js'
 import { peer } from '../../../src/rpc/services.js'
 import type { Channel, ClientStream } from '../../../src/rpc/types.js'
 import { freePorts } from '../../support/ports.js'
-import { addresses, META, memorySource, others, Seen, TestNode } from './support.js'
+import { addresses, META, MemorySink, memorySource, others, Seen, TestNode } from './support.js'
 
 let all: Map<string, string>
 let a: TestNode
@@ -195,6 +195,45 @@ describe('a snapshot', () => {
   })
 })
 
+describe('a checkpoint with a list and three files', () => {
+  const FILE_BYTES = 50_000
+  const LIST_BYTES = 10_000
+  const bytes = content(LIST_BYTES + 3 * FILE_BYTES)
+  const offsetOf = (file: number) => LIST_BYTES + file * FILE_BYTES
+
+  async function sendToPeerWith(files: number[]) {
+    const sink = new MemorySink([])
+    await pair({
+      receiveSnapshot: (_from, _meta, _bytesTotal, sender) => ({
+        chunk: (offset, data, done) => {
+          if (offset === 0) for (const file of files) sender!.present(offsetOf(file), FILE_BYTES)
+          sink.chunk(offset, data, done)
+        },
+        finish: (done) => sink.finish(done),
+        abort: () => {},
+      }),
+    })
+    a.source = { ...memorySource(bytes), filesAt: LIST_BYTES }
+    return { end: await send(), sink }
+  }
+
+  test.each([[[]], [[0]], [[1]], [[2]], [[0, 2]], [[0, 1, 2]]])(
+    'is sent without the files %j, which the peer has',
+    async (present: number[]) => {
+      const { end, sink } = await sendToPeerWith(present)
+      const missing = [0, 1, 2].filter((file) => !present.includes(file))
+      const files = missing.map((file) => bytes.subarray(offsetOf(file), offsetOf(file + 1)))
+      const expected = Buffer.concat([bytes.subarray(0, LIST_BYTES), ...files])
+      expect([end, sha(sink.bytes)]).toEqual(['delivered', sha(expected)])
+      expect(a.counter('snapshot_bytes_sent')).toBe(expected.length)
+    },
+  )
+
+  test('is not delivered if the peer reports a fourth file', async () => {
+    expect((await sendToPeerWith([3])).end).toBe('undelivered')
+  })
+})
+
 describe('a receiver rejects snapshots that', () => {
   function open(): { stream: ClientStream<SnapshotResponse, SnapshotRequest>; seen: Seen<string> } {
     const channel = connect(`127.0.0.1:${b.port}`)
@@ -220,7 +259,10 @@ describe('a receiver rejects snapshots that', () => {
     },
   })
   const header = (bytesTotal: number): SnapshotRequest => ({
-    content: { $case: 'header', value: { meta: new Uint8Array(1), bytesTotal } },
+    content: {
+      $case: 'header',
+      value: { meta: new Uint8Array(1), bytesTotal, skipsPresent: false },
+    },
   })
   const chunk = (offset: number, text: string, crc?: number): SnapshotRequest => {
     const data = Buffer.from(text)

@@ -181,7 +181,10 @@ describe('§7 a snapshot for a follower whose next entries are deleted', () => {
         }),
       )
       step(core, { type: 'SnapshotTaken', snapshot: meta(core, 4, 2) })
-      const again = [...tick(core, 2), ...accept(core, 'n3', 0, { incarnation: 9 })]
+      const reply = { type: 'AppendEntriesReply', term: 2, round: 0, incarnation: 9 } as const
+      const hint = { index: 1, term: 1 }
+      tick(core, 2)
+      const again = receive(core, 'n3', { ...reply, accepted: false, rejected: 3, hint })
       expect(again).toContainEqual(
         expect.objectContaining({
           type: 'SendSnapshot',

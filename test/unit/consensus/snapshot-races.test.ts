@@ -17,7 +17,11 @@ it('a follower catches up although its leader takes snapshots while one is being
   const c = new RaftCluster(IDS, { snapshotEntries: 10, keepEntries: 5 })
   c.elect('n1')
   c.partition(['n3'], ['n1', 'n2'])
-  write(c, 'n1', 30, IDS)
+  // So long that the leader holds no entries for n3.
+  for (let i = 0; i < 30; i++) {
+    c.tickAll(1)
+    write(c, 'n1', 1, IDS)
+  }
   c.heal()
   let transfers = 0
   for (let i = 0; i < 10; i++) {

@@ -10,7 +10,8 @@ import { KV_LIMITS } from '../../../src/machine/kv/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import { nativeHasher } from '../../../src/node/storage.js'
 import { MachineQueue } from '../../../src/replica/machine-queue.js'
-import { Snapshots } from '../../../src/replica/snapshots.js'
+import type { SnapshotSink } from '../../../src/replica/snapshot-sink.js'
+import { type SnapshotSource, Snapshots } from '../../../src/replica/snapshots.js'
 import { SMALL_PAGES } from '../../../src/sim/limits.js'
 import { readSnapshot, type SentSnapshot, storeSnapshot } from '../../../src/sim/snapshot-stream.js'
 import { SNAPSHOT_HEADER_BYTES } from '../../../src/wal/snapshot-file.js'
@@ -221,7 +222,7 @@ test('a peer receives a checkpoint with its files, in chunks of any size', () =>
   }
 })
 
-test('a transfer that is cut or damaged leaves nothing behind, and stops nobody', () => {
+test('a transfer that is cut or damaged leaves only complete files, and stops nobody', () => {
   const { leader, meta } = leaderWithFiles()
   const whole = sent(leader, meta)!
   const bytes = Buffer.concat(whole.chunks)
@@ -232,7 +233,8 @@ test('a transfer that is cut or damaged leaves nothing behind, and stops nobody'
       const peer = node()
       const store = (done: (ok: boolean) => void) =>
         storeSnapshot(peer.snapshots, 'n1', { ...whole, chunks: [chunk] }, done)
-      expect([peer.outcome(store), peer.t.failures, peer.t.disk.paths()]).toEqual([false, [], []])
+      const kept = chunk.length === bytes.length - 1 ? leader.pageFiles().slice(0, 1) : []
+      expect([peer.outcome(store), peer.t.failures, peer.t.disk.paths()]).toEqual([false, [], kept])
     }
   }
 })
@@ -257,6 +259,70 @@ test.each(['written', 'received'])(
     expect(restarted(one.t, stored[0]!)).toEqual(leader.content())
   },
 )
+
+/** Returns whether the snapshot has arrived, and how many files were left out. */
+function transfer(snapshot: SentSnapshot, to: ReturnType<typeof node>) {
+  let skipped = 0
+  const store = (done: (ok: boolean) => void) =>
+    storeSnapshot(to.snapshots, 'n1', snapshot, done, () => skipped++)
+  return [to.outcome(store), skipped]
+}
+
+/** The peer has the first file of the leader's checkpoint, and the leader has written the next. */
+function afterTransfer(end: 'complete' | 'cut') {
+  const { leader, meta } = leaderWithFiles()
+  const peer = node()
+  const first = sent(leader, meta)!
+  const chunks = end === 'cut' ? first.chunks.slice(0, -1) : first.chunks
+  expect(transfer({ ...first, chunks }, peer)).toEqual([end === 'complete', 0])
+  leader.write(2, 3)
+  return { leader, peer, next: leader.save(3) }
+}
+
+test.each(['complete', 'cut'] as const)('a file of a %s transfer is not sent again', (end) => {
+  const { leader, peer, next } = afterTransfer(end)
+  const shared = peer.pageFiles().slice(0, 1)
+  const [isDelivered, skipped] = transfer(sent(leader, next)!, peer)
+  expect([isDelivered, Number(skipped) > 0]).toEqual([true, true])
+  peer.snapshots.removeBelow(3)
+  peer.t.run()
+  expect(peer.pageFiles()).toEqual(expect.arrayContaining(shared))
+  peer.t.disk.crash(seededRandom(1))
+  expect(restarted(peer.t, next)).toEqual(leader.content())
+})
+
+test("a file is sent again if the peer's copy is damaged", () => {
+  const { leader, peer, next } = afterTransfer('cut')
+  rot(peer)
+  expect(transfer(sent(leader, next)!, peer)).toEqual([true, 0])
+  expect(restarted(peer.t, next)).toEqual(leader.content())
+})
+
+test('a leader of 0.3.0 sends every file, also those that the peer has', () => {
+  const { leader, peer, next } = afterTransfer('cut')
+  const { meta, bytesTotal, chunks } = sent(leader, next)!
+  const sink = peer.snapshots.receive('n1', meta, bytesTotal) as SnapshotSink
+  expect(peer.outcome((done) => sink.chunk(0, Buffer.concat(chunks), done))).toBe(true)
+  expect(peer.outcome((done) => sink.finish(done))).toBeNull()
+  expect(restarted(peer.t, next)).toEqual(leader.content())
+})
+
+test('the files of a cut transfer are deleted when the peer goes on without it', () => {
+  const { peer } = afterTransfer('cut')
+  expect(peer.pageFiles()).toHaveLength(1)
+  peer.save(5)
+  expect(peer.pageFiles()).toEqual([])
+})
+
+test('a source reads the file after one that is skipped', () => {
+  const { leader, meta } = leaderWithFiles()
+  const last = sent(leader, meta)!.chunks.at(-1)!
+  const source = leader.outcome<SnapshotSource | null>((done) =>
+    leader.snapshots.openToSend(meta, done),
+  )!
+  const offset = source.bytesTotal - last.length
+  expect(leader.outcome((done) => source.read(offset, last.length, done))).toEqual(last)
+})
 
 test('a file that is being sent outlives the snapshots that list it', () => {
   const { leader, meta } = leaderWithFiles()

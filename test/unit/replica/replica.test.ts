@@ -130,7 +130,13 @@ describe('snapshot files', () => {
     expect(release(8, 8)).toEqual([4, 8, 16])
     expect(release(16, 8)).toEqual([8, 16])
     expect(release(16, 8)).toEqual([8, 16])
-    expect(release(16, 16)).toEqual([16])
+  })
+
+  it('are two while the log is held for a peer, and still two when it is released', () => {
+    const release = withFiles(4)
+    expect(release(8, 2)).toEqual([4, 8, 16])
+    expect(release(16, 2)).toEqual([8, 16])
+    expect(release(16, 16)).toEqual([8, 16])
   })
 
   it('are two with checkpoints, however much of the log is kept, and one is named on disk', () => {
@@ -165,7 +171,7 @@ describe('snapshot files', () => {
       )
       t.run()
     }
-    t.step({}, ...restores, { type: 'Release', through: 16 })
+    t.step({ snapshotIndex: 20 }, ...restores, { type: 'Release', through: 16 })
     expect(t.failures).toEqual([])
     expect(t.disk.paths().filter((path) => path.endsWith('.snap'))).toEqual([
       `d/snap/${snapshotName(16)}`,

@@ -230,6 +230,8 @@ export interface SnapshotHeader {
   /** What the snapshot covers; opaque to the transport. */
   meta: Uint8Array;
   bytesTotal: number;
+  /** The sender waits until the list of files is accepted, and skips the ranges that are reported as present before that. */
+  skipsPresent: boolean;
 }
 
 export interface SnapshotChunk {
@@ -250,7 +252,14 @@ export interface SnapshotResponse {
     { $case: "acceptedBytes"; value: number }
     | { $case: "done"; value: SnapshotDone }
     | { $case: "refused"; value: SnapshotRefused }
+    | { $case: "present"; value: SnapshotRange }
     | undefined;
+}
+
+/** A file within the transfer that the receiver has already, and has verified. */
+export interface SnapshotRange {
+  offset: number;
+  bytes: number;
 }
 
 /** The receiver has the whole snapshot, verified and synced. */
@@ -1680,7 +1689,7 @@ export const SnapshotRequest: MessageFns<SnapshotRequest> = {
 };
 
 function createBaseSnapshotHeader(): SnapshotHeader {
-  return { meta: new Uint8Array(0), bytesTotal: 0 };
+  return { meta: new Uint8Array(0), bytesTotal: 0, skipsPresent: false };
 }
 
 export const SnapshotHeader: MessageFns<SnapshotHeader> = {
@@ -1690,6 +1699,9 @@ export const SnapshotHeader: MessageFns<SnapshotHeader> = {
     }
     if (message.bytesTotal !== 0) {
       writer.uint32(16).uint64(message.bytesTotal);
+    }
+    if (message.skipsPresent !== false) {
+      writer.uint32(24).bool(message.skipsPresent);
     }
     return writer;
   },
@@ -1721,6 +1733,14 @@ export const SnapshotHeader: MessageFns<SnapshotHeader> = {
             }
 
             message.bytesTotal = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.skipsPresent = reader.bool();
             continue;
           }
         }
@@ -1858,6 +1878,9 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
       case "refused":
         SnapshotRefused.encode(message.content.value, writer.uint32(34).fork()).join();
         break;
+      case "present":
+        SnapshotRange.encode(message.content.value, writer.uint32(42).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1905,6 +1928,71 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
             }
 
             message.content = { $case: "refused", value: SnapshotRefused.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.content = { $case: "present", value: SnapshotRange.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSnapshotRange(): SnapshotRange {
+  return { offset: 0, bytes: 0 };
+}
+
+export const SnapshotRange: MessageFns<SnapshotRange> = {
+  encode(message: SnapshotRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.offset !== 0) {
+      writer.uint32(8).uint64(message.offset);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SnapshotRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSnapshotRange();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.offset = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
         }

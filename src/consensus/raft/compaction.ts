@@ -1,0 +1,104 @@
+/**
+ * Drops the entries that a snapshot covers (§7), except those that peers are about to need. A leader
+ * holds them while a peer receives a snapshot, and for as long as it gains afterwards. Otherwise:
+ * 1. A snapshot takes a minute to arrive. The peer then lacks the entries of that minute.
+ * 2. Before it has them all, the leader takes its next snapshot and drops them.
+ * 3. The peer needs another snapshot, which takes a minute. While clients write, it never catches up.
+ */
+import type { Holding } from '../contract.js'
+import type { Index } from '../ids.js'
+import * as Log from './log.js'
+import { configurationsCompacted } from './membership.js'
+import { isActive, type Progress } from './progress.js'
+import type { HeldLog, Leader, RaftOut, State } from './state.js'
+
+/** The held entries may be as large as the snapshot, plus so many times `keepBytes`. */
+const HELD_SHARES = 4
+/**
+ * Election timeouts in which a peer has to gain. It may be silent for a part of them, while it
+ * restores a large snapshot or restarts.
+ */
+export const GAIN_TIMEOUTS = 30
+const NOTHING = Number.POSITIVE_INFINITY
+
+/** Whether a snapshot at this index would allow the damaged part of the log on disk to be deleted. */
+export function coversDamage(s: State, index: Index): boolean {
+  return s.damagedThrough > 0 && Log.isWhole(s.log) && index >= s.damagedThrough
+}
+
+/** To be called when a snapshot is on disk. */
+export function compactLog(s: State, out: RaftOut): void {
+  const { keepEntries, keepBytes } = s.options
+  const snapshotIndex = Log.snapshotIndex(s.log)
+  if (coversDamage(s, snapshotIndex)) {
+    // No entries are kept for slow followers this time, as the damaged part is among them.
+    compactThrough(s, snapshotIndex, [], out)
+    s.damagedThrough = 0
+  } else compactThrough(s, Log.compactionPoint(s.log, keepEntries, keepBytes), neededAfter(s), out)
+  configurationsCompacted(s, snapshotIndex)
+}
+
+/**
+ * Drops the held entries once no peer needs them. If they exceed their limit, the peer that is
+ * furthest behind loses its hold, and gets a snapshot instead.
+ */
+export function tickHeldLog(s: State, holding: Holding | undefined, out: RaftOut): void {
+  const { held, log } = s
+  if (held === undefined) return
+  const needed = neededAfter(s)
+  if (fits(s, held, holding) && Math.min(...needed) < held.through) return
+  const others = needed.filter((index) => index > log.offset.index)
+  compactThrough(s, held.through, others, out)
+}
+
+function fits({ options }: State, held: HeldLog, holding: Holding | undefined): boolean {
+  if (holding?.isMemoryLow === true) return held.memoryBytes <= options.keepBytes
+  return held.bytes <= (holding?.snapshotBytes ?? 0) + HELD_SHARES * options.keepBytes
+}
+
+function compactThrough(s: State, through: Index, needed: readonly Index[], out: RaftOut): void {
+  const { log } = s
+  Log.compact(log, Math.min(through, ...needed))
+  const held = { through, bytes: 0, memoryBytes: 0 }
+  for (let index = log.offset.index + 1; index <= through; index++) {
+    const entry = Log.entryAt(log, index)
+    held.bytes += entry.sizeBytes
+    held.memoryBytes += Log.memoryOf(entry)
+  }
+  s.held = log.offset.index < through ? held : undefined
+  out.release(log.offset.index)
+  const event = s.held === undefined ? 'log-compacted' : 'log-held'
+  out.note({ rule: '§7', event, index: log.offset.index })
+}
+
+/** Returns for each peer the index after which the log is held for it. */
+function neededAfter({ role, log }: State): Index[] {
+  if (role.type !== 'leader') return []
+  return Array.from(role.progress.values(), (p) => {
+    if (!isExpected(p) || p.catchUp?.isGaining === false) return NOTHING
+    const sent = p.state === 'snapshot' ? p.pendingSnapshot : p.nextIndex - 1
+    // It needs a newer snapshot in any case.
+    if (sent < log.offset.index) return NOTHING
+    return p.state === 'snapshot' ? sent : Math.max(p.matchIndex, log.offset.index)
+  })
+}
+
+/** Whether the peer replies, or may be busy with a snapshot. */
+function isExpected(p: Progress): boolean {
+  return isActive(p) || (p.catchUp?.snapshotIndex ?? 0) > 0
+}
+
+/** Notes which peers are behind, and whether they gain. Called once in an election timeout. */
+export function measureGains(s: State, leader: Leader): void {
+  for (const p of leader.progress.values()) {
+    const { catchUp, state } = p
+    const isLevel = state === 'replicate' && p.matchIndex >= leader.checkedIndex
+    const lag = s.commitIndex - Math.max(p.matchIndex, p.pendingSnapshot)
+    const next = { snapshotIndex: catchUp?.snapshotIndex ?? 0, lag, timeouts: 0, isGaining: true }
+    if (isLevel || !isExpected(p)) p.catchUp = undefined
+    // A transfer that makes no progress is ended by the host.
+    else if (catchUp === undefined || (state === 'snapshot' && p.recentActive)) p.catchUp = next
+    else if (++catchUp.timeouts < GAIN_TIMEOUTS) catchUp.lag = Math.max(catchUp.lag, lag)
+    else p.catchUp = isActive(p) ? { ...next, isGaining: lag < catchUp.lag } : undefined
+  }
+}

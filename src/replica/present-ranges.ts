@@ -1,0 +1,16 @@
+/** The parts of a transfer that its receiver has already. Both sides pass over them. */
+export class PresentRanges {
+  /** The length of each by its offset. */
+  readonly #lengths = new Map<number, number>()
+
+  add(offset: number, bytes: number): void {
+    this.#lengths.set(offset, bytes)
+  }
+
+  /** Returns the first offset from this one on that has to be sent. */
+  skip(offset: number): number {
+    let at = offset
+    for (let bytes = this.#lengths.get(at); bytes; bytes = this.#lengths.get(at)) at += bytes
+    return at
+  }
+}
