@@ -216,7 +216,7 @@ function drawLimits(seed: number, swarm: SwarmOptions): SimLimits {
   const raft = some(r, RAFT)
   // While a leader sends a snapshot it keeps the log after it, up to a limit in bytes. A small
   // limit would be exceeded before the transfer ends.
-  const keepsLog = raft.keepBytes === undefined && raft.snapshotBytes === undefined
+  const keepsLog = raft.keepBytes === undefined
   const isSlow = keepsLog && chance(r, SLOW_SNAPSHOT_SHARE)
   const writesSlowly = chance(streamOf(seed, STREAM.limits, 2), SLOW_WRITING_SHARE)
   return {

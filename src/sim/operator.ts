@@ -58,6 +58,9 @@ export class Operator<M extends { readonly type: string }, R, O, C extends Core<
     if (configuration === null) return false
     if (configuration.members.some(({ details }) => details?.promotes === true)) return false
     const living = this.#cluster.nodes.filter(({ refused }) => !refused)
+    // A deposed leader may not know of a change that its successor has begun.
+    const term = this.#leader?.status?.term
+    if (living.some(({ status }) => status?.term !== term)) return false
     const isMember = (id: NodeId) => configuration.members.some((one) => one.id === id)
     return living.length === configuration.members.length && living.every(({ id }) => isMember(id))
   }

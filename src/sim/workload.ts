@@ -110,8 +110,6 @@ export class Workload {
   #busy = false
   faulty = true
   hurried = false
-  /** Leaves out the busy waves. */
-  calm = false
 
   constructor(setup: {
     readonly world: World
@@ -228,7 +226,7 @@ export class Workload {
       const room = UNANSWERED_MAX - client.asked.size
       const burst = Math.min(room, this.#world.int(1, this.#options.burstMax))
       for (let i = 0; i < burst; i++) this.#next(client)
-      const pace = this.hurried ? HURRIED_FACTOR : this.#busy && !this.calm ? 1 : CALM_FACTOR
+      const pace = this.hurried ? HURRIED_FACTOR : this.#busy ? 1 : CALM_FACTOR
       this.#world.after(this.#world.exponential(pace * this.#options.thinkMsMean), think)
     }
     this.#world.after(this.#world.exponential(this.#options.thinkMsMean), think)

@@ -33,6 +33,7 @@ import {
   idleKinds,
   isGood,
   newSummary,
+  rareChecks,
   type Summary,
   summaryLines,
   unreachedMarks,
@@ -255,6 +256,8 @@ function asJson(summary: Summary, { first, last }: Plan, flags: SimFlags): objec
     faults: Object.fromEntries([...summary.struck].sort()),
     marks: Object.fromEntries([...summary.marks].sort()),
     unreachedMarks: unreachedMarks(summary),
+    checks: Object.fromEntries([...summary.checks].sort()),
+    rareChecks: rareChecks(summary),
     idleKinds: idleKinds(summary),
   }
 }

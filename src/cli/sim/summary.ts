@@ -5,6 +5,9 @@ import { type SeedReport, type SimProtocolName, simProtocols } from '../../sim/i
 const KINDS_JUDGED_FROM_SEEDS = 200
 /** From this number of seeds on, each mark must have been reached. */
 const MARKS_JUDGED_FROM_SEEDS = 1_000
+/** A check has to apply to this share of the seeds that it is meant for, if those are enough to tell. */
+const CHECKED_SHARE_MIN = 1 / 20
+const CHECKS_JUDGED_FROM_SEEDS = 40
 const MS_PER_HOUR = 3_600_000
 
 export interface Summary {
@@ -25,6 +28,8 @@ export interface Summary {
   readonly enabled: Map<string, number>
   readonly struck: Map<string, number>
   readonly marks: Map<string, number>
+  /** For each conditional check, the seeds that it was meant for and those to which it applied. */
+  readonly checks: Map<string, { readonly meant: number; readonly applied: number }>
 }
 
 export function newSummary(
@@ -45,6 +50,7 @@ export function newSummary(
     enabled: new Map(),
     struck: new Map(),
     marks: new Map(),
+    checks: new Map(),
   }
 }
 
@@ -61,6 +67,10 @@ export function addReport(summary: Summary, report: SeedReport): void {
   for (const kind of report.kinds) add(summary.enabled, kind, 1)
   for (const [kind, count] of Object.entries(report.faults)) add(summary.struck, kind, count)
   for (const [mark, count] of Object.entries(report.marks)) add(summary.marks, mark, count)
+  for (const [check, hasApplied] of Object.entries(report.checks ?? {})) {
+    const { meant = 0, applied = 0 } = summary.checks.get(check) ?? {}
+    summary.checks.set(check, { meant: meant + 1, applied: applied + (hasApplied ? 1 : 0) })
+  }
 }
 
 function add(map: Map<string, number>, key: string, count: number): void {
@@ -84,6 +94,15 @@ export function unreachedMarks(summary: Summary): string[] {
   return summary.wanted.filter((mark) => !summary.marks.has(mark))
 }
 
+/** Returns the checks that were left out so often that they show little. */
+export function rareChecks({ checks }: Summary): string[] {
+  return [...checks]
+    .filter(([, { meant }]) => meant >= CHECKS_JUDGED_FROM_SEEDS)
+    .filter(([, { meant, applied }]) => applied < CHECKED_SHARE_MIN * meant)
+    .map(([check]) => check)
+    .sort()
+}
+
 /** A long run without flags must have reached every mark. */
 function lacksMarks(summary: Summary): boolean {
   if (summary.adjusted || seedsOf(summary) < MARKS_JUDGED_FROM_SEEDS) return false
@@ -104,6 +123,10 @@ export function summaryLines(name: string, summary: Summary): string[] {
     `faults: ${listed(summary.struck)}`,
     `marks: ${listed(summary.marks)}`,
   ]
+  const checks = [...summary.checks].map(([check, n]) => `${check} ${n.applied} of ${n.meant}`)
+  if (checks.length > 0) lines.push(`checks applied: ${checks.sort().join(', ')}`)
+  const rare = rareChecks(summary)
+  if (rare.length > 0) lines.push(`checks rarely applied: ${rare.join(', ')}`)
   const unreached = unreachedMarks(summary)
   if (unreached.length > 0) lines.push(`marks never reached: ${unreached.join(', ')}`)
   const idle = idleKinds(summary)

@@ -13,6 +13,7 @@ import type { ProtocolName } from '../../consensus/protocols.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
 import type { SeedFailure, SeedReport } from '../../sim/run/options.js'
 import { World } from '../../sim/world.js'
+import { appliedChecks } from './applied-checks.js'
 import { Contest, holdLeases } from './clients/holders.js'
 import { maintain, observe, useKeys, watchKey, write } from './clients/keys.js'
 import { probe } from './clients/probes.js'
@@ -67,6 +68,7 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
       ...{ nodes: plan.members, faultFree: kinds.length === 0, kinds },
       faults: Object.fromEntries(struck),
       operations: cluster.history.operations,
+      checks: appliedChecks(plan, cluster.marks),
       marks: Object.fromEntries(cluster.marks),
       ...{ undecided: 0, quorum: null, notes: {} },
     }

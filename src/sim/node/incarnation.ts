@@ -82,7 +82,11 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
       log: SILENT,
       events: {
         failed: (error) => this.#fail(error),
-        note: ({ event }) => context.noted(event),
+        note: ({ event }) => {
+          context.noted(event)
+          if (event === 'repair-hopeless')
+            check(context.mayRefuse, event, () => `${id} gives up, although a good copy remains`)
+        },
         ticked: () => host.ticked(),
       },
     }

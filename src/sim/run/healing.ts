@@ -2,8 +2,10 @@
 import type { Core } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { check } from '../checkers/violation.js'
+import { DAMAGES } from '../swarm.js'
 import type { Demands } from './options.js'
 import { type Phases, until } from './phases.js'
+import { drawQuorum } from './quorum.js'
 import { beIdle, followWriters, leaveBehind, type Recovering } from './recovery.js'
 
 /** Maximum number of rounds in which every client starts one more operation. */
@@ -25,11 +27,50 @@ export interface MemberOperator {
 /** What these phases need from their run. */
 export interface Healing<M extends { readonly type: string }, R, O, C extends Core<M, R>>
   extends Recovering<M, R, O, C> {
-  /** The nodes that have to recover without the others. Null: all are needed. */
-  readonly quorum: ReadonlySet<NodeId> | null
   /** Null: the members stay the same. */
   readonly operator: MemberOperator | null
   readonly demands: Demands
+}
+
+/** Ends the faults for all nodes if members change, and waits until it is certain who they are. */
+export function* completeChanges<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
+  operator,
+  cluster,
+  nemesis,
+  healMs,
+  checks,
+}: Healing<M, R, O, C>): Phases {
+  if (operator === null) return
+  nemesis.stop()
+  operator.finish()
+  // Learners are promoted one after the other, and each has its time.
+  const voted = new Set<NodeId>()
+  const hasNewVoter = () => cluster.membership.voters.some((id) => !voted.has(id))
+  do {
+    for (const id of cluster.membership.voters) voted.add(id)
+    const demand = 'liveness: changes of the members are completed'
+    yield until(healMs, () => operator.isSettled || hasNewVoter(), demand)
+  } while (!operator.isSettled)
+  checks['changes-complete'] = true
+}
+
+/**
+ * Returns the nodes that have to recover without the others, or null if all are needed. A node whose
+ * disk was damaged is not among them, as any other may have the only copy of what it has lost.
+ */
+export function chooseQuorum<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
+  seed,
+  swarm,
+  cluster,
+  nemesis,
+  operator,
+  checks,
+}: Healing<M, R, O, C>): ReadonlySet<NodeId> | null {
+  const damaged = nemesis.executed.flatMap(({ kind, met }) => (DAMAGES.has(kind) ? met : []))
+  const quorum = drawQuorum(seed, cluster, damaged)
+  const name = operator === null ? 'quorum-alone' : 'quorum-alone-after-changes'
+  if (!swarm.faultFree) checks[name] = quorum !== null
+  return quorum
 }
 
 /**
@@ -38,24 +79,10 @@ export interface Healing<M extends { readonly type: string }, R, O, C extends Co
  */
 export function* healQuorum<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
   run: Healing<M, R, O, C>,
+  quorum: ReadonlySet<NodeId> | null,
 ): Phases {
   const { sim, swarm, world, cluster, nemesis, workload, healMs, demands } = run
-  if (run.operator !== null) {
-    // All changes are completed first, as every final member has to recover.
-    nemesis.stop()
-    run.operator.finish()
-    const settled = () => run.operator?.isSettled === true
-    const demand = 'liveness: changes of the members are completed'
-    const half = world.now + healMs / 2
-    yield until(healMs, () => settled() || world.now >= half, demand)
-    // A learner gains nothing while clients write all that replication can carry.
-    if (!settled()) {
-      workload.calm = true
-      yield until(healMs / 2, settled, demand)
-      workload.calm = false
-    }
-  }
-  const core = run.quorum ?? new Set(cluster.sound)
+  const core = quorum ?? new Set(cluster.sound)
   world.tell(() => `faults end; who goes on: ${[...core].sort()}`)
   workload.faulty = false
   nemesis.stop(new Set(cluster.sound.filter((id) => !core.has(id))))
@@ -84,10 +111,11 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
 /** The nodes that were stopped or left behind must catch up. */
 export function* healRest<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
   run: Healing<M, R, O, C>,
+  quorum: ReadonlySet<NodeId> | null,
 ): Phases {
   const { swarm, world, cluster, nemesis, healMs } = run
   const measuresRecovery = swarm.limits?.areSmall === true
-  if (measuresRecovery && run.quorum === null) yield* leaveBehind(run)
+  if (measuresRecovery && quorum === null) yield* leaveBehind(run)
   world.tell(() => 'the rest starts again')
   nemesis.reviveRest()
   if (measuresRecovery) yield* followWriters(run)

@@ -76,6 +76,8 @@ export interface SeedReport {
   readonly undecided: number
   /** The members that had to recover without the others. Null: all together. */
   readonly quorum: readonly string[] | null
+  /** For each conditional check that is meant for this run, whether it applied. */
+  readonly checks?: { readonly [check: string]: boolean }
   /** How often each situation in the protocol's table occurred. */
   readonly marks: { readonly [mark: string]: number }
   readonly notes: { readonly [event: string]: number }

@@ -13,8 +13,9 @@ import type { SimProtocol } from '../protocol.js'
 import type { SwarmOptions } from '../swarm.js'
 import type { Workload } from '../workload.js'
 import type { World } from '../world.js'
+import type { AppliedChecks } from './applied-checks.js'
 import { type Goal, type Phases, until } from './phases.js'
-import { withoutRest } from './quorum.js'
+import { drawQuorum } from './quorum.js'
 
 /** Minimum interval of the writes. */
 const WRITE_MS_MIN = 10
@@ -53,6 +54,7 @@ export interface Recovering<M extends { readonly type: string }, R, O, C extends
   readonly nemesis: Nemesis<M, R, O, C>
   readonly workload: Workload
   readonly healMs: number
+  readonly checks: AppliedChecks
 }
 
 /** Stops all nodes but a quorum until they need a snapshot, if that takes few entries. */
@@ -60,10 +62,8 @@ export function* leaveBehind<M extends { readonly type: string }, R, O, C extend
   run: Recovering<M, R, O, C>,
 ): Phases {
   const { snapshotEntries, keepEntries } = run.swarm
-  const { sound, membership } = run.cluster
-  const { voters } = membership
-  const soundVoters = sound.filter((id) => voters.includes(id))
-  const core = withoutRest(run.seed, soundVoters, run.sim.quorum(voters.length))
+  const { sound } = run.cluster
+  const core = drawQuorum(run.seed, run.cluster)
   const missed = snapshotEntries + keepEntries + 1
   if (core === null || missed > MISSED_ENTRIES_MAX) return
   run.nemesis.stopNodes(new Set(sound.filter((id) => !core.has(id))))
@@ -76,17 +76,16 @@ export function* leaveBehind<M extends { readonly type: string }, R, O, C extend
 export function* followWriters<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
   run: Recovering<M, R, O, C>,
 ): Phases {
-  const { electionTicks, tickMs, snapshotEntries, latencyMs, syncMs, limits } = run.swarm
-  const { effort, network, sound } = run.cluster
+  const { electionTicks, tickMs, latencyMs, syncMs } = run.swarm
+  const { effort, network, sound, notes } = run.cluster
   const timeoutMs = electionTicks * tickMs
-  // While a snapshot is transferred, two more may be written, but not so many that the log after it
-  // is deleted.
-  const snapshotPaceMs = (limits?.snapshotMs || timeoutMs) / (2.5 * snapshotEntries)
   const entryMs = (2 * latencyMs + syncMs) / (run.sim.entriesUnderWay?.(run.swarm) ?? 1_000)
-  const paceMs = Math.max(WRITE_MS_MIN, snapshotPaceMs, entryMs / WRITE_SHARE)
+  const paceMs = Math.max(WRITE_MS_MIN, entryMs / WRITE_SHARE)
   const all = new Set(sound)
   const following = new Following(2 * timeoutMs)
   const haveCaughtUp = () => following.hasCaughtUp(run.world.now, run.cluster.progressOf(all))
+  const restored = () => (notes.get('snapshot-installed') ?? 0) + (notes.get('state-fetched') ?? 0)
+  const before = { ...run.cluster.progressOf(all), restored: restored() }
   network.inOrder = true
   effort.watchRepeats(all)
   yield* whileWriting(
@@ -99,6 +98,8 @@ export function* followWriters<M extends { readonly type: string }, R, O, C exte
       'slow-recovery',
     ),
   )
+  run.checks['slow-recovery'] = before.applied < before.committed
+  run.checks['slow-recovery-by-snapshot'] = restored() > before.restored
   checkRepeats(effort.repeats, sound.length)
   const answered = () => run.workload.idle
   yield until(run.healMs, answered, 'the writes are answered')
@@ -125,7 +126,10 @@ export function* beIdle<M extends { readonly type: string }, R, O, C extends Cor
 ): Phases {
   const { electionTicks, tickMs } = run.swarm
   const { effort, faulty, sound } = run.cluster
-  if (faulty.ids.size > 0 || run.workload.load.readsOn === true) return
+  // Such a cluster is never idle.
+  if (run.workload.load.readsOn === true) return
+  run.checks['idle-work'] = faulty.ids.size === 0
+  if (faulty.ids.size > 0) return
   const ticks = 2 * electionTicks
   const swarm = { ...run.swarm, nodes: sound.length }
   const messagesMax = run.sim.idleMessagesMax?.(swarm, ticks) ?? Number.POSITIVE_INFINITY

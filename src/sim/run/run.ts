@@ -21,7 +21,15 @@ import { sessionCodec } from '../sessions.js'
 import { drawSwarm, masked, type SwarmOptions } from '../swarm.js'
 import { Workload } from '../workload.js'
 import { World } from '../world.js'
-import { type Healing, healQuorum, healRest, type MemberOperator } from './healing.js'
+import type { AppliedChecks } from './applied-checks.js'
+import {
+  chooseQuorum,
+  completeChanges,
+  type Healing,
+  healQuorum,
+  healRest,
+  type MemberOperator,
+} from './healing.js'
 import {
   DEMANDS,
   type Demands,
@@ -32,7 +40,6 @@ import {
   type SeedReport,
 } from './options.js'
 import { endless, type Goal, type Phases, until } from './phases.js'
-import { drawQuorum } from './quorum.js'
 
 /** How long the faults are extended at most until enough has happened (ms of simulated time). */
 const LONGER_MS_MAX = 60_000
@@ -90,7 +97,8 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
   readonly #cluster: Cluster<M, R, O, C>
   readonly #nemesis: Nemesis<M, R, O, C>
   readonly #workload: Workload
-  readonly #quorum: ReadonlySet<NodeId> | null = null
+  #quorum: ReadonlySet<NodeId> | null = null
+  readonly #checks: AppliedChecks = {}
   /** Null: the members stay the same. */
   readonly #operator: MemberOperator | null
   readonly #demands: Demands
@@ -135,12 +143,6 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     this.#cluster.isAwaited = (request) => this.#workload.awaits(request)
     const changes = this.#swarm.memberChanges === true
     this.#operator = changes ? this.#newOperator() : null
-    if (changes) return
-    this.#quorum = drawQuorum(options.seed, this.#cluster.sound, {
-      swarm: this.#swarm,
-      enough: options.sim.quorum(this.#swarm.nodes),
-      anyIsFrail: this.#cluster.faulty.frail === null,
-    })
   }
 
   #newOperator(): MemberOperator {
@@ -209,10 +211,16 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     const led = () => this.#cluster.isLed(this.#all)
     yield until(this.#healMs, led, 'formation: a leader')
     yield* this.#underFaults()
-    if (this.#swarm.hopeless) yield* this.#endHopeless()
+    const { hopeless, kinds } = this.#swarm
+    this.#checks.liveness = !hopeless
+    this.#checks['snapshot-file'] = !hopeless && !kinds.has('snapshot-rot')
+    if (hopeless) yield* this.#endHopeless()
     else {
-      yield* healQuorum(this.#healing)
-      yield* healRest(this.#healing)
+      const healing = this.#healing
+      yield* completeChanges(healing)
+      this.#quorum = chooseQuorum(healing)
+      yield* healQuorum(healing, this.#quorum)
+      yield* healRest(healing, this.#quorum)
       this.#judge()
     }
   }
@@ -282,7 +290,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
       nemesis: this.#nemesis,
       workload: this.#workload,
       healMs: this.#healMs,
-      quorum: this.#quorum,
+      checks: this.#checks,
       operator: this.#operator,
       demands: this.#demands,
     }
@@ -357,6 +365,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
       operations: this.#workload.load.counts(),
       undecided: this.#undecided,
       quorum: this.#quorum === null ? null : [...this.#quorum].sort(),
+      checks: this.#checks,
       marks: this.#marks(),
       notes: sortedCounts(this.#cluster.notes),
     }

@@ -49,14 +49,6 @@ describe('the recovery', () => {
     }
     expect(quorums.size).toBeGreaterThan(1)
   })
-
-  it('needs all nodes if a disk may have lost what others keep', () => {
-    const rot = (drawn: SwarmOptions): SwarmOptions => ({
-      ...five(drawn),
-      kinds: new Set([...kinds, 'bit-rot'] as const),
-    })
-    expect(runSeed({ sim: raftSim, seed: 3, forMs: 3_000, adjust: rot }).quorum).toBeNull()
-  })
 })
 
 describe('marks', () => {

@@ -1,0 +1,63 @@
+// Runs seeds of the simulator in each of its modes, after a build.
+//
+//     node scripts/seeds.mjs --sample [MODE...]           a few fixed seeds, for .ci/run
+//     node scripts/seeds.mjs [--first-seed N] [MODE...]   many seeds, new ones by default, for .ci/long
+import { spawnSync } from 'node:child_process'
+import { randomInt } from 'node:crypto'
+import { resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { MODES } from '../dist/sim/modes.js'
+
+/** The seeds of the sample and of a long run. Modes with `-members` are a part of those without. */
+const COUNTS = {
+  raft: [300, 3_000],
+  'raft-small': [10, 200],
+  'raft-etcd': [10, 150],
+  'raft-etcd-small': [10, 300],
+  'raft-nodes': [50, 300],
+  'raft-first-start': [10, 60],
+  pbft: [150, 2_000],
+  'pbft-small': [10, 200],
+  'pbft-etcd': [10, 60],
+  'pbft-nodes': [10, 40],
+}
+const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')
+
+const { values, positionals } = parseArgs({
+  options: { sample: { type: 'boolean' }, 'first-seed': { type: 'string' } },
+  allowPositionals: true,
+})
+const first = Number(values['first-seed'] ?? (values.sample ? 1 : randomInt(1, 1e9)))
+const names = positionals.length > 0 ? positionals : Object.keys(COUNTS)
+if (!Number.isSafeInteger(first) || names.some((name) => !Object.hasOwn(COUNTS, name))) {
+  console.error(`expected --sample or --first-seed N, and some of ${Object.keys(COUNTS).join(' ')}`)
+  process.exit(2)
+}
+
+const failed = names.filter((name) => !passes(name))
+if (failed.length > 0) console.log(`failed: ${failed.join(' ')}`)
+console.log(`seeds: ${names.length - failed.length} passed, ${failed.length} failed`)
+process.exitCode = failed.length === 0 ? 0 : 1
+
+function passes(name) {
+  const last = first + COUNTS[name][values.sample ? 0 : 1] - 1
+  const args = ['sim', ...flagsOf(MODES[name]), '--seeds', `${first}..${last}`]
+  console.log(`quorate ${args.join(' ')}`)
+  const { status, stdout } = spawnSync(process.execPath, [PROGRAM, ...args], {
+    encoding: 'utf8',
+    maxBuffer: Number.POSITIVE_INFINITY,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  console.log(stdout)
+  return status === 0 && (values.sample || !/^checks rarely applied:/m.test(stdout))
+}
+
+function flagsOf({ protocol, forMs, machine, faults, smallLimits, wholeNodes }) {
+  return [
+    ...['--protocol', protocol, '--for', `${forMs / 1000}s`],
+    ...(machine === 'ledger' ? [] : ['--machine', machine]),
+    ...(faults === null ? [] : ['--faults', faults.join()]),
+    ...(smallLimits ? ['--small-limits'] : []),
+    ...(wholeNodes ? ['--whole-nodes'] : []),
+  ]
+}

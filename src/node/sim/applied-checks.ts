@@ -1,0 +1,28 @@
+/** The checks of whole nodes that have something to look at only in certain situations. */
+import type { NodeMark } from './marks.js'
+import type { Plan } from './plan.js'
+
+/** Returns for each check that is meant for a run with this plan whether its situation occurred. */
+export function appliedChecks(
+  { load, tokens, hasSecret, changesMembers }: Plan,
+  marks: ReadonlyMap<string, number>,
+): { readonly [check: string]: boolean } {
+  const saw = (...some: NodeMark[]): boolean => some.some((mark) => marks.has(mark))
+  if (load === 'bulk') return { 'keeps-writing': saw('slowed-down') }
+  if (load === 'quota') return { 'no-space': saw('no-space') }
+  const hasUsers = tokens !== null
+  return {
+    lease: saw('lease-expired', 'lease-lost'),
+    'one-holder': saw('lock-held', 'elected'),
+    ...(hasUsers && {
+      rights: saw('right-denied'),
+      'own-session': saw('session-denied'),
+      'token-ends': saw('token-ended'),
+    }),
+    ...((hasUsers || hasSecret) && { 'member-proof': saw('stranger-denied') }),
+    ...(changesMembers && {
+      'join-token': saw('token-needed'),
+      refused: saw('wiped-refused', 'copy-refused', 'lost-end-refused'),
+    }),
+  }
+}
