@@ -36,8 +36,10 @@ switch (suite) {
   case 'interop': {
     const filters = args.filter((one) => one !== '--etcd-suite')
     install('etcd-client', 'etcd-server', 'jq', 'strace')
+    // Patroni's packages are large, and a run of other files does without them.
+    const files = filters.filter((one) => !one.startsWith('-'))
     const isOtherFile = (one) => one.endsWith('.test.ts') && !one.includes('patroni')
-    if (filters.length === 0 || !filters.every(isOtherFile))
+    if (files.length === 0 || !files.every(isOtherFile))
       install('postgresql', 'patroni', 'python3-etcd')
     vitest(filters)
     if (filters.length < args.length) process.exitCode = node('test/interop/etcd-suite.mjs')
