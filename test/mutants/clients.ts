@@ -48,7 +48,14 @@ export const BUGS: Bugs = {
     find: '  if (operation.seq === 0) {',
     replace: '  if (operation.seq === 0 || (c.session !== 0 && operation.session !== c.session)) {',
     why: 'A client repeats a command under another session than the first attempt, so it can be executed twice.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: {
+        file: 'client/core/client.test.ts',
+        title: 'the acknowledgement of too many answers',
+      },
+    },
   },
   'client-retries-unknown-as-new': {
     file: 'consensus/client/step.ts',
@@ -85,14 +92,25 @@ export const BUGS: Bugs = {
     find: '  if (operation.session !== 0 && operation.session === c.session) seqEnded(',
     replace: '  if (operation.session !== 0) seqEnded(',
     why: 'The end of a command in a replaced session acknowledges the same sequence number in the new one, where it is still in progress.',
-    caughtBy: { mode: 'raft-small' },
+    caughtBy: {
+      mode: 'raft-small',
+      rare: true,
+      test: {
+        file: 'client/core/client.test.ts',
+        title: 'the acknowledgement of too many answers',
+      },
+    },
   },
   'pbft-client-believes-one': {
     file: 'consensus/client/pbft-step.ts',
     find: 'if (countOf(operation.answers, answer) <= c.faultyMax) return',
     replace: '',
     why: 'The client accepts the first reply instead of f+1 that agree, so one faulty replica can deceive it.',
-    caughtBy: { mode: 'pbft' },
+    caughtBy: {
+      mode: 'pbft',
+      rare: true,
+      test: { file: 'client/core/pbft.test.ts', title: 'need f+1 replicas that agree' },
+    },
   },
   'pbft-replies-without-distinct-senders': {
     file: 'consensus/client/pbft-step.ts',

@@ -30,7 +30,11 @@ export const BUGS: Bugs = {
     find: 'if (this.#isQuiet && readClocks !== undefined)',
     replace: 'if (false && readClocks !== undefined)',
     why: 'An idle leader gives an entry the time of its last tick, so a lease ends before its time (happened in 0.2.0).',
-    caughtBy: { mode: 'raft-etcd' },
+    caughtBy: {
+      mode: 'raft-etcd',
+      rare: true,
+      test: { file: 'driver/quiet-ticks.test.ts', title: 'reads its clock before it proposes' },
+    },
   },
   'junk-read-for-ever': {
     file: 'replica/driver/inbox.ts',
@@ -74,7 +78,14 @@ export const BUGS: Bugs = {
     find: 'target: Math.max(recovered, shown),',
     replace: 'target: Math.max(recovered, isOfLastStart ? shown : 0),',
     why: 'After a start that failed, a PBFT replica serves a state older than one that it has served (happened in 0.2.0).',
-    caughtBy: { mode: 'pbft' },
+    caughtBy: {
+      mode: 'pbft',
+      rare: true,
+      test: {
+        file: 'driver/serving.test.ts',
+        title: 'what an earlier start than the last has served',
+      },
+    },
   },
   'one-peer-fills-the-inbox': {
     file: 'replica/driver/inbox.ts',
@@ -171,7 +182,11 @@ export const BUGS: Bugs = {
     find: 'const shown = Math.max(last.shown, appliedIndex)',
     replace: 'const shown = last.shown',
     why: 'A node does not record how far it has served its state, so after a restart it can serve an older one.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: { file: 'driver/serving.test.ts', title: 'writes the mark before the machine applies' },
+    },
   },
   'snapshot-deleted-before-it-is-restored': {
     file: 'replica/replica.ts',

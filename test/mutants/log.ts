@@ -101,7 +101,11 @@ export const BUGS: Bugs = {
     find: 'expected === null || (expected.digest === written.digest && expected.bytes === written.bytes)',
     replace: 'expected === null || written.bytes >= 0',
     why: 'A received snapshot is not compared with the announced digest, so any content is accepted.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: { file: 'wal/snapshots.test.ts', title: 'differs from the announced one' },
+    },
   },
   'record-believed-at-another-place': {
     file: 'wal/record.ts',
@@ -154,7 +158,11 @@ export const BUGS: Bugs = {
     replace: `    done(unwritten, null)
 `,
     why: 'A restarted node treats the log that it reads as durable without a sync, although the last process may have ended before its own.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: { file: 'wal/crash.test.ts', title: 'loses nothing that a start has read' },
+    },
   },
   'restart-trusts-the-cache': {
     file: 'wal/open.ts',

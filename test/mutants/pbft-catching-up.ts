@@ -77,7 +77,14 @@ export const BUGS: Bugs = {
     replace:
       'const problem = m.commits.length > 0 ? null : commitsProblem(m.commits, rulesAt(s, index))',
     why: 'A replica that is behind executes batches without checking their commit certificates.',
-    caughtBy: { mode: 'pbft' },
+    caughtBy: {
+      mode: 'pbft',
+      rare: true,
+      test: {
+        file: 'consensus/pbft/catch-up.test.ts',
+        title: 'only with the commits of Q distinct replicas',
+      },
+    },
   },
   'pbft-checkpoint-on-one-word': {
     file: 'consensus/pbft/checkpoint.ts',
@@ -118,7 +125,11 @@ export const BUGS: Bugs = {
       return
 `,
     why: 'A replica with a damaged log continues to vote, although it may have lost earlier votes that it now contradicts.',
-    caughtBy: { mode: 'pbft' },
+    caughtBy: {
+      mode: 'pbft',
+      rare: true,
+      test: { file: 'consensus/pbft/damaged-log.test.ts', title: 'neither proposes nor votes' },
+    },
   },
   'pbft-fetched-state-not-restored': {
     file: 'consensus/pbft/state-transfer.ts',

@@ -36,6 +36,7 @@ export const BUGS: Bugs = {
     why: 'Votes of an earlier epoch count in the next one, in which the voter may have another key.',
     caughtBy: {
       mode: 'pbft-members',
+      rare: true,
       test: {
         file: 'consensus/pbft/epochs.test.ts',
         title: 'does not count votes of the previous one',
@@ -104,6 +105,7 @@ export const BUGS: Bugs = {
     why: 'The digest of a proposal is not compared with its batch, so replicas can execute different batches (Fabric-X 1035).',
     caughtBy: {
       mode: 'pbft',
+      rare: true,
       test: {
         file: 'consensus/pbft/attacks-votes.test.ts',
         title: '20: a batch with the digest of another is rejected',

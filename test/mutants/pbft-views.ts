@@ -92,6 +92,7 @@ export function countOwn`,
     why: 'Of two certificates for an index the one of the lower view is used, so a committed batch can be replaced (themis takes any).',
     caughtBy: {
       mode: 'pbft-small',
+      rare: true,
       test: {
         file: 'consensus/pbft/attacks-new-view.test.ts',
         title: '5: of two certificates for an index the one of the higher view counts',
@@ -243,7 +244,14 @@ export function countOwn`,
     find: 'if (s.viewChangeElapsed < s.viewChangeTicks) return',
     replace: 'if (s.viewChangeTicks > 0) return',
     why: 'A replica waits forever for a NEW-VIEW that does not arrive.',
-    caughtBy: { mode: 'pbft' },
+    caughtBy: {
+      mode: 'pbft',
+      rare: true,
+      test: {
+        file: 'consensus/pbft/view-change.test.ts',
+        title: 'f consecutive primaries may be silent',
+      },
+    },
   },
   'pbft-waits-for-those-of-its-own-view': {
     file: 'consensus/pbft/view-change.ts',

@@ -77,7 +77,11 @@ export const BUGS: Bugs = {
     find: "const batch = out.persist({ type: 'Filled', entries: found })",
     replace: "const batch = out.persist({ type: 'Filled', entries: [] })",
     why: 'Entries restored from a peer are not written to disk, so a restart loses entries that were acknowledged meanwhile.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: { file: 'consensus/healing.test.ts', title: 'restores a missing entry' },
+    },
   },
   'holes-asked-of-nobody': {
     file: 'consensus/raft/repair.ts',
@@ -92,7 +96,11 @@ export const BUGS: Bugs = {
     find: '  return index > log.offset.index && Log.termAt(log, index) !== term\n',
     replace: '  return index > log.offset.index && Log.termAt(log, index) !== term && index < 0\n',
     why: 'The commit mark is not consulted, so a node whose log has lost its end starts and votes.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: { file: 'replica/recovery.test.ts', title: 'is refused (the node is alone' },
+    },
   },
   'replay-keeps-an-overwritten-tail': {
     file: 'consensus/raft/records.ts',

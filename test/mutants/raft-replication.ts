@@ -83,7 +83,11 @@ export const BUGS: Bugs = {
     find: 'if (!known || m.prev.index >= Log.firstMissing(s.log) || s.log.lostBase !== null) {',
     replace: 'if (!known) {',
     why: 'A node with a damaged log acknowledges entries that it has lost, so a committed entry has fewer copies than counted.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: { file: 'consensus/healing.test.ts', title: 'behind the first hole is rejected' },
+    },
   },
   'hole-filled-by-index': {
     file: 'consensus/raft/log.ts',
@@ -130,7 +134,14 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: 'Votes compare only the length of logs and not the last term, so a node without committed entries can be elected.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: {
+        file: 'consensus/paper-election.test.ts',
+        title: 'a log that is at least as up to date',
+      },
+    },
   },
   'log-compared-by-term': {
     file: 'consensus/raft/log.ts',
@@ -179,7 +190,15 @@ export const BUGS: Bugs = {
     find: 'm.prev.index < s.commitIndex || Log.hasEntry(s.log, m.prev)',
     replace: 'm.prev.index <= Log.lastIndex(s.log)',
     why: 'A follower compares the previous entry by index only and not by term, so logs that do not match are joined.',
-    caughtBy: { mode: 'raft', world: 'raft/split' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: {
+        file: 'consensus/paper-replication.test.ts',
+        title: 'whose predecessor it does not have',
+      },
+      world: 'raft/split',
+    },
   },
   'rejection-below-commit-ignored': {
     file: 'consensus/raft/leader-replication.ts',
@@ -230,7 +249,14 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: 'Committed entries still count as uncommitted, so after 64 MiB a leader rejects all writes.',
-    caughtBy: { mode: 'raft-small' },
+    caughtBy: {
+      mode: 'raft-small',
+      rare: true,
+      test: {
+        file: 'consensus/paper-replication.test.ts',
+        title: 'the bytes that are appended and not committed',
+      },
+    },
   },
   'vote-without-log-comparison': {
     file: 'consensus/raft/log.ts',

@@ -7,7 +7,14 @@ export const BUGS: Bugs = {
     find: 'Progress.becomeProbe(p, Log.snapshotIndex(s.log) + 1)',
     replace: '',
     why: 'A leader does not send a snapshot again after its delivery failed, so the follower never catches up.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: {
+        file: 'consensus/paper-snapshot.test.ts',
+        title: 'that was not delivered is sent again',
+      },
+    },
   },
   'log-goes-under-a-travelling-snapshot': {
     file: 'consensus/raft/compaction.ts',
@@ -73,7 +80,14 @@ export const BUGS: Bugs = {
     find: 'if (snapshot.index <= s.commitIndex) {',
     replace: 'if (snapshot.index <= Log.snapshotIndex(s.log)) {',
     why: 'A follower installs a snapshot that is older than its commitIndex, and loses committed entries.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: {
+        file: 'consensus/paper-snapshot.test.ts',
+        title: 'ignores a snapshot at or below its commitIndex',
+      },
+    },
   },
   'snapshot-ack-vouches-for-the-tail': {
     file: 'consensus/raft/snapshot.ts',
@@ -82,7 +96,14 @@ export const BUGS: Bugs = {
     replace: `    matchIndex: Math.max(s.commitIndex, s.log.offset.index + s.log.entries.length),
 `,
     why: "The reply to a snapshot acknowledges later entries in the log as well, which may differ from the leader's.",
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: {
+        file: 'consensus/paper-snapshot.test.ts',
+        title: 'ignores a snapshot at or below its commitIndex',
+      },
+    },
   },
   'snapshot-acknowledged-before-its-record': {
     file: 'consensus/raft/snapshot.ts',
@@ -102,7 +123,11 @@ export const BUGS: Bugs = {
   s.log.batches = entries.map(() => 0)
 `,
     why: 'Entries after an installed snapshot are kept although the log does not match it (hashicorp/raft 697).',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      rare: true,
+      test: { file: 'consensus/paper-snapshot.test.ts', title: 'discards its whole log' },
+    },
   },
   'snapshot-lowers-the-term': {
     file: 'consensus/raft/snapshot.ts',

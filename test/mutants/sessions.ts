@@ -86,7 +86,11 @@ export const BUGS: Bugs = {
 `,
     replace: '',
     why: "The size of stored answers is not restored with a snapshot, so a session's limit differs between nodes.",
-    caughtBy: { mode: 'raft-small' },
+    caughtBy: {
+      mode: 'raft-small',
+      rare: true,
+      test: { file: 'machine/sessions.test.ts', title: 'still count after a snapshot is restored' },
+    },
   },
   'session-of-anybody': {
     file: 'machine/machine.ts',

@@ -212,7 +212,14 @@ export const BUGS: Bugs = {
     this.#skipToCurrent()
 `,
     why: 'Watchers do not receive the changes that a restored snapshot contains (etcd 15271).',
-    caughtBy: { mode: 'raft-etcd' },
+    caughtBy: {
+      mode: 'raft-etcd',
+      rare: true,
+      test: {
+        file: 'machine/watch-hub.test.ts',
+        title: 'every watcher receives exactly its changes',
+      },
+    },
   },
   'sweep-ignores-later-holds': {
     file: 'wal/page-files.ts',

@@ -57,7 +57,11 @@ export const BUGS: Bugs = {
     find: 'if (needsRoot(command)) await this.confirmToken(call)',
     replace: '',
     why: 'A simple token of root still changes users after its password was changed, at a member that has not heard of that.',
-    caughtBy: { mode: 'raft-nodes' },
+    caughtBy: {
+      mode: 'raft-nodes',
+      rare: true,
+      test: { file: 'server/etcd/users/ended-tokens.test.ts', title: 'for an ended simple token' },
+    },
   },
   'node-first-writes-fail-together': {
     file: 'node/session-client.ts',
@@ -103,7 +107,14 @@ export const BUGS: Bugs = {
     find: 'this.#isOver(this.#rejectedBytes)',
     replace: 'this.#isOver(0)',
     why: 'NOSPACE ends although nothing was freed, and the same write is rejected again.',
-    caughtBy: { mode: 'raft-nodes' },
+    caughtBy: {
+      mode: 'raft-nodes',
+      rare: true,
+      test: {
+        file: 'server/etcd/space-guard.test.ts',
+        title: 'when there is space for what was rejected',
+      },
+    },
   },
   'node-old-jwt-changes-users': {
     file: 'machine/auth/permit.ts',
@@ -131,7 +142,11 @@ export const BUGS: Bugs = {
     find: 'consensus.protocol.hasLostEnd?.(records, committed) === true',
     replace: 'false',
     why: 'A node starts and votes although its log ends before the entry in its commit mark.',
-    caughtBy: { mode: 'raft-nodes' },
+    caughtBy: {
+      mode: 'raft-nodes',
+      rare: true,
+      test: { file: 'replica/recovery.test.ts', title: 'is refused (the node is alone' },
+    },
   },
   'node-status-before-catching-up': {
     file: 'server/etcd/maintenance-service.ts',
@@ -145,7 +160,11 @@ export const BUGS: Bugs = {
     find: 'if (s.takingSnapshot === null) return false',
     replace: 'return false',
     why: 'Writers use all space of the log at once, and then fail until the snapshot is complete.',
-    caughtBy: { mode: 'raft-nodes' },
+    caughtBy: {
+      mode: 'raft-nodes',
+      rare: true,
+      test: { file: 'consensus/log-space.test.ts', title: 'the log grows as the writing proceeds' },
+    },
   },
   'pbft-each-start-written-down': {
     file: 'node/members/forming.ts',
@@ -170,7 +189,6 @@ export const BUGS: Bugs = {
       '    if (this.leaderlessMs(now) >= LEADERLESS_MS) this.#isConnectable()\n    if (this.hasStarted || !isCaughtUp) return\n',
     why: 'A member without a leader accepts clients after 5 s although it cannot even serve stale reads.',
     caughtBy: {
-      mode: 'raft-nodes',
       test: { file: 'node/readiness.test.ts', title: 'however long there is no leader' },
     },
   },

@@ -129,6 +129,7 @@ export function harness(
     serving?: Serving
     /** Default: timers are due at once. */
     after?: (ms: number, task: () => void) => void
+    readClocks?: () => readonly [now: number, time: number]
   } = {},
 ): Harness {
   const core = new ScriptedCore()
@@ -167,6 +168,7 @@ export function harness(
     lastBatch: options.lastBatch ?? 0,
     serving: options.serving ?? { ...closedGate(0, null), isOpen: true },
     limits: { electionTimeoutMs: 100, ...options.limits },
+    ...(options.readClocks && { readClocks: options.readClocks }),
     protocol: {
       encodeMessage: (message) => latin1Encode(message.text),
       decodeMessage: (bytes) => {

@@ -5,6 +5,7 @@ import { type Answer, decodeAnswer, encodeAnswer } from '../../../src/machine/an
 import { MACHINE_LIMITS } from '../../../src/machine/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import { Sessions } from '../../../src/machine/sessions.js'
+import { piecesOf } from '../../support/snapshot.js'
 import { Counter } from './counter.js'
 import { b } from './helpers.js'
 
@@ -140,6 +141,15 @@ describe('exactly once', () => {
     expect(ask(s, 5)).toBe('Overloaded')
     expect(ask(other, 1)).toBe('5')
     expect(ask(s, 5, 1)).toBe('6')
+  })
+
+  test('the bytes of unacknowledged answers still count after a snapshot is restored', () => {
+    const { counter, machine, open, ask } = start()
+    const s = open()
+    counter.padding = MACHINE_LIMITS.sessionAnswerBytesMax
+    ask(s, 1)
+    machine.restore(piecesOf(machine.snapshot()))
+    expect(ask(s, 2)).toBe('Overloaded')
   })
 })
 

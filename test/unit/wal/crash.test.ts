@@ -115,6 +115,25 @@ describe('a crash', () => {
     }
   })
 
+  it('loses nothing that a start has read, even if the process before had not synced it', () => {
+    const counts = new Set<number>()
+    for (let seed = 0; seed < 100; seed++) {
+      const disk = memory()
+      const { wal } = opened(disk)
+      appendBatch(wal, 1)
+      wal.sync(() => {})
+      for (let steps = seed % 10; steps > 0; steps--) disk.turns.step()
+      disk.fs.kill()
+      disk.turns.drop()
+      const read = batchesOf(opened(disk).records)
+      disk.fs.crash(seededRandom(seed))
+      disk.turns.drop()
+      expect(batchesOf(opened(disk).records), `seed ${seed}`).toEqual(read)
+      counts.add(read.length)
+    }
+    expect(counts).toContain(1)
+  })
+
   it('of the process alone loses nothing that was written', () => {
     const disk = memory()
     const { wal } = opened(disk)

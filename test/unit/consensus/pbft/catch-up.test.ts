@@ -51,6 +51,22 @@ describe('catching up', () => {
     expect(n4.core.state.lastExecuted).toBe(1)
   })
 
+  it('executes a batch only with the commits of Q distinct replicas', () => {
+    const cluster = new PbftCluster(4)
+    cluster.isolate('n4')
+    cluster.ask(['n1'])
+    cluster.settle()
+    const slot = cluster.replica('n1').core.state.slots.get(1)
+    const all = slot?.committed ?? []
+    const batch = batchAt(slot, all[0]?.digest) ?? null
+    const n4 = cluster.replica('n4')
+    const executed = [all.slice(1), [...all.slice(1), all[1]!], all].map((commits) => {
+      n4.step({ type: 'Receive', from: 'n3', message: { type: 'CommittedBatch', commits, batch } })
+      return n4.core.state.lastExecuted
+    })
+    expect(executed).toEqual([0, 0, 1])
+  })
+
   it('does not even hash a batch that was not requested', () => {
     let hashed = 0
     class Counting extends PbftCluster {

@@ -1,11 +1,15 @@
-/** Each change of users ends all JSON Web Tokens, for each kind of request. */
+/** Tokens that a change of users has ended. Each change ends all JSON Web Tokens. */
 import { generateKeyPairSync } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { READABLE } from '../../../../../src/consensus/features.js'
 import { decodeCommand } from '../../../../../src/machine/kv/commands.js'
 import { type CallerProof, Identity } from '../../../../../src/server/etcd/users/identity.js'
 import { Jwts } from '../../../../../src/server/etcd/users/jwts.js'
-import { SimpleTokens } from '../../../../../src/server/etcd/users/simple-tokens.js'
+import {
+  digestOf,
+  newSecret,
+  SimpleTokens,
+} from '../../../../../src/server/etcd/users/simple-tokens.js'
 import { answer, auth, enabled } from '../../../machine/auth/helpers.js'
 import { command, put } from '../../../machine/helpers.js'
 import { refusal } from '../member.js'
@@ -82,4 +86,31 @@ test('a member that has not applied the change yet sends no snapshot for an ende
   const old = await login()
   behind.push(auth.password('root'))
   expect(await refusal(identity.admitRoot(old))).toBe(OLD)
+})
+
+test('a member that has not applied the change yet changes no users for an ended simple token', async () => {
+  const tokens = new SimpleTokens({ now: () => 0, caughtUp: () => true })
+  const secret = newSecret()
+  tokens.loggedIn({ user: 'root', digest: digestOf(secret), index: 1 })
+  let isPasswordChanged = false
+  const read = async () => {
+    if (isPasswordChanged) tokens.loggedOut('root')
+    return { type: 'Ready' } as const
+  }
+  const identity = new Identity({
+    machine: enabled().machine,
+    backend: { read, commandTimeoutMs: 1 },
+    tokens,
+    appliedIndex: () => 1,
+    features: () => READABLE,
+    certificatesNameUsers: false,
+  })
+  const call: CallerProof = {
+    metadata: (key) => (key === 'token' ? `${secret}.1` : undefined),
+    certificate: null,
+  }
+  const addUser = () => refusal(identity.admit(call, decodeCommand(auth.userAdd('eve'))))
+  expect(await addUser()).toBe(OK)
+  isPasswordChanged = true
+  expect(await addUser()).toBe('16 etcdserver: invalid auth token')
 })
