@@ -7,7 +7,7 @@ export interface Lesson {
   readonly id: string
   readonly title: string
   readonly about: string
-  readonly story: Omit<Story, 'build' | 'actions'>
+  readonly story: Omit<Story, 'build' | 'seed' | 'actions'>
   readonly parts: readonly Part[]
 }
 
@@ -18,17 +18,14 @@ export interface Part {
   until(scene: Scene): boolean
 }
 
-/** A seed decides how long messages and timers take. Each lesson has one with which it goes as its text says. */
-const raft = (seed: number, nodes: number, hasClient = false): Lesson['story'] => ({
+const raft = (nodes: number, hasClient = false): Lesson['story'] => ({
   protocol: 'raft',
-  seed,
   setting: { type: 'calm', nodes, hasClient },
 })
-const pbft = (seed: number): Lesson['story'] => ({
+const PBFT: Lesson['story'] = {
   protocol: 'pbft',
-  seed,
   setting: { type: 'calm', nodes: 4, hasClient: true },
-})
+}
 
 export const LESSONS: readonly Lesson[] = [
   {
@@ -36,7 +33,7 @@ export const LESSONS: readonly Lesson[] = [
     title: 'A leader is elected, and replaced',
     about:
       'Raft lets one leader order everything. Each other node has a timer that starts again whenever it hears from the leader. When the timer runs out, the node asks the others for their votes.',
-    story: raft(3, 5, true),
+    story: raft(5, true),
     parts: [
       {
         text: 'Five nodes start, and none leads. The first whose timer runs out asks whether it could win, then for votes. Three of five are a majority.',
@@ -67,7 +64,7 @@ export const LESSONS: readonly Lesson[] = [
     title: 'Split vote',
     about:
       'Two nodes may ask for votes at the same time. If each gets half of them, nobody wins, and the term ends without a leader. Nothing is lost but time, because the next timers are random.',
-    story: raft(3, 4),
+    story: raft(4),
     parts: [
       {
         text: 'Four nodes, so a majority is three. The timers of n1 and n4 run out at the same moment.',
@@ -93,7 +90,7 @@ export const LESSONS: readonly Lesson[] = [
     title: 'A leader that nobody follows any more',
     about:
       'A partition may leave the leader with a minority. It does not know that at first, and still takes requests. None of them can be committed, because that takes a majority.',
-    story: raft(2, 5),
+    story: raft(5),
     parts: [
       {
         text: 'A leader is elected, and a client writes to it.',
@@ -131,7 +128,7 @@ export const LESSONS: readonly Lesson[] = [
     title: 'Figure 8: on a majority, and still not committed',
     about:
       'The subtlest rule of Raft. An entry of an earlier term may be on a majority of disks and still be overwritten. So a leader counts copies only for entries of its own term; older ones are committed with the first of these (§5.4.2).',
-    story: raft(1, 5),
+    story: raft(5),
     parts: [
       {
         text: '(a) A leader writes an entry that reaches one other node.',
@@ -209,7 +206,7 @@ export const LESSONS: readonly Lesson[] = [
     title: 'PBFT: a silent primary',
     about:
       'PBFT works although one of four replicas is faulty in any way. The primary proposes, the others check each other in two rounds. If a request waits too long, they change the view, and another replica is the primary.',
-    story: pbft(6),
+    story: PBFT,
     parts: [
       {
         text: 'n1 is the primary of view 0. Each request takes three steps: PRE-PREPARE from the primary, then PREPARE and COMMIT from everybody to everybody.',
@@ -239,7 +236,7 @@ export const LESSONS: readonly Lesson[] = [
     title: 'PBFT: more faulty replicas than it tolerates',
     about:
       'Four replicas tolerate one that is faulty. With two, PBFT promises nothing. Here you see a promise break, which no run with one faulty replica can show.',
-    story: pbft(2),
+    story: PBFT,
     parts: [
       {
         text: 'n1 sends different replicas different batches. The honest three compare what they received, and agree nevertheless.',

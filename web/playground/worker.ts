@@ -1,7 +1,7 @@
 /** Runs the cluster, so that the page never waits for it. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import { LinkError, parseLink, printLink, type Story } from '../../src/sim/play/story.js'
-import { LessonRun } from './lesson-run.js'
+import { type LessonRun, openLesson } from './lesson-run.js'
 import { LESSONS } from './lessons.js'
 import type { Order, Report } from './messages.js'
 
@@ -38,8 +38,8 @@ function obey(order: Order): void {
     case 'lesson': {
       const chosen = LESSONS.find(({ id }) => id === order.id)
       if (chosen === undefined) throw new LinkError(`there is no lesson ${order.id}`)
-      player = newPlayer({ ...chosen.story, build: BUILD, actions: [] })
-      lesson = new LessonRun(chosen, player)
+      lesson = openLesson(chosen, BUILD)
+      player = lesson.player
       return
     }
     case 'continue':
