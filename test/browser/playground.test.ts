@@ -106,6 +106,18 @@ describe('the playground', () => {
     await page.close()
   })
 
+  it('plays a lesson to its end, with a run that it searches for', async () => {
+    const { page, errors } = await openPlayground('protocol=raft&seed=1&nodes=3')
+    await page.getByLabel('Lesson', { exact: true }).selectOption('figure-8')
+    for (let part = 1; part < 6; part++) {
+      await page.getByText(`${part} of 6`, { exact: true }).waitFor()
+      await page.getByRole('button', { name: 'Next', exact: true }).click()
+    }
+    await page.getByText('This is the end.').waitFor()
+    expect(errors).toEqual([])
+    await page.close()
+  })
+
   it('opens a seed with the same trace hash as `quorate sim`', async () => {
     const ran = spawnSync(process.execPath, [program, 'sim', ...SEED], { encoding: 'utf8' })
     const [, traceHash = ''] = /^trace hash (\w+)$/m.exec(ran.stdout) ?? []

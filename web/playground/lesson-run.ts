@@ -14,7 +14,8 @@ const SEEDS_MAX = 200
  */
 export function openLesson(lesson: Lesson, build: string): LessonRun {
   for (let seed = 1; seed <= SEEDS_MAX; seed++) {
-    const start = () => new LessonRun(lesson, newPlayer({ ...lesson.story, build, seed, actions: [] }))
+    const start = () =>
+      new LessonRun(lesson, newPlayer({ ...lesson.story, build, seed, actions: [] }))
     if (start().playToEnd()) return start()
   }
   throw new Error(`the lesson ${lesson.id} reaches its end with none of ${SEEDS_MAX} seeds`)

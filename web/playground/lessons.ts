@@ -77,7 +77,7 @@ export const LESSONS: readonly Lesson[] = [
       },
       {
         text: 'Two votes for n1 and two for n4. A node votes once in a term, so this term will never have a leader (§5.2). The next election begins when the first new timer runs out.',
-        until: (scene) => leaderOf(scene) !== null,
+        until: (scene) => leaderOf(scene)?.core?.term === 3,
       },
       {
         text: 'One of them timed out first, and won the next term before the others asked.',

@@ -6,6 +6,7 @@ import { Doublecheck } from '../../../src/cli/sim/doublecheck.js'
 import { historyLines } from '../../../src/cli/sim/history-lines.js'
 import { parseFaults, parseFor } from '../../../src/cli/sim/job.js'
 import { FAULT_GROUPS, type Recorded, raftSim, runSeed } from '../../../src/sim/index.js'
+import { seedsUntil } from '../../support/seeds.js'
 import { run } from './run.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-sim-'))
@@ -28,8 +29,12 @@ describe('--for', () => {
 
 describe('--doublecheck', () => {
   it('runs each seed in two processes with equal results', { tags: 'slow' }, async () => {
-    const ran = await run(['sim', '--seeds', '1..2', '--for', '1s', '--jobs', '1', '--doublecheck'])
-    expect(ran.stdout.trimEnd().split('\n').at(-1)).toBe('sim-raft: 2 passed, 0 failed, 0 skipped')
+    for (const seed of seedsUntil('two runs in a row in which enough happens')) {
+      const seeds = ['--seeds', `${seed}..${seed + 1}`]
+      const { stdout } = await run(['sim', ...seeds, '--for', '1s', '--jobs', '1', '--doublecheck'])
+      expect(stdout).toContain(' passed, 0 failed, ')
+      if (stdout.endsWith('\nsim-raft: 2 passed, 0 failed, 0 skipped\n')) break
+    }
   })
 
   it('fails a seed with different results in two processes', { tags: 'slow' }, () => {
@@ -47,10 +52,21 @@ describe('--doublecheck', () => {
 describe('--history', () => {
   it('writes a linearizable history of the clients', { tags: 'slow' }, async () => {
     const file = join(dir, 'history.jsonl')
-    const seed = ['sim', '--seed', '7', '--for', '2s', '--nodes', '3', '--history', file]
-    expect((await run(seed)).code).toBe(0)
-    const events = readFileSync(file, 'utf8').trimEnd().split('\n')
-    expect(events.length).toBeGreaterThan(600)
+    for (const seed of seedsUntil('a history of more than 600 events')) {
+      const ran = await run([
+        'sim',
+        '--seed',
+        `${seed}`,
+        '--for',
+        '2s',
+        '--nodes',
+        '3',
+        '--history',
+        file,
+      ])
+      expect(ran.stdout).toContain(' passed, 0 failed, ')
+      if (ran.code === 0 && readFileSync(file, 'utf8').trimEnd().split('\n').length > 600) break
+    }
     const checked = await run(['check', '--model', 'kv', file])
     expect([checked.code, checked.stdout]).toEqual([0, expect.stringContaining('linearizable')])
   })

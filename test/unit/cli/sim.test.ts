@@ -7,6 +7,7 @@ import {
   summaryLines,
 } from '../../../src/cli/sim/summary.js'
 import type { SeedReport } from '../../../src/sim/index.js'
+import { seedsUntil } from '../../support/seeds.js'
 import { run } from './run.js'
 
 function report(seed: number, change: Partial<SeedReport> = {}): SeedReport {
@@ -116,10 +117,13 @@ describe('quorate sim', () => {
   })
 
   it('supports Raft and PBFT', { tags: 'slow' }, async () => {
-    const args = ['sim', '--protocol', 'pbft', '--seeds', '4..5', '--for', '2s', '--jobs', '1']
-    const ran = await run([...args, '--nodes', '4'])
-    expect(ran.stdout.trimEnd().split('\n').at(-1)).toBe('sim-pbft: 2 passed, 0 failed, 0 skipped')
-    expect(ran.stdout).toContain('prepared-carried-over')
+    const args = ['sim', '--protocol', 'pbft', '--nodes', '4', '--for', '2s', '--jobs', '1']
+    for (const seed of seedsUntil('a view change that carries a prepared batch over')) {
+      const { stdout } = await run([...args, '--seed', `${seed}`])
+      expect(stdout).toContain(' passed, 0 failed, ')
+      const hasPassed = stdout.endsWith('\nsim-pbft: 1 passed, 0 failed, 0 skipped\n')
+      if (hasPassed && stdout.includes('prepared-carried-over')) break
+    }
     const third = await run(['sim', '--protocol', 'paxos'])
     expect([third.code, third.stderr]).toEqual([2, expect.stringContaining('raft or pbft')])
   })

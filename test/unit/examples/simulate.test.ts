@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { Bank, bankModel, simulateBank, workload } from '../../../examples/simulate/bank.js'
 import { simulate } from '../../../src/sim/index.js'
+import { searchSeeds } from '../../support/seeds.js'
 
 describe('examples/simulate: a bank under all kinds of faults', () => {
   it('passes every seed when it is correct', { tags: 'slow' }, () => {
@@ -20,7 +21,10 @@ describe('examples/simulate: a bank under all kinds of faults', () => {
   })
 
   it('fails when its snapshots lack an account, and the same seed fails again', () => {
-    const { failures } = simulateBank('forgets-an-account-in-snapshots', [9, 10, 11, 15])
+    const { failures } = searchSeeds(
+      (seed) => simulateBank('forgets-an-account-in-snapshots', [seed]),
+      (report) => report.failures.length > 0,
+    )
     const [first] = failures
     expect(['state-hash', 'linearizable']).toContain(first?.invariant)
     const again = simulateBank('forgets-an-account-in-snapshots', [first?.seed ?? 0])

@@ -1,14 +1,28 @@
 /** Cores of the simulator are recorded through its faults and changes of members, and replayed. */
-import { describe, expect, it } from 'vitest'
+
+import { beforeAll, describe, expect, it } from 'vitest'
 import { type Incident, openIncident } from '../../../src/replica/incident/incident.js'
 import { recordablePbft } from '../../../src/replica/incident/pbft.js'
 import { recordableRaft } from '../../../src/replica/incident/raft.js'
-import { pbftSim, raftSim, runSeed, withMemberChanges } from '../../../src/sim/index.js'
+import {
+  pbftSim,
+  raftSim,
+  runSeed,
+  type SwarmOptions,
+  withMemberChanges,
+} from '../../../src/sim/index.js'
 import { IncidentPlayer } from '../../../src/sim/play/incident/player.js'
 import { NO_DEMANDS } from '../../../src/sim/run/options.js'
+import { searchSeeds } from '../../support/seeds.js'
 import { type Recorded, recordSeed } from './support.js'
 
-const FAULTS = { forMs: 3_000, adjust: withMemberChanges }
+const FAULTS = {
+  forMs: 3_000,
+  adjust: (drawn: SwarmOptions) => withMemberChanges({ ...drawn, nodes: 4 }),
+}
+
+const hasRestart = (files: readonly Recorded[]) =>
+  new Set(files.map(({ node }) => node)).size < files.length
 
 function expectExact({ tracks, twoEntries, twoLeaders }: Incident, files: readonly Recorded[]) {
   expect(tracks.length).toBeGreaterThan(2)
@@ -24,27 +38,46 @@ function expectExact({ tracks, twoEntries, twoLeaders }: Incident, files: readon
 }
 
 describe('a replay', () => {
-  const options = { ...FAULTS, seed: 4 }
-  const raft = recordSeed(raftSim, recordableRaft, { ...options, bytes: 65_536 })
-  const incident = openIncident(raft.files)
+  let raft: ReturnType<typeof recordSeed>
+  let incident: Incident
+  beforeAll(() => {
+    raft = searchSeeds(
+      (seed) => recordSeed(raftSim, recordableRaft, { ...FAULTS, seed, bytes: 65_536 }),
+      ({ files }) =>
+        hasRestart(files) &&
+        openIncident(files).tracks.some(({ survey }) => survey.comparisons.length > 1),
+    )
+    incident = openIncident(raft.files)
+  })
 
   it('ends in the state of each Raft core, through several recorded states', () => {
     expectExact(incident, raft.files)
-    expect(incident.tracks.some(({ survey }) => survey.comparisons.length > 1)).toBe(true)
   })
 
   it('ends in the state of each PBFT core, whose digests are inputs', { tags: 'slow' }, () => {
-    const { files } = recordSeed(pbftSim, recordablePbft, { ...FAULTS, seed: 12, bytes: 400_000 })
+    const { files } = searchSeeds(
+      (seed) => recordSeed(pbftSim, recordablePbft, { ...FAULTS, seed, bytes: 400_000 }),
+      (run) => hasRestart(run.files),
+    )
     expectExact(openIncident(files), files)
   })
 
   it('is of a run that the recorder has not changed', () => {
-    const { traceHash } = runSeed({ ...options, sim: raftSim, demands: NO_DEMANDS })
+    const { traceHash } = runSeed({ ...FAULTS, seed: raft.seed, sim: raftSim, demands: NO_DEMANDS })
     expect(raft.traceHash).toBe(traceHash)
   })
 
   it('lines up clocks by messages although the wall clocks are wrong', () => {
-    const firsts = raft.files.slice(0, 3)
+    // The error is bounded by the fastest messages, and the nodes must live long enough to exchange some.
+    const adjust = (drawn: SwarmOptions): SwarmOptions => ({
+      ...drawn,
+      nodes: 3,
+      latencyMs: 1,
+      kinds: new Set(['message-delayed', 'message-lost']),
+      memberChanges: false,
+    })
+    const { files } = recordSeed(raftSim, recordableRaft, { seed: 1, forMs: 3_000, adjust })
+    const firsts = files.slice(0, 3)
     const { tracks } = openIncident(firsts)
     const errorsMs = tracks.map(({ offsetMs }, i) => offsetMs + (firsts[i]?.aheadMs ?? 0))
     expect(tracks.length).toBeGreaterThan(2)

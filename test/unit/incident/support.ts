@@ -27,7 +27,7 @@ export function recordSeed<M extends { readonly type: string }, R, O, C extends 
   sim: SimProtocol<M, R, O, C>,
   recordable: (core: C) => Recordable<M>,
   options: RunOptions & { readonly bytes?: number },
-): { readonly files: Recorded[]; readonly traceHash: string } {
+): { readonly seed: number; readonly files: Recorded[]; readonly traceHash: string } {
   const files: (() => Recorded)[] = []
   const failures: unknown[] = []
   const recording = (protocol: typeof sim.protocol): typeof sim.protocol => ({
@@ -81,6 +81,7 @@ export function recordSeed<M extends { readonly type: string }, R, O, C extends 
   if (failures.length > 0) throw failures[0]
   // A core that was made to form the cluster has had no input.
   return {
+    seed: options.seed,
     files: taken.filter(({ bytes }) => decodeFrames(bytes).length > 2),
     traceHash: run.report().traceHash,
   }

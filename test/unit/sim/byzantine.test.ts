@@ -3,21 +3,16 @@ import {
   BEHAVIOURS,
   type BehaviourName,
 } from '../../../src/consensus/fault-injection/byzantine/index.js'
-import { pbftSim, runSeed, type SeedReport, type SwarmOptions } from '../../../src/sim/index.js'
+import type { SwarmOptions } from '../../../src/sim/index.js'
+import { type Changes, runMode, runUntilSeen, searchSeeds } from '../../support/seeds.js'
 import { run } from '../cli/run.js'
 
 const KINDS = Object.keys(BEHAVIOURS) as BehaviourName[]
 /** Restarts and changes of view, which some behaviours need, and short logs, so that replicas fetch states. */
 const faults = new Set(['process-killed', 'partition-isolate', 'message-lost'] as const)
 
-function runWith(
-  seed: number,
-  liars: SwarmOptions['liars'],
-  { nodes = 4, forMs = 2_000 } = {},
-): SeedReport {
-  return runSeed({
-    sim: pbftSim,
-    seed,
+function withByzantine(liars: SwarmOptions['liars'], { nodes = 4, forMs = 2_000 } = {}): Changes {
+  return {
     forMs,
     demands: { operations: 60, faults: 0, progress: 5 },
     adjust: (drawn) => ({
@@ -29,68 +24,49 @@ function runWith(
       snapshotEntries: 5,
       keepEntries: 1,
     }),
-  })
+  }
 }
 
 describe('one faulty replica of four', () => {
   it.each(KINDS)('%s: it acts, and no promise is broken', (kind) => {
-    let acted = 0
-    for (let seed = 1; acted === 0 && seed <= 12; seed++) {
-      // A replica must be behind before it can receive wrong parts of a state.
-      const forMs = kind === 'wrong-parts' ? 8_000 : 2_000
-      const report = runWith(seed, new Map([['n2', kind]]), { forMs })
-      expect(report.failure).toBeNull()
-      acted += report.faults[`byzantine-${kind}`] ?? 0
-    }
-    expect(acted).toBeGreaterThan(0)
+    // A replica must be behind before it can receive wrong parts of a state.
+    const forMs = kind === 'wrong-parts' ? 8_000 : 2_000
+    runUntilSeen('pbft', [`byzantine-${kind}`], withByzantine(new Map([['n2', kind]]), { forMs }))
   })
 })
 
 describe('two faulty replicas of seven', () => {
   it('with different behaviours break no promise', () => {
-    const report = runWith(
-      3,
-      new Map([
-        ['n1', 'equivocate'],
-        ['n2', 'forged-votes'],
-      ]),
-      { nodes: 7 },
+    const two = new Map([
+      ['n1', 'equivocate'],
+      ['n2', 'forged-votes'],
+    ] as const)
+    runUntilSeen(
+      'pbft',
+      ['byzantine-equivocate', 'byzantine-forged-votes'],
+      withByzantine(two, { nodes: 7 }),
     )
-    expect(report.failure).toBeNull()
   })
 })
 
 describe('two faulty replicas of four, one more than tolerated', () => {
-  it('can equivocate together and split the correct ones, which is detected', () => {
-    const seen = new Set<string>()
-    for (let seed = 1; seed <= 6; seed++) {
-      const { failure } = runWith(
-        seed,
-        new Map([
-          ['n1', 'equivocate'],
-          ['n2', 'equivocate'],
-        ]),
-      )
-      if (failure !== null) seen.add(failure.invariant)
-    }
-    expect(
-      [...seen].some((one) => /committed-batch|state-machine-safety|state-hash/.test(one)),
-    ).toBe(true)
-  })
-
-  it('can agree on a wrong answer for clients, which is detected', () => {
-    const seen = new Set<string>()
-    for (let seed = 1; seed <= 6 && seen.size === 0; seed++) {
-      const { failure } = runWith(
-        seed,
-        new Map([
-          ['n1', 'wrong-replies'],
-          ['n2', 'wrong-replies'],
-        ]),
-      )
-      if (failure !== null) seen.add(failure.invariant)
-    }
-    expect([...seen]).toEqual([expect.stringMatching(/linearizable|exactly-once|believed-answer/)])
+  it.each([
+    [
+      'equivocate together and split the correct ones',
+      'equivocate',
+      /committed-batch|state-machine-safety|state-hash/,
+    ],
+    [
+      'agree on a wrong answer for clients',
+      'wrong-replies',
+      /linearizable|exactly-once|believed-answer/,
+    ],
+  ] as const)('can %s, which is detected', (_, kind, invariants) => {
+    const two = withByzantine(new Map(['n1', 'n2'].map((id) => [id, kind])))
+    searchSeeds(
+      (seed) => runMode('pbft', seed, two),
+      ({ failure }) => invariants.test(failure?.invariant ?? ''),
+    )
   })
 })
 

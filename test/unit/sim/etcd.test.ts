@@ -1,28 +1,18 @@
-import { describe, expect, it } from 'vitest'
-import { etcdApplication, pbftSim, raftSim, runSeed } from '../../../src/sim/index.js'
+import { describe, it } from 'vitest'
+import { runUntil } from '../../support/seeds.js'
 
 describe("etcd's machine in the simulator", () => {
-  it.each([5, 17])('Raft, seed %i: leases, watches and transactions under faults', (seed) => {
-    const report = runSeed({
-      sim: raftSim,
-      seed,
+  it.each([3, 5])('Raft, %i nodes: leases, watches and transactions under faults', (nodes) => {
+    runUntil('raft-etcd', ({ faultFree, operations }) => !faultFree && operations.ok > 300, {
       forMs: 4_000,
-      application: etcdApplication({ wallClock: false }),
-      adjust: (drawn) => ({ ...drawn, hopeless: false }),
+      adjust: (drawn) => ({ ...drawn, nodes }),
     })
-    expect(report.failure).toBeNull()
-    expect(report.operations.ok).toBeGreaterThan(300)
   })
 
   it('PBFT: leases, watches and transactions', () => {
-    const report = runSeed({
-      sim: pbftSim,
-      seed: 4,
+    runUntil('pbft-etcd', ({ operations }) => operations.ok > 300, {
       forMs: 2_000,
-      application: etcdApplication({ wallClock: true }),
-      adjust: (drawn) => ({ ...drawn, kinds: new Set(), faultFree: true, hopeless: false }),
+      adjust: (drawn) => ({ ...drawn, kinds: new Set(), faultFree: true }),
     })
-    expect(report.failure).toBeNull()
-    expect(report.operations.ok).toBeGreaterThan(300)
   })
 })

@@ -1,44 +1,29 @@
 /** The lessons of the playground run as their texts describe. */
 import { describe, expect, it } from 'vitest'
-import { newPlayer, type Player } from '../../../src/sim/play/player.js'
+import { newPlayer } from '../../../src/sim/play/player.js'
 import { parseLink, printLink } from '../../../src/sim/play/story.js'
-import { LessonRun } from '../../../web/playground/lesson-run.js'
-import { LESSONS, type Lesson } from '../../../web/playground/lessons.js'
-
-const PART_MS_MAX = 5_000
-const SEEDS_MAX = 12
-
-interface Played {
-  readonly player: Player
-  /** Number of completed parts. */
-  readonly parts: number
-}
-
-function played(lesson: Lesson, seed = lesson.story.seed): Played {
-  const player = newPlayer({ ...lesson.story, seed, build: '', actions: [] })
-  const run = new LessonRun(lesson, player)
-  for (const [i] of lesson.parts.entries()) {
-    run.begin()
-    const endMs = player.scene.atMs + PART_MS_MAX
-    while (!run.view.isOver && player.scene.atMs < endMs && !player.scene.hasEnded)
-      run.advanceTo(player.scene.atMs + 20)
-    if (!run.view.isOver) return { player, parts: i }
-  }
-  return { player, parts: lesson.parts.length }
-}
-
-/** Suggests another seed after a change of the simulator. */
-function anotherSeed(lesson: Lesson): string {
-  for (let seed = 1; seed <= SEEDS_MAX; seed++)
-    if (played(lesson, seed).parts === lesson.parts.length) return `it does with seed ${seed}`
-  return `it does with none of ${SEEDS_MAX} seeds`
-}
+import { openLesson } from '../../../web/playground/lesson-run.js'
+import { LESSONS } from '../../../web/playground/lessons.js'
 
 describe('a lesson', () => {
+  it.each(LESSONS)('$id is the same run at any frame rate', (lesson) => {
+    const atOnce = openLesson(lesson, '')
+    atOnce.playToEnd()
+    const { scene } = atOnce.player
+    const run = openLesson(lesson, '')
+    for (const _ of lesson.parts) {
+      run.begin()
+      for (let ms = run.player.scene.atMs; !run.view.isOver && ms <= scene.atMs; ms += 2.5)
+        run.advanceTo(ms + 2.5)
+    }
+    expect([run.view, run.player.scene]).toEqual([atOnce.view, scene])
+  })
+
   it.each(LESSONS)('$id can be completed, and reproduced from its link', (lesson) => {
-    const { player, parts } = played(lesson)
-    if (parts < lesson.parts.length)
-      expect.fail(`part ${parts + 1} has no end; ${anotherSeed(lesson)}`)
+    const run = openLesson(lesson, '')
+    const { player } = run
+    run.playToEnd()
+    expect(run.view).toMatchObject({ part: lesson.parts.length, isOver: true })
     const isMeantToBreak = lesson.id === 'too-many-faulty'
     expect(player.scene.failure !== null).toBe(isMeantToBreak)
     const again = newPlayer(parseLink(printLink(player.story)))

@@ -1,34 +1,43 @@
 import { describe, expect, it } from 'vitest'
 import { decodeKeyChange } from '../../../src/consensus/key-change.js'
 import { EpochKeys, keyChangeRequest } from '../../../src/sim/epoch-keys.js'
-import { drawSwarm, pbftSim, raftSim, runSeed, withMemberChanges } from '../../../src/sim/index.js'
+import { drawSwarm } from '../../../src/sim/index.js'
+import { runUntilSeen } from '../../support/seeds.js'
 
-describe('changes of the members', () => {
-  it('happen in all seeds above 256 that keep a good copy of everything, and in none below', () => {
-    for (let seed = 1; seed <= 1_000; seed++) {
-      const { memberChanges, hopeless } = drawSwarm(seed)
-      expect(memberChanges).toBe(seed > 256 && !hopeless)
-    }
+describe.each(['memberChanges', 'losesLogEnds'] as const)('%s is drawn', (option) => {
+  const drawn = (first: number, length: number) =>
+    Array.from({ length }, (_, i) => drawSwarm(first + i))
+  const shareOf = (first: number, length: number) =>
+    drawn(first, length).filter((swarm) => swarm[option]).length / length
+
+  it('by low and high seeds alike', () => {
+    const share = shareOf(1_000_000, 2_000)
+    expect(share).toBeGreaterThan(0.5)
+    expect(share).toBeLessThan(0.9)
+    // The share of 250 seeds has a standard deviation of 0.03.
+    for (const first of [1, 251, 3_000, 2 ** 40])
+      expect(Math.abs(shareOf(first, 250) - share), `from seed ${first}`).toBeLessThan(0.15)
   })
 
+  it('by no seed that may lose the last good copy', () => {
+    const hopeless = drawn(1, 1_000).filter((swarm) => swarm.hopeless)
+    expect(new Set(hopeless.map((swarm) => swarm[option]))).toEqual(new Set([false]))
+  })
+})
+
+describe('changes of the members', () => {
   it('leave a copy of everything when disks are damaged and exchanged', () => {
-    const report = runSeed({ sim: raftSim, seed: 305, forMs: 5_000, adjust: withMemberChanges })
-    expect(report.failure).toBeNull()
-    expect(report.notes['change-Remove-Changed']).toBeGreaterThan(0)
-    expect(report.notes['log-healed']).toBeGreaterThan(0)
+    runUntilSeen('raft-members', ['change-Remove-Changed', 'log-healed'], { forMs: 5_000 })
   })
 
   it('give PBFT replicas new keys and empty disks', () => {
-    const report = runSeed({ sim: pbftSim, seed: 304, forMs: 3_000, adjust: withMemberChanges })
-    expect(report.failure).toBeNull()
-    expect(report.notes['key-changed']).toBeGreaterThan(0)
+    runUntilSeen('pbft-members', ['key-changed'], { forMs: 3_000 })
   })
 
   it('add a Byzantine PBFT replica, and remove a replica', () => {
-    const report = runSeed({ sim: pbftSim, seed: 334, forMs: 3_000, adjust: withMemberChanges })
-    expect(report.failure).toBeNull()
-    expect(report.notes['replica-added-to-byzantine']).toBeGreaterThan(0)
-    expect(report.notes['replica-removed']).toBeGreaterThan(0)
+    runUntilSeen('pbft-members', ['replica-added-to-byzantine', 'replica-removed'], {
+      forMs: 3_000,
+    })
   })
 })
 

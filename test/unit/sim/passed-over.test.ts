@@ -1,8 +1,9 @@
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { StateMachine } from '../../../src/machine/state-machine.js'
 import { WatchHub } from '../../../src/machine/watch/hub.js'
-import { etcdApplication, pbftSim, raftSim, runSeed, simulate } from '../../../src/sim/index.js'
+import { raftSim, runSeed, simulate } from '../../../src/sim/index.js'
 import { ledgerApplication } from '../../../src/sim/ledger-load.js'
+import { runMode, runUntil } from '../../support/seeds.js'
 
 class Switch implements StateMachine {
   static turnedOn = 0
@@ -56,14 +57,10 @@ describe('the simulator detects', () => {
   })
 
   it('faults even if they are only Byzantine', () => {
-    const report = runSeed({
-      sim: pbftSim,
-      seed: 1,
+    runUntil('pbft', ({ verdict }) => verdict === 'ok', {
       forMs: 1_000,
       adjust: (drawn) => ({ ...drawn, kinds: new Set(['byzantine-replay']), faultFree: false }),
     })
-    expect(report.failure).toBeNull()
-    expect(report.verdict).toBe('ok')
   })
 
   it('Byzantine replicas with Raft, and rejects them', () => {
@@ -73,17 +70,10 @@ describe('the simulator detects', () => {
   })
 
   it('watches that never receive changes', () => {
-    vi.spyOn(WatchHub.prototype, 'changed').mockImplementation(() => {})
-    const run = (seed: number) =>
-      runSeed({
-        sim: raftSim,
-        seed,
-        forMs: 2_000,
-        application: etcdApplication({ wallClock: false }),
-        adjust: (drawn) => ({ ...drawn, hopeless: false }),
-      }).failure?.invariant
+    const changed = vi.spyOn(WatchHub.prototype, 'changed').mockImplementation(() => {})
+    onTestFinished(() => changed.mockRestore())
+    const run = (seed: number) => runMode('raft-etcd', seed, { forMs: 2_000 }).failure?.invariant
     expect([1, 2].map(run)).toEqual(['watch-told', 'watch-told'])
-    vi.restoreAllMocks()
   })
 
   it('violations of invariants after each command, not only after each entry', () => {

@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { pbftSim, raftSim, runSeed, type SwarmOptions } from '../../../src/sim/index.js'
+import { NO_DEMANDS } from '../../../src/sim/run/options.js'
+import { runMode, runUntil, seedsUntil } from '../../support/seeds.js'
 
 const kinds = new Set(['process-killed', 'message-lost', 'partition-isolate'] as const)
 const five = (drawn: SwarmOptions): SwarmOptions => ({
@@ -8,22 +10,29 @@ const five = (drawn: SwarmOptions): SwarmOptions => ({
   kinds,
   faultFree: false,
   hopeless: false,
+  memberChanges: false,
 })
 
 describe('the phase with faults', () => {
   it('lasts as long as requested', () => {
-    const short = runSeed({ sim: raftSim, seed: 3, forMs: 5_000, adjust: five })
-    const long = runSeed({ sim: raftSim, seed: 3, forMs: 25_000, adjust: five })
-    expect([short.verdict, long.verdict]).toEqual(['ok', 'ok'])
-    expect(long.simulatedMs).toBeGreaterThan(25_000)
-    expect(long.simulatedMs - short.simulatedMs).toBeGreaterThan(5_000)
+    for (const forMs of [5_000, 25_000]) {
+      const lines: string[] = []
+      // Demands would extend it.
+      const changes = { forMs, adjust: five, demands: NO_DEMANDS }
+      const { verdict } = runMode('raft', 1, { ...changes, story: (line) => lines.push(line) })
+      expect(verdict).toBe('ok')
+      const endMs = Number.parseFloat(lines.find((line) => line.includes('faults end')) ?? '')
+      expect(endMs).toBeGreaterThan(forMs)
+      // The first election comes before it.
+      expect(endMs).toBeLessThan(forMs + 10_000)
+    }
   })
 })
 
 describe('the recovery', () => {
   it('begins with a random majority, while the other nodes stay down', () => {
     const quorums = new Set<string>()
-    for (const seed of [1, 2, 3, 4]) {
+    for (const seed of seedsUntil('a third majority')) {
       const lines: string[] = []
       const report = runSeed({
         sim: raftSim,
@@ -46,8 +55,8 @@ describe('the recovery', () => {
       const dead = ['n1', 'n2', 'n3', 'n4', 'n5'].filter((id) => !quorum.includes(id))
       for (const id of dead) expect(started(ends, rest)).not.toContain(id)
       for (const id of dead) expect(started(rest, lines.length)).toContain(id)
+      if (quorums.size === 3) break
     }
-    expect(quorums.size).toBeGreaterThan(1)
   })
 })
 
@@ -56,8 +65,10 @@ describe('marks', () => {
     const table: { readonly [mark: string]: string } = raftSim.marks
     expect(Object.keys(table).length).toBeGreaterThanOrEqual(60)
     for (const sentence of Object.values(table)) expect(sentence).toMatch(/^[A-Z].{20,}\.$/)
-    const { marks } = runSeed({ sim: raftSim, seed: 5, forMs: 10_000, adjust: five })
-    expect(Object.keys(marks).length).toBeGreaterThan(20)
+    const { marks } = runUntil('raft', (one) => Object.keys(one.marks).length > 20, {
+      forMs: 10_000,
+      adjust: five,
+    })
     for (const mark of Object.keys(marks)) expect(table).toHaveProperty([mark])
   })
 
@@ -65,8 +76,9 @@ describe('marks', () => {
     const table = pbftSim.marks
     expect(Object.keys(table).length).toBeGreaterThanOrEqual(30)
     for (const sentence of Object.values(table)) expect(sentence).toMatch(/^[A-Z].{20,}\.$/)
-    const { marks } = runSeed({ sim: pbftSim, seed: 9, forMs: 4_000 })
-    expect(Object.keys(marks).length).toBeGreaterThan(15)
+    const { marks } = runUntil('pbft', (one) => Object.keys(one.marks).length > 15, {
+      forMs: 4_000,
+    })
     for (const mark of Object.keys(marks)) expect(table).toHaveProperty([mark])
   })
 
@@ -76,7 +88,7 @@ describe('marks', () => {
       sim: raftSim,
       seed: 5,
       forMs: 3_000,
-      adjust: (drawn) => ({ ...drawn, ...quiet }),
+      adjust: (drawn) => ({ ...drawn, ...quiet, memberChanges: false }),
     })
     for (const mark of ['torn-tail-cut', 'log-truncated', 'leader-overtaken', 'log-damaged'])
       expect(marks).not.toHaveProperty([mark])

@@ -3,7 +3,7 @@ import type { Core, Effect, Input } from '../../../src/consensus/contract.js'
 import type { Message, Options, Raft } from '../../../src/consensus/raft/index.js'
 import type { WalRecord } from '../../../src/consensus/raft/records.js'
 import type { State } from '../../../src/consensus/raft/state.js'
-import { raftSim, runSeed, type SeedReport, type SimProtocol } from '../../../src/sim/index.js'
+import { raftSim, type SimProtocol } from '../../../src/sim/index.js'
 
 type RaftSim = SimProtocol<Message, WalRecord, Options, Raft>
 type Step = (input: Input<Message>) => Effect<Message, WalRecord>[]
@@ -28,15 +28,6 @@ export function buggy(wrap: (step: Step, state: State) => Step): RaftSim {
       },
     },
   }
-}
-
-/** The first seed that fails, with its report. */
-export function catchIt(sim: RaftSim, seeds: number): SeedReport | null {
-  for (let seed = 1; seed <= seeds; seed++) {
-    const report = runSeed({ sim, seed })
-    if (report.verdict === 'failed') return report
-  }
-  return null
 }
 
 /** Messages that depend on written state are sent before it is on disk. */

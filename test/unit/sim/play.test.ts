@@ -1,11 +1,13 @@
 /** Interactive clusters: those of the simulator, which can be stopped at any moment. */
+
 import { describe, expect, it } from 'vitest'
 import { simProtocols } from '../../../src/sim/index.js'
-import { type Job, runOptionsOf } from '../../../src/sim/job.js'
+import { MODES } from '../../../src/sim/modes.js'
 import { messageArguments } from '../../../src/sim/play/actions.js'
 import { newPlayer, type Player } from '../../../src/sim/play/player.js'
 import { LinkError, parseLink, printLink, type Story } from '../../../src/sim/play/story.js'
 import { wholeRun } from '../../../src/sim/shrink/recipe.js'
+import { runUntil, searchSeeds } from '../../support/seeds.js'
 
 const raft: Story = {
   build: 'b1',
@@ -19,10 +21,6 @@ const pbft: Story = {
   protocol: 'pbft',
   setting: { type: 'calm', nodes: 4, hasClient: true },
 }
-const job: Job = {
-  ...{ seed: 42, protocol: 'raft', machine: 'ledger', nodes: null, faults: null },
-  ...{ forMs: 1_000, liars: null, smallLimits: false, memberChanges: false },
-}
 
 function leaderOf({ scene }: Player): string {
   const leading = scene.nodes.filter(({ core }) => /^(leader|primary)$/.test(core?.role ?? ''))
@@ -32,27 +30,39 @@ function leaderOf({ scene }: Player): string {
 const committed = ({ scene }: Player) =>
   Math.max(...scene.nodes.map(({ core }) => core?.commitIndex ?? 0))
 
+/** Elections and the client's pauses take as long as the seed draws. */
+function advanceUntil(player: Player, isReached: () => boolean): void {
+  player.advanceTo(player.scene.atMs + 60_000, isReached)
+  expect(isReached(), String(isReached)).toBe(true)
+}
+
+/** A Raft cluster whose nodes all follow one leader. */
+function withLeader(): Player {
+  const player = newPlayer(raft)
+  advanceUntil(player, () =>
+    player.scene.nodes.every(({ core }) => core?.leader === leaderOf(player)),
+  )
+  return player
+}
+
 describe('an interactive Raft cluster', () => {
   it('elects another leader when the first is killed, which can rejoin', () => {
-    const player = newPlayer(raft)
-    player.advanceTo(1_000)
+    const player = withLeader()
     const first = leaderOf(player)
     player.act('kill', [first])
-    player.advanceTo(3_000)
-    expect(leaderOf(player)).not.toBe(first)
+    advanceUntil(player, () => ![first, ''].includes(leaderOf(player)))
     player.act('start', [first])
-    player.advanceTo(4_000)
+    player.advanceTo(player.scene.atMs + 1_000)
     expect(player.scene.nodes.find(({ id }) => id === first)?.core?.role).toBe('follower')
     expect(player.scene.failure).toBeNull()
   })
 
   it('commits nothing in the smaller part of a partition', () => {
-    const player = newPlayer(raft)
-    player.advanceTo(1_000)
+    const player = withLeader()
     const leader = leaderOf(player)
     const [other = '', ...rest] = ['n1', 'n2', 'n3', 'n4', 'n5'].filter((id) => id !== leader)
     player.act('partition', [`${leader}+${other}`, rest.join('+')])
-    player.advanceTo(5_000)
+    player.advanceTo(player.scene.atMs + 4_000)
     const commitOf = (id: string) =>
       player.scene.nodes.find((node) => node.id === id)?.core?.commitIndex ?? 0
     expect(rest).toContain(leaderOf(player))
@@ -60,19 +70,18 @@ describe('an interactive Raft cluster', () => {
   })
 
   it('asks for votes when its election timer is triggered', () => {
-    const player = newPlayer(raft)
-    player.advanceTo(1_000)
+    const player = withLeader()
     const follower = leaderOf(player) === 'n1' ? 'n2' : 'n1'
     const before = player.happenings
+    const term = player.scene.nodes[0]?.core?.term ?? 0
     player.act('timeout', [follower])
-    player.advanceTo(1_010)
+    player.advanceTo(player.scene.atMs + 10)
     const texts = player.happeningsFrom(before).map(({ node, text }) => `${node} ${text}`)
-    expect(texts).toContain(`${follower} asks whether it could win term 3`)
+    expect(texts).toContain(`${follower} asks whether it could win term ${term + 1}`)
   })
 
   it('loses a chosen message', () => {
-    const player = newPlayer(raft)
-    player.advanceTo(1_000)
+    const player = withLeader()
     while (player.scene.messages.length === 0) player.step()
     const [message] = player.scene.messages
     player.act('lose', messageArguments(message?.key ?? ''))
@@ -86,20 +95,20 @@ describe('an interactive PBFT cluster', () => {
     player.advanceTo(1_000)
     const before = committed(player)
     player.act('behave', ['n1', 'silent'])
-    // The client may pause for some seconds, and only its request starts the timers.
-    player.advanceTo(10_000)
-    expect(leaderOf(player)).toBe('n2')
-    expect(committed(player)).toBeGreaterThan(before)
+    advanceUntil(player, () => leaderOf(player) === 'n2' && committed(player) > before)
     expect(player.scene.nodes[0]?.byzantine).toBe('silent')
   })
 
   it('violates safety when more than f replicas are faulty', () => {
-    const player = newPlayer(pbft)
-    player.act('behave', ['n1', 'equivocate'])
-    player.act('behave', ['n2', 'equivocate'])
-    player.advanceTo(5_000)
-    expect(player.scene.failure?.invariant).toBe('committed-batch')
-    expect(player.scene.hasEnded).toBe(true)
+    const played = (seed: number) => {
+      const player = newPlayer({ ...pbft, seed })
+      player.act('behave', ['n1', 'equivocate'])
+      player.act('behave', ['n2', 'equivocate'])
+      player.advanceTo(5_000)
+      return player.scene
+    }
+    const scene = searchSeeds(played, ({ failure }) => failure?.invariant === 'committed-batch')
+    expect(scene.hasEnded).toBe(true)
   })
 
   it('keeps its history when a replica becomes faulty', () => {
@@ -160,11 +169,15 @@ describe('a link', () => {
   })
 
   it('of a seed has the trace hash of quorate sim', () => {
-    const story: Story = { ...raft, seed: job.seed, setting: { type: 'seed', job } }
+    const forMs = 1_000
+    const { seed, traceHash } = runUntil('raft', ({ verdict }) => verdict === 'ok', { forMs })
+    const story: Story = {
+      ...raft,
+      seed,
+      setting: { type: 'seed', job: { ...MODES.raft, seed, forMs } },
+    }
     const player = newPlayer(parseLink(printLink(story)))
     player.advanceTo(Number.MAX_SAFE_INTEGER)
-    const { traceHash, verdict } = simProtocols.raft.runSeed(runOptionsOf(job))
-    expect(verdict).toBe('ok')
     expect(player.scene).toMatchObject({ traceHash, hasEnded: true, failure: null })
   })
 

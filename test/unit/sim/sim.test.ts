@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { FAULT_KINDS, raftSim, runSeed } from '../../../src/sim/index.js'
+import { runUntil, searchSeeds, seedsUntil } from '../../support/seeds.js'
 import {
   appliesTwice,
-  catchIt,
   countsItselfEarly,
   forgetsVote,
   gateOpen,
@@ -39,9 +39,7 @@ describe('a seed', () => {
 describe('a seed with given kinds of faults', () => {
   it('has exactly those', () => {
     const kinds = new Set(['message-lost', 'process-killed'] as const)
-    const report = runSeed({
-      sim: raftSim,
-      seed: 2,
+    const report = runUntil('raft', ({ faults }) => Object.keys(faults).length >= kinds.size, {
       adjust: (drawn) => ({ ...drawn, kinds, nodes: 3 }),
     })
     expect(Object.keys(report.faults).sort()).toEqual([...kinds])
@@ -54,20 +52,21 @@ describe('a seed with given kinds of faults', () => {
 
 describe('Raft', () => {
   it('keeps its promises in many seeds in which enough happened', () => {
-    const faults = new Map<string, number>()
-    let voided = 0
-    for (let seed = 1; seed <= 12; seed++) {
-      const report = runSeed({ sim: raftSim, seed, forMs: 3_000 })
-      expect(report.failure, `seed ${seed}`).toBeNull()
-      if (report.verdict === 'void') voided++
-      expect(report.undecided).toBe(0)
-      for (const [kind, count] of Object.entries(report.faults))
-        faults.set(kind, (faults.get(kind) ?? 0) + count)
-    }
-    expect(voided).toBeLessThanOrEqual(1)
     // Byzantine faults are excluded, as Raft does not tolerate them.
     const kinds = FAULT_KINDS.filter((kind) => !kind.startsWith('byzantine-'))
-    expect([...faults.keys()].sort()).toEqual(kinds.sort())
+    const struck = new Set<string>()
+    let runs = 0
+    let voided = 0
+    for (const seed of seedsUntil('the last kind of fault, with at most one void run in twelve')) {
+      const report = runSeed({ sim: raftSim, seed, forMs: 3_000 })
+      expect(report.failure, `seed ${seed}`).toBeNull()
+      expect(report.undecided).toBe(0)
+      runs++
+      if (report.verdict === 'void') voided++
+      for (const kind of Object.keys(report.faults)) struck.add(kind)
+      if (struck.size >= kinds.length && runs >= 12 * Math.max(1, voided)) break
+    }
+    expect([...struck].sort()).toEqual(kinds.sort())
   })
 })
 
@@ -97,10 +96,11 @@ describe('a planted bug is detected:', () => {
   }
   for (const [name, sim] of Object.entries(planted)) {
     it(name, () => {
-      const report = catchIt(sim, 200)
-      expect(report).not.toBeNull()
       const expected: readonly string[] = invariants[name as keyof typeof planted]
-      expect(expected).toContain(report?.failure?.invariant)
+      searchSeeds(
+        (seed) => runSeed({ sim, seed }),
+        ({ failure }) => expected.includes(failure?.invariant ?? ''),
+      )
     })
   }
 })

@@ -13,6 +13,7 @@ import {
 } from '../../../../src/sim/index.js'
 import { runOptionsOf } from '../../../../src/sim/job.js'
 import { swarmOf } from '../../../../src/sim/shrink/recipe.js'
+import { searchSeeds } from '../../../support/seeds.js'
 
 /**
  * Raft with a check that fails when a node leads after it had followed another leader, so any change of leader is
@@ -40,12 +41,13 @@ const touchy: typeof raftSim = {
 
 /** One of the first seeds in which a second node leads, after many other events. */
 function failing() {
-  for (let seed = 1; seed < 40; seed++) {
-    const recipe = wholeRun(seed, 5_000)
-    const found = attempt(touchy, recipe)
-    if (found.kind !== null && eventsOf(found) > 40) return recipe
-  }
-  throw new Error('no seed fails')
+  return searchSeeds(
+    (seed) => wholeRun(seed, 5_000),
+    (recipe) => {
+      const found = attempt(touchy, recipe)
+      return found.kind !== null && eventsOf(found) > 40
+    },
+  )
 }
 
 describe('shrink', () => {
