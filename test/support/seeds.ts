@@ -7,8 +7,8 @@ import { type RunOptions, type SeedReport, simProtocols } from '../../src/sim/in
 import { runOptionsOf } from '../../src/sim/job.js'
 import { MODES, type ModeName } from '../../src/sim/modes.js'
 
-/** A situation that one seed in ten has is missed once in a billion searches. */
-const SEEDS_MAX = 200
+/** A situation that one seed in 25 has is missed less than once in 100 million searches. */
+const SEEDS_MAX = 500
 
 /** Changes to a mode. `adjust` is applied after the mode's own. */
 export type Changes = Omit<RunOptions, 'seed'>

@@ -26,6 +26,8 @@ export class LessonRun {
   readonly #lesson: Lesson
   #part = 0
   #isOver = true
+  /** The event at which `advanceTo` has left the current part. */
+  #leftAtEvent: number | null = null
 
   constructor(lesson: Lesson, player: Player) {
     this.#lesson = lesson
@@ -42,6 +44,7 @@ export class LessonRun {
     if (part === undefined || !this.#isOver) return
     this.#part++
     this.#isOver = false
+    this.#leftAtEvent = null
     part.act?.(this.player)
   }
 
@@ -52,9 +55,13 @@ export class LessonRun {
       this.#isOver = part.until(this.player.scene)
       return this.#isOver
     }
+    // The part has just begun, or the user has stepped. In a quiet cluster no happening may follow.
+    if (this.player.scene.event !== this.#leftAtEvent && check()) return
     // A part ends at a happening, never at `ms`. Otherwise the page's frame rate would change the run.
     this.player.advanceTo(ms, check)
-    if (this.player.scene.hasEnded) check()
+    const { event, hasEnded } = this.player.scene
+    this.#leftAtEvent = event
+    if (hasEnded) check()
   }
 
   /** Returns false if a part does not end in time. */

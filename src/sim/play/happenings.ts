@@ -84,7 +84,7 @@ export const nameOfRequest: NameOf = ({ command }: Request) => {
  * checked.
  */
 export class Recorder<M extends { readonly type: string }, R, C extends Core<M, R>>
-  implements ProtocolChecker<C, M, R>
+  implements Required<ProtocolChecker<C, M, R>>
 {
   readonly #checker: ProtocolChecker<C, M, R> | null
   readonly #view: ProtocolView<M, R, C>

@@ -21,8 +21,15 @@ const FAULTS = {
   adjust: (drawn: SwarmOptions) => withMemberChanges({ ...drawn, nodes: 4 }),
 }
 
-const hasRestart = (files: readonly Recorded[]) =>
-  new Set(files.map(({ node }) => node)).size < files.length
+/** Whether a node has restarted, one has several recorded states, and all states fit into the recorder. */
+function isWorthReplaying({ files }: { readonly files: readonly Recorded[] }): boolean {
+  const surveys = openIncident(files).tracks.map(({ survey }) => survey)
+  return (
+    new Set(files.map(({ node }) => node)).size < files.length &&
+    surveys.some(({ comparisons }) => comparisons.length > 1) &&
+    !surveys.some(({ hasTooLargeState }) => hasTooLargeState)
+  )
+}
 
 function expectExact({ tracks, twoEntries, twoLeaders }: Incident, files: readonly Recorded[]) {
   expect(tracks.length).toBeGreaterThan(2)
@@ -43,9 +50,7 @@ describe('a replay', () => {
   beforeAll(() => {
     raft = searchSeeds(
       (seed) => recordSeed(raftSim, recordableRaft, { ...FAULTS, seed, bytes: 65_536 }),
-      ({ files }) =>
-        hasRestart(files) &&
-        openIncident(files).tracks.some(({ survey }) => survey.comparisons.length > 1),
+      isWorthReplaying,
     )
     incident = openIncident(raft.files)
   })
@@ -57,7 +62,7 @@ describe('a replay', () => {
   it('ends in the state of each PBFT core, whose digests are inputs', { tags: 'slow' }, () => {
     const { files } = searchSeeds(
       (seed) => recordSeed(pbftSim, recordablePbft, { ...FAULTS, seed, bytes: 400_000 }),
-      (run) => hasRestart(run.files),
+      isWorthReplaying,
     )
     expectExact(openIncident(files), files)
   })
@@ -86,10 +91,15 @@ describe('a replay', () => {
 
   it('shows the same moment after going back as on the way there', () => {
     const player = new IncidentPlayer(incident)
-    const atMs = incident.fromMs + 1_500
-    player.seek(atMs)
+    let atMs = incident.fromMs
+    const hasLog = () => player.moment.scene.nodes.some(({ core }) => (core?.log.length ?? 0) > 1)
+    // At a given time all nodes may be down.
+    do {
+      atMs += 300
+      player.seek(atMs)
+    } while (!hasLog() && atMs < incident.toMs)
     const { scene } = player.moment
-    expect(scene.nodes.some(({ core }) => (core?.log.length ?? 0) > 0)).toBe(true)
+    expect(hasLog()).toBe(true)
     player.seek(incident.toMs)
     player.seek(atMs)
     expect(player.moment.scene).toEqual(scene)

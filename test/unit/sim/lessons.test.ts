@@ -6,6 +6,16 @@ import { openLesson } from '../../../web/playground/lesson-run.js'
 import { LESSONS } from '../../../web/playground/lessons.js'
 
 describe('a lesson', () => {
+  it('ends a part that the user has stepped through', () => {
+    const run = openLesson(LESSONS.find(({ id }) => id === 'stale-leader')!, '')
+    run.begin()
+    run.advanceTo(run.player.scene.atMs)
+    expect(run.view.isOver).toBe(false)
+    while (run.player.scene.atMs < 8_000) run.player.step()
+    run.advanceTo(run.player.scene.atMs)
+    expect(run.view.isOver).toBe(true)
+  })
+
   it.each(LESSONS)('$id is the same run at any frame rate', (lesson) => {
     const atOnce = openLesson(lesson, '')
     atOnce.playToEnd()

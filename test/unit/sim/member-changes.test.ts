@@ -37,6 +37,15 @@ describe('changes of the members', () => {
   it('add a Byzantine PBFT replica, and remove a replica', () => {
     runUntilSeen('pbft-members', ['replica-added-to-byzantine', 'replica-removed'], {
       forMs: 3_000,
+      demands: { operations: 60, faults: 0, progress: 5 },
+      // The seventh replica is the first that may be a second Byzantine one.
+      adjust: (drawn) => ({
+        ...drawn,
+        nodes: 6,
+        liars: new Map([['n2', 'forged-votes']]),
+        kinds: new Set(['process-killed', 'message-delayed']),
+        faultFree: false,
+      }),
     })
   })
 })

@@ -62,11 +62,12 @@ describe('an interactive Raft cluster', () => {
     const leader = leaderOf(player)
     const [other = '', ...rest] = ['n1', 'n2', 'n3', 'n4', 'n5'].filter((id) => id !== leader)
     player.act('partition', [`${leader}+${other}`, rest.join('+')])
-    player.advanceTo(player.scene.atMs + 4_000)
     const commitOf = (id: string) =>
       player.scene.nodes.find((node) => node.id === id)?.core?.commitIndex ?? 0
+    const written = player.scene.nodes.find(({ id }) => id === leader)?.core?.log.at(-1)?.index ?? 0
+    advanceUntil(player, () => commitOf(rest[0] ?? '') > written + 3)
     expect(rest).toContain(leaderOf(player))
-    expect(commitOf(rest[0] ?? '')).toBeGreaterThan(commitOf(other))
+    expect(Math.max(commitOf(leader), commitOf(other))).toBeLessThanOrEqual(written)
   })
 
   it('asks for votes when its election timer is triggered', () => {
@@ -177,6 +178,21 @@ describe('a link', () => {
       setting: { type: 'seed', job: { ...MODES.raft, seed, forMs } },
     }
     const player = newPlayer(parseLink(printLink(story)))
+    player.advanceTo(Number.MAX_SAFE_INTEGER)
+    expect(player.scene).toMatchObject({ traceHash, hasEnded: true, failure: null })
+  })
+
+  it('of a seed has it also if PBFT replicas are replaced', () => {
+    const forMs = 3_000
+    const { seed, traceHash } = runUntil(
+      'pbft-members',
+      ({ notes }) => (notes['key-changed'] ?? 0) > 3,
+      { forMs },
+    )
+    const job = { ...MODES['pbft-members'], seed, forMs }
+    const player = newPlayer(
+      parseLink(printLink({ ...pbft, seed, setting: { type: 'seed', job } })),
+    )
     player.advanceTo(Number.MAX_SAFE_INTEGER)
     expect(player.scene).toMatchObject({ traceHash, hasEnded: true, failure: null })
   })

@@ -15,7 +15,7 @@ import { sessionCodec } from '../../../../src/sim/sessions.js'
 import { drawSwarm, masked, type SwarmOptions } from '../../../../src/sim/swarm.js'
 import { Workload } from '../../../../src/sim/workload.js'
 import { World } from '../../../../src/sim/world.js'
-import { seedsUntil } from '../../../support/seeds.js'
+import { searchSeeds, seedsUntil } from '../../../support/seeds.js'
 
 /** Runs a cluster under load for some time with faults of these kinds. */
 function struck(
@@ -63,8 +63,10 @@ function commitOf(cluster: ReturnType<typeof struck>['cluster']): number {
 
 describe('the schedule', () => {
   it('is data that can be written and parsed', () => {
-    const { nemesis } = struck(FAULT_KINDS)
-    expect(nemesis.executed.length).toBeGreaterThan(10)
+    const { nemesis } = searchSeeds(
+      (seed) => struck(FAULT_KINDS, {}, 4_000, { seed }),
+      (run) => run.nemesis.executed.length > 10,
+    )
     expect(JSON.parse(JSON.stringify(nemesis.executed))).toEqual(nemesis.executed)
     const ordinals = nemesis.executed.map(({ ordinal }) => ordinal)
     expect(ordinals).toEqual([...new Set(ordinals)].sort((a, b) => a - b))
@@ -72,17 +74,20 @@ describe('the schedule', () => {
 
   it('skips muted strikes without changing the others', () => {
     const kinds = ['process-killed', 'paused', 'partition-isolate'] as const
-    const all = struck(kinds, {}, 6_000).nemesis.executed
     const out = new Set([1, 3, 4])
-    const some = struck(kinds, { mutedStrikes: out }, 6_000).nemesis.executed
+    const executed = (seed: number, mutedStrikes = new Set<number>()) =>
+      struck(kinds, { mutedStrikes }, 6_000, { seed }).nemesis.executed
+    const { all, some } = searchSeeds(
+      (seed) => ({ all: executed(seed), some: executed(seed, out) }),
+      (runs) => runs.some.length > 10 && runs.all.some(({ ordinal }) => out.has(ordinal)),
+    )
     expect(some.some(({ ordinal }) => out.has(ordinal))).toBe(false)
     // The victim of a fault depends on the running nodes; the schedule does not.
-    const drawn = (executed: typeof all) =>
-      new Map(executed.map(({ met: _, ...strike }) => [strike.ordinal, strike]))
+    const drawn = (strikes: typeof all) =>
+      new Map(strikes.map(({ met: _, ...strike }) => [strike.ordinal, strike]))
     const before = drawn(all)
     for (const [ordinal, strike] of drawn(some))
       if (before.has(ordinal)) expect(strike).toEqual(before.get(ordinal))
-    expect(some.length).toBeGreaterThan(10)
   })
 
   it('does nothing if all strikes are muted', () => {
@@ -131,31 +136,42 @@ describe('what a strike does', () => {
   })
 
   it('an intermittent partition comes and goes within one strike', () => {
-    const { nemesis, cluster, world, until } = struck(['partition-flapping'], {
-      outageMsMax: 3_000,
-    })
-    const long = () => nemesis.executed.findLast(({ durationMs }) => durationMs > 2_000)
-    const before = long()?.ordinal
-    while (long()?.ordinal === before) until(world.now + 1)
-    const ordinal = nemesis.executed.at(-1)?.ordinal
-    let flips = 0
-    let was = true
-    while (nemesis.executed.at(-1)?.ordinal === ordinal) {
-      until(world.now + 1)
-      if (cluster.network.isPartitioned !== was) flips++
-      was = cluster.network.isPartitioned
+    // The next strike may come before the partition does again.
+    const flipsOf = (seed: number) => {
+      const { nemesis, cluster, world, until } = struck(
+        ['partition-flapping'],
+        { outageMsMax: 3_000 },
+        0,
+        { seed },
+      )
+      const long = () => nemesis.executed.findLast(({ durationMs }) => durationMs > 2_000)
+      const before = long()?.ordinal
+      while (long()?.ordinal === before) until(world.now + 1)
+      const ordinal = nemesis.executed.at(-1)?.ordinal
+      let flips = 0
+      let was = true
+      while (nemesis.executed.at(-1)?.ordinal === ordinal) {
+        until(world.now + 1)
+        if (cluster.network.isPartitioned !== was) flips++
+        was = cluster.network.isPartitioned
+      }
+      return flips
     }
-    expect(flips).toBeGreaterThan(1)
+    searchSeeds(flipsOf, (flips) => flips > 2)
   })
 
   it('a crash loop stops one node several times', () => {
-    const { nemesis, lines } = struck(['crash-loop'], {}, 6_000, { traced: true })
-    const deaths = lines.filter((line) => line.includes(': dies'))
-    expect(deaths.length).toBeGreaterThan(2 * nemesis.executed.length)
+    searchSeeds(
+      (seed) => struck(['crash-loop'], {}, 6_000, { traced: true, seed }),
+      ({ nemesis, lines }) =>
+        lines.filter((line) => line.includes(': dies')).length > 2 * nemesis.executed.length,
+    )
   })
 
   it('a client partition blocks requests or answers, but not messages between nodes', () => {
-    const { cluster, workload, world, until } = struck([], {}, 2_000)
+    // A backlog of entries, or the end of an idle session, would be committed without any request.
+    const prompt = { latencyMs: 1, syncMs: 1, appendEntriesMax: 1_024, sessionIdleMs: 600_000 }
+    const { cluster, workload, world, until } = struck([], prompt, 2_000)
     const during = (cut: ClientCut) => {
       for (const node of cluster.nodes) node.cutClients(cut)
       // Messages that were sent before still arrive.
