@@ -27,7 +27,7 @@ function withByzantine(liars: SwarmOptions['liars'], { nodes = 4, forMs = 2_000 
   }
 }
 
-describe('one faulty replica of four', () => {
+describe('one faulty replica of four', { tags: 'slow' }, () => {
   it.each(KINDS)('%s: it acts, and no promise is broken', (kind) => {
     // A replica must be behind before it can receive wrong parts of a state.
     const forMs = kind === 'wrong-parts' ? 8_000 : 2_000
@@ -35,7 +35,7 @@ describe('one faulty replica of four', () => {
   })
 })
 
-describe('two faulty replicas of seven', () => {
+describe('two faulty replicas of seven', { tags: 'slow' }, () => {
   it('with different behaviours break no promise', () => {
     const two = new Map([
       ['n1', 'equivocate'],
@@ -71,7 +71,9 @@ describe('two faulty replicas of four, one more than tolerated', () => {
 })
 
 describe('quorate sim --liars', () => {
-  it('makes the given replicas Byzantine, and rejects unknown behaviours', async () => {
+  it('makes the given replicas Byzantine, and rejects unknown behaviours', {
+    tags: 'slow',
+  }, async () => {
     const pbft = ['sim', '--protocol', 'pbft', '--seed', '2', '--nodes', '4', '--for', '2s']
     const one = await run([...pbft, '--faults', 'none', '--liars', 'n3=silent'])
     expect(one.stdout).toContain('byzantine-silent')

@@ -80,7 +80,7 @@ describe('the table of reached worlds', () => {
     )
   })
 
-  it('grows without losing rows', () => {
+  it('grows without losing rows', { tags: 'slow' }, () => {
     const visited = new Visited(2)
     for (let i = 0; i < 40_000; i++) expect(visited.add(Int32Array.of(i, i % 7), i - 1)).toBe(true)
     for (let i = 0; i < 40_000; i += 97) expect(visited.add(Int32Array.of(i, i % 7), 0)).toBe(false)

@@ -28,14 +28,18 @@ function explored(given: PbftWorld, symmetry = true) {
 }
 
 describe('small worlds of PBFT', () => {
-  it('the first states of a world are as many as ever, and break no promise', () => {
+  it('the first states of a world are as many as ever, and break no promise', {
+    tags: 'slow',
+  }, () => {
     const exploration = explored({ ...world('lying-backup'), statesMax: 2_000 })
     expect(exploration.found).toBeNull()
     // Another number means that the core can do more or less than before. Find out why before you change it here.
     expect(exploration.progress).toMatchObject({ states: 2_010, transitions: 5_161, depth: 7 })
   })
 
-  it('without merged names, there are as many more worlds as permutations', () => {
+  it('without merged names, there are as many more worlds as permutations', {
+    tags: 'slow',
+  }, () => {
     const five = { ...world('six'), replicas: 5 }
     const orbits = explored(five)
     const all = explored(five, false)
@@ -46,7 +50,7 @@ describe('small worlds of PBFT', () => {
     expect(all.progress.states).toBeLessThanOrEqual(24 * orbits.progress.states)
   })
 
-  it('the same seed gives the same walks, from the given start', () => {
+  it('the same seed gives the same walks, from the given start', { tags: 'slow' }, () => {
     const sampled = { ...world('two-indices-3'), statesMax: 80 }
     expect(explored(sampled).progress).toEqual(explored(sampled).progress)
     expect(() => explorePbft({ ...world('three-views'), begin: ['n1 gives up'] })).toThrow(
@@ -54,7 +58,7 @@ describe('small worlds of PBFT', () => {
     )
   })
 
-  it('events without an effect lead to the same normal form', () => {
+  it('events without an effect lead to the same normal form', { tags: 'slow' }, () => {
     let quiet = 0
     for (const name of ['lying-primary', 'lying-successor', 'two-indices-3', 'two-checkpoints'])
       quiet += quietDeliveries(world(name), 1)
@@ -203,7 +207,7 @@ describe('the search detects', () => {
 })
 
 describe('quorate explore --protocol pbft', () => {
-  it('searches a world by its name', async () => {
+  it('searches a world by its name', { tags: 'slow' }, async () => {
     const { code, stdout } = await run(['explore', '--protocol', 'pbft', '--world', 'six'])
     expect(code).toBe(0)
     expect(stdout).toContain('323 states, 2138 transitions, depth 15; the whole space')

@@ -87,7 +87,9 @@ describe('small worlds of Raft', () => {
     expect(renamed).toBeGreaterThan(100)
   })
 
-  it('one in which only the new majority knows of a replaced voter is searched completely', () => {
+  it('one in which only the new majority knows of a replaced voter is searched completely', {
+    tags: 'slow',
+  }, () => {
     const { found, complete, progress } = explored(world('replaced'))
     expect(found).toBeNull()
     expect(complete).toBe(true)
@@ -108,7 +110,7 @@ describe('small worlds of Raft', () => {
 })
 
 describe('what the search finds', () => {
-  it('finds two leaders of a term if nodes forget their votes', () => {
+  it('finds two leaders of a term if nodes forget their votes', { tags: 'slow' }, () => {
     // One message more than the smallest world has, since two candidates ask at once and neither hears from the
     // other.
     const bounds = { ...SMALLEST.bounds, flights: 5 }

@@ -16,7 +16,7 @@ describe('a lesson', () => {
     expect(run.view.isOver).toBe(true)
   })
 
-  it.each(LESSONS)('$id is the same run at any frame rate', (lesson) => {
+  it.each(LESSONS)('$id is the same run at any frame rate', { tags: 'slow' }, (lesson) => {
     const atOnce = openLesson(lesson, '')
     atOnce.playToEnd()
     const { scene } = atOnce.player

@@ -25,7 +25,7 @@ describe.each(['memberChanges', 'losesLogEnds'] as const)('%s is drawn', (option
   })
 })
 
-describe('changes of the members', () => {
+describe('changes of the members', { tags: 'slow' }, () => {
   it('leave a copy of everything when disks are damaged and exchanged', () => {
     runUntilSeen('raft-members', ['change-Remove-Changed', 'log-healed'], { forMs: 5_000 })
   })

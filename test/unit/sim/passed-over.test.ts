@@ -28,7 +28,7 @@ const workload = (draw: { int(min: number, max: number): number }) => ({
 })
 
 describe('the simulator detects', () => {
-  it('undecided histories in hopeless seeds as well', () => {
+  it('undecided histories in hopeless seeds as well', { tags: 'slow' }, () => {
     const application = {
       ...ledgerApplication,
       newLoad: (...setup: Parameters<typeof ledgerApplication.newLoad>) =>
@@ -69,7 +69,7 @@ describe('the simulator detects', () => {
     expect(run).toThrow(TypeError)
   })
 
-  it('watches that never receive changes', () => {
+  it('watches that never receive changes', { tags: 'slow' }, () => {
     const changed = vi.spyOn(WatchHub.prototype, 'changed').mockImplementation(() => {})
     onTestFinished(() => changed.mockRestore())
     const run = (seed: number) => runMode('raft-etcd', seed, { forMs: 2_000 }).failure?.invariant

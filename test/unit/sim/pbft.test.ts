@@ -16,7 +16,9 @@ describe('PBFT in the simulator', () => {
     expect(report.nodes).toBe(nodes)
   })
 
-  it('a disk that loses synced data makes its replica mute, and it continues to follow', () => {
+  it('a disk that loses synced data makes its replica mute, and it continues to follow', {
+    tags: 'slow',
+  }, () => {
     const kinds = new Set(['bit-rot', 'stale-sector', 'misdirected-write', 'snapshot-rot'] as const)
     runUntilSeen('pbft', ['mute'], {
       forMs: 3_000,

@@ -14,7 +14,7 @@ const five = (drawn: SwarmOptions): SwarmOptions => ({
 })
 
 describe('the phase with faults', () => {
-  it('lasts as long as requested', () => {
+  it('lasts as long as requested', { tags: 'slow' }, () => {
     for (const forMs of [5_000, 25_000]) {
       const lines: string[] = []
       // Demands would extend it.
@@ -30,7 +30,7 @@ describe('the phase with faults', () => {
 })
 
 describe('the recovery', () => {
-  it('begins with a random majority, while the other nodes stay down', () => {
+  it('begins with a random majority, while the other nodes stay down', { tags: 'slow' }, () => {
     const quorums = new Set<string>()
     for (const seed of seedsUntil('a third majority')) {
       const lines: string[] = []
@@ -61,7 +61,9 @@ describe('the recovery', () => {
 })
 
 describe('marks', () => {
-  it('of Raft are at least sixty, have descriptions, and reports contain no others', () => {
+  it('of Raft are at least sixty, have descriptions, and reports contain no others', {
+    tags: 'slow',
+  }, () => {
     const table: { readonly [mark: string]: string } = raftSim.marks
     expect(Object.keys(table).length).toBeGreaterThanOrEqual(60)
     for (const sentence of Object.values(table)) expect(sentence).toMatch(/^[A-Z].{20,}\.$/)
@@ -72,7 +74,9 @@ describe('marks', () => {
     for (const mark of Object.keys(marks)) expect(table).toHaveProperty([mark])
   })
 
-  it('of PBFT are at least thirty, have descriptions, and reports contain no others', () => {
+  it('of PBFT are at least thirty, have descriptions, and reports contain no others', {
+    tags: 'slow',
+  }, () => {
     const table = pbftSim.marks
     expect(Object.keys(table).length).toBeGreaterThanOrEqual(30)
     for (const sentence of Object.values(table)) expect(sentence).toMatch(/^[A-Z].{20,}\.$/)

@@ -169,7 +169,7 @@ describe('a link', () => {
     expect(link).not.toMatch(/[ "<>]/)
   })
 
-  it('of a seed has the trace hash of quorate sim', () => {
+  it('of a seed has the trace hash of quorate sim', { tags: 'slow' }, () => {
     const forMs = 1_000
     const { seed, traceHash } = runUntil('raft', ({ verdict }) => verdict === 'ok', { forMs })
     const story: Story = {
@@ -182,8 +182,8 @@ describe('a link', () => {
     expect(player.scene).toMatchObject({ traceHash, hasEnded: true, failure: null })
   })
 
-  it('of a seed has it also if PBFT replicas are replaced', () => {
-    const forMs = 3_000
+  it('of a seed has it also if PBFT replicas are replaced', { tags: 'slow' }, () => {
+    const forMs = 8_000
     const { seed, traceHash } = runUntil(
       'pbft-members',
       ({ notes }) => (notes['key-changed'] ?? 0) > 3,

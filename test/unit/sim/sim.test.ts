@@ -11,7 +11,7 @@ import {
 } from './planted.js'
 
 describe('a seed', () => {
-  it('gives the same history in every run', () => {
+  it('gives the same history in every run', { tags: 'slow' }, () => {
     for (const seed of [3, 11]) {
       const once = runSeed({ sim: raftSim, seed, forMs: 2_000 })
       const again = runSeed({ sim: raftSim, seed, forMs: 2_000 })
@@ -19,7 +19,7 @@ describe('a seed', () => {
     }
   })
 
-  it('is not changed by tracing', () => {
+  it('is not changed by tracing', { tags: 'slow' }, () => {
     const lines: string[] = []
     const seed = { sim: raftSim, seed: 4, forMs: 2_000 }
     const watched = runSeed({ ...seed, trace: (line) => lines.push(line) })
@@ -37,7 +37,7 @@ describe('a seed', () => {
 })
 
 describe('a seed with given kinds of faults', () => {
-  it('has exactly those', () => {
+  it('has exactly those', { tags: 'slow' }, () => {
     const kinds = new Set(['message-lost', 'process-killed'] as const)
     const report = runUntil('raft', ({ faults }) => Object.keys(faults).length >= kinds.size, {
       adjust: (drawn) => ({ ...drawn, kinds, nodes: 3 }),
@@ -51,7 +51,7 @@ describe('a seed with given kinds of faults', () => {
 })
 
 describe('Raft', () => {
-  it('keeps its promises in many seeds in which enough happened', () => {
+  it('keeps its promises in many seeds in which enough happened', { tags: 'slow' }, () => {
     // Byzantine faults are excluded, as Raft does not tolerate them.
     const kinds = FAULT_KINDS.filter((kind) => !kind.startsWith('byzantine-'))
     const struck = new Set<string>()
@@ -70,7 +70,7 @@ describe('Raft', () => {
   })
 })
 
-describe('a planted bug is detected:', () => {
+describe('a planted bug is detected:', { tags: 'slow' }, () => {
   const planted = {
     gateOpen,
     countsItselfEarly,

@@ -24,7 +24,9 @@ const busy = (drawn: SwarmOptions): SwarmOptions => ({
   },
 })
 
-it('writes continue while slow snapshots are written, and none is rejected', () => {
+it('writes continue while slow snapshots are written, and none is rejected', {
+  tags: 'slow',
+}, () => {
   for (const seed of seedsUntil('more than ten snapshots')) {
     const { failure, operations, notes } = runSeed({
       sim: raftSim,

@@ -2,7 +2,7 @@ import { describe, it } from 'vitest'
 import { runUntil } from '../../support/seeds.js'
 
 describe('a replica that is behind the log', () => {
-  it('gets the state although one source sends wrong parts', () => {
+  it('gets the state although one source sends wrong parts', { tags: 'slow' }, () => {
     runUntil(
       'pbft',
       ({ notes }) => 'state-source-wrong content' in notes && (notes['state-fetched'] ?? 0) > 2,

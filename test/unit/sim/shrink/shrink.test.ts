@@ -41,7 +41,9 @@ const touchy: typeof raftSim = {
 }
 
 describe('shrink', () => {
-  it('reduces a failing run deterministically, and it still fails in the same way', () => {
+  it('reduces a failing run deterministically, and it still fails in the same way', {
+    tags: 'slow',
+  }, () => {
     for (const seed of seedsUntil(
       'a failure that 40 runs reduce to a third, and to no more time',
     )) {

@@ -61,7 +61,7 @@ function commitOf(cluster: ReturnType<typeof struck>['cluster']): number {
   return Math.max(...cluster.nodes.map((node) => node.core?.status().commitIndex ?? 0))
 }
 
-describe('the schedule', () => {
+describe('the schedule', { tags: 'slow' }, () => {
   it('is data that can be written and parsed', () => {
     const { nemesis } = searchSeeds(
       (seed) => struck(FAULT_KINDS, {}, 4_000, { seed }),
@@ -123,7 +123,7 @@ describe('every kind of strike', () => {
   })
 })
 
-describe('what a strike does', () => {
+describe('what a strike does', { tags: 'slow' }, () => {
   it('a ring connects each node only with its two neighbours', () => {
     const { nemesis, cluster, world, until } = struck(['partition-ring'], { outageMsMax: 3_000 })
     while (!cluster.network.isPartitioned) until(world.now + 10)
