@@ -75,8 +75,10 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     this.#cluster.endFormer()
   }
 
+  /** A new replica counts as faulty until it has a state, so no other may be stopped before. */
   get isSettled(): boolean {
-    return this.#change === null
+    if (this.#change !== null) return false
+    return this.#epoch === 0 || this.#sound.every(({ status }) => (status?.appliedIndex ?? 0) > 0)
   }
 
   get #sound(): SimNode<M, R, O, C>[] {
