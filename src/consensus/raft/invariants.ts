@@ -2,6 +2,7 @@
  * Invariants of one node's state, and of two consecutive states. The simulator checks them after
  * every step.
  */
+
 import type { Index, NodeId } from '../ids.js'
 import { isVoterStill, leaderIsAlive } from './election.js'
 import {
@@ -14,6 +15,7 @@ import {
   snapshotIndex,
   termAt,
 } from './log.js'
+import { CATCH_UP_SCALE } from './progress.js'
 import type { State } from './state.js'
 import { continuedTime, timeOfLog } from './time.js'
 
@@ -86,7 +88,8 @@ function checkRole(s: State): string | null {
  * Everything that waits is limited. Otherwise a slow peer or a busy client could use up the memory.
  */
 function checkBounds(s: State): string | null {
-  const { readsMax, uncommittedRequestsMax, inflightMessagesMax, inflightBytesMax } = s.options
+  const { readsMax, uncommittedRequestsMax, inflightMessagesMax } = s.options
+  const inflightBytesMax = CATCH_UP_SCALE * s.options.inflightBytesMax
   if (s.role.type === 'follower' && s.role.reads.length > readsMax) return 'too many reads wait'
   if (s.role.type !== 'leader') return null
   const { uncommitted, queued, confirming, progress } = s.role

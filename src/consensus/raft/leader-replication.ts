@@ -70,7 +70,10 @@ export function sendAppend(s: State, to: NodeId, out: RaftOut): void {
     sendEntries(s, to, p, nextEntries(s, p), out)
     return
   }
-  const window = { messages: s.options.inflightMessagesMax, bytes: s.options.inflightBytesMax }
+  const window = {
+    messages: s.options.inflightMessagesMax,
+    bytes: Progress.scaleOf(p) * s.options.inflightBytesMax,
+  }
   while (p.nextIndex <= Log.lastIndex(s.log)) {
     if (!Progress.windowOpen(p, window)) {
       out.note({ rule: '§5.3', event: 'window-full', peer: to, index: p.nextIndex })
@@ -126,7 +129,8 @@ function needsSnapshot(s: State, p: Progress.Progress): boolean {
 }
 
 function nextEntries(s: State, p: Progress.Progress): LogEntry[] {
-  const { appendBytesMax, appendEntriesMax } = s.options
+  const appendBytesMax = Progress.scaleOf(p) * s.options.appendBytesMax
+  const appendEntriesMax = Progress.scaleOf(p) * s.options.appendEntriesMax
   const entries: LogEntry[] = []
   let bytes = 0
   for (let index = p.nextIndex; index <= Log.lastIndex(s.log); index++) {

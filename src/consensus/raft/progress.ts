@@ -6,6 +6,12 @@
 import { assert } from '../../base/assert.js'
 import type { Index } from '../ids.js'
 
+/**
+ * A peer that is behind gets messages and a window so many times as large. With those of the others
+ * it would gain nothing while clients write enough to fill them, however fast its link is.
+ */
+export const CATCH_UP_SCALE = 2
+
 export interface Progress {
   state: 'probe' | 'replicate' | 'snapshot'
   /**
@@ -93,6 +99,11 @@ export function becomeSnapshot(p: Progress, index: Index): void {
   p.state = 'snapshot'
   p.pendingSnapshot = index
   p.catchUp = { snapshotIndex: index, lag: 0, timeouts: 0, isGaining: true }
+}
+
+/** Returns the factor for the limits of entries and bytes that are sent to this peer. */
+export function scaleOf(p: Progress): number {
+  return p.catchUp === undefined || p.state !== 'replicate' ? 1 : CATCH_UP_SCALE
 }
 
 export function windowOpen(p: Progress, max: { messages: number; bytes: number }): boolean {

@@ -55,7 +55,7 @@ function cluster(keepBytes = 1_000_000) {
 
   run(6 * T, 0)
   return {
-    ...{ run, snapshots, notes, step },
+    ...{ run, snapshots, notes, step, link },
     deliver: () => step('n3', snapshots.at(-1)!),
     lag: () => status('n1').commitIndex - status('n3').commitIndex,
     isHeld: () => status('n1').lastIndex - status('n1').firstIndex >= USUAL_ENTRIES_MAX,
@@ -85,6 +85,14 @@ describe('a leader whose clients write (§7)', () => {
     c.deliver()
     c.run(timeouts * T, 0)
     expect(c.isHeld()).toBe(isHeld)
+  })
+
+  it('has twice as many entries under way to a peer that is behind as its limits say', () => {
+    const c = cluster()
+    c.run(10 * T, 2)
+    c.deliver()
+    c.run(T, 2)
+    expect(c.link.flatMap((one) => ('entries' in one ? one.entries : []))).toHaveLength(8)
   })
 
   it('sends a second snapshot to a peer that loses ground, and reports that', () => {
