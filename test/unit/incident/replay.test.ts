@@ -11,6 +11,7 @@ import {
   type SwarmOptions,
   withMemberChanges,
 } from '../../../src/sim/index.js'
+import { PRODUCTION_LIMITS } from '../../../src/sim/limits.js'
 import { IncidentPlayer } from '../../../src/sim/play/incident/player.js'
 import { NO_DEMANDS } from '../../../src/sim/run/options.js'
 import { searchSeeds } from '../../support/seeds.js'
@@ -63,6 +64,22 @@ describe('a replay', () => {
     const { files } = searchSeeds(
       (seed) => recordSeed(pbftSim, recordablePbft, { ...FAULTS, seed, bytes: 400_000 }),
       isWorthReplaying,
+    )
+    expectExact(openIncident(files), files)
+  })
+
+  it('has the limits within which a leader held its log', { tags: 'slow' }, () => {
+    // Without `keepBytes`, only the size of the snapshot lets it hold anything.
+    const limits = { ...PRODUCTION_LIMITS, snapshotMs: 200, raft: { keepBytes: 0 } }
+    const adjust = (drawn: SwarmOptions) => ({
+      ...FAULTS.adjust(drawn),
+      snapshotEntries: 5,
+      limits,
+    })
+    const hasHolding = ({ bytes }: Recorded) => Buffer.from(bytes).includes('isMemoryLow')
+    const { files } = searchSeeds(
+      (seed) => recordSeed(raftSim, recordableRaft, { ...FAULTS, adjust, seed }),
+      (recorded) => recorded.files.some(hasHolding),
     )
     expectExact(openIncident(files), files)
   })

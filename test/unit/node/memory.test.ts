@@ -76,6 +76,8 @@ describe('the watch over the memory', () => {
       return watch.isLow(0)
     }
     expect([isLowAt(0.5), garbage]).toEqual([false, 0])
+    expect(watch.isNearlyLow()).toBe(false)
+    expect([isLowAt(0.82), watch.isNearlyLow()]).toEqual([false, true])
     expect(isLowAt(0.9)).toBe(true)
     // The shortage does not end at once, only to begin again with the next write.
     expect(isLowAt(0.82)).toBe(true)

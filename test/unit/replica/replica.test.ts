@@ -52,8 +52,10 @@ function rig(first: Partial<CoreStatus>, machine: StateMachine = new Counter()) 
   t.run()
   const connected = new Set(['n3', 'n4'])
   const nothing = () => {}
+  const warnings: object[] = []
+  const log = { ...SILENT, warn: (fields: object) => warnings.push(fields) }
   const replica = new Replica({
-    ...{ ...t.around, log: SILENT, consensus, limits: {} },
+    ...{ ...t.around, log, consensus, limits: {}, isMemoryLow: () => true },
     storage: opened[0] as Storage<WalRecord>,
     recovered: { core, effects: [], self, loaded: null, damage: null },
     machine: new SessionMachine(machine),
@@ -71,7 +73,8 @@ function rig(first: Partial<CoreStatus>, machine: StateMachine = new Counter()) 
   }
   const successors = () =>
     inputs.flatMap((input) => (input.type === 'TransferLeadership' ? [input.to] : []))
-  return { ...t, replica, storage: opened[0] as Storage<WalRecord>, connected, step, successors }
+  const storage = opened[0] as Storage<WalRecord>
+  return { ...t, replica, storage, connected, step, successors, inputs, warnings }
 }
 
 describe('a leader that leaves', () => {
@@ -106,6 +109,29 @@ describe('a leader that leaves', () => {
 
   it('waits for a limited time', () => {
     expect(leaving(50).state.hasLeft).toBe(true)
+  })
+})
+
+describe('a leader with a peer that catches up', () => {
+  it("reports the snapshot's size and its memory to the core while the log is held", () => {
+    const t = rig({})
+    t.storage.snapshots.write(4, [new Uint8Array(700)], () =>
+      t.replica.snapshots.openToSend(meta(4, 1), (source) => source!.close()),
+    )
+    const holding = () => t.inputs.findLast((input) => input.type === 'Tick')!.holding
+    t.run()
+    expect(holding()).toBeUndefined()
+    t.step({ isLogHeld: true })
+    expect(holding()).toEqual({ snapshotBytes: 700, isMemoryLow: true })
+  })
+
+  it('warns of a second snapshot in a row', () => {
+    const t = rig({})
+    t.step(
+      {},
+      { type: 'Note', note: { rule: '§7', event: 'snapshot-repeated', peer: 'n2', index: 8 } },
+    )
+    expect(t.warnings).toEqual([{ peer: 'n2', index: 8 }])
   })
 })
 
