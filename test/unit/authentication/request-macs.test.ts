@@ -403,7 +403,9 @@ describe('the shared secrets that a replica stores', () => {
     expect(agreed()).toBe(2)
   })
 
-  it('26: are delayed for a new client by no more than a limited number of other keys', () => {
+  it('26: are delayed for a new client by no more than a limited number of other keys', {
+    tags: 'slow',
+  }, () => {
     const { come, flood } = started()
     for (let i = 1; i < BARE_SIGNATURES; i++) {
       expect(come(honest.publicKey, 1)).toBe(false)

@@ -87,7 +87,7 @@ describe('keys and values', () => {
 })
 
 describe('transactions', () => {
-  it('prints results like etcdctl', async () => {
+  it('prints results like etcdctl', { tags: 'slow' }, async () => {
     await quorate(['put', 't', '1'])
     const text = 'value("t") = "1"\n\nput t 2\nget t\n\nget t\n'
     expect(await quorate(['txn'], text)).toMatchObject({

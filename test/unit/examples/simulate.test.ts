@@ -20,7 +20,9 @@ describe('examples/simulate: a bank under all kinds of faults', () => {
     expect(failures[0]?.replay).toContain('seeds: [1], duration: 3000')
   })
 
-  it('fails when its snapshots lack an account, and the same seed fails again', () => {
+  it('fails when its snapshots lack an account, and the same seed fails again', {
+    tags: 'slow',
+  }, () => {
     const { failures } = searchSeeds(
       (seed) => simulateBank('forgets-an-account-in-snapshots', [seed]),
       (report) => report.failures.length > 0,
@@ -57,7 +59,9 @@ describe('simulate', () => {
     expect(failures[0]).toMatchObject({ invariant: 'RangeError', message: 'no such account' })
   })
 
-  it('gives the same result twice, with the given number of nodes and faults', () => {
+  it('gives the same result twice, with the given number of nodes and faults', {
+    tags: 'slow',
+  }, () => {
     const run = () => {
       const lines: string[] = []
       const report = simulate({ ...quiet, nodes: 5, seeds: [2], trace: (line) => lines.push(line) })

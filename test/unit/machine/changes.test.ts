@@ -85,7 +85,9 @@ describe('changes', () => {
     expect(changes(kv.machine, first.nextRevision, first.nextPlace).events.length).toBe(2)
   })
 
-  it('are the same bytes on every node, however far its garbage collection is', () => {
+  it('are the same bytes on every node, however far its garbage collection is', {
+    tags: 'slow',
+  }, () => {
     const random = seededRandom(7)
     const lazy = new KvMachine()
     const eager = new KvMachine()

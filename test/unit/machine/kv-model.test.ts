@@ -189,7 +189,7 @@ test('the store answers every request like a simple model that keeps all events'
   expect(Math.min(...Object.values(seen)), JSON.stringify(seen)).toBeGreaterThan(150)
 })
 
-test('the same with other seeds in each run', () => {
+test('the same with other seeds in each run', { tags: 'slow' }, () => {
   fc.assert(
     fc.property(steps, (list) => runSteps(list)),
     { numRuns: 200 },

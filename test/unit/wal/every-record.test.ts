@@ -116,7 +116,7 @@ function heals(records: readonly WalRecord[], what: string): number {
 }
 
 describe('one changed byte', () => {
-  it('in any record of one of three logs is repaired by the cluster', () => {
+  it('in any record of one of three logs is repaired by the cluster', { tags: 'slow' }, () => {
     const whole = written(history().node(VICTIM).disk)
     const records = recordsIn(whole)
     const mark = present(records.at(-1))

@@ -123,7 +123,9 @@ describe('a log of three segments', () => {
     expect(seen.refused).toBeGreaterThan(ALL_CASES ? 1_000 : 60)
   })
 
-  it('truncated at any byte: rejects the last segment and repairs the others', () => {
+  it('truncated at any byte: rejects the last segment and repairs the others', {
+    tags: 'slow',
+  }, () => {
     const seen = tally()
     const isChosen = sampler(3, 12)
     for (const log of [marked, unmarked])

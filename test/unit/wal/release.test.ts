@@ -121,7 +121,7 @@ describe('release', () => {
     expect(bare).toBeGreaterThan(0)
   })
 
-  it('leaves no gap between segments if interrupted by a power loss', () => {
+  it('leaves no gap between segments if interrupted by a power loss', { tags: 'slow' }, () => {
     for (let seed = 1; seed <= 200; seed++) {
       const random = seededRandom(seed)
       const disk = memory()

@@ -83,7 +83,9 @@ it('a file of pages has the hash of its table, and is received only with that', 
 })
 
 describe('a snapshot on disk', () => {
-  it('is rejected by name with any flipped bit or truncated anywhere, whole or in parts', () => {
+  it('is rejected by name with any flipped bit or truncated anywhere, whole or in parts', {
+    tags: 'slow',
+  }, () => {
     const disk = memory()
     const snapshot = written(disk, 5, 700)
     const path = `${DIR}/${snapshotName(5)}`

@@ -52,7 +52,7 @@ function live(cluster: PbftCluster, random: RandomState, logs: readonly Segments
   if (chance(random, 0.3)) pick(random, logs).restart()
 }
 
-it('the remaining part of a log restores the same replica as the whole', () => {
+it('the remaining part of a log restores the same replica as the whole', { tags: 'slow' }, () => {
   let released = 0
   let views = 0
   for (let seed = 1; seed <= SEEDS; seed++) {

@@ -247,7 +247,9 @@ describe('Watch, without end', () => {
     stream.cancel()
   })
 
-  it('ends a stream for a revision that is too large, but not the node', async () => {
+  it('ends a stream for a revision that is too large, but not the node', {
+    tags: 'slow',
+  }, async () => {
     const value = 'x'.repeat(1_000_000)
     for (let i = 0; i < 50; i++) await ask(etcdKv.put, command.put(put({ key: `a${i}`, value })))
     const closed = new Promise<unknown>((resolve) => {
@@ -286,7 +288,7 @@ describe('Watch, without end', () => {
     stream.cancel()
   })
 
-  it('sends a history of deletions in responses of limited size', async () => {
+  it('sends a history of deletions in responses of limited size', { tags: 'slow' }, async () => {
     const value = 'x'.repeat(1_000_000)
     for (let i = 0; i < 60; i++) {
       await ask(etcdKv.put, command.put(put({ key: 'a', value })))

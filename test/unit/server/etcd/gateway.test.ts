@@ -191,7 +191,7 @@ describe('paths', () => {
     expect(await post(path, {})).toMatchObject({ status: 404, code: 5 })
   })
 
-  test('serve every method, only by POST', async () => {
+  test('serve every method, only by POST', { tags: 'slow' }, async () => {
     for (const { method } of member.routes) {
       if (method.path.endsWith('/RangeStream')) continue
       const [, service = '', name = ''] = /^\/[a-z0-9]+\.(\w+)\/(\w+)$/i.exec(method.path) ?? []
