@@ -83,7 +83,10 @@ describe('a sealed message', () => {
 
   it('is decoded as it was encoded', () => {
     const message = {
-      content: { $case: 'header', value: { meta: new Uint8Array(HELLO), bytesTotal: 7 } },
+      content: {
+        $case: 'header',
+        value: { meta: new Uint8Array(HELLO), bytesTotal: 7, skipsPresent: true },
+      },
     } as const
     const sealed = withSeal(dialler(), SnapshotRequest.encode(message).finish())
     expect(SnapshotRequest.decode(sealed)).toEqual(message)
