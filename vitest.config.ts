@@ -18,7 +18,7 @@ const CHECK_PERF = ['test/interop/check-perf.test.ts']
 const shared: TestUserConfig = {
   deps: { interopDefault: false },
   server: { deps: { external: [COMPILED] } },
-  setupFiles: ['test/support/equal-bytes.ts'],
+  setupFiles: ['test/support/equal-bytes.ts', 'test/support/property-seed.ts'],
   tags: [
     { name: 'slow', description: 'Takes about a second or more. `npm test` leaves it out.' },
     { name: 'timed', description: 'Fails if the machine is too slow. Only `.ci/long` runs it.' },
