@@ -22,7 +22,7 @@ import { keyArguments } from '../dev/child.js'
 import { CLUSTER_FILE, DEFAULT_NODES, type Seat, writeCluster } from '../dev/folder.js'
 import { secretFileOf, withKeys } from '../dev/keys.js'
 import { LocalNode, type ProgramOptions, QUORATE } from './node.js'
-import { type PortBlock, reservePorts } from './ports.js'
+import { type PortBlock, reservePorts, reservePortsAt } from './ports.js'
 import { LocalProcess, POLL_MS, WAIT_MS_MAX } from './process.js'
 
 /** A node that does not report its status in time counts as down. */
@@ -49,6 +49,8 @@ export interface LocalOptions extends ProgramOptions {
   readonly parentDir?: string | null
   /** Data directories outside `root`, by name. */
   readonly dataDirs?: Readonly<Record<string, string>>
+  /** The first of its ports, for data that contains the members' addresses. Default: free ones. */
+  readonly basePort?: number
   /** The default limit of the cluster's waits. */
   readonly waitMsMax?: number
 }
@@ -70,7 +72,9 @@ export class LocalCluster {
 
   /** Prepares the folder, ports and keys. It starts no node. */
   static async create(options: LocalOptions = {}): Promise<LocalCluster> {
-    return new LocalCluster(options, await reservePorts())
+    const { basePort } = options
+    const ports = await (basePort === undefined ? reservePorts() : reservePortsAt(basePort))
+    return new LocalCluster(options, ports)
   }
 
   /** Resolves when every node serves clients. If one does not, it closes the cluster and throws. */
@@ -187,7 +191,7 @@ export class LocalCluster {
   /** Returns the node that claims to lead in the highest term or view, without waiting for one. */
   async currentLeader(): Promise<LocalNode | null> {
     const all = await Promise.all(this.names.map((name) => this.statusOf(name)))
-    const leader = leaderOf(all.filter((status) => status !== null))
+    const leader = leaderOf(all)
     return leader === undefined ? null : (this.nodes[all.indexOf(leader)] ?? null)
   }
 
@@ -216,8 +220,8 @@ export class LocalCluster {
   }
 
   /** Waits until these nodes have applied their whole logs and have one state; returns its hash. */
-  converged(names: readonly string[] = this.names): Promise<string> {
-    return this.until(`equal state on ${names.join(', ')}`, async () => {
+  converged(names: readonly string[] = this.names, msMax?: number): Promise<string> {
+    const commonHash = async () => {
       const all = await this.status(names)
       const [first] = all
       if (first === undefined || all.length < names.length) return null
@@ -226,7 +230,8 @@ export class LocalCluster {
         appliedIndex === first.appliedIndex &&
         lastIndex === appliedIndex
       return all.every(isSame) ? first.stateHash : null
-    })
+    }
+    return this.until(`equal state on ${names.join(', ')}`, commonHash, msMax)
   }
 
   /** Calls `ask` until it returns a value. At the limit it throws with `what` and each node's status. */
@@ -264,14 +269,13 @@ export class LocalCluster {
   }
 
   async #agreedLeader(among: readonly string[], exceptions: number): Promise<string | null> {
-    const all = await this.status(among)
+    const all = await Promise.all(among.map((name) => this.statusOf(name)))
     const leader = leaderOf(all)
     if (leader === undefined) return null
     const alive = among.filter((name) => this.node(name).alive).length
-    const followers = all.filter((status) => status.leader === leader.name).length
+    const followers = all.filter((status) => status?.leader === leader.name).length
     if (followers < alive - exceptions || followers <= this.nodes.length / 2) return null
-    // The `name` of a member that was added is its id.
-    return leader.label || leader.name
+    return among[all.indexOf(leader)] ?? null
   }
 
   async #describe({ name, alive, running }: LocalNode): Promise<string> {
@@ -338,8 +342,9 @@ export class LocalCluster {
   }
 }
 
-function leaderOf(all: readonly StatusResponse[]): StatusResponse | undefined {
+function leaderOf(all: readonly (StatusResponse | null)[]): StatusResponse | undefined {
   return all
+    .filter((status) => status !== null)
     .filter(({ role, formed }) => formed && (role === 'leader' || role === 'primary'))
     .sort((a, b) => b.term - a.term)[0]
 }

@@ -1,6 +1,8 @@
 /** Reserves ports for a local cluster, so that no other cluster takes those of a node that is down. */
 import { randomInt } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { countFree, listen, PICKED, type PortRange } from '../dev/ports.js'
+import { POLL_MS, WAIT_MS_MAX } from './process.js'
 
 const BLOCKS = 64
 /** The reservation, and two ports for each of 15 nodes. */
@@ -12,18 +14,33 @@ export interface PortBlock extends PortRange {
   release(): void
 }
 
-/** A server on a block's first port reserves the rest, until `release` or the end of this process. */
+/** Reserves any free block. */
 export async function reservePorts(): Promise<PortBlock> {
   const first = randomInt(BLOCKS)
   for (let i = 0; i < BLOCKS; i++) {
-    const start = RESERVED.from + ((first + i) % BLOCKS) * BLOCK_PORTS
-    const server = await listen(start).catch(() => null)
-    if (server === null) continue
-    server.unref()
-    const [from, end] = [start + 1, start + BLOCK_PORTS]
-    if ((await countFree(from, end - from)) === end - from)
-      return { from, end, release: () => server.close() }
-    server.close()
+    const block = await reserve(RESERVED.from + ((first + i) % BLOCKS) * BLOCK_PORTS)
+    if (block !== null) return block
   }
   throw new Error(`no block of ports from ${RESERVED.from} to ${RESERVED.end - 1} is free`)
+}
+
+/** Reserves the block that begins at `start`, and waits while another cluster has it. */
+export async function reservePortsAt(start: number): Promise<PortBlock> {
+  for (const end = performance.now() + WAIT_MS_MAX; performance.now() < end; await sleep(POLL_MS)) {
+    const block = await reserve(start)
+    if (block !== null) return block
+  }
+  throw new Error(`a port from ${start} to ${start + BLOCK_PORTS - 1} is taken`)
+}
+
+/** A server on a block's first port reserves the rest, until `release` or the end of this process. */
+async function reserve(start: number): Promise<PortBlock | null> {
+  const server = await listen(start).catch(() => null)
+  if (server === null) return null
+  server.unref()
+  const [from, end] = [start + 1, start + BLOCK_PORTS]
+  if ((await countFree(from, end - from)) === end - from)
+    return { from, end, release: () => server.close() }
+  server.close()
+  return null
 }
