@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { seededRandom } from '../../src/base/random.js'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
+import type { LocalNode } from '../../src/cli/local/node.js'
 import { SEED } from './support/budget.js'
-import type { ChaosCluster } from './support/cluster.js'
 import { failSyncs, fiuRun, flipBytes, requireFiu, SmallDisk } from './support/disk.js'
-import type { NodeProcess } from './support/node-process.js'
-import { chaosRun, RECOVERY_MS_MAX, type Running } from './support/run.js'
+import { chaosRun, type Running } from './support/run.js'
 
 const TEST_MS_MAX = 300_000
 /** A node checks every second for a full disk; a failed sync shows with the next write. */
@@ -17,10 +17,10 @@ const DISK_FAILED = 8
 const MEMBERS = 3
 
 /** Makes `node` the leader, where a failing disk has the most effect. */
-async function makeLeader(cluster: ChaosCluster, node: NodeProcess): Promise<void> {
-  await cluster.until(`${node.name} leading`, RECOVERY_MS_MAX, async () => {
-    if ((await cluster.leader())?.name === node.name) return true
-    await cluster.admin.transferLeadership(node.name).catch(() => {})
+async function makeLeader(cluster: LocalCluster, node: LocalNode): Promise<void> {
+  await cluster.until(`${node.name} leading`, async () => {
+    if ((await cluster.currentLeader())?.name === node.name) return true
+    await cluster.client.transferLeadership(node.name).catch(() => {})
     return null
   })
 }
@@ -28,7 +28,7 @@ async function makeLeader(cluster: ChaosCluster, node: NodeProcess): Promise<voi
 /** Waits until the clients have completed `more` further operations. */
 async function acknowledged({ cluster, workload }: Running, more: number): Promise<void> {
   const before = workload.acknowledged
-  await cluster.until(`${more} operations`, RECOVERY_MS_MAX, async () =>
+  await cluster.until(`${more} operations`, async () =>
     workload.acknowledged >= before + more ? true : null,
   )
 }
@@ -43,7 +43,7 @@ it.skipIf(process.getuid?.() !== 0)(
         name: 'a leader with a full disk hands over, then stops',
         nodes: MEMBERS,
         seed: SEED,
-        dataDirs: new Map([['n1', join(path, 'n1')]]),
+        dataDirs: { n1: join(path, 'n1') },
         nemesis: async (running) => {
           const { cluster } = running
           const victim = cluster.node('n1')
@@ -51,19 +51,23 @@ it.skipIf(process.getuid?.() !== 0)(
           await acknowledged(running, 50)
           // Below the reserve: the node hands leadership over and rejects writes.
           disk.fillUpTo(64)
-          await cluster.until('another leader', NOTICE_MS_MAX, async () => {
-            const leader = await cluster.leader()
-            return leader !== null && leader !== victim ? true : null
-          })
+          await cluster.until(
+            'another leader',
+            async () => {
+              const leader = await cluster.currentLeader()
+              return leader !== null && leader !== victim ? true : null
+            },
+            NOTICE_MS_MAX,
+          )
           await acknowledged(running, 50)
           // No space at all: the node stops as soon as its log needs a new segment.
-          victim.mayExit(DISK_FAILED)
+          victim.process.mayExit(DISK_FAILED)
           disk.fillUpTo(0)
           await writeUntilDown(cluster, victim)
           await acknowledged(running, 50)
           disk.empty()
           victim.start()
-          await cluster.healthy(RECOVERY_MS_MAX)
+          await cluster.healthy()
         },
       })
     } finally {
@@ -75,12 +79,14 @@ it.skipIf(process.getuid?.() !== 0)(
 )
 
 /** More than a segment and the spare one can hold. */
-async function writeUntilDown(cluster: ChaosCluster, victim: NodeProcess): Promise<void> {
+async function writeUntilDown(cluster: LocalCluster, victim: LocalNode): Promise<void> {
   const value = 'x'.repeat(1_000_000)
-  for (let i = 0; i < 80 && victim.alive; i++) await cluster.admin.put('filler', value)
-  await cluster.admin.del('filler')
-  await cluster.until(`${victim.name} ending`, NOTICE_MS_MAX, async () =>
-    victim.alive ? null : true,
+  for (let i = 0; i < 80 && victim.alive; i++) await cluster.client.put('filler', value)
+  await cluster.client.del('filler')
+  await cluster.until(
+    `${victim.name} ending`,
+    async () => (victim.alive ? null : true),
+    NOTICE_MS_MAX,
   )
 }
 
@@ -95,18 +101,18 @@ it(
       nemesis: async (running) => {
         const { cluster } = running
         const victim = cluster.node('n2')
-        await victim.end('SIGTERM')
-        victim.start(fiuRun(victim))
-        await cluster.healthy(RECOVERY_MS_MAX)
+        await victim.stop('SIGTERM')
+        victim.start({ wrapper: fiuRun(victim) })
+        await cluster.healthy()
         await makeLeader(cluster, victim)
         await acknowledged(running, 50)
-        victim.mayExit(DISK_FAILED)
-        const ended = victim.exited()
+        victim.process.mayExit(DISK_FAILED)
+        const ended = victim.process.exited()
         failSyncs(victim)
         await ended
         await acknowledged(running, 50)
         victim.start()
-        await cluster.healthy(RECOVERY_MS_MAX)
+        await cluster.healthy()
       },
     })
   },
@@ -125,11 +131,11 @@ it(
         const { cluster, history } = running
         const [victim] = cluster.nodes
         if (victim === undefined) throw new Error('no node')
-        await victim.end('SIGTERM')
-        victim.start(fiuRun(victim))
+        await victim.stop('SIGTERM')
+        victim.start({ wrapper: fiuRun(victim) })
         await acknowledged(running, 50)
-        victim.mayExit(DISK_FAILED)
-        const ended = victim.exited()
+        victim.process.mayExit(DISK_FAILED)
+        const ended = victim.process.exited()
         failSyncs(victim)
         const from = history.lines.length
         await ended
@@ -142,7 +148,7 @@ it(
         })
         expect(wrong).toEqual([])
         victim.start()
-        await cluster.healthy(RECOVERY_MS_MAX)
+        await cluster.healthy()
       },
     })
   },
@@ -160,12 +166,12 @@ it(
         const { cluster } = running
         const victim = cluster.node('n3')
         await acknowledged(running, 200)
-        await victim.end('SIGTERM')
+        await victim.stop('SIGTERM')
         const where = flipBytes(victim, seededRandom(SEED), 3)
         console.log(`flipped: ${where.join(', ')}`)
         await acknowledged(running, 50)
         victim.start()
-        await cluster.healthy(RECOVERY_MS_MAX)
+        await cluster.healthy()
       },
     })
   },

@@ -2,25 +2,22 @@
 import { expect, it } from 'vitest'
 import { OPERATIONS_MIN, SEED, SHARES } from './support/budget.js'
 import { Nemesis } from './support/nemesis.js'
-import { chaosRun, RECOVERY_MS_MAX } from './support/run.js'
+import { chaosRun } from './support/run.js'
 
 let completed = 0
 
-for (const { name, nodes, forMs } of SHARES)
+for (const { name, protocol, nodes, forMs } of SHARES)
   it(
     name,
     async () => {
       const counts: string[] = []
       const report = await chaosRun({
         name,
+        protocol,
         nodes,
         seed: SEED,
         nemesis: async ({ cluster }) => {
-          const nemesis = new Nemesis(cluster, {
-            seed: SEED + nodes,
-            forMs,
-            recoveryMsMax: RECOVERY_MS_MAX,
-          })
+          const nemesis = new Nemesis(cluster, { seed: SEED + nodes, forMs })
           await nemesis.run()
           counts.push(...[...nemesis.counts].sort().map(([kind, count]) => `${kind} ${count}`))
           counts.push(`recovered within ${Math.max(...nemesis.recoveries)} ms`)

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { nextInt, pick, seededRandom } from '../../src/base/random.js'
 import { EtcdClient } from '../../src/client/index.js'
+import { judgeProcesses } from '../chaos/support/verdict.js'
 import { Growth } from './support/growth.js'
 import { Usages } from './support/limits.js'
 import { Load, PREFIX } from './support/load.js'
@@ -37,7 +38,7 @@ it(
     const root = mkdtempSync(join(base, `${SEED}-`))
     const random = seededRandom(SEED)
     const members = await Members.start(root)
-    const { endpoints } = members
+    const { cluster, endpoints } = members
     const client = new EtcdClient({ endpoints })
     const load = new Load(endpoints, random)
     const usages = new Usages()
@@ -59,7 +60,7 @@ it(
       console.log(`${minutes} min: ${what}`)
     }
     const look = async () => {
-      for (const node of members.nodes) {
+      for (const node of cluster.nodes) {
         const usage = await usages.check(node)
         if (usage !== null && node === members.lasting) growth.add(performance.now() - began, usage)
       }
@@ -93,7 +94,7 @@ it(
     }
     const snapshot = async () => {
       try {
-        const { endpoint } = pick(random, members.nodes)
+        const { endpoint } = pick(random, cluster.nodes)
         for await (const _ of client.snapshot(endpoint));
         counts.snapshots++
       } catch {
@@ -121,9 +122,9 @@ it(
       const { lines, grown } = growth.compare(FOR_MS)
       for (const line of lines) tell(`${members.lasting.name}: ${line}`)
       problems.push(...grown)
-      await members.healthy()
+      await cluster.healthy()
       await sleep(SETTLE_MS)
-      await members.converged()
+      await cluster.converged()
       problems.push(...(await load.verify()))
       const { kvs, header } = await client.range(PREFIX, { prefix: true })
       const wanted = new Map(kvs.map((kv) => [textOf(kv.key), `${kv.version} ${textOf(kv.value)}`]))
@@ -150,7 +151,7 @@ it(
       client.close()
       await members.close()
     }
-    problems.push(...members.problems())
+    problems.push(...judgeProcesses(cluster))
     if (problems.length === 0) rmSync(root, { recursive: true })
     else problems.push(`evidence: ${root}`)
     expect(problems).toEqual([])

@@ -9,8 +9,9 @@ const OVERHEAD_MS = Math.min(120_000, FOR_MS * 0.55)
 const left = FOR_MS - OVERHEAD_MS
 
 export const SHARES = [
-  { name: 'three nodes', nodes: 3, forMs: Math.round(left * 0.6) },
-  { name: 'five nodes', nodes: 5, forMs: Math.round(left * 0.4) },
+  { name: 'three nodes', protocol: 'raft', nodes: 3, forMs: Math.round(left * 0.4) },
+  { name: 'five nodes', protocol: 'raft', nodes: 5, forMs: Math.round(left * 0.25) },
+  { name: 'four PBFT replicas', protocol: 'pbft', nodes: 4, forMs: Math.round(left * 0.35) },
 ] as const
 
 const FULL_RUN_MS = 600_000

@@ -1,6 +1,7 @@
 /** Concurrent clients that each run one operation after the other until they are stopped. */
 import { nextInt, type RandomState, seededRandom } from '../../../src/base/random.js'
-import { Client } from '../../../src/client/index.js'
+import type { LocalCluster } from '../../../src/cli/local/cluster.js'
+import type { Client } from '../../../src/client/index.js'
 import type { History } from './history.js'
 import { Draw, isUnknown, kindOf, type Operation } from './operations.js'
 
@@ -30,18 +31,19 @@ export class Workload {
   /** Errors that no client should ever get. */
   readonly errors: Error[] = []
 
-  constructor(history: History, endpoints: readonly string[], seed: number) {
+  constructor(history: History, cluster: LocalCluster, seed: number) {
+    const { endpoints, protocol } = cluster
     this.#history = history
     this.#random = seededRandom(seed)
     this.#draw = new Draw(this.#random)
     this.#workers = Array.from({ length: CLIENTS }, (_, i) => {
       // Half of the clients only read, and know one node each. A write would redirect them to the leader; so
-      // a leader that was deposed without knowing it keeps getting reads.
+      // a leader that was deposed without knowing it keeps getting reads. A PBFT client needs all replicas.
       const turn = Math.floor(i / 2)
       const reader = i % 2 === 1
       const own = endpoints[turn % endpoints.length] ?? ''
-      const known = reader ? [own] : endpoints
-      const client = new Client({
+      const known = reader && protocol === 'raft' ? [own] : endpoints
+      const client = cluster.newClient({
         endpoints: known,
         commandTimeoutMs: COMMAND_MS,
         attemptTimeoutMs: ATTEMPT_MS,

@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { nextInt, type RandomState } from '../../../src/base/random.js'
-import type { NodeProcess } from './node-process.js'
+import type { LocalNode } from '../../../src/cli/local/node.js'
 
 const MIB = 1024 * 1024
 
@@ -64,26 +64,26 @@ export function requireFiu(): void {
       throw new Error(`${tool} is missing: apt-get install fiu-utils`)
 }
 
-const fifo = (node: NodeProcess) => join(node.place.dataDir, '..', `fiu-${node.name}`)
+const fifo = (node: LocalNode) => join(node.dataDir, '..', `fiu-${node.name}`)
 
 /** The command that runs a node so that its system calls can be made to fail later. */
-export function fiuRun(node: NodeProcess): string[] {
+export function fiuRun(node: LocalNode): string[] {
   return ['fiu-run', '-x', '-f', fifo(node)]
 }
 
 /** From now on every fdatasync of the node fails with EIO. */
-export function failSyncs(node: NodeProcess): void {
+export function failSyncs(node: LocalNode): void {
   const EIO = 5
   const command = `enable name=posix/io/sync/fdatasync,failinfo=${EIO}`
-  run('fiu-ctrl', ['-f', fifo(node), '-c', command, String(node.pid)])
+  run('fiu-ctrl', ['-f', fifo(node), '-c', command, String(node.process.child.pid)])
 }
 
 /**
  * Changes some bytes in the log of a stopped node, well before its end, as a decaying disk does. Returns the
  * places, for the report.
  */
-export function flipBytes(node: NodeProcess, random: RandomState, flips: number): string[] {
-  const folder = join(node.place.dataDir, 'wal')
+export function flipBytes(node: LocalNode, random: RandomState, flips: number): string[] {
+  const folder = join(node.dataDir, 'wal')
   const segments = readdirSync(folder).filter((one) => one.endsWith('.seg'))
   const name = segments.sort().at(-1)
   if (name === undefined) throw new Error(`${node.name} has no log`)

@@ -1,8 +1,8 @@
 /** The faults of the nemesis. Each starts a fault and returns what ends it. */
 import { chance, nextInt, pick, type RandomState, shuffled } from '../../../src/base/random.js'
+import type { LocalCluster } from '../../../src/cli/local/cluster.js'
+import type { LocalNode } from '../../../src/cli/local/node.js'
 import type { TargetFaults } from '../../../src/client/index.js'
-import type { ChaosCluster } from './cluster.js'
-import type { NodeProcess } from './node-process.js'
 import { type Blocks, SHAPES, type ShapeName } from './shapes.js'
 
 /** How long a node that was starved or just started takes at most to accept an order. */
@@ -10,7 +10,7 @@ const ORDER_MS_MAX = 30_000
 const CALL_MS = 2_000
 
 export interface Scene {
-  readonly cluster: ChaosCluster
+  readonly cluster: LocalCluster
   readonly random: RandomState
   readonly holdMs: number
   /** Waits, or returns early when the run ends. */
@@ -27,18 +27,18 @@ export interface Begun {
 type Fault = (scene: Scene) => Promise<Begun>
 
 /** Chooses the leader more often than others, as its failure has the most effect. */
-async function victim({ cluster, random }: Scene): Promise<NodeProcess> {
+async function victim({ cluster, random }: Scene): Promise<LocalNode> {
   const drawn = pick(random, cluster.nodes)
   const atLeader = chance(random, 0.6)
-  return atLeader ? ((await cluster.leader()) ?? drawn) : drawn
+  return atLeader ? ((await cluster.currentLeader()) ?? drawn) : drawn
 }
 
-async function whoeverLeads(scene: Scene): Promise<NodeProcess> {
-  return (await scene.cluster.leader()) ?? pick(scene.random, scene.cluster.nodes)
+async function whoeverLeads(scene: Scene): Promise<LocalNode> {
+  return (await scene.cluster.currentLeader()) ?? pick(scene.random, scene.cluster.nodes)
 }
 
-async function kill(nodes: readonly NodeProcess[]): Promise<Begun> {
-  await Promise.all(nodes.map((node) => node.end('SIGKILL')))
+async function kill(nodes: readonly LocalNode[]): Promise<Begun> {
+  await Promise.all(nodes.map((node) => node.stop('SIGKILL')))
   return {
     what: nodes.map((node) => node.name).join(),
     end: async () => {
@@ -47,29 +47,29 @@ async function kill(nodes: readonly NodeProcess[]): Promise<Begun> {
   }
 }
 
-function pause(nodes: readonly NodeProcess[]): Begun {
-  for (const node of nodes) node.pause()
+function pause(nodes: readonly LocalNode[]): Begun {
+  for (const node of nodes) node.process.pause()
   return {
     what: nodes.map((node) => node.name).join(),
     end: async () => {
-      for (const node of nodes) node.resume()
+      for (const node of nodes) node.process.resume()
     },
   }
 }
 
 /** Two or more random nodes, up to as many as leave the others without a quorum. */
-function several({ cluster, random }: Scene): NodeProcess[] {
+function several({ cluster, random }: Scene): LocalNode[] {
   const majority = Math.floor(cluster.nodes.length / 2) + 1
   return shuffled(random, cluster.nodes).slice(0, nextInt(random, 2, majority))
 }
 
-export async function block(cluster: ChaosCluster, blocks: Blocks): Promise<void> {
+export async function block(cluster: LocalCluster, blocks: Blocks): Promise<void> {
   await Promise.all(
     cluster.nodes
-      .filter((node) => node.answers)
+      .filter((node) => node.running)
       .map((node) =>
         order(cluster, node, () =>
-          cluster.admin.setPartition(node.endpoint, blocks.get(node.name) ?? [], {
+          cluster.client.setPartition(node.endpoint, blocks.get(node.name) ?? [], {
             timeoutMs: CALL_MS,
           }),
         ),
@@ -77,13 +77,13 @@ export async function block(cluster: ChaosCluster, blocks: Blocks): Promise<void
   )
 }
 
-async function disturb(cluster: ChaosCluster, targets: readonly TargetFaults[]): Promise<void> {
+async function disturb(cluster: LocalCluster, targets: readonly TargetFaults[]): Promise<void> {
   await Promise.all(
     cluster.nodes
-      .filter((node) => node.answers)
+      .filter((node) => node.running)
       .map((node) =>
         order(cluster, node, () =>
-          cluster.admin.setFaults(node.endpoint, targets, { timeoutMs: CALL_MS }),
+          cluster.client.setFaults(node.endpoint, targets, { timeoutMs: CALL_MS }),
         ),
       ),
   )
@@ -91,17 +91,21 @@ async function disturb(cluster: ChaosCluster, targets: readonly TargetFaults[]):
 
 /** Repeats the order until the node has accepted it. A stopped node is skipped. */
 async function order(
-  cluster: ChaosCluster,
-  node: NodeProcess,
+  cluster: LocalCluster,
+  node: LocalNode,
   tell: () => Promise<void>,
 ): Promise<void> {
-  await cluster.until(`${node.name} accepting an order`, ORDER_MS_MAX, async () => {
-    if (!node.answers) return true
-    return await tell().then(
-      () => true,
-      () => null,
-    )
-  })
+  await cluster.until(
+    `${node.name} accepting an order`,
+    async () => {
+      if (!node.running) return true
+      return await tell().then(
+        () => true,
+        () => null,
+      )
+    },
+    ORDER_MS_MAX,
+  )
 }
 
 function partition(name: ShapeName, whom: typeof victim = victim): Fault {
@@ -152,10 +156,10 @@ const stutter: Fault = async (scene) => {
   const roll = async () => {
     const end = performance.now() + 2 * holdMs
     while (performance.now() < end) {
-      const leader = await cluster.leader()
-      leader?.pause()
+      const leader = await cluster.currentLeader()
+      leader?.process.pause()
       await wait(nextInt(random, 700, 1_800))
-      leader?.resume()
+      leader?.process.resume()
       await wait(nextInt(random, 100, 500))
     }
   }
@@ -166,10 +170,12 @@ const rollingRestart: Fault = async ({ cluster, random }) => {
   const names = shuffled(random, cluster.nodes)
   const roll = async () => {
     for (const node of names) {
-      await node.end('SIGTERM')
+      await node.stop('SIGTERM')
       node.start()
-      await cluster.until(`${node.name} answering again`, ORDER_MS_MAX, async () =>
-        (await cluster.statusOf(node))?.formed === true ? true : null,
+      await cluster.until(
+        `${node.name} answering again`,
+        async () => ((await cluster.statusOf(node.name))?.formed === true ? true : null),
+        ORDER_MS_MAX,
       )
     }
   }
@@ -179,12 +185,14 @@ const rollingRestart: Fault = async ({ cluster, random }) => {
 const handOver: Fault = async ({ cluster, random }) => {
   const to = pick(random, cluster.names)
   // The request may be rejected: there may be no leader, or this node is the leader already.
-  await cluster.admin.transferLeadership(to, { timeoutMs: CALL_MS }).catch(() => {})
+  await cluster.client.transferLeadership(to, { timeoutMs: CALL_MS }).catch(() => {})
   return { what: to, lasting: Promise.resolve(), end: async () => {} }
 }
 
 /** Opens every run, also a short one: a leader that does not know about its successor. */
 export const ISOLATE_LEADER = 'isolate the leader'
+/** Raft only: a primary of PBFT cannot choose its successor. */
+export const HAND_OVER = 'hand over'
 
 export const NETWORK_FAULTS: Readonly<Record<string, Fault>> = {
   [ISOLATE_LEADER]: partition('isolate', whoeverLeads),
@@ -216,5 +224,5 @@ export const PROCESS_FAULTS: Readonly<Record<string, Fault>> = {
   'pause some': async (scene) => pause(several(scene)),
   stutter,
   'rolling restart': rollingRestart,
-  'hand over': handOver,
+  [HAND_OVER]: handOver,
 }

@@ -11,8 +11,15 @@ import {
   seededRandom,
   shuffled,
 } from '../../../src/base/random.js'
-import type { ChaosCluster } from './cluster.js'
-import { type Begun, block, ISOLATE_LEADER, NETWORK_FAULTS, PROCESS_FAULTS } from './faults.js'
+import type { LocalCluster } from '../../../src/cli/local/cluster.js'
+import {
+  type Begun,
+  block,
+  HAND_OVER,
+  ISOLATE_LEADER,
+  NETWORK_FAULTS,
+  PROCESS_FAULTS,
+} from './faults.js'
 
 /** How long a fault lasts: mostly long enough to elect a successor and make progress. */
 const HOLD_MS = { min: 800, max: 5_000 } as const
@@ -25,22 +32,20 @@ const GAP_MS_MAX = 1_500
 export interface NemesisOptions {
   readonly seed: number
   readonly forMs: number
-  /** After all faults have ended, the cluster must have a leader that all follow within this time. */
-  readonly recoveryMsMax: number
 }
 
 export class Nemesis {
   readonly counts = new Map<string, number>()
   /** For each recovery, the time in ms from the end of the faults to a leader that all follow. */
   readonly recoveries: number[] = []
-  readonly #cluster: ChaosCluster
+  readonly #cluster: LocalCluster
   readonly #options: NemesisOptions
   readonly #random: RandomState
   readonly #start = performance.now()
   #networkDeck: string[] = []
   #processDeck: string[] = []
 
-  constructor(cluster: ChaosCluster, options: NemesisOptions) {
+  constructor(cluster: LocalCluster, options: NemesisOptions) {
     this.#cluster = cluster
     this.#options = options
     this.#random = seededRandom(options.seed)
@@ -59,8 +64,8 @@ export class Nemesis {
   /** Ends every fault: all nodes run and can communicate. */
   async heal(): Promise<void> {
     for (const node of this.#cluster.nodes) {
-      if (node.paused) node.resume()
-      if (!node.alive) node.start()
+      if (node.alive) node.process.resume()
+      else node.start()
     }
     await block(this.#cluster, new Map())
     await this.#recover()
@@ -126,14 +131,15 @@ export class Nemesis {
     const deck = of === 'network' ? this.#networkDeck : this.#processDeck
     if (deck.length === 0) {
       const all = Object.keys(of === 'network' ? NETWORK_FAULTS : PROCESS_FAULTS)
-      deck.push(...shuffled(this.#random, all))
+      const possible = all.filter((kind) => kind !== HAND_OVER || this.#cluster.protocol === 'raft')
+      deck.push(...shuffled(this.#random, possible))
     }
     return deck.pop() ?? ''
   }
 
   async #recover(): Promise<void> {
     const began = performance.now()
-    await this.#cluster.healthy(this.#options.recoveryMsMax)
+    await this.#cluster.healthy()
     const ms = Math.round(performance.now() - began)
     this.recoveries.push(ms)
     this.#tell('recovered', `in ${ms} ms`)

@@ -2,33 +2,38 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Client } from '../../../src/client/index.js'
+import { LocalCluster, type LocalOptions } from '../../../src/cli/local/cluster.js'
 import { Workload } from './clients.js'
-import { ChaosCluster } from './cluster.js'
 import { History } from './history.js'
 import { read, readList } from './operations.js'
 import { judge } from './verdict.js'
 
 /** The time until all nodes follow a leader after a start or a heal. A busy machine takes some seconds. */
-export const RECOVERY_MS_MAX = 45_000
+const RECOVERY_MS_MAX = 45_000
 /** The time until an operation succeeds after the heal. */
 const PROGRESS_MS_MAX = 30_000
 /** The timeout of the final read of a key. */
 const FINAL_READ_MS = 30_000
 const FINAL_READS_AT_ONCE = 16
 
+const FLAGS = [
+  // Above the longest stall that a node showed on a busy machine with two cores.
+  ...['--election-timeout', '600', '--heartbeat-interval', '60'],
+  // Small, so that a node that was down for seconds needs a snapshot.
+  ...['--snapshot-count', '400'],
+  '--enable-fault-injection',
+]
+
 export interface Running {
-  readonly cluster: ChaosCluster
+  readonly cluster: LocalCluster
   readonly workload: Workload
   readonly history: History
   readonly seed: number
 }
 
-export interface RunOptions {
+export interface RunOptions extends Pick<LocalOptions, 'protocol' | 'nodes' | 'dataDirs'> {
   readonly name: string
-  readonly nodes: number
   readonly seed: number
-  readonly dataDirs?: ReadonlyMap<string, string>
   /** Injects the faults. Afterwards every node runs and no fault is left. */
   readonly nemesis: (running: Running) => Promise<void>
 }
@@ -43,16 +48,18 @@ export async function chaosRun(options: RunOptions): Promise<RunReport> {
   const base = process.env['CHAOS_DIR'] ?? join(tmpdir(), 'quorate-chaos')
   mkdirSync(base, { recursive: true })
   const root = mkdtempSync(join(base, `${options.name.replaceAll(' ', '-')}-${options.seed}-`))
-  const cluster = await ChaosCluster.create(root, options.nodes, options.dataDirs)
+  const cluster = await LocalCluster.create({
+    ...options,
+    root,
+    flags: FLAGS,
+    waitMsMax: RECOVERY_MS_MAX,
+  })
   const history = new History(join(root, 'history.jsonl'))
-  const workload = new Workload(
-    history,
-    cluster.nodes.map((node) => node.endpoint),
-    options.seed,
-  )
+  const workload = new Workload(history, cluster, options.seed)
   const problems: string[] = []
   try {
-    await cluster.startAll(RECOVERY_MS_MAX)
+    for (const node of cluster.nodes) node.start()
+    await cluster.healthy()
     workload.start()
     await options.nemesis({ cluster, workload, history, seed: options.seed })
     await progress(cluster, workload)
@@ -80,19 +87,18 @@ export async function chaosRun(options: RunOptions): Promise<RunReport> {
 }
 
 /** After the heal every client makes progress, whichever node it uses. */
-async function progress(cluster: ChaosCluster, workload: Workload): Promise<void> {
+async function progress(cluster: LocalCluster, workload: Workload): Promise<void> {
   const before = workload.acknowledged
-  await cluster.until('progress after the heal', PROGRESS_MS_MAX, async () =>
-    workload.acknowledged > before + 20 ? true : null,
+  await cluster.until(
+    'progress after the heal',
+    async () => (workload.acknowledged > before + 20 ? true : null),
+    PROGRESS_MS_MAX,
   )
 }
 
 /** The final content of every key: a lost element shows here at the latest. */
-async function readAll(cluster: ChaosCluster, history: History): Promise<void> {
-  const client = new Client({
-    endpoints: cluster.nodes.map((node) => node.endpoint),
-    commandTimeoutMs: FINAL_READ_MS,
-  })
+async function readAll(cluster: LocalCluster, history: History): Promise<void> {
+  const client = cluster.newClient({ commandTimeoutMs: FINAL_READ_MS })
   const keys = [...new Set(history.lines.map((line) => line.key))]
   const look = async (process: number) => {
     for (let key = keys.pop(); key !== undefined; key = keys.pop()) {

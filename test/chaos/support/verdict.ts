@@ -1,10 +1,10 @@
 /** The checks after a run, whatever faults it had. */
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { LocalCluster } from '../../../src/cli/local/cluster.js'
 import { quorate } from '../../process/support/cluster.js'
-import type { ChaosCluster } from './cluster.js'
 import type { History } from './history.js'
 import { judgeLists } from './lists.js'
-import type { Ending } from './node-process.js'
 
 /** The timeout of the checker. */
 const CHECK_MS_MAX = 120_000
@@ -19,13 +19,11 @@ const UNFORESEEN = [
   /\b(Type|Range|Reference|Assertion)Error\b/,
 ]
 
-export function judgeEndings(endings: readonly Ending[]): string[] {
-  return endings
-    .filter(({ code, wanted }) => !wanted.includes(code))
-    .map(({ node, code, signal, wanted }) => {
-      const due = wanted.length === 0 ? 'nobody asked for it' : `due was ${wanted.join(' or ')}`
-      return `${node} ended with code ${code} signal ${signal}: ${due}`
-    })
+/** Returns what is wrong with the logs of all nodes that have ever run, and with how they ended. */
+export function judgeProcesses(cluster: LocalCluster): string[] {
+  const folder = join(cluster.root, 'logs')
+  const ofFile = (name: string) => judgeLog(name, readFileSync(join(folder, name), 'utf8'))
+  return [...cluster.failures, ...readdirSync(folder).flatMap(ofFile)]
 }
 
 export function judgeLog(name: string, log: string): string[] {
@@ -37,9 +35,9 @@ export function judgeLog(name: string, log: string): string[] {
 }
 
 /** The cluster from outside: every node answers, and all have the same state. */
-async function judgeHashes(cluster: ChaosCluster): Promise<string[]> {
-  await cluster.converged(CONVERGENCE_MS_MAX)
-  const endpoints = cluster.nodes.map((node) => node.endpoint).join(',')
+async function judgeHashes(cluster: LocalCluster): Promise<string[]> {
+  await cluster.converged(cluster.names, CONVERGENCE_MS_MAX)
+  const endpoints = cluster.endpoints.join(',')
   const ran = await quorate(['status', '--json', '--endpoints', endpoints])
   if (ran.code !== 0) return [`status ended with ${ran.code}: ${ran.stderr}`]
   const rows = JSON.parse(ran.stdout) as { name: string | null; stateHash?: string }[]
@@ -64,11 +62,9 @@ async function judgeHistory(history: History): Promise<string[]> {
 }
 
 /** Returns one line for each problem. The cluster is healed and runs, and the clients have stopped. */
-export async function judge(cluster: ChaosCluster, history: History): Promise<string[]> {
+export async function judge(cluster: LocalCluster, history: History): Promise<string[]> {
   const problems = await judgeHashes(cluster)
   problems.push(...(await judgeHistory(history)))
-  problems.push(...judgeEndings(cluster.endings))
-  for (const node of cluster.nodes)
-    problems.push(...judgeLog(node.name, readFileSync(node.place.logFile, 'utf8')))
+  problems.push(...judgeProcesses(cluster))
   return problems
 }

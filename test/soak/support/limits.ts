@@ -1,7 +1,7 @@
 /** Limits of what a node may use, however long it runs. */
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { NodeProcess } from '../../chaos/support/node-process.js'
+import type { LocalNode } from '../../../src/cli/local/node.js'
 
 const MIB = 1024 * 1024
 
@@ -26,7 +26,7 @@ export class Usages {
   readonly #exceeded = new Map<string, number>()
 
   /** Returns null for a node that is down, starts or ends. Throws if it keeps exceeding a limit. */
-  async check(node: NodeProcess): Promise<Usage | null> {
+  async check(node: LocalNode): Promise<Usage | null> {
     const usage = await usageOf(node).catch(() => null)
     if (usage === null) return null
     for (const name of Object.keys(LIMITS) as (keyof Usage)[]) {
@@ -44,8 +44,8 @@ export class Usages {
   }
 }
 
-async function usageOf(node: NodeProcess): Promise<Usage> {
-  const { pid } = node
+async function usageOf(node: LocalNode): Promise<Usage> {
+  const { pid } = node.process.child
   const status = readFileSync(`/proc/${pid}/status`, 'utf8')
   const response = await fetch(`http://${node.endpoint}/metrics`, {
     signal: AbortSignal.timeout(10_000),
@@ -54,7 +54,7 @@ async function usageOf(node: NodeProcess): Promise<Usage> {
   return {
     memoryMib: Number(/^VmRSS:\s+([0-9]+) kB$/m.exec(status)?.[1]) / 1_024,
     descriptors: readdirSync(`/proc/${pid}/fd`).length,
-    diskMib: sizeOf(node.place.dataDir) / MIB,
+    diskMib: sizeOf(node.dataDir) / MIB,
     eventLoopMs: Number(lag?.[1] ?? 0) * 1_000,
   }
 }

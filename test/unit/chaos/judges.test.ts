@@ -1,8 +1,9 @@
 /** The checks of the chaos suite detect what they are made for. */
 import { describe, expect, test } from 'vitest'
+import { LocalProcess } from '../../../src/cli/local/process.js'
 import type { HistoryLine, OpType } from '../../chaos/support/history.js'
 import { judgeLists } from '../../chaos/support/lists.js'
-import { judgeEndings, judgeLog } from '../../chaos/support/verdict.js'
+import { judgeLog } from '../../chaos/support/verdict.js'
 
 /** `[process, type, value]` of appends, or of reads where the value is a list's text after `=`. */
 function history(...events: [process: number, type: OpType, what: string][]): HistoryLine[] {
@@ -63,15 +64,21 @@ describe('judgeLists', () => {
   })
 })
 
-test('reports a node that ended by itself, unless the exit code was expected', () => {
-  const ending = { node: 'n1', signal: null }
-  expect(judgeEndings([{ ...ending, code: 0, wanted: [0] }])).toEqual([])
-  expect(judgeEndings([{ ...ending, code: null, signal: 'SIGKILL', wanted: [null] }])).toEqual([])
-  expect(judgeEndings([{ ...ending, code: 8, wanted: [8] }])).toEqual([])
-  expect(judgeEndings([{ ...ending, code: 1, wanted: [0] }])).toHaveLength(1)
-  expect(judgeEndings([{ ...ending, code: 0, wanted: [] }])).toHaveLength(1)
-  expect(judgeEndings([{ ...ending, code: null, signal: 'SIGSEGV', wanted: [8] }])).toHaveLength(1)
-})
+test.each<[string, number[], boolean]>([
+  ['process.exit(0)', [0], false],
+  ['process.exit(8)', [8], false],
+  ['process.exit(1)', [0], true],
+  ['process.exit(0)', [], true],
+  ['process.kill(process.pid)', [8], true],
+])(
+  'reports a node that ended by %s, unless the code is among %j',
+  async (code, expected, fails) => {
+    const node = new LocalProcess([process.execPath, '-e', code])
+    node.mayExit(...expected)
+    await node.ended
+    expect(node.failure !== null).toBe(fails)
+  },
+)
 
 test('reports log lines of unexpected errors', () => {
   const fine = '{"level":30,"msg":"listening"}\n{"level":40,"msg":"the disk is nearly full"}\n'
