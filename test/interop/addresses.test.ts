@@ -2,20 +2,21 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { present } from '../../src/base/assert.js'
+import { type LocalNode, QUORATE } from '../../src/cli/local/node.js'
 import { startDns } from './support/dns.js'
-import { Bench, BIN_ETCD, ctl, type Place, QUORATE, READY, run } from './support/members.js'
+import { BIN_ETCD, ctl, READY, run, stoppedCluster } from './support/programs.js'
 
 /** The flags of a member without `--initial-cluster`. */
-function discovering({ flags }: Place, ...more: string[]): string[] {
+function discovering({ flags }: LocalNode, ...more: string[]): string[] {
   return [...flags.toSpliced(flags.indexOf('--initial-cluster'), 2), ...more]
 }
 
 it.each(['unix', 'unixs'])('a cluster runs on %s:// URLs, also after a crash', async (scheme) => {
-  const bench = new Bench()
-  const pki = join(bench.dir, 'pki')
-  const names = ['m1', 'm2', 'm3']
-  const nodes = names.map((name) => `${name}=localhost`).join()
-  await run(QUORATE, ['pki', '--nodes', nodes, '--clients', 'c', '--dir', pki])
+  const cluster = await stoppedCluster()
+  const pki = join(cluster.root, 'pki')
+  const names = ['n1', 'n2', 'n3']
+  const hosts = names.map((name) => `${name}=localhost`).join()
+  await run(QUORATE, ['pki', '--nodes', hosts, '--clients', 'c', '--dir', pki])
   const files = (prefix: string, name: string) => [
     ...[
       `--${prefix}cert-file`,
@@ -27,9 +28,9 @@ it.each(['unix', 'unixs'])('a cluster runs on %s:// URLs, also after a crash', a
   ]
   // One is relative, as in etcd's own tests, and one is not.
   const clientUrl = (i: number) => `${scheme}://localhost:${i}`
-  const peerUrl = (i: number) => `${scheme}://${bench.dir}/peer${i}.sock`
+  const peerUrl = (i: number) => `${scheme}://${cluster.root}/peer${i}.sock`
   const start = (name: string, i: number) =>
-    bench.start(BIN_ETCD, [
+    cluster.spawn(BIN_ETCD, [
       ...[
         '--name',
         name,
@@ -44,7 +45,7 @@ it.each(['unix', 'unixs'])('a cluster runs on %s:// URLs, also after a crash', a
   const ask = (program: string, i: number, ...args: string[]) =>
     run('env', [
       '-C',
-      bench.dir,
+      cluster.root,
       program,
       '--endpoints',
       clientUrl(i),
@@ -55,76 +56,77 @@ it.each(['unix', 'unixs'])('a cluster runs on %s:// URLs, also after a crash', a
   await Promise.all(members.map((member) => member.logs(READY)))
   await ask('etcdctl', 0, 'put', 'k', 'v')
   await ask(QUORATE, 1, 'put', 'k', 'w')
-  expect(await ask('etcdctl', 1, 'member', 'list')).toContain(`m3, ${peerUrl(2)}, ${clientUrl(2)}`)
+  expect(await ask('etcdctl', 1, 'member', 'list')).toContain(`n3, ${peerUrl(2)}, ${clientUrl(2)}`)
 
-  const twin = bench.start(BIN_ETCD, [
+  const twin = cluster.spawn(BIN_ETCD, [
     '--name=twin',
     '--listen-client-urls=unix://localhost:2',
     '--listen-peer-urls=unix://twin',
   ])
   expect(await twin.ended).toBe(2)
   await members[2]?.stop('SIGKILL')
-  await start('m3', 2).logs(READY)
+  await start('n3', 2).logs(READY)
   expect(await ask('etcdctl', 2, 'get', 'k')).toBe('k\nw\n')
 })
 
 it('members find each other in DNS records, and restart without them', async () => {
-  const bench = new Bench()
-  const [dns, places] = await Promise.all([startDns(), bench.places(3)])
-  const [first, third] = [present(places[0]), present(places[2])]
-  const start = (place: Place) =>
-    bench.start(
+  const cluster = await stoppedCluster()
+  const { nodes } = cluster
+  const dns = await startDns()
+  const [first, third] = [present(nodes[0]), present(nodes[2])]
+  const start = (node: LocalNode) =>
+    cluster.spawn(
       BIN_ETCD,
-      discovering(place, '--discovery-srv=example.test', '--discovery-srv-name=a'),
+      discovering(node, '--discovery-srv=example.test', '--discovery-srv-name=a'),
       dns.env,
     )
   const early = start(first)
   expect(await early.ended).toBe(2)
-  expect(early.log()).toContain('there are no SRV records')
+  expect(early.log).toContain('there are no SRV records')
 
-  const ports = places.map(({ peerUrl }) => Number(new URL(peerUrl).port))
+  const ports = nodes.map(({ peerPort }) => peerPort)
   dns.records.set('_etcd-server-a._tcp.example.test', ports)
-  const members = places.map(start)
+  const members = nodes.map(start)
   await Promise.all(members.map((member) => member.logs(READY)))
   await ctl(first, 'put', 'k', 'v')
   expect(await ctl(first, 'member', 'list')).toContain(`, http://localhost:${ports[2]}, `)
 
   dns.records.clear()
-  await members[2]?.stop()
+  await members[2]?.stop('SIGTERM')
   await start(third).logs(READY)
   expect(await ctl(third, 'get', 'k')).toBe('k\nv\n')
 })
 
 it('members find each other through etcd as a discovery service', async () => {
-  const bench = new Bench()
-  const service = present((await bench.places(1))[0])
-  bench.start('etcd', [...service.flags, '--data-dir=service'])
-  const places = await bench.places(4)
+  const cluster = await stoppedCluster()
+  const { nodes } = cluster
+  const service = (await stoppedCluster({ program: 'etcd', nodes: 1 })).node('n1')
+  service.start()
   const flags = ['--discovery-token=t', `--discovery-endpoints=${service.clientUrl}`]
-  const start = (place: Place) => bench.start(BIN_ETCD, discovering(place, ...flags))
-  const extra = present(places.pop())
+  const start = (node: LocalNode) => cluster.spawn(BIN_ETCD, discovering(node, ...flags))
+  const extra = cluster.add('n4')
   const unsized = start(extra)
   expect(await unsized.ended).toBe(2)
-  expect(unsized.log()).toContain('/_etcd/registry/t/_config/size')
+  expect(unsized.log).toContain('/_etcd/registry/t/_config/size')
 
   await ctl(service, 'put', '/_etcd/registry/t/_config/size', '3')
-  await Promise.all(places.map((place) => start(place).logs(READY)))
-  const listed = await ctl(present(places[0]), 'member', 'list')
-  expect(listed.match(/\bm\d\b/g)?.sort()).toEqual(['m1', 'm2', 'm3'])
+  await Promise.all(nodes.map((node) => start(node).logs(READY)))
+  const listed = await ctl(present(nodes[0]), 'member', 'list')
+  expect(listed.match(/\bn\d\b/g)?.sort()).toEqual(['n1', 'n2', 'n3'])
   const full = start(extra)
   expect(await full.ended).toBe(2)
-  expect(full.log()).toContain('cluster is full')
+  expect(full.log).toContain('cluster is full')
 })
 
 it("answers as etcd 3.6's own tests expect", async () => {
-  const bench = new Bench()
-  const places = await bench.places(3)
-  const first = present(places[0])
-  const members = places.map(({ flags }) => bench.start(BIN_ETCD, flags))
+  const cluster = await stoppedCluster()
+  const { nodes } = cluster
+  const first = present(nodes[0])
+  const members = nodes.map((node) => node.start())
   await Promise.all(members.map((member) => member.logs(READY)))
-  await members[2]?.stop()
+  await members[2]?.stop('SIGTERM')
   await ctl(first, 'role', 'add', 'r')
-  await ctl(first, 'member', 'add', 'm4', '--learner', '--peer-urls=unix://m4:1')
+  await ctl(first, 'member', 'add', 'n4', '--learner', '--peer-urls=unix://n4:1')
   for (const args of ['put a 1', 'put b 1', 'del b', 'compaction 3'])
     await ctl(first, ...args.split(' '))
   const metrics = await (await fetch(`${first.clientUrl}/metrics`)).text()
@@ -132,7 +134,7 @@ it("answers as etcd 3.6's own tests expect", async () => {
   expect(metrics).toMatch(/^etcd_debugging_auth_revision 2$/m)
   expect(metrics).toMatch(/^etcd_debugging_mvcc_db_compaction_last \d{10}$/m)
   expect(metrics.match(/^etcd_network_known_peers\{.+ 1$/gm)).toHaveLength(3)
-  const secure = bench.start(BIN_ETCD, ['--listen-metrics-urls=https://localhost:1'])
+  const secure = cluster.spawn(BIN_ETCD, ['--listen-metrics-urls=https://localhost:1'])
   expect(await secure.ended).toBe(2)
-  expect(secure.log()).toContain('client TLS key/cert (--cert-file, --key-file) must be provided')
+  expect(secure.log).toContain('client TLS key/cert (--cert-file, --key-file) must be provided')
 })

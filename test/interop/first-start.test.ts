@@ -2,63 +2,63 @@
 import { rmSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { present } from '../../src/base/assert.js'
-import { Bench, BIN_ETCD, ctl, type Place, QUORATE, READY, run } from './support/members.js'
+import { QUORATE } from '../../src/cli/local/node.js'
+import { ctl, READY, run, stoppedCluster } from './support/programs.js'
 
-const ABSENT = 'not every initial member has joined the cluster: start or remove m3'
+const ABSENT = 'not every initial member has joined the cluster: start or remove n3'
 
-/** m1 and m2 have formed a cluster, and acknowledged a write. */
+/** n1 and n2 have formed a cluster, and acknowledged a write. */
 async function twoOfThree() {
-  const bench = new Bench()
-  const places = await bench.places(3)
-  const [a, b, c] = [present(places[0]), present(places[1]), present(places[2])]
-  const start = ({ flags }: Place, ...more: string[]) => bench.start(BIN_ETCD, [...flags, ...more])
-  const [first, second] = [start(a), start(b)]
+  const cluster = await stoppedCluster()
+  const { nodes } = cluster
+  const [a, b, c] = [present(nodes[0]), present(nodes[1]), present(nodes[2])]
+  const [first, second] = [a.start(), b.start()]
   await ctl(a, 'put', 'k', 'v')
-  return { bench, a, b, c, start, first, second }
+  return { a, b, c, first, second }
 }
 
 it('a late member joins, votes, and is refused once it is wiped', async () => {
-  const { bench, a, b, c, start, first, second } = await twoOfThree()
+  const { a, b, c, first, second } = await twoOfThree()
   // Users are a feature, which must not wait for the absent member.
   await ctl(a, 'role', 'add', 'r')
   await first.logs(ABSENT)
   expect(await run(QUORATE, ['status', '--endpoints', a.clientUrl])).toContain(ABSENT)
 
-  const asAdded = start(c, '--initial-cluster-state=existing')
+  const asAdded = c.start({ flags: ['--initial-cluster-state=existing'] })
   expect(await asAdded.ended).toBe(2)
-  expect(asAdded.log()).toContain('start it with --initial-cluster-state new')
+  expect(asAdded.log).toContain('start it with --initial-cluster-state new')
 
   // It needs no flag of its own for this.
-  const third = bench.start(QUORATE, ['serve', ...c.flags])
+  const third = c.start({ program: QUORATE })
   await third.logs(READY)
   await second.logs('every initial member has joined the cluster"')
-  await first.stop()
+  await first.stop('SIGTERM')
   await ctl(c, 'put', 'k', 'w')
   expect(await ctl(b, 'get', 'k')).toBe('k\nw\n')
 
-  start(a)
-  await third.stop()
+  a.start()
+  await third.stop('SIGTERM')
   rmSync(c.dataDir, { recursive: true })
-  const wiped = start(c)
+  const wiped = c.start()
   expect(await wiped.ended).toBe(7)
-  expect(wiped.log()).toContain('this data directory was wiped')
+  expect(wiped.log).toContain('this data directory was wiped')
 })
 
 it('a member that never starts can be removed', async () => {
   const { a, first } = await twoOfThree()
   await first.logs(ABSENT)
-  const [, id = ''] = /^(\w+), \w+, m3,/m.exec(await ctl(a, 'member', 'list')) ?? []
+  const [, id = ''] = /^(\w+), \w+, n3,/m.exec(await ctl(a, 'member', 'list')) ?? []
   await ctl(a, 'member', 'remove', id)
   await first.logs('every initial member has joined the cluster"')
 })
 
 it('a wiped member and a late one form a second cluster, which the first one refuses', async () => {
-  const { a, b, c, start, first, second } = await twoOfThree()
+  const { a, b, c, first, second } = await twoOfThree()
   await Promise.all([first.stop('SIGKILL'), second.stop('SIGKILL')])
   rmSync(b.dataDir, { recursive: true })
-  const [, third] = [start(b), start(c)]
+  const [, third] = [b.start(), c.start()]
   expect(await ctl(c, 'get', 'k')).toBe('')
-  const returned = start(a)
+  const returned = a.start()
   for (const member of [returned, third]) await member.logs('has formed a second cluster')
   expect(await ctl(a, 'get', 'k', '--consistency=s')).toBe('k\nv\n')
 })

@@ -1,32 +1,29 @@
 /** Snapshots between Quorate and etcd, in both directions: the same keys, revisions, history and leases. */
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import type { LocalNode } from '../../src/cli/local/node.js'
 import { EtcdClient } from '../../src/client/etcd/client.js'
 import { op } from '../../src/client/etcd/txn.js'
 import { KvMachine } from '../../src/machine/kv/kv-machine.js'
 import { MAIN } from '../process/support/cluster.js'
-import { freePorts } from '../support/ports.js'
 import { backupOf } from '../unit/backup/helpers.js'
 import { command, speak } from '../unit/machine/helpers.js'
 import { startProgram } from './support/etcdctl.js'
+import { stoppedCluster } from './support/programs.js'
 
 const KEYS = Number(process.env.SNAPSHOT_KEYS ?? 5_000)
 const BATCH = 100
 const LEASE = '7000000000000000001'
 
 let dir: string
-const running = new Set<Member>()
 
 beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), 'quorate-snapshot-'))
 })
 
 afterAll(async () => {
-  await Promise.all([...running].map((member) => member.stop()))
   await rm(dir, { recursive: true, force: true })
 })
 
@@ -36,49 +33,26 @@ interface Member {
   stop(): Promise<void>
 }
 
-interface Place {
-  readonly name: string
-  /** A node in `dir`, which is created if it does not exist. */
-  readonly folder: string
-  readonly clientPort: number
-  /** `--initial-cluster`. */
-  readonly cluster: string
-  readonly more?: readonly string[]
-}
-
-function launch(program: 'etcd' | 'quorate', place: Place): Member {
-  const { name, folder, clientPort, cluster, more = [] } = place
-  const clientUrl = `http://127.0.0.1:${clientPort}`
-  const peerUrl = new RegExp(`${name}=([^,]+)`).exec(cluster)?.[1] ?? ''
-  const flags = [
-    ...['--name', name, '--data-dir', join(dir, folder), '--initial-cluster', cluster],
-    ...['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl],
-    ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl, ...more],
-  ]
-  const child: ChildProcess =
-    program === 'etcd'
-      ? spawn('etcd', flags, { stdio: 'ignore' })
-      : spawn(process.execPath, [MAIN, 'serve', ...flags], { stdio: 'ignore' })
-  const endpoint = `127.0.0.1:${clientPort}`
-  const member = {
-    endpoint,
-    client: new EtcdClient({ endpoints: [endpoint], requestTimeoutMs: 30_000 }),
-    stop: async () => {
-      running.delete(member)
-      member.client.close()
-      const ended = once(child, 'exit')
-      if (child.kill('SIGTERM')) await ended
-    },
+function launch(node: LocalNode): Member {
+  const { endpoint } = node
+  const client = new EtcdClient({ endpoints: [endpoint], requestTimeoutMs: 30_000 })
+  onTestFinished(() => client.close())
+  node.start()
+  const stop = async () => {
+    client.close()
+    await node.stop('SIGTERM')
   }
-  running.add(member)
-  return member
+  return { endpoint, client, stop }
 }
 
-/** A cluster with one member. */
+/** A cluster with one member, whose data is this folder of `dir`. */
 async function start(program: 'etcd' | 'quorate', folder: string): Promise<Member> {
-  const [clientPort = 0, peerPort = 0] = await freePorts(2)
-  const cluster = `m1=http://127.0.0.1:${peerPort}`
-  const member = launch(program, { name: 'm1', folder, clientPort, cluster })
+  const cluster = await stoppedCluster({
+    nodes: 1,
+    program: program === 'etcd' ? program : MAIN,
+    dataDirs: { n1: join(dir, folder) },
+  })
+  const member = launch(cluster.node('n1'))
   await member.client.get('up')
   return member
 }
@@ -163,7 +137,7 @@ it('Quorate starts from a snapshot of etcd, and from its db file', async () => {
       'restore',
       from,
       '--name',
-      'm1',
+      'n1',
       '--data-dir',
       join(dir, to),
       ...flags,
@@ -177,48 +151,37 @@ it('Quorate starts from a snapshot of etcd, and from its db file', async () => {
   }
 })
 
-it.each([
-  ['raft', 3],
-  ['pbft', 4],
-])('all members over %s restore the same state from one file', async (protocol, count) => {
-  const machine = new KvMachine()
-  const { put, apply } = speak(machine)
-  apply(command.grant(LEASE, 600))
-  for (let i = 0; i < 100; i++) put({ key: `k${i % 30}`, value: `${i}`, lease: LEASE })
-  const file = join(dir, `${protocol}.db`)
-  await writeFile(file, backupOf(machine))
-  const names = Array.from({ length: count }, (_, i) => `m${i + 1}`)
-  const keys = join(dir, `${protocol}-keys`)
-  const signing = protocol === 'pbft' ? ['--cluster-file', join(keys, 'cluster.json')] : []
-  if (protocol === 'pbft')
-    await run(
-      'quorate',
-      ...['pki', '--protocol', protocol, '--nodes', names.join(), '--clients', 'c', '--dir', keys],
+it.each(['raft', 'pbft'] as const)(
+  'all members over %s restore the same state from one file',
+  async (protocol) => {
+    const machine = new KvMachine()
+    const { put, apply } = speak(machine)
+    apply(command.grant(LEASE, 600))
+    for (let i = 0; i < 100; i++) put({ key: `k${i % 30}`, value: `${i}`, lease: LEASE })
+    const file = join(dir, `${protocol}.db`)
+    await writeFile(file, backupOf(machine))
+    const { root, nodes } = await stoppedCluster({ protocol, program: MAIN })
+    const signing = protocol === 'pbft' ? ['--cluster-file', join(root, 'cluster.json')] : []
+    const members = await Promise.all(
+      nodes.map(async (node) => {
+        const { name, dataDir, initialCluster } = node
+        const flags = ['--protocol', protocol, ...signing]
+        const where = ['--name', name, '--data-dir', dataDir, '--initial-cluster', initialCluster]
+        await run('quorate', 'snapshot', 'restore', file, '--skip-hash-check', ...where, ...flags)
+        return launch(node)
+      }),
     )
-  const ports = await freePorts(2 * count)
-  const cluster = names.map((name, i) => `${name}=http://127.0.0.1:${ports[2 * i]}`).join()
-  const members = await Promise.all(
-    names.map(async (name, i) => {
-      const folder = `${protocol}-${name}`
-      const flags = ['--protocol', protocol, ...signing]
-      const where = ['--name', name, '--data-dir', join(dir, folder), '--initial-cluster', cluster]
-      await run('quorate', 'snapshot', 'restore', file, '--skip-hash-check', ...where, ...flags)
-      const own = ['--signing-key-file', join(keys, `${name}.key`)]
-      const front = ['--front-door-key-file', join(keys, 'c.key')]
-      const more = protocol === 'pbft' ? [...flags, ...own, ...front] : flags
-      return launch('quorate', { name, folder, clientPort: ports[2 * i + 1] ?? 0, cluster, more })
-    }),
-  )
-  const answers = await Promise.all(
-    members.map(async ({ client }) => {
-      const { kvs, header } = await client.range('k', { prefix: true })
-      const { grantedTTL, keys: held } = await client.timeToLive(LEASE, true)
-      return [kvs, header?.revision, grantedTTL, held.length]
-    }),
-  )
-  for (const answer of answers) expect(answer).toEqual(answers[0])
-  expect(answers[0]?.slice(1)).toEqual([machine.revision, 600, 30])
-  await members[1]?.client.put('k1', 'new')
-  expect(String((await members[2]?.client.get('k1'))?.value)).toBe('new')
-  await Promise.all(members.map((member) => member.stop()))
-})
+    const answers = await Promise.all(
+      members.map(async ({ client }) => {
+        const { kvs, header } = await client.range('k', { prefix: true })
+        const { grantedTTL, keys: held } = await client.timeToLive(LEASE, true)
+        return [kvs, header?.revision, grantedTTL, held.length]
+      }),
+    )
+    for (const answer of answers) expect(answer).toEqual(answers[0])
+    expect(answers[0]?.slice(1)).toEqual([machine.revision, 600, 30])
+    await members[1]?.client.put('k1', 'new')
+    expect(String((await members[2]?.client.get('k1'))?.value)).toBe('new')
+    await Promise.all(members.map((member) => member.stop()))
+  },
+)

@@ -3,13 +3,14 @@ import { copyFileSync, readdirSync, readFileSync, renameSync, writeFileSync } fr
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { present } from '../../src/base/assert.js'
+import { type LocalNode, QUORATE } from '../../src/cli/local/node.js'
 import { startProgram } from './support/etcdctl.js'
-import { Bench, BIN_ETCD, ctl, type Place, QUORATE, READY, run } from './support/members.js'
+import { BIN_ETCD, ctl, READY, run, stoppedCluster } from './support/programs.js'
 
 const ROOT = '--user=root:secret'
 
-async function write(place: Place): Promise<void> {
-  const lease = async () => (await ctl(place, 'lease', 'grant', '600')).split(' ')[1] ?? ''
+async function write(node: LocalNode): Promise<void> {
+  const lease = async () => (await ctl(node, 'lease', 'grant', '600')).split(' ')[1] ?? ''
   const [kept, revoked] = [await lease(), await lease()]
   const steps = [
     ...['put a 1', 'put a 2', 'put b 1', 'compaction 3', 'del b'],
@@ -22,24 +23,24 @@ async function write(place: Place): Promise<void> {
     ...['role grant-permission r readwrite a', 'user grant-role alice r', 'auth enable'],
     'put a 3 --user=alice:wonder',
   ]
-  for (const step of steps) await ctl(place, ...step.split(' '))
+  for (const step of steps) await ctl(node, ...step.split(' '))
   // etcd's log has this request too.
-  const denied = ['--endpoints', place.clientUrl, 'put', 'denied', 'x', '--user=alice:wonder']
+  const denied = ['--endpoints', node.clientUrl, 'put', 'denied', 'x', '--user=alice:wonder']
   expect((await startProgram('etcdctl', denied).ended).stderr).toMatch(/permission denied/)
 }
 
 /** What clients can read. */
-async function factsOf(place: Place) {
-  const json = async (...args: string[]) => JSON.parse(await ctl(place, ROOT, '-wjson', ...args))
+async function factsOf(node: LocalNode) {
+  const json = async (...args: string[]) => JSON.parse(await ctl(node, ROOT, '-wjson', ...args))
   const { header, kvs } = await json('get', '', '--prefix')
-  const tooOld = ['--endpoints', place.clientUrl, ROOT, 'get', 'a', '--rev=2']
+  const tooOld = ['--endpoints', node.clientUrl, ROOT, 'get', 'a', '--rev=2']
   return {
     ...{ revision: header.revision, kvs },
     before: (await json('get', '', '--prefix', '--rev=4')).kvs,
     compacted: /compacted/.test((await startProgram('etcdctl', tooOld).ended).stderr),
-    leases: await ctl(place, ROOT, 'lease', 'list'),
-    alice: await ctl(place, ROOT, 'user', 'get', 'alice', '--detail'),
-    read: await ctl(place, '--user=alice:wonder', 'get', 'a'),
+    leases: await ctl(node, ROOT, 'lease', 'list'),
+    alice: await ctl(node, ROOT, 'user', 'get', 'alice', '--detail'),
+    read: await ctl(node, '--user=alice:wonder', 'get', 'a'),
   }
 }
 
@@ -47,24 +48,24 @@ const takeOver = (...args: string[]) =>
   startProgram(QUORATE, ['snapshot', 'take-over', ...args]).ended
 
 it('one directory is taken over, the others join, and etcd takes the data back', async () => {
-  const bench = new Bench()
-  const places = await bench.places(3)
-  const [first, second, third] = [present(places[0]), present(places[1]), present(places[2])]
-  const start = (program: string, more: (place: Place) => string[] = () => []) =>
-    places.map((place) => bench.start(program, [...place.flags, '--bcrypt-cost=4', ...more(place)]))
+  const cluster = await stoppedCluster()
+  const { nodes } = cluster
+  const [first, second, third] = [present(nodes[0]), present(nodes[1]), present(nodes[2])]
+  const start = (program: string, more: (node: LocalNode) => string[] = () => []) =>
+    nodes.map((node) => node.start({ program, flags: ['--bcrypt-cost=4', ...more(node)] }))
   const etcd = start('etcd')
   await write(second)
   const facts = await factsOf(second)
   expect((await takeOver(second.dataDir)).stderr).toMatch(/etcd is running/)
   await Promise.all(etcd.map((member) => member.stop('SIGKILL')))
 
-  const early = bench.start(BIN_ETCD, first.flags)
+  const early = first.start()
   expect(await early.ended).toBe(7)
-  expect(early.log()).toContain(`quorate snapshot take-over ${first.dataDir}`)
+  expect(early.log).toContain(`quorate snapshot take-over ${first.dataDir}`)
 
   const said = await run(QUORATE, ['snapshot', 'take-over', second.dataDir])
   expect(said).toContain(`Revision ${facts.revision}, keys: 2, leases: 1, users: 2`)
-  expect(said).toContain(`Start m3 at ${third.peerUrl} with --initial-cluster-state existing`)
+  expect(said).toContain(`Start n3 at ${third.peerUrl} with --initial-cluster-state existing`)
   expect((await takeOver(second.dataDir)).stderr).toMatch(/has Quorate's data already/)
   const ours = start(BIN_ETCD, (one) =>
     one === second ? [] : ['--initial-cluster-state=existing'],
@@ -74,21 +75,20 @@ it('one directory is taken over, the others join, and etcd takes the data back',
 
   // Both have become voters: they go on without the member that had the data.
   const roles = () =>
-    run(QUORATE, ['status', ROOT, '--endpoints', places.map((one) => one.clientUrl).join()])
+    run(QUORATE, ['status', ROOT, '--endpoints', nodes.map((one) => one.clientUrl).join()])
   await expect.poll(async () => (await roles()).match(/ (leader|follower) +\d/g)?.length).toBe(3)
-  await ours[1]?.stop()
+  await ours[1]?.stop('SIGTERM')
   await ctl(first, ROOT, 'put', 'a', 'from Quorate')
   const later = await factsOf(first)
 
-  const file = join(bench.dir, 'backup.db')
+  const file = join(cluster.root, 'backup.db')
   await ctl(first, ROOT, 'snapshot', 'save', file)
-  await Promise.all(ours.map((member) => member.stop()))
-  const cluster = places.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join()
-  for (const { name, dataDir, peerUrl } of places) {
+  await Promise.all(ours.map((member) => member.stop('SIGTERM')))
+  for (const { name, dataDir, peerUrl, initialCluster } of nodes) {
     renameSync(dataDir, `${dataDir}.old`)
     await run('etcdctl', [
       ...['snapshot', 'restore', file, '--name', name, '--data-dir', dataDir],
-      ...['--initial-cluster', cluster, '--initial-advertise-peer-urls', peerUrl],
+      ...['--initial-cluster', initialCluster, '--initial-advertise-peer-urls', peerUrl],
     ])
   }
   start('etcd')
@@ -96,31 +96,31 @@ it('one directory is taken over, the others join, and etcd takes the data back',
 })
 
 it('writes that only the log of a crashed etcd has are taken over', async () => {
-  const bench = new Bench()
-  const place = present((await bench.places(1))[0])
-  const [db, old] = [join(place.dataDir, 'member/snap/db'), join(bench.dir, 'old.db')]
-  const flags = [...place.flags, '--bcrypt-cost=4']
-  const before = bench.start('etcd', flags)
-  await ctl(place, 'get', 'a')
-  await before.stop()
+  const cluster = await stoppedCluster({ nodes: 1 })
+  const node = cluster.node('n1')
+  const [db, old] = [join(node.dataDir, 'member/snap/db'), join(cluster.root, 'old.db')]
+  const asEtcd = { program: 'etcd', flags: ['--bcrypt-cost=4'] }
+  const before = node.start(asEtcd)
+  await ctl(node, 'get', 'a')
+  await before.stop('SIGTERM')
   copyFileSync(db, old)
-  const etcd = bench.start('etcd', flags)
-  await write(place)
-  const facts = await factsOf(place)
+  const etcd = node.start(asEtcd)
+  await write(node)
+  const facts = await factsOf(node)
   await etcd.stop('SIGKILL')
   // As if etcd had not got to write its db file.
   copyFileSync(old, db)
 
-  const dataDir = join(bench.dir, 'new')
+  const dataDir = join(cluster.root, 'new')
   await run(QUORATE, ['snapshot', 'take-over', db, '--data-dir', dataDir])
-  const ours = bench.start(BIN_ETCD, [...place.flags, '--data-dir', dataDir])
-  expect(await factsOf(place)).toEqual(facts)
-  await ours.stop()
+  const ours = node.start({ flags: ['--data-dir', dataDir] })
+  expect(await factsOf(node)).toEqual(facts)
+  await ours.stop('SIGTERM')
 
-  const walDir = join(place.dataDir, 'member/wal')
+  const walDir = join(node.dataDir, 'member/wal')
   const wal = join(walDir, readdirSync(walDir).find((name) => name.endsWith('.wal')) ?? '')
   const bytes = readFileSync(wal)
   writeFileSync(wal, bytes.fill('x', bytes.indexOf('leased'), bytes.indexOf('leased') + 1))
-  const { code, stderr } = await takeOver(place.dataDir, '--dry-run')
+  const { code, stderr } = await takeOver(node.dataDir, '--dry-run')
   expect([code, stderr]).toEqual([7, expect.stringMatching(/log is damaged .* another member/)])
 })
