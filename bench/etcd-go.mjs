@@ -6,12 +6,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { EtcdCluster } from '../dist/cli/bench/etcd-cluster.js'
+import { TUNABLES } from '../dist/cli/dev/child.js'
+import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { connect } from '../dist/rpc/channel.js'
 import { etcdMaintenance } from '../dist/rpc/etcd-services.js'
 import { cpuOf } from './support/cpu.mjs'
 import { buildGoClient, runGoClient } from './support/go-client.mjs'
-import { makeCertificates, startTlsCluster } from './support/tls-cluster.mjs'
 
 /** On each side. A busy machine takes longer. */
 const WARM_UP_PUTS = 40_000
@@ -34,16 +34,27 @@ async function openBuild(path) {
   return { endpoints: cluster.endpoints, pids, close: () => cluster.stop() }
 }
 
-const etcd = await EtcdCluster.start()
+async function openWithTls(server) {
+  // As `quorate dev` and the bench's other nodes have it.
+  const env = { ...TUNABLES, NODE_OPTIONS: '--max-semi-space-size=32' }
+  const cluster = await LocalCluster.start({ program: server, tls: true, env })
+  const { caFile, certFile, keyFile } = cluster.tls
+  return {
+    endpoints: cluster.nodes.map(({ clientUrl }) => clientUrl),
+    pids: cluster.pids,
+    tls: ['-cacert', caFile, '-cert', certFile, '-key', keyFile],
+    close: () => cluster.close(),
+  }
+}
+
+const etcd = await LocalCluster.start({ program: 'etcd', flags: ['--logger', 'zap'] })
 const sides = [
   ['etcd', { endpoints: etcd.endpoints, pids: etcd.pids, close: () => etcd.close() }],
   ['quorate', await openBuild(join(import.meta.dirname, '..'))],
 ]
 if (other === 'tls') {
-  makeCertificates(dir)
-  sides.push(['etcd-tls', await startTlsCluster(dir, 'etcd', 'etcd')])
-  const quorate = join(import.meta.dirname, '../bin/etcd')
-  sides.push(['quorate-tls', await startTlsCluster(dir, 'quorate', quorate)])
+  sides.push(['etcd-tls', await openWithTls('etcd')])
+  sides.push(['quorate-tls', await openWithTls(join(import.meta.dirname, '../bin/etcd'))])
 } else if (other !== undefined) sides.push(['other', await openBuild(other)])
 
 function median(numbers) {

@@ -2,12 +2,12 @@
 // Debian's etcd-server.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BenchCluster } from '../dist/cli/bench/cluster.js'
-import { EtcdCluster } from '../dist/cli/bench/etcd-cluster.js'
+import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { cpuOf } from './support/cpu.mjs'
 
 const SETTLE_MS = 10_000
 const seconds = Number(process.argv[2] ?? 20)
-const etcd = await EtcdCluster.start()
+const etcd = await LocalCluster.start({ program: 'etcd', flags: ['--logger', 'zap'] })
 const quorate = await BenchCluster.start('raft', null)
 try {
   const nodes = new Map([

@@ -2,13 +2,11 @@
 // longest turn of any node's event loop in each phase: CPU of its main thread, with the garbage collector. Linux.
 //
 //   npm run build && node bench/keys.mjs [keys] [members] [quorate|etcd]
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pickPorts } from '../dist/cli/dev/ports.js'
+import { LocalCluster } from '../dist/cli/local/cluster.js'
 import * as rpc from '../dist/gen/etcd/api/etcdserverpb/rpc.js'
 import { connect } from '../dist/rpc/channel.js'
 import { etcdKv, etcdMaintenance } from '../dist/rpc/etcd-services.js'
@@ -27,13 +25,14 @@ const ALL = {
 }
 const PUT = rpc.PutRequest.decode(EMPTY)
 
-const dir = mkdtempSync(join(tmpdir(), 'quorate-keys-'))
+const OPTIONS = {
+  quorate: { execArgv: ['--import', new URL('support/turn-times.mjs', import.meta.url).href] },
+  etcd: { program: 'etcd' },
+}
+
+/** The nodes of the system that is measured, each with a channel. */
 let members = []
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
-process.once('exit', () => {
-  for (const { child } of members) child.kill('SIGKILL')
-  rmSync(dir, { recursive: true, force: true })
-})
 
 /** Keys of 30 bytes. Consecutive numbers are far apart. */
 const keyOf = (i) => Buffer.from(`${ALL.key}${String((i * 7919) % keys).padStart(10, '0')}`)
@@ -49,43 +48,20 @@ const range = async (member, fields, timeoutMs) =>
 
 /** Resolves when the member answers a linearizable read. */
 async function start(member) {
-  const { system, flags, endpoint } = member
-  const preload = new URL('support/turn-times.mjs', import.meta.url).href
-  const program = new URL('../bin/quorate.js', import.meta.url).pathname
-  const errors = process.env.BENCH_LOG === undefined ? 'ignore' : 'inherit'
-  member.child =
-    system === 'etcd'
-      ? spawn('etcd', flags, { stdio: 'ignore' })
-      : spawn(process.execPath, ['--import', preload, program, 'serve', ...flags], {
-          stdio: ['ignore', errors, errors, 'ipc'],
-        })
-  if (system === 'quorate') member.child.send('begin')
+  const { child } = member.node.start()
+  if (process.env.BENCH_LOG !== undefined) child.stderr.pipe(process.stderr)
+  if (child.connected) child.send('begin')
   for (;;) {
-    member.channel = connect(endpoint, { keepaliveTimeoutMs: TIMEOUT_MS })
+    member.channel = connect(member.node.endpoint, { keepaliveTimeoutMs: TIMEOUT_MS })
     if (await range(member, { key: keyOf(0) }, 1_000).catch(() => false)) return
     member.channel.close()
     await sleep(20)
   }
 }
 
-async function kill({ channel, child }) {
+async function kill({ channel, node }) {
   channel.close()
-  child.kill('SIGKILL')
-  await once(child, 'exit')
-}
-
-async function membersOf(system) {
-  const ports = await pickPorts(2 * size)
-  const url = (i) => `http://127.0.0.1:${ports[i]}`
-  const peers = Array.from({ length: size }, (_, i) => `n${i}=${url(size + i)}`).join(',')
-  return Array.from({ length: size }, (_, i) => {
-    const dataDir = join(dir, `${system}-${i}`)
-    const flags = ['--name', `n${i}`, '--data-dir', dataDir, '--initial-cluster', peers]
-    flags.push('--listen-peer-urls', url(size + i), '--initial-advertise-peer-urls', url(size + i))
-    flags.push('--listen-client-urls', url(i), '--advertise-client-urls', url(i))
-    flags.push('--quota-backend-bytes', String(8 * 2 ** 30))
-    return { system, dataDir, flags, endpoint: `127.0.0.1:${ports[i]}` }
-  })
+  await node.stop('SIGKILL')
 }
 
 /** Puts these keys, and returns the longest time of a lone Put meanwhile. */
@@ -116,7 +92,7 @@ async function load(count) {
 
 async function phase(what, task) {
   const running = () =>
-    members.filter(({ system, child }) => system === 'quorate' && child.connected)
+    members.map(({ node }) => node.process).filter(({ child }) => child.connected)
   for (const { child } of running()) child.send('begin')
   const from = performance.now()
   const note = (await task()) ?? ''
@@ -138,8 +114,9 @@ async function phase(what, task) {
 }
 
 function sizes() {
-  const [{ child, dataDir }] = members
-  const status = readFileSync(`/proc/${child.pid}/status`, 'latin1')
+  const [{ node }] = members
+  const { dataDir } = node
+  const status = readFileSync(`/proc/${node.process.child.pid}/status`, 'latin1')
   const bytes = (name) => 1024 * Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)[1])
   const sizeOf = (name) => statSync(join(dataDir, name), { throwIfNoEntry: false })?.size ?? 0
   const disk = readdirSync(dataDir, { recursive: true }).reduce(
@@ -170,13 +147,15 @@ async function counted(member) {
 
 for (const system of systems) {
   console.log(`${system}, ${keys} keys, ${size} ${size === 1 ? 'member' : 'members'}`)
-  members = await membersOf(system)
+  const flags = ['--quota-backend-bytes', String(8 * 2 ** 30)]
+  const cluster = await LocalCluster.create({ ...OPTIONS[system], nodes: size, flags })
+  members = cluster.nodes.map((node) => ({ node, channel: null }))
   await Promise.all(members.map(start))
   const [first] = members
   const last = members.at(-1)
   await phase('load', async () => {
     const note = await load(keys)
-    const us = cpuOf(members.map(({ child }) => child.pid)) / keys
+    const us = cpuOf(cluster.pids) / keys
     return `${note}, ${us.toFixed(0)} µs of CPU a key`
   })
   sizes()
@@ -197,9 +176,9 @@ for (const system of systems) {
     await call(first, etcdKv.compact, rpc.CompactionRequest, { revision })
     // It goes on in the background, until the member is idle again.
     for (let busyUs = 1e6; busyUs > 150_000; ) {
-      const before = cpuOf([first.child.pid])
+      const before = cpuOf([first.node.process.child.pid])
       await sleep(1_000)
-      busyUs = cpuOf([first.child.pid]) - before
+      busyUs = cpuOf([first.node.process.child.pid]) - before
     }
   })
   await phase('backup', () => backup(first))
@@ -209,6 +188,6 @@ for (const system of systems) {
   await phase('restart after SIGKILL', () => start(last))
   await phase('count', () => counted(last))
   for (const member of members) await kill(member)
-  for (const { dataDir } of members) rmSync(dataDir, { recursive: true })
+  await cluster.close()
 }
 process.exit()

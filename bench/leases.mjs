@@ -3,6 +3,8 @@
 //   npm run build && node bench/leases.mjs [leases] [connections] [seconds]
 //
 // Fails if a lease is lost.
+
+import { LocalCluster } from '../dist/cli/local/cluster.js'
 import {
   LeaseGrantRequest,
   LeaseKeepAliveRequest,
@@ -10,8 +12,7 @@ import {
   LeaseLeasesRequest,
   LeaseLeasesResponse,
 } from '../dist/gen/etcd/api/etcdserverpb/rpc.js'
-import { startCluster } from './support/cluster.mjs'
-import { open, ready, stream, unary } from './support/grpc.mjs'
+import { open, stream, unary } from './support/grpc.mjs'
 
 const leases = Number(process.argv[2] ?? 100_000)
 const connections = Number(process.argv[3] ?? 1_000)
@@ -22,7 +23,7 @@ const LATE_MS = 10_000
 const GRANTS_AT_ONCE = 100
 const FIRST_ID = 1_000_000
 
-const cluster = await startCluster(3)
+const cluster = await LocalCluster.start()
 try {
   let retried = 0
   // Under an id of our own: asked twice, it is granted once.
@@ -39,7 +40,6 @@ try {
     }
   }
   const list = () => Buffer.from(LeaseLeasesRequest.encode({}).finish())
-  await ready(cluster.endpoints, '/etcdserverpb.Lease/LeaseLeases', list())
   const sessions = Array.from({ length: connections }, (_, i) => open(cluster.endpoints[i % 3]))
   const waiting = new Map()
   let latencies = []

@@ -7,8 +7,8 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { EtcdClient } from '../dist/client/etcd/client.js'
-import { startCluster } from './support/cluster.mjs'
 import { buildGoClient, runGoClient } from './support/go-client.mjs'
 import { partOf } from './support/profile-parts.mjs'
 
@@ -26,7 +26,9 @@ const profiles = kept ?? join(dir, 'profiles')
 
 const program = go ? buildGoClient(dir) : null
 const args = ['--cpu-prof', `--cpu-prof-dir=${profiles}`, '--cpu-prof-interval=500']
-const cluster = await startCluster(3, flags, args)
+// Compiled and not bundled, so that a profile names each module.
+const main = join(import.meta.dirname, '../dist/cli/main.js')
+const cluster = await LocalCluster.start({ program: main, flags, execArgv: args })
 let done = 0
 try {
   const each = cluster.endpoints.map((endpoint) => new EtcdClient({ endpoints: [endpoint] }))
@@ -50,7 +52,7 @@ try {
     console.log(`EtcdClient: ${Math.round(done / seconds)} a second`)
   }
   for (const client of each) client.close()
-  await cluster.stop()
+  await Promise.all(cluster.nodes.map((node) => node.stop('SIGTERM')))
   report(done)
 } finally {
   await cluster.close()

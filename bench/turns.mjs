@@ -2,13 +2,10 @@
 // loop, without the garbage collector's pauses. Linux.
 //
 //   npm run build && node bench/turns.mjs [keys] [other checkout]
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { pickPorts } from '../dist/cli/dev/ports.js'
+import { LocalCluster } from '../dist/cli/local/cluster.js'
 import * as rpc from '../dist/gen/etcd/api/etcdserverpb/rpc.js'
 import { connect } from '../dist/rpc/channel.js'
 import { etcdKv, etcdLease, etcdMaintenance, etcdWatch } from '../dist/rpc/etcd-services.js'
@@ -23,29 +20,15 @@ const MIB = 1024 * 1024
 const EMPTY = new Uint8Array(0)
 const LEASE = '7'
 
-const dir = mkdtempSync(join(tmpdir(), 'quorate-turns-'))
-const [clientPort, peerPort] = await pickPorts(2)
-let node = null
+const preload = new URL('support/turn-times.mjs', import.meta.url).href
+const execArgv = ['--max-old-space-size=6000', '--import', preload]
+const [node] = (await LocalCluster.create({ nodes: 1, program, execArgv })).nodes
 let channel = null
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
-process.once('exit', () => {
-  node?.kill('SIGKILL')
-  rmSync(dir, { recursive: true, force: true })
-})
 
 async function start() {
-  const peer = `http://127.0.0.1:${peerPort}`
-  const client = `http://127.0.0.1:${clientPort}`
-  const flags = ['--name', 'n1', '--data-dir', dir, '--initial-cluster', `n1=${peer}`]
-  flags.push('--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer)
-  flags.push('--listen-client-urls', client, '--advertise-client-urls', client)
-  const preload = new URL('support/turn-times.mjs', import.meta.url).href
-  const options = ['--max-old-space-size=6000', '--import', preload, program, 'serve']
-  node = spawn(process.execPath, [...options, ...flags], {
-    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
-  })
-  node.send('begin')
-  channel = connect(`127.0.0.1:${clientPort}`, {
+  node.start().child.send('begin')
+  channel = connect(node.endpoint, {
     receiveBytesMax: 512 * MIB,
     keepaliveTimeoutMs: TIMEOUT_MS,
   })
@@ -60,8 +43,7 @@ async function answers() {
 
 async function stop() {
   channel.close()
-  node.kill('SIGTERM')
-  await once(node, 'exit')
+  await node.stop('SIGTERM')
 }
 
 const bytes = (text) => Buffer.from(text)
@@ -94,14 +76,14 @@ async function fill(lease) {
 }
 
 async function end(what) {
-  node.send('end')
-  const [{ longestMs, collectorMs }] = await once(node, 'message')
+  node.process.child.send('end')
+  const [{ longestMs, collectorMs }] = await once(node.process.child, 'message')
   const collector = `collector ${collectorMs.toFixed(0)} ms`
   console.log(`${what.padEnd(52)} ${longestMs.toFixed(1).padStart(7)} ms   ${collector}`)
 }
 
 async function measure(what, task) {
-  node.send('begin')
+  node.process.child.send('begin')
   await task().catch((error) => console.log(`${what}: ${error.message}`))
   // After a timeout the node is still at work.
   await answers()
@@ -177,9 +159,7 @@ await measure('hash of an old revision', () =>
   channel.unary(etcdMaintenance.hashKV, { revision: half }),
 )
 await measure('status', () => channel.unary(etcdMaintenance.status, {}))
-await measure('metrics', () =>
-  fetch(`http://127.0.0.1:${clientPort}/metrics`).then((r) => r.text()),
-)
+await measure('metrics', () => fetch(`${node.clientUrl}/metrics`).then((r) => r.text()))
 await measure('defragment', () => channel.unary(etcdMaintenance.defragment, {}))
 await measure('alarms', () => call(etcdMaintenance.alarm, rpc.AlarmRequest, {}))
 await measure(

@@ -1,14 +1,14 @@
 // `npm run build && node bench/users.mjs [TURNS] [SECONDS]`: CPU of three nodes for a Put of 100 clients, with users off
 // and on in turns. Linux.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { EtcdClient } from '../dist/client/index.js'
-import { startCluster } from './support/cluster.mjs'
 import { cpuOf } from './support/cpu.mjs'
 
 const CLIENTS = 100
 const READWRITE = 2
 const [turns, seconds] = [Number(process.argv[2] ?? 21), Number(process.argv[3] ?? 2)]
-const cluster = await startCluster(3)
+const cluster = await LocalCluster.start()
 const clientOf = (name) =>
   new EtcdClient({ endpoints: cluster.endpoints, user: { name, password: 'secret' } })
 const [root, app] = [clientOf('root'), clientOf('app')]

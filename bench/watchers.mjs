@@ -3,9 +3,10 @@
 //   npm run build && node bench/watchers.mjs [watchers] [seconds] [events a second]
 //
 // Writers put the watched keys on the same node of a cluster of one. Fails if an event is missing.
-import { PutRequest, WatchRequest, WatchResponse } from '../dist/gen/etcd/api/etcdserverpb/rpc.js'
-import { startCluster } from './support/cluster.mjs'
-import { open, ready, stream, unary } from './support/grpc.mjs'
+
+import { LocalCluster } from '../dist/cli/local/cluster.js'
+import { WatchRequest, WatchResponse } from '../dist/gen/etcd/api/etcdserverpb/rpc.js'
+import { open, stream, unary } from './support/grpc.mjs'
 
 const watchers = Number(process.argv[2] ?? 10_000)
 const seconds = Number(process.argv[3] ?? 10)
@@ -14,7 +15,7 @@ const STREAMS = 20
 const WRITERS = 8
 const KEYS_PER_TXN = 100
 
-const cluster = await startCluster(1)
+const cluster = await LocalCluster.start({ nodes: 1 })
 try {
   const put = (key) => ({
     key: Buffer.from(key),
@@ -25,7 +26,6 @@ try {
     ignoreLease: false,
   })
   const [endpoint] = cluster.endpoints
-  await ready(cluster.endpoints, '/etcdserverpb.KV/Put', PutRequest.encode(put('warm')).finish())
   let created = 0
   let told = 0
   const latencies = []

@@ -65,23 +65,3 @@ export function unary(session, path, message) {
     call.end()
   })
 }
-
-/** Until each of these members answers. */
-export async function ready(endpoints, path, message) {
-  for (const endpoint of endpoints) await answers(endpoint, path, message)
-}
-
-async function answers(endpoint, path, message) {
-  for (let tries = 0; tries < 300; tries++) {
-    const session = open(endpoint)
-    try {
-      await unary(session, path, message)
-      return
-    } catch {
-      await new Promise((done) => setTimeout(done, 100))
-    } finally {
-      session.destroy()
-    }
-  }
-  throw new Error(`${endpoint} does not answer`)
-}

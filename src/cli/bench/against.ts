@@ -2,10 +2,12 @@
  * Measures the same load on a cluster of etcd and on one of Quorate, alternately in one run and
  * with the same client.
  */
+
+import { messageOf } from '../../base/error-code.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { CliError, EXIT } from '../errors.js'
-import { BenchCluster } from './cluster.js'
-import { EtcdCluster } from './etcd-cluster.js'
+import { LocalCluster } from '../local/cluster.js'
+import { BenchCluster, READY_MS_MAX } from './cluster.js'
 import { runLoad } from './load.js'
 import { type Measured, measured } from './report.js'
 
@@ -57,16 +59,16 @@ interface Times {
 }
 
 export class Rivals {
-  readonly #etcd: EtcdCluster
+  readonly #etcd: LocalCluster
   readonly #quorate: BenchCluster
 
-  private constructor(etcd: EtcdCluster, quorate: BenchCluster) {
+  private constructor(etcd: LocalCluster, quorate: BenchCluster) {
     this.#etcd = etcd
     this.#quorate = quorate
   }
 
   static async start(parentDir: string | null): Promise<Rivals> {
-    const etcd = await EtcdCluster.start(parentDir)
+    const etcd = await startEtcd(parentDir)
     try {
       return new Rivals(etcd, await BenchCluster.start('raft', parentDir))
     } catch (error) {
@@ -104,12 +106,6 @@ export class Rivals {
     await Promise.all([this.#etcd.close(), this.#quorate.stop()])
   }
 
-  /** Ends both clusters at once. */
-  end(): void {
-    this.#etcd.end()
-    this.#quorate.end()
-  }
-
   async #measure(rival: Rival, work: Work, times: Times, round: number): Promise<Measured> {
     const { endpoints } = rival === 'etcd' ? this.#etcd : this.#quorate
     const clients = Array.from({ length: CLIENTS }, () => new EtcdClient({ endpoints }))
@@ -139,6 +135,20 @@ export class Rivals {
     } finally {
       for (const client of clients) client.close()
     }
+  }
+}
+
+/** Throws CliError if etcd is not installed, or is not ready in time. */
+async function startEtcd(parentDir: string | null): Promise<LocalCluster> {
+  const flags = ['--logger', 'zap']
+  try {
+    return await LocalCluster.start({ program: 'etcd', flags, parentDir, waitMsMax: READY_MS_MAX })
+  } catch (error) {
+    const missing = /spawn etcd \w+/.exec(messageOf(error))?.[0]
+    if (missing === undefined)
+      throw new CliError(EXIT.unavailable, `etcd did not start: ${messageOf(error)}`)
+    const next = 'install it: apt-get install etcd-server'
+    throw new CliError(EXIT.usage, `etcd cannot be started: ${missing} (${next})`)
   }
 }
 

@@ -18,16 +18,13 @@ const WARM_UP_MS = 1_000
 const AGAINST_MS_MAX = 300_000
 
 export async function benchAgainst(flags: AgainstFlags): Promise<number> {
+  // The clusters end with this process.
+  takeSignals(['SIGINT', 'SIGTERM'], () => process.exit(EXIT.interrupted))
   const rivals = await Rivals.start(flags.dir ?? null)
   const limit = setTimeout(() => {
     complain(`not done within ${AGAINST_MS_MAX / 1_000} s: the measurement is given up`)
-    rivals.end()
     process.exit(EXIT.unknown)
   }, AGAINST_MS_MAX)
-  takeSignals(['SIGINT', 'SIGTERM'], () => {
-    rivals.end()
-    process.exit(EXIT.interrupted)
-  })
   try {
     const times = { warmUpMs: WARM_UP_MS, measureMs: (flags.seconds ?? SECONDS) * 1_000 }
     const rows = await rivals.compare(times, (row) => note(comparedCells(row).join('  ')))

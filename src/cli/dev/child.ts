@@ -19,16 +19,14 @@ export interface ChildOptions {
   readonly cluster: Cluster
   readonly seat: Seat
   readonly onDeath: (death: Death) => void
-  /** Default: the one that is running. */
-  readonly program?: string | undefined
 }
 
 /**
  * Most objects of a node are short-lived, so a larger young generation helps (docs/operating.md).
  */
-const EXEC_ARGV = ['--max-semi-space-size=32', '--min-semi-space-size=4']
+export const EXEC_ARGV = ['--max-semi-space-size=32', '--min-semi-space-size=4']
 /** Requests memory in pages of 2 MiB, where Linux supports that (docs/operating.md). */
-const TUNABLES = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' }
+export const TUNABLES = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' }
 
 export class Child {
   readonly seat: Seat
@@ -62,7 +60,7 @@ export class Child {
 
   start(): void {
     const bornAt = performance.now()
-    const child = fork(this.#options.program ?? MAIN, serveArguments(this.#options), {
+    const child = fork(MAIN, serveArguments(this.#options), {
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
       execArgv: EXEC_ARGV,
       // Only cluster.json determines the cluster, not the environment.
