@@ -1,82 +1,186 @@
 /** Data directories written by released versions (test/released/write.mjs) open with all their content. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { brotliDecompressSync } from 'node:zlib'
-import { expect, it } from 'vitest'
-import { createNode, type QuorateNode } from '../../src/index.js'
-import { freePorts } from '../support/ports.js'
+import { describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
+import { LocalCluster, type LocalOptions } from '../../src/cli/local/cluster.js'
+import { createNode } from '../../src/index.js'
+import { appendJournal, embedJournal, readJournal } from '../released/journal.mjs'
+import { dumpLogs, quorate } from './support/cluster.js'
 
-interface Released {
-  readonly expected: { readonly now: unknown; readonly past: unknown; readonly leased: unknown }
-  /** File content in base64, by path. */
-  readonly files: Readonly<Record<string, string>>
+interface StoredFile {
+  readonly name: string
+  readonly hex: string
+  /** Zeros follow the content up to this size. */
+  readonly size?: number
 }
 
-/** The answer to any of the requests below. */
-interface Answer {
-  readonly header?: object
-  readonly kvs?: unknown
-  readonly keys?: unknown
+interface StoreSample {
+  readonly files: readonly StoredFile[]
+  readonly basePort: number
+  readonly members: readonly string[]
+  readonly reads: readonly { path: string; request: object; answer: object }[]
+}
+
+interface MachineSample {
+  readonly files: readonly StoredFile[]
+  readonly journal: string
+}
+
+/** 0.1.0 had neither users nor changes of members. Embedded nodes wrote its samples. */
+interface FirstSample {
+  /** File content in base64, by path. */
+  readonly files: Readonly<Record<string, string>>
+  readonly expected: { readonly now: unknown; readonly past: unknown; readonly leased: unknown }
 }
 
 const FOLDER = join(import.meta.dirname, '../released')
-const releases = readdirSync(FOLDER).filter((name) => /^[0-9.]+$/.test(name))
+const LATER = readdirSync(FOLDER).filter((name) => /^[0-9.]+$/.test(name) && name !== '0.1.0')
+const NOT_PERMITTED = 6
 
-async function read(endpoint: string, path: string, request: object): Promise<Answer> {
-  const body = JSON.stringify(request)
+function sampleOf<T>(release: string, name: string): T {
+  return JSON.parse(
+    brotliDecompressSync(readFileSync(join(FOLDER, release, `${name}.json.br`))).toString(),
+  )
+}
+
+function lastSnapshotOf(files: readonly StoredFile[], node: string): number {
+  const pattern = new RegExp(`^${node}/snap/snap-(\\w+)\\.snap$`)
+  const indices = files.flatMap(({ name }) => pattern.exec(name)?.[1] ?? [])
+  return Math.max(...indices.map((hex) => Number.parseInt(hex, 16)))
+}
+
+/** Returns a cluster with these files, in which nothing runs yet. */
+async function unpack(files: readonly StoredFile[], options: LocalOptions): Promise<LocalCluster> {
+  const root = mkdtempSync(join(tmpdir(), 'quorate-released-'))
+  onTestFinished(() => rmSync(root, { recursive: true, force: true }))
+  for (const { name, hex, size } of files) {
+    mkdirSync(dirname(join(root, name)), { recursive: true, mode: 0o700 })
+    writeFileSync(join(root, name), hex, { encoding: 'hex', mode: 0o600 })
+    if (size !== undefined) truncateSync(join(root, name), size)
+  }
+  const flags = (name: string) => [
+    ...['--signing-key-file', join(root, `pki/${name}.key`)],
+    ...['--client-signing-key-file', join(root, 'pki/door.key')],
+  ]
+  const keys = { clusterFile: join(root, 'pki/cluster.json'), flags }
+  const cluster = await LocalCluster.create({ ...options, root, keys })
+  onTestFinished(() => cluster.close())
+  onTestFailed(() => dumpLogs(cluster))
+  return cluster
+}
+
+async function post(
+  url: string,
+  request: object,
+  token?: unknown,
+): Promise<Record<string, unknown>> {
+  const headers = typeof token === 'string' ? { authorization: token } : {}
   for (let tries = 0; ; tries++) {
-    const answer = await fetch(`http://${endpoint}/v3/${path}`, { method: 'POST', body })
-    if (answer.ok || tries === 200) return (await answer.json()) as Answer
+    const answer = await fetch(url, { method: 'POST', headers, body: JSON.stringify(request) })
+    if (answer.ok) return JSON.parse(await answer.text())
+    if (tries === 200) throw new Error(`${url}: ${await answer.text()}`)
     await new Promise((done) => setTimeout(done, 50))
   }
 }
 
-it.each(
-  releases.flatMap((release) => [
-    [release, 'raft', ['n1']] as const,
-    [release, 'pbft', ['n1', 'n2', 'n3', 'n4']] as const,
-  ]),
-)(
-  'the data that %s stored over %s opens with all its content',
-  async (release, protocol, names) => {
-    const packed = readFileSync(join(FOLDER, release, `${protocol}.json.br`))
-    const { expected, files }: Released = JSON.parse(brotliDecompressSync(packed).toString())
-    const root = mkdtempSync(join(tmpdir(), 'quorate-released-'))
-    for (const [name, content] of Object.entries(files)) {
-      mkdirSync(dirname(join(root, name)), { recursive: true })
-      writeFileSync(join(root, name), content, { encoding: 'base64', mode: 0o600 })
+describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
+  it('the store of 0.1.0 opens with its keys, history and lease', async () => {
+    const { expected, files } = sampleOf<FirstSample>('0.1.0', protocol)
+    const stored = Object.entries(files).map(([name, text]) => ({
+      name,
+      hex: Buffer.from(text, 'base64').toString('hex'),
+    }))
+    const cluster = await unpack(stored, { protocol, nodes: protocol === 'raft' ? 1 : 4 })
+    const peers = Object.fromEntries(
+      cluster.nodes.map((one) => [one.name, new URL(one.peerUrl).host]),
+    )
+    const pki = (name: string) => join(cluster.root, 'pki', name)
+    for (const { name, dataDir, endpoint } of cluster.nodes) {
+      const keys = { clusterFile: pki('cluster.json'), keyFile: pki(`${name}.key`) }
+      const door = { frontDoorKeyFile: pki('door.key') }
+      const node = await createNode({
+        ...{ name, peers, protocol, dataDir, listenPeer: peers[name] ?? '' },
+        ...(name === 'n1' ? { listenClient: endpoint } : {}),
+        ...(protocol === 'raft'
+          ? { clusterToken: 'released' }
+          : { pbft: name === 'n1' ? { ...keys, ...door } : keys }),
+        timing: { electionTimeoutMs: 300, heartbeatMs: 50 },
+      })
+      onTestFinished(() => node.close())
     }
-    const [clientPort, ...ports] = await freePorts(1 + names.length)
-    const endpoint = `127.0.0.1:${clientPort}`
-    const peers = Object.fromEntries(names.map((name, i) => [name, `127.0.0.1:${ports[i]}`]))
-    const pki = (name: string) => join(root, 'pki', name)
-    const nodes: QuorateNode[] = []
-    try {
-      for (const name of names) {
-        const keys = { clusterFile: pki('cluster.json'), keyFile: pki(`${name}.key`) }
-        const door = { frontDoorKeyFile: pki('door.key') }
-        nodes.push(
-          await createNode({
-            ...{ name, peers, protocol, dataDir: join(root, name), listenPeer: peers[name] ?? '' },
-            ...(name === 'n1' ? { listenClient: endpoint } : {}),
-            ...(protocol === 'raft'
-              ? { clusterToken: 'released' }
-              : { pbft: name === 'n1' ? { ...keys, ...door } : keys }),
-            timing: { electionTimeoutMs: 300, heartbeatMs: 50 },
-          }),
-        )
+    const api = `${cluster.node('n1').clientUrl}/v3`
+    const all = { key: 'AA==', range_end: 'AA==' }
+    const now = await post(`${api}/kv/range`, all)
+    const past = await post(`${api}/kv/range`, { ...all, revision: '40' })
+    const lease = await post(`${api}/lease/timetolive`, { ID: '77', keys: true })
+    expect({ now: now.kvs, past: past.kvs, leased: lease.keys }).toEqual(expected)
+    expect(await post(`${api}/kv/put`, { key: 'enp6', value: 'YQ==' })).toHaveProperty('header')
+  })
+
+  it.each(LATER)(
+    'the store of %s opens with its keys, users and changed members',
+    async (release) => {
+      const { files, basePort, members, reads } = sampleOf<StoreSample>(
+        release,
+        `${protocol}-store`,
+      )
+      const hasPages = files.some(({ name }) => name.endsWith('.pages'))
+      expect(hasPages).toBe(protocol === 'raft' && release !== '0.2.0')
+      const cluster = await unpack(files, { protocol, basePort })
+      for (const name of members) if (!cluster.names.includes(name)) cluster.add(name)
+      for (const name of cluster.names) if (!members.includes(name)) cluster.remove(name)
+      for (const node of cluster.nodes) node.start()
+      for (const node of cluster.nodes) await node.ready()
+      const root = { name: 'root', password: 'secret' }
+      const admin = cluster.newClient(protocol === 'raft' ? { user: root } : {})
+      onTestFinished(() => admin.close())
+      for (const { name, endpoint, clientUrl } of cluster.nodes) {
+        // A node that cannot read its snapshot could still get the content from its log.
+        expect((await admin.status(endpoint)).snapshotIndex).toBe(lastSnapshotOf(files, name))
+        const api = `${clientUrl}/v3`
+        const login = protocol === 'raft' ? await post(`${api}/auth/authenticate`, root) : {}
+        for (const { path, request, answer } of reads)
+          await expect
+            .poll(() => post(`${api}/${path}`, request, login.token), {
+              message: `${path} at ${name}`,
+            })
+            .toMatchObject(answer)
       }
-      const all = { key: 'AA==', range_end: 'AA==' }
-      const now = await read(endpoint, 'kv/range', all)
-      const past = await read(endpoint, 'kv/range', { ...all, revision: '40' })
-      const lease = await read(endpoint, 'lease/timetolive', { ID: '77', keys: true })
-      expect({ now: now.kvs, past: past.kvs, leased: lease.keys }).toEqual(expected)
-      const written = await read(endpoint, 'kv/put', { key: 'enp6', value: 'YQ==' })
-      expect(written.header).toBeDefined()
-    } finally {
-      for (const node of nodes) await node.close()
-      rmSync(root, { recursive: true, force: true })
-    }
-  },
-)
+      const asAnn = [
+        ...['--endpoints', cluster.endpoints.join(), '--command-timeout', '60s'],
+        ...(protocol === 'raft'
+          ? ['--user', 'ann:secret']
+          : ['--cluster-file', 'pki/cluster.json', '--signing-key', 'pki/ann.key']),
+      ]
+      const put = (key: string) => quorate(['put', key, 'new', ...asAnn], { cwd: cluster.root })
+      expect(await put('ann/new')).toMatchObject({ code: 0 })
+      expect(await put('config/0')).toMatchObject({ code: NOT_PERMITTED })
+      expect(cluster.failures).toEqual([])
+    },
+  )
+
+  it.each(LATER)(
+    'an embedded machine of %s gets its snapshot and the log after it',
+    async (release) => {
+      const { files, journal } = sampleOf<MachineSample>(release, `${protocol}-machine`)
+      expect(files.some(({ name }) => name.endsWith('.snap'))).toBe(true)
+      const cluster = await unpack(files, { protocol })
+      const nodes = await Promise.all(
+        cluster.names.map((name) => embedJournal(createNode, cluster, name)),
+      )
+      for (const node of nodes) onTestFinished(() => node.close())
+      await appendJournal(nodes, 'new;')
+      for (const node of nodes) expect(await readJournal(node)).toBe(`${journal}new;`)
+    },
+  )
+})

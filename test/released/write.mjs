@@ -1,7 +1,9 @@
-// Records the stored formats of a release: `node test/released/write.mjs CHECKOUT`, a built checkout of it. Raft
-// on one node and PBFT on four: all files of their data directories in base64, and what clients read there, as
-// JSON compressed with brotli.
-import { execFileSync } from 'node:child_process'
+// Records a release: `node test/released/write.mjs CHECKOUT`, a built checkout of it. It writes JSON, compressed with
+// brotli, to test/released/VERSION:
+//
+//   types              its declarations, for scripts/released-types.mjs
+//   PROTOCOL-store     the files of a cluster with users and changed members, and what clients read there
+//   PROTOCOL-machine   the files of embedded nodes with a machine of their own, and its state
 import {
   mkdirSync,
   mkdtempSync,
@@ -13,94 +15,118 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { brotliCompressSync } from 'node:zlib'
+import {
+  changeMembers,
+  command,
+  createCluster,
+  enableUsers,
+  putAsAnn,
+  startAll,
+} from './clusters.mjs'
 import { declarations } from './declarations.mjs'
+import { appendJournal, embedJournal, readJournal } from './journal.mjs'
 
-const checkout = resolve(process.argv[2] ?? '.')
-const { createNode, VERSION } = await import(join(checkout, 'dist/index.js'))
-const out = join(import.meta.dirname, VERSION)
-mkdirSync(out, { recursive: true })
+/** Changed members have their addresses in the data. No other test and no `quorate dev` picks these ports. */
+const BASE_PORT = 10_040
+/** Enough for two snapshots. */
+const WRITES = 45
+
+const build = resolve(process.argv[2] ?? '.')
+const { createNode, VERSION } = await import(join(build, 'dist/index.js'))
 const b64 = (text) => Buffer.from(text).toString('base64')
-const CLIENT_PORT = 29_400
 
-async function post(path, body) {
-  const url = `http://127.0.0.1:${CLIENT_PORT}/v3/${path}`
-  for (;;) {
-    const answer = await fetch(url, { method: 'POST', body: JSON.stringify(body) })
-    if (answer.ok) return answer.json()
-    await sleep(100)
+/** Users and members change before the last snapshot, and keys both before and after it. */
+async function writeStore(cluster) {
+  const headers = {}
+  const post = async (path, request) => {
+    const url = `${cluster.node('n3').clientUrl}/v3/${path}`
+    const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(request) })
+    if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
+    // The term and the time that a lease has left change with a restart.
+    const { header, TTL, ...answer } = await response.json()
+    return answer
   }
-}
-
-async function write(protocol, names) {
-  const root = mkdtempSync(join(tmpdir(), 'quorate-released-'))
-  const pki = join(root, 'pki')
-  const quorate = join(checkout, 'bin/quorate.js')
-  if (protocol === 'pbft')
-    execFileSync('node', [
-      quorate,
-      'pki',
-      '--nodes',
-      names.join(),
-      '--clients',
-      'door',
-      '--dir',
-      pki,
-      '--token',
-      'released',
-    ])
-  const peers = Object.fromEntries(
-    names.map((name, i) => [name, `127.0.0.1:${CLIENT_PORT + 1 + i}`]),
-  )
-  const nodes = []
-  for (const name of names) {
-    const keys = { clusterFile: join(pki, 'cluster.json'), keyFile: join(pki, `${name}.key`) }
-    const only = name === names[0]
-    nodes.push(
-      await createNode({
-        ...{ name, peers, protocol, dataDir: join(root, name), listenPeer: peers[name] },
-        ...(only ? { listenClient: `127.0.0.1:${CLIENT_PORT}` } : {}),
-        ...(protocol === 'pbft'
-          ? { pbft: only ? { ...keys, frontDoorKeyFile: join(pki, 'door.key') } : keys }
-          : { clusterToken: 'released' }),
-        limits: { snapshotEntries: 20, keepEntries: 5, segmentBytes: 8 * 1024 },
-      }),
-    )
-  }
+  await startAll(cluster)
+  await command(cluster, build, 'upgrade', 'finish')
+  await changeMembers(cluster, build, VERSION)
+  const users = await enableUsers(cluster, build)
+  if (cluster.protocol === 'raft')
+    headers.authorization = (
+      await post('auth/authenticate', { name: 'root', password: 'secret' })
+    ).token
+  await putAsAnn(cluster, build, 'ann/first')
   await post('lease/grant', { ID: '77', TTL: '100000000' })
-  for (let i = 0; i < 50; i++)
-    await post('kv/put', {
-      key: b64(`config/${i % 20}`),
-      value: b64(`${i}`),
-      lease: i % 20 === 7 ? '77' : '0',
-    })
   await post('kv/put', { key: 'AP/+', value: 'AAEC' })
-  await post('kv/compaction', { revision: '20' })
+  await post('kv/put', { key: b64('larger than a page'), value: b64('large'.repeat(8_000)) })
+  for (let i = 0; i < WRITES; i++) {
+    const lease = i % 20 === 7 ? '77' : '0'
+    await post('kv/put', { key: b64(`config/${i % 20}`), value: b64(`${i}`), lease })
+    if (i === 25) await post('kv/compaction', { revision: '20' })
+  }
   await post('kv/deleterange', { key: b64('config/1'), range_end: b64('config/2') })
-  const success = [{ request_put: { key: b64('in a transaction'), value: b64('yes') } }]
   await post('kv/txn', {
     compare: [{ key: b64('config/3'), result: 'GREATER', target: 'VERSION', version: '1' }],
-    success,
+    success: [{ request_put: { key: b64('in a transaction'), value: b64('yes') } }],
   })
+  await putAsAnn(cluster, build, 'ann/last')
   const all = { key: 'AA==', range_end: 'AA==' }
-  const expected = {
-    now: (await post('kv/range', all)).kvs,
-    past: (await post('kv/range', { ...all, revision: '40' })).kvs,
-    leased: (await post('lease/timetolive', { ID: '77', keys: true })).keys,
-  }
-  for (const node of nodes) await node.close()
-  const files = readdirSync(root, { recursive: true })
-    .filter((name) => statSync(join(root, name)).isFile())
-    .filter((name) => !name.endsWith('lock'))
-    .map((name) => [name, readFileSync(join(root, name), 'base64')])
-  const text = JSON.stringify({ expected, files: Object.fromEntries(files) })
-  writeFileSync(join(out, `${protocol}.json.br`), brotliCompressSync(text))
-  rmSync(root, { recursive: true })
+  const reads = []
+  for (const [path, request] of [
+    ['kv/range', all],
+    ['kv/range', { ...all, revision: '40' }],
+    ['lease/timetolive', { ID: '77', keys: true }],
+    ['cluster/member/list', {}],
+    ['auth/status', {}],
+    ['auth/user/list', {}],
+    ['auth/role/get', { role: 'writer' }],
+    ...users.map((name) => ['auth/user/get', { name }]),
+  ])
+    reads.push({ path, request, answer: await post(path, request) })
+  // One log ends as after a crash.
+  await cluster.node('n2').stop('SIGKILL')
+  await Promise.all(cluster.nodes.map((node) => node.stop('SIGTERM')))
+  if (cluster.failures.length > 0) throw new Error(cluster.failures.join('\n'))
+  return { basePort: BASE_PORT, members: cluster.names, reads }
 }
 
-const types = JSON.stringify(declarations(checkout))
-writeFileSync(join(out, 'types.json.br'), brotliCompressSync(types))
-await write('raft', ['n1'])
-await write('pbft', ['n1', 'n2', 'n3', 'n4'])
+async function writeMachine(cluster) {
+  const nodes = await Promise.all(
+    cluster.names.map((name) => embedJournal(createNode, cluster, name)),
+  )
+  for (let i = 0; i < WRITES; i++) await appendJournal(nodes, `${i};`)
+  const journal = await readJournal(nodes[0])
+  for (const node of nodes) await node.close()
+  return { journal }
+}
+
+/** Each file in hex, in which equal bytes compress at any offset. Zeros at its end are left out. */
+function filesOf(root) {
+  const names = readdirSync(root, { recursive: true })
+    .filter((name) => statSync(join(root, name)).isFile())
+    .filter((name) => !/^logs|incidents|lock$|\.crt$|(ca|tls)\.key$/.test(name))
+  return names.sort().map((name) => {
+    const bytes = readFileSync(join(root, name))
+    const used = bytes.findLastIndex((byte) => byte !== 0) + 1
+    return { name, size: bytes.length, hex: bytes.toString('hex', 0, used) }
+  })
+}
+
+function save(name, content) {
+  const folder = join(import.meta.dirname, VERSION)
+  mkdirSync(folder, { recursive: true })
+  writeFileSync(join(folder, `${name}.json.br`), brotliCompressSync(JSON.stringify(content)))
+}
+
+save('types', declarations(build))
+for (const protocol of ['raft', 'pbft'])
+  for (const [kind, write] of Object.entries({ store: writeStore, machine: writeMachine })) {
+    // It stays after a failure, with the nodes' logs.
+    const root = mkdtempSync(join(tmpdir(), 'quorate-released-'))
+    const flags = ['--snapshot-count', '20', '--bcrypt-cost', '4']
+    const cluster = await createCluster(build, { protocol, root, flags, basePort: BASE_PORT })
+    const expected = await write(cluster).finally(() => cluster.close())
+    save(`${protocol}-${kind}`, { ...expected, files: filesOf(root) })
+    rmSync(root, { recursive: true })
+  }
 process.exit(0)

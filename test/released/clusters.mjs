@@ -1,0 +1,153 @@
+// Clusters of a release, and their history: users and changed members. All of it is done by that release's own
+// commands, so that the stored data is the release's. `build` is the folder of a built checkout.
+import { execFile } from 'node:child_process'
+import { renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { LocalCluster } from '../../dist/cli/local/cluster.js'
+
+/** Longer than any restart of a node takes: a client with a shorter timeout would give up too early. */
+export const TIMEOUT_MS = 30_000
+
+export const programOf = (build) => join(build, 'bin/quorate.js')
+export const isBefore = (version, other) =>
+  version.localeCompare(other, 'en', { numeric: true }) < 0
+const pkiFile = ({ root }, name) => join(root, 'pki', name)
+
+/** Returns the output of a command that has to succeed. */
+async function quorate(build, ...words) {
+  return (await promisify(execFile)(process.execPath, [programOf(build), ...words])).stdout
+}
+
+/** The same for a command that is sent to the cluster. */
+export function command(cluster, build, ...words) {
+  const flags = ['--endpoints', cluster.endpoints.join(), '--command-timeout', `${TIMEOUT_MS}ms`]
+  return quorate(build, ...words, ...flags)
+}
+
+/** Starts no node. Over PBFT all nodes sign requests as the client `door`. */
+export async function createCluster(build, options) {
+  if (options.protocol === 'pbft') {
+    const names = ['--nodes', 'n1,n2,n3,n4', '--clients', 'door,ann', '--allow-anonymous-clients']
+    await quorate(build, 'pki', ...names, '--dir', pkiFile(options, ''))
+  }
+  const keys = {
+    clusterFile: pkiFile(options, 'cluster.json'),
+    // Every release knows these names of the flags.
+    flags: (name) => [
+      ...['--key-file', pkiFile(options, `${name}.key`)],
+      ...['--front-door-key-file', pkiFile(options, 'door.key')],
+    ],
+  }
+  return await LocalCluster.create({ ...options, keys, program: programOf(build) })
+}
+
+export async function startAll({ nodes }) {
+  for (const node of nodes) node.start()
+  await Promise.all(nodes.map((node) => node.ready()))
+}
+
+/** Over Raft n4 replaces n1. Over PBFT n2 gets a new key; from 0.3.0 on, n5 is also added and n1 removed. */
+export async function changeMembers(cluster, build, version) {
+  if (cluster.protocol === 'raft')
+    return await finishReplacement(cluster, build, beginReplacement(cluster, build))
+  const replaced = cluster.node('n2')
+  await replaced.stop('SIGKILL')
+  rmSync(replaced.dataDir, { recursive: true })
+  await signedChange(cluster, build, [
+    'replace',
+    'n2',
+    '--public-key',
+    await newKey(cluster, build, 'new'),
+  ])
+  renameSync(pkiFile(cluster, 'new.key'), pkiFile(cluster, 'n2.key'))
+  await replaced.restart()
+  if (isBefore(version, '0.3.0')) return
+  const added = cluster.add('n5')
+  await signedChange(cluster, build, [
+    ...['add', 'n5', '--public-key', await newKey(cluster, build, 'n5')],
+    ...['--peer-urls', added.peerUrl, '--client-url', added.endpoint],
+  ])
+  await added.restart()
+  const removed = cluster.node('n1').process
+  removed.mayExit(0)
+  await signedChange(cluster, build, ['remove', 'n1'])
+  await removed.exited()
+  cluster.remove('n1')
+}
+
+/** Returns the running command that replaces n1 by n4. */
+export function beginReplacement(cluster, build) {
+  const words = ['member', 'replace', 'n1', '--endpoints', cluster.endpoints.join()]
+  return cluster.spawn(process.execPath, [
+    programOf(build),
+    ...words,
+    '--peer-urls',
+    cluster.add('n4').peerUrl,
+  ])
+}
+
+/** Starts n4 with the variables that the command prints, and waits for the end of the command and of n1. */
+export async function finishReplacement(cluster, build, replacing) {
+  await replacing.logs(/JOIN_TOKEN=".+"\n/)
+  const variables = [...replacing.log.matchAll(/^(\w+)="(.*)"$/gm)].map((match) => match.slice(1))
+  const replaced = cluster.node('n1').process
+  replaced.mayExit(0)
+  cluster
+    .node('n4')
+    .start({ program: programOf(build), env: Object.fromEntries(variables), identityInEnv: true })
+  if ((await replacing.exited()) !== 0) throw new Error(`member replace: ${replacing.log}`)
+  await replaced.exited()
+  cluster.remove('n1')
+}
+
+/** Every replica but the one concerned signs. */
+async function signedChange(cluster, build, words) {
+  const file = join(cluster.root, 'change.json')
+  const files = ['--cluster-file', pkiFile(cluster, 'cluster.json'), '--change-file', file]
+  await command(cluster, build, 'member', ...words, ...files)
+  for (const name of cluster.names.filter((one) => one !== words[1]))
+    await quorate(build, 'member', 'sign', file, '--signing-key', pkiFile(cluster, `${name}.key`))
+  await command(cluster, build, 'member', ...words, ...files)
+  rmSync(file)
+}
+
+async function newKey(cluster, build, name) {
+  await quorate(build, 'keygen', pkiFile(cluster, `${name}.key`))
+  return await publicKey(cluster, build, name)
+}
+
+async function publicKey(cluster, build, name) {
+  return (await quorate(build, 'keygen', '--public', pkiFile(cluster, `${name}.key`))).trim()
+}
+
+/**
+ * Turns users on: an administrator, and one who may write `ann/` only. Over Raft they are root and ann with the
+ * password `secret`, over PBFT the keys of door and ann. Returns their names.
+ */
+export async function enableUsers(cluster, build) {
+  const run = (...words) => command(cluster, build, ...words)
+  const isRaft = cluster.protocol === 'raft'
+  const root = isRaft ? 'root' : await publicKey(cluster, build, 'door')
+  const ann = isRaft ? 'ann' : await publicKey(cluster, build, 'ann')
+  for (const [user, role] of Object.entries({ [root]: 'root', [ann]: 'writer' })) {
+    await run('user', 'add', ...(isRaft ? [`${user}:secret`] : [user, '--no-password']))
+    await run('role', 'add', role)
+    await run('user', 'grant-role', user, role)
+  }
+  await run('role', 'grant-permission', 'writer', 'readwrite', 'ann/', '--prefix')
+  await run('auth', 'enable')
+  return [root, ann]
+}
+
+/** Writes as that second user, through `quorate.v1`. */
+export function putAsAnn(cluster, build, key) {
+  const keys = [
+    '--cluster-file',
+    pkiFile(cluster, 'cluster.json'),
+    '--signing-key',
+    pkiFile(cluster, 'ann.key'),
+  ]
+  const login = cluster.protocol === 'raft' ? ['--user', 'ann:secret'] : keys
+  return command(cluster, build, 'put', key, 'by ann', ...login)
+}
