@@ -9,7 +9,7 @@
  */
 import { randomInt } from 'node:crypto'
 import type { Request } from '../consensus/contract.js'
-import { encodeFeatures, type Features, featureSet } from '../consensus/features.js'
+import { decodeFeatures, encodeFeatures, type Features, featureSet } from '../consensus/features.js'
 import { decodeAnswer, encodeAnswer } from '../machine/answers.js'
 import type { SubmitDone } from '../replica/driver/outcomes.js'
 
@@ -38,6 +38,13 @@ export class Senders {
   readonly #cannotEnable: (features: Features) => string | null
   /** This member's last sessions, oldest first. */
   readonly #own = new Set<number>()
+  /**
+   * Requests under way that finish the upgrade. Meanwhile every request needs the feature:
+   * 1. The leader has appended the entry that enables it, but not applied it.
+   * 2. It appends a client's request without its sender, which now means a member's own request.
+   * 3. The session passes to the members, and the client's next request finds it expired.
+   */
+  #finishing = 0
 
   /** `isNew`: whether this release has formed or restored the cluster. */
   constructor(isNew: boolean, cannotEnable: (features: Features) => string | null) {
@@ -47,7 +54,7 @@ export class Senders {
 
   /** Submits a request that opens a session or that a client sent, while the feature is not enabled. */
   submit({ user, ...request }: Request, submit: Submit, done: SubmitDone): void {
-    const isNeeded = this.#isNew || (user !== undefined && user !== '')
+    const isNeeded = this.#isNew || this.#finishing > 0 || (user !== undefined && user !== '')
     const features = this.#isNew ? OF_A_NEW_CLUSTER : SENDERS
     if (isNeeded && this.#cannotEnable(features) === null)
       submit(enabling(features), (outcome) => {
@@ -57,7 +64,13 @@ export class Senders {
         else if (outcome.type !== 'Indeterminate') done(outcome)
         else done({ type: 'Overloaded', reason: outcome.reason, timedOut: true })
       })
-    else if (user === undefined) submit(request, this.#remembering(done))
+    else if (request.enables === true && decodeFeatures(request.command)?.has('senders')) {
+      this.#finishing++
+      submit(request, (outcome) => {
+        this.#finishing--
+        done(outcome)
+      })
+    } else if (user === undefined) submit(request, this.#remembering(done))
     else if (this.#own.has(request.session)) done({ type: 'Answer', bytes: EXPIRED })
     else submit(request, done)
   }

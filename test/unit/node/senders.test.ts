@@ -42,6 +42,28 @@ it('an upgraded cluster can go back until the upgrade is finished, or a user nee
   expect(setup()({ ...command, user: '' }).sent).toEqual([command])
 })
 
+it('a request that follows the end of the upgrade in the log names its sender', () => {
+  const senders = new Senders(false, () => null)
+  const log: { request: Request; done: SubmitDone }[] = []
+  const submit = (one: Request) =>
+    senders.submit(
+      one,
+      (request, done) => log.push({ request, done }),
+      () => {},
+    )
+  submit({ ...opening, ...enabling, enables: true, user: '' })
+  submit({ ...command, user: '' })
+  for (const { done } of log) done(DONE)
+  const commands = log.map(({ request }) => request).filter(({ enables }) => !enables)
+  expect(commands).toEqual([{ ...command, user: '' }])
+})
+
+it('a rejected end of the upgrade enables nothing later', () => {
+  const submitted = setup({ first: { type: 'NotLeader', leader: null } })
+  submitted({ ...opening, ...enabling, enables: true, user: '' })
+  expect(submitted({ ...command, user: '' }).sent).toEqual([command])
+})
+
 it('requests are sent as before while a member runs an earlier release', () => {
   const mixed = { isNew: true, mayEnable: false }
   expect(setup(mixed)({ ...command, user: 'ann' }).sent).toEqual([command])
