@@ -1,43 +1,46 @@
-// The way back of a cluster with users: open while they use etcd's API, closed once one of them uses `quorate.v1`.
-import { Client, EtcdClient } from '../../dist/client/index.js'
+// Users keep their rights through an upgrade and back. Over Raft the way back to 0.2.0 is open while they use etcd's
+// API, and closed once one of them uses `quorate.v1`.
+import { deepEqual, equal, rejects } from 'node:assert/strict'
+import { EtcdClient } from '../../dist/client/index.js'
+import { FEATURES } from '../../dist/consensus/features.js'
+import { enableUsers, putAsAnn, startAll, TIMEOUT_MS } from '../released/clusters.mjs'
+import { checkWayBack, restartAll } from './rolling.mjs'
 
-const DATA_REFUSED = 7
 /** More than `--snapshot-count`, so that the release before reads a snapshot of this build. */
 const WRITES = 400
+const NOT_PERMITTED = 6
 
-export async function upgradeWithUsers(cluster, { before, now, expect, stop }) {
-  const { names, endpoints } = cluster
-  const all = async (build) => {
-    for (const name of names) await cluster.exchange(name, build)
+export async function upgradeWithUsers(cluster, builds) {
+  const { before, now } = builds
+  const isRaft = cluster.protocol === 'raft'
+  const checkRights = async (build) => {
+    await putAsAnn(cluster, build, 'ann/key')
+    await rejects(putAsAnn(cluster, build, 'count'), { code: NOT_PERMITTED })
   }
-  // The writers have no user.
-  await stop()
-  const anybody = new EtcdClient({ endpoints })
-  await anybody.userAdd('root', 'secret')
-  await anybody.roleAdd('root')
-  await anybody.userGrantRole('root', 'root')
-  await anybody.authEnable()
-  anybody.close()
-  const login = { endpoints, user: { name: 'root', password: 'secret' } }
-  const root = new EtcdClient(login)
+  await startAll(cluster)
+  const users = await enableUsers(cluster, before)
+  const login = isRaft ? { user: { name: 'root', password: 'secret' } } : {}
+  const root = new EtcdClient({
+    endpoints: cluster.endpoints,
+    requestTimeoutMs: TIMEOUT_MS,
+    ...login,
+  })
+  try {
+    await restartAll(cluster, now)
+    // Over PBFT a name is a public key.
+    const added = 'ab'.repeat(32)
+    await root.userAdd(added, isRaft ? 'hers' : null)
+    for (let i = 1; i <= WRITES; i++) await root.put('count', String(i))
+    await restartAll(cluster, before)
+    await checkRights(before)
+    equal(String((await root.get('count')).value), String(WRITES))
+    deepEqual((await root.userList()).users, [...users, added].sort())
 
-  await all(now)
-  await root.userAdd('ann', 'hers')
-  for (let i = 1; i <= WRITES; i++) await root.put('count', String(i))
-  await all(before)
-  expect('the value after the way back', String((await root.get('count')).value), String(WRITES))
-  expect('the users after the way back', (await root.userList()).users.join(), 'ann,root')
-
-  await all(now)
-  const own = new Client(login)
-  await own.put('count', '0')
-  own.close()
-  await root.authDisable()
-  root.close()
-  const [name] = names
-  await cluster.end(name)
-  cluster.start(name, before)
-  expect('the exit code of the release before', (await cluster.endOf(name)).code, DATA_REFUSED)
-  cluster.start(name, now)
-  await cluster.healthy(name)
+    await restartAll(cluster, now)
+    await checkRights(now)
+    await root.authDisable()
+  } finally {
+    root.close()
+  }
+  await checkWayBack(cluster, builds, isRaft ? FEATURES.senders : FEATURES.users)
 }

@@ -1,12 +1,51 @@
 // A client that writes while the cluster is upgraded, and compares the answers that it got with what is
 // stored.
+
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { EtcdClient } from '../../dist/client/index.js'
+import { Client, EtcdClient } from '../../dist/client/index.js'
+import { TIMEOUT_MS } from '../released/clusters.mjs'
 
 const PAUSE_MS = 5
 
+/**
+ * Clients of the build `before`, of today and of etcd's API write during `work`. No write that a client could repeat
+ * may fail, and none may be lost or executed twice.
+ */
+export async function whileClientsWrite({ endpoints, protocol }, before, work) {
+  const old = await import(join(before, 'dist/client/index.js'))
+  // Over PBFT they trust on first use.
+  const options = {
+    endpoints,
+    commandTimeoutMs: TIMEOUT_MS,
+    ...(protocol === 'pbft' ? { pbft: {} } : {}),
+  }
+  const today = new Client(options)
+  const writers = [
+    new Writer('of the release', new old.Client(options)),
+    new Writer('of today', today),
+    new Writer("of etcd's API", new EtcdClient({ endpoints, requestTimeoutMs: TIMEOUT_MS })),
+  ]
+  const running = writers.map((writer) => writer.run())
+  try {
+    await work().finally(() => {
+      for (const writer of writers) writer.stop()
+      return Promise.all(running)
+    })
+    const { kvs } = await today.range('w/', { prefix: true })
+    const found = new Map(kvs.map(({ key, version }) => [Buffer.from(key).toString(), version]))
+    const faults = writers.flatMap((writer) => writer.faultsIn(found))
+    if (faults.length > 0) throw new Error(faults.slice(0, 20).join('\n'))
+  } finally {
+    for (const { client } of writers) client.close()
+  }
+  console.log(
+    writers.map(({ written, name }) => `${written.length} writes by clients ${name}`).join(', '),
+  )
+}
+
 /** Writes one key after the other, each once. */
-export class Writer {
+class Writer {
   written = []
   #faults = []
   #stopped = false
