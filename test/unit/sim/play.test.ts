@@ -73,6 +73,9 @@ describe('an interactive Raft cluster', () => {
   it('asks for votes when its election timer is triggered', () => {
     const player = withLeader()
     const follower = leaderOf(player) === 'n1' ? 'n2' : 'n1'
+    // A message of the leader would start the timer again.
+    player.act('cut', [leaderOf(player), follower])
+    player.advanceTo(player.scene.atMs + 200)
     const before = player.happenings
     const term = player.scene.nodes[0]?.core?.term ?? 0
     player.act('timeout', [follower])

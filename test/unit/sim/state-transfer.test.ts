@@ -15,6 +15,9 @@ describe('a replica that is behind the log', () => {
           snapshotEntries: 10,
           keepEntries: 4,
           lyingSources: new Set(['n2']),
+          // The source must count among the f faulty replicas throughout. Otherwise the recovery may have to rely on it.
+          liars: new Map([['n2', 'wrong-replies']]),
+          memberChanges: false,
         }),
       },
     )
