@@ -7,11 +7,16 @@ describe('a replica that is behind the log', () => {
       'pbft',
       ({ notes }) => 'state-source-wrong content' in notes && (notes['state-fetched'] ?? 0) > 2,
       {
-        forMs: 5_000,
+        forMs: 10_000,
+        demands: { operations: 60, faults: 0, progress: 5 },
         // Frequent snapshots and a short log, so that a replica that was down for a while needs the state.
         adjust: (drawn) => ({
           ...drawn,
-          hopeless: false,
+          nodes: 4,
+          faultFree: false,
+          kinds: new Set(['process-killed', 'partition-isolate', 'message-delayed']),
+          nemesisMsMean: 1_000,
+          outageMsMax: 3_000,
           snapshotEntries: 10,
           keepEntries: 4,
           lyingSources: new Set(['n2']),
