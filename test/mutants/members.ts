@@ -66,6 +66,7 @@ export const BUGS: Bugs = {
     why: 'The vote of a learner counts in elections, which need a majority of voters.',
     caughtBy: {
       mode: 'raft-members',
+      rare: true,
       test: {
         file: 'consensus/member-changes.test.ts',
         title: 'becomes a voter by itself if that was asked for',

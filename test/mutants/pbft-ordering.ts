@@ -569,6 +569,7 @@ export const BUGS: Bugs = {
     why: 'A certificate may contain Q statements of one replica, so a faulty one needs no quorum (FISCO checkPrecommitWeight).',
     caughtBy: {
       mode: 'pbft',
+      rare: true,
       test: {
         file: 'consensus/pbft/attacks-certificates.test.ts',
         title: '2: prepared: a signer twice',

@@ -109,7 +109,10 @@ export function countOwn`,
     find: 'digests.push(best.get(index)?.digest ?? nullDigest)',
     replace: 'digests.push(best.get(index)?.digest ?? [...best.values()][0]?.digest ?? nullDigest)',
     why: 'An index without a certificate gets the batch of another index instead of the null batch, so that batch is executed twice.',
-    caughtBy: { mode: 'pbft' },
+    caughtBy: {
+      mode: 'pbft',
+      test: { file: 'consensus/scenario.test.ts', title: 'null-request.txt' },
+    },
   },
   'pbft-o-may-be-shorter': {
     file: 'consensus/pbft/new-view.ts',

@@ -50,7 +50,13 @@ export const BUGS: Bugs = {
     find: '(progress.get(id)?.round ?? 0) >= confirming.round ? true',
     replace: 'progress.get(id)?.recentActive === true ? true',
     why: 'A recent reply of a follower confirms a read instead of one to a later round, so a deposed leader can return old data.',
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      test: {
+        file: 'consensus/paper-reads.test.ts',
+        title: 'a round that was sent after the read arrived',
+      },
+    },
   },
   'read-joins-the-round-under-way': {
     file: 'consensus/raft/reads.ts',

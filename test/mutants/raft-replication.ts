@@ -157,7 +157,13 @@ export const BUGS: Bugs = {
     replace: `  out.send(to, appendOf(s, p, { index: 0, term: 0 }, []))
 `,
     why: "Heartbeats do not check the follower's log, so the loss of a whole window of messages is never noticed.",
-    caughtBy: { mode: 'raft' },
+    caughtBy: {
+      mode: 'raft',
+      test: {
+        file: 'consensus/paper-replication.test.ts',
+        title: 'all unacknowledged messages were lost',
+      },
+    },
   },
   'match-kept-over-a-restart': {
     file: 'consensus/raft/leader-replication.ts',
@@ -192,7 +198,7 @@ export const BUGS: Bugs = {
     why: 'A follower compares the previous entry by index only and not by term, so logs that do not match are joined.',
     caughtBy: {
       mode: 'raft',
-      rare: true,
+
       test: {
         file: 'consensus/paper-replication.test.ts',
         title: 'whose predecessor it does not have',

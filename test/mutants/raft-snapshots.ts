@@ -21,7 +21,10 @@ export const BUGS: Bugs = {
     find: "p.state === 'snapshot' ? sent :",
     replace: "p.state === 'snapshot' ? NOTHING :",
     why: 'The log after a snapshot is deleted while the snapshot is being sent, so under load a follower needs one snapshot after the other.',
-    caughtBy: { mode: 'raft-small' },
+    caughtBy: {
+      mode: 'raft-small',
+      test: { file: 'consensus/compaction.test.ts', title: 'with one slow snapshot' },
+    },
   },
   'log-goes-once-the-snapshot-has-arrived': {
     file: 'consensus/raft/compaction.ts',

@@ -242,6 +242,24 @@ export const BUGS: Bugs = {
     why: 'A receiver relies on a file of pages whose deletion is already under way.',
     caughtBy: { test: { file: 'wal/page-files.test.ts', title: 'held after it began' } },
   },
+  'received-pages-not-held': {
+    file: 'replica/checkpoint-transfer.ts',
+    find: '= pages.hold(files.map(({ index }) => index))',
+    replace: '= pages.hold([])',
+    why: 'A sweep deletes files of pages that have arrived, before the snapshot that lists them has its name.',
+    caughtBy: {
+      test: { file: 'replica/checkpoints.test.ts', title: 'sweeps run while it is received' },
+    },
+  },
+  'sent-pages-not-held': {
+    file: 'replica/checkpoint-transfer.ts',
+    find: 'store.pages.hold(files.map(({ index }) => index))',
+    replace: 'store.pages.hold([])',
+    why: 'The next checkpoint deletes files of pages that a transfer has yet to send.',
+    caughtBy: {
+      test: { file: 'replica/checkpoints.test.ts', title: 'being sent outlives the snapshots' },
+    },
+  },
   'written-pages-not-held': {
     file: 'replica/snapshots.ts',
     find: 'pages.hold([index])',

@@ -68,7 +68,11 @@ export const BUGS: Bugs = {
     find: "while (session !== null && 'type' in session && isUnanswered(session))",
     replace: 'while (false)',
     why: "A member's first writes share one attempt to open a session, and all fail when its time is over.",
-    caughtBy: { mode: 'raft-nodes' },
+    caughtBy: {
+      mode: 'raft-nodes',
+      rare: true,
+      test: { file: 'node/session-client.test.ts', title: 'fails no command with time left' },
+    },
   },
   'node-late-login-counts-as-rejected': {
     file: 'client/etcd/login.ts',
@@ -121,7 +125,14 @@ export const BUGS: Bugs = {
     find: 'caller.mustBeCurrent === true && caller.revision < auth.revision',
     replace: 'false',
     why: 'A JSON Web Token of root still changes users after its password was changed, at a member that has not heard of that.',
-    caughtBy: { mode: 'raft-nodes' },
+    caughtBy: {
+      mode: 'raft-nodes',
+      rare: true,
+      test: {
+        file: 'server/etcd/users/ended-tokens.test.ts',
+        title: 'is checked again when it is applied',
+      },
+    },
   },
   'node-ready-before-its-users': {
     file: 'node/etcd.ts',
@@ -153,7 +164,11 @@ export const BUGS: Bugs = {
     find: 'function requireCaughtUp(',
     replace: 'function requireCaughtUp() {}\nfunction unused(',
     why: 'Status of a restarted member reports an older revision than it did before.',
-    caughtBy: { mode: 'raft-nodes' },
+    caughtBy: {
+      mode: 'raft-nodes',
+      rare: true,
+      test: { file: 'server/etcd/caught-up.test.ts', title: 'hashes and its status' },
+    },
   },
   'node-writes-wait-for-the-snapshot': {
     file: 'consensus/raft/log-space.ts',
