@@ -128,6 +128,10 @@ export class RaftNode extends CoreNode<Message, WalRecord, Raft> {
   }
 
   tick(): void {
+    const { state } = this.core
+    // 0 is the timeout of a sole voter, which is not drawn.
+    if (this.#cluster.hasFixedTimeouts && state.electionTimeout > 0)
+      state.electionTimeout = state.electionWait + ((3 * this.#place) % state.electionWait)
     this.now += TICK_MS
     const { now, nextDeadline, features } = this
     this.step({ type: 'Tick', now, nextDeadline, features })
@@ -228,6 +232,8 @@ function readable(disk: readonly RaftBatch[]): WalRecord[] {
 
 export class RaftCluster extends Cluster<Carried, RaftNode> {
   readonly options: Options
+  /** Whether each node's election timeout follows from its position, whatever its core has drawn. */
+  hasFixedTimeouts = false
   /** Called with every effect before it is carried out. */
   onEffect: (id: NodeId, effect: RaftEffect) => void = () => {}
   /** Called with every message that is sent. `isLost`: a partition drops it. */

@@ -47,6 +47,7 @@ class RaftStage extends CoreStage<Carried, RaftNode> {
         options,
       ),
     )
+    this.cluster.hasFixedTimeouts = true
     this.cluster.onSent = (flight, isLost) => this.#sent(flight, isLost)
     this.cluster.onEffect = (id, effect) => this.#tell(id, effect)
     this.cluster.onChanged = (id, outcome) =>
