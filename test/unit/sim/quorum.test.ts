@@ -3,11 +3,10 @@ import { addReport, newSummary, rareChecks, summaryLines } from '../../../src/cl
 import { raftSim, runSeed, type SwarmOptions } from '../../../src/sim/index.js'
 import { NO_DEMANDS } from '../../../src/sim/run/options.js'
 import { Run } from '../../../src/sim/run/run.js'
-
-const SEEDS_MAX = 200
+import { seedsUntil } from '../../support/seeds.js'
 
 function* runs(changed: Partial<SwarmOptions>) {
-  for (let seed = 1; seed <= SEEDS_MAX; seed++) {
+  for (const seed of seedsUntil('such a quorum')) {
     const lines: string[] = []
     const run = new Run({
       ...{ sim: raftSim, seed, forMs: 2_000, demands: NO_DEMANDS },
@@ -18,7 +17,6 @@ function* runs(changed: Partial<SwarmOptions>) {
     expect(run.failure, `seed ${seed}`).toBeNull()
     yield { ...run.report(), lines, voters: run.cluster.membership.voters }
   }
-  expect.fail(`none of ${SEEDS_MAX} seeds gets there`)
 }
 
 it('draws the recovering quorum from the final voters, added ones too', { tags: ['slow'] }, () => {
