@@ -100,6 +100,7 @@ export function newState(self: Self, options: Options): State {
     servedFrom: new Map(),
     statusElapsed: 0,
     statusExecuted: 0,
+    statusBytes: 0,
     served: new Map(),
     servedBytes: new Map(),
     frozenElapsed: 0,

@@ -34,7 +34,10 @@ export function tickBehind(s: State, out: PbftOut): void {
   const goesOn =
     fetching !== null && isAhead(s, indexOf(fetching.proof)) && untried(s, fetching).length > 0
   if (goesOn) return fetch(s, fetching, out)
-  const atOnce = s.diverged && fetching === null
+  // The others have deleted batches so far below their snapshot. Waiting would only bring their next
+  // snapshot closer, with which they delete those after this one.
+  const isFar = indexOf(newest) > s.lastExecuted + 2 * s.options.windowIndices
+  const atOnce = (s.diverged || isFar) && fetching === null
   if (s.behindElapsed < BEHIND_TICKS_MAX && !atOnce) return
   fetch(s, { proof: newest, failed: [], from: null }, out)
 }

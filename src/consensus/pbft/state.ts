@@ -224,6 +224,8 @@ export interface State {
   statusElapsed: number
   /** lastExecuted when this replica last sent its status. */
   statusExecuted: Index
+  /** Bytes of the committed batches that it was sent since then. */
+  statusBytes?: number
   /** Batches sent to each replica in this tick. */
   readonly served: Map<NodeId, number>
   /** Bytes sent to each replica in this tick. */

@@ -66,6 +66,7 @@ export function sendStatus(s: State, id: NodeId, out: PbftOut): void {
   const stable = s.stable.index
   const { isOver } = s.tenure
   s.statusExecuted = executed
+  s.statusBytes = 0
   out.send(id, { type: 'Status', view, active, stable, executed, isOver, isUnfit: isUnfit(s) })
 }
 
@@ -163,6 +164,9 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     if (!mayServeBytes(s, to, size)) return
     out.send(to, { type: 'CommittedBatch', commits: slot.committed, batch })
     bytes += size
+    // The Status was counted as a whole answer of batches.
+    if (bytes >= s.options.catchUpBytesMax)
+      s.served.set(to, (s.served.get(to) ?? 0) - (through - index))
   }
 }
 
@@ -230,8 +234,11 @@ export function onCommittedBatch(s: State, from: NodeId, m: CommittedBatch, out:
   out.note({ rule: '4.2', event: 'catch-up', index })
   executeCommitted(s, out)
   // Asks for the next batches as soon as those of an answer are executed. Otherwise a busy cluster
-  // would always stay ahead.
-  if (s.lastExecuted >= s.statusExecuted + s.options.catchUpBatchesMax) sendStatus(s, from, out)
+  // would always stay ahead. An answer ends at either of its limits.
+  s.statusBytes = (s.statusBytes ?? 0) + bytesOf(m.batch)
+  const isFull = index <= s.lastExecuted && s.statusBytes >= s.options.catchUpBytesMax
+  if (isFull || s.lastExecuted >= s.statusExecuted + s.options.catchUpBatchesMax)
+    sendStatus(s, from, out)
 }
 
 export function onFetchBatch(s: State, from: NodeId, m: FetchBatch, out: PbftOut): void {

@@ -45,6 +45,7 @@ export function normalise(s: State, setting: Setting, normal: Normal = new WeakS
   s.viewChangeTicks = options.viewChangeTicks
   s.requestTicks = options.requestTicks
   s.statusElapsed = 0
+  s.statusBytes = 0
   s.frozenElapsed = 0
   s.movedElapsed = 0
   s.primaryElapsed = 0

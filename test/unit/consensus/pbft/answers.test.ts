@@ -2,12 +2,12 @@
  * Limits, in bytes, for the answers that one peer gets in a tick: they are encoded before the queue can reject
  * them.
  */
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { encodeMessage } from '../../../../src/consensus/pbft/codec.js'
 import type { Message } from '../../../../src/consensus/pbft/messages.js'
 import { DEFAULT_OPTIONS } from '../../../../src/consensus/pbft/options.js'
 import { COMMUNICATOR_LIMITS } from '../../../../src/rpc/communicator/types.js'
-import { PbftCluster } from '../../../support/pbft-cluster.js'
+import { PbftCluster, type PbftTestOptions } from '../../../support/pbft-cluster.js'
 import { certificate, newView, status, viewChange } from '../../../support/pbft-statements.js'
 
 const MIB = 1024 * 1024
@@ -104,4 +104,38 @@ it('a replica whose request was over the limit repeats it and catches up', () =>
   expect(n4.core.state.lastExecuted).toBe(0)
   cluster.pass(12)
   expect(n4.core.state.lastExecuted).toBe(3)
+})
+
+describe('a replica that is behind', () => {
+  function away(options: PbftTestOptions, batches: number) {
+    const cluster = new PbftCluster(4, { requestTicks: 1_000, statusTicks: 1, ...options })
+    cluster.isPrompt = true
+    cluster.isolate('n4')
+    for (let seq = 1; seq <= batches; seq++) {
+      const request = { session: 1, seq, ackedThrough: 0, command: new Uint8Array(1_000) }
+      cluster.replica('n1').step({ type: 'Propose', requests: [request] })
+      cluster.settle()
+    }
+    cluster.heal()
+    cluster.replica('n4').tick()
+    cluster.settle()
+    return cluster
+  }
+
+  it('asks again at once after an answer that is full by its bytes', () => {
+    const cluster = away({ snapshotIndices: 1_000, catchUpBytesMax: 2_000 }, 20)
+    // For the last four it gets only the commits at first.
+    expect(cluster.replica('n4').core.state.lastExecuted).toBeGreaterThanOrEqual(16)
+  })
+
+  it.each([
+    [12, false],
+    [40, true],
+  ])('by %i indices fetches a snapshot without waiting: %s', (batches, fetches) => {
+    const cluster = away({}, batches)
+    const effects: string[] = []
+    cluster.onEffect = (_, { type }) => effects.push(type)
+    cluster.replica('n4').tick()
+    expect(effects.includes('FetchSnapshot')).toBe(fetches)
+  })
 })

@@ -48,10 +48,10 @@ const newReplica = (id = 'n1') => new PbftCluster(4).replica(id)
 describe('a state is fetched', () => {
   it('if W replicas certify it, after a time in which it may become unnecessary', () => {
     const n1 = newReplica()
-    hears(n1, vote('n2', 40), vote('n3', 40))
+    hears(n1, vote('n2', 12), vote('n3', 12))
     expect(ticked(n1, 20)).toEqual([])
     const [fetch] = ticked(n1, 20)
-    expect(fetch?.target).toMatchObject({ index: 40, digest: D1, bytes: 9, time: 1 })
+    expect(fetch?.target).toMatchObject({ index: 12, digest: D1, bytes: 9, time: 1 })
   })
 
   it.each([
