@@ -138,7 +138,9 @@ it('a follower that cannot store the leader’s snapshot logs an error and keeps
       await new Promise((later) => setImmediate(later))
     }
     while (nodes[2]!.status().commitIndex < 3) await submit()
-    await nodes.pop()!.close()
+    // A leader that has never heard from n3 holds no entries for it.
+    await Promise.all(nodes.splice(0).map((node) => node.close()))
+    nodes.push(...(await Promise.all([start('n1'), start('n2')])))
     const isBehind = (name: string) =>
       !readdirSync(join(root, name, 'snap')).some((file) => (snapshotIndex(file) ?? 0) >= 40)
     while (isBehind('n1') || isBehind('n2')) await submit()

@@ -29,6 +29,7 @@ export async function rollingUpgrade(cluster, builds) {
       [now, VERSION],
     ]) {
       if (hasPages) await newPageFiles(cluster)
+      if (cluster.protocol === 'raft') await leaveBehind(cluster)
       await restartAll(cluster, build)
       for (const name of cluster.names) {
         const status = await cluster.until(name, () => cluster.statusOf(name))
@@ -59,6 +60,18 @@ export async function checkWayBack(cluster, { before, now, version }, needed) {
     ok(earlier.log.includes(`start ${needed} or later`), earlier.log)
   } else await node.ready()
   await node.restart({ program: programOf(now) })
+}
+
+/** Stops the first node until the others have dropped its next entry. It then needs a snapshot of their build. */
+async function leaveBehind(cluster) {
+  const [first, ...others] = cluster.nodes
+  await first.stop('SIGTERM')
+  const statuses = () =>
+    Promise.all(others.map(({ name }) => cluster.until(name, () => cluster.statusOf(name))))
+  const next = 1 + Math.max(...(await statuses()).map(({ lastIndex }) => lastIndex))
+  await cluster.until('compacted logs', async () =>
+    (await statuses()).every(({ firstIndex }) => firstIndex > next) ? true : null,
+  )
 }
 
 /** Waits until each node has written pages, which the next build then has to read. */

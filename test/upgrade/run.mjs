@@ -26,7 +26,7 @@ const CASES = [
   { name: 'embedded', work: upgradeEmbedded, versions: ALL.slice(1), protocols: BOTH },
 ]
 const ROOT = resolve(import.meta.dirname, '../..')
-/** A node that was down for a restart may need a snapshot of the other build. */
+/** A node that is down soon needs a snapshot of the other build. */
 const FLAGS = ['--snapshot-count', '300']
 
 const text = { type: 'string' }

@@ -50,7 +50,8 @@ describe('the checks of a leader', () => {
     'too much in flight to n2': (_, leader) => {
       const progress = leader.progress.get('n2')
       if (progress === undefined) return
-      const bytes = DEFAULT_OPTIONS.inflightBytesMax
+      // The window of a peer that is behind.
+      const bytes = 2 * DEFAULT_OPTIONS.inflightBytesMax
       progress.inflight = [
         { lastIndex: 1, bytes },
         { lastIndex: 2, bytes: 1 },
