@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # What .ci/run and .ci/long share: steps that are timed, go on after a failure, and end with a table.
 
-NODE_24=24.21.0
+NODE_24=24.24.0
 PATH="$PWD/node_modules/.bin:$PATH"
 # Both scripts build once. Vitest would build again at each start.
 export SKIP_BUILD=1
