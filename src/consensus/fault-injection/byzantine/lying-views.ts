@@ -100,6 +100,8 @@ function hurried(replica: FaultyReplica): Flight[] {
   const { view, replicas, stable, viewChange } = replica.state
   if (replica.ticks % HURRY_TICKS !== 0) return []
   const ours = replicas.indexOf(replica.id)
+  // A replica that was removed leads no view.
+  if (ours === -1) return []
   let next = view + 1
   while (next % replicas.length !== ours) next++
   if ((viewChange?.view ?? 0) >= next) return []
