@@ -133,6 +133,12 @@ export interface Tick {
   readonly snapshotBytes?: number
   /** Given while the status has `isLogHeld`. Absent: snapshots are small, and there is memory. */
   readonly holding?: Holding
+  /**
+   * Peers whose connection to this node has closed, and whose messages have all been received. It
+   * is a hint: the peer may be running, and a failed one may never be named. The host gives such a
+   * tick early, by one tick at most. Absent: none.
+   */
+  readonly disconnected?: readonly NodeId[]
 }
 
 /** What limits the entries that a leader holds for peers that catch up. */

@@ -24,7 +24,7 @@ import type { Signing } from './protocol.js'
 /** A replica of either protocol. */
 export type Running = Pick<
   Replica<never, never>,
-  'machine' | 'queue' | 'snapshots' | 'transfer' | 'handOver' | 'readUnordered'
+  'machine' | 'queue' | 'snapshots' | 'transfer' | 'handOver' | 'readUnordered' | 'disconnected'
 > & { readonly driver: Pick<Driver<never, never>, keyof Driver<never, never>> }
 
 /** Facts about the process, and what other parts of it report. */

@@ -9,6 +9,7 @@ import type { Index, NodeId } from '../consensus/ids.js'
 import { UNORDERED_ANSWER_BYTES_MAX, UNORDERED_QUERY_BYTES_MAX } from '../consensus/request-size.js'
 import { encodeOk } from '../machine/answers.js'
 import type { SessionMachine } from '../machine/machine.js'
+import { Delays } from './delays.js'
 import { Driver } from './driver/driver.js'
 import { DEFAULT_LIMITS, type Limits } from './driver/limits.js'
 import type { CommunicatorPort, WalPort } from './driver/ports.js'
@@ -70,10 +71,13 @@ export class Replica<M extends { readonly type: string }, R> {
   /** Null with Raft, where the leader sends whole snapshots. */
   readonly transfer: StateTransfer | null
   readonly recorder: Recorder<M, R> | null
+  readonly delays = new Delays()
   readonly #setup: ReplicaSetup<M, R>
   /** The core's snapshot at the last release of the log. */
   #previousSnapshot: Index
   #appendedAt = 0
+  /** The number of the timer for the next tick. Earlier timers do nothing. */
+  #timer = 0
   #stopped = false
 
   /** Nothing happens before the call has returned. */
@@ -141,6 +145,15 @@ export class Replica<M extends { readonly type: string }, R> {
     this.#tickLater()
   }
 
+  /** The connection on which this peer sends has closed. */
+  disconnected(peer: NodeId): void {
+    const { clock, timing } = this.#setup
+    this.driver.disconnected(peer)
+    // An idle node has put its next ticks off, and an election counts single ones.
+    if (this.delays.dueAt > Math.max(this.driver.nextTickAt, clock.now()) + timing.tickMs)
+      this.#tickLater()
+  }
+
   /** PBFT: answers a read from this replica's state. Null: it has to be ordered. */
   readUnordered({ command, auth }: Request, done: (read: UnorderedAnswer | null) => void): void {
     if (command.length > UNORDERED_QUERY_BYTES_MAX) return done(null)
@@ -192,7 +205,7 @@ export class Replica<M extends { readonly type: string }, R> {
     this.transfer?.close()
   }
 
-  readonly #tick = (): void => {
+  #tick(): void {
     if (this.#stopped) return
     const { storage, events } = this.#setup
     const [now, time] = this.#readClocks()
@@ -211,7 +224,13 @@ export class Replica<M extends { readonly type: string }, R> {
 
   #tickLater(): void {
     const { clock, timing } = this.#setup
-    clock.after(Math.max(timing.tickMs / 2, this.driver.nextTickAt - clock.now()), this.#tick)
+    const now = clock.now()
+    const ms = Math.max(timing.tickMs / 2, this.driver.nextTickAt - now)
+    const timer = ++this.#timer
+    this.delays.timerSet(now, now + ms)
+    clock.after(ms, () => {
+      if (timer === this.#timer) this.#tick()
+    })
   }
 
   #walPort(): WalPort {
@@ -222,7 +241,13 @@ export class Replica<M extends { readonly type: string }, R> {
         this.#appendedAt = clock.now()
         wal.append(batch, payload, about)
       },
-      sync: (done) => wal.sync(done),
+      sync: (done) => {
+        this.delays.syncBegan(clock.now())
+        wal.sync((batch) => {
+          this.delays.syncEnded(clock.now())
+          done(batch)
+        })
+      },
       release: (through, snapshotIndex) => {
         wal.release(through)
         this.#removeSnapshots(through, snapshotIndex)

@@ -90,6 +90,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
       mutedWindows: swarm.mutedLinkWindows,
       kept: swarm.kept.messages,
     })
+    this.network.onClosed = (from, to) => this.#byId.get(to)?.disconnected(from)
     this.#connections = new Connections({
       world,
       counts,
@@ -173,6 +174,9 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
         },
         noted: (event) => this.noted(event),
         greet: (by, greeted) => this.#connections.greet(by, greeted),
+        closeConnections: (id) => {
+          for (const peer of this.#byId.keys()) if (peer !== id) this.network.close(id, peer)
+        },
         announce: (id) => this.#connections.announce(id),
       }
       const node = new SimNode(member.id, index, context)

@@ -75,6 +75,8 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   refused(id: NodeId, request: RequestId): void
   /** The node has executed the entry and notifies the clients. */
   answered(id: NodeId, entry: Entry, answers: readonly Uint8Array[]): void
+  /** The node's process has ended, and its system closes the connections. */
+  closeConnections(id: NodeId): void
   /** A restarted node connects to its peers. */
   announce(id: NodeId): void
   /** Exchanges handshakes with every peer that can be reached. */

@@ -81,6 +81,7 @@ export function communicatorOf(setup: PeersSetup): Communicator {
     onHello: (heard) => forming.heard(heard),
     objection: (heard, isProven) => forming.objection(heard, isProven),
     onGone: (id) => forming.gone(id),
+    onDisconnected: (id) => served().running?.disconnected(id),
     labelOf: (id) => served().members.find((one) => one.id === id)?.name ?? id,
     wasRemoved: (id) => {
       if (setup.wasRemoved !== undefined) return setup.wasRemoved(id)

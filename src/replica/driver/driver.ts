@@ -39,6 +39,8 @@ import { type Serving, type ServingInput, stepServing, whyClosed } from './servi
 import type { AskOptions, DriverSetup, DriverStatus, Ports } from './setup.js'
 import { Ticks } from './ticks.js'
 
+const NO_PEERS: readonly NodeId[] = []
+
 export class Driver<M extends { readonly type: string }, R> {
   readonly #setup: DriverSetup<M, R>
   readonly #core: Core<M, R>
@@ -74,6 +76,8 @@ export class Driver<M extends { readonly type: string }, R> {
   readonly #initial: Effect<M, R>[]
   /** The last term to whose leader waiting requests were forwarded. */
   #askedTerm = 0
+  /** Peers whose connection has closed, until a tick has named them. */
+  readonly #disconnected = new Set<NodeId>()
   #turnDue = false
   /** Whether a peer has sent something since the last tick. */
   #hasHeard = false
@@ -124,8 +128,20 @@ export class Driver<M extends { readonly type: string }, R> {
   receive(from: NodeId, bytes: Uint8Array): void {
     if (this.#stopped) return
     this.#hasHeard = true
+    if (this.#disconnected.size > 0) this.#disconnected.delete(from)
     if (this.#inbox.push({ from, bytes })) this.#schedule()
     else this.#note('inbox-full', from)
+  }
+
+  /** The connection on which this peer sends has closed. `nextTickAt` may be earlier afterwards. */
+  disconnected(peer: NodeId): void {
+    if (this.#stopped) return
+    const { readClocks } = this.#setup
+    if (readClocks !== undefined) this.#ticks.advance(...readClocks())
+    this.#disconnected.add(peer)
+    this.#isQuiet = false
+    this.#hasHeard = false
+    this.#schedule()
   }
 
   /**
@@ -295,6 +311,13 @@ export class Driver<M extends { readonly type: string }, R> {
   #runTicks(): boolean {
     const { readClocks } = this.#setup
     if (this.#isQuiet && readClocks !== undefined) this.#ticks.advance(...readClocks())
+    // A message that is read after the closing would look like a sign of life.
+    const disconnected =
+      this.#disconnected.size > 0
+        ? [...this.#disconnected].filter((peer) => !this.#inbox.hasFrom(peer))
+        : NO_PEERS
+    if (disconnected.length > 0) this.#ticks.bringForward()
+    if (disconnected.length < this.#disconnected.size) this.#schedule()
     const due = this.#ticks.take()
     if (due === 0) return false
     const { now, time } = this.#ticks
@@ -313,7 +336,9 @@ export class Driver<M extends { readonly type: string }, R> {
       ...(snapshotBytes > 0 ? { snapshotBytes } : {}),
       ...(holding && { holding }),
     }
-    for (let i = 0; i < due; i++) this.#step(tick)
+    for (let i = 1; i < due; i++) this.#step(tick)
+    for (const peer of disconnected) this.#disconnected.delete(peer)
+    this.#step(disconnected.length > 0 ? { ...tick, disconnected } : tick)
     this.#observeLeadership()
     this.#pending.expire(now)
     this.#reads.expire(now)

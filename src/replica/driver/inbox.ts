@@ -50,6 +50,10 @@ export class Inbox {
     return this.#all.bytes
   }
 
+  hasFrom(peer: NodeId): boolean {
+    return (this.#lines.get(peer)?.pieces ?? 0) > 0
+  }
+
   /** Returns false if the inbox is full. The message is dropped, as it could be on the network. */
   push(message: PeerMessage): boolean {
     const { length } = message.bytes

@@ -40,6 +40,16 @@ export class Ticks {
     return (this.#nextAt ?? this.now) + (count - 0.5) * this.#tickMs
   }
 
+  /**
+   * Makes the next tick due now, unless one is due or the last one was early and its time has not
+   * come. So a peer that closes connections cannot make logical time run faster.
+   */
+  bringForward(): void {
+    if (this.#due > 0 || this.#nextAt === null || this.#nextAt > this.now + this.#tickMs) return
+    this.#due = 1
+    this.#nextAt += this.#tickMs
+  }
+
   /** Returns the number of due ticks and resets it. */
   take(): number {
     const due = this.#due

@@ -192,7 +192,9 @@ export class Incoming {
       // A stream that was replaced says nothing about its peer.
       if (caller === null || this.#current.get(caller.id)?.stream !== stream) return
       this.#current.delete(caller.id)
-      if (!this.#closed) this.#host.options.onGone(caller.id)
+      if (this.#closed) return
+      this.#host.options.onGone(caller.id)
+      this.#host.options.onDisconnected?.(caller.id)
     })
   }
 

@@ -126,6 +126,8 @@ export interface CommunicatorOptions {
    * them when it reconnects.
    */
   readonly onGone: (nodeId: NodeId) => void
+  /** The stream from this peer has ended after its last message, and no other has replaced it. */
+  readonly onDisconnected?: (nodeId: NodeId) => void
   /** Opens a snapshot to be sent; null if it does not exist. */
   readonly openSnapshot: (
     snapshot: SnapshotMeta,

@@ -97,6 +97,8 @@ export class Network {
   faults: LinkFaults
   /** Messages do not overtake each other, as on a TCP connection. */
   inOrder = false
+  /** Called when `to` notices that the connection on which `from` sends has closed. */
+  onClosed: (from: NodeId, to: NodeId) => void = () => {}
 
   constructor(
     world: World,
@@ -165,10 +167,24 @@ export class Network {
     for (const link of this.#links.all()) link.cloggedUntilMs = 0
   }
 
-  /** Loses all messages in flight between the two nodes, in both directions. */
+  /** Loses all messages in flight between the two nodes, in both directions. Both notice it. */
   reset(a: NodeId, b: NodeId): void {
     this.#links.of(a, b).connection++
     this.#links.of(b, a).connection++
+    this.close(a, b)
+    this.close(b, a)
+  }
+
+  /**
+   * The receiver notices it after the message that was sent last, unless the link is blocked.
+   * Delayed messages may still follow.
+   */
+  close(from: NodeId, to: NodeId): void {
+    const link = this.#links.of(from, to)
+    const lastMs = Math.max(link.arrivesMs, link.cloggedUntilMs) - this.#world.now
+    this.#world.after(LATENCY_MS_MIN + Math.max(this.#latencyMs, lastMs), () => {
+      if (!link.blocked) this.onClosed(from, to)
+    })
   }
 
   /** Calls `deliver` for each copy that arrives intact. */

@@ -181,6 +181,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     if (!isUnseen) this.#showState()
     if (how === 'power') this.#context.shown?.losesPower(this.id, this.disk.durableCommitIndex)
     this.#life.end()
+    if (how !== 'power') this.#context.closeConnections(this.id)
     this.disk.crash(how)
     // The mark may be garbled now. Then only the log tells what was shown, and this one may be damaged.
     if (how === 'power' && this.#context.mayRefuse)
@@ -299,6 +300,10 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
 
   receive(from: NodeId, bytes: Uint8Array): void {
     this.#life.run(() => this.driver?.receive(from, bytes))
+  }
+
+  disconnected(peer: NodeId): void {
+    this.#life.run(() => this.#incarnation?.running?.replica.disconnected(peer))
   }
 
   /** A peer requests a part of its snapshot. */

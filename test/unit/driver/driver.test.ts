@@ -639,3 +639,39 @@ describe('the next tick', () => {
     expect(next('n2', ask)).toBe(40 + 10)
   })
 })
+
+describe('a closed connection', () => {
+  function started() {
+    const h = harness()
+    h.driver.tick(0)
+    h.run()
+    h.core.inputs.length = 0
+    return h
+  }
+
+  it("is reported with an early tick, after the peer's last message", () => {
+    const h = started()
+    h.driver.receive('n2', bytes('last'))
+    h.driver.disconnected('n2')
+    h.run()
+    expect(h.core.inputs).toMatchObject([{ type: 'Receive' }, { disconnected: ['n2'] }])
+  })
+
+  it('is not reported if the peer has sent something since', () => {
+    const h = started()
+    h.driver.disconnected('n2')
+    h.driver.receive('n2', bytes('again'))
+    h.run()
+    expect(h.core.types()).toEqual(['Receive'])
+  })
+
+  it('puts logical time ahead by one tick at most, however often it closes', () => {
+    const h = started()
+    for (let now = 1; now <= 200; now++) {
+      h.driver.tick(now)
+      h.driver.disconnected('n2')
+      h.run()
+    }
+    expect(h.core.inputs).toHaveLength(200 / DEFAULT_LIMITS.tickMs + 1)
+  })
+})

@@ -1,0 +1,60 @@
+/**
+ * Measures the delay of the event loop and that of the disk, apart from each other. The event loop
+ * is delayed for as long as the timer of the next tick is overdue: the process computes, gets no
+ * CPU, or is suspended. It cannot see the end of a sync then, so that time does not count for the
+ * disk. All times are ms on the monotonic clock.
+ */
+
+export interface Delay {
+  readonly loopMs: number
+  readonly diskMs: number
+}
+
+export class Delays {
+  /** When the timer should fire. */
+  dueAt: number = Number.POSITIVE_INFINITY
+  #loopMsTotal = 0
+  /** When the running sync began, on a clock that stands still while the event loop is delayed. */
+  #syncSince = Number.POSITIVE_INFINITY
+  #loopMsMax = 0
+  #diskMsMax = 0
+
+  /** The timer has fired or is replaced. The next one should fire at `dueAt`. */
+  timerSet(now: number, dueAt: number): void {
+    const lateMs = Math.max(0, now - this.dueAt)
+    this.#loopMsTotal += lateMs
+    this.#loopMsMax = Math.max(this.#loopMsMax, lateMs)
+    this.dueAt = dueAt
+  }
+
+  /**
+   * Returns the sum of the event loop's delays since the start, including one that has not ended.
+   * The difference of two results is the delay between them. Of each delay it misses the part
+   * before the timer was due: up to a tick, or five in an idle node.
+   */
+  loopMsTotal(now: number): number {
+    return this.#loopMsTotal + Math.max(0, now - this.dueAt)
+  }
+
+  syncBegan(now: number): void {
+    this.#syncSince = now - this.loopMsTotal(now)
+  }
+
+  syncEnded(now: number): void {
+    this.#diskMsMax = Math.max(this.#diskMsMax, this.#runningSyncMs(now))
+    this.#syncSince = Number.POSITIVE_INFINITY
+  }
+
+  /** Returns the longest single delays since the last call. A running sync counts. */
+  takeLongest(now: number): Delay {
+    const diskMs = Math.max(this.#diskMsMax, this.#runningSyncMs(now))
+    const longest = { loopMs: this.#loopMsMax, diskMs }
+    this.#loopMsMax = 0
+    this.#diskMsMax = 0
+    return longest
+  }
+
+  #runningSyncMs(now: number): number {
+    return now - this.loopMsTotal(now) - this.#syncSince
+  }
+}
