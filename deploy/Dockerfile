@@ -14,7 +14,7 @@ COPY --from=build /quorate/node_modules /opt/quorate/node_modules
 RUN ln -s /opt/quorate/bin/quorate.js /usr/local/bin/quorate \
   && ln -s /opt/quorate/bin/etcd /usr/local/bin/etcd \
   && install --directory --owner=node --group=node --mode=0700 /data
-ENV NODE_OPTIONS=--max-semi-space-size=32 QUORATE_DATA_DIR=/data
+ENV NODE_OPTIONS=--max-semi-space-size=32 QUORATE_DEFAULT_DATA_DIR=/data
 USER node
 VOLUME /data
 EXPOSE 2379 2380

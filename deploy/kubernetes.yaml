@@ -63,6 +63,7 @@ spec:
           env:
             - name: QUORATE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # Change the directory here: this variable takes precedence over ETCD_DATA_DIR and a file.
             - { name: QUORATE_DATA_DIR, value: /data/quorate }
             - { name: QUORATE_LISTEN_CLIENT_URLS, value: 'http://0.0.0.0:2379' }
             - { name: QUORATE_LISTEN_PEER_URLS, value: 'http://0.0.0.0:2380' }

@@ -15,7 +15,7 @@ const text = `# Flags of \`serve\`
 <!-- Written by \`npm run gen\` from src/cli/settings.ts. -->
 
 Each flag can also be set as \`QUORATE_NAME_OF_FLAG\` or \`ETCD_NAME_OF_FLAG\` in the environment, or in the YAML file
-of \`--config-file\`, in this order of precedence. An empty value means that none is given. Flags for URLs take
+of \`--config-file\` ([precedence](configuration.md)). An empty value means that none is given. Flags for URLs take
 several, separated by commas.
 ${[...HEAD, ...rows].join('\n')}
 `

@@ -54,7 +54,7 @@ export function addServeOptions(command: Command, args: readonly string[]): Comm
   return command.addOption(
     new Option(
       '--config-file <file>',
-      'YAML file with these names; flags and environment variables take precedence',
+      'YAML file with these names; flags and variables take precedence, but not ETCD_* in bin/etcd',
     ).env('QUORATE_CONFIG_FILE'),
   )
 }

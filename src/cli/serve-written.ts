@@ -3,11 +3,13 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { systemCode } from '../base/error-code.js'
+import { hasData } from './directory-contents.js'
 import { usageError } from './errors.js'
 import { ETCD_FLAGS, isEtcdFlag } from './etcd-flags.js'
 import { suggest } from './parse/suggest.js'
 import { envNameOf, SERVE_FLAGS } from './serve-flags.js'
 import { SETTINGS } from './settings.js'
+import { readSwitch } from './switches.js'
 import { decodeText } from './text-file.js'
 
 /** A value and its origin, which errors mention. */
@@ -16,39 +18,90 @@ export interface Written {
   readonly from: string
 }
 
+/** Values by the names of their flags. */
+export type Source = ReadonlyMap<string, Written>
+
+export interface Sources {
+  readonly flags: Source
+  /** The variables `QUORATE_...`. */
+  readonly own: Source
+  /** The variables `ETCD_...`. */
+  readonly etcd: Source
+  readonly file: Source
+  /** Defaults of an image or a unit. */
+  readonly packaged: Source
+  /** Whether the program is `bin/etcd`. */
+  readonly isEtcd: boolean
+}
+
+/** Returns the value that counts for each setting. Throws CliError. */
+export function gather(...given: Parameters<typeof sourcesOf>): Map<string, Written> {
+  return merge(sourcesOf(...given))
+}
+
 /**
- * Flags take precedence over the environment, QUORATE_ over ETCD_, and both over the file. An empty
- * value means none, as in etcd's sample file and with `${NAME:-}` in a Compose file. Throws
+ * An empty value means none, as in etcd's sample file and with `${NAME:-}` in a Compose file. Throws
  * CliError.
  */
-export function gather(
+export function sourcesOf(
   options: Readonly<Record<string, unknown>>,
   sourceOf: (option: string) => string,
   environment: Readonly<Record<string, string | undefined>> = {},
-): Map<string, Written> {
-  const written = new Map<string, Written>()
-  const configFile = [options.configFile, environment.ETCD_CONFIG_FILE].find(isGiven)
-  if (typeof configFile === 'string')
-    for (const [key, value] of readConfigFile(configFile))
-      if (isGiven(value)) written.set(key, { value, from: `${configFile}: ${key}` })
-  for (const name of [...SERVE_FLAGS.map((one) => one.name), ...ETCD_FLAGS]) {
-    const key = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())
-    const etcdName = envNameOf(name, 'ETCD')
-    const hasOption = isGiven(options[key])
-    const value = hasOption ? options[key] : environment[etcdName]
-    if (!isGiven(value)) continue
-    const fromEnv = hasOption ? envNameOf(name) : etcdName
-    const isFlag = hasOption && sourceOf(key) !== 'env'
-    written.set(name, { value, from: isFlag ? `--${name}` : fromEnv })
+): Sources {
+  const none = () => new Map<string, Written>()
+  const [flags, own, etcd, file, packaged] = [none(), none(), none(), none(), none()]
+  const add = (source: Map<string, Written>, name: string, from: string, value: unknown) => {
+    if (isGiven(value)) source.set(name, { value, from })
   }
-  // There is no flag for it, since other users of the machine could read it.
-  for (const from of ['QUORATE_JOIN_TOKEN', 'ETCD_JOIN_TOKEN'])
-    if (!written.has('join-token') && isGiven(environment[from]))
-      written.set('join-token', { value: environment[from], from })
-  if (options.etcdDefaults === true)
+  const { QUORATE_CONFIG_FILE, ETCD_CONFIG_FILE, QUORATE_DEFAULT_DATA_DIR } = environment
+  const path = [options.configFile, QUORATE_CONFIG_FILE, ETCD_CONFIG_FILE].find(isGiven)
+  if (typeof path === 'string')
+    for (const [key, value] of readConfigFile(path)) add(file, key, `${path}: ${key}`, value)
+  // The token has no flag, since other users of the machine could read it.
+  for (const name of [...SERVE_FLAGS.map((one) => one.name), ...ETCD_FLAGS, 'join-token']) {
+    const key = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())
+    const [ownName, etcdName] = [envNameOf(name), envNameOf(name, 'ETCD')]
+    if (sourceOf(key) === 'env') add(own, name, ownName, options[key])
+    else add(flags, name, `--${name}`, options[key])
+    // commander hides a variable behind its flag, and turns a switch on whatever its variable says.
+    if (!isEtcdFlag(name)) add(own, name, ownName, environment[ownName])
+    add(etcd, name, etcdName, environment[etcdName])
+  }
+  add(packaged, 'data-dir', 'QUORATE_DEFAULT_DATA_DIR', QUORATE_DEFAULT_DATA_DIR)
+  return { flags, own, etcd, file, packaged, isEtcd: options.etcdDefaults === true }
+}
+
+/** The first source with a value counts. etcd ignores its variables beside a file, and units rely on that. */
+function precedence({ flags, own, etcd, file, packaged, isEtcd }: Sources): Source[] {
+  return isEtcd ? [flags, own, file, etcd, packaged] : [flags, own, etcd, file, packaged]
+}
+
+export function merge(sources: Sources, order = precedence(sources)): Map<string, Written> {
+  const written = new Map(order.toReversed().flatMap((source) => [...source]))
+  if (sources.isEtcd)
     for (const [name, value] of etcdDefaults(written))
       if (!written.has(name)) written.set(name, { value, from: `--${name}` })
   return written
+}
+
+/** Returns warnings about sources that disagree. They show no values that may be secret. */
+export function disagreements(sources: Sources, written: Source): string[] {
+  const { flags, own, etcd, file, isEtcd } = sources
+  const plain = ({ value }: Written) => readSwitch(value) ?? String(value)
+  const warnings = [...flags, ...own, ...etcd, ...file].flatMap(([name, one]) => {
+    const used = written.get(name)
+    if (used === undefined || plain(used) === plain(one)) return []
+    const shown = ({ from, value }: Written) =>
+      name === 'name' || name === 'data-dir' ? `${from} (${value})` : from
+    return `${shown(one)} has no effect: it differs from ${shown(used)}`
+  })
+  // `bin/etcd` sets --insecure itself.
+  const added = [...flags, ...etcd]
+    .filter(([name, one]) => name !== 'insecure' && !file.has(name) && written.get(name) === one)
+    .map(([, { from }]) => from)
+  if (isEtcd && file.size > 0 && added.length > 0)
+    warnings.push(`unlike etcd, this node also uses ${added.join(', ')} beside its file`)
+  return warnings
 }
 
 /** Where `bin/etcd` differs from `quorate serve`. */
@@ -57,8 +110,9 @@ function etcdDefaults(written: ReadonlyMap<string, Written>): Map<string, string
   if (written.get('protocol')?.value !== 'pbft') defaults.set('first-start', 'majority')
   const name = String(written.get('name')?.value ?? SETTINGS.name.default)
   // The node must not begin with an empty store beside the directory that etcd has used.
-  if (existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`))
-    defaults.set('data-dir', `${name}.etcd`)
+  const [theirs, ours] = [`${name}.etcd`, `${name}.quorate`]
+  if (existsSync(ours) ? hasData(theirs) && !hasData(ours) : existsSync(theirs))
+    defaults.set('data-dir', theirs)
   return defaults
 }
 

@@ -70,6 +70,7 @@ export const SETTINGS = {
     argument: 'dir',
     help: 'data directory',
     shown: 'NAME.quorate',
+    page: 'configuration.md#the-data-directory',
   },
   'listen-client-urls': {
     read: listed((text) => parseListenUrl(text, { portZero: true })),

@@ -1,7 +1,7 @@
 // `npm run test:deploy`: starts the nodes that deploy/ describes without Docker and Kubernetes, with the same
 // environment, each at its own address instead of its host name. The unit file runs under a real systemd.
 import { execFileSync, spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -9,6 +9,9 @@ import { parse, parseAllDocuments } from 'yaml'
 
 const MAIN = resolve('bin/quorate.js')
 const root = mkdtempSync(join(tmpdir(), 'quorate-deploy-'))
+
+const [, variables] = /^ENV (.*)/m.exec(readFileSync('deploy/Dockerfile', 'utf8'))
+const IMAGE = Object.fromEntries(variables.split(' ').map((one) => one.split(/=(.*)/)))
 
 /** The environment of each node, by host name. */
 function composed() {
@@ -37,12 +40,15 @@ async function runs(name, nodes) {
     text.replace(/(?<=:\/\/)[^:/]+/g, (host) => (host === '0.0.0.0' ? own : addresses.get(host)))
   const children = nodes.map(({ host, env }) => {
     const own = addresses.get(host)
-    const there = Object.entries(env).map(([key, value]) => [key, placed(value, own)])
-    const QUORATE_DATA_DIR = join(root, name, host)
-    mkdirSync(join(root, name), { recursive: true })
+    const volume = join(root, name, host)
+    const there = Object.entries({ ...IMAGE, ...env }).map(([key, value]) => [
+      key,
+      placed(value, own).replace(/^\/data/, volume),
+    ])
+    mkdirSync(volume, { recursive: true })
     return spawn(process.execPath, [MAIN, 'serve'], {
       stdio: ['ignore', 'ignore', 'ignore'],
-      env: { PATH: process.env.PATH, ...Object.fromEntries(there), QUORATE_DATA_DIR },
+      env: { PATH: process.env.PATH, ...Object.fromEntries(there) },
     })
   })
   try {
@@ -55,6 +61,8 @@ async function runs(name, nodes) {
     quorate('put', 'hello', name)
     quorate('endpoint', 'health')
     report(name, quorate('get', 'hello', '--print-value-only').trim(), name)
+    const empty = nodes.filter(({ host }) => readdirSync(join(root, name, host)).length === 0)
+    report(`${name}: data on the volumes`, empty.length, 0)
   } finally {
     await Promise.all(
       children.map((child) => {
@@ -87,7 +95,8 @@ try {
   const home = join(root, 'systemd')
   mkdirSync(home)
   const told = execFileSync('sh', ['test/deploy/systemd.sh', home], { encoding: 'utf8' })
-  const right = 'state: active\nafter a restart: systemd\nover TLS: systemd\nresult: success\n'
+  const right =
+    'state: active\nafter a restart: systemd\nwith ETCD_DATA_DIR: systemd\nmoved there: systemd\nover TLS: systemd\nresult: success\n'
   report('systemd', told, right)
 } finally {
   rmSync(root, { recursive: true, force: true })

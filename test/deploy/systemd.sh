@@ -37,6 +37,15 @@ sh -c '[ ! -d "$1" ] || echo $$ > "$1/cgroup.procs"; shift; exec "$@"' sh "$own"
   quorate put hello systemd --endpoints 127.0.0.1:2379 > /dev/null
   systemctl --user restart quorate
   echo "after a restart: $(quorate get hello --print-value-only --endpoints 127.0.0.1:2379)"
+  printf "Environment=ETCD_DATA_DIR=$HOME/chosen\n" >> "$units/quorate.service.d/test.conf"
+  systemctl --user daemon-reload
+  systemctl --user restart quorate
+  echo "with ETCD_DATA_DIR: $(quorate get hello --print-value-only --endpoints 127.0.0.1:2379)"
+  systemctl --user stop quorate
+  identity=$(find "$HOME" -name node.json)
+  mv "${identity%/node.json}" "$HOME/chosen"
+  systemctl --user start quorate
+  echo "moved there: $(quorate get hello --print-value-only --endpoints 127.0.0.1:2379)"
   sed "s#/etc/quorate#$HOME/pki#" deploy/quorate-tls.conf > "$units/quorate.service.d/tls.conf"
   printf "Environment=QUORATE_LISTEN_CLIENT_URLS=https://127.0.0.1:2379\n" >> "$units/quorate.service.d/test.conf"
   systemctl --user daemon-reload

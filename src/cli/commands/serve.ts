@@ -7,8 +7,9 @@ import { openLog, type ProcessLog } from '../log/open-log.js'
 import { JOURNAL, logSettingsOf } from '../log/settings.js'
 import { stopper } from '../process.js'
 import { toServeConfig } from '../serve-config.js'
+import { settle } from '../serve-directory.js'
 import { settingOf, valuesOf } from '../serve-values.js'
-import { gather, type Written } from '../serve-written.js'
+import { sourcesOf, type Written } from '../serve-written.js'
 import { collectGarbage, tuneGarbageCollector } from '../v8-heap.js'
 
 const API_VERSION = ETCD_VERSION.replace(/\.\d+$/, '')
@@ -19,12 +20,14 @@ export async function serve(
   options: Readonly<Record<string, unknown>>,
   sourceOf: (option: string) => string,
 ): Promise<void> {
-  const given = gather(options, sourceOf, process.env)
+  const settled = settle(sourcesOf(options, sourceOf, process.env))
+  const given = settled.written
   const found = DISCOVERY.some((flag) => given.has(flag)) ? await discovered(given) : null
   const written = found?.written ?? given
   const isPbft = written.get('protocol')?.value === 'pbft'
   const keys = isPbft ? await import('../../node/key-files.js') : null
-  const { node: config, log: settings, warnings } = toServeConfig(written, keys?.readKeys)
+  const { node: config, log: settings, ...read } = toServeConfig(written, keys?.readKeys)
+  const warnings = [...settled.warnings, ...read.warnings]
   const log = found?.log ?? openLog({ node: config.name }, settings)
   const onStarted = found?.keep ?? (() => Promise.resolve())
   if (settings.format === 'quorate') {

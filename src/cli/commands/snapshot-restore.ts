@@ -5,8 +5,9 @@ import { openBackup, refused } from '../../node/restore/backup-file.js'
 import { type Target, writeRestored } from '../../node/restore/data-dir.js'
 import { complain, usageError } from '../errors.js'
 import { note, print } from '../output.js'
+import { followData, warnIfNotServed } from '../serve-directory.js'
 import { dataDirOf, settingOf, type Values, valuesOf } from '../serve-values.js'
-import { gather } from '../serve-written.js'
+import { sourcesOf } from '../serve-written.js'
 
 interface RestoreFlags {
   readonly skipHashCheck?: boolean
@@ -23,7 +24,10 @@ export async function restore(
   const { bumpRevision = 0, markCompacted = false, skipHashCheck = false } = options
   if (markCompacted !== bumpRevision > 0)
     throw usageError('--bump-revision and --mark-compacted go together')
-  const { values, warnings } = valuesOf(gather(options, sourceOf))
+  // A directory that is named here may be for another node than that of the environment.
+  const environment = options.dataDir === undefined ? process.env : {}
+  const { written } = followData(sourcesOf(options, sourceOf, environment))
+  const { values, warnings } = valuesOf(written)
   for (const warning of warnings) complain(warning)
   const target = await targetOf(values)
   const backup = openBackup(path, { skipHashCheck, sumNeeded: true })
@@ -42,6 +46,7 @@ export async function restore(
     const keys = store.versions.existing
     const { owner, dataDir } = target
     print(`Restored ${owner.nodeId} in ${dataDir}: revision ${store.revision}, keys: ${keys}`)
+    warnIfNotServed(dataDir)
   } catch (error) {
     throw refused(path, error)
   } finally {

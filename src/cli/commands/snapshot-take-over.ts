@@ -18,6 +18,7 @@ import { dataRefused } from '../../replica/errors.js'
 import { complain, usageError } from '../errors.js'
 import { print } from '../output.js'
 import { parseInitialCluster } from '../parse/urls.js'
+import { warnIfNotServed } from '../serve-directory.js'
 import { settingOf, valuesOf } from '../serve-values.js'
 import { gather } from '../serve-written.js'
 
@@ -69,6 +70,7 @@ export async function takeOver(
   for (const { name: other, peerUrls } of others)
     print(`Start ${other} at ${peerUrls.join()} with --initial-cluster-state existing`)
   if (others.length > 0) print('Take over no other directory: it would begin a second cluster.')
+  warnIfNotServed(dataDir)
   const { uid } = statSync(from)
   if (process.getuid?.() === 0 && uid !== 0)
     complain(`the new files belong to root; for etcd's user, run: chown -R ${uid} ${dataDir}`)

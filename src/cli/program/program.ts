@@ -167,7 +167,7 @@ function addDev(program: Command): void {
     .addOption(
       env(
         new Option('--data-dir <dir>', 'folder for its data, reused by the next start').default(
-          './.quorate',
+          process.env.QUORATE_DEFAULT_DATA_DIR ?? './.quorate',
         ),
       ),
     )

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { save, status } from '../../../src/cli/commands/snapshot.js'
 import { command, put } from '../machine/helpers.js'
 import { Member } from '../server/etcd/member.js'
+import { run } from './run.js'
 
 const member = new Member(null)
 let dir: string
@@ -61,4 +62,17 @@ test('names the directory that is missing', async () => {
     exitCode: 2,
     message: `${nowhere} cannot be written: there is no directory ${join(dir, 'none')}`,
   })
+})
+
+test('restores into the directory that serve would use, or warns', { tags: 'slow' }, async () => {
+  await save(file, flags)
+  const [served, other] = [join(dir, 'served'), join(dir, 'other')]
+  const env = { ETCD_NAME: 'n7', ETCD_DATA_DIR: served }
+  const found = await run(['snapshot', 'restore', file], { env })
+  expect(found.stdout).toContain(`Restored n7 in ${served}`)
+  expect(found.stderr).not.toContain('ETCD_DATA_DIR')
+  const named = await run(['snapshot', 'restore', file, '--data-dir', other], { env })
+  expect(named.stderr).toContain(`${served} (ETCD_DATA_DIR)`)
+  const beside = await run(['serve', '--data-dir', join(dir, 'empty')], { env })
+  expect([beside.code, beside.stderr]).toEqual([7, expect.stringContaining(served)])
 })

@@ -1,0 +1,189 @@
+/**
+ * Chooses a node's data directory among those that its settings name. A node must not begin an empty
+ * store beside its data: it would report itself healthy, and clients would find their keys deleted.
+ */
+import { dirname, join, resolve } from 'node:path'
+import { clusterIdOf } from '../crypto/cluster-id.js'
+import { hasData, hasEtcdData, namesIn, storeIn } from './directory-contents.js'
+import { CliError, complain, EXIT } from './errors.js'
+import { dataDirOf, settingOf, type Values, valuesOf } from './serve-values.js'
+import { disagreements, merge, type Source, type Sources, sourcesOf } from './serve-written.js'
+import { SETTINGS } from './settings.js'
+
+/** The settings that say which member a node is. They only fit together. */
+const IDENTITY: readonly string[] = [
+  ...['name', 'data-dir', 'initial-cluster', 'initial-cluster-token'],
+  ...['initial-advertise-peer-urls', 'listen-peer-urls'],
+]
+
+export interface Settled {
+  readonly written: Source
+  readonly warnings: readonly string[]
+}
+
+/** Returns the settings with which a node finds its data. Throws CliError if it would miss them. */
+export function settle(sources: Sources): Settled {
+  const { written, warnings } = followData(sources)
+  const all = [...warnings, ...disagreements(sources, written), ...checkOthers(sources, written)]
+  return { written, warnings: all }
+}
+
+/** For a command that has written a node's directory. Warns if the environment leads a node to another. */
+export function warnIfNotServed(dataDir: string): void {
+  for (const program of ['quorate serve', 'bin/etcd'])
+    try {
+      const sources = sourcesOf({ etcdDefaults: program === 'bin/etcd' }, String, process.env)
+      const { own, etcd, file, packaged } = sources
+      if (![own, etcd, file, packaged].some((source) => source.has('data-dir'))) return
+      const { written } = followData(sources)
+      const [dir, from] = [dirOf(written), written.get('data-dir')?.from]
+      if (dir !== dataDir)
+        return complain(
+          `in this environment ${program} uses ${dir} (${from}): start it with --data-dir ${dataDir}`,
+        )
+    } catch (error) {
+      // That program would not start, and says why itself.
+      if (!(error instanceof CliError)) throw error
+    }
+}
+
+/**
+ * Release 0.3.0 and etcd read the same sources in other orders. If the data was written under such
+ * an order, the node stays the member that it was. Throws CliError.
+ */
+export function followData(sources: Sources): Settled {
+  const { flags, own, etcd, file, packaged, isEtcd } = sources
+  const usual = merge(sources)
+  const orders = [[flags, own, packaged, etcd, file]]
+  if (isEtcd && file.size > 0) orders.push([flags, own, etcd, file, packaged], [flags, own, file])
+  let best: Source = usual
+  for (const order of orders) {
+    const other = merge(sources, order)
+    const isVariable = other.get('data-dir')?.from === 'ETCD_DATA_DIR'
+    if (isBetter(other, best) || (isVariable && best === usual && isStillUsed(other, best)))
+      best = other
+  }
+  const changed = IDENTITY.filter((name) => best.get(name)?.value !== usual.get(name)?.value)
+  const written = new Map([
+    ...[...usual].filter(([name]) => !changed.includes(name)),
+    ...[...best].filter(([name]) => changed.includes(name)),
+  ])
+  const unused = changed.flatMap((name) => usual.get(name)?.from ?? []).join(', ')
+  const warning = `this node stays ${nameOf(best)} in ${dirOf(best)}, where its data is: correct ${unused}`
+  return { written, warnings: changed.length === 0 ? [] : [warning] }
+}
+
+function isBetter(other: Source, usual: Source): boolean {
+  if (dirOf(other) === dirOf(usual)) return fitOf(other) > fitOf(usual)
+  return storeIn(dirOf(usual)) === null && storeIn(dirOf(other)) !== null
+}
+
+/** Counts which of name and cluster are those of the directory. */
+function fitOf(written: Source): number {
+  const store = storeIn(dirOf(written))
+  const token = written.get('initial-cluster-token')?.value
+  const clusterId = clusterIdOf(
+    String(token ?? SETTINGS['initial-cluster-token'].default),
+    membersOf(written),
+  )
+  return Number(store?.name === nameOf(written)) + Number(store?.clusterId === clusterId)
+}
+
+/**
+ * If the directories of the variable and of the file both have data: whether the node has run on
+ * that of the variable. Throws CliError if it may have run on either.
+ */
+function isStillUsed(variable: Source, usual: Source): boolean {
+  const [before, now] = [dirOf(variable), dirOf(usual)]
+  const [former, other] = [storeIn(before), storeIn(now)]
+  if (former === null || other === null || former.starts === 0) return false
+  if (former.uid === other.uid) return former.starts > other.starts
+  if (other.starts === 0) return true
+  throw new CliError(
+    EXIT.dataRefused,
+    `nodes have run on both ${before} (ETCD_DATA_DIR) and ${now} (${usual.get('data-dir')?.from}): name the right one in both places, or with --data-dir`,
+  )
+}
+
+/** Returns warnings about data that is not used. Throws CliError if the store would be empty. */
+function checkOthers(sources: Sources, written: Source): string[] {
+  const { values } = valuesOf(written)
+  const dataDir = dataDirOf(values)
+  const store = storeIn(dataDir)
+  const isEmpty = !hasData(dataDir)
+  if (store === null && !isJoining(values) && namesIn(dataDir).includes('restoring'))
+    throw new CliError(EXIT.dataRefused, `a restore into ${dataDir} has not finished: run it again`)
+  const { flags, own, etcd, file, packaged } = sources
+  const named = [flags, own, etcd, file, packaged]
+    .flatMap((source) => [source.get('data-dir'), isEmpty ? source.get('wal-dir') : undefined])
+    .flatMap((one) =>
+      one === undefined ? [] : { dir: resolve(String(one.value)), from: one.from },
+    )
+  const isDefault = ![flags, own, etcd, file].some((source) => source.has('data-dir'))
+  // etcd ignores the directory of a flag or variable beside its file.
+  const wasDefault = sources.isEtcd && file.size > 0 && !file.has('data-dir')
+  const ofEtcd = wasDefault ? [{ dir: resolve(`${nameOf(file)}.etcd`), from: DEFAULT }] : []
+  const near = isEmpty ? [...around(dataDir), ...(isDefault ? defaults(values) : ofEtcd)] : []
+  const peers: unknown[] = membersOf(written).filter((name) => name !== nameOf(written))
+  const found = [...named, ...near].find(({ dir }) => {
+    const other = storeIn(dir)
+    if (other === null) return dir !== dataDir && hasEtcdData(dir)
+    const isSame = dir === dataDir || (other.uid === store?.uid && other.starts === store?.starts)
+    return !isSame && !peers.includes(other.name)
+  })
+  if (found === undefined) return []
+  const has = `${found.dir} (${found.from}) has data${storeIn(found.dir) === null ? ' of etcd' : ''}`
+  if (!isEmpty || isJoining(values)) return [`${has}, but this node uses ${dataDir}`]
+  const orName = isDefault && found.from === DEFAULT ? ', or give --data-dir' : ''
+  throw new CliError(
+    EXIT.dataRefused,
+    `this node would begin an empty store in ${dataDir}, but ${has}. To use the data, correct --data-dir and --name. For a new store, move the data away${orName}`,
+  )
+}
+
+const DEFAULT = 'a default directory'
+
+interface Place {
+  readonly dir: string
+  readonly from: string
+}
+
+/** A path with a folder too few or too many, as after a volume is mounted differently. */
+function around(dataDir: string): Place[] {
+  return [
+    { dir: dirname(dataDir), from: 'the folder above' },
+    ...namesIn(dataDir).map((name) => ({ dir: join(dataDir, name), from: 'a folder in it' })),
+  ]
+}
+
+/** The default directory changes with the name, which is often that of the host. */
+function defaults(values: Values): Place[] {
+  // Before discovery, another name may be that of another member.
+  const discovers = (values['discovery-srv'] ?? values['discovery-token']) !== undefined
+  return namesIn('.')
+    .filter((name) => /\.(quorate|etcd)$/.test(name))
+    .filter((name) => !discovers || name.startsWith(`${settingOf(values, 'name')}.`))
+    .map((name) => ({ dir: resolve(name), from: DEFAULT }))
+}
+
+/** Such a node gets its data from the other members, or does not start. */
+function isJoining(values: Values): boolean {
+  const token = values['join-token'] ?? values['join-token-file']
+  return values['initial-cluster-state'] === 'existing' || token !== undefined
+}
+
+// These also read values that do not count, and so must not refuse invalid ones.
+
+function nameOf(written: Source): string {
+  return String(written.get('name')?.value ?? SETTINGS.name.default)
+}
+
+function dirOf(written: Source): string {
+  const dir = written.get('data-dir')?.value
+  return dataDirOf(dir === undefined ? { name: nameOf(written) } : { 'data-dir': String(dir) })
+}
+
+function membersOf(written: Source): string[] {
+  const parsed = SETTINGS['initial-cluster'].read(written.get('initial-cluster')?.value)
+  return 'value' in parsed ? parsed.value.map(({ name }) => name) : [nameOf(written)]
+}
