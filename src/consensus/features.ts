@@ -6,6 +6,9 @@
  *
  * Until the first feature is enabled, each member can go back to the release before. After that
  * older ones are rejected.
+ *
+ * A rule that changes the result of an entry is a feature, too. A new cluster enables all features
+ * by itself (node/first-features.ts), and an upgraded one when the upgrade is finished.
  */
 import { utf8Decode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
@@ -37,6 +40,8 @@ export const FEATURES = {
   checkpoints: '0.3.0',
   /** Commands that add or remove a PBFT replica. */
   replicaChanges: '0.3.0',
+  /** Sessions end with their user, and at a limit the client that holds the most loses its own. */
+  userSessions: '0.4.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES
@@ -70,6 +75,12 @@ export function isFeature(name: string): name is Feature {
 export function releaseOf(features: Features): string {
   const newest = [...READABLE].findLast((feature) => features.has(feature))
   return newest === undefined ? FIRST_RELEASE : FEATURES[newest]
+}
+
+/** Returns the features of a release and of those before it. */
+export function featuresUpTo(release: string): Features {
+  const all = [...READABLE]
+  return featureSet(all.slice(0, 1 + all.findLastIndex((feature) => FEATURES[feature] === release)))
 }
 
 /** Returns the features that are not in `readable`. */

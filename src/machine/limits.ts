@@ -6,7 +6,7 @@
 export interface MachineLimits {
   /** A session expires after so much agreed time without requests (ms). */
   readonly sessionIdleMsMax: number
-  /** Maximum number of sessions. With one more, the one that has been idle longest expires. */
+  /** Maximum number of sessions. With one more, an idle one of the user with the most expires. */
   readonly sessionsMax: number
   /**
    * Maximum number of sessions of one client's key. With one more, an idle one of the same client
@@ -22,7 +22,7 @@ export interface MachineLimits {
   readonly sessionAnswerBytesMax: number
   /**
    * Maximum bytes of answers in all sessions. Beyond it idle sessions expire, first those of the
-   * client that sends.
+   * client that holds the most.
    */
   readonly allAnswerBytesMax: number
   /**

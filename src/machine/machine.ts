@@ -116,6 +116,7 @@ export class SessionMachine {
     this.#isBetweenEntries = false
     this.#time = Math.max(this.#time, entry.time)
     this.#sessions.expire(this.#time)
+    this.#sessions.isFair = this.#features.has('userSessions')
     const context = { index: entry.index, time: this.#time, features: this.#features }
     const advancing = this.#steps.advanceInSteps(context)
     if (advancing !== null) yield* advancing
@@ -277,7 +278,11 @@ export class SessionMachine {
   }
 
   *#keepLater(session: number, seq: number, steps: Steps<Uint8Array>): Steps<Uint8Array> {
-    return this.#keep(session, seq, yield* encodeOkInSteps(yield* steps))
+    const answer = this.#keep(session, seq, yield* encodeOkInSteps(yield* steps))
+    // Also for a new user: a request of the former one may have been ordered after its deletion.
+    const user = this.#steps.takeChangedUser?.() ?? null
+    if (user !== null && this.#sessions.isFair) this.#sessions.endAllOf(user)
+    return answer
   }
 
   #keep(session: number, seq: number, answer: Uint8Array): Uint8Array {

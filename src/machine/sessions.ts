@@ -40,10 +40,19 @@ export interface Owner {
   readonly nonce: number
 }
 
+/** What the sessions of one user or key hold together. The members count as one user. */
+interface Usage {
+  /** The user, or the key in hex. */
+  readonly client: Sender
+  sessions: number
+  answerBytes: number
+}
+
 /** A session in the list that is ordered by last activity. */
 interface Linked extends Session {
   newer: Linked | null
   older: Linked | null
+  usage: Usage
   /** Number of the last capture for which it was considered. */
   keptAt: number
   /** Its part of the sum of hashes, while `hashed`. */
@@ -81,6 +90,9 @@ export class SessionsView {
 }
 
 export class Sessions {
+  /** Whether the client that holds the most loses a session at a limit (feature `userSessions`). */
+  isFair = false
+  readonly #usages = new Map<Sender, Usage>()
   readonly #byId = new Map<number, Linked>()
   readonly #owners = new Owners()
   #oldest: Linked | null = null
@@ -114,7 +126,7 @@ export class Sessions {
 
   /**
    * Opens a session. If there are too many, the one that has been idle longest expires, first among
-   * those of the same owner.
+   * those of the same owner, or of the user that has the most.
    */
   open(id: number, time: number, user: Sender, owner?: Owner): void {
     const own = owner === undefined ? [] : this.#owners.sessionsOf(owner.principal)
@@ -129,7 +141,10 @@ export class Sessions {
       user,
       ...(owner === undefined ? {} : { owner }),
     })
-    if (this.#byId.size > this.#limits.sessionsMax) this.#expireOldest()
+    if (this.#byId.size <= this.#limits.sessionsMax) return
+    // Keys have a limit each. Anonymous clients can make any number of them, with one session each.
+    if (this.isFair && owner === undefined) this.#expireOfLargest(({ sessions }) => sessions, 0)
+    else this.#expireOldest()
   }
 
   /** Adds a session at the end. Its last activity must be the newest. */
@@ -141,6 +156,7 @@ export class Sessions {
       ...session,
       newer: null,
       older: before,
+      usage: this.#count(session),
       keptAt: this.#captures,
       hashA: 0,
       hashB: 0,
@@ -165,7 +181,11 @@ export class Sessions {
     this.#willChange(session)
     session.lastTime = now.time
     session.lastOrdinal = now.ordinal
-    session.user = now.user
+    if (session.user !== now.user) {
+      this.#uncount(session)
+      session.user = now.user
+      session.usage = this.#count(session)
+    }
     if (session !== this.#newest) this.#moveToEnd(session)
     if (now.ackedThrough > session.ackedThrough) this.#acknowledge(session, now.ackedThrough)
     return session
@@ -178,6 +198,55 @@ export class Sessions {
     session.answers.set(seq, answer)
     session.answerBytes += answer.length
     this.#answerBytes += answer.length
+    session.usage.answerBytes += answer.length
+    if (this.#answerBytes <= this.#limits.allAnswerBytesMax) return
+    if (this.isFair) this.#freeOfLargest(session)
+    else this.#freeOfOldest(session)
+  }
+
+  /** Ends all sessions of a user. Those of a key stay, since nobody else can get its name. */
+  endAllOf(user: string): void {
+    if (!this.#usages.has(user)) return
+    for (const session of this.#byId.values()) if (session.user === user) this.#remove(session)
+  }
+
+  /** Expires other sessions until the answers fit, or only this one has any. */
+  #freeOfLargest({ usage, answerBytes }: Linked): void {
+    const ofOthers = (one: Usage) => one.answerBytes - (one === usage ? answerBytes : 0)
+    while (this.#answerBytes > Math.max(this.#limits.allAnswerBytesMax, answerBytes))
+      this.#expireOfLargest(ofOthers, 1)
+  }
+
+  /**
+   * Expires the longest idle session of the clients that hold the most. The order of `#usages` must
+   * not decide a tie, because it differs after a snapshot.
+   */
+  #expireOfLargest(held: (usage: Usage) => number, answerBytesMin: number): void {
+    let most = 0
+    for (const usage of this.#usages.values()) most = Math.max(most, held(usage))
+    let next = this.#oldest
+    while (next !== null && (held(next.usage) < most || next.answerBytes < answerBytesMin))
+      next = next.newer
+    assert(next !== null, 'a client holds more than its sessions')
+    this.#remove(next)
+  }
+
+  #count({ user, owner, answerBytes }: Session): Usage {
+    const client = owner === undefined ? user : toHex(owner.principal)
+    const usage = this.#usages.get(client) ?? { client, sessions: 0, answerBytes: 0 }
+    this.#usages.set(client, usage)
+    usage.sessions++
+    usage.answerBytes += answerBytes
+    return usage
+  }
+
+  #uncount({ usage, answerBytes }: Linked): void {
+    usage.answerBytes -= answerBytes
+    if (--usage.sessions === 0) this.#usages.delete(usage.client)
+  }
+
+  /** The rule of releases before 0.4.0. */
+  #freeOfOldest(session: Linked): void {
     while (this.#answerBytes > this.#limits.allAnswerBytesMax && this.#oldest !== session) {
       const own = this.#othersOf(session)
       if (own.length > 0) this.#expireOldestOf(own)
@@ -260,6 +329,7 @@ export class Sessions {
     const answer = session.answers.get(seq)
     if (answer === undefined) return
     session.answers.delete(seq)
+    session.usage.answerBytes -= answer.length
     session.answerBytes -= answer.length
     this.#answerBytes -= answer.length
   }
@@ -288,6 +358,7 @@ export class Sessions {
     if (session.newer === null) this.#newest = session.older
     else session.newer.older = session.older
     this.#byId.delete(session.id)
+    this.#uncount(session)
     if (session.owner !== undefined) this.#owners.remove(session.owner, session.id)
     this.#answerBytes -= session.answerBytes
   }

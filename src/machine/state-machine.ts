@@ -78,6 +78,8 @@ export interface MachineSteps {
     signer: Pick<ApplyContext, 'principal'>,
   ): Uint8Array | Steps<Uint8Array>
   restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void>
+  /** Returns, once, the user that the steps of the last command have added or deleted, or null. */
+  takeChangedUser?(): string | null
 }
 
 /** The state as of one moment: the pages that have changed, and a snapshot that refers to pages. */

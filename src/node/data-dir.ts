@@ -48,8 +48,10 @@ export interface Mark {
 export interface DataDirIdentity extends Owner, Mark {
   /** Whether the cluster has formed with this directory. If so, a log must exist. */
   readonly formed: boolean
-  /** Raft: whether this release has formed or restored the cluster, which then cannot go back. */
+  /** Raft: whether 0.3.0 or a later release has formed or restored the cluster. */
   readonly isNew?: true | undefined
+  /** The release that formed or restored the cluster with this member, from 0.4.0 on. */
+  readonly formedBy?: string | undefined
   /** Number of starts, including the current one. */
   readonly starts: number
   /** Why this directory must not be used any more. */
@@ -113,7 +115,8 @@ export class DataDir {
         return new DataDir(path, disk, lock, started)
       }
       const first = { formed: false, starts: 1, features: NO_FEATURES }
-      const fresh = markedIfNew({ ...owner, ...ofNew, ...first })
+      const formedBy = addedAt(owner.nodeId) === 1 ? releaseOf(READABLE) : undefined
+      const fresh = markedIfNew({ ...owner, ...ofNew, ...first, formedBy })
       await writeIdentity(disk, path, fresh)
       return new DataDir(path, disk, lock, fresh)
     } catch (error) {
@@ -140,6 +143,12 @@ export class DataDir {
   /** Resolves once this is on disk. */
   setFeatures(features: Features): Promise<void> {
     this.#identity = { ...this.#identity, features }
+    return this.#writeBehind()
+  }
+
+  /** Records that the cluster may be older than this directory. Resolves once this is on disk. */
+  clearFormedBy(): Promise<void> {
+    this.#identity = { ...this.#identity, formedBy: undefined }
     return this.#writeBehind()
   }
 
@@ -298,7 +307,8 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
   const newCluster = newClusterOf(value.newCluster)
   if (newCluster === null) return null
   const isNew = value.isNew === true || undefined
-  const of = { clusterId, nodeId, uid, restoredFrom, newCluster, isNew }
+  const formedBy = Object.values(FEATURES).find((release) => release === value.formedBy)
+  const of = { clusterId, nodeId, uid, restoredFrom, newCluster, isNew, formedBy }
   return { format, ...of, protocol, formed, starts, refused, features }
 }
 

@@ -76,7 +76,7 @@ export class NodeReplica implements ServedReplica {
     this.#facts = facts
     this.#peers = peers
     this.#startedAt = facts.now()
-    this.#senders = new Senders(facts.isNew, (features) => this.cannotEnable(features))
+    this.#senders = new Senders(facts.directory, (features) => this.cannotEnable(features))
     this.#membersAtStart = membersOfFlags(facts.config)
     this.#members = this.#membersAtStart
     this.#initialUrls = new Map(this.#members.map(({ id, peerUrls }) => [id, peerUrls]))

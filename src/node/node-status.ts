@@ -3,7 +3,7 @@
 import { VERSION } from '../base/version.js'
 import {
   type Features,
-  NO_FEATURES,
+  featureSet,
   READABLE,
   releaseOf,
   unreadable,
@@ -17,9 +17,11 @@ import type { DriverStatus } from '../replica/driver/setup.js'
 import type { Replica } from '../replica/replica.js'
 import type { SignedSubmissions } from '../server/signed-submissions.js'
 import type { NodeConfig } from './config.js'
+import type { DataDirIdentity } from './data-dir.js'
 import { endpointsOf, type KnownMember } from './members/known.js'
 import { PROOF_IS_OPTIONAL } from './members/stream-proof.js'
 import type { Signing } from './protocol.js'
+import { featuresOfNew } from './senders.js'
 
 /** A replica of either protocol. */
 export type Running = Pick<
@@ -35,8 +37,8 @@ export interface NodeFacts {
   readonly incarnation: number
   /** The driver's clock: monotonic ms. */
   readonly now: () => number
-  /** Whether this release has formed or restored the cluster. */
-  readonly isNew: boolean
+  /** Returns what the data directory records. */
+  readonly directory: () => DataDirIdentity
   /** Null with Raft, where nothing is signed. */
   readonly signing: Signing | null
   readonly signed: SignedSubmissions | null
@@ -95,7 +97,11 @@ export function nodeStatus(parts: StatusParts): StatusResponse {
   const { config, uid, clusterId, incarnation } = facts
   const status = running?.driver.status() ?? null
   const leader = status?.leader ?? null
-  const features = running?.machine.features ?? NO_FEATURES
+  const directory = facts.directory()
+  // The machine has fewer while the node starts and replays its log.
+  const features = featureSet([...directory.features, ...(running?.machine.features ?? [])])
+  // A PBFT replica without a client key enables nothing by itself.
+  const ofNew = featuresOfNew(facts.signing?.client === null ? {} : directory)
   const endpointOf = (id: NodeId): string =>
     id === config.name ? endpoint : facts.clientEndpointOf(id)
   return {
@@ -147,6 +153,7 @@ export function nodeStatus(parts: StatusParts): StatusResponse {
       reads: releaseOf(READABLE),
       readable: [...READABLE],
       finished: unreadable(READABLE, features).size === 0,
+      formedBy: ofNew.size === 0 ? undefined : releaseOf(ofNew),
     },
   }
 }

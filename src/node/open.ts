@@ -89,6 +89,8 @@ export async function open<
   const { newCluster, restoredFrom, formed: hasFormed, uid, starts } = dataDir.identity
   if (newCluster?.isComplete === false)
     throw dataRefused('--force-new-cluster was interrupted: start this node with it once more')
+  // A PBFT replica that was added or replaced has a name like an initial one.
+  if (!hasFormed && (given.pbft?.changes ?? []).length > 0) await dataDir.clearFormedBy()
   const config = { ...given, restoredFrom, hasFormed }
   await life.nextTurn()
   const node = assemble({ config, consensus, tls, dataDir }, parts)
@@ -193,7 +195,7 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
       clusterId: clusterOf(identity),
       incarnation: self.incarnation,
       now: life.clock.now,
-      isNew: identity.isNew === true,
+      directory: () => dataDir.identity,
       signing,
       signed: replies,
       pbft: () => consensus.details(),

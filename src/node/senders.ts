@@ -2,18 +2,27 @@
  * Has the log name the senders of requests (the feature `senders`), so that nobody can use the
  * session of somebody else. It is enabled with the first request that needs it:
  * - any in a cluster that is new, as no member can go back to an earlier release there. For the same
- *   reason its store gets checkpoints;
+ *   reason it gets the other features of the release that formed it;
  * - one that a user's client sends through `quorate.v1`, where it chooses the session itself.
  * Otherwise an upgraded cluster waits until the upgrade is finished, as for every other feature. Up
  * to then this member rejects requests that name one of its own sessions.
  */
 import { randomInt } from 'node:crypto'
 import type { Request } from '../consensus/contract.js'
-import { decodeFeatures, encodeFeatures, type Features, featureSet } from '../consensus/features.js'
+import {
+  decodeFeatures,
+  encodeFeatures,
+  type Features,
+  featureSet,
+  featuresUpTo,
+  NO_FEATURES,
+} from '../consensus/features.js'
 import { decodeAnswer, encodeAnswer } from '../machine/answers.js'
 import type { SubmitDone } from '../replica/driver/outcomes.js'
+import type { DataDirIdentity } from './data-dir.js'
 
 const SENDERS = featureSet(['senders'])
+/** What 0.3.0 enables in a cluster that it has formed. */
 const OF_A_NEW_CLUSTER = featureSet(['senders', 'checkpoints'])
 const EXPIRED = encodeAnswer({ type: 'SessionExpired' })
 
@@ -31,10 +40,18 @@ function enabling(features: Features): Request {
   return { session: 0, seq: randomInt(1, NONCE_MAX), ackedThrough: 0, command, enables: true }
 }
 
+type Origin = Pick<DataDirIdentity, 'isNew' | 'formedBy'>
+
+/** Returns the features that a cluster enables with its first request. */
+export function featuresOfNew({ isNew, formedBy }: Origin): Features {
+  if (formedBy !== undefined) return featuresUpTo(formedBy)
+  return isNew === true ? OF_A_NEW_CLUSTER : NO_FEATURES
+}
+
 type Submit = (request: Request, done: SubmitDone) => void
 
 export class Senders {
-  readonly #isNew: boolean
+  readonly #origin: () => Origin
   readonly #cannotEnable: (features: Features) => string | null
   /** This member's last sessions, oldest first. */
   readonly #own = new Set<number>()
@@ -46,16 +63,16 @@ export class Senders {
    */
   #finishing = 0
 
-  /** `isNew`: whether this release has formed or restored the cluster. */
-  constructor(isNew: boolean, cannotEnable: (features: Features) => string | null) {
-    this.#isNew = isNew
+  constructor(origin: () => Origin, cannotEnable: (features: Features) => string | null) {
+    this.#origin = origin
     this.#cannotEnable = cannotEnable
   }
 
   /** Submits a request that opens a session or that a client sent, while the feature is not enabled. */
   submit({ user, ...request }: Request, submit: Submit, done: SubmitDone): void {
-    const isNeeded = this.#isNew || this.#finishing > 0 || (user !== undefined && user !== '')
-    const features = this.#isNew ? OF_A_NEW_CLUSTER : SENDERS
+    const ofNew = featuresOfNew(this.#origin())
+    const isNeeded = ofNew.size > 0 || this.#finishing > 0 || (user !== undefined && user !== '')
+    const features = ofNew.size > 0 ? ofNew : SENDERS
     if (isNeeded && this.#cannotEnable(features) === null)
       submit(enabling(features), (outcome) => {
         if (outcome.type === 'Answer')

@@ -11,6 +11,7 @@ import { Replica } from '../replica/replica.js'
 import type { ReplicaEvents } from '../replica/surroundings.js'
 import { ownCommand } from '../server/etcd/users/identity.js'
 import type { NodeConfig } from './config.js'
+import { firstFeatures } from './first-features.js'
 import { type Host, realHost } from './host/host.js'
 import { logShare } from './host/memory.js'
 import { Life } from './life.js'
@@ -21,7 +22,9 @@ import { readMembers, withRemembered } from './members/known.js'
 import type { NodeReplica } from './node-replica.js'
 import { type Opened, open } from './open.js'
 import type { NodeProtocol } from './protocol.js'
+import { RequestSigner } from './request-signer.js'
 import { makeOwnCertificates } from './self-signed.js'
+import { SessionClient } from './session-client.js'
 import { recoverCore } from './storage.js'
 import { openTls } from './tls.js'
 
@@ -194,6 +197,19 @@ function listen<M extends { readonly type: string }, R extends { readonly type: 
   // Counted instead of logged, because a faulty member decides how often this happens.
   let newViewsRefused = 0
   const leads = () => served.progress.leader === served.name
+  const enableFirst = firstFeatures({
+    dataDir: opened.dataDir,
+    readable: () => served.members.map(({ id }) => opened.communicator.readableBy(id)),
+    isInUse: () => machine.sessionCount > 0 && served.notReady() === null,
+    enable: async (features, timeoutMs) => {
+      const voice = served.signing?.client
+      // A PBFT replica without a client key can propose nothing.
+      if (voice === null) return
+      const requestSigner = voice === undefined ? null : new RequestSigner(voice)
+      await new SessionClient(served, { requestSigner }).enable(features, timeoutMs)
+    },
+    fail: life.fail,
+  })
   const events: ReplicaEvents = {
     failed: life.fail,
     note: (note: Note) => {
@@ -205,6 +221,7 @@ function listen<M extends { readonly type: string }, R extends { readonly type: 
       follower.followFeatures(machine.features)
       follower.followMembers()
       served.noteProgress()
+      enableFirst(now)
       opened.incidents.tick(now)
       const lateMs = metrics.times.ticked(now, 2 * config.timing.heartbeatMs, leads)
       if (config.protocol !== 'raft') return

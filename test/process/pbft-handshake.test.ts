@@ -120,7 +120,7 @@ async function say(cluster: LocalCluster, { from, to, start, met, seals, isProve
 
 it('a forged start number, sent by a stranger or by a replica, is rejected, not stored, and stops no node', async () => {
   const { cluster } = shared
-  await cluster.client.put('a', '1')
+  // Nothing is written yet. Afterwards a Hello without proof is refused before its signature is read.
   const startOf = async (id: string): Promise<Start> => {
     const { uid } = await directoryOf(cluster, id)
     return { id, uid, number: HUGE, incarnation: 1 }

@@ -13,6 +13,7 @@ import { dirname, join } from 'node:path'
 import { brotliDecompressSync } from 'node:zlib'
 import { describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { LocalCluster, type LocalOptions } from '../../src/cli/local/cluster.js'
+import { FEATURES } from '../../src/consensus/features.js'
 import { createNode } from '../../src/index.js'
 import { appendJournal, embedJournal, readJournal } from '../released/journal.mjs'
 import { dumpLogs, quorate } from './support/cluster.js'
@@ -166,6 +167,14 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
       expect(await put('ann/new')).toMatchObject({ code: 0 })
       expect(await put('config/0')).toMatchObject({ code: NOT_PERMITTED })
       expect(cluster.failures).toEqual([])
+
+      // Ordinary load leaves the way back to the last release open.
+      for (const node of cluster.nodes) await node.stop('SIGTERM')
+      const unreleased = Object.entries(FEATURES).filter(([, since]) => !LATER.includes(since))
+      for (const { dataDir } of cluster.nodes) {
+        const { enabled } = JSON.parse(readFileSync(join(dataDir, 'node.json'), 'utf8'))
+        expect(unreleased.filter(([name]) => name in enabled)).toEqual([])
+      }
     },
   )
 

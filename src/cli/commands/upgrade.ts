@@ -24,6 +24,8 @@ export interface Upgrade {
    * The newest release whose formats the cluster writes. Members with an earlier one are refused.
    */
   readonly writes: string
+  /** The release that formed the cluster, if known. Its formats need no command. */
+  readonly formedBy?: string
   /** The newest release that a member can read. */
   readonly newest: string
   /** All its features are enabled. */
@@ -45,13 +47,16 @@ export function upgradeOf(seen: readonly Seen[]): Upgrade | null {
   const names = new MemberNames(seen)
   const newest = newestOf([...members.values()].map(({ reads }) => reads ?? FIRST_RELEASE))
   const own = statuses.flatMap(({ upgrade }) => upgrade ?? [])
+  const formedBy = own.flatMap((one) => one.formedBy ?? [])
   return {
     members: [...members.values()]
       .map((one) => ({ ...one, name: names.of(one.name) }))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
     writes: newestOf(own.map(({ writes }) => writes)),
+    ...(formedBy.length === 0 ? {} : { formedBy: newestOf(formedBy) }),
     newest,
-    finished: own.length > 0 && own.every(({ finished }) => finished),
+    // A member that lags has not applied it yet.
+    finished: own.some(({ finished, reads }) => finished && reads === newest),
     features: own.find(({ reads }) => reads === newest)?.readable ?? [],
   }
 }
@@ -69,18 +74,26 @@ export function waitsFor({ members, newest }: Upgrade, release = newest): string
   })
 }
 
+function wayBack({ writes, formedBy = writes }: Upgrade): string {
+  if (newestOf([writes, formedBy]) !== writes)
+    return `Once it is in use, the cluster refuses members of a release before ${formedBy}.`
+  return writes === FIRST_RELEASE
+    ? `Each member can go back to ${writes}.`
+    : `Members of a release before ${writes} are refused.`
+}
+
 export function summary(upgrade: Upgrade): string {
-  const { writes, newest, finished } = upgrade
+  const { formedBy, newest, finished } = upgrade
   const waits = waitsFor(upgrade)
-  const behind =
-    writes === FIRST_RELEASE
-      ? `Each member can go back to ${writes}.`
-      : `Members of a release before ${writes} are refused.`
-  if (waits.length > 0) return `${behind} Not ready for ${newest}: ${waits.join(', ')}.`
+  const behind = wayBack(upgrade)
+  if (waits.length > 0 && !finished)
+    return `${behind} Not ready for ${newest}: ${waits.join(', ')}.`
   if (newest === FIRST_RELEASE) return `All members run ${newest}.`
   const running = newestOf([newest, ...upgrade.members.flatMap(({ version }) => version ?? [])])
   if (finished && running !== newest)
     return `There is nothing left to finish: ${running} has the formats of ${newest}. ${behind}`
+  if (formedBy === newest)
+    return `The cluster was formed by ${newest} and needs no upgrade. ${behind}`
   if (finished) return `The upgrade to ${newest} is finished. ${behind}`
   return `${behind} To use all that ${newest} brought: quorate upgrade finish`
 }
@@ -98,9 +111,10 @@ export async function upgradeStatus(
 export async function finishUpgrade(flags: ClientFlags): Promise<void> {
   await withSubmitter(flags, async (client) => {
     const upgrade = await look(client, flags)
-    if (waitsFor(upgrade).length > 0) throw new CliError(EXIT.generic, summary(upgrade))
+    const isWaiting = waitsFor(upgrade).length > 0
+    if (isWaiting && !upgrade.finished) throw new CliError(EXIT.generic, summary(upgrade))
     // Repeated even if it is finished, as the node that answered may not know that yet.
-    if (upgrade.features.length > 0) await client.enable(upgrade.features)
+    if (!isWaiting && upgrade.features.length > 0) await client.enable(upgrade.features)
     print(summary({ ...upgrade, finished: true, writes: upgrade.newest }))
   })
 }

@@ -41,6 +41,8 @@ export interface AuthContext {
   /** Index of the entry; 0 for a query. */
   readonly index: number
   readonly tokens: TokenListener | null
+  /** Called when a user was added or deleted. */
+  readonly userChanged: ((name: string) => void) | undefined
   /** Public key of the client that signed the command, or null if clients do not sign. */
   readonly principal: Uint8Array | null
 }
@@ -90,6 +92,8 @@ export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): 
       if (error !== null) return encodeError(error)
       if (auth.type === 'UserDelete' || auth.type === 'UserChangePassword')
         context.tokens?.loggedOut(auth.request.name)
+      if (auth.type === 'UserDelete' || auth.type === 'UserAdd')
+        context.userChanged?.(auth.request.name)
       // All responses to changes have only a header.
       return encodeMessage(OnlyHeader, { header })
     }

@@ -74,6 +74,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   readonly #put = new PutFields()
   #listener: StoreListener | null = null
   #tokens: TokenListener | null = null
+  #changedUser: string | null = null
   /** Agreed time of the last entry (ms). */
   #time = 0
   /** Open snapshots, oldest first. */
@@ -153,6 +154,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   /** Sets the one listener for logins, which are no part of the state. */
   listenTokens(listener: TokenListener): void {
     this.#tokens = listener
+  }
+
+  takeChangedUser(): string | null {
+    const name = this.#changedUser
+    this.#changedUser = null
+    return name
   }
 
   advance(context: ApplyContext): void {
@@ -397,6 +404,9 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
       context,
       readAt,
       tokens: this.#tokens,
+      userChanged: (name) => {
+        this.#changedUser = name
+      },
       compacting: (revision) => this.#listener?.compacting?.(revision),
       compacted: () => this.#listener?.compacted?.(),
     }

@@ -25,6 +25,7 @@ export interface RunContext {
   readonly caller: Caller | null
   readonly context: Pick<ApplyContext, 'index' | 'time' | 'principal'>
   readonly tokens: TokenListener | null
+  readonly userChanged?: (name: string) => void
   /** Called before and after a compaction. */
   readonly compacting: (revision: number) => void
   readonly compacted: () => void
@@ -34,11 +35,11 @@ export interface RunContext {
 
 /** The caller commits the change. */
 export function* runCommand(store: Store, command: Command, run: RunContext): Steps<Uint8Array> {
-  const { caller, context, tokens } = run
+  const { caller, context, tokens, userChanged } = run
   const { index, time, principal = null } = context
   switch (command.type) {
     case 'Auth':
-      return runAuth(store, command.request, { caller, index, principal, tokens })
+      return runAuth(store, command.request, { caller, index, principal, tokens, userChanged })
     case 'LeaseGrant':
       return grantLease(store, command.request, time)
     case 'LeaseRevoke':

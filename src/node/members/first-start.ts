@@ -37,6 +37,7 @@ export async function form<M extends Typed, R extends Typed>(opened: Opened<M, R
   const majority = config.firstStart === 'majority' ? majorityStart(opened) : null
   const { members, isLate } = await forming.begin({ id: config.name, uid }, initial, majority)
   if (isLate) {
+    await dataDir.clearFormedBy()
     served.waits('the cluster has formed without this member: waiting for its leader')
     await joinLate({ ...opened, uid, clusterId: clusterOf(dataDir.identity) })
   }

@@ -57,3 +57,14 @@ it('names a member that was added by its name, not its id', () => {
   const seen = [node('n1', '0.2.0'), { ...added, status: { ...added.status, label: 'n2' } }]
   expect(upgradeOf(seen)?.members.map(({ name }) => name)).toEqual(['n1', 'n2'])
 })
+
+it.each([
+  ['0.4.0', '0.1.0', /^The cluster was formed by 0.4.0 .* Once it is in use.* before 0.4.0.$/],
+  ['0.4.0', '0.4.0', /needs no upgrade. Members of a release before 0.4.0 are refused.$/],
+  ['0.3.0', '0.1.0', /^Once it is in use.* before 0.3.0.* upgrade finish$/],
+  ['0.3.0', '0.3.0', /^Members of a release before 0.3.0 are refused.* upgrade finish$/],
+])('a cluster formed by %s that writes %s offers no way further back', (formedBy, writes, text) => {
+  const upgrade = { formedBy, writes, reads: '0.4.0', readable: [], finished: writes === '0.4.0' }
+  const status = { ...StatusResponse.decode(EMPTY), name: 'n1', version: '0.4.0', upgrade }
+  expect(summary(upgradeOf([node('n2', '0.4.0'), { endpoint: 'n1:1', status }])!)).toMatch(text)
+})

@@ -17,7 +17,7 @@ function nodeWith(readable: { readonly [peer: string]: Features | null }): NodeR
     limits: { commandTimeoutMs: 1_000, requestBytesMax: 1_000 } as NodeConfig['limits'],
     initialCluster: ['n1', 'n2', 'n3'].map((name) => ({ name, address })),
   }
-  const facts: Partial<NodeFacts> = { config: config as NodeConfig, now: () => 0, isNew: true }
+  const facts: Partial<NodeFacts> = { config: config as NodeConfig, now: () => 0 }
   const peers: Partial<PeersView> = { readableBy: (id) => readable[id] ?? null }
   return new NodeReplica(facts as NodeFacts, peers as PeersView)
 }

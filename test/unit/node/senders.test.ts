@@ -1,7 +1,7 @@
 /** When a cluster begins to know who sent a request. */
 import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
-import { encodeFeatures } from '../../../src/consensus/features.js'
+import { encodeFeatures, FEATURES, READABLE, releaseOf } from '../../../src/consensus/features.js'
 import { encodeAnswer } from '../../../src/machine/answers.js'
 import { Senders } from '../../../src/node/senders.js'
 import type { SubmitDone, SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
@@ -11,8 +11,11 @@ const command: Request = { session: 4, seq: 1, ackedThrough: 0, command: Uint8Ar
 const enabling = { command: encodeFeatures(['senders']), enables: true }
 const DONE: SubmitOutcome = { type: 'Answer', bytes: Uint8Array.of(0) }
 
-function setup({ isNew = false, mayEnable = true, first = DONE } = {}) {
-  const senders = new Senders(isNew, () => (mayEnable ? null : 'n2 runs an earlier release'))
+function setup({ isNew = false, formedBy = '', mayEnable = true, first = DONE } = {}) {
+  const senders = new Senders(
+    () => ({ isNew: isNew || undefined, formedBy: formedBy || undefined }),
+    () => (mayEnable ? null : 'n2 runs an earlier release'),
+  )
   /** Returns what is submitted for a request, and the outcomes. */
   return (request: Request) => {
     const sent: Request[] = []
@@ -28,7 +31,7 @@ function setup({ isNew = false, mayEnable = true, first = DONE } = {}) {
   }
 }
 
-it('the first request of a new cluster, and one of a user, enable the feature', () => {
+it('the first request of a cluster that 0.3.0 formed, and one of a user, enable the feature', () => {
   const ofNew = { ...enabling, command: encodeFeatures(['senders', 'checkpoints']) }
   expect(setup({ isNew: true })(opening).sent).toMatchObject([ofNew, opening])
   const ofAnybody = { ...command, user: '' }
@@ -43,7 +46,10 @@ it('an upgraded cluster can go back until the upgrade is finished, or a user nee
 })
 
 it('a request that follows the end of the upgrade in the log names its sender', () => {
-  const senders = new Senders(false, () => null)
+  const senders = new Senders(
+    () => ({}),
+    () => null,
+  )
   const log: { request: Request; done: SubmitDone }[] = []
   const submit = (one: Request) =>
     senders.submit(
@@ -89,4 +95,9 @@ it('requests that wait for the feature at the same time do not share an outcome'
   const submitted = setup({ isNew: true })
   const numbers = [submitted(opening), submitted(opening)].map(({ sent }) => sent[0]?.seq)
   expect(new Set(numbers).size).toBe(2)
+})
+
+it('the first request of a cluster that this release formed enables every feature', () => {
+  const { sent } = setup({ isNew: true, formedBy: releaseOf(READABLE) })(opening)
+  expect(sent).toMatchObject([{ command: encodeFeatures(Object.keys(FEATURES)) }, opening])
 })

@@ -275,6 +275,8 @@ export interface UpgradeStatus {
   readable: string[];
   /** All of that is enabled. */
   finished: boolean;
+  /** The release that formed the cluster, if this node knows it. Its formats are written from the first request on. */
+  formedBy?: string | undefined;
 }
 
 export interface PbftStatus {
@@ -1955,7 +1957,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
 };
 
 function createBaseUpgradeStatus(): UpgradeStatus {
-  return { writes: "", reads: "", readable: [], finished: false };
+  return { writes: "", reads: "", readable: [], finished: false, formedBy: undefined };
 }
 
 export const UpgradeStatus: MessageFns<UpgradeStatus> = {
@@ -1971,6 +1973,9 @@ export const UpgradeStatus: MessageFns<UpgradeStatus> = {
     }
     if (message.finished !== false) {
       writer.uint32(32).bool(message.finished);
+    }
+    if (message.formedBy !== undefined) {
+      writer.uint32(42).string(message.formedBy);
     }
     return writer;
   },
@@ -2018,6 +2023,14 @@ export const UpgradeStatus: MessageFns<UpgradeStatus> = {
             }
 
             message.finished = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.formedBy = reader.string();
             continue;
           }
         }

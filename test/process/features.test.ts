@@ -1,0 +1,66 @@
+/** Which features a cluster enables without a command. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
+import { EtcdClient } from '../../src/client/index.js'
+import { FEATURES, READABLE, releaseOf } from '../../src/consensus/features.js'
+import { quorate, testCluster } from './support/cluster.js'
+
+const NEWEST = releaseOf(READABLE)
+const fileOf = ({ dataDir }: { dataDir: string }) => join(dataDir, 'node.json')
+const identityOf = (node: { dataDir: string }) => JSON.parse(readFileSync(fileOf(node), 'utf8'))
+
+async function upgrade({ endpoints }: LocalCluster, word: string): Promise<string> {
+  const flags = ['--endpoints', endpoints.join(), '--command-timeout', '60s']
+  return (await quorate(['upgrade', word, ...flags])).stdout
+}
+
+async function load(cluster: LocalCluster): Promise<void> {
+  const etcd = new EtcdClient({ endpoints: cluster.endpoints, requestTimeoutMs: 60_000 })
+  const client = cluster.newClient()
+  onTestFinished(() => client.close())
+  onTestFinished(() => etcd.close())
+  await etcd.put('a', '1')
+  await client.put('b', '2')
+  await etcd.get('a')
+  await etcd.delete('a')
+  await etcd.compact(4)
+  await etcd.userAdd('ab'.repeat(32), null)
+  await etcd.userDelete('ab'.repeat(32))
+}
+
+async function untilAllEnabled({ nodes }: LocalCluster): Promise<void> {
+  for (const node of nodes)
+    await expect.poll(() => identityOf(node).enabled, { timeout: 60_000 }).toEqual(FEATURES)
+}
+
+describe.each([
+  { protocol: 'raft', nodes: 1 },
+  { protocol: 'pbft', nodes: 4 },
+] as const)('over $protocol', (options) => {
+  it('a new cluster enables every feature, and offers no way back before', async () => {
+    const cluster = await testCluster(options)
+    onTestFinished(() => cluster.close())
+    expect(await upgrade(cluster, 'status')).toContain(`formed by ${NEWEST}`)
+    await load(cluster)
+    await untilAllEnabled(cluster)
+  })
+
+  it('an upgraded cluster enables no new feature before the upgrade is finished', async () => {
+    const cluster = await testCluster(options)
+    onTestFinished(() => cluster.close())
+    for (const node of cluster.nodes) {
+      await node.stop('SIGTERM')
+      // As 0.3.0 writes it.
+      writeFileSync(fileOf(node), JSON.stringify({ ...identityOf(node), formedBy: undefined }))
+    }
+    await Promise.all(cluster.nodes.map((node) => node.restart()))
+    await load(cluster)
+    expect(await upgrade(cluster, 'status')).toContain('quorate upgrade finish')
+    for (const node of cluster.nodes)
+      expect(Object.values(identityOf(node).enabled)).not.toContain(NEWEST)
+    expect(await upgrade(cluster, 'finish')).toContain('is finished')
+    await untilAllEnabled(cluster)
+  })
+})
