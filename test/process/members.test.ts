@@ -72,7 +72,7 @@ it('`--force-new-cluster` lets the last member continue alone, and has no effect
 
     cluster.node('n1').start()
     await cluster.until('n1 being rejected', async () =>
-      cluster.node('n1').log.includes('remove the data directory of') ? true : null,
+      cluster.node('n1').log.includes('move the data directory of') ? true : null,
     )
     await cluster.node('n2').stop('SIGKILL')
     cluster.node('n2').start({ flags: ['--force-new-cluster'] })

@@ -153,7 +153,7 @@ export class ConfigurationFollower {
     // A leader steps down first, and the client that removed it gets its answer.
     const isLeading = this.#parts.replica.running?.driver.coreStatus?.role === 'leader'
     if (isLeading || dataDir.identity.refused !== undefined) return
-    const advice = `${text}: remove ${dataDir.path}`
+    const advice = `${text}: move ${dataDir.path} away`
     log.warn({}, advice)
     log.warn({ dataDir: dataDir.path }, 'data-dir used by this member must be removed')
     dataDir

@@ -60,7 +60,7 @@ function majorityStart<M extends Typed, R extends Typed>(opened: Opened<M, R>): 
     }
   }
   const vote = read()
-  if (vote === null) throw dataRefused(`${file} is damaged: remove ${dataDir.path}`)
+  if (vote === null) throw dataRefused(`${file} is damaged: move ${dataDir.path} away`)
   const waitMs = Math.max(WAIT_MS_MIN, config.timing.electionTimeoutMs)
   return {
     vote,

@@ -84,7 +84,7 @@ async function beginAlone(
   await dataDir.setNewCluster({ ...newCluster, isComplete: true })
   log.warn(
     { cluster: clusterOf(dataDir.identity), member: self.id },
-    'this node is now the only member of a new cluster. Remove --force-new-cluster, and the data directories of the old members',
+    'this node is now the only member of a new cluster. Remove --force-new-cluster. Keep the data directories of the old members until the new cluster has a backup',
   )
   return found
 }

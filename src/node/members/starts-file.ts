@@ -90,7 +90,7 @@ function read(disk: Disk, file: string): SealedStart[] {
   const met = parse(text, file)
   if (met === null)
     throw dataRefused(
-      `${file} is damaged; delete it: it only serves to detect old copies of the peers' directories`,
+      `${file} is damaged; move it away: it only serves to detect old copies of the peers' directories`,
     )
   return met
 }

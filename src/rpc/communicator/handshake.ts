@@ -77,7 +77,7 @@ export function refusalOf(self: Identity, members: Members, hello: Hello): Refus
   if (hello.clusterId === self.formerClusterId)
     return refuse(
       RefusalCode.CLUSTER,
-      `${self.nodeId} has begun a new cluster: remove the data directory of ${shown(hello.nodeId)}, and add it with \`quorate member add\``,
+      `${self.nodeId} has begun a new cluster: move the data directory of ${shown(hello.nodeId)} away, and add it with \`quorate member add\``,
     )
   if (hello.clusterId !== self.clusterId)
     return refuse(RefusalCode.CLUSTER, 'another cluster: token or initial members differ')

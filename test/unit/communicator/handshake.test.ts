@@ -55,7 +55,7 @@ it('a member of the cluster before --force-new-cluster is rejected, and learns w
   const renewed = identity('n1', { clusterId: 'new', formerClusterId: hello.clusterId })
   const refusal = refusalOf(renewed, members, hello)
   expect(refusal).toMatchObject({ code: RefusalCode.CLUSTER })
-  expect(refusal?.text).toMatch(/remove the data directory of "n2".*quorate member add/)
+  expect(refusal?.text).toMatch(/move the data directory of "n2" away.*quorate member add/)
 })
 
 it('unsigned statements are rejected without details of the directory', () => {
