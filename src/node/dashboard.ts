@@ -1,12 +1,13 @@
 /** Creates the dashboard of a node with its access rules. */
 import { fileURLToPath } from 'node:url'
-import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
 import { connect } from '../rpc/channel.js'
 import type { Route } from '../rpc/types.js'
+import { admitHttp } from '../server/admission.js'
 import { createDashboard, type Dashboard } from '../server/dashboard/dashboard.js'
-import { authError, notServing } from '../server/etcd/errors.js'
+import { notServing } from '../server/etcd/errors.js'
 import type { Identity } from '../server/etcd/users/identity.js'
+import type { AuditTrail } from '../server/etcd/users/trail.js'
 import type { NodeConfig } from './config.js'
 import { callersOf } from './http.js'
 import type { NodeReplica } from './node-replica.js'
@@ -19,6 +20,7 @@ interface Parts {
   readonly replica: NodeReplica
   readonly kv: KvMachine | null
   readonly tls: NodeTls
+  readonly audit: AuditTrail
   readonly routes: readonly Route[]
   /** Null if there are no users. */
   readonly identity: Identity | null
@@ -31,7 +33,11 @@ export function dashboardOf(config: NodeConfig, parts: Parts): { readonly dashbo
   const options = tls.toClientPorts === null ? {} : { tls: tls.toClientPorts }
   // Over PBFT every caller has the rights of the node's own key.
   const hasUsers = () => config.protocol === 'raft' && identity?.enabled === true
+  // A PBFT replica without a client key has no rights to give.
+  const users =
+    identity === null ? { needsSignature: () => kv?.auth.enabled === true } : { identity }
   const dashboard = createDashboard({
+    admit: (path, context) => admitHttp({ ...users, trail: parts.audit }, path, context),
     access: { names: callersOf(config).hosts, hasUsers },
     folder: PAGES,
     mayWrite: config.dashboard === 'write',
@@ -49,8 +55,6 @@ export function dashboardOf(config: NodeConfig, parts: Parts): { readonly dashbo
     requireRead(context, range) {
       const why = replica.catchingUp()
       if (why !== null) throw notServing(why)
-      // A PBFT replica without a client key has no rights to give.
-      if (identity === null && kv?.auth.enabled === true) throw authError(AUTH_ERRORS.denied)
       identity?.requireRead(context, range)
     },
     requireRoot: async (context) => {

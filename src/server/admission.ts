@@ -13,7 +13,7 @@ import { authError, notServing } from './etcd/errors.js'
 import { LEADERLESS_MAX, LeaderStreams, noLeader, openLater, relayed } from './etcd/streams.js'
 import type { Identity } from './etcd/users/identity.js'
 import { type AuditTrail, addressOf, isRefusal, namesIn } from './etcd/users/trail.js'
-import { type MethodRules, RULES } from './methods.js'
+import { HTTP_RULES, type HttpPath, type MethodRules, RULES } from './methods.js'
 
 /**
  * Pause before a request is rejected for want of a leader. A client with a single endpoint tries it
@@ -61,6 +61,22 @@ export function admitted(routes: readonly Route[], gate: Gate): Route[] {
       ? { ...route, handler: admitCall(door, route.handler) }
       : { ...route, handler: admitStream(door, route.handler, streams) }
   })
+}
+
+/** Rejects with RpcError unless the caller may use the HTTP route. */
+export async function admitHttp(gate: Gate, path: HttpPath, context: CallContext): Promise<void> {
+  const door: Door = { ...gate, path, rules: HTTP_RULES[path] }
+  const { identity, rules } = door
+  try {
+    requireServed(door, null)
+    await allow(door, context)
+    // A handler that only leaves out keys would show the rest to anybody.
+    if (rules.needs === 'rights' && identity?.enabled === true && identity.nameOf(context) === '')
+      throw authError(AUTH_ERRORS[identity.callerOf(context) === null ? 'userEmpty' : 'denied'])
+  } catch (error) {
+    report(door, error, context)
+    throw error
+  }
 }
 
 function admitCall(door: Door, handler: UnaryHandler<unknown, unknown>): typeof handler {

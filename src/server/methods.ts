@@ -1,4 +1,4 @@
-/** What each method of the client port requires. A method in a proto without its row does not compile. */
+/** What each method and HTTP route of the client port requires. One without its row does not compile. */
 import { present } from '../base/assert.js'
 import {
   etcdAuth,
@@ -27,6 +27,7 @@ export interface MethodRules {
   readonly isSigned?: true
 }
 
+const OPEN = { needs: 'nothing' } as const
 const RIGHTS = { needs: 'rights' } as const
 const ROOT = { needs: 'root' } as const
 const CHANGES_USERS = { needs: 'rights', isChange: true } as const
@@ -73,7 +74,7 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     memberPromote: CHANGES_MEMBERS,
   }),
   ...rows(etcdAuth, {
-    authenticate: { needs: 'nothing' },
+    authenticate: OPEN,
     authStatus: RIGHTS,
     authEnable: CHANGES_USERS,
     authDisable: CHANGES_USERS,
@@ -118,3 +119,37 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     setByzantine: ROOT,
   }),
 ])
+
+/**
+ * The routes besides the JSON gateway, which runs the methods above, and the dashboard's files, which
+ * have no data. Here `rights` also requires that the user exists.
+ */
+export const HTTP_RULES = {
+  '/version': OPEN,
+  '/health': OPEN,
+  '/livez': OPEN,
+  '/readyz': OPEN,
+  '/metrics': OPEN,
+  '/dashboard/cluster': { needs: 'user', isSigned: true },
+  '/dashboard/keys': RIGHTS,
+  '/dashboard/changes': RIGHTS,
+  '/dashboard/leases': RIGHTS,
+  '/dashboard/incidents': ROOT,
+  '/dashboard/capture-incident': ROOT,
+  '/dashboard/read-incident': ROOT,
+  '/dashboard/partition': ROOT,
+  '/dashboard/faults': ROOT,
+  '/dashboard/byzantine': ROOT,
+  '/dashboard/lead': ROOT,
+} as const satisfies Readonly<Record<string, MethodRules>>
+
+export type HttpPath = keyof typeof HTTP_RULES
+
+/** The routes that may be served without a check. */
+export type OpenPath = {
+  [Path in HttpPath]: (typeof HTTP_RULES)[Path] extends typeof OPEN ? Path : never
+}[HttpPath]
+
+export function isHttpPath(path: string): path is HttpPath {
+  return Object.hasOwn(HTTP_RULES, path)
+}

@@ -11,6 +11,8 @@ import { readBody } from '../../rpc/http/body.js'
 import { HttpContext } from '../../rpc/http/context.js'
 import { sendError, sendJson, toHttpError } from '../../rpc/http/status.js'
 import { Code, RpcError } from '../../rpc/status.js'
+import type { CallContext } from '../../rpc/types.js'
+import { type HttpPath, isHttpPath } from '../methods.js'
 import { type AccessRules, rejection } from './access.js'
 import { sendFile } from './files.js'
 import { type PageRequest, pageRequests, type RequestParts } from './requests.js'
@@ -30,6 +32,8 @@ const GATEWAY: ReadonlyMap<string, boolean> = new Map([
 
 export interface DashboardParts extends RequestParts {
   readonly access: AccessRules
+  /** Rejects with RpcError unless the caller has what the route's row requires. */
+  admit(path: HttpPath, context: CallContext): Promise<void>
   /** Folder with the built pages: `dist/web`. */
   readonly folder: string
   onError(error: unknown, path: string): void
@@ -52,7 +56,7 @@ export function createDashboard(parts: DashboardParts): Dashboard {
   const scheduler = new FairScheduler()
 
   const answer = async (
-    path: string,
+    path: HttpPath,
     { answer: run }: PageRequest,
     request: IncomingMessage,
     response: ServerResponse,
@@ -64,6 +68,7 @@ export function createDashboard(parts: DashboardParts): Dashboard {
         throw new RpcError(Code.RESOURCE_EXHAUSTED, 'the request is too large')
       if (body === 'overloaded')
         throw new RpcError(Code.RESOURCE_EXHAUSTED, 'too many requests at once: try again')
+      await parts.admit(path, context)
       const result = await run(fieldsOf(body.toString('utf8')), context)
       if (!response.closed) sendJson(response, 200, JSON.stringify(result, withHex))
     } catch (error) {
@@ -80,7 +85,8 @@ export function createDashboard(parts: DashboardParts): Dashboard {
     response: ServerResponse,
     gateway: Serve,
   ): void => {
-    const found = requests.get(path)
+    const hasRow = isHttpPath(path)
+    const found = hasRow ? requests.get(path) : undefined
     const method = path.slice('/dashboard'.length)
     const isWrite = found?.isWrite ?? GATEWAY.get(method)
     response.setHeader('Cache-Control', 'no-store')
@@ -90,7 +96,7 @@ export function createDashboard(parts: DashboardParts): Dashboard {
     else if (isWrite && !parts.mayWrite) {
       const message = 'this dashboard only reads: start the node with --dashboard=write'
       sendError(response, { status: 403, code: Code.PERMISSION_DENIED, message })
-    } else if (found === undefined) gateway(method, request, response)
+    } else if (!hasRow || found === undefined) gateway(method, request, response)
     else answer(path, found, request, response).catch(() => response.destroy())
   }
 

@@ -14,6 +14,7 @@ import type {
 import { faultInjection, incidents, quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { CallContext, Channel, Route, UnaryMethod } from '../../rpc/types.js'
+import type { HttpPath } from '../methods.js'
 import { type ChangeLog, listChanges } from './change-list.js'
 import { type Keys, listKeys } from './key-list.js'
 import { type LeaseStore, listLeases } from './lease-list.js'
@@ -76,7 +77,7 @@ export interface PageRequest {
 }
 
 /** By path. */
-export function pageRequests(parts: RequestParts): ReadonlyMap<string, PageRequest> {
+export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageRequest> {
   const { self, store } = parts
   const peers = new PeerReports({ connect: parts.connect, now: () => performance.now() })
   const routes = new Map(parts.routes.map((route) => [route.method.path, route]))
@@ -182,7 +183,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<string, PageReque
     return callAt(nameOf(fields, 'node'), incidents.readIncident, request, context)
   }
 
-  return new Map([
+  return new Map<HttpPath, PageRequest>([
     ['/dashboard/cluster', { isWrite: false, answer: cluster }],
     ['/dashboard/keys', { isWrite: false, answer: keys }],
     ['/dashboard/changes', { isWrite: false, answer: changes }],

@@ -6,6 +6,7 @@ import type { RequestListener, ServerResponse } from 'node:http'
 import { sendError } from '../../rpc/http/status.js'
 import { Code } from '../../rpc/status.js'
 import { ETCD_VERSION } from '../etcd/version.js'
+import type { OpenPath } from '../methods.js'
 
 export interface PageParts {
   /** Returns why writes and linearizable reads are not served now, or null. */
@@ -31,11 +32,14 @@ type Check = () => string | null
 
 type Page = (response: ServerResponse, asked: URLSearchParams) => void | Promise<void>
 
+/** Pages check no caller, so each needs a row that says so. */
+type PagePath = OpenPath | `/${ProbeType}/${string}`
+
 /** Returns null for a path that is no page. */
 export type Pages = (path: string) => RequestListener | null
 
 export function createPages(parts: PageParts): Pages {
-  const pages = new Map<string, Page>([
+  const pages: ReadonlyMap<string, Page> = new Map<PagePath, Page>([
     ['/version', sendVersion],
     [
       '/health',
@@ -78,7 +82,7 @@ function alarmed(alarms: readonly string[], asked: URLSearchParams): string | nu
 }
 
 /** Returns `/livez` and `/readyz`, and a page for each of their checks, with etcd's names. */
-function probePages(parts: PageParts): [path: string, page: Page][] {
+function probePages(parts: PageParts): [path: PagePath, page: Page][] {
   const serving = () => parts.notServing()
   const probes: { readonly [type in ProbeType]: ReadonlyMap<string, Check> } = {
     livez: new Map([['serializable_read', () => (parts.alive() ? null : 'the node is stopping')]]),
@@ -89,7 +93,8 @@ function probePages(parts: PageParts): [path: string, page: Page][] {
       ['linearizable_read', () => parts.notReady()],
     ]),
   }
-  return Object.entries(probes).flatMap(([type, checks]) => {
+  return (['livez', 'readyz'] as const).flatMap((type) => {
+    const checks = probes[type]
     const page =
       (names: readonly string[]): Page =>
       (response, asked) => {
@@ -97,13 +102,12 @@ function probePages(parts: PageParts): [path: string, page: Page][] {
         const lines = names
           .filter((name) => !excluded.has(name))
           .map((name) => ({ name, problem: checks.get(name)?.() ?? null }))
-        for (const { name, problem } of lines)
-          parts.checked?.(type as ProbeType, name, problem === null)
+        for (const { name, problem } of lines) parts.checked?.(type, name, problem === null)
         sendProbe(response, lines, asked.has('verbose'))
       }
     const names = [...checks.keys()]
-    const all: [string, Page] = [`/${type}`, page(names)]
-    return [all, ...names.map((name): [string, Page] => [`/${type}/${name}`, page([name])])]
+    const all: [PagePath, Page] = [`/${type}`, page(names)]
+    return [all, ...names.map((name): [PagePath, Page] => [`/${type}/${name}`, page([name])])]
   })
 }
 

@@ -52,7 +52,7 @@ it('it shows no keys at a replica without a client key', async () => {
   await once(server, 'listening')
   try {
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/dashboard/`
-    for (const path of ['keys', 'changes']) {
+    for (const path of ['keys', 'changes', 'leases']) {
       const response = await fetch(url + path, {
         method: 'POST',
         headers: HEADERS,

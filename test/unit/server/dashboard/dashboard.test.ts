@@ -25,6 +25,7 @@ beforeAll(async () => {
     connect: () => {
       throw new Error('connects to nobody')
     },
+    admit: async () => {},
     requireRead: () => {},
     requireRoot: async () => {},
     passedOn: () => ({}),

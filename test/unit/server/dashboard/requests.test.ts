@@ -36,7 +36,7 @@ it("forwards no request to another node under this node's own identity", async (
       throw refused(advice)
     },
   })
-  for (const name of ['lead', 'partition', 'byzantine']) {
+  for (const name of ['lead', 'partition', 'byzantine'] as const) {
     const ask = (requests: typeof denied) =>
       requests.get(`/dashboard/${name}`)?.answer(fields, CONTEXT)
     await expect(ask(denied)).rejects.toThrow('denied')
