@@ -1,5 +1,5 @@
 /** Prints data to stdout and everything else to stderr. */
-import { visible, visibleBytes } from './format/visible.js'
+import { visible, visibleBytes, visibleJson } from './format/visible.js'
 
 export function print(line: string): void {
   write(process.stdout, line)
@@ -13,7 +13,7 @@ export function printBytes(bytes: Uint8Array): void {
 }
 
 export function printJson(value: unknown): void {
-  print(JSON.stringify(value))
+  print(visibleJson(JSON.stringify(value)))
 }
 
 export function note(line: string): void {

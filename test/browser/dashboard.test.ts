@@ -49,6 +49,25 @@ describe('the dashboard of three Raft nodes', () => {
     await page.close()
   })
 
+  it.each([
+    ['number', '{"id":7234567890123456789}', '"id": 7234567890123456789'],
+    ['windows', 'one\r\ntwo\r\n', 'one\\r'],
+    ['mixed', 'one\r\ntwo\n\u202eC:\\x41', '\\u202eC:'],
+  ])('shows and saves stored bytes unchanged: %s', async (key, value, shown) => {
+    await cluster.client.put(key, value)
+    const { page, errors } = await open('#keys')
+    await page.locator('.tree').getByRole('button', { name: key, exact: true }).click()
+    expect(await page.locator('pre.value').textContent()).toContain(shown)
+    await page.getByRole('button', { name: 'Edit' }).click()
+    await page.getByLabel('New value').press('Control+End')
+    await page.keyboard.type('!')
+    await page.getByRole('button', { name: 'Save' }).click()
+    await page.locator('pre.value', { hasText: '!' }).waitFor()
+    expect(Buffer.from((await cluster.client.get(key))?.value ?? []).toString()).toBe(`${value}!`)
+    expect(errors).toEqual([])
+    await page.close()
+  })
+
   it('scrolls to the value of a key that is chosen on a phone', async () => {
     const keys = Array.from({ length: 60 }, (_, i) => `list/${i}`)
     await Promise.all(keys.map((key) => cluster.client.put(key, 'value')))

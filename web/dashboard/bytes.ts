@@ -24,15 +24,28 @@ export function textOf(bytes: Uint8Array): string | null {
   }
 }
 
+/** Characters that a browser does not show, or that change the direction of what follows. */
+const HIDDEN = /[\r\p{Bidi_Control}\u00ad\u200b\u2028\u2029\u2060-\u2064\ufeff]/gu
+
+/** Escapes hidden characters as JSON would. */
+export function visible(text: string): string {
+  return text.replace(HIDDEN, (one) =>
+    one === '\r' ? '\\r' : `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
+}
+
 /** For one line: what is no text is escaped, as in `\x00`. */
 export function nameOf(bytes: Uint8Array): string {
   const text = textOf(bytes)
-  if (text !== null) return text.replace(/[\t\n\r]/g, (one) => JSON.stringify(one).slice(1, -1))
-  const escaped = (byte: number) =>
-    byte >= 0x20 && byte < 0x7f
-      ? String.fromCharCode(byte)
-      : `\\x${byte.toString(16).padStart(2, '0')}`
-  return Array.from(bytes, escaped).join('')
+  if (text !== null)
+    return visible(text).replace(/[\t\n]/g, (one) => JSON.stringify(one).slice(1, -1))
+  return Array.from(bytes, escapedByte).join('')
+}
+
+function escapedByte(byte: number): string {
+  return byte >= 0x20 && byte < 0x7f
+    ? String.fromCharCode(byte)
+    : `\\x${byte.toString(16).padStart(2, '0')}`
 }
 
 const LINE_BYTES = 16
@@ -50,14 +63,64 @@ export function hexDump(bytes: Uint8Array): string {
   return lines.join('\n')
 }
 
-/** Indented; null: it is no JSON object or list. */
+/** Strings, empty objects and lists, punctuation, and space. */
+const JSON_PARTS = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g
+/** Deeper lines are indented no further, or the text would grow with the square of its length. */
+const DEPTH_MAX = 32
+
+/**
+ * Indented; null: it is no JSON object or list. Only space changes: a parsed value would have rounded
+ * numbers, and lack repeated names.
+ */
 export function jsonOf(text: string): string | null {
   if (!/^\s*[[{]/.test(text)) return null
+  let depth = 0
+  const newLine = (step: number) => {
+    depth += step
+    return `\n${'  '.repeat(Math.min(depth, DEPTH_MAX))}`
+  }
   try {
-    return JSON.stringify(JSON.parse(text), null, 2)
+    JSON.parse(text)
+    return text.replace(JSON_PARTS, (part) => {
+      if (part === '{' || part === '[') return part + newLine(1)
+      if (part === '}' || part === ']') return newLine(-1) + part
+      if (part === ',') return part + newLine(0)
+      if (part === ':') return ': '
+      return part.startsWith('"') ? part : part.replace(/\s/g, '')
+    })
   } catch {
     return null
   }
+}
+
+/** A value in a text area, which turns every line end into LF. Unchanged text gives the same bytes. */
+export interface Editable {
+  readonly text: string
+  readonly hasEscapes: boolean
+  bytesOf(text: string): Uint8Array
+}
+
+export function editable(value: Uint8Array): Editable {
+  const stored = textOf(value)
+  const text = stored?.replaceAll('\r\n', '\n') ?? ''
+  const end = ['\n', '\r\n'].find((one) => text.replaceAll('\n', one) === stored)
+  if (end !== undefined && visible(text) === text)
+    return { text, hasEscapes: false, bytesOf: (now) => encode(now.replaceAll('\n', end)) }
+  const escaped =
+    stored === null
+      ? Array.from(value, (byte) => (byte === 0x5c ? '\\\\' : escapedByte(byte))).join('')
+      : stored
+          .replaceAll('\\', '\\\\')
+          .replace(HIDDEN, (one) => Array.from(encode(one), escapedByte).join(''))
+  return { text: escaped, hasEscapes: true, bytesOf: unescaped }
+}
+
+function unescaped(text: string): Uint8Array {
+  const bytes = text.split(/\\(\\|x[0-9a-fA-F]{2})/).flatMap((part, i) => {
+    const isByte = i % 2 === 1 && part !== '\\'
+    return isByte ? Number.parseInt(part.slice(1), 16) : Array.from(encode(part))
+  })
+  return Uint8Array.from(bytes)
 }
 
 export function sizeOf(bytes: number): string {

@@ -1,6 +1,6 @@
 /** What changed between two values, line by line. */
 import { diffLines } from 'diff'
-import { hexDump, jsonOf, textOf } from './bytes.js'
+import { hexDump, jsonOf, textOf, visible } from './bytes.js'
 
 /** Two values without much in common would take long to compare. */
 const EDITS_MAX = 2_000
@@ -36,7 +36,9 @@ export function Difference({ before, after }: { before: Uint8Array; after: Uint8
             : shortened(all, { isFirst: i === 0, isLast: i === parts.length - 1 })
           return (
             <span key={i} class={part.added ? 'good' : part.removed ? 'bad' : ''}>
-              {lines.map((line) => (line === null ? '  …\n' : `${sign} ${line}\n`)).join('')}
+              {lines
+                .map((line) => (line === null ? '  …\n' : `${sign} ${visible(line)}\n`))
+                .join('')}
             </span>
           )
         })}
@@ -62,7 +64,9 @@ function linesOf(old: Uint8Array, now: Uint8Array): readonly [string, string] {
   const [oldText, nowText] = [textOf(old), textOf(now)]
   if (oldText === null || nowText === null) return [dumpOf(old), dumpOf(now)]
   const [oldJson, nowJson] = [formatted(oldText), formatted(nowText)]
-  return oldJson === null || nowJson === null ? [oldText, nowText] : [oldJson, nowJson]
+  return oldJson === null || nowJson === null || oldJson === nowJson
+    ? [oldText, nowText]
+    : [oldJson, nowJson]
 }
 
 /** Each byte takes more than four characters. */

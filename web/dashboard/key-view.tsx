@@ -3,7 +3,7 @@ import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import type { Change } from '../../src/replica/dashboard-answers.js'
 import { Badge, Panel } from '../shared/components.js'
 import { ApiError } from './api.js'
-import { encode, fromBase64, hexDump, jsonOf, nameOf, sizeOf, textOf } from './bytes.js'
+import { editable, fromBase64, hexDump, jsonOf, nameOf, sizeOf, textOf, visible } from './bytes.js'
 import { Difference } from './difference.js'
 import { KeyHistory } from './key-history.js'
 import { readKey, type Version, writeKey } from './store.js'
@@ -109,12 +109,13 @@ function Shown({ version }: { version: Version }) {
   const json = text === null ? null : jsonOf(text)
   const [chosen, setChosen] = useState<Format | null>(null)
   const format = chosen ?? (json !== null ? 'JSON' : text !== null ? 'Text' : 'Hex')
+  const whole = (format === 'JSON' ? json : text) ?? ''
   const shown =
     format === 'Hex'
       ? hexDump(value.subarray(0, SHOWN_BYTES_MAX / 4))
-      : ((format === 'JSON' ? json : text) ?? '').slice(0, SHOWN_BYTES_MAX)
+      : visible(whole.slice(0, SHOWN_BYTES_MAX))
   const isPossible = { Text: text !== null, JSON: json !== null, Hex: true }
-  const isCut = value.length > (format === 'Hex' ? SHOWN_BYTES_MAX / 4 : SHOWN_BYTES_MAX)
+  const isCut = (format === 'Hex' ? 4 * value.length : whole.length) > SHOWN_BYTES_MAX
   return (
     <>
       <div class="facts">
@@ -153,8 +154,8 @@ function Shown({ version }: { version: Version }) {
 function Editor(props: { name: string; version: Version | null; onEnd: () => void }) {
   const { name, onEnd } = props
   const [base, setBase] = useState(props.version)
-  const before = textOf(base?.value ?? new Uint8Array())
-  const [text, setText] = useState(before ?? '')
+  const [form] = useState(() => editable(props.version?.value ?? NOTHING))
+  const [text, setText] = useState(form.text)
   const [problem, setProblem] = useState('')
   /** The value from before another client changed it. */
   const [replaced, setReplaced] = useState<Uint8Array | null>(null)
@@ -184,10 +185,15 @@ function Editor(props: { name: string; version: Version | null; onEnd: () => voi
       class="editor"
       onSubmit={(event) => {
         event.preventDefault()
-        write(encode(text))
+        write(form.bytesOf(text))
       }}
     >
-      {before === null && <p>This value is not text: what you save here replaces all of it.</p>}
+      {form.hasEscapes && (
+        <p>
+          This value is not plain text. Here <code>\x0d</code> is one byte in hex, and{' '}
+          <code>\\</code> is a backslash.
+        </p>
+      )}
       <label for="value" class="unseen">
         New value
       </label>

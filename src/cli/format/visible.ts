@@ -6,12 +6,17 @@ import { equalBytes } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 
 /** Control characters but for line ends and tabs, and those that change the direction of text. */
-const OBEYED = /[^\P{Cc}\n\t]|[\u202a-\u202e\u2066-\u2069]/gu
+const OBEYED = /[^\P{Cc}\n\t]|[\p{Bidi_Control}\u2028\u2029]/gu
 /** The same for single bytes, which are no UTF-8. */
 const NO_TEXT = /[^\n\t -~]/g
 
 export function visible(text: string): string {
   return text.replace(OBEYED, (one) => hexOf(utf8Encode(one)))
+}
+
+/** The same with the escapes of JSON, so that a line of JSON keeps its value. */
+export function visibleJson(line: string): string {
+  return line.replace(OBEYED, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
 export function visibleBytes(bytes: Uint8Array): string {

@@ -4,6 +4,7 @@ import { pino } from 'pino'
 import { messageOf } from '../../base/error-code.js'
 import type { Log } from '../../base/log.js'
 import { usageError } from '../errors.js'
+import { visibleJson } from '../format/visible.js'
 import { formatLine } from './etcd-line.js'
 import { inEtcdWords } from './etcd-words.js'
 import { RotatingFile } from './rotating-file.js'
@@ -41,7 +42,8 @@ export function openLog(
   const outputs = settings.outputs.map((name) => outputOf(name, settings))
   const output: Output = (line, level) => {
     if (LEVELS.indexOf(level) >= LEVELS.indexOf(settings.level))
-      for (const one of outputs) one(line, level)
+      // Also in a file, which is read in a terminal later.
+      for (const one of outputs) one(visibleJson(line), level)
   }
   const { format } = settings
   const write = format === 'quorate' ? ownLines(base, output) : etcdLines(format, output)

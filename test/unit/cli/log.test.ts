@@ -63,6 +63,15 @@ describe('the settings of the log', () => {
     expect(() => openLog({}, log)).toThrow(/--log-outputs: ENOENT/)
   })
 
+  it.each(['quorate', 'json', 'console'])('escapes what a terminal obeys: %s', (logFormat) => {
+    const file = join(dir, `escaped-${logFormat}.log`)
+    const user = 'a\u009b2J\u202e\u007f\u2028\u001b'
+    openLog({}, config({ logOutputs: file, logFormat }).log).warn({ user }, user)
+    const line = readFileSync(file, 'utf8')
+    expect(line).toMatch(/^[\t -~]+\n$/)
+    expect(JSON.parse(line.slice(line.indexOf('{')))).toMatchObject({ user })
+  })
+
   it("applies level and outputs to Quorate's own format", () => {
     const file = join(dir, 'own.log')
     const log = openLog({ node: 'n1' }, config({ logOutputs: file, logLevel: 'warn' }).log)
