@@ -9,7 +9,12 @@ import type { Route } from './types.js'
 const TIMEOUT_MS_MAX = 1_728_000_000
 
 export type CallHead =
-  | { readonly type: 'Call'; readonly route: Route; readonly timeoutMs: number | null }
+  | {
+      readonly type: 'Call'
+      readonly route: Route
+      readonly timeoutMs: number | null
+      readonly isGzip: boolean
+    }
   | { readonly type: 'Rejected'; readonly code: Code; readonly text: string }
   /** Not a gRPC request. */
   | { readonly type: 'NotGrpc'; readonly answer: Block }
@@ -43,16 +48,17 @@ export class CallHeads {
     const route = this.#routes.get(headers.get(':path') ?? '')
     if (route === undefined) return rejected(Code.UNIMPLEMENTED, 'unknown method')
     const encoding = headers.get('grpc-encoding') ?? 'identity'
-    if (encoding !== 'identity') {
+    const isGzip = encoding === 'gzip'
+    if (encoding !== 'identity' && !isGzip) {
       const name = JSON.stringify(encoding.slice(0, 64))
       const text = `grpc: Decompressor is not installed for grpc-encoding ${name}`
       return rejected(Code.UNIMPLEMENTED, text)
     }
     const timeout = headers.get('grpc-timeout')
-    if (timeout === undefined) return { type: 'Call', route, timeoutMs: null }
+    if (timeout === undefined) return { type: 'Call', route, isGzip, timeoutMs: null }
     const ms = timeoutMsOf(timeout)
     if (ms === null) return rejected(Code.INVALID_ARGUMENT, 'malformed grpc-timeout')
-    return { type: 'Call', route, timeoutMs: Math.min(Math.floor(ms), TIMEOUT_MS_MAX) }
+    return { type: 'Call', route, isGzip, timeoutMs: Math.min(Math.floor(ms), TIMEOUT_MS_MAX) }
   }
 }
 

@@ -29,6 +29,8 @@ export interface CallOrigin {
   readonly headers: HeaderList
   /** Null: no deadline. */
   readonly timeoutMs: number | null
+  /** Whether its messages may be compressed. */
+  readonly isGzip: boolean
 }
 
 export abstract class Call implements CallContext, StreamUser, MayStall {
@@ -56,10 +58,11 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
   /** The tick at which a part of the answer was sent last. */
   #sentAt: number
 
-  constructor({ client, stream, headers, timeoutMs }: CallOrigin, open: OpenCalls) {
+  constructor({ client, stream, headers, timeoutMs, isGzip }: CallOrigin, open: OpenCalls) {
     this.stream = stream
     this.open = open
     this.reader = new MessageReader(open.bounds.receiveBytesMax, open.receiving)
+    this.reader.acceptsGzip = isGzip
     this.client = client
     this.#headers = headers
     this.#readsSince = open.tick

@@ -1,4 +1,6 @@
 /** Splits received bytes into gRPC messages. */
+import { gunzipSync } from 'node:zlib'
+import { messageOf, systemCode } from '../base/error-code.js'
 import type { ByteBudget } from './byte-budget.js'
 import { Code, RpcError, WITH_NOT_EXECUTED } from './status.js'
 
@@ -24,6 +26,10 @@ export class MessageReader {
    * the buffer grows with the bytes received.
    */
   isKnown = false
+  /** If so, each message has to go through `unpack`. */
+  acceptsGzip = false
+  /** Of the message that was begun last. */
+  #isCompressed = false
   readonly #budget: Budget
   /** The bytes to read next. */
   #chunk: Buffer | null = null
@@ -72,7 +78,8 @@ export class MessageReader {
     if (this.#held !== null) return this.#goOn(chunk, this.#held)
     const at = this.#at
     const left = chunk.length - at
-    const whole = wholeLength(chunk, at, left, this.bytesMax)
+    this.#isCompressed = chunk[at] === 1
+    const whole = wholeLength(chunk, at, left, this)
     if (whole instanceof RpcError) return whole
     if (left < whole) return this.#begin(chunk, at, whole)
     // Copied, because the piece is a view of a larger buffer.
@@ -81,6 +88,28 @@ export class MessageReader {
     this.#at = at + whole
     if (left === whole) this.#chunk = null
     return message
+  }
+
+  /**
+   * Returns the content of the last message of `next`. It may be a thousand times as large, so the
+   * caller waits for its turn first, and unpacking ends at `bytesMax`.
+   */
+  unpack(message: Buffer): Buffer | RpcError {
+    if (!this.#isCompressed) return message
+    try {
+      const content = gunzipSync(message, { maxOutputLength: this.bytesMax })
+      // Copied, because it may be a view of a larger buffer.
+      const own = memoryFor(content.length)
+      content.copy(own)
+      return own
+    } catch (error) {
+      if (systemCode(error) === 'ERR_BUFFER_TOO_LARGE') {
+        const text = `grpc: received message after decompression larger than max ${this.bytesMax}`
+        return new RpcError(Code.RESOURCE_EXHAUSTED, text)
+      }
+      const text = `grpc: failed to decompress the received message: ${messageOf(error)}`
+      return new RpcError(Code.INTERNAL, text)
+    }
   }
 
   /** Called when nothing more of this call will be read. */
@@ -110,7 +139,7 @@ export class MessageReader {
       if (grown === null) return tooManyRequests()
       held = grown
     }
-    const whole = wholeLength(held, 0, this.#length, this.bytesMax)
+    const whole = wholeLength(held, 0, this.#length, this)
     if (whole instanceof RpcError) return whole
     if (this.#length < HEAD_BYTES) return null
     const grown = this.#take(chunk, held, whole)
@@ -148,11 +177,16 @@ export class MessageReader {
  * Returns the length of the message that begins at `at`, of which `left` bytes have arrived:
  * Infinity while it is unknown, and an error if the message is not accepted.
  */
-function wholeLength(bytes: Buffer, at: number, left: number, bytesMax: number): number | RpcError {
+function wholeLength(
+  bytes: Buffer,
+  at: number,
+  left: number,
+  { bytesMax, acceptsGzip }: MessageReader,
+): number | RpcError {
   const flag = bytes[at]
-  if (flag === 1)
+  if (flag === 1 && !acceptsGzip)
     return new RpcError(Code.INTERNAL, 'grpc: compressed flag set with identity or empty encoding')
-  if (flag !== 0)
+  if (flag !== 0 && flag !== 1)
     return new RpcError(Code.INTERNAL, `grpc: received unexpected payload format ${flag}`)
   if (left < HEAD_BYTES) return Number.POSITIVE_INFINITY
   const size = bytes.readUInt32BE(at + 1)

@@ -32,6 +32,8 @@ const SNIFFED_BYTES = 4
 const TLS_HANDSHAKE = 0x16
 /** Length of the HTTP/2 preface and the header of the first SETTINGS frame. */
 const HTTP2_OPENING_BYTES = 24 + 9
+/** The system reduces it to its maximum, which Go uses too: 4,096 on Linux. Node's default is 511. */
+const BACKLOG = 65_535
 
 /**
  * Connections that are accepted above the limit, so that a full port still answers probes. Each has
@@ -53,6 +55,8 @@ export class SharedPort implements Port {
   readonly #unknown = new Set<Socket>()
   /** Sockets that have sent a whole HTTP/1.1 request head. */
   readonly #spoken = new WeakSet<Socket>()
+  /** HTTP/1.1 connections between two requests, the longest idle first. */
+  readonly #idle = new Set<Socket>()
   readonly #responses = new Set<ServerResponse>()
   #address: Listening | null = null
   #isStopping = false
@@ -88,7 +92,7 @@ export class SharedPort implements Port {
     const net = createServer({ noDelay: true }, (socket) => this.#accept(socket, security))
     return new Promise((resolve, reject) => {
       net.once('error', reject)
-      net.listen(where, () => {
+      net.listen({ ...where, backlog: BACKLOG }, () => {
         net.off('error', reject)
         // Errors when accepting a connection (such as EMFILE) lose that connection, but the port
         // stays open.
@@ -132,18 +136,20 @@ export class SharedPort implements Port {
   }
 
   #makeHttp(handler: RequestListener): ReturnType<typeof createHttpServer> {
-    const pipeline = new Pipeline(handler)
+    const pipeline = new Pipeline(handler, (socket) => this.#idle.add(socket))
     const http = createHttpServer(
       {
         maxHeaderSize: this.#options.limits.headerBytesMax,
         headersTimeout: this.#options.limits.handshakeMsMax,
         requestTimeout: 30_000,
-        keepAliveTimeout: 5_000,
+        // As in Go. A client that sends a request while the server closes would get an error.
+        keepAliveTimeout: 0,
         connectionsCheckingInterval: 1_000,
       },
       (request, response) => {
         const isFirst = !this.#spoken.has(request.socket)
         this.#spoken.add(request.socket)
+        this.#idle.delete(request.socket)
         this.#responses.add(response)
         if (this.#isStopping) response.shouldKeepAlive = false
         response.once('close', () => {
@@ -163,7 +169,7 @@ export class SharedPort implements Port {
       },
     )
     http.setTimeout(this.#options.limits.stallMsMax, (socket) => {
-      if (pipeline.isStalled(socket)) socket.destroy()
+      if (!this.#idle.has(socket) && pipeline.isStalled(socket)) socket.destroy()
     })
     // The HTTP server never listens itself, but it checks its timeouts only after this event.
     http.emit('listening')
@@ -173,6 +179,7 @@ export class SharedPort implements Port {
   }
 
   #accept(socket: Socket, security: Security): void {
+    if (this.#sockets.size >= this.#options.limits.connectionsMax) this.#closeLongestIdle()
     const kept = this.#http === null ? 0 : PROBES_KEPT
     if (this.#sockets.size >= this.#options.limits.connectionsMax + kept)
       return this.#reject(socket)
@@ -180,6 +187,15 @@ export class SharedPort implements Port {
     socket.on('error', () => {})
     socket.once('close', () => this.#sockets.delete(socket))
     this.#await(socket, security)
+  }
+
+  /** Idle connections have no time limit, so they must not keep new clients out. */
+  #closeLongestIdle(): void {
+    const [socket] = this.#idle
+    if (socket === undefined) return
+    this.#idle.delete(socket)
+    this.#sockets.delete(socket)
+    socket.destroy()
   }
 
   get #isAboveLimit(): boolean {
@@ -199,6 +215,7 @@ export class SharedPort implements Port {
     }, this.#options.limits.handshakeMsMax)
     socket.once('close', () => {
       clearTimeout(handshake)
+      this.#idle.delete(socket)
       this.#unknown.delete(socket)
     })
     this.#unknown.add(socket)
@@ -231,6 +248,8 @@ export class SharedPort implements Port {
         socket.pause()
         socket.unshift(seen)
         socket.allowHalfOpen = true
+        // HTTP/1.1 has no pings to find a client whose machine has failed.
+        socket.setKeepAlive(true, this.#options.limits.keepaliveMs)
         this.#http.emit('connection', socket)
         socket.resume()
       } else {

@@ -125,9 +125,9 @@ class TransportServer implements Server {
       sendStatusAlone(stream, head.type === 'Rejected' ? { ...head, trailers: {} } : TOO_MANY_CALLS)
       return
     }
-    const { route, timeoutMs } = head
+    const { route, timeoutMs, isGzip } = head
     if (this.#isClosing && isEndless(route.method)) return sendStatusAlone(stream, STOPPED)
-    const origin = { client, stream, headers, timeoutMs }
+    const origin = { client, stream, headers, timeoutMs, isGzip }
     if (route.kind === 'unary') {
       new UnaryCall(origin, this.#open, route, this.#onUnary)
       return

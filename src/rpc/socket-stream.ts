@@ -36,6 +36,12 @@ export function dialSocket({ authority, path, tls }: Target, onOpen: () => void)
   return new SocketStream(connectTls(host, path ?? port, tls).once('secureConnect', onOpen))
 }
 
+/** Returns `address:port`. A port for both IP versions reports IPv4 addresses with a prefix. */
+export function remoteOf({ remoteAddress, remotePort }: Socket): string {
+  if (remoteAddress === undefined) return 'unknown'
+  return `${remoteAddress.replace(/^::ffff:(?=[0-9]+\.)/, '')}:${remotePort}`
+}
+
 export class SocketStream implements ByteStream {
   readonly clock: StreamClock = CLOCK
   isBlocked = false
@@ -55,8 +61,7 @@ export class SocketStream implements ByteStream {
   }
 
   get remote(): string {
-    const { remoteAddress, remotePort } = this.#socket
-    return remoteAddress === undefined ? 'unknown' : `${remoteAddress}:${remotePort}`
+    return remoteOf(this.#socket)
   }
 
   get certificate(): X509Certificate | null {

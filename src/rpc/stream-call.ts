@@ -106,8 +106,9 @@ export class StreamCall extends Call implements RawStream {
         this.#waitForTurn()
         break
       }
-      const message = this.reader.next()
-      if (message === null) break
+      const next = this.reader.next()
+      if (next === null) break
+      const message = next instanceof RpcError ? next : this.reader.unpack(next)
       if (message instanceof RpcError) {
         this.#onProblem(message)
         break

@@ -78,7 +78,9 @@ export class UnaryCall extends Call {
       if (request === null || this.isOver) return
       this.#request = null
       this.open.receiving.release(request.length)
-      this.#serve(this.#route, this, request)
+      const content = this.reader.unpack(request)
+      if (content instanceof RpcError) this.fail(content)
+      else this.#serve(this.#route, this, content)
     })
   }
 

@@ -2,6 +2,7 @@
 import type { X509Certificate } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { FairScheduler } from '../fair-scheduler.js'
+import { remoteOf } from '../socket-stream.js'
 import { callerDisconnected } from '../status.js'
 import { timeoutMsOf } from '../timeout.js'
 import { certificateOf } from '../tls/acceptor.js'
@@ -45,8 +46,7 @@ export class HttpContext implements CallContext {
   }
 
   get peer(): string {
-    const { remoteAddress, remotePort } = this.#request.socket
-    return `${remoteAddress}:${remotePort}`
+    return remoteOf(this.#request.socket)
   }
 
   get certificate(): X509Certificate | null {

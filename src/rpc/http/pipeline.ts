@@ -18,8 +18,11 @@ interface Turn {
 export class Pipeline {
   readonly #listener: RequestListener
   readonly #turns = new WeakMap<Socket, Turn>()
+  readonly #onIdle: (socket: Socket) => void
 
-  constructor(listener: RequestListener) {
+  /** `onIdle` is called when all requests of an open connection are answered. */
+  constructor(listener: RequestListener, onIdle: (socket: Socket) => void) {
+    this.#onIdle = onIdle
     this.#listener = listener
   }
 
@@ -44,6 +47,7 @@ export class Pipeline {
       // After an answer that closes the connection, no request is served.
       if (next === undefined || socket.destroyed || socket.writableEnded) {
         this.#turns.delete(socket)
+        if (socket.writable) this.#onIdle(socket)
         return
       }
       turn.response = next.response

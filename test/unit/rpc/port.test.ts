@@ -213,6 +213,46 @@ describe('bytes', () => {
     }
   })
 
+  test('keeps an idle HTTP/1.1 connection until a new client needs its place', async () => {
+    w = await world(routes, {
+      http1,
+      limits: { connectionsMax: 2, stallMsMax: 50, handshakeMsMax: 500 },
+    })
+    const idle = await dial(w.port)
+    const ask = async () => {
+      idle.write('GET /a HTTP/1.1\r\nHost: h\r\n\r\n')
+      return String(await once(idle, 'data'))
+    }
+    expect(await ask()).not.toMatch(/keep-alive: timeout/i)
+    // The port's timeouts have passed once it closes a silent socket.
+    await readAll(await dial(w.port))
+    expect(idle.readableEnded).toBe(false)
+    expect(await ask()).toContain('GET /a')
+    const closed = once(idle, 'close')
+    const second = await dial(w.port)
+    expect(await w.channel.unary(echo, 'x')).toBe('x')
+    await closed
+    second.destroy()
+  })
+
+  test('unpacks those messages of a stream that are compressed', async () => {
+    const heard: string[] = []
+    w = await world([streaming(chat, (stream) => stream.onMessage((one) => void heard.push(one)))])
+    const session = connectHttp2(`http://127.0.0.1:${w.port}`)
+    const grpc = { 'content-type': 'application/grpc', 'grpc-encoding': 'gzip' }
+    const call = session.request({ ':method': 'POST', ':path': chat.path, ...grpc })
+    // Longer than a frame.
+    const long = 'c'.repeat(40_000)
+    for (const one of [
+      message(gzipSync('a'), 1),
+      message('b'),
+      message(gzipSync(long, { level: 0 }), 1),
+    ])
+      call.write(one)
+    await expect.poll(() => heard).toEqual(['a', 'b', long])
+    session.destroy()
+  })
+
   test('a closing server does not wait for silent sockets', async () => {
     w = await world(routes, { http1 })
     const silent = await dial(w.port)
@@ -279,15 +319,13 @@ describe('gRPC frames', () => {
 
   test('answers each invalid frame with its status', async () => {
     await open()
+    const gzip = { 'grpc-encoding': 'gzip' }
     const rows: [string, Promise<number>, number][] = [
       ['good', call(message('x')), Code.OK],
-      // Like etcd, the server does not decompress messages.
-      [
-        'compressed',
-        call(message(gzipSync('x'), 1), { 'grpc-encoding': 'gzip' }),
-        Code.UNIMPLEMENTED,
-      ],
-      ['an encoding', call(message('x'), { 'grpc-encoding': 'gzip' }), Code.UNIMPLEMENTED],
+      ['compressed', call(message(gzipSync('x'.repeat(10_000)), 1), gzip), Code.OK],
+      ['too large', call(message(gzipSync('x'.repeat(10_001)), 1), gzip), Code.RESOURCE_EXHAUSTED],
+      ['no gzip', call(message('x', 1), gzip), Code.INTERNAL],
+      ['an encoding', call(message('x'), gzip), Code.OK],
       ['unknown flag', call(message('x', 7)), Code.INTERNAL],
       ['compressed with no encoding', call(message(gzipSync('x'), 1)), Code.INTERNAL],
       ['unknown encoding', call(message('x', 1), { 'grpc-encoding': 'zip' }), Code.UNIMPLEMENTED],
@@ -374,6 +412,7 @@ describe('gRPC frames', () => {
       { ...plain, 'grpc-timeout': 'x5S' },
       { ...plain, 'content-type': 'text/html' },
       { ...plain, 'grpc-encoding': 'gzip' },
+      { ...plain, 'grpc-encoding': 'zip' },
     ]
     for (const row of rows)
       for (const code of [0, 5, 8]) {
