@@ -35,7 +35,7 @@ switch (suite) {
     break
   case 'interop': {
     const filters = args.filter((one) => one !== '--etcd-suite')
-    install('etcd-client', 'etcd-server', 'jq', 'strace')
+    install('etcd-client', 'etcd-server', 'iproute2', 'jq', 'strace')
     // Patroni's packages are large, and a run of other files does without them.
     const files = filters.filter((one) => !one.startsWith('-'))
     const isOtherFile = (one) => one.endsWith('.test.ts') && !one.includes('patroni')

@@ -7,7 +7,8 @@ const UNITS_MS: Readonly<Record<string, number>> = {
 const PART = /([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h)/gy
 
 /** Converts `300ms`, `1µs` or `1m30s` to ms. Returns null for other text. */
-export function parseGoDuration(text: string): number | null {
+export function parseGoDuration(given: string): number | null {
+  const text = given.replace(/^\+/, '')
   if (text === '0') return 0
   const parts = [...text.matchAll(PART)]
   if (text === '' || parts.map(([part]) => part).join('') !== text) return null

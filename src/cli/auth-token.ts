@@ -16,7 +16,7 @@ const METHODS: ReadonlyMap<string, { readonly type: string; readonly curve?: str
   ['EdDSA', { type: 'ed25519' }],
   ...['HS256', 'HS384', 'HS512'].map((name) => [name, { type: 'secret' }] as const),
 ])
-const OPTIONS = ['sign-method', 'priv-key', 'pub-key', 'ttl']
+export const JWT_OPTIONS = ['sign-method', 'priv-key', 'pub-key', 'ttl']
 const TTL = '5m'
 
 /** Returns null for simple tokens. Throws CliError. */
@@ -27,13 +27,13 @@ export function readAuthToken(text: string, where: string): JwtConfig | null {
     throw usageError(`${where}: expected simple or jwt,..., got ${JSON.stringify(text)}`)
   const options = new Map(pairs.map((pair) => [pair.split('=', 1)[0] ?? '', optionOf(pair)]))
   for (const name of options.keys())
-    if (!OPTIONS.includes(name))
-      throw usageError(`${where}: expected ${OPTIONS.join(', ')}, got ${JSON.stringify(name)}`)
+    if (!JWT_OPTIONS.includes(name))
+      throw usageError(`${where}: expected ${JWT_OPTIONS.join(', ')}, got ${JSON.stringify(name)}`)
   const algorithm = options.get('sign-method') ?? ''
   const method = METHODS.get(algorithm)
   if (method === undefined)
     throw usageError(`${where}: expected sign-method=${[...METHODS.keys()].join(' or ')}`)
-  const ttlMs = parseDuration(options.get('ttl') ?? TTL)
+  const ttlMs = parseDuration(options.get('ttl') ?? TTL, Number.MAX_SAFE_INTEGER)
   if (ttlMs === null || ttlMs < 1_000)
     throw usageError(`${where}: expected ttl= with a duration from 1s on, such as 10m`)
   const privateFile = options.get('priv-key')

@@ -86,6 +86,7 @@ const EXPERIMENTAL = 'experimental-'
 
 /** Other names of `serve`'s flags, in older versions of etcd and of Quorate. */
 const RENAMED: Readonly<Record<string, string>> = {
+  'log-output': 'log-outputs',
   'front-door-key-file': 'client-signing-key-file',
   'experimental-corrupt-check-time': 'corrupt-check-time',
   'experimental-watch-progress-notify-interval': 'watch-progress-notify-interval',

@@ -12,9 +12,9 @@ import { ignoreEmptyVariables } from './variables.js'
 const PROXIES = ['gateway', 'grpc-proxy']
 
 ignoreEmptyVariables()
-const args = process.argv.slice(2).map((arg) => arg.replace(/^-(?=[a-z][a-z-]+(?:=|$))/, '--'))
+const args = process.argv.slice(2).map((arg) => arg.replace(/^-(?=[a-z][a-z0-9-]+(?:=|$))/, '--'))
 
-if (args[0] === '--version') {
+if (args.includes('--version')) {
   const lines = [
     `etcd Version: ${ETCD_VERSION}`,
     `Git SHA: Quorate ${VERSION}`,

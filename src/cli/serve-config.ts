@@ -6,6 +6,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { present } from '../base/assert.js'
 import { messageOf } from '../base/error-code.js'
+import { parseGoDuration } from '../base/go-duration.js'
 import { parseJoinToken } from '../crypto/join-token.js'
 import {
   checkConfig,
@@ -21,12 +22,13 @@ import {
   type UsersConfig,
 } from '../node/config.js'
 import type { ReadKeys, readKeys as readKeysOf } from '../node/key-files.js'
+import { VOTE_FILE } from '../node/members/first-start.js'
 import { readPeerAuth } from '../node/members/stream-proof.js'
 import { PASSWORD_BYTES_MAX } from '../server/etcd/users/passwords.js'
 import { readAuthToken } from './auth-token.js'
 import { usageError } from './errors.js'
 import { type LogSettings, logSettingsOf } from './log/settings.js'
-import { parseDuration } from './parse/duration.js'
+import { parseDuration, RETENTION_MS_MAX } from './parse/duration.js'
 import { addressesOf, hostPort, isSame, isWildcard } from './parse/urls.js'
 import { checkReach, missingFlags, tlsOf } from './serve-tls.js'
 import {
@@ -41,8 +43,6 @@ import type { Written } from './serve-written.js'
 import { decodeText } from './text-file.js'
 
 const PBFT_NODES_MIN = 4
-
-const RETENTION_MS_MAX = 10_000 * 3_600_000
 
 /**
  * Settings for which a node submits requests itself. A PBFT replica needs a client key for them.
@@ -116,6 +116,8 @@ function compose(
     where,
   )
   const initialCluster = membersOf(values, name, listenPeers, where)
+  if (initialCluster.length > 1 && listenPeers.some((one) => 'port' in one && one.port === 0))
+    throw usageError(`${where('listen-peer-urls')}: expected a port that the others know, got 0`)
   const protocol = settingOf(values, 'protocol')
   const pbft = protocol === 'pbft' ? pbftOf(values, initialCluster, where, read) : null
   if (protocol === 'raft') refuseKeys(values, where)
@@ -148,7 +150,7 @@ function compose(
       listenMetrics,
       advertiseClients: advertised(values, listenClients, where),
       initialCluster,
-      ...(values['first-start'] === 'majority' ? { firstStart: 'majority' } : {}),
+      ...(mayFormWithMajority(values, dataDir) ? { firstStart: 'majority' } : {}),
       joins: isJoining,
       // Later starts do not need it, and its file may be deleted.
       ...(isJoining ? joinTokenOf(values, where) : {}),
@@ -167,6 +169,15 @@ function compose(
     log: logSettingsOf(values, where, warnings),
     warnings,
   }
+}
+
+/**
+ * A node that is told of an existing cluster must not help a wiped member to form a second one. One
+ * that has voted before has to keep to its vote.
+ */
+function mayFormWithMajority(values: Values, dataDir: string): boolean {
+  if (values['first-start'] !== 'majority') return false
+  return values['initial-cluster-state'] !== 'existing' || existsSync(join(dataDir, VOTE_FILE))
 }
 
 /** Returns the missing flags for authenticating clients, by certificates or passwords. */
@@ -270,7 +281,7 @@ function limitsOf(values: Values, where: (name: string) => string): NodeConfig['
 
 /** A number without a unit means hours or revisions, as in etcd. */
 function retentionOf(mode: string, text: string, where: string): NodeLimits['autoCompaction'] {
-  if (text === '0') return null
+  if (/^0+$/.test(text) || parseGoDuration(text) === 0) return null
   const number = /^[0-9]+$/.test(text) ? Number(text) : null
   if (mode === 'revision') {
     if (number !== null && number <= Number.MAX_SAFE_INTEGER)

@@ -6,6 +6,7 @@ import { dirname, join, resolve } from 'node:path'
 import { clusterIdOf } from '../crypto/cluster-id.js'
 import { hasData, hasEtcdData, namesIn, storeIn } from './directory-contents.js'
 import { CliError, complain, EXIT } from './errors.js'
+import { withNearestValues } from './etcd-values.js'
 import { dataDirOf, settingOf, type Values, valuesOf } from './serve-values.js'
 import { disagreements, merge, type Source, type Sources, sourcesOf } from './serve-written.js'
 import { SETTINGS } from './settings.js'
@@ -23,9 +24,14 @@ export interface Settled {
 
 /** Returns the settings with which a node finds its data. Throws CliError if it would miss them. */
 export function settle(sources: Sources): Settled {
-  const { written, warnings } = followData(sources)
-  const all = [...warnings, ...disagreements(sources, written), ...checkOthers(sources, written)]
-  return { written, warnings: all }
+  const found = followData(sources)
+  const warnings = [
+    ...sources.warnings,
+    ...found.warnings,
+    ...disagreements(sources, found.written),
+  ]
+  const written = sources.isEtcd ? withNearestValues(found.written, warnings) : found.written
+  return { written, warnings: [...warnings, ...checkOthers(sources, written)] }
 }
 
 /** For a command that has written a node's directory. Warns if the environment leads a node to another. */

@@ -12,6 +12,9 @@ export const SERVE_FLAGS: readonly ServeFlag[] = Object.entries<Setting>(SETTING
   ([name, row]) => ({ ...row, name }),
 )
 
+/** With one of these, a node looks for its initial members. */
+export const DISCOVERY = ['discovery-srv', 'discovery-token', 'discovery-endpoints']
+
 /** Returns the default as a person would write it, or an empty string. */
 export function shownDefault({ shown, default: value, argument }: Setting): string {
   if (shown !== undefined || value === undefined) return shown ?? ''
@@ -47,6 +50,7 @@ export function addServeOptions(command: Command, args: readonly string[]): Comm
   for (const name of ETCD_FLAGS)
     if (plainName(name) !== name || given.has(`--${name}`)) command.addOption(etcdOption(name))
   command.addOption(new Option('--etcd-defaults', 'set by bin/etcd').hideHelp())
+  command.option('--check-config', 'check the settings and exit; starts and changes nothing')
   command.addHelpText(
     'after',
     '\nOther flags of etcd are accepted. They have no effect or are refused, with a message that says why.',

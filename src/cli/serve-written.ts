@@ -32,6 +32,8 @@ export interface Sources {
   readonly packaged: Source
   /** Whether the program is `bin/etcd`. */
   readonly isEtcd: boolean
+  /** About unknown keys of the file. */
+  readonly warnings: readonly string[]
 }
 
 /** Returns the value that counts for each setting. Throws CliError. */
@@ -55,8 +57,15 @@ export function sourcesOf(
   }
   const { QUORATE_CONFIG_FILE, ETCD_CONFIG_FILE, QUORATE_DEFAULT_DATA_DIR } = environment
   const path = [options.configFile, QUORATE_CONFIG_FILE, ETCD_CONFIG_FILE].find(isGiven)
-  if (typeof path === 'string')
-    for (const [key, value] of readConfigFile(path)) add(file, key, `${path}: ${key}`, value)
+  const isEtcd = options.etcdDefaults === true
+  const warnings: string[] = []
+  for (const [key, value, spelt] of typeof path === 'string' ? readConfigFile(path, isEtcd) : []) {
+    if (Object.hasOwn(SETTINGS, key) || isEtcdFlag(key)) add(file, key, `${path}: ${key}`, value)
+    else if (isEtcd)
+      warnings.push(`${path}: ${spelt} has no effect: it is unknown${hintFor(spelt)}`)
+    else
+      throw usageError(`${path}: ${key}: expected a flag's name, got an unknown one${hintFor(key)}`)
+  }
   // The token has no flag, since other users of the machine could read it.
   for (const name of [...SERVE_FLAGS.map((one) => one.name), ...ETCD_FLAGS, 'join-token']) {
     const key = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())
@@ -68,7 +77,7 @@ export function sourcesOf(
     add(etcd, name, etcdName, environment[etcdName])
   }
   add(packaged, 'data-dir', 'QUORATE_DEFAULT_DATA_DIR', QUORATE_DEFAULT_DATA_DIR)
-  return { flags, own, etcd, file, packaged, isEtcd: options.etcdDefaults === true }
+  return { flags, own, etcd, file, packaged, isEtcd, warnings }
 }
 
 /** The first source with a value counts. etcd ignores its variables beside a file, and units rely on that. */
@@ -123,9 +132,13 @@ function isGiven(value: unknown): boolean {
 }
 
 /** Loaded only if there is a file, as it would take a tenth of a node's start. */
-function parseYaml(text: string): unknown {
+function parseYaml(text: string, isEtcd: boolean): unknown {
   const yaml: typeof import('yaml') = createRequire(import.meta.url)('yaml')
-  return yaml.parse(text)
+  if (!isEtcd) return yaml.parse(text)
+  // etcd reads the first document, and the last value of a key.
+  const [first] = yaml.parseAllDocuments(text, { uniqueKeys: false, merge: true })
+  if (first?.errors[0] !== undefined) throw first.errors[0]
+  return first?.toJS()
 }
 
 /** etcd has the TLS flags in two groups, where some have shorter names. */
@@ -134,38 +147,39 @@ const GROUPS: ReadonlyMap<string, { readonly prefix: string; readonly allowed: s
   ['peer-transport-security', { prefix: 'peer-', allowed: 'peer-cert-' }],
 ])
 
-function plainEntries([key, value]: [string, unknown]): [string, unknown][] {
-  const group = GROUPS.get(key)
-  if (group === undefined) return [[key, value]]
+/** `spelt`: the key as the file has it. */
+type Entry = [name: string, value: unknown, spelt: string]
+
+/** Names may have any case, as in etcd. */
+function plainEntries([key, value]: [string, unknown]): Entry[] {
+  const group = GROUPS.get(key.toLowerCase())
+  if (group === undefined) return [[key.toLowerCase(), value, key]]
   if (typeof value !== 'object' || value === null) return []
-  return Object.entries(value).map(([name, one]) => {
-    if (name.startsWith('allowed-')) return [group.allowed + name, one]
-    if (name === 'crl-file') return [`${group.prefix || 'client-'}${name}`, one]
-    return [group.prefix + name, one]
+  return Object.entries(value).map(([inner, one]) => {
+    const [name, spelt] = [inner.toLowerCase(), `${key}: ${inner}`]
+    if (name.startsWith('allowed-')) return [group.allowed + name, one, spelt]
+    if (name === 'crl-file') return [`${group.prefix || 'client-'}${name}`, one, spelt]
+    return [group.prefix + name, one, spelt]
   })
 }
 
-function readConfigFile(file: string): Map<string, unknown> {
+function readConfigFile(file: string, isEtcd: boolean): Entry[] {
   let parsed: unknown
   try {
-    parsed = parseYaml(decodeText(readFileSync(file)))
+    parsed = parseYaml(decodeText(readFileSync(file)), isEtcd)
   } catch (error) {
     const code = systemCode(error)
     if (code === 'ENOENT') throw usageError(`--config-file: there is no file ${file}`)
     const why = error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error)
     throw usageError(`--config-file: ${file} cannot be read: ${why}`)
   }
-  if (parsed === null || parsed === undefined) return new Map()
+  if (parsed === null || parsed === undefined) return []
   if (typeof parsed !== 'object' || Array.isArray(parsed))
     throw usageError(`${file}: expected lines of "name: value"`)
-  const known = SERVE_FLAGS.map((one) => one.name)
-  const entries = new Map<string, unknown>(Object.entries(parsed).flatMap(plainEntries))
-  for (const key of entries.keys()) {
-    if (known.includes(key) || isEtcdFlag(key)) continue
-    const near = suggest(key, known)
-    throw usageError(
-      `${file}: ${key}: expected a flag's name, got an unknown one${near === null ? '' : `; did you mean ${near}?`}`,
-    )
-  }
-  return entries
+  return Object.entries(parsed).flatMap(plainEntries)
+}
+
+function hintFor(key: string): string {
+  const near = suggest(key, Object.keys(SETTINGS))
+  return near === null ? '' : `; did you mean ${near}?`
 }

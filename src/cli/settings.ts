@@ -80,19 +80,19 @@ export const SETTINGS = {
     page: 'etcd-compatibility.md#unix-sockets',
   },
   'listen-peer-urls': {
-    read: listed((text) => parseListenUrl(text)),
+    read: listed((text) => parseListenUrl(text, { portZero: true })),
     argument: 'urls',
     help: 'where other nodes connect, comma-separated',
     default: [{ host: '127.0.0.1', port: 2380 }],
   },
   'listen-metrics-urls': {
-    read: listed((text) => parseListenUrl(text)),
+    read: listed((text) => parseListenUrl(text, { portZero: true })),
     argument: 'urls',
     help: 'separate addresses with only /metrics and health checks',
     shown: 'none; the client port also has them',
   },
   'listen-client-http-urls': {
-    read: listed((text) => parseListenUrl(text)),
+    read: listed((text) => parseListenUrl(text, { portZero: true })),
     argument: 'urls',
     help: 'further addresses for clients, as in etcd',
     shown: 'none',

@@ -15,6 +15,8 @@ import type { Remembered } from './members/known.js'
 export interface Address {
   readonly host: string
   readonly port: number
+  /** For a wildcard: listens on IPv4, and on IPv6 if the machine has it. */
+  readonly dualStack?: true
   /** Absent: plaintext. */
   readonly secure?: true
 }

@@ -215,6 +215,13 @@ export class DataDir {
   }
 }
 
+/** Throws NodeError if `open` would refuse the directory for what it records. Changes nothing. */
+export async function checkIdentity(path: string, owner: Owner): Promise<void> {
+  const found = await readIdentity(realDisk, path)
+  if (found !== null) checkOwner(path, found, owner)
+  if (found?.refused !== undefined) throw dataRefused(found.refused)
+}
+
 /** Whether a node has used this directory before. */
 export async function isDataDir(path: string, disk: Disk = realDisk): Promise<boolean> {
   return (await disk.exists(join(path, IDENTITY_FILE))) || (await disk.exists(join(path, 'wal')))

@@ -261,7 +261,10 @@ export async function bind(
         await server.listenSocket(address.path, address.secure === true ? 'tls' : 'plaintext')
       else if (address.port === 0 || !opened.has(hostPort(address))) {
         opened.add(hostPort(address))
-        await server.listen(address.host, address.port, securityOf(address, addresses))
+        const listen = (host: string) =>
+          server.listen(host, address.port, securityOf(address, addresses))
+        if (address.dualStack === true) await listen('::').catch(() => listen('0.0.0.0'))
+        else await listen(address.host)
       }
     } catch (error) {
       await server.close(0)
@@ -271,7 +274,8 @@ export async function bind(
   const first = addresses.find((one) => 'host' in one) ?? addresses[0]
   if (first === undefined) return ''
   if ('path' in first) return endpointOf(first)
-  return endpointOf({ ...first, ...server.address })
+  const named = first.dualStack === true ? { host: first.host } : {}
+  return endpointOf({ ...first, ...server.address, ...named })
 }
 
 /** A port that is listed twice accepts both plaintext and TLS. */

@@ -24,10 +24,6 @@ it('a late member joins, votes, and is refused once it is wiped', async () => {
   await first.logs(ABSENT)
   expect(await run(QUORATE, ['status', '--endpoints', a.clientUrl])).toContain(ABSENT)
 
-  const asAdded = c.start({ flags: ['--initial-cluster-state=existing'] })
-  expect(await asAdded.ended).toBe(2)
-  expect(asAdded.log).toContain('start it with --initial-cluster-state new')
-
   // It needs no flag of its own for this.
   const third = c.start({ program: QUORATE })
   await third.logs(READY)
@@ -42,6 +38,22 @@ it('a late member joins, votes, and is refused once it is wiped', async () => {
   const wiped = c.start()
   expect(await wiped.ended).toBe(7)
   expect(wiped.log).toContain('this data directory was wiped')
+})
+
+it('a late member also joins with the state `existing`, but not once it is wiped', async () => {
+  const { a, b, c, first } = await twoOfThree()
+  const flags = ['--initial-cluster-state=existing']
+  await c.start({ flags }).logs(READY)
+  await c.process.stop('SIGTERM')
+  await c.start({ flags }).logs(READY)
+  await first.stop('SIGTERM')
+  await ctl(c, 'put', 'k', 'w')
+  expect(await ctl(b, 'get', 'k')).toBe('k\nw\n')
+
+  await a.start().logs(READY)
+  await c.process.stop('SIGTERM')
+  rmSync(c.dataDir, { recursive: true })
+  expect(await c.start({ flags }).ended).toBe(2)
 })
 
 it('a member that never starts can be removed', async () => {

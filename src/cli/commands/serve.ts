@@ -1,32 +1,35 @@
 /** `serve`: runs a node until it is stopped or fails. */
-import type { NodeConfig } from '../../node/config.js'
+import type { ListenAddress, NodeConfig } from '../../node/config.js'
 import { ETCD_VERSION } from '../../server/etcd/version.js'
 import { complain, EXIT, exitCodeOf, lineOf } from '../errors.js'
 import { logServing, logStart } from '../log/etcd-start.js'
 import { openLog, type ProcessLog } from '../log/open-log.js'
 import { JOURNAL, logSettingsOf } from '../log/settings.js'
+import { isWildcard } from '../parse/urls.js'
 import { stopper } from '../process.js'
 import { toServeConfig } from '../serve-config.js'
 import { settle } from '../serve-directory.js'
+import { DISCOVERY } from '../serve-flags.js'
 import { settingOf, valuesOf } from '../serve-values.js'
 import { sourcesOf, type Written } from '../serve-written.js'
 import { collectGarbage, tuneGarbageCollector } from '../v8-heap.js'
 
 const API_VERSION = ETCD_VERSION.replace(/\.\d+$/, '')
 
-const DISCOVERY = ['discovery-srv', 'discovery-token', 'discovery-endpoints']
-
 export async function serve(
   options: Readonly<Record<string, unknown>>,
   sourceOf: (option: string) => string,
 ): Promise<void> {
   const settled = settle(sourcesOf(options, sourceOf, process.env))
+  if (options.checkConfig === true)
+    return await (await import('./serve-check.js')).checkSettings(settled)
   const given = settled.written
   const found = DISCOVERY.some((flag) => given.has(flag)) ? await discovered(given) : null
   const written = found?.written ?? given
   const isPbft = written.get('protocol')?.value === 'pbft'
   const keys = isPbft ? await import('../../node/key-files.js') : null
-  const { node: config, log: settings, ...read } = toServeConfig(written, keys?.readKeys)
+  const { node, log: settings, ...read } = toServeConfig(written, keys?.readKeys)
+  const config = options.etcdDefaults === true ? withDualStack(node) : node
   const warnings = [...settled.warnings, ...read.warnings]
   const log = found?.log ?? openLog({ node: config.name }, settings)
   const onStarted = found?.keep ?? (() => Promise.resolve())
@@ -43,6 +46,25 @@ export async function serve(
     if (!settings.outputs.some((one) => one === 'stderr' || one === JOURNAL)) throw error
     process.exit(exitCodeOf(error))
   })
+}
+
+/** Go listens on IPv4 and IPv6 for either wildcard. A port that has an IPv6 address of its own keeps it. */
+function withDualStack(config: NodeConfig): NodeConfig {
+  const all = [...config.listenClients, ...config.listenPeers, ...config.listenMetrics]
+  const tcp = all.filter((one) => 'host' in one)
+  const widen = (one: ListenAddress): ListenAddress => {
+    if ('path' in one || !isWildcard(one.host)) return one
+    const isShared = tcp.some(
+      ({ host, port }) => port > 0 && port === one.port && host !== one.host,
+    )
+    return isShared ? one : { ...one, dualStack: true }
+  }
+  return {
+    ...config,
+    listenClients: config.listenClients.map(widen),
+    listenPeers: config.listenPeers.map(widen),
+    listenMetrics: config.listenMetrics.map(widen),
+  }
 }
 
 /** The log is opened first, since discovery may wait for long. */

@@ -9,6 +9,16 @@ import { followData, warnIfNotServed } from '../serve-directory.js'
 import { dataDirOf, settingOf, type Values, valuesOf } from '../serve-values.js'
 import { sourcesOf } from '../serve-written.js'
 
+/** The other settings in the environment are for the node. */
+const USED = [
+  'name',
+  'data-dir',
+  'initial-cluster',
+  'initial-cluster-token',
+  'protocol',
+  'cluster-file',
+]
+
 interface RestoreFlags {
   readonly skipHashCheck?: boolean
   readonly bumpRevision?: number
@@ -27,7 +37,10 @@ export async function restore(
   // A directory that is named here may be for another node than that of the environment.
   const environment = options.dataDir === undefined ? process.env : {}
   const { written } = followData(sourcesOf(options, sourceOf, environment))
-  const { values, warnings } = valuesOf(written)
+  const used = [...written].filter(
+    ([name, { from }]) => USED.includes(name) || from === `--${name}`,
+  )
+  const { values, warnings } = valuesOf(new Map(used))
   for (const warning of warnings) complain(warning)
   const target = await targetOf(values)
   const backup = openBackup(path, { skipHashCheck, sumNeeded: true })

@@ -12,7 +12,7 @@ import { usageError } from '../errors.js'
 import { dataDirOf, settingOf, type Values } from '../serve-values.js'
 import type { Written } from '../serve-written.js'
 import { fromRecords } from './dns-records.js'
-import { fromService } from './service.js'
+import { fromService, serviceOf } from './service.js'
 
 /** Two lines: this node's name, and the initial members. */
 const FILE = 'discovered'
@@ -31,11 +31,12 @@ export interface Discovered {
   keep(): Promise<void>
 }
 
-/** Throws CliError. */
+/** Unless it `registers`, a discovery service is not asked. Throws CliError. */
 export async function discover(
   given: ReadonlyMap<string, Written>,
   values: Values,
   log: Log,
+  { registers = true } = {},
 ): Promise<Discovered> {
   const ways = ['initial-cluster', 'discovery-srv', 'discovery-token'].flatMap(
     (flag) => given.get(flag)?.from ?? [],
@@ -59,6 +60,11 @@ export async function discover(
   if (has(IDENTITY_FILE) && has(MEMBERS_FILE)) return { written: given, keep: keptAlready }
   const own = values['initial-advertise-peer-urls']
   if (own === undefined) throw usageError('--initial-advertise-peer-urls: required for discovery')
+  if (values['discovery-srv'] === undefined && !registers) {
+    serviceOf(values)
+    log.warn({}, 'the discovery service was not asked, as that would register this node')
+    return { written: given, keep: keptAlready }
+  }
   const found =
     values['discovery-srv'] === undefined
       ? await fromService(

@@ -1,5 +1,7 @@
 /** The initial members in DNS: etcd's SRV records `_etcd-server-ssl._tcp` and `_etcd-server._tcp`. */
 import { promises as dns, type SrvRecord } from 'node:dns'
+import { readFile } from 'node:fs/promises'
+import { hostname } from 'node:os'
 import { systemCode } from '../../base/error-code.js'
 import type { Address, ListenAddress } from '../../node/config.js'
 import { urlOf } from '../../node/members/known.js'
@@ -11,11 +13,14 @@ export interface Resolver {
   /** Rejects with the code ENOTFOUND or ENODATA if there are none. */
   recordsOf(name: string): Promise<readonly Pick<SrvRecord, 'name' | 'port'>[]>
   addressesOf(host: string): Promise<readonly string[]>
+  /** The text of resolv.conf. */
+  settings(): Promise<string>
 }
 
 const SYSTEM: Resolver = {
   recordsOf: (name) => dns.resolveSrv(name),
   addressesOf: async (host) => (await dns.lookup(host, { all: true })).map((one) => one.address),
+  settings: () => readFile('/etc/resolv.conf', 'utf8').catch(() => ''),
 }
 
 /** `own`: this node's peer URLs. Throws CliError. */
@@ -24,19 +29,7 @@ export async function fromRecords(
   own: readonly ListenAddress[],
   resolver: Resolver = SYSTEM,
 ): Promise<Found> {
-  const domain = (values['discovery-srv'] ?? '').toLowerCase().replace(/\.$/, '')
-  const suffix =
-    values['discovery-srv-name'] === undefined ? '' : `-${values['discovery-srv-name']}`
-  const [secure, plain] = [
-    `_etcd-server-ssl${suffix}._tcp.${domain}`,
-    `_etcd-server${suffix}._tcp.${domain}`,
-  ]
-  const members: Address[] = [
-    ...(await targetsOf(secure, resolver)).map((one) => ({ ...one, secure: true as const })),
-    ...(await targetsOf(plain, resolver)),
-  ]
-  if (members.length === 0)
-    throw usageError(`--discovery-srv: there are no SRV records ${secure} or ${plain}`)
+  const { domain, members } = await search(values, resolver)
   // A forged record could name any host that has a certificate from a public authority.
   const foreign = members.find(({ host, secure }) => secure && !`.${host}`.endsWith(`.${domain}`))
   if (
@@ -61,6 +54,43 @@ export async function fromRecords(
       .sort()
       .join(),
   }
+}
+
+/** Returns the first domain that has records. Throws CliError. */
+async function search(values: Values, resolver: Resolver) {
+  const { 'discovery-srv': given = '', 'discovery-srv-name': name } = values
+  const suffix = name === undefined ? '' : `-${name}`
+  const [secure, plain] = [`_etcd-server-ssl${suffix}._tcp`, `_etcd-server${suffix}._tcp`]
+  let failure: unknown = null
+  for (const domain of domainsFor(given, await resolver.settings())) {
+    const answers = await Promise.allSettled([
+      targetsOf(`${secure}.${domain}`, resolver).then((all) =>
+        all.map((one): Address => ({ ...one, secure: true })),
+      ),
+      targetsOf(`${plain}.${domain}`, resolver),
+    ])
+    const members = answers.flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
+    const failed = answers.find((one) => one.status === 'rejected')
+    failure ??= failed?.reason
+    if (members.length === 0) continue
+    if (failed !== undefined) throw failed.reason
+    return { domain, members }
+  }
+  const none = `--discovery-srv: there are no SRV records ${secure}.${given} or ${plain}.${given}`
+  throw failure ?? usageError(none)
+}
+
+/** Applies the search list of resolv.conf(5). Go does that for SRV records, and Node does not. */
+function domainsFor(given: string, settings: string): string[] {
+  const plain = (domain: string) => domain.toLowerCase().replace(/\.+$/, '')
+  if (given.endsWith('.')) return [plain(given)]
+  const last = (line: RegExp) => [...settings.matchAll(line)].at(-1)?.[1]
+  const list = last(/^(?:search|domain)[ \t]([^#;\n]*)/gm) ?? hostname().replace(/^[^.]*\.?/, '')
+  const longer = (list.match(/\S+/g) ?? []).map((domain) => `${given}.${domain}`)
+  // The name of the records has two more labels.
+  const dots = given.split('.').length + 1
+  const isFirst = dots >= Number(last(/^options\b.*\bndots:(\d+)/gm) ?? 1)
+  return [...new Set((isFirst ? [given, ...longer] : [...longer, given]).map(plain))]
 }
 
 /** A resolver that fails must not pass for one without records: the node would form with a part of the members. */

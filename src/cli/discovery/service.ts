@@ -16,11 +16,17 @@ const PAUSE_MS = 500
 /** Errors after which the service is asked again. */
 const PASSING: readonly string[] = ['NoLeader', 'Unavailable', 'Overloaded', 'Indeterminate']
 
-/** `own`: this node as a cluster of one. Waits as long as members are missing. Throws CliError. */
-export async function fromService(values: Values, own: Found, log: Log): Promise<Found> {
+/** Throws CliError. */
+export function serviceOf(values: Values): { token: string; endpoints: readonly string[] } {
   const { 'discovery-token': token, 'discovery-endpoints': endpoints } = values
   if (token === undefined || endpoints === undefined)
     throw usageError('both --discovery-token and --discovery-endpoints must be set')
+  return { token, endpoints }
+}
+
+/** `own`: this node as a cluster of one. Waits as long as members are missing. Throws CliError. */
+export async function fromService(values: Values, own: Found, log: Log): Promise<Found> {
+  const { token, endpoints } = serviceOf(values)
   const client = clientOf(values, endpoints)
   let logged = ''
   try {

@@ -4,6 +4,8 @@
  * crash are in the file. Old files are compressed and deleted in the background.
  */
 import {
+  chmodSync,
+  chownSync,
   closeSync,
   createReadStream,
   createWriteStream,
@@ -12,6 +14,8 @@ import {
   mkdirSync,
   openSync,
   renameSync,
+  type Stats,
+  statSync,
   writeSync,
 } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
@@ -67,6 +71,7 @@ export class RotatingFile {
     // Somebody may have removed the file, or the last attempt could not open a new one.
     if (existsSync(this.#path)) renameSync(this.#path, oldPath(at))
     const fd = openSync(this.#path, 'a', FILE_MODE)
+    copyAccess(fstatSync(this.#fd), this.#path)
     closeSync(this.#fd)
     this.#fd = fd
     this.#bytes = 0
@@ -100,8 +105,19 @@ export class RotatingFile {
       else if (compresses && existsSync(file)) {
         const packed = createWriteStream(`${file}.gz`, { mode: FILE_MODE })
         await pipeline(createReadStream(file), createGzip(), packed)
+        copyAccess(statSync(file), `${file}.gz`)
         await rm(file)
       }
     }
+  }
+}
+
+/** A collector that may read the log must also be able to read the next file. */
+function copyAccess({ mode, uid, gid }: Stats, path: string): void {
+  try {
+    chmodSync(path, mode)
+    chownSync(path, uid, gid)
+  } catch {
+    // Only root may give a file to another user.
   }
 }

@@ -1,4 +1,5 @@
 /** The form of a node's log and where it goes, from etcd's flags. */
+import { unescape as percentDecode } from 'node:querystring'
 import type { Parsed } from '../parse/urls.js'
 import type { Values } from '../serve-values.js'
 
@@ -7,7 +8,15 @@ export const LEVELS = ['debug', 'info', 'warn', 'error', 'dpanic', 'panic', 'fat
 export type Level = (typeof LEVELS)[number]
 
 export const JOURNAL = 'systemd/journal'
-const STREAMS: readonly string[] = ['stderr', 'stdout', JOURNAL]
+const NOWHERE = '/dev/null'
+/** Outputs that are no files. */
+export const STREAMS: readonly string[] = ['stderr', 'stdout', JOURNAL]
+/** Rotation must not rename the devices, and a service cannot open them if they are sockets. */
+const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
+  ['default', 'stderr'],
+  ['/dev/stderr', 'stderr'],
+  ['/dev/stdout', 'stdout'],
+])
 
 export interface Rotation {
   readonly bytesMax: number
@@ -41,7 +50,7 @@ export function logSettingsOf(
   where: (name: string) => string,
   warnings: string[],
 ): LogSettings {
-  const named = (values['log-outputs'] ?? []).map((one) => (one === 'default' ? 'stderr' : one))
+  const named = (values['log-outputs'] ?? []).map(outputOf)
   const outputs = named.length === 0 ? ['stderr'] : [...new Set(named)]
   const rotates = values['enable-log-rotation'] === true
   if (rotates && outputs.every((one) => STREAMS.includes(one)))
@@ -49,9 +58,16 @@ export function logSettingsOf(
   return {
     format: values['log-format'] ?? DEFAULT_LOG.format,
     level: values['log-level'] ?? DEFAULT_LOG.level,
-    outputs,
+    // As in etcd, it silences the other outputs too.
+    outputs: outputs.includes(NOWHERE) ? [] : outputs,
     rotation: rotates ? (values['log-rotation-config-json'] ?? DEFAULT_ROTATION) : null,
   }
+}
+
+function outputOf(given: string): string {
+  const [, path] = /^file:(?:\/\/(?:localhost)?)?(\/.*)/.exec(given) ?? []
+  const name = path === undefined ? given : percentDecode(path)
+  return OTHER_NAMES.get(name) ?? name
 }
 
 /** Reads etcd's JSON, whose names may have any case. In a YAML file it may be a group of values. */
@@ -59,18 +75,21 @@ export function parseRotation(given: unknown): Parsed<Rotation> {
   const problem = `expected JSON such as {"maxsize":100,"maxage":0,"maxbackups":0,"localtime":false,"compress":false}, got ${typeof given === 'string' ? given : JSON.stringify(given)}`
   const json = typeof given === 'string' ? parseJson(given) : given
   if (typeof json !== 'object' || json === null || Array.isArray(json)) return { problem }
-  const fields = Object.entries(json).map(([name, value]) => [name.toLowerCase(), value] as const)
+  const fields = Object.entries(json).map(
+    ([name, value]) => [name.toLowerCase(), value ?? undefined] as const,
+  )
   const all: Readonly<Record<string, unknown>> = Object.fromEntries(fields)
   const { maxsize = 0, maxage = 0, maxbackups = 0, localtime = false, compress = false } = all
-  if (!isCount(maxsize) || !isCount(maxage) || !isCount(maxbackups)) return { problem }
+  if (!isWhole(maxsize) || maxsize < 0 || !isWhole(maxage) || !isWhole(maxbackups))
+    return { problem }
   if (typeof localtime !== 'boolean' || typeof compress !== 'boolean') return { problem }
   const bytesMax = maxsize * MIB || DEFAULT_ROTATION.bytesMax
-  const kept = { daysMax: maxage, filesMax: maxbackups }
+  const kept = { daysMax: Math.max(0, maxage), filesMax: Math.max(0, maxbackups) }
   return { value: { bytesMax, ...kept, isLocalTime: localtime, compresses: compress } }
 }
 
-function isCount(value: unknown): value is number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
+function isWhole(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value)
 }
 
 function parseJson(text: string): unknown {

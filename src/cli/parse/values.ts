@@ -83,8 +83,12 @@ export const quota: Reader<number> = (given) => {
 }
 
 /** In etcd's configuration file a duration is a number of nanoseconds. */
-function durationOf(given: unknown): string {
+export function durationOf(given: unknown): string {
   return typeof given === 'number' ? `${given / 1e6}ms` : plain(given)
+}
+
+function isZero(duration: string): boolean {
+  return /^0[a-z]*$/.test(duration) || parseGoDuration(duration) === 0
 }
 
 /** More frequent reports would only cause load. */
@@ -92,7 +96,7 @@ const PROGRESS_MS_MIN = 100
 /** As in etcd, 0 means the default. */
 export const interval: Reader<number | null> = (given) => {
   const duration = durationOf(given)
-  if (/^0[a-z]*$/.test(duration)) return { value: null }
+  if (isZero(duration)) return { value: null }
   const ms = parseDuration(duration)
   if (ms !== null && ms >= PROGRESS_MS_MIN) return { value: ms }
   return refused(`a duration from ${PROGRESS_MS_MIN}ms to 24h, such as 5s`, duration)
@@ -102,7 +106,7 @@ const CHECK_MS_MIN = 1_000
 /** As in etcd, 0 means never. */
 export const checkTime: Reader<number> = (given) => {
   const duration = durationOf(given)
-  const ms = /^0[a-z]*$/.test(duration) ? 0 : parseDuration(duration)
+  const ms = isZero(duration) ? 0 : parseDuration(duration)
   if (ms === 0 || (ms !== null && ms >= CHECK_MS_MIN)) return { value: ms }
   return refused('a time from 1s, such as 5m, or 0 for never', duration)
 }

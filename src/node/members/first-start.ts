@@ -21,7 +21,7 @@ import { joinLate } from './joining.js'
 import { membersOfFlags } from './known.js'
 
 /** This node's vote. It is removed once every initial member is known to have formed. */
-const VOTE_FILE = 'forming'
+export const VOTE_FILE = 'forming'
 /** A node waits an election timeout for all members before it forms without some, but at least so long. */
 const WAIT_MS_MIN = 1_000
 const LOOK_MS = 2_000

@@ -47,14 +47,19 @@ const PAUSE_MS = 500
 const ROUNDS_MAX = 60
 const USAGE = 2
 const NONCE_BYTES = 16
+/** The node that asks recognises this answer by its start. */
+const IS_INITIAL = 'this is an initial member that has not started yet'
 
-/** Resolves once this node is a member with its data directory. Throws NodeError. */
+/**
+ * Resolves once this node is a member with its data directory, or with null if it is an initial
+ * member that the cluster has formed without (`joinLate`). Throws NodeError.
+ */
 export async function joinCluster(
   config: NodeConfig,
   log: Log,
   tls: ClientTls | null,
   { disk, network }: Host,
-): Promise<Remembered> {
+): Promise<Remembered | null> {
   const uid = await uidOf(config.dataDir, disk)
   const own = membersOfFlags(config).find(({ id }) => id === config.name)
   const { joinToken } = config
@@ -81,6 +86,10 @@ export async function joinCluster(
         if (proof.isGood(responseBytes(request, answer), answer.proof))
           return keep(config, answer, disk)
         throw new NodeError(USAGE, `${endpoint} does not have the secret of this node`)
+      }
+      if (answer.code === Code.FAILED_PRECONDITION && answer.message.startsWith(IS_INITIAL)) {
+        log.warn({}, 'this member was not added, but is an initial one: it joins as such')
+        return null
       }
       problem = `${endpoint}: ${answer.message}`
       if (answer.code === Code.FAILED_PRECONDITION || answer.code === Code.NOT_FOUND)
@@ -261,10 +270,7 @@ export function joinRoute(
     }
     const isAbsent = ({ id }: KnownMember) => addedAt(id) === 1 && replica.uidOf(id) === ''
     if (members.some((one) => isAbsent(one) && one.peerUrls.some((url) => peerUrls.includes(url))))
-      throw new RpcError(
-        Code.FAILED_PRECONDITION,
-        'this is an initial member that has not started yet: start it with --initial-cluster-state new',
-      )
+      throw new RpcError(Code.FAILED_PRECONDITION, IS_INITIAL)
     const joining = members.find(
       (one) => one.peerUrls.some((url) => peerUrls.includes(url)) && !one.hasJoined,
     )

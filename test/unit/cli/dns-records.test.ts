@@ -18,6 +18,7 @@ function resolver(plain: string[] | string, secure: string[] | string = 'ENODATA
       return Promise.resolve(hosts.map((host) => ({ name: host, port: 2380 })))
     },
     addressesOf: (host) => Promise.resolve(ADDRESSES[host] ?? []),
+    settings: () => Promise.resolve(''),
   }
 }
 
@@ -40,4 +41,21 @@ it.each([
 ])('rejects %s', async (_, dns, message) => {
   const values = { ...VALUES, 'peer-cert-file': 'c.crt' }
   await expect(fromRecords(values, [OWN], dns)).rejects.toThrow(message)
+})
+
+it.each([
+  ['example', 'search other test', ['example', 'example.other', 'example.test']],
+  ['example', 'search other\ndomain test.\noptions rotate ndots:3', ['example.test']],
+  ['example.test', 'search other\noptions ndots:5', ['example.test.other', 'example.test']],
+  ['example.test.', 'search other\noptions ndots:5', ['example.test']],
+])('searches for %s with %j', async (domain, settings, expected) => {
+  const asked = new Set<string>()
+  const [known, failing] = [resolver(['b.example.test']), resolver('ESERVFAIL')]
+  const recordsOf = (name: string) => {
+    asked.add(name.replace(/.*_tcp\./, ''))
+    return (name.endsWith('_tcp.example.test') ? known : failing).recordsOf(name)
+  }
+  const dns = { ...known, recordsOf, settings: () => Promise.resolve(settings) }
+  expect((await fromRecords({ 'discovery-srv': domain }, [OWN], dns)).name).toBe('b')
+  expect([...asked]).toEqual(expected)
 })

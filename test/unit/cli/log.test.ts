@@ -1,5 +1,13 @@
 /** etcd's forms of the log: its settings, its lines and the rotation of its files. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
@@ -28,6 +36,14 @@ const config = (options: Record<string, unknown>, environment = {}) =>
   toServeConfig(gather({ dataDir: join(dir, 'data'), ...options }, () => 'cli', environment))
 
 describe('the settings of the log', () => {
+  it.each([
+    ['file:///var/log/a%20b.log', ['/var/log/a b.log']],
+    ['/dev/stdout,stdout,/dev/stderr', ['stdout', 'stderr']],
+    ['stderr,/dev/null', []],
+  ])('have the outputs that etcd has for %s', (logOutputs, outputs) => {
+    expect(config({ logOutputs }).log.outputs).toEqual(outputs)
+  })
+
   it("has etcd's format only in bin/etcd, and there below the environment", () => {
     expect(config({}).log.format).toBe('quorate')
     expect(config({ etcdDefaults: true }).log.format).toBe('json')
@@ -145,6 +161,15 @@ describe('a rotating file', () => {
         const bytes = readFileSync(join(dir, name))
         return `${name} ${name.endsWith('.gz') ? gunzipSync(bytes) : bytes}`
       })
+
+  it('passes its mode on to the next file and to the compressed one', async () => {
+    const file = new RotatingFile(join(dir, 'e.log'), { ...ALL, compresses: true })
+    chmodSync(join(dir, 'e.log'), 0o664)
+    for (const line of ['full', 'next']) file.write(line)
+    await file.tidied
+    const modes = readdirSync(dir).map((name) => statSync(join(dir, name)).mode & 0o777)
+    expect(modes).toEqual([0o664, 0o664])
+  })
 
   it('loses no line of several rotations within a millisecond', async () => {
     const file = new RotatingFile(join(dir, 'e.log'), ALL, () => AT)

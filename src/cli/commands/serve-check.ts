@@ -1,0 +1,116 @@
+/**
+ * `serve --check-config`: finds what would end a start, while etcd or a node may still run with the
+ * same settings. So it writes and locks nothing, and opens none of their ports.
+ */
+import { lookup } from 'node:dns/promises'
+import { once } from 'node:events'
+import { accessSync, constants, existsSync, statSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { dirname, resolve } from 'node:path'
+import { messageOf } from '../../base/error-code.js'
+import { type Log, SILENT } from '../../base/log.js'
+import { clusterIdOf } from '../../crypto/cluster-id.js'
+import type { ListenAddress, NodeConfig } from '../../node/config.js'
+import { checkIdentity } from '../../node/data-dir.js'
+import { readKeys } from '../../node/key-files.js'
+import { portTaken } from '../../node/listen.js'
+import { initialNames, readMembers, withRemembered } from '../../node/members/known.js'
+import { expiryWarnings, openTls } from '../../node/tls.js'
+import { hasEtcdData, storeIn } from '../directory-contents.js'
+import { discover } from '../discovery/discover.js'
+import { CliError, complain, EXIT, usageError } from '../errors.js'
+import { type LogSettings, STREAMS } from '../log/settings.js'
+import { print } from '../output.js'
+import { hostPort, isWildcard } from '../parse/urls.js'
+import { toServeConfig } from '../serve-config.js'
+import type { Settled } from '../serve-directory.js'
+import { DISCOVERY } from '../serve-flags.js'
+import { dataDirOf, valuesOf } from '../serve-values.js'
+
+const LOG: Log = { ...SILENT, warn: (_, message) => complain(message) }
+
+/** Throws the first error, with the exit code that a start would have. */
+export async function checkSettings(settled: Settled): Promise<void> {
+  for (const warning of settled.warnings) complain(warning)
+  const { values } = valuesOf(settled.written)
+  const dataDir = dataDirOf(values)
+  const hasStore = storeIn(dataDir) !== null
+  const isOfEtcd = !hasStore && hasEtcdData(dataDir)
+  const given = new Map(settled.written)
+  // After the take-over the directory has data, and the node need not join.
+  if (isOfEtcd) given.delete('initial-cluster-state')
+  const { written } = DISCOVERY.some((flag) => given.has(flag))
+    ? await discover(given, values, LOG, { registers: false })
+    : { written: given }
+  const { node, log, warnings } = toServeConfig(written, readKeys)
+  for (const warning of warnings) complain(warning)
+  checkCertificates(node)
+  checkLog(log)
+  for (const address of [...node.listenClients, ...node.listenPeers, ...node.listenMetrics])
+    await checkAddress(address)
+  await checkDirectory(node)
+  if (node.forcesNewCluster === true) {
+    if (!hasStore && !isOfEtcd)
+      throw new CliError(EXIT.dataRefused, `--force-new-cluster: ${dataDir} has no data`)
+    complain('--force-new-cluster: the node would continue without the other members')
+  }
+  print(`The configuration of ${node.name} is valid.`)
+  if (hasStore) print(`It would continue with the data in ${dataDir}.`)
+  else if (isOfEtcd) print(`${dataDir} has etcd's data: follow docs/moving-from-etcd.md.`)
+  else print(`${dataDir} has no data: it would ${node.joins ? 'join a' : 'begin a new'} cluster.`)
+}
+
+/** A start would make self-signed ones. */
+function checkCertificates({ tls, peerTls }: NodeConfig): void {
+  const named = {
+    ...(tls !== undefined && tls.selfSigned === undefined ? { tls } : {}),
+    ...(peerTls !== undefined && peerTls.selfSigned === undefined ? { peerTls } : {}),
+  }
+  for (const warning of expiryWarnings(openTls(named, LOG).expiries())) complain(warning)
+}
+
+function checkLog({ outputs, rotation }: LogSettings): void {
+  for (const file of outputs.filter((one) => !STREAMS.includes(one))) {
+    if (!existsSync(file))
+      requireWritable('--log-outputs', rotation === null ? `${dirname(file)}/` : folderFor(file))
+    else if (statSync(file).isDirectory()) throw usageError(`--log-outputs: ${file} is a folder`)
+    else requireWritable('--log-outputs', file)
+  }
+}
+
+/** Listens on a free port for a moment, which shows whether the host is this machine. */
+async function checkAddress(address: ListenAddress): Promise<void> {
+  if ('path' in address) return requireWritable(address.path, dirname(address.path))
+  if (isWildcard(address.host)) return
+  try {
+    const found = await lookup(address.host, { order: 'ipv4first' })
+    const server = createServer().listen(0, found.address)
+    await once(server, 'listening')
+    server.close()
+  } catch (error) {
+    throw portTaken('the node', hostPort(address), messageOf(error))
+  }
+}
+
+async function checkDirectory(given: NodeConfig): Promise<void> {
+  const { dataDir, protocol } = given
+  requireWritable('--data-dir', folderFor(dataDir), EXIT.dataRefused)
+  const known = await readMembers(dataDir)
+  const config = known === null ? given : withRemembered(given, known)
+  const clusterId = known?.clusterId ?? clusterIdOf(config.clusterToken, initialNames(config))
+  await checkIdentity(dataDir, { clusterId, nodeId: config.name, protocol })
+}
+
+/** Returns the part of the path that exists. With the slash, access fails unless it is a folder. */
+function folderFor(path: string): string {
+  const above = resolve(path, '..')
+  return existsSync(path) || above === path ? `${path}/` : folderFor(above)
+}
+
+function requireWritable(what: string, path: string, exitCode: number = EXIT.usage): void {
+  try {
+    accessSync(path, constants.W_OK)
+  } catch (error) {
+    throw new CliError(exitCode, `${what}: cannot be written: ${messageOf(error)}`)
+  }
+}
