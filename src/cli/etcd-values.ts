@@ -2,11 +2,12 @@
  * Values with which etcd starts, and which `quorate serve` refuses. `bin/etcd` uses the nearest that
  * it has, and warns. It leaves other invalid values as they are, so that they are reported.
  */
+import { isIP } from 'node:net'
 import { parseGoDuration } from '../base/go-duration.js'
 import { JWT_OPTIONS } from './auth-token.js'
 import { plainName } from './etcd-flags.js'
 import { RETENTION_MS_MAX } from './parse/duration.js'
-import { hostPort, isWildcard } from './parse/urls.js'
+import { addressesOf, hostPort, isSame, isWildcard } from './parse/urls.js'
 import { durationOf, list } from './parse/values.js'
 import type { Source } from './serve-written.js'
 import { SETTINGS } from './settings.js'
@@ -52,13 +53,29 @@ const keeping =
 
 const once = keeping((url, i, all) => all.indexOf(url) === i)
 
+/** etcd resolves names to compare these URLs with the initial members'. The peers use the latter anyway. */
+const advertisedToPeers: Nearest = (given, written) => {
+  const urls = SETTINGS['initial-advertise-peer-urls'].read(given)
+  const members = SETTINGS['initial-cluster'].read(written.get('initial-cluster')?.value)
+  if ('problem' in urls || 'problem' in members) return once(given, written)
+  const name = written.get('name')?.value ?? SETTINGS.name.default
+  const own = members.value.filter((one) => one.name === name).flatMap(addressesOf)
+  const listed = members.value.flatMap(addressesOf)
+  const other = urls.value.find((url) => !listed.some((one) => isSame(one, url)))
+  if (other === undefined || 'path' in other) return once(given, written)
+  const mayBeSame = own.some(
+    (one) => 'host' in one && one.port === other.port && !(isIP(one.host) && isIP(other.host)),
+  )
+  return mayBeSame ? null : undefined
+}
+
 /** With PBFT, a key without a certificate is the replica's signing key. */
 const onlyWith =
   (other: string): Nearest =>
   (_, written) =>
     written.has(other) || written.get('protocol')?.value === 'pbft' ? undefined : null
 
-/** A history that is too long is kept whole, as less than was asked must not be. */
+/** Above the limit all history is kept, since a shorter time would delete what the user wants. */
 const retention: Nearest = (given, written) => {
   const [count, ms] = [integerOf(given), parseGoDuration(String(given))]
   if (written.get('auto-compaction-mode')?.value !== 'revision')
@@ -74,7 +91,7 @@ const NEAREST: Readonly<Record<string, Nearest>> = {
   'listen-peer-urls': once,
   'listen-metrics-urls': once,
   'advertise-client-urls': once,
-  'initial-advertise-peer-urls': once,
+  'initial-advertise-peer-urls': advertisedToPeers,
   'initial-cluster': once,
   'election-timeout': integer(),
   'heartbeat-interval': integer(),

@@ -39,7 +39,10 @@ it("bin/etcd takes etcd's place under its file and unit", async ({ onTestFinishe
   expect(readdirSync(dataDir)).toEqual(['member'])
   await etcd.stop('SIGTERM')
 
-  await run(QUORATE, ['snapshot', 'take-over', dataDir])
+  const takeOver = new LocalProcess([QUORATE, 'snapshot', 'take-over', dataDir], { env })
+  expect(await takeOver.ended).toBe(0)
+  // It does not know of the file.
+  expect(takeOver.log).toContain('ETCD_DATA_DIR')
   await start(BIN_ETCD)
   expect(await ctl(node, 'get', 'k')).toBe('k\nv\n')
   expect(await listening()).toEqual(ofEtcd)

@@ -47,6 +47,7 @@ it.each<[string, object]>([
   ['client-transport-security: { ca-file: "" }', {}],
   ['peer-transport-security: { peer-client-cert-auth: false }', {}],
   ['discovery-config: { token: "", client: { dial-timeout: 2000000000 } }', {}],
+  [`initial-cluster: default=http://host:1\ninitial-advertise-peer-urls: ${URL}`, {}],
   ['log-rotation-config-json: unused', {}],
   ['shared: &shared { name: merged }\n<<: *shared', { name: 'merged' }],
 ])('bin/etcd warns of %j, which quorate serve refuses', (lines, node) => {
@@ -74,6 +75,7 @@ it.each([
   'listen-client-urls: https://127.0.0.1:1\ncert-file: without-key',
   'discovery-config: { token: t }',
   `listen-peer-urls: http://localhost:0\n${TWO}`,
+  `${TWO}\ninitial-advertise-peer-urls: http://127.0.0.2:1`,
   'name: [',
 ])('bin/etcd refuses %j', (lines) => {
   expect(() => read(lines)).toThrow(expect.objectContaining({ exitCode: 2 }))
