@@ -175,7 +175,7 @@ export type Input<M> =
   | { readonly type: 'SnapshotReceived'; readonly from: NodeId; readonly snapshot: SnapshotMeta }
   /**
    * Taking a snapshot failed or, with a `peer`, sending it. `unreadable`: this node's own file is
-   * damaged.
+   * damaged. Without a peer the host has found that by itself, and repeats it until there is a new one.
    */
   | {
       readonly type: 'SnapshotFailed'
@@ -285,6 +285,8 @@ export interface CoreStatus {
   /** Number of entries that a damaged disk lost and that no peer has restored yet. */
   readonly missing: number
   readonly snapshotIndex: Index
+  /** The newest snapshot: the same object until another file is written. Absent: there is none. */
+  readonly snapshot?: SnapshotMeta | undefined
   readonly configuration: Configuration
   /**
    * The index of the entry with this configuration, which may not be committed yet. Absent: the

@@ -235,6 +235,7 @@ function readMetrics(
     etcd,
     peers: () => communicator.traffic().map((peer) => ({ ...peer, memberId: memberOf(peer.id) })),
     counters: () => replica.counters(),
+    scrubber: () => replica.running?.scrubber,
     certificates: () =>
       parts.tls.expiries().map((one) => ({ file: one.name, daysLeft: daysLeft(one) })),
   })

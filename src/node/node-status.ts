@@ -26,7 +26,14 @@ import { featuresOfNew } from './senders.js'
 /** A replica of either protocol. */
 export type Running = Pick<
   Replica<never, never>,
-  'machine' | 'queue' | 'snapshots' | 'transfer' | 'handOver' | 'readUnordered' | 'disconnected'
+  | 'machine'
+  | 'queue'
+  | 'snapshots'
+  | 'scrubber'
+  | 'transfer'
+  | 'handOver'
+  | 'readUnordered'
+  | 'disconnected'
 > & { readonly driver: Pick<Driver<never, never>, keyof Driver<never, never>> }
 
 /** Facts about the process, and what other parts of it report. */

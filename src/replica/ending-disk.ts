@@ -36,9 +36,18 @@ export class EndingDisk implements FileSystem {
   }
 
   open(path: string, mode: 'create' | 'existing', done: Done<File>): void {
+    this.#open(path, done, (over) => this.#disk.open(path, mode, over))
+  }
+
+  openUncached(path: string, done: Done<File>): void {
+    if (this.#disk.openUncached === undefined) this.open(path, 'existing', done)
+    else this.#open(path, done, (over) => this.#disk.openUncached?.(path, over))
+  }
+
+  #open(path: string, done: Done<File>, act: Act<File>): void {
     const opened: Done<File> = (error, file) =>
       done(error, file === null ? null : this.#ending(file))
-    this.#run('open', path, opened, (over) => this.#disk.open(path, mode, over))
+    this.#run('open', path, opened, act)
   }
 
   rename(from: string, to: string, done: Done<void>): void {

@@ -19,6 +19,7 @@ import { dataRefused } from './errors.js'
 import { Recorder, type RecorderSetup } from './incident/recorder.js'
 import { MachineQueue } from './machine-queue.js'
 import type { Recovered } from './recovery.js'
+import { Scrubber, type ScrubLimits } from './scrubber.js'
 import { type SnapshotLimits, Snapshots } from './snapshots.js'
 import type { FetcherLimits } from './state-transfer/fetcher.js'
 import { StateTransfer } from './state-transfer.js'
@@ -34,6 +35,7 @@ const LOOK_MS = 5
 export interface ReplicaLimits {
   readonly driver?: Partial<Limits>
   readonly snapshots?: SnapshotLimits
+  readonly scrub?: ScrubLimits
   readonly fetcher?: FetcherLimits
 }
 
@@ -68,6 +70,7 @@ export class Replica<M extends { readonly type: string }, R> {
   readonly machine: SessionMachine
   readonly queue: MachineQueue
   readonly snapshots: Snapshots
+  readonly scrubber: Scrubber
   /** Null with Raft, where the leader sends whole snapshots. */
   readonly transfer: StateTransfer | null
   readonly recorder: Recorder<M, R> | null
@@ -103,6 +106,11 @@ export class Replica<M extends { readonly type: string }, R> {
     const files = { store, owner, loaded, mayHavePages, limits: limits.snapshots }
     this.snapshots = new Snapshots({ ...setup, ...files })
     const { snapshots } = this
+    this.scrubber = new Scrubber({
+      ...{ clock, log: setup.log, events: setup.events, store, snapshots, limits: limits.scrub },
+      newest: () => this.driver.coreStatus.snapshot,
+      replace: (damaged) => this.driver.snapshotDamaged(damaged),
+    })
     this.transfer =
       parts === undefined
         ? null
@@ -202,6 +210,7 @@ export class Replica<M extends { readonly type: string }, R> {
     this.#stopped = true
     this.driver.stop()
     this.queue.stop()
+    this.scrubber.stop()
     this.transfer?.close()
   }
 
@@ -212,6 +221,7 @@ export class Replica<M extends { readonly type: string }, R> {
     this.driver.tick(now, time)
     if (now - this.#appendedAt > QUIET_MS) storage.wal.mark()
     storage.commitFile.tick(now)
+    this.scrubber.advance()
     events.ticked?.(now)
     this.#tickLater()
   }
@@ -251,6 +261,7 @@ export class Replica<M extends { readonly type: string }, R> {
       release: (through, snapshotIndex) => {
         wal.release(through)
         this.#removeSnapshots(through, snapshotIndex)
+        this.scrubber.advance()
       },
     }
   }

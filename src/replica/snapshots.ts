@@ -77,7 +77,7 @@ interface SnapshotsSetup extends Surroundings {
 
 export class Snapshots {
   readonly mayHavePages: boolean
-  /** Digests of files of pages that could not be sent. The next checkpoint replaces them. */
+  /** Digests of files of pages that are damaged. The next checkpoint replaces them. */
   readonly unreadable: Set<string> = new Set()
   /** The size of the last snapshot that was opened for a peer, with its files of pages. */
   lastSentBytes = 0
@@ -267,6 +267,10 @@ export class Snapshots {
         close: () => reader.close(),
       })
     })
+  }
+
+  isBeingWritten(index: Index): boolean {
+    return this.#writing.has(index)
   }
 
   /** Returns where to write a snapshot that a leader sends whole, or the reason why it is refused. */

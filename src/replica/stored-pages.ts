@@ -3,8 +3,8 @@ import { present } from '../base/assert.js'
 import { EMPTY } from '../base/bytes.js'
 import type { PageFile, StoredPages } from '../machine/pages/files.js'
 import type { Done, FileError } from '../wal/file-system.js'
-import type { PageFiles } from '../wal/page-files.js'
-import { corruptSnapshot, type SnapshotReader } from '../wal/snapshot-reader.js'
+import type { PageFiles, SetAside } from '../wal/page-files.js'
+import { corruptSnapshot, SNAPSHOT_CORRUPT, type SnapshotReader } from '../wal/snapshot-reader.js'
 import { diskFailed, fileFailed } from './errors.js'
 import type { ReplicaEvents } from './surroundings.js'
 
@@ -61,7 +61,7 @@ class OpenPages implements StoredPages {
     this.#forNow = atLeast(this.#forNow, length)
     const bytes = present(this.#readers.get(file)).readUnverifiedNow(at, length, this.#forNow)
     if (bytes instanceof Uint8Array) return bytes
-    this.#fail(bytes)
+    this.#fail(file, bytes)
     return null
   }
 
@@ -69,18 +69,22 @@ class OpenPages implements StoredPages {
   read(file: PageFile, at: number, length: number, done: (bytes: Uint8Array) => void): void {
     this.#forAhead = atLeast(this.#forAhead, length)
     const read: Done<Uint8Array> = (error, bytes) =>
-      bytes === null ? this.#fail(error) : done(bytes)
+      bytes === null ? this.#fail(file, error) : done(bytes)
     const reader = present(this.#readers.get(file))
     this.#inOrder(() => reader.readUnverified(at, length, read, this.#forAhead))
   }
 
-  /** A restart helps, as recovery then treats the checkpoint like any snapshot that is lost. */
   damaged(file: PageFile, at: number): void {
+    const error = corruptSnapshot(this.#store.pathOf(file), at, 'a page has changed since')
+    this.#setAside(file, 'damaged', error)
+  }
+
+  /** A restart helps, as recovery then treats the checkpoint like any snapshot that is lost. */
+  #setAside(file: PageFile, why: SetAside, { message }: FileError): void {
     if (this.#isDamaged) return
     this.#isDamaged = true
     this.#events.note({ rule: 'recovery', event: 'page-damaged' })
-    const { message } = corruptSnapshot(this.#store.pathOf(file), at, 'a page has changed since')
-    this.#store.setAside(file, (error) => {
+    this.#store.setAside(file, why, (error) => {
       const moved =
         error === null
           ? 'The file is set aside'
@@ -94,8 +98,9 @@ class OpenPages implements StoredPages {
     for (const reader of this.#readers.values()) this.#store.close(reader)
   }
 
-  #fail(error: FileError | null): void {
-    this.#events.failed(fileFailed(error))
+  #fail(file: PageFile, error: FileError | null): void {
+    if (error?.code === SNAPSHOT_CORRUPT) this.#setAside(file, 'unreadable', error)
+    else this.#events.failed(fileFailed(error))
   }
 }
 

@@ -63,7 +63,8 @@ function adjusted(whole: SwarmOptions, job: Job): SwarmOptions {
   if (job.faults === null) return { ...drawn, nodes }
   const wanted = new Set<string>(job.faults)
   const kinds = new Set(FAULT_KINDS.filter((kind) => wanted.has(kind)))
-  return { ...drawn, nodes, kinds, faultFree: kinds.size === 0, memberChanges: false }
+  const rotsAtEnd = kinds.has('snapshot-rot')
+  return { ...drawn, nodes, kinds, faultFree: kinds.size === 0, memberChanges: false, rotsAtEnd }
 }
 
 function numberOf(id: NodeId): number {

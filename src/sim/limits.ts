@@ -72,6 +72,7 @@ export function replicaLimits(swarm: SwarmOptions): ReplicaLimits {
       fullPauseMs: timeoutMs,
       fullPeerPauseMs: timeoutMs / 2,
     },
+    scrub: { partMs: 100, passMs: 1_000 },
     fetcher: { window: 4, againMs: 200, sourceTimeoutMs: 1_000, turnMs: 5_000, keepMs: 10_000 },
   }
 }

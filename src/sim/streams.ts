@@ -11,6 +11,7 @@ export const STREAM = {
   link: 3,
   atlas: 4,
   lies: 5,
+  rot: 9,
   quorum: 16,
   load: 17,
   fit: 18,

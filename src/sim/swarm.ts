@@ -59,6 +59,8 @@ export interface SwarmOptions {
   readonly awaitsClients?: boolean
   /** Whether a disk may also lose just the end of the log instead of everything. */
   readonly losesLogEnds?: boolean
+  /** Whether files of snapshots rot on all nodes after the other faults (run/rotting.ts). */
+  readonly rotsAtEnd?: boolean
   /** Numbers of strikes that are drawn but not executed. For shrinking. */
   readonly mutedStrikes: ReadonlySet<number>
   /** Periods in which messages have no faults. For shrinking. */
@@ -142,6 +144,7 @@ export function drawSwarm(seed: number): SwarmOptions {
     memberChanges: chance(r, MEMBER_CHANGES_SHARE) && !hopeless,
     losesLogEnds: chance(r, LOST_LOG_ENDS_SHARE) && !hopeless,
     awaitsClients: chance(r, 1 / 3),
+    rotsAtEnd: chance(r, 1 / 2),
     limits: PRODUCTION_LIMITS,
   }
 }

@@ -44,6 +44,8 @@ export interface FileSystem {
    * gives ENOENT if there is none.
    */
   open(path: string, mode: 'create' | 'existing', done: Done<File>): void
+  /** Opens a file for `read` alone, past the system's cache if possible. Absent: there is no cache. */
+  openUncached?(path: string, done: Done<File>): void
   rename(from: string, to: string, done: Done<void>): void
   unlink(path: string, done: Done<void>): void
   /** Syncs creations, renames and deletions in the directory. */

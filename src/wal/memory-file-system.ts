@@ -172,6 +172,10 @@ export class MemoryFileSystem implements FileSystem {
     return true
   }
 
+  isSpoiled(path: string): boolean {
+    return (this.#names.get(path)?.unreadable.size ?? 0) > 0
+  }
+
   /** Makes all sectors readable again. */
   mend(): void {
     for (const node of this.#names.values()) node.unreadable.clear()

@@ -14,6 +14,10 @@ const NAME = /^pages-([0-9a-f]{14})-[0-9a-f]{16}\.pages/
 const LIST = 0x50
 const DIGEST_BYTES = 32
 
+/** What is added to the name of a file with wrong bytes, and of one that the disk cannot read. */
+export const SET_ASIDE = ['damaged', 'unreadable'] as const
+export type SetAside = (typeof SET_ASIDE)[number]
+
 /** The same index may be written by several members, or again, so the name has the digest too. */
 export function pageFileName({ index, digest }: SnapshotFile): string {
   return `pages-${index.toString(16).padStart(14, '0')}-${digest.slice(0, 16)}.pages`
@@ -127,10 +131,20 @@ export class PageFiles {
     })
   }
 
-  /** Renames a damaged file, so that the next start does not use the snapshots that list it. */
-  setAside(file: SnapshotFile, done: Done<void>): void {
+  /** Renames a file, so that the next start does not use the snapshots that list it. */
+  setAside(file: SnapshotFile, why: SetAside, done: Done<void>): void {
     const path = this.pathOf(file)
-    this.#fs.rename(path, `${path}.damaged`, (error) =>
+    this.#rename(path, `${path}.${why}`, done)
+  }
+
+  /** Gives an unreadable file its name again. */
+  takeBack(file: SnapshotFile, done: Done<void>): void {
+    const path = this.pathOf(file)
+    this.#rename(`${path}.unreadable`, path, done)
+  }
+
+  #rename(from: string, to: string, done: Done<void>): void {
+    this.#fs.rename(from, to, (error) =>
       error === null ? this.#fs.syncDirectory(this.#dir, done) : done(error, null),
     )
   }

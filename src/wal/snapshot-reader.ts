@@ -23,17 +23,46 @@ export function corruptSnapshot(path: string, offset: number, problem: string): 
   return { code: SNAPSHOT_CORRUPT, operation: 'read', path, message }
 }
 
+/** A call that fails twice with EIO has met a bad sector, whose bytes are as lost as wrong ones. */
+function asDamage(error: FileError, offset: number): FileError {
+  if (error.code !== 'EIO') return error
+  return corruptSnapshot(error.path, offset, 'the disk cannot read it (EIO)')
+}
+
+function retried<T>(act: (done: Done<T>) => void, offset: number, done: Done<T>): void {
+  act((first, value) => {
+    if (first?.code !== 'EIO') done(first, value)
+    else act((error, again) => done(error && asDamage(error, offset), again))
+  })
+}
+
+type Readable = Pick<File, 'path' | 'read' | 'readNow' | 'close'>
+
+function retrying(file: File): Readable {
+  return {
+    path: file.path,
+    close: (done) => file.close(done),
+    read: (at, length, done, spare) =>
+      retried((over) => file.read(at, length, over, spare), at, done),
+    readNow(at, length, spare) {
+      const first = file.readNow(at, length, spare)
+      const read = first instanceof Uint8Array ? first : file.readNow(at, length, spare)
+      return read instanceof Uint8Array ? read : asDamage(read, at)
+    },
+  }
+}
+
 export class SnapshotReader {
   /** From the file's header. */
   readonly snapshot: SnapshotFile
-  readonly #file: File
+  readonly #file: Readable
   readonly #sums: Uint32Array
   /** The last piece, for consecutive reads. */
   #piece: { readonly number: number; readonly bytes: Uint8Array } | null = null
   #reads = 0
   #closed: (() => void) | null = null
 
-  private constructor(file: File, snapshot: SnapshotFile, sums: Uint32Array) {
+  private constructor(file: Readable, snapshot: SnapshotFile, sums: Uint32Array) {
     this.#file = file
     this.snapshot = snapshot
     this.#sums = sums
@@ -46,11 +75,18 @@ export class SnapshotReader {
     SnapshotReader.openAt(fs, `${dir}/${snapshotName(index)}`, index, done)
   }
 
-  static openAt(fs: FileSystem, path: string, index: number, done: Done<SnapshotReader>): void {
-    fs.open(path, 'existing', (error, file) => {
+  static openAt(
+    fs: Pick<FileSystem, 'open'>,
+    path: string,
+    index: number,
+    done: Done<SnapshotReader>,
+  ): void {
+    const open = (over: Done<File>): void => fs.open(path, 'existing', over)
+    retried(open, 0, (error, opened) => {
       if (error?.code === 'ENOENT')
         return done(corruptSnapshot(path, 0, 'the file is not there'), null)
-      if (error !== null || file === null) return done(error, null)
+      if (error !== null || opened === null) return done(error, null)
+      const file = retrying(opened)
       const end = (failed: FileError | null): void => file.close(() => done(failed, null))
       const refuse = (offset: number, problem: string): void =>
         end(corruptSnapshot(path, offset, problem))
@@ -73,6 +109,25 @@ export class SnapshotReader {
   /** Returns bytes of the content: fewer than requested only at the end. */
   readAt(offset: number, length: number, done: Done<Uint8Array>): void {
     this.#readAt(offset, length, this.#counted(done))
+  }
+
+  /** Verifies whole pieces with a single read. */
+  verify(offset: number, length: number, done: Done<void>, spare?: Uint8Array): void {
+    const read: Done<Uint8Array> = (error, bytes) => {
+      if (bytes === null) return done(error, null)
+      for (let at = 0; at < length; at += PIECE_BYTES) {
+        const number = (offset + at) / PIECE_BYTES
+        if (pieceSum(bytes.subarray(at, at + PIECE_BYTES), number) !== this.#sums[number])
+          return done(this.#changed(offset + at), null)
+      }
+      done(null, null)
+    }
+    this.readUnverified(offset, length, read, spare)
+  }
+
+  #changed(offset: number): FileError {
+    const at = SNAPSHOT_HEADER_BYTES + offset
+    return corruptSnapshot(this.#file.path, at, 'the content has changed since')
   }
 
   readUnverified(offset: number, length: number, done: Done<Uint8Array>, spare?: Uint8Array): void {
@@ -129,11 +184,8 @@ export class SnapshotReader {
     const length = Math.min(PIECE_BYTES, this.snapshot.bytes - begin)
     this.#file.read(SNAPSHOT_HEADER_BYTES + begin, length, (error, bytes) => {
       if (error !== null || bytes === null) return done(error, null)
-      if (bytes.length !== length || pieceSum(bytes, number) !== this.#sums[number]) {
-        const { path } = this.#file
-        const at = SNAPSHOT_HEADER_BYTES + begin
-        return done(corruptSnapshot(path, at, 'the content has changed since'), null)
-      }
+      if (bytes.length !== length || pieceSum(bytes, number) !== this.#sums[number])
+        return done(this.#changed(begin), null)
       this.#piece = { number, bytes }
       done(null, bytes)
     })

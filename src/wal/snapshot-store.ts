@@ -19,6 +19,7 @@ import {
   writeSnapshotHeader,
 } from './snapshot-file.js'
 import { corruptSnapshot, SNAPSHOT_CORRUPT, SnapshotReader } from './snapshot-reader.js'
+import { SnapshotVerifier } from './snapshot-verifier.js'
 
 export type { SnapshotFile } from './snapshot-file.js'
 
@@ -45,6 +46,7 @@ type Kind = 'snapshot' | 'pages'
 
 export class SnapshotStore {
   readonly pages: PageFiles
+  readonly verifier: SnapshotVerifier
   readonly #fs: FileSystem
   readonly #dir: string
   /** Number of received snapshots since the start. */
@@ -58,6 +60,7 @@ export class SnapshotStore {
     this.#dir = dir
     this.#options = options
     this.pages = new PageFiles(fs, dir)
+    this.verifier = new SnapshotVerifier(fs, dir)
   }
 
   /** Returns the indices of the snapshots on disk, newest first. */
@@ -190,7 +193,18 @@ export class SnapshotStore {
     const { verifiedBytesMax = VERIFIED_BYTES_MAX } = this.#options
     const files = decodePageList(first)?.files ?? []
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
-    this.pages.check(files, bytes <= verifiedBytesMax, done)
+    this.pages.check(files, bytes <= verifiedBytesMax, (error) => {
+      const failed = files.find((file) => this.pages.pathOf(file) === error?.path)
+      if (failed === undefined) return done(error, null)
+      // It may have been set aside while the whole disk failed, and be the only copy.
+      const aside = { ...failed, name: `${pageFileName(failed)}.unreadable` }
+      new SnapshotVerifier(this.#fs, this.#dir).verify(aside, (unread) => {
+        if (unread !== null) return done(error, null)
+        this.pages.takeBack(failed, (unnamed) =>
+          unnamed === null ? this.#checkPages(first, done) : done(unnamed, null),
+        )
+      })
+    })
   }
 
   #remove(names: readonly string[], done: Done<void>): void {

@@ -251,6 +251,27 @@ export const BUGS: Bugs = {
       test: { file: 'replica/checkpoints.test.ts', title: 'sweeps run while it is received' },
     },
   },
+  'kept-pages-never-verified': {
+    file: 'replica/scrubber.ts',
+    find: 'if (snapshots.mayHavePages) store',
+    replace: 'if (snapshot.index < 0) store',
+    why: 'A running node trusts the files of pages that its checkpoints share, and one wrong bit loses its store.',
+    caughtBy: { mode: 'raft-etcd' },
+  },
+  'damaged-pages-kept': {
+    file: 'replica/scrubber.ts',
+    find: '    if (isPageFile(file.name)) snapshots.unreadable.add(file.digest)\n',
+    replace: '',
+    why: 'The checkpoint that is to replace a damaged file of pages lists that file again.',
+    caughtBy: { mode: 'raft-etcd' },
+  },
+  'pbft-damaged-snapshot-kept': {
+    file: 'consensus/pbft/snapshot.ts',
+    find: '&& !s.diverged) takeSnapshot(s, out)',
+    replace: '&& s.diverged) takeSnapshot(s, out)',
+    why: 'An idle PBFT replica does not write its damaged snapshot again.',
+    caughtBy: { mode: 'pbft' },
+  },
   'sent-pages-not-held': {
     file: 'replica/checkpoint-transfer.ts',
     find: 'store.pages.hold(files.map(({ index }) => index))',

@@ -118,6 +118,7 @@ function statusOf(s: State): CoreStatus {
     appliedIndex: s.lastExecuted,
     settled: { index: s.settled, term: 0 },
     snapshotIndex: s.snapshot?.index ?? 0,
+    snapshot: s.snapshot ?? undefined,
     configuration: s.configuration,
     matchIndex: NO_MATCHES,
     missing: 0,

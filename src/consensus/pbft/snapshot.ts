@@ -15,7 +15,9 @@ import { countOnceDurable, signSnapshotVote } from './statements.js'
 const VOTES_OF_SENDER_MAX = 3
 
 export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: PbftOut): void {
-  if (s.takingSnapshot?.index === snapshot.index) s.takingSnapshot = null
+  const wasAwaited = s.takingSnapshot?.index === snapshot.index
+  if (wasAwaited) s.takingSnapshot = null
+  if (wasAwaited && snapshot.index === s.snapshot?.index) return onWrittenAgain(s, snapshot, out)
   // The state differs from that of Q. Its file would be in the way of theirs, which may have this
   // very index.
   if (s.diverged) return
@@ -29,6 +31,23 @@ export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: PbftOut):
   voteForSnapshot(s, out)
   certifyOwnSnapshot(s)
   release(s, out)
+}
+
+/**
+ * Replaces a damaged snapshot by one of the current state. At a later index no other replica has such
+ * a file, so it serves only this replica's own start.
+ */
+export function replaceSnapshot(s: State, damaged: SnapshotMeta, out: PbftOut): void {
+  if (damaged.index === s.snapshot?.index && !s.diverged) takeSnapshot(s, out)
+}
+
+/** The file is the same as before, unless the machine writes equal states as different bytes. */
+function onWrittenAgain(s: State, snapshot: SnapshotMeta, out: PbftOut): void {
+  const isSame = snapshot.digest === s.snapshot?.digest
+  s.snapshot = snapshot
+  if (isSame) return
+  s.snapshotProof = null
+  out.persist({ type: 'SnapshotTaken', snapshot, history: s.snapshotHistory })
 }
 
 /** Returns this replica's vote for its snapshot file, or null if it has none or may not sign. */

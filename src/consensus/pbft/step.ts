@@ -40,6 +40,7 @@ export function stepState(s: State, input: Input<Message>, out: PbftOut): void {
     case 'SnapshotReceived':
       return StateTransfer.onSnapshotReceived(s, input.from, input.snapshot, out)
     case 'SnapshotFailed':
+      if (input.unreadable === true) return Snapshots.replaceSnapshot(s, input.snapshot, out)
       return StateTransfer.onSnapshotFailed(s, input.snapshot, input.peer ?? null, out)
     case 'TransferLeadership':
       // The target is ignored: the next view determines its primary.

@@ -67,6 +67,7 @@ export class Raft implements Core<Message, WalRecord> {
       settled: settledIn(s),
       missing: missingCount(s.log),
       snapshotIndex: snapshotIndex(s.log),
+      snapshot: s.log.snapshot ?? undefined,
       configuration,
       configuredAt: configuredAt(s),
       endedChange: s.endedChange,

@@ -92,6 +92,11 @@ export function onSnapshotFailed(
   failed: { snapshot: SnapshotMeta; peer?: NodeId; unreadable?: boolean },
   out: RaftOut,
 ): void {
+  if (failed.peer === undefined && failed.unreadable === true) {
+    // With another digest it has just been replaced at the same index.
+    if (failed.snapshot.digest === s.log.snapshot?.digest) replaceSnapshot(s, failed.snapshot, out)
+    return
+  }
   if (failed.peer === undefined) {
     // Not tried again at the next commit. Otherwise a disk without space would be asked for a
     // snapshot with each entry.

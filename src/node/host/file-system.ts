@@ -5,6 +5,7 @@
 
 import {
   close,
+  constants,
   fdatasync,
   fstat,
   fsync,
@@ -21,6 +22,7 @@ import {
 import { present } from '../../base/assert.js'
 import { systemCode } from '../../base/error-code.js'
 import type { Done, File, FileError, FileSystem } from '../../wal/file-system.js'
+import { readUncached } from './uncached-reads.js'
 
 type NodeError = NodeJS.ErrnoException | null
 
@@ -39,6 +41,7 @@ export const nodeFileSystem: FileSystem = {
     readdir(path, (error, names) => done(wrap(error, 'list', path), error ? null : names.sort()))
   },
   open: opener(0, () => {}),
+  openUncached,
   rename(from, to, done) {
     renameOnceFree(from, to, (error) => done(wrap(error, 'rename', from), null))
   },
@@ -125,6 +128,25 @@ function opener(inlineBytes: number, synced: Synced): FileSystem['open'] {
       else done(null, fileOf(path, fd, { inlineBytes, synced }))
     })
   }
+}
+
+/** Opens the file as usual if the system, the file system or the runtime cannot read it directly. */
+function openUncached(path: string, done: Done<File>): void {
+  const asUsual = (): void => nodeFileSystem.open(path, 'existing', done)
+  if (constants.O_DIRECT === undefined) return asUsual()
+  open(path, constants.O_RDONLY | constants.O_DIRECT, (unopened, fd) => {
+    if (unopened) return asUsual()
+    const read: File['read'] = (at, length, over, spare) => {
+      const out = spare?.subarray(0, length) ?? new Uint8Array(length)
+      readUncached(fd, out, at, (error, filled) =>
+        over(wrap(error, 'read', path), error ? null : out.subarray(0, filled)),
+      )
+    }
+    read(0, 1, (error) => {
+      if (error !== null && error.code !== 'EIO') close(fd, asUsual)
+      else done(null, { ...fileOf(path, fd, { inlineBytes: 0, synced: () => {} }), read })
+    })
+  })
 }
 
 function fileOf(

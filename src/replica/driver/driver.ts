@@ -230,6 +230,11 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#complete({ type: 'SnapshotReceived', from, snapshot })
   }
 
+  /** A file of this node's own snapshot is damaged. */
+  snapshotDamaged(snapshot: SnapshotMeta): void {
+    this.#complete({ type: 'SnapshotFailed', snapshot, unreadable: true })
+  }
+
   /** The core's status: the same object until the core gets another input. */
   get coreStatus(): CoreStatus {
     this.#coreStatus ??= this.#core.status()

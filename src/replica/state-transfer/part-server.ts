@@ -140,8 +140,16 @@ export class PartServer {
   #read({ tree, file }: NonNullable<ServedSnapshot['held']>, name: PartName, done: PartDone): void {
     const chunk = tree.chunk(name)
     if (chunk === null) return this.#ports.soon(() => done(tree.node(name)))
-    file.readAt(chunk.offset, chunk.bytes, (bytes) =>
-      done(bytes === null ? null : chunkPart(bytes)),
-    )
+    file.readAt(chunk.offset, chunk.bytes, (bytes) => {
+      if (bytes === null) this.#drop(file)
+      done(bytes === null ? null : chunkPart(bytes))
+    })
+  }
+
+  /** A damaged file is written again under its name, which an open one would never show. */
+  #drop(file: OpenFile): void {
+    const others = this.#snapshots.filter(({ held }) => held?.file !== file)
+    if (others.length < this.#snapshots.length) file.close()
+    this.#snapshots = others
   }
 }

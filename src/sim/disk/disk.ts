@@ -3,24 +3,31 @@
  * what was synced. A killed process loses what it had not written yet. A power loss also loses,
  * tears and reorders writes that were not synced.
  */
-import { nextInt, pick, type RandomState } from '../../base/random.js'
+import { nextInt, pick, type RandomState, shuffled } from '../../base/random.js'
 import { decodeCommitMark, type FoundMark } from '../../consensus/commit-mark.js'
 import { NodeError } from '../../replica/errors.js'
-import { COMMIT_FILE, openStorage, type Storage, type StorageSetup } from '../../replica/storage.js'
+import {
+  COMMIT_FILE,
+  openStorage,
+  SNAPSHOT_FOLDER,
+  type Storage,
+  type StorageSetup,
+} from '../../replica/storage.js'
 import type { Consensus, Surroundings } from '../../replica/surroundings.js'
 import { type DiskImage, MemoryFileSystem, type Operation } from '../../wal/memory-file-system.js'
 import { isPageFile } from '../../wal/page-files.js'
 import type { Identity } from '../../wal/segment-header.js'
 import { segmentNumber } from '../../wal/segments.js'
-import { snapshotIndex } from '../../wal/snapshot-file.js'
+import { type SnapshotFile, snapshotIndex } from '../../wal/snapshot-file.js'
 import type { Atlas } from '../atlas.js'
 import { check } from '../checkers/violation.js'
 import type { FaultKind } from '../faults.js'
 import type { World } from '../world.js'
-import { type Corruption, corrupt, flipBits } from './corruption.js'
+import { type Corruption, corrupt } from './corruption.js'
 import { FakeHasher } from './fake-hasher.js'
 import { MediumFaults } from './medium-faults.js'
 import { type DurableSegment, damageable, durableRecords } from './records.js'
+import { type JudgedFile, judgeFiles, rotFile } from './snapshot-rot.js'
 
 export type CrashKind = 'process' | 'power'
 
@@ -48,6 +55,7 @@ export interface DiskOptions {
 
 const DIRECTORY = 'data'
 const MARK_PATH = `${DIRECTORY}/${COMMIT_FILE}`
+const SNAPSHOT_PATH = `${DIRECTORY}/${SNAPSHOT_FOLDER}`
 /** Time of every call but a sync, which only goes to the system's cache. */
 const CALL_MS = 0.02
 
@@ -55,6 +63,8 @@ export class SimDisk {
   readonly #world: World
   readonly #options: DiskOptions
   readonly faults: MediumFaults
+  /** Number of starts that found the newest snapshot damaged. */
+  lostSnapshots = 0
   readonly #fs: MemoryFileSystem
   readonly #identity: Identity
   /** The last batch that was certainly on disk, over all starts. */
@@ -239,11 +249,17 @@ export class SimDisk {
       .paths()
       .filter((path) => snapshotIndex(nameOf(path)) !== null || isPageFile(nameOf(path)))
     if (paths.length === 0) return null
-    const path = pick(random, paths)
-    const size = this.#fs.content(path)?.length ?? 0
-    if (size === 0) return null
-    flipBits(this.#fs, { path, at: 0, size }, random)
-    return `${path} rots`
+    return rotFile(this.#fs, pick(random, paths), random)
+  }
+
+  filesOf(snapshot: SnapshotFile | undefined): JudgedFile[] {
+    return snapshot === undefined ? [] : judgeFiles(this.#fs, SNAPSHOT_PATH, snapshot)
+  }
+
+  /** Damages one or more files that a snapshot needs. Returns a description of each. */
+  rotFilesOf(snapshot: SnapshotFile | undefined, random: RandomState): string[] {
+    const some = shuffled(random, this.filesOf(snapshot)).slice(0, pick(random, [1, 1, 2, 8]))
+    return some.flatMap(({ path }) => rotFile(this.#fs, path, random) ?? [])
   }
 
   /**

@@ -84,6 +84,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
         failed: (error) => this.#fail(error),
         note: ({ event }) => {
           context.noted(event)
+          if (event === 'snapshot-lost') disk.lostSnapshots++
           if (event === 'repair-hopeless')
             check(context.mayRefuse, event, () => `${id} gives up, although a good copy remains`)
         },

@@ -12,6 +12,8 @@ type ConditionalCheck =
   | 'changes-complete'
   /** No node ends over a snapshot's file. Not if those rot. */
   | 'snapshot-file'
+  /** Running nodes write rotten files again, and start from them. Not if none has a snapshot. */
+  | 'rot-healed'
   /** With small limits: nodes catch up while clients write, and one of them needs a snapshot. */
   | 'slow-recovery'
   | 'slow-recovery-by-snapshot'

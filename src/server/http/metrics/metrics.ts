@@ -11,6 +11,7 @@ import { helpOf } from './counters.js'
 import { type PeerNumbers, readCalls, readPeers } from './network.js'
 import { readProcess } from './process.js'
 import { Register } from './register.js'
+import { readScrubber, type ScrubNumbers } from './scrubber.js'
 import { type About, describe, hex, readOutcomes, readServer, type ServerView } from './server.js'
 import { readBackups, readStore, readWatch, type StoreNumbers } from './store.js'
 import { Times } from './times.js'
@@ -33,6 +34,8 @@ export interface MetricsView extends About {
   certificates(): readonly { readonly file: string; readonly daysLeft: number }[]
   /** Counters of log, peers and signatures, by their names in `status`. */
   counters(): ReadonlyMap<string, number>
+  /** Undefined while the node starts or stops. */
+  readonly scrubber?: () => ScrubNumbers | undefined
 }
 
 export type PortName = 'client' | 'peer' | 'metrics'
@@ -147,6 +150,7 @@ export class Metrics {
       readWatch(to, view.etcd.watch, view.tally)
       readBackups(to, view.etcd.backups)
     }
+    if (view.scrubber !== undefined) readScrubber(to, view.scrubber)
     this.#counters = () => view.counters()
     to.gauge(
       'etcd_disk_wal_write_bytes_total',

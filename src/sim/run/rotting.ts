@@ -1,0 +1,60 @@
+/**
+ * The last phase of some runs: files of snapshots rot on all nodes at once, so that memory has the
+ * only good copies. The nodes have to write them again, and then to start from them.
+ */
+import { chance, nextInt } from '../../base/random.js'
+import type { Core } from '../../consensus/contract.js'
+import { check } from '../checkers/violation.js'
+import { STREAM, streamOf } from '../streams.js'
+import { type Phases, until } from './phases.js'
+import type { Recovering } from './recovery.js'
+
+/** Time for a node to read the rest of its pages into memory, or to sync its log (ms). */
+const SETTLE_MS = 500
+/** In half of the runs clients write meanwhile, so that snapshots are taken anyway. */
+const WRITES_MAX = 30
+const WRITE_MS = 40
+
+export function* healRottenFiles<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
+  seed,
+  world,
+  cluster,
+  workload,
+  healMs,
+  checks,
+}: Recovering<M, R, O, C>): Phases {
+  const random = streamOf(seed, STREAM.rot)
+  const sound = new Set(cluster.sound)
+  const nodes = cluster.nodes.filter(({ id }) => sound.has(id))
+  const pause = (ms: number) => {
+    const end = world.now + ms
+    return until(ms + healMs, () => world.now >= end, 'a pause')
+  }
+  const damaged = (): string[] =>
+    nodes.flatMap(({ id, disk, status }) =>
+      disk.filesOf(status?.snapshot).flatMap((one) => (one.isIntact ? [] : `${id}: ${one.path}`)),
+    )
+  const isHealed = () => cluster.isUp(sound) && damaged().length === 0
+  const healed = until(healMs, isHealed, () => `files are written again: ${damaged()}`, 'rot')
+
+  checks['rot-healed'] = nodes.some(({ status }) => status?.snapshot !== undefined)
+  if (!checks['rot-healed']) return
+  // Some may be left from the faults.
+  yield healed
+  yield pause(SETTLE_MS)
+  for (const { id, disk, status } of nodes)
+    for (const done of disk.rotFilesOf(status?.snapshot, random)) world.tell(() => `${id}: ${done}`)
+  for (let left = chance(random, 0.5) ? nextInt(random, 1, WRITES_MAX) : 0; left > 0; left--) {
+    workload.write(healMs)
+    yield pause(WRITE_MS)
+  }
+  yield until(2 * healMs, () => workload.idle, 'liveness: all requests are answered')
+  yield healed
+  yield pause(SETTLE_MS)
+
+  const lost = (): number => nodes.reduce((sum, { disk }) => sum + disk.lostSnapshots, 0)
+  const before = lost()
+  for (const node of nodes) node.kill('power')
+  yield until(healMs, () => cluster.isUp(sound), 'liveness: all start again')
+  check(lost() === before, 'rot', () => 'a node has lost a snapshot that it had written again')
+}
