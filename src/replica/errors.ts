@@ -44,10 +44,12 @@ export function fileFailed(error: FileError | null): NodeError {
 }
 
 const RESTORE_BACKUP = 'No other member has a copy: restore a backup (docs/backups.md)'
+const SALVAGE =
+  '`quorate snapshot salvage DATA_DIR FILE` makes one of the keys that can still be read'
 
 /** The error for damage that cannot be repaired. `isAlone`: there is no other member. */
 export function damaged(problem: string, isAlone: boolean): NodeError {
-  return dataRefused(`${problem}. ${isAlone ? RESTORE_BACKUP : REPLACE_MEMBER}`)
+  return dataRefused(`${problem}. ${isAlone ? `${RESTORE_BACKUP}. ${SALVAGE}` : REPLACE_MEMBER}`)
 }
 
 /**

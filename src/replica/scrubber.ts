@@ -135,6 +135,8 @@ export class Scrubber {
       this.#setup.events.note({ rule: 'recovery', event: 'file-repaired' })
       this.#setup.log.warn({ file: name }, 'a new snapshot has replaced the damaged file')
     }
+    // At an unchanged index nothing else deletes the files that it has replaced.
+    if (this.#damaged.length > 0 && pages.length > 0) this.#setup.store.pages.sweep(() => {})
     this.#damaged = this.#damaged.filter(remains)
   }
 

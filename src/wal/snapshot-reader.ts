@@ -184,8 +184,9 @@ export class SnapshotReader {
     const length = Math.min(PIECE_BYTES, this.snapshot.bytes - begin)
     this.#file.read(SNAPSHOT_HEADER_BYTES + begin, length, (error, bytes) => {
       if (error !== null || bytes === null) return done(error, null)
-      if (bytes.length !== length || pieceSum(bytes, number) !== this.#sums[number])
+      if (bytes.length !== length || pieceSum(bytes, number) !== this.#sums[number]) {
         return done(this.#changed(begin), null)
+      }
       this.#piece = { number, bytes }
       done(null, bytes)
     })

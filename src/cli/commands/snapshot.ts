@@ -4,7 +4,6 @@ import { createHash } from 'node:crypto'
 import { type FileHandle, open, rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
-import type { EtcdClient } from '../../client/etcd/client.js'
 import { BoltReader } from '../../machine/backup/bolt-reader.js'
 import { summaryOf } from '../../machine/backup/summary.js'
 import { syncDirectory } from '../../node/host/small-file.js'
@@ -17,6 +16,8 @@ import { type ClientFlags, endpointsOf, withEtcd } from '../session.js'
 
 const SUM_BYTES = 32
 
+type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+
 /** Uses the first endpoint that answers. */
 export async function save(file: string, flags: ClientFlags): Promise<void> {
   const path = resolve(file)
@@ -24,7 +25,7 @@ export async function save(file: string, flags: ClientFlags): Promise<void> {
     const endpoints = endpointsOf(flags)
     for (const [i, endpoint] of endpoints.entries()) {
       try {
-        await saveFrom(client, endpoint, path)
+        await writeBackup(path, endpoint, client.snapshot(endpoint))
         print(`Snapshot saved at ${file}`)
         return
       } catch (error) {
@@ -42,11 +43,11 @@ function isClientError(error: unknown): boolean {
 /**
  * The file gets its final name when it is complete and on disk. An older one is kept until then.
  */
-async function saveFrom(client: EtcdClient, endpoint: string, path: string): Promise<void> {
+export async function writeBackup(path: string, source: string, pieces: Pieces): Promise<void> {
   const part = `${path}.part`
   const file = await onFile(path, () => open(part, 'w', 0o600))
   try {
-    await receive(client.snapshot(endpoint), { file, path, endpoint })
+    await receive(pieces, { file, path, endpoint: source })
     await onFile(path, () => file.sync())
   } catch (error) {
     await file.close()
@@ -60,7 +61,7 @@ async function saveFrom(client: EtcdClient, endpoint: string, path: string): Pro
 
 /** The last piece is the checksum of the others. */
 async function receive(
-  pieces: AsyncIterable<Uint8Array>,
+  pieces: Pieces,
   {
     file,
     path,

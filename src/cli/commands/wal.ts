@@ -1,6 +1,8 @@
 /** `wal dump` and `wal verify`. They change nothing. */
 import { CliError, EXIT } from '../errors.js'
+import { bytesText } from '../format/bytes.js'
 import { note, print, printJson } from '../output.js'
+import { type VerifiedSnapshots, verifySnapshots } from '../wal-view/snapshot-view.js'
 import {
   decoded,
   type Inspected,
@@ -52,11 +54,14 @@ export async function dump(dir: string, flags: WalFlags): Promise<number> {
 
 export async function verify(dir: string, flags: WalFlags): Promise<number> {
   const folder = walFolder(dir)
-  const { recovered, identity, refusal } = await inspect(folder)
+  const inspected = await inspect(folder)
+  const { recovered, identity, refusal } = inspected
   const records = recovered.items.flatMap((item) => (item.kind === 'lost' ? [] : [item]))
   const words = wordsOf(recovered.items)
   for (const record of records) decoded(record, words)
   const { damage } = recovered
+  const snapshots = await verifySnapshots(folder, inspected)
+  const isIntact = damage === null && snapshots?.damage.some((one) => one.isNeeded) !== true
   const summary = {
     dir: folder,
     node: identity?.nodeId ?? null,
@@ -74,19 +79,35 @@ export async function verify(dir: string, flags: WalFlags): Promise<number> {
       problem: error.refusal.problem,
       entries: error.refusal.entries,
     })),
+    ...(snapshots === null ? {} : { snapshots }),
   }
-  const lines = damageLines(recovered, words)
+  const lines = [...damageLines(recovered, words), ...snapshotLines(snapshots)]
   if (flags.json === true) printJson(summary)
   else {
     const torn =
       recovered.cut === null ? '' : `, a torn tail of ${recovered.cut.bytes} bytes (harmless)`
     const what = `${summary.segments} segments, ${summary.records} records, last index ${summary.lastIndex}`
-    if (damage === null) print(`OK: ${what}${torn}`)
+    if (isIntact) print(`OK: ${what}${torn}`)
     else print(`DAMAGED: ${what} intact${torn}`)
     for (const line of lines) print(line)
   }
   if (refusal !== null) throw new CliError(EXIT.dataRefused, refusal.message)
-  return damage === null ? EXIT.ok : EXIT.dataRefused
+  return isIntact ? EXIT.ok : EXIT.dataRefused
+}
+
+function snapshotLines(snapshots: VerifiedSnapshots | null): string[] {
+  if (snapshots === null) return []
+  const { index, files, bytes, damage } = snapshots
+  const lines = damage.map(
+    ({ file, problem, isNeeded }) =>
+      `damaged: ${file} ${problem}; ${isNeeded ? 'the newest' : 'harmless, only an older'} snapshot needs it`,
+  )
+  if (damage.some((one) => one.isNeeded))
+    lines.push(
+      'A running node writes it again. A start uses an older snapshot or the peers; without them, see `quorate snapshot salvage`.',
+    )
+  const intact = `${files - damage.length} of ${files} files intact, ${bytesText(bytes)}`
+  return [`snapshots: ${intact}, the newest at index ${index}`, ...lines]
 }
 
 const OUTCOMES = {

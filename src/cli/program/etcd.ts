@@ -274,6 +274,14 @@ function addSnapshot(program: Command): void {
 
 function addTakeOver(snapshot: Command): void {
   snapshot
+    .command('salvage')
+    .description('save the readable keys of a stopped, damaged node, and name the lost ones')
+    .argument('<dir>', "the node's data directory, which is not changed")
+    .argument('<file>', 'the backup to write')
+    .action(async (dir, file) => {
+      await (await import('../commands/snapshot-salvage.js')).salvage(dir, file)
+    })
+  snapshot
     .command('take-over')
     .description('make the first member of a cluster from a stopped member of etcd')
     .argument('<dir>', "etcd's data directory")

@@ -23,7 +23,7 @@ function addWal(program: Command, setExitCode: SetExitCode): void {
     })
   wal
     .command('verify')
-    .description('verify all checksums and segments; exit with 7 if the log is damaged')
+    .description('verify the log and the snapshots; exit with 7 if they are damaged')
     .argument('<dir>', "a node's data directory, or its wal folder")
     .option('--json', 'print JSON')
     .action(async (dir, options) => {

@@ -96,19 +96,26 @@ function lostEnd(recovered: Recovered, protocol: ProtocolName, mark: EntryId): W
   })
 }
 
-function isWithout<R>(
+/** Returns the protocol's records, with one for each damaged part. */
+export function recordsOf<R>(
   { items }: Recovered,
-  protocol: Pick<Protocol<never, R, never>, 'decodeRecords' | 'lost' | 'hasLostEnd'>,
-  mark: EntryId,
-): boolean {
-  const records = items.flatMap((item): readonly R[] => {
+  protocol: Pick<Protocol<never, R, never>, 'decodeRecords' | 'lost'>,
+): R[] {
+  return items.flatMap((item): readonly R[] => {
     if (item.kind === 'shape' || item.kind === 'mark') return []
     if (item.kind !== 'lost') return protocol.decodeRecords(item.payload) ?? []
     const lost = protocol.lost(item.shape)
     return lost === null ? [] : [lost]
   })
+}
+
+function isWithout<R>(
+  recovered: Recovered,
+  protocol: Pick<Protocol<never, R, never>, 'decodeRecords' | 'lost' | 'hasLostEnd'>,
+  mark: EntryId,
+): boolean {
   try {
-    return protocol.hasLostEnd(records, mark)
+    return protocol.hasLostEnd(recordsOf(recovered, protocol), mark)
   } catch (error) {
     // Too much is damaged, which is reported anyway.
     if (error instanceof AssertionError) return false

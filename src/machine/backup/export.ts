@@ -29,6 +29,11 @@ export interface Origin {
   readonly term: number
 }
 
+export type ExportedStore = Pick<
+  FrozenStore,
+  'compactRevision' | 'users' | 'gather' | 'versions' | 'leases'
+>
+
 const STORAGE_VERSION = '3.6.0'
 
 /**
@@ -36,7 +41,7 @@ const STORAGE_VERSION = '3.6.0'
  * blobs. The caller has to close the store.
  */
 export function* exportStore(
-  store: FrozenStore,
+  store: ExportedStore,
   origin: Origin,
 ): Generator<Uint8Array | number | null, undefined> {
   while (store.gather()) yield null
@@ -95,7 +100,7 @@ function entries(name: string, all: readonly Entry[]): Bucket {
   })
 }
 
-function keys(store: FrozenStore): Bucket {
+function keys(store: ExportedStore): Bucket {
   return new BucketOf<Version>({
     name: BUCKETS.key,
     keyBytesMax: REVISION_BYTES + 1,
@@ -121,7 +126,7 @@ function keys(store: FrozenStore): Bucket {
   })
 }
 
-function leases(store: FrozenStore): Bucket {
+function leases(store: ExportedStore): Bucket {
   return new BucketOf<FrozenLease>({
     name: BUCKETS.lease,
     keyBytesMax: LEASE_KEY_BYTES,

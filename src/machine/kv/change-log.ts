@@ -161,16 +161,10 @@ export class ChangeLog {
 
   #changeAt({ leaf, slot }: Cursor): Change {
     const { bytes } = leaf
-    const numbers = new Reader(bytes, leaf.valueAt(slot) + SUMS_BYTES, leaf.endOf(slot))
     const mod = leaf.modOf(slot)
     const sub = leaf.subOf(slot)
-    const create = numbers.varint()
-    const version = numbers.varint()
-    const keyBytes = numbers.varint()
-    const length = numbers.varint()
-    const leaseBytes = numbers.byte()
-    const keyAt = numbers.at + leaseBytes
-    const lease = leaseBytes === 0 ? '0' : latin1Decode(bytes, numbers.at, keyAt)
+    const first = firstPartOf(bytes, leaf.valueAt(slot), leaf.endOf(slot))
+    const { create, version, keyBytes, length, lease, keyAt } = first
     if (keyBytes <= this.#partBytes) {
       const key = latin1Decode(bytes, keyAt, keyAt + keyBytes)
       return { key, mod, sub, create, version, lease, length }
@@ -183,6 +177,23 @@ export class ChangeLog {
   #seek({ mod, sub }: Position, part: number): Cursor {
     return this.#cursor.seek(this.#probe.at(mod, sub, part))
   }
+}
+
+/** Reads what the first part of a change has before its key. */
+export function firstPartOf(
+  bytes: Uint8Array,
+  from: number,
+  to: number,
+): Generation & Readonly<Record<'keyAt' | 'keyBytes' | 'length', number>> {
+  const numbers = new Reader(bytes, from + SUMS_BYTES, to)
+  const create = numbers.varint()
+  const version = numbers.varint()
+  const keyBytes = numbers.varint()
+  const length = numbers.varint()
+  const leaseBytes = numbers.byte()
+  const keyAt = numbers.at + leaseBytes
+  const lease = leaseBytes === 0 ? '0' : latin1Decode(bytes, numbers.at, keyAt)
+  return { create, version, keyBytes, length, lease, keyAt }
 }
 
 /** Returns the bytes of a span from one offset to another, as far as it has them. */

@@ -157,7 +157,7 @@ function isNewest(leaf: Page, slot: number): boolean {
 }
 
 /** Returns null for a deletion. */
-function entryOf(leaf: Page, slot: number): Entry | null {
+export function entryOf(leaf: Page, slot: number): Entry | null {
   const { bytes, view } = leaf
   const at = leaf.valueAt(slot)
   if ((view.getUint8(at) & DELETED) !== 0) return null

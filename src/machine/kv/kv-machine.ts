@@ -283,9 +283,14 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.restorePages(chunks, null)
   }
 
-  *restorePages(chunks: Iterable<Uint8Array>, stored: StoredPages | null): Steps<void> {
+  /** `isPartial`: versions are left out on purpose, so the hash differs. */
+  *restorePages(
+    chunks: Iterable<Uint8Array>,
+    stored: StoredPages | null,
+    isPartial = false,
+  ): Steps<void> {
     const store = new Store(this.#store.counts, this.#store.limits, this.#newVersions?.())
-    yield* restoreStore(store, chunks, stored)
+    yield* restoreStore(store, chunks, stored, isPartial)
     this.#store = store
     this.#time = 0
     this.#views = []

@@ -23,6 +23,7 @@ export function* restoreStore(
   store: Store,
   chunks: Iterable<Uint8Array>,
   stored: StoredPages | null,
+  isPartial = false,
 ): Steps<void> {
   const filling = new Filling(store)
   let paged: PagedVersions | null = null
@@ -86,7 +87,7 @@ export function* restoreStore(
   if (auth !== null) store.auth.restore(auth)
   if (stored === null) yield* filling.end()
   else store.release()
-  demand(store.hash() === hash, 'hash of the restored store differs from the snapshot')
+  demand(isPartial || store.hash() === hash, 'hash of the restored store differs from the snapshot')
   paged?.pages.readAhead()
 }
 

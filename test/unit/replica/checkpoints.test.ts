@@ -10,6 +10,7 @@ import { KV_LIMITS } from '../../../src/machine/kv/limits.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import { nativeHasher } from '../../../src/node/storage.js'
 import { MachineQueue } from '../../../src/replica/machine-queue.js'
+import { Scrubber } from '../../../src/replica/scrubber.js'
 import type { SnapshotSink } from '../../../src/replica/snapshot-sink.js'
 import { type SnapshotSource, Snapshots } from '../../../src/replica/snapshots.js'
 import { SMALL_PAGES } from '../../../src/sim/limits.js'
@@ -347,4 +348,101 @@ test('a damaged file is not sent, and the next checkpoint replaces it from memor
   const next = leader.save(3)
   expect(sent(leader, next)).not.toBeNull()
   expect(restarted(leader.t, next)).toEqual(leader.content())
+})
+
+const codeOfStart = (at: ReturnType<typeof node>, meta: SnapshotMeta) =>
+  at.outcome((done) => at.store.read(meta, (error) => done(error?.code ?? 'intact')))
+
+test('an unreadable sector stops one start only, and its file counts again once it is readable', () => {
+  const one = node().enable()
+  one.write(1, 200)
+  const meta = one.save(1)
+  one.t.disk.spoil(one.pageFiles()[0]!, 5_000, 1)
+  expect(codeOfStart(node(one.t, 1_000_000), meta)).toBe('SNAPSHOT_CORRUPT')
+  node(one.t).restore(meta)
+  expect(one.t.failures.splice(0)).toMatchObject([{ exitCode: 8 }])
+  expect(codeOfStart(one, meta)).toBe('SNAPSHOT_CORRUPT')
+  one.t.disk.mend()
+  expect(restarted(one.t, meta)).toEqual(one.content())
+})
+
+/** A node with a scrubber, and as much of a core as that needs. */
+function scrubbed(limits = { partMs: 100, passMs: 1_000 }) {
+  const one = node().enable()
+  one.write(1, 200)
+  one.save(1)
+  one.write(2, 3)
+  const core = { newest: one.save(2), isTaking: false }
+  const scrubber = new Scrubber({
+    ...{ ...one.t.around, store: one.store, snapshots: one.snapshots, limits },
+    newest: () => core.newest,
+    replace: ({ index }) => {
+      if (core.isTaking) return
+      core.isTaking = true
+      one.begin(index, (meta) =>
+        Object.assign(core, { newest: meta ?? core.newest, isTaking: false }),
+      )
+    },
+  })
+  const pass = (ms: number) => {
+    for (let left = ms; left > 0; left -= 20) {
+      scrubber.advance()
+      one.t.run(20)
+    }
+  }
+  return { ...one, core, scrubber, pass }
+}
+
+type Disk = ReturnType<typeof simulatedSurroundings>['disk']
+const flip = (disk: Disk, path: string, at: number) =>
+  disk.alter(path, at, (bytes) => bytes.fill(bytes[0]! ^ 1, 0, 1))
+const DAMAGES: Record<string, (disk: Disk, path: string) => void> = {
+  'a wrong header': (disk, path) => flip(disk, path, 20),
+  'wrong content': (disk, path) => flip(disk, path, 200),
+  'a wrong table': (disk, path) => flip(disk, path, disk.content(path)!.length - 1),
+  'no end': (disk, path) => disk.overwrite(path, disk.content(path)!.slice(0, 200)),
+  'an unreadable sector': (disk, path) => disk.spoil(path, 600, 1),
+  'no name': (disk, path) => disk.remove(path),
+}
+
+test.each(Object.keys(DAMAGES))('an idle node replaces a file with %s, once', (how) => {
+  for (const nth of [0, 1, 3]) {
+    const one = scrubbed()
+    one.pass(2_000)
+    DAMAGES[how]!(one.t.disk, one.t.disk.paths()[nth]!)
+    one.pass(5_000)
+    expect(one.scrubber.counts).toMatchObject({ damaged: 1, repaired: 1 })
+    expect(restarted(one.t, one.core.newest)).toEqual(one.content())
+  }
+})
+
+test('a repair waits for space, and is reported as open until then', () => {
+  const one = scrubbed()
+  rot(one)
+  one.t.faults.write = 'ENOSPC'
+  one.pass(3_000)
+  expect(one.scrubber.damagedFiles).toBe(1)
+  one.t.faults.write = undefined
+  one.pass(1_000)
+  expect([one.scrubber.damagedFiles, one.scrubber.counts.damaged]).toEqual([0, 1])
+  expect(restarted(one.t, one.core.newest)).toEqual(one.content())
+})
+
+test('a file that cannot be opened for another reason is not taken for damaged', () => {
+  const one = scrubbed()
+  one.t.faults.open = 'EMFILE'
+  one.pass(3_000)
+  expect([one.scrubber.counts.damaged, one.t.failures]).toEqual([0, []])
+})
+
+test('an idle node reads one part at a time, and a checkpoint adds the files that it keeps', () => {
+  const one = scrubbed({ partMs: 1e6, passMs: 1e6 })
+  one.pass(5_000)
+  const firstFile = one.t.disk.content(one.pageFiles()[0]!)!
+  expect(one.scrubber.counts.bytes).toBe(firstFile.length - SNAPSHOT_HEADER_BYTES - 4)
+  rot(one)
+  one.write(2, 1)
+  one.core.newest = one.save(3)
+  one.pass(1_000)
+  expect(one.scrubber.counts).toMatchObject({ damaged: 1, repaired: 1 })
 })

@@ -1,0 +1,85 @@
+/** `snapshot salvage`: saves the readable keys of a stopped node as a backup, and names the others. */
+import { createHash } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { messageOf, systemCode } from '../../base/error-code.js'
+import { latin1Encode } from '../../base/latin1.js'
+import { protocols } from '../../consensus/protocols.js'
+import { exportStore } from '../../machine/backup/export.js'
+import { ABOVE_ALL_KEYS, type Interval } from '../../machine/kv/intervals.js'
+import { requireUnlocked } from '../../node/host/directory-lock.js'
+import { isWhole, type Salvaged, salvage as salvageStore } from '../../node/restore/salvage.js'
+import { SNAPSHOT_FOLDER } from '../../replica/storage.js'
+import { CliError, EXIT, usageError } from '../errors.js'
+import { hexOf, visibleBytes } from '../format/visible.js'
+import { print } from '../output.js'
+import { namedSnapshot } from '../wal-view/snapshot-view.js'
+import { inspect, recordsOf, walFolder, wordsOf } from '../wal-view/wal-view.js'
+import { writeBackup } from './snapshot.js'
+
+export async function salvage(dir: string, file: string): Promise<void> {
+  // It may be the last complete backup.
+  if (existsSync(file)) throw usageError(`${file} exists already; name a new file`)
+  const folder = walFolder(dir)
+  await requireUnlocked(dirname(folder)).catch((error: unknown) => {
+    if (!messageOf(error).includes('is in use')) throw error
+    throw new CliError(EXIT.dataRefused, `a node runs on ${dir}: use \`quorate snapshot save\``)
+  })
+  const inspected = await inspect(folder)
+  const { recovered, identity, refusal } = inspected
+  if (wordsOf(recovered.items).protocol !== 'raft')
+    throw usageError(`${dir} is of a PBFT replica: save a backup from another one`)
+  const records = recordsOf(recovered, protocols.raft)
+  const found = onDisk(() => salvageStore(join(dirname(folder), SNAPSHOT_FOLDER), records))
+  if (found === null)
+    throw new CliError(EXIT.dataRefused, `no key can be read in ${dir}: restore a backup`)
+  await writeBackup(resolve(file), dir, backupOf(found, identity?.clusterId ?? ''))
+
+  const lastAppended = records.findLast((record) => record.type === 'Append')?.entries.at(-1)
+  const lastIndex = Math.max(lastAppended?.index ?? 0, namedSnapshot(inspected)?.index ?? 0)
+  const lost = records.findLast((record) => record.type === 'Lost' || record.type === 'Append')
+  const isOld = refusal !== null || found.index < lastIndex || lost?.type === 'Lost'
+  print(`Saved ${keys(found.savedKeys)} at revision ${found.store.revision} in ${file}`)
+  for (const { first, last, count } of found.lost)
+    print(`lost: ${quoted(first)}${count === 1 ? '' : ` to ${quoted(last)} (${keys(count)})`}`)
+  for (const range of found.uncertain) print(`uncertain: ${rangeText(range)}`)
+  if (found.uncertain.length > 0)
+    print('Uncertain keys may be missing, outdated, or back after their deletion.')
+  if (isOld) print(`lost: all changes after entry ${found.index} of the log, to any key`)
+  else if (isWhole(found)) print('No key is lost.')
+}
+
+/** Yields the file's content, and then its checksum. */
+function* backupOf({ store, index }: Salvaged, clusterId: string): Generator<Uint8Array> {
+  const hash = createHash('sha256')
+  for (const piece of exportStore(store.saved(), { clusterId, appliedIndex: index, term: 1 })) {
+    if (!(piece instanceof Uint8Array)) continue
+    hash.update(piece)
+    yield piece.slice()
+  }
+  yield hash.digest()
+}
+
+function onDisk<T>(act: () => T): T {
+  try {
+    return act()
+  } catch (error) {
+    throw typeof systemCode(error) === 'string' ? new CliError(EXIT.disk, messageOf(error)) : error
+  }
+}
+
+function rangeText({ low, high }: Interval): string {
+  if (high === `${low}\0`) return quoted(low)
+  const from = low === '' ? 'the first key' : quoted(low)
+  if (high === ABOVE_ALL_KEYS) return `${from} to the last key`
+  return `${from} to ${high.endsWith('\0') ? quoted(high.slice(0, -1)) : `before ${quoted(high)}`}`
+}
+
+function quoted(key: string): string {
+  const text = visibleBytes(latin1Encode(key))
+  return `"${text.replace(/["\n\t]/g, (one) => hexOf([one.charCodeAt(0)]))}"`
+}
+
+function keys(count: number): string {
+  return count === 1 ? '1 key' : `${count} keys`
+}

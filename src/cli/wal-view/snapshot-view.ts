@@ -1,0 +1,103 @@
+/** Verifies the snapshots beside a node's log from outside. */
+
+import { existsSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import type { SnapshotMeta } from '../../consensus/contract.js'
+import { protocols } from '../../consensus/protocols.js'
+import { nodeFileSystem } from '../../node/host/file-system.js'
+import { COMMIT_FILE, SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.js'
+import type { Done, FileError } from '../../wal/file-system.js'
+import { snapshotName } from '../../wal/snapshot-file.js'
+import { SNAPSHOT_CORRUPT } from '../../wal/snapshot-reader.js'
+import { ownFileOf, SnapshotVerifier } from '../../wal/snapshot-verifier.js'
+import { CliError, EXIT } from '../errors.js'
+import { type Inspected, inspect, recordsOf, wordsOf } from './wal-view.js'
+
+/** Maximum number of attempts while the node replaces its snapshots. */
+const ATTEMPTS_MAX = 5
+
+export interface VerifiedSnapshots {
+  /** Of the newest one. */
+  readonly index: number
+  readonly files: number
+  readonly bytes: number
+  /** `isNeeded`: by the newest snapshot, and not only by the one that is kept in reserve. */
+  readonly damage: readonly { file: string; problem: string; isNeeded: boolean }[]
+}
+
+/** Returns the snapshots that the log names, newest first. */
+function namedSnapshots({ recovered }: Inspected): SnapshotMeta[] {
+  const records =
+    wordsOf(recovered.items).protocol === 'raft'
+      ? recordsOf(recovered, protocols.raft)
+      : recordsOf(recovered, protocols.pbft)
+  // With the same index the later record counts.
+  const named = new Map<number, SnapshotMeta>()
+  for (const record of records)
+    if ('snapshot' in record && record.snapshot !== null)
+      named.set(record.snapshot.index, record.snapshot)
+  return [...named.values()].sort((a, b) => b.index - a.index)
+}
+
+export function namedSnapshot(inspected: Inspected): SnapshotMeta | undefined {
+  return namedSnapshots(inspected)[0]
+}
+
+/** Returns null if the log names no snapshot, or is in no data directory. Throws CliError. */
+export async function verifySnapshots(
+  walFolder: string,
+  inspected: Inspected,
+): Promise<VerifiedSnapshots | null> {
+  const beside = (name: string): string => join(dirname(walFolder), name)
+  const isDataDir = [SNAPSHOT_FOLDER, COMMIT_FILE].some((name) => existsSync(beside(name)))
+  if (basename(walFolder) !== WAL_FOLDER || !isDataDir) return null
+  const intact = new Set<string>()
+  for (let named = namedSnapshots(inspected), left = ATTEMPTS_MAX; named.length > 0; left--) {
+    const verified = await verifyAll(beside(SNAPSHOT_FOLDER), named, intact)
+    if (verified.damage.length === 0 || left === 1) return verified
+    const before = named[0]
+    named = namedSnapshots(await inspect(walFolder))
+    if (named[0]?.digest === before?.digest) return verified
+  }
+  return null
+}
+
+/** `intact`: the files that need not be read again. */
+async function verifyAll(
+  folder: string,
+  named: readonly SnapshotMeta[],
+  intact: Set<string>,
+): Promise<VerifiedSnapshots> {
+  const verifier = new SnapshotVerifier(nodeFileSystem, folder)
+  const seen = new Set<string>()
+  const damage: VerifiedSnapshots['damage'][number][] = []
+  let bytes = 0
+  for (const snapshot of named) {
+    const isNeeded = snapshot === named[0]
+    if (!isNeeded && !existsSync(join(folder, snapshotName(snapshot.index)))) continue
+    const [, pages] = await outcome(verifier.pageFilesOf.bind(verifier, snapshot))
+    for (const file of [ownFileOf(snapshot), ...(pages ?? [])]) {
+      if (seen.has(file.name)) continue
+      seen.add(file.name)
+      bytes += file.bytes
+      if (intact.has(file.name + file.digest)) continue
+      const [error] = await outcome<void>((done) => verifier.verify(file, done))
+      if (error === null) intact.add(file.name + file.digest)
+      else {
+        const problem = error.message.replace(`${SNAPSHOT_CORRUPT}: ${error.path} `, '')
+        damage.push({ file: file.name, problem, isNeeded })
+      }
+    }
+  }
+  return { index: named[0]?.index ?? 0, files: seen.size, bytes, damage }
+}
+
+/** Rejects after an error that is no damage. */
+function outcome<T>(act: (done: Done<T>) => void): Promise<[FileError | null, T | null]> {
+  return new Promise((resolve, reject) =>
+    act((error, value) => {
+      if (error === null || error.code === SNAPSHOT_CORRUPT) resolve([error, value])
+      else reject(new CliError(EXIT.disk, error.message))
+    }),
+  )
+}
