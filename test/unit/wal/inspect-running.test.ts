@@ -24,7 +24,7 @@ it.each(['begins', 'drops'])(
     grow(3)
     let lists = 0
     const fs = new Proxy<FileSystem>(disk.fs, {
-      get: (target, name: keyof FileSystem) =>
+      get: (target, name: Exclude<keyof FileSystem, 'openUncached'>) =>
         name !== 'list'
           ? target[name].bind(target)
           : (path: string, done: Parameters<FileSystem['list']>[1]) =>

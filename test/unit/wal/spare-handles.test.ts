@@ -6,7 +6,7 @@ import { appendBatch, fillSegment, memory, open, opened } from './support.js'
 function counted(disk: ReturnType<typeof memory>) {
   const files = new Set<object>()
   const fs = new Proxy<FileSystem>(disk.fs, {
-    get: (target, name: keyof FileSystem) =>
+    get: (target, name: Exclude<keyof FileSystem, 'openUncached'>) =>
       name !== 'open'
         ? target[name].bind(target)
         : (path: string, mode: 'create' | 'existing', done: Done<File>) =>
