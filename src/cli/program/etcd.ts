@@ -4,6 +4,7 @@ import { SERVE_FLAGS, shownDefault } from '../serve-flags.js'
 import {
   clientOptions,
   hexOption,
+  nodesOptions,
   number,
   type SetExitCode,
   submitterOptions,
@@ -106,7 +107,7 @@ function addHolding(program: Command, setExitCode: SetExitCode): void {
 function addMembers(program: Command, setExitCode: SetExitCode): void {
   const endpoint = program.command('endpoint').description('show the state of each endpoint')
   const ask = (name: string, description: string) =>
-    clientOptions(endpoint.command(name).description(description))
+    nodesOptions(endpoint.command(name).description(description))
       .option('--cluster', 'all members of the cluster, instead of --endpoints')
       .addOption(writeOutOption())
   ask('status', 'show version, size, leader, term and index').action(async (options) => {
@@ -121,7 +122,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
       setExitCode(await (await import('../commands/endpoint.js')).hashKv(options))
     })
   const member = program.command('member').description('list and change the members of the cluster')
-  clientOptions(member.command('list').description('list all members and their addresses'))
+  nodesOptions(member.command('list').description('list all members and their addresses'))
     .option('--hex', 'print ids in hex in all formats')
     .addOption(writeOutOption())
     .action(async (options) => (await import('../commands/member.js')).list(options))
@@ -145,7 +146,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
       const isPbft = (options.publicKey ?? options.clusterFile) !== undefined
       await (isPbft ? (await keys()).addReplica : (await changes()).add)(name, options)
     })
-  clientOptions(member.command('token').description('print a new join token for an added member'))
+  nodesOptions(member.command('token').description('print a new join token for an added member'))
     .argument('<peer_url>', 'the URL with which it was added')
     .action(async (peerUrl, options) => (await changes()).token(peerUrl, options))
   signedChange('remove', 'remove a member permanently', 'remove')
@@ -154,11 +155,11 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
       const isPbft = options.clusterFile !== undefined
       await (isPbft ? (await keys()).removeReplica : (await changes()).remove)(id, options)
     })
-  clientOptions(member.command('update').description('change the peer URLs of a member'))
+  nodesOptions(member.command('update').description('change the peer URLs of a member'))
     .argument('<member>', 'name, or id in hex')
     .addOption(peerUrls())
     .action(async (id, options) => (await changes()).update(id, options))
-  clientOptions(member.command('promote').description('give a learner its vote'))
+  nodesOptions(member.command('promote').description('give a learner its vote'))
     .argument('<member>', 'name, or id in hex')
     .action(async (id, options) => (await changes()).promote(id, options))
   signedChange('replace', 'replace a member by a new one', 'key-change')
@@ -185,16 +186,16 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
     .action(async (file, options) => {
       ;(await keys()).verify(file, options)
     })
-  clientOptions(program.command('move-leader').description('transfer leadership to another member'))
+  nodesOptions(program.command('move-leader').description('transfer leadership to another member'))
     .argument('<member_id>', 'in hex')
     .action(async (id, options) => (await import('../commands/member.js')).moveLeader(id, options))
-  clientOptions(program.command('compaction').description('delete the history before a revision'))
+  nodesOptions(program.command('compaction').description('delete the history before a revision'))
     .argument('<revision>')
     .option('--physical', 'wait until the space is free')
     .action(async (rev, options) => {
       await (await import('../commands/maintenance.js')).compaction(rev, options)
     })
-  clientOptions(
+  nodesOptions(
     program
       .command('defrag')
       .description('for scripts written for etcd; there is nothing to defragment'),
@@ -205,7 +206,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
     })
   const alarm = program.command('alarm').description('list and disarm alarms, such as NOSPACE')
   for (const verb of ['list', 'disarm'] as const)
-    clientOptions(
+    nodesOptions(
       alarm.command(verb).description(verb === 'list' ? 'list all alarms' : 'end all alarms'),
     )
       .addOption(writeOutOption())
@@ -236,7 +237,7 @@ function addSnapshot(program: Command): void {
   const snapshot = program
     .command('snapshot')
     .description("save, check and restore backups in etcd's format")
-  clientOptions(snapshot.command('save').description("save a member's state to a file"))
+  nodesOptions(snapshot.command('save').description("save a member's state to a file"))
     .argument('<file>')
     .action(async (file, options) => (await import('../commands/snapshot.js')).save(file, options))
   snapshot

@@ -55,10 +55,11 @@ export function clientOptions(command: Command): Command {
     .addOption(env(new Option('--password <password>', 'password of --user')))
 }
 
-/** For commands that ask each node about itself, for which no keys are needed. */
+/** For commands that ask or maintain single nodes, for which no keys are needed. */
 export function nodesOptions(command: Command): Command {
   const file = new Option('--cluster-file <file>', 'PBFT: file with the addresses of the nodes')
-  return clientOptions(command).addOption(env(file))
+  const key = new Option('--signing-key <file>', 'PBFT: accepted, and not needed by this command')
+  return clientOptions(command).addOption(env(file)).addOption(key)
 }
 
 export function submitterOptions(command: Command): Command {
