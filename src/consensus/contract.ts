@@ -258,6 +258,16 @@ export interface Note {
   readonly detail?: string
 }
 
+/** A summary of the Status messages that a PBFT replica has received since its start. */
+export interface Reported {
+  /** An honest replica has executed this index, unless more than f are faulty or silent. */
+  readonly executed: Index
+  /** The number of the last message. */
+  readonly last: number
+  /** Enough replicas for a quorum of voters have sent the message with this number, or a later one. */
+  readonly quorumSince: number
+}
+
 /** The state of one node, as the node sees it. */
 export interface CoreStatus {
   readonly role:
@@ -278,6 +288,8 @@ export interface CoreStatus {
    * The highest commit index that a leader has reported. Absent: the protocol does not report it.
    */
   readonly leaderCommit?: Index
+  /** PBFT: what the other replicas report. Absent until they are a quorum with this one. */
+  readonly reported?: Reported | undefined
   /** The last index whose Apply was emitted. */
   readonly appliedIndex: Index
   /** The last committed entry that is known to be on this node's disk. Absent: none is known. */

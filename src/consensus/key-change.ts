@@ -172,6 +172,11 @@ export function keyChangeBytes(clusterId: string, change: Unsigned): Uint8Array 
   return w.finish()
 }
 
+/** Whether both are the same change, whoever has signed them. */
+export function isSameChange(a: Unsigned, b: Unsigned): boolean {
+  return equalBytes(keyChangeBytes('', a), keyChangeBytes('', b))
+}
+
 export function encodeKeyChange(change: KeyChange): Uint8Array {
   const w = new Writer(512).byte(MARK)
   writeBody(w, change)

@@ -43,6 +43,8 @@ export interface Mark {
    * earlier ones with the same token.
    */
   readonly restoredFrom?: string | undefined
+  /** A random number, where the uid is none (members/new-key.ts). */
+  readonly firstIncarnation?: number | undefined
 }
 
 export interface DataDirIdentity extends Owner, Mark {
@@ -314,8 +316,10 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
   const newCluster = newClusterOf(value.newCluster)
   if (newCluster === null) return null
   const isNew = value.isNew === true || undefined
+  const firstIncarnation =
+    typeof value.firstIncarnation === 'number' ? value.firstIncarnation : undefined
   const formedBy = Object.values(FEATURES).find((release) => release === value.formedBy)
-  const of = { clusterId, nodeId, uid, restoredFrom, newCluster, isNew, formedBy }
+  const of = { clusterId, nodeId, uid, firstIncarnation, restoredFrom, newCluster, isNew, formedBy }
   return { format, ...of, protocol, formed, starts, refused, features }
 }
 

@@ -80,16 +80,38 @@ interface Node {
   readonly tls: ClientTls | null
 }
 
-export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
-  const { replica, kv, times, log, host, tls } = parts
-  const { network, memory } = host
-  const toPeers = tls === null ? { network } : { network, tls }
+/** What etcd's API says about the members. */
+export function memberListing(
+  config: NodeConfig,
+  replica: NodeReplica,
+): Pick<EtcdParts, 'ids' | 'headers' | 'members' | 'clientEndpointsOf'> {
   const { cluster, memberOf } = etcdMembers(config)
   const nameOf = (member: string) =>
     replica.members.find(({ id }) => memberOf(id) === member)?.id ?? null
   const ids = { cluster, memberOf, nameOf }
   const who = { cluster: ids.cluster, member: ids.memberOf(config.name) }
   const headers = new Headers(who, () => replica.progress.term)
+  return {
+    ids,
+    headers,
+    members: () =>
+      replica.members.map(({ id, name, peerUrls, isLearner }) => {
+        const [address = '', ...others] = peerUrls
+        return { name: id, address, others, label: name, isLearner }
+      }),
+    clientEndpointsOf: (name) =>
+      name === config.name && config.advertiseClients.length > 0
+        ? config.advertiseClients
+        : [replica.clientEndpointOf(name)],
+  }
+}
+
+export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
+  const { replica, kv, times, log, host, tls } = parts
+  const { network, memory } = host
+  const toPeers = tls === null ? { network } : { network, tls }
+  const listing = memberListing(config, replica)
+  const { memberOf } = listing.ids
   const soon = (task: () => void): void => void setImmediate(unlessUnreadable(task))
   const clock = { soon, now: () => performance.now() }
   const voice = replica.signing?.client ?? null
@@ -132,7 +154,7 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
     replica,
     kv,
     backend: users.ownBackend,
-    member: who.member,
+    member: memberOf(config.name),
     log,
     memory,
     clock,
@@ -159,16 +181,10 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
     backend,
     trail: parts.trail,
     backups,
-    headers,
-    ids,
+    ...listing,
     store: kv,
     hub,
     space,
-    members: () =>
-      replica.members.map(({ id, name, peerUrls, isLearner }) => {
-        const [address = '', ...others] = peerUrls
-        return { name: id, address, others, label: name, isLearner }
-      }),
     ...(changes === null
       ? {}
       : {
@@ -184,10 +200,6 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
     leaderlessMs: () => replica.leaderlessMs,
     unavailable: () => replica.unavailable(),
     hasStarted: () => replica.readiness.hasStarted,
-    clientEndpointsOf: (name) =>
-      name === config.name && config.advertiseClients.length > 0
-        ? config.advertiseClients
-        : [replica.clientEndpointOf(name)],
     transferLeadership: (to) => replica.transferLeadership(to),
     status: () => {
       const { leader, term, committed: commitIndex, isLearner } = replica.numbers()

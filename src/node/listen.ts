@@ -12,6 +12,7 @@ import { CLIENT_PORT_LIMITS, limitsWithin, PEER_PORT_LIMITS } from '../rpc/limit
 import { createServer } from '../rpc/server.js'
 import type { Route, Security, Server } from '../rpc/types.js'
 import { admitted } from '../server/admission.js'
+import { ownListRoute } from '../server/etcd/cluster-service.js'
 import { shutEtcdRoutes } from '../server/etcd/shut.js'
 import { CommandAudit } from '../server/etcd/users/command-audit.js'
 import type { AuditTrail } from '../server/etcd/users/trail.js'
@@ -23,7 +24,8 @@ import { quorateRoutes } from '../server/quorate-service.js'
 import type { Byzantine } from './byzantine.js'
 import type { Address, ListenAddress, NodeConfig } from './config.js'
 import { dashboardOf } from './dashboard.js'
-import { type EtcdApi, etcdApi, etcdMembers } from './etcd.js'
+import { type EtcdApi, etcdApi, etcdMembers, memberListing } from './etcd.js'
+import { askQuorum } from './health.js'
 import { connectionsFor, MORE_FILES, rejections } from './host/descriptors.js'
 import type { Host } from './host/host.js'
 import { httpListener } from './http.js'
@@ -113,6 +115,10 @@ export async function listenToClients(
   const pages = {
     onError,
     notReady: () => replica.notReady(),
+    noQuorum: async () =>
+      replica.running === null
+        ? replica.unavailable()
+        : askQuorum(replica.running, parts.life.clock.now, 2 * config.timing.electionTimeoutMs),
     notServing: () => replica.catchingUp(),
     alarms: () => (kv?.alarms ?? []).map(({ alarm }) => alarmName(alarm)),
     alive: () => replica.healthy,
@@ -189,9 +195,10 @@ function clientRoutes(config: NodeConfig, parts: ClientParts, etcd: EtcdApi | nu
     ...incidentRoutes(parts.incidents),
     ...(config.enableFaultInjection ? faultRoutesOf(parts) : []),
   ]
+  const list = () => admitted([ownListRoute(memberListing(config, replica))], { ...users, trail })
   return [
     ...admitted(own, kv === null ? {} : { ...users, trail }),
-    ...(etcd?.routes ?? (kv === null ? [] : shutEtcdRoutes())),
+    ...(etcd?.routes ?? (kv === null ? [] : shutEtcdRoutes(list()))),
     ...healthRoutesOf(replica),
   ]
 }
@@ -212,7 +219,7 @@ function faultRoutesOf({ communicator, replica, log, byzantine }: ClientParts): 
 function healthRoutesOf(replica: NodeReplica): Route[] {
   return healthRoutes({
     processServing: () => replica.healthy,
-    ready: () => replica.catchingUp() === null && replica.cannotOrder() === null,
+    ready: () => (replica.catchingUp() ?? replica.cannotOrder() ?? replica.behind()) === null,
   })
 }
 

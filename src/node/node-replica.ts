@@ -17,6 +17,7 @@ import { Recent } from '../server/dashboard/recent.js'
 import type { ServerView } from '../server/http/metrics/server.js'
 import type { ServedReplica, TransferRefusal, Way } from '../server/replica.js'
 import type { SignedSubmissions } from '../server/signed-submissions.js'
+import { entriesBehind, whyBehind } from './health.js'
 import { replaceMember, setJoinToken } from './members/changes.js'
 import {
   findMember,
@@ -157,7 +158,16 @@ export class NodeReplica implements ServedReplica {
 
   /** Returns why the node cannot serve every request now, or null. */
   notReady(): string | null {
-    return this.catchingUp() ?? this.#noSpace ?? this.cannotOrder()
+    const why = this.catchingUp() ?? this.#noSpace ?? this.cannotOrder() ?? this.behind()
+    const advice = this.#facts.advice?.() ?? null
+    return why === null || advice === null ? why : `${why}; ${advice}`
+  }
+
+  /** Returns why the node is not up to date, or null. */
+  behind(): string | null {
+    return this.#running === null
+      ? this.#why
+      : whyBehind(this.#running, this.#facts.config.protocol)
   }
 
   /** Returns why no request can be ordered now, or null. */
@@ -379,8 +389,7 @@ export class NodeReplica implements ServedReplica {
 
   /** Number of committed entries that this node has not applied, as far as it knows. */
   #entriesBehind(): number {
-    const { leaderCommit = 0 } = this.#running?.driver.coreStatus ?? {}
-    return Math.max(0, leaderCommit - this.appliedIndex())
+    return this.#running === null ? 0 : entriesBehind(this.#running)
   }
 
   /** To be called at each tick. */
@@ -392,7 +401,7 @@ export class NodeReplica implements ServedReplica {
       this.recent.tick(this.#facts.now(), { executed: machine.ordinal, timeMs: machine.time })
     this.readiness.note(this.#facts.now(), {
       isCaughtUp: this.catchingUp() === null,
-      orders: this.cannotOrder() === null,
+      orders: this.cannotOrder() === null && (this.readiness.hasStarted || this.behind() === null),
       leader: this.progress.leader,
     })
   }

@@ -51,6 +51,8 @@ export interface NodeFacts {
   readonly signed: SignedSubmissions | null
   /** Returns undefined with Raft. */
   readonly pbft: () => PbftStatus | undefined
+  /** What may help a node that is not ready, or null. */
+  readonly advice?: () => string | null
   /** Byzantine behaviours that were injected. */
   readonly lies: () => readonly string[]
   /** As `memberAuthority` of `ServedReplica`. */

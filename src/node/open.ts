@@ -24,6 +24,7 @@ import { type ListeningToClients, listenToClients, listenToPeers } from './liste
 import { ConfigurationFollower } from './members/configuration-follower.js'
 import { Forming } from './members/forming.js'
 import { joinRoute } from './members/joining.js'
+import { ownStart, witnessesOf } from './members/new-key.js'
 import { passedChangesRoute } from './members/passed-changes.js'
 import { communicatorOf } from './members/peers.js'
 import { StartsFile } from './members/starts-file.js'
@@ -86,7 +87,7 @@ export async function open<
   const { log, life, host } = parts
   const tls = openTls(given, log, life.closed)
   const dataDir = await openDirectory(given, life, host.disk)
-  const { newCluster, restoredFrom, formed: hasFormed, uid, starts } = dataDir.identity
+  const { newCluster, restoredFrom, formed: hasFormed } = dataDir.identity
   if (newCluster?.isComplete === false)
     throw dataRefused('--force-new-cluster was interrupted: start this node with it once more')
   // A PBFT replica that was added or replaced has a name like an initial one.
@@ -125,7 +126,7 @@ export async function open<
     (one) => members.has(one.id) && forming.believes(one),
     host.disk,
   )
-  forming.starts({ id: self.id, uid, number: starts, incarnation: self.incarnation }, met)
+  forming.starts(ownStart(config, dataDir.identity, self), met, witnessesOf(config, hasFormed))
 
   const peers = await listenToPeers(config, node, peerRoutes(node, clients)).catch(uncount)
   life.atEnd('ports', () => peers.close(CLOSE_GRACE_MS))
@@ -180,6 +181,7 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
     ...{ config, identity, forming, byzantine, metrics, log },
     incarnation: self.incarnation,
     replicaKeys: signing?.replicaKeys,
+    epochs: consensus.epochs,
     seed: randomInt(1, SEED_MAX),
     served: () => served,
     wasRemoved: consensus.wasRemoved,
@@ -198,6 +200,7 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
       directory: () => dataDir.identity,
       signing,
       signed: replies,
+      advice: () => consensus.epochs?.advice ?? null,
       pbft: () => consensus.details(),
       lies: () => byzantine.acts().map(({ kind }) => kind),
       authority: () => tls.toPeers?.credentials.authority ?? null,
@@ -220,6 +223,7 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
     ...{ config, dataDir, communicator, log, life },
     replica: served,
     isReplaced: () => consensus.isReplaced?.() === true,
+    fileConflict: () => consensus.fileConflict?.() ?? null,
     formed: (members) => forming.formed(members),
   })
   life.atEnd('replica', () => served.stopServing('the node is stopping'))

@@ -17,7 +17,12 @@ import { RequestMacs } from '../consensus/authentication/request-macs.js'
 import type { Voice } from '../consensus/authentication/sealed.js'
 import { KeyError, type Signer } from '../consensus/authentication/suite.js'
 import { FIRST_EPOCH } from '../consensus/ids.js'
-import { encodeKeyChange, membersBefore } from '../consensus/key-change.js'
+import {
+  encodeKeyChange,
+  isSameChange,
+  type KeyChange,
+  membersBefore,
+} from '../consensus/key-change.js'
 import { encodeEpochProof } from '../consensus/pbft/codec.js'
 import { isEpochDurable } from '../consensus/pbft/epochs.js'
 import {
@@ -41,6 +46,7 @@ import { recordablePbft } from '../replica/incident/pbft.js'
 import { ByzantineReplica } from './byzantine-replica.js'
 import type { NodeConfig, PbftKeys } from './config.js'
 import { initialNames } from './members/known.js'
+import { PeerEpochs } from './members/peer-epochs.js'
 import { pbftCodec } from './pbft-codec.js'
 import type { NodeProtocol, Signing } from './protocol.js'
 import { PARTS } from './storage.js'
@@ -67,6 +73,9 @@ export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalR
   const options = optionsOf(config, clusterId, keys.signer)
   const byzantine = config.enableFaultInjection ? new ByzantineReplica(config.dataDir) : null
   let core: Pbft | null = null
+  const proofs = () => core?.state.epochs ?? []
+  /** The number of epochs that were compared with the cluster file. */
+  let compared = 0
   const { keyring, replicaKeys } = signing
   const evidence = new Evidence(
     (found) => log.warn(toldOf(found), 'a replica is faulty: it signed contradicting messages'),
@@ -122,16 +131,40 @@ export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalR
         !replicaKeys.has(id) && replicaKeys.lastOf(id) !== undefined && isEpochDurable(core.state)
       )
     },
-    readKeys: (records) => replicaKeys.follow(changesIn(records)),
+    epochs: new PeerEpochs({ name: config.name, keys: replicaKeys, proofs, log }),
+    fileConflict: () => {
+      const made = proofs().slice(compared)
+      compared += made.length
+      return conflictOf(
+        keys,
+        made.map(({ change }) => change),
+      )
+    },
+    readKeys: (records) => {
+      const made = changesIn(records)
+      const conflict = conflictOf(keys, made)
+      if (conflict !== null) throw conflict
+      replicaKeys.follow(made)
+    },
     details: () => {
       if (core !== null) codec.follow(core.state)
       return {
         ...detailsOf({ ...keys, replicas: replicaKeys.newest }, core, evidence),
         keyChanges: replicaKeys.changes.map(encodeKeyChange),
-        epochProofs: core?.state.epochs.map(encodeEpochProof) ?? [],
+        epochProofs: proofs().map(encodeEpochProof),
       }
     },
   }
+}
+
+/** With such a file the replica would count a key that the others do not. */
+function conflictOf({ changes = [] }: PbftKeys, made: readonly KeyChange[]): NodeError | null {
+  const other = made.find((one) => !isSameChange(one, changes[one.epoch - 1] ?? one))
+  if (other === undefined) return null
+  return new NodeError(
+    USAGE,
+    `change ${other.epoch} in the cluster file was never made: the cluster has made another one, of ${other.replica}. Start this replica with the file that this change wrote`,
+  )
 }
 
 function signingOf(name: string, clusterId: string, keys: PbftKeys): Signing {
@@ -139,7 +172,9 @@ function signingOf(name: string, clusterId: string, keys: PbftKeys): Signing {
   const own = replicas.find((one) => one.name === name)
   if (own === undefined) {
     const wasRemoved = keys.changes?.some(({ replica }) => replica === name) === true
-    const what = wasRemoved ? `says that ${name} was removed` : `does not name ${name}`
+    const what = wasRemoved
+      ? `says that ${name} was removed`
+      : `does not name ${name}; an added replica needs the file that \`quorate member add\` wrote`
     throw new NodeError(USAGE, `the cluster file ${what}`)
   }
   if (!equalBytes(own.publicKey, signer.publicKey)) {

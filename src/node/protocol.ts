@@ -6,9 +6,11 @@ import type { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
 import type { Voice } from '../consensus/authentication/sealed.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { PbftStatus } from '../gen/quorate/v1/quorate.js'
+import type { NodeError } from '../replica/errors.js'
 import type { Recordable } from '../replica/incident/recordable.js'
 import type { Consensus } from '../replica/surroundings.js'
 import type { ByzantineReplica } from './byzantine-replica.js'
+import type { PeerEpochs } from './members/peer-epochs.js'
 
 export interface NodeProtocol<
   M extends { readonly type: string },
@@ -27,7 +29,11 @@ export interface NodeProtocol<
   isReplaced?(): boolean
   /** Whether this replica was removed, and a restart would find that. Absent: the log tells. */
   wasRemoved?(id: NodeId): boolean
-  /** Takes over the keys in the log, before any peer is heard. */
+  /** Absent with Raft. */
+  readonly epochs?: PeerEpochs
+  /** Returns an error if the cluster has made another change than the cluster file lists. */
+  fileConflict?(): NodeError | null
+  /** Takes over the keys in the log, before any peer is heard. Throws NodeError. */
   readKeys?(records: readonly R[]): void
   /** Returns the core that was recovered last, for the recorder. */
   recordable(): Recordable<M>

@@ -2,11 +2,9 @@
 
 import { createHash } from 'node:crypto'
 import { normalize } from 'node:path'
-import { EMPTY, equalBytes } from '../base/bytes.js'
 import type { Log } from '../base/log.js'
 import type { Hasher } from '../base/sha256.js'
 import { addedAt } from '../consensus/ids.js'
-import { uidOfKey } from '../consensus/key-change.js'
 import { clusterIdOf } from '../crypto/cluster-id.js'
 import { dataRefused, diskFailed, wiped } from '../replica/errors.js'
 import { type Recovered, type RecoverySetup, recover } from '../replica/recovery.js'
@@ -15,13 +13,14 @@ import type { Hashing } from '../replica/state-transfer/tree.js'
 import { closeStorage, openStorage, type Storage, WAL_FOLDER } from '../replica/storage.js'
 import { segmentNumber } from '../wal/segments.js'
 import type { SnapshotStoreOptions } from '../wal/snapshot-store.js'
-import { isAlone, type NodeConfig, type PbftKeys } from './config.js'
+import { isAlone, type NodeConfig } from './config.js'
 import { DataDir } from './data-dir.js'
 import { requireNoEtcdData } from './etcd-directory.js'
 import type { Disk } from './host/disk.js'
 import type { Life } from './life.js'
 import { uidOf } from './members/joining.js'
 import { initialNames } from './members/known.js'
+import { markOfNewKey } from './members/new-key.js'
 import type { NodeProtocol } from './protocol.js'
 
 export function nativeHasher(): Hasher {
@@ -38,22 +37,15 @@ export async function openDirectory(config: NodeConfig, life: Life, disk: Disk):
     config.remembered?.clusterId ?? clusterIdOf(config.clusterToken, initialNames(config))
   const owner = { clusterId, nodeId: config.name, protocol: config.protocol }
   const isAdded = addedAt(config.name) > 1
-  const uid = isAdded ? await uidOf(config.dataDir, disk) : uidOfReplacement(config.pbft)
+  const uid = isAdded ? await uidOf(config.dataDir, disk) : null
   const dataDir = await DataDir.open(
     config.dataDir,
     owner,
-    uid === null ? undefined : { uid },
+    uid === null ? markOfNewKey(config) : { uid },
     disk,
   )
   life.atEnd('lock', () => dataDir.close())
   return dataDir
-}
-
-/** Returns the uid that the other replicas expect of a directory with a new key, or null. */
-function uidOfReplacement(keys: PbftKeys | null): string | null {
-  const { changes = [], signer } = keys ?? {}
-  const own = changes.findLast((change) => equalBytes(change.publicKey, signer?.publicKey ?? EMPTY))
-  return own === undefined ? null : uidOfKey(own.publicKey)
 }
 
 interface FilesSetup<M extends { readonly type: string }, R extends { readonly type: string }> {

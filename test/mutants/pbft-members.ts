@@ -126,15 +126,63 @@ export const BUGS: Bugs = {
     },
   },
   'resize-client-follows-signatures': {
-    file: 'consensus/authentication/replica-keys.ts',
-    find: 'other === -1 ? changes : changes.slice(0, other)',
-    replace: 'changes',
+    file: 'consensus/authentication/keyring.ts',
+    find: 'this.#replicas.learnEpochs(proofs)',
+    replace: 'this.#replicas.learnEpochs(proofs); this.#replicas.learn(_changes)',
     why: 'A client takes a change for made that was signed and never ordered.',
     caughtBy: {
       test: {
         file: 'authentication/replica-changes.test.ts',
         title: 'does not follow a change that is only signed',
       },
+    },
+  },
+  'epochs-signed-change-ends-a-replica': {
+    file: 'node/members/peer-epochs.ts',
+    find: 'this.#later.learnEpochs(epochProofs.flatMap((bytes) => decodeEpochProof(bytes) ?? []))',
+    replace:
+      'this.#later.learn(epochProofs.flatMap((bytes) => decodeEpochProof(bytes)?.change ?? []))',
+    why: 'A replica ends for good when a peer shows it a change of its key that was never ordered.',
+    caughtBy: {
+      mode: 'pbft-nodes',
+      test: { file: 'authentication/replica-changes.test.ts', title: 'learns nothing by fewer' },
+    },
+  },
+  'epochs-client-believes-a-signed-key': {
+    file: 'client/pbft/connect-cluster.ts',
+    find: 'replicaKeys.learnEpochs(later.flatMap((bytes) => decodeEpochProof(bytes) ?? []))',
+    replace: 'replicaKeys.learn(later.flatMap((bytes) => decodeEpochProof(bytes)?.change ?? []))',
+    why: 'A client counts the replies of a key that was signed for and never put into force.',
+    caughtBy: {
+      mode: 'pbft-nodes',
+      test: { file: 'client/pbft.test.ts', title: 'the checkpoints of fewer than Q' },
+    },
+  },
+  'epochs-wiped-new-replica-votes': {
+    file: 'node/members/new-key.ts',
+    find: 'number: 1, incarnation: firstIncarnation',
+    replace: 'number: starts, incarnation',
+    why: 'An added replica that has lost its disk votes again after some failed starts.',
+    caughtBy: {
+      mode: 'pbft-nodes',
+      test: { file: 'formation/forming.test.ts', title: 'at start 2 of a wiped directory' },
+    },
+  },
+  'epochs-new-key-of-few-witnesses': {
+    file: 'node/members/new-key.ts',
+    find: 'Math.ceil((n + faultsMax(n)) / 2)',
+    replace: 'faultsMax(n) + 1',
+    why: 'A wiped replica votes again if it meets only a faulty replica and one that was away.',
+    caughtBy: { test: { file: 'formation/forming.test.ts', title: 'waits while only a faulty' } },
+  },
+  'pbft-ready-without-the-state': {
+    file: 'replica/driver/serving.ts',
+    find: 's.reported !== undefined && s.applied >= Math.max(s.target, s.reported)',
+    replace: 's.provesItself && s.applied >= s.target',
+    why: 'An added or restarted replica is ready with what its own log has.',
+    caughtBy: {
+      mode: 'pbft-nodes',
+      test: { file: 'driver/serving.test.ts', title: 'opens for an empty replica' },
     },
   },
   'resize-client-ignores-the-digest': {

@@ -10,6 +10,7 @@ import { EMPTY, equalBytes, fromHex, toHex } from '../../base/bytes.js'
 import type { Client } from '../../client/client.js'
 import { formatEndpoint, parseEndpoint } from '../../client/endpoints.js'
 import {
+  isSameChange,
   type KeyChange,
   keyChangeBytes,
   kindOf,
@@ -34,7 +35,7 @@ import { asUsage, clusterOf, signerOf } from '../cluster-keys.js'
 import { type Answered, answered, lookAround, type Seen } from '../cluster-view.js'
 import { CliError, EXIT, exitCodeOf, usageError } from '../errors.js'
 import { honestProgress } from '../format/status-pbft.js'
-import { note, print } from '../output.js'
+import { print } from '../output.js'
 import { type ClientFlags, withSubmitter } from '../session.js'
 
 const LOOK_MS = 200
@@ -179,7 +180,7 @@ async function change(
     writePending(changeFile, { change: wanted, clusterId: cluster.clusterId, replicas })
   }
   const { change: signed } = readPending(changeFile)
-  if (!isSame(signed, wanted))
+  if (!isSameChange(signed, wanted))
     throw usageError(`${changeFile} is another change: remove it, or name another --change-file`)
   const needed = quorum(cluster.replicas.length)
   if (signed.signatures.length < needed) {
@@ -204,10 +205,6 @@ async function change(
   })
   replaceFileSync(clusterFile, withKeyChange(readFileSync(clusterFile, 'utf8'), signed), FILE_MODE)
   return true
-}
-
-function isSame(a: KeyChange, b: KeyChange): boolean {
-  return equalBytes(keyChangeBytes('', a), keyChangeBytes('', b))
 }
 
 /** The command first asks whether the change is in force, so it can be repeated. */
@@ -275,8 +272,8 @@ function isInForce(seen: readonly Answered[], cluster: ClusterKeys, change: KeyC
   for (const { status } of seen)
     keys.learnEpochs((status.pbft?.epochProofs ?? []).flatMap((one) => decodeEpochProof(one) ?? []))
   const proved = keys.changes[change.epoch - 1]
-  if (proved === undefined) return kindOf(change) === 'replace' && isReported(seen, change)
-  if (isSame(proved, change)) return true
+  if (proved === undefined) return kindOf(change) === 'replace' && isReported(seen, cluster, change)
+  if (isSameChange(proved, change)) return true
   throw new CliError(
     EXIT.generic,
     `the cluster file is outdated: a change of ${proved.replica} was made since; use the file that it wrote`,
@@ -284,23 +281,20 @@ function isInForce(seen: readonly Answered[], cluster: ClusterKeys, change: KeyC
 }
 
 /**
- * Replicas of earlier releases show no checkpoints. If f+1 report the new key, an honest one does.
+ * Replicas of 0.2.0 show no checkpoints. If f+1 of them report the new key, an honest one does. f
+ * follows from the cluster file, since a faulty replica may be the only one that answers.
  */
-function isReported(
+export function isReported(
   seen: readonly Answered[],
-  { replica, publicKey, formerKey }: KeyChange,
+  { replicas }: Pick<ClusterKeys, 'replicas'>,
+  { replica, publicKey }: Pick<KeyChange, 'replica' | 'publicKey'>,
 ): boolean {
-  const keys = seen.flatMap(({ status }) => {
-    const key = status.pbft?.replicaKeys.find(({ name }) => name === replica)?.publicKey
-    return key === undefined ? [] : [key]
-  })
-  const size = Math.max(0, ...seen.map(({ status }) => status.pbft?.replicaKeys.length ?? 0))
-  const needed = weakQuorum(size)
-  const has = (wanted: Uint8Array) => keys.filter((key) => equalBytes(key, wanted)).length >= needed
-  if (has(publicKey)) return true
-  if (keys.length >= needed && !has(formerKey) && keys.length === seen.length)
-    note(`the replicas disagree about the key of ${replica}`)
-  return false
+  const reports = ({ status: { upgrade, pbft } }: Answered): boolean => {
+    const key = pbft?.replicaKeys.find(({ name }) => name === replica)?.publicKey ?? EMPTY
+    return upgrade?.readable.includes('replicaChanges') !== true && equalBytes(key, publicKey)
+  }
+  const names = seen.filter(reports).map(({ status }) => status.name)
+  return replicas.filter(({ name }) => names.includes(name)).length >= weakQuorum(replicas.length)
 }
 
 /** Adds the signature of one replica to the file. Needs no network. */
@@ -341,6 +335,7 @@ export function verify(file: string, { clusterFile }: { readonly clusterFile?: s
   if (why !== null)
     throw new CliError(EXIT.generic, `${file} does not follow ${clusterFile}: ${why}`)
   print(`${file} follows ${clusterFile}: the replicas have signed for its keys`)
+  print('Signatures do not show that a change was made: use only a file that its command wrote.')
 }
 
 function readPending(file: string): Pending {

@@ -5,7 +5,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { NODE_MARKS, RAFT_NODE_MARKS } from '../../node/sim/marks.js'
+import { PBFT_NODE_MARKS, RAFT_NODE_MARKS } from '../../node/sim/marks.js'
 import { FIRST_START, NODE_FAULTS } from '../../node/sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
@@ -81,7 +81,7 @@ export async function sim(flags: SimFlags): Promise<number> {
     return (await import('../sim/small.js')).small(flags)
   const plan = planned(flags)
   if (flags.open === true) return (await import('../sim/open.js')).openJob(plan.job(plan.first))
-  const marks = plan.protocol === 'raft' ? RAFT_NODE_MARKS : NODE_MARKS
+  const marks = plan.protocol === 'raft' ? RAFT_NODE_MARKS : PBFT_NODE_MARKS
   const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
   const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
   const summary = newSummary(plan.protocol, isWhole ? marks : others)

@@ -3,7 +3,6 @@
  * has a stream of its own, or a share of one if it uses shared connections (`shared-stream.ts`).
  */
 import type { NodeId } from '../../consensus/ids.js'
-import type { KeyChange } from '../../consensus/key-change.js'
 import type {
   Result,
   SubmitCommandsRequest,
@@ -14,7 +13,6 @@ import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel, ClientStream } from '../../rpc/types.js'
 import { STATUS, SUBMIT_COMMANDS } from '../methods.js'
 import { SignedReplyBatch } from './signed-reply-batch.js'
-import { keyChangesIn } from './trust.js'
 
 /** A client has one session at a time, but requests of earlier ones may still be answered. */
 export const SESSIONS_MAX = 4
@@ -57,8 +55,6 @@ export interface SharedChannel extends Channel {
 export interface ReplicaReport {
   /** The replica's name for itself. */
   readonly name: NodeId
-  /** Signed by the replicas, and not verified yet. */
-  readonly keyChanges: readonly KeyChange[]
   /** Encoded, since most clients need none of them. */
   readonly epochProofs: readonly Uint8Array[]
 }
@@ -71,7 +67,7 @@ export function replicaReport(channel: Channel, timeoutMs: number): Promise<Repl
 /** Asks even if the connection is shared and has a report. Throws RpcError. */
 export async function freshReport(channel: Channel, timeoutMs: number): Promise<ReplicaReport> {
   const { name, pbft } = await channel.unary(STATUS, {}, { timeoutMs })
-  return { name, keyChanges: keyChangesIn(pbft), epochProofs: pbft?.epochProofs ?? [] }
+  return { name, epochProofs: pbft?.epochProofs ?? [] }
 }
 
 export function commandStream(channel: Channel, events: CommandEvents): CommandStream {

@@ -92,12 +92,9 @@ export async function connectCluster(meeting: ClusterOptions): Promise<Connected
       key: signer.publicKey,
       expected,
       proof: (replica) => signListen(voice, replica),
-      learn: ({ keyChanges, epochProofs }) => {
+      learn: ({ epochProofs }) => {
         const later = epochProofs.slice(replicaKeys.epoch)
-        keyring.learn(
-          keyChanges,
-          later.flatMap((bytes) => decodeEpochProof(bytes) ?? []),
-        )
+        replicaKeys.learnEpochs(later.flatMap((bytes) => decodeEpochProof(bytes) ?? []))
         events.learned()
       },
     })

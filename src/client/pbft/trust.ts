@@ -73,7 +73,7 @@ function trustOf(status: StatusResponse): Trust | null {
 }
 
 /** Returns the changes that a replica reports, without verifying them. */
-export function keyChangesIn(pbft: PbftStatus | undefined): KeyChange[] {
+function keyChangesIn(pbft: PbftStatus | undefined): KeyChange[] {
   return (pbft?.keyChanges ?? []).flatMap((bytes) => decodeKeyChange(bytes) ?? [])
 }
 

@@ -86,10 +86,9 @@ export class Keyring {
     return this.#replicas
   }
 
-  /** Takes over what a replica reports of later epochs, as far as it can be verified. */
-  learn(changes: readonly KeyChange[], proofs: readonly EpochProof[] = []): void {
+  /** For programs: takes over the epochs that the proofs show. Changes alone prove none. */
+  learn(_changes: readonly KeyChange[], proofs: readonly EpochProof[] = []): void {
     this.#replicas.learnEpochs(proofs)
-    this.#replicas.learn(changes)
   }
 
   /** Only the key of the statement's own epoch is valid for it. */

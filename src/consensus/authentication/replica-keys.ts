@@ -36,6 +36,13 @@ export class ReplicaKeys {
     this.#realm = realm
   }
 
+  static copyOf(keys: ReplicaKeys): ReplicaKeys {
+    const copy = new ReplicaKeys(keys.#realm)
+    for (const [id, held] of keys.#keys) copy.#keys.set(id, held)
+    for (const change of keys.changes) copy.#changes.set(change.epoch, change)
+    return copy
+  }
+
   /** The newest one that is known. */
   get epoch(): number {
     return this.#changes.size
@@ -90,7 +97,13 @@ export class ReplicaKeys {
     }
   }
 
-  /** Takes over further epochs from anybody, as far as Q checkpoints prove that each has begun. */
+  /**
+   * Takes over further epochs from anybody, as far as Q checkpoints prove that each has begun. The
+   * Q signatures of a change only allow it:
+   * 1. A new key for n2 is signed in advance, and never ordered.
+   * 2. A faulty replica shows the change to n2 and to a client.
+   * 3. n2 would end for good, and the client would count the replies of the unused key.
+   */
   learnEpochs(proofs: readonly EpochProof[]): void {
     for (const proof of proofs) {
       if (proof.change.epoch <= this.epoch) continue
@@ -100,12 +113,8 @@ export class ReplicaKeys {
   }
 
   /**
-   * Takes over other keys of the same replicas from anybody, as far as the holders of Q keys of the
-   * epoch before have signed each. Replicas of earlier releases show no more than that. It is not
-   * enough for other replicas:
-   * 1. Five of seven sign that n7 is removed, and the change is never ordered.
-   * 2. A faulty replica shows it to a client, which takes f for 1.
-   * 3. Two faulty replicas give that client any answer.
+   * Takes over other keys of the same replicas, as far as the holders of Q keys have signed each.
+   * @deprecated The caller has to know that the changes were ordered. Use `learnEpochs`.
    */
   learn(changes: readonly KeyChange[]): void {
     const other = changes.findIndex((one) => one.epoch > this.epoch && kindOf(one) !== 'replace')
@@ -113,13 +122,11 @@ export class ReplicaKeys {
   }
 
   /**
-   * Takes over changes from anybody if another key has the name of this replica, as its part in the
-   * cluster is over then. Otherwise the log tells them in order.
+   * Takes over signed changes if they give this replica another key.
+   * @deprecated As `learn`.
    */
   learnEnd(name: NodeId, changes: readonly KeyChange[]): void {
-    const later = new ReplicaKeys(this.#realm)
-    for (const [id, held] of this.#keys) later.#keys.set(id, held)
-    for (const change of this.changes) later.#changes.set(change.epoch, change)
+    const later = ReplicaKeys.copyOf(this)
     later.#learnSigned(changes)
     if (later.has(name) && later.at(name) !== this.at(name)) this.#learnSigned(changes)
   }

@@ -208,6 +208,7 @@ export function enterEpoch(s: State, proof: EpochProof): void {
   for (const one of [s.viewChanges, s.checkpoints, s.snapshotVotes, s.ownDigests]) one.clear()
   for (const one of [s.activeIn, s.unfit, s.rates]) one.clear()
   if (!s.replicas.includes(change.replica)) s.heard.delete(change.replica)
+  s.reports?.of.delete(change.replica)
   for (const waiting of s.waiting.values()) waiting.elapsed = 0
   s.newView = null
   s.viewChange = null

@@ -115,6 +115,7 @@ function statusOf(s: State): CoreStatus {
     firstIndex: s.stable.index + 1,
     lastIndex: lastIndexIn(s),
     commitIndex: s.lastExecuted,
+    reported: s.reports?.summary ?? undefined,
     appliedIndex: s.lastExecuted,
     settled: { index: s.settled, term: 0 },
     snapshotIndex: s.snapshot?.index ?? 0,

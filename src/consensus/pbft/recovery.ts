@@ -82,6 +82,7 @@ export function newState(self: Self, options: Options): State {
     rates: new Map(),
     lastSeqs: new Map(),
     activeIn: new Map(),
+    reports: null,
     unfit: new Set(),
     movedElapsed: 0,
     primaryElapsed: 0,

@@ -21,6 +21,7 @@ import type { PbftNote } from './notes.js'
 import type { Options } from './options.js'
 import { primaryOf } from './quorum.js'
 import type { WalRecord } from './records.js'
+import type { Reports } from './reports.js'
 import type { Lockstep } from './requests/lockstep.js'
 import type { Slot } from './slot.js'
 import type { Tenure } from './tenure.js'
@@ -185,6 +186,8 @@ export interface State {
   readonly lastSeqs: Map<string, number>
   /** The view that each other replica reports to be active in. */
   readonly activeIn: Map<NodeId, number>
+  /** Absent or null: no Status has come yet. */
+  reports?: Reports | null
   /** Replicas that could not lead a view, or are behind. */
   readonly unfit: Set<NodeId>
   /** Ticks since something was accepted or executed, and since the primary was heard. */

@@ -10,6 +10,7 @@ import { tickChange } from './execution.js'
 import type { Message } from './messages.js'
 import * as NewViews from './new-view.js'
 import * as Ordering from './ordering.js'
+import { recordReport } from './reports.js'
 import * as Requests from './requests/forwarding.js'
 import { tickLockstep } from './requests/lockstep.js'
 import { addVote } from './slot.js'
@@ -82,6 +83,7 @@ function onReceive(s: State, from: NodeId, m: Message, out: PbftOut): void {
       return Requests.onForward(s, m.requests, out)
     case 'Status':
       recordView(s, from, m)
+      recordReport(s, from, m)
       Tenures.recordTenureStatus(s, from, m)
       ViewChanges.endTenure(s, out)
       return Status.onStatus(s, from, m, out)

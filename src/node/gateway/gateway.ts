@@ -196,6 +196,7 @@ export class Gateway {
         onError,
         tally,
         notReady: () => this.notReady(),
+        noQuorum: () => this.#health.ask(),
         // The gateway serves nothing without the replicas, so both conditions are the same.
         notServing: () => this.notReady(),
         alarms: () => this.#alarms,

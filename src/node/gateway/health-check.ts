@@ -1,6 +1,7 @@
 /**
  * Whether the cluster answers, judged by clients' requests and by a periodic request of its own.
  */
+import { messageOf } from '../../base/error-code.js'
 
 /**
  * Time between two requests of the check itself; also how long a start may take before a failure is
@@ -57,6 +58,11 @@ export class HealthCheck {
     this.#answeredAt = this.#parts.now()
     this.#why = null
     this.#report(true)
+  }
+
+  /** For a probe. Resolves with null if the cluster answers now, otherwise with the reason. */
+  ask(): Promise<string | null> {
+    return this.#parts.request().then(() => null, messageOf)
   }
 
   check(): void {

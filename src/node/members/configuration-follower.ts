@@ -10,6 +10,7 @@ import type { NodeId } from '../../consensus/ids.js'
 import { membersAfter } from '../../consensus/key-change.js'
 import { hasRemoved } from '../../consensus/member-change.js'
 import { weakQuorum } from '../../consensus/pbft/quorum.js'
+import type { NodeError } from '../../replica/errors.js'
 import type { Communicator } from '../../rpc/communicator/communicator.js'
 import type { NodeConfig } from '../config.js'
 import { clusterOf, type DataDir } from '../data-dir.js'
@@ -27,6 +28,8 @@ export interface FollowerParts {
   readonly life: Pick<Life, 'fail' | 'close'>
   /** PBFT: whether this replica's key was replaced. */
   readonly isReplaced: () => boolean
+  /** As in NodeProtocol. */
+  readonly fileConflict: () => NodeError | null
   /** Announces the data directories of the members to the peers. */
   readonly formed: (members: readonly Member[]) => void
 }
@@ -98,7 +101,9 @@ export class ConfigurationFollower {
   }
 
   #followReplicas(members: readonly KnownMember[], { configuration }: CoreStatus): void {
-    const { communicator, formed, isReplaced, replica } = this.#parts
+    const { communicator, formed, isReplaced, fileConflict, replica, life } = this.#parts
+    const conflict = fileConflict()
+    if (conflict !== null) return life.fail(conflict)
     if (members !== this.#members) {
       this.#members = members
       const directories = this.directoriesIn(configuration)
@@ -155,7 +160,8 @@ export class ConfigurationFollower {
     if (isLeading || dataDir.identity.refused !== undefined) return
     const advice = `${text}: move ${dataDir.path} away`
     log.warn({}, advice)
-    log.warn({ dataDir: dataDir.path }, 'data-dir used by this member must be removed')
+    if (this.#parts.replica.signing === null)
+      log.warn({ dataDir: dataDir.path }, 'data-dir used by this member must be removed')
     dataDir
       .refuse(advice)
       .then(() => life.close())

@@ -99,6 +99,9 @@ export class Forming {
   readonly #proven = new Map<NodeId, number>()
   /** When the newest start of each member was recorded (monotonic ms). */
   readonly #metAt = new Map<NodeId, number>()
+  /** The peers that have this node's start on disk. */
+  readonly #witnesses = new Set<NodeId>()
+  #witnessesMin = 0
 
   constructor(trust: FormingTrust, events: FormingEvents) {
     this.#trust = trust
@@ -117,9 +120,10 @@ export class Forming {
 
   /**
    * To be called before any message is sent or handled. With PBFT, a Hello without a start is
-   * refused.
+   * refused. The node forms only when `witnessesMin` peers have recorded the start (new-key.ts).
    */
-  starts(start: Start, met: StartsFile): void {
+  starts(start: Start, met: StartsFile, witnessesMin = 0): void {
+    this.#witnessesMin = witnessesMin
     const seal = this.#trust.seals.seal('start', startBytes(start))
     this.#own = { start: { ...start, seal }, met }
     this.#announce(this.#said)
@@ -168,6 +172,7 @@ export class Forming {
     this.#clientEndpoints.set(hello.nodeId, announcement.clientEndpoint)
     const { formed, members } = announcement.formation
     if (formed && !areRivals(this.#list, members)) this.#formed.add(hello.nodeId)
+    if (announcement.met.some((one) => this.#isOwn(one))) this.#witnesses.add(hello.nodeId)
     if (this.#formation === null) return
     const from = { id: hello.nodeId, uid: hello.uid }
     this.#onDecision(onHello(this.#formation, from, announcement.formation))
@@ -250,6 +255,7 @@ export class Forming {
         // The members form only with the list that all of them announce, so this node announces it
         // before it forms.
         this.#announce(formationState(this.#formation))
+        if (this.#witnesses.size < this.#witnessesMin) return this.#awaitWitnesses(this.#formation)
         this.#formation = null
         this.#list = decision.members
         this.#agreed({ members: decision.members, isLate: decision.type === 'Late' })
@@ -258,6 +264,18 @@ export class Forming {
         this.#formation = null
         this.#events.refused(wiped(decision.by, decision.formedWith))
     }
+  }
+
+  #awaitWitnesses({ initialMembers, self }: Formation): void {
+    const missing = initialMembers.filter((id) => id !== self.id && !this.#witnesses.has(id))
+    this.#events.waits(
+      `${this.#witnessesMin} replicas have to confirm that this key was not used before: waiting for ${missing.join(', ')}`,
+    )
+  }
+
+  #isOwn(start: Start): boolean {
+    const own = this.#own?.start
+    return own?.id === start.id && judgeStart(own, start) === 'known'
   }
 
   /**
@@ -280,7 +298,8 @@ export class Forming {
     const newest = met.find(({ id, uid }) => id === start.id && uid === start.uid)
     if (newest === undefined || judgeStart(start, newest) !== 'older') return false
     if (!this.believes(newest)) return false
-    this.#events.outdated(oldCopy(by, newest, start))
+    this.#formation = null
+    this.#events.outdated(this.#witnessesMin > 0 ? usedKey(by) : oldCopy(by, newest, start))
     return true
   }
 
@@ -353,6 +372,14 @@ function wiped(by: readonly NodeId[], formedWith: string): NodeError {
     `this data directory was wiped: the cluster formed with another one (uid ${formedWith}), ` +
       `according to ${by.join(' and ')}. A member that has lost its log and votes must not rejoin under its name; ` +
       `put the directory back as it was when the node last ran, ${GO_ON_WITHOUT}`,
+  )
+}
+
+function usedKey(by: NodeId): NodeError {
+  return dataRefused(
+    `this data directory was wiped: ${by} knows another one with this key. ` +
+      'A replica that has lost its log and votes must not vote again with its key; put the directory back ' +
+      'as it was when the node last ran, or give the replica another key with `quorate member replace` (docs/members.md)',
   )
 }
 

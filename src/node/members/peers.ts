@@ -12,7 +12,7 @@ import { addedAt, type NodeId } from '../../consensus/ids.js'
 import { hasRemoved, mayBeNew } from '../../consensus/member-change.js'
 import type { Network } from '../../rpc/byte-stream.js'
 import { Communicator } from '../../rpc/communicator/communicator.js'
-import type { CommunicatorEvent, PartsHost } from '../../rpc/communicator/types.js'
+import type { CommunicatorEvent, HandshakeEpochs, PartsHost } from '../../rpc/communicator/types.js'
 import type { ClientTls } from '../../rpc/tls/dial.js'
 import type { Metrics } from '../../server/http/metrics/metrics.js'
 import { hex } from '../../server/http/metrics/server.js'
@@ -33,6 +33,7 @@ export interface PeersSetup {
   readonly incarnation: number
   /** The keys of a PBFT cluster. */
   readonly replicaKeys: ReplicaKeys | undefined
+  readonly epochs: HandshakeEpochs | undefined
   /** New at each start. */
   readonly seed: number
   readonly forming: Forming
@@ -59,7 +60,7 @@ export function communicatorOf(setup: PeersSetup): Communicator {
   const { config, identity, incarnation, forming, served, metrics, log } = setup
   const { memberOf } = etcdMembers(config)
   const peers = endpointsOf(membersOfFlags(config), config.name)
-  const proof = memberProofOf(config, setup.replicaKeys)
+  const proof = memberProofOf(config, setup.replicaKeys, setup.epochs)
   if (config.peerAuth.mode === 'optional') log.warn({}, PROOF_IS_OPTIONAL)
   return new Communicator({
     identity: {

@@ -5,13 +5,12 @@
 import type { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
 import type { Hashing, Signer } from '../../consensus/authentication/suite.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { decodeKeyChange, encodeKeyChange } from '../../consensus/key-change.js'
 import type { ProtocolName } from '../../consensus/protocols.js'
 import { readSecretFile } from '../../crypto/cluster-secret.js'
 import { digest, gmac, mac } from '../../crypto/hashing.js'
 import { KeyFileError } from '../../crypto/private-file.js'
 import { NodeError } from '../../replica/errors.js'
-import type { MemberProof } from '../../rpc/communicator/types.js'
+import type { HandshakeEpochs, MemberProof } from '../../rpc/communicator/types.js'
 import type { NodeConfig, PeerAuth } from '../config.js'
 
 const USAGE = 2
@@ -45,25 +44,18 @@ export function readPeerAuth(
 
 /** Returns undefined if members do not prove their identity. */
 export function memberProofOf(
-  { name, pbft, peerAuth }: NodeConfig,
+  { pbft, peerAuth }: NodeConfig,
   replicaKeys: ReplicaKeys | undefined,
+  epochs?: HandshakeEpochs,
 ): MemberProof | undefined {
   const { secret, mode } = peerAuth
   const hashing = { digest: sharingDigests(), mac, gmac }
   if (pbft !== null && replicaKeys !== undefined) {
     // Members with 0.1.0 have no proof. They take part until the log needs a later release.
     const isRequired = (features: ReadonlySet<string>) =>
-      mode === null ? features.size > 0 : mode === 'required'
+      mode === null ? features.size > 0 || replicaKeys.epoch > 0 : mode === 'required'
     const secretWith = pairSecrets(pbft.signer, replicaKeys)
-    const keyChanges = {
-      all: () => replicaKeys.changes.map(encodeKeyChange),
-      heard: (changes: readonly Uint8Array[]) =>
-        replicaKeys.learnEnd(
-          name,
-          changes.flatMap((bytes) => decodeKeyChange(bytes) ?? []),
-        ),
-    }
-    return { hashing, secretWith, isRequired, keyChanges }
+    return { hashing, secretWith, isRequired, ...(epochs && { epochs }) }
   }
   if (secret === null) return undefined
   return { hashing, secretWith: () => secret, isRequired: () => mode !== 'optional' }

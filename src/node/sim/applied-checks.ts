@@ -4,7 +4,7 @@ import type { Plan } from './plan.js'
 
 /** Returns for each check that is meant for a run with this plan whether its situation occurred. */
 export function appliedChecks(
-  { load, tokens, hasSecret, changesMembers }: Plan,
+  { protocol, load, tokens, hasSecret, changesMembers }: Plan,
   marks: ReadonlyMap<string, number>,
 ): { readonly [check: string]: boolean } {
   const saw = (...some: NodeMark[]): boolean => some.some((mark) => marks.has(mark))
@@ -12,6 +12,7 @@ export function appliedChecks(
   if (load === 'quota') return { 'no-space': saw('no-space') }
   const hasUsers = tokens !== null
   return {
+    ready: saw('ready-compared'),
     lease: saw('lease-expired', 'lease-lost'),
     'one-holder': saw('lock-held', 'elected'),
     ...(hasUsers && {
@@ -21,7 +22,9 @@ export function appliedChecks(
     }),
     ...((hasUsers || hasSecret) && { 'member-proof': saw('stranger-denied') }),
     ...(changesMembers && {
-      'join-token': saw('token-needed'),
+      ...(protocol === 'raft'
+        ? { 'join-token': saw('token-needed') }
+        : { 'proven-change': saw('unordered-shown-to-client') }),
       refused: saw('wiped-refused', 'copy-refused', 'lost-end-refused'),
     }),
   }

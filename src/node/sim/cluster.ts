@@ -6,6 +6,7 @@ import { ClientError } from '../../client/errors.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import type { User } from '../../client/etcd/login.js'
 import type { Dial } from '../../client/options.js'
+import type { Keyring } from '../../consensus/authentication/keyring.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { nodeSuite } from '../../crypto/node.js'
@@ -26,6 +27,7 @@ import type { NodeMark } from './marks.js'
 import { CLIENT_PORT, Member, PEER_PORT } from './member.js'
 import { SimNetwork } from './network.js'
 import type { Plan } from './plan.js'
+import { checkReadiness } from './ready-check.js'
 import type { Runtime } from './runtime.js'
 
 export const ROOT: User = { name: 'root', password: 'first' }
@@ -134,6 +136,7 @@ export class Cluster {
       machine,
       config,
       syncMs: plan.syncMs,
+      onStart: (member) => void checkReadiness(this, member),
       hasSmallPages: plan.load === 'mixed',
     })
   }
@@ -159,13 +162,27 @@ export class Cluster {
   }
 
   /** A client of `quorate.v1`. */
-  quorate(machine: string): Client {
+  quorate(machine: string, keyring?: Keyring): Client {
     const cluster = { clusterId: this.id, replicas: this.#replicas }
+    // It learns those of added replicas.
+    const endpoints = cluster.replicas.map((_, at) => `${this.machineOf(at + 1)}:${CLIENT_PORT}`)
     return new Client({
       ...this.#clientOptions(machine, ROOT),
       transport: this.one('unary', 'stream'),
-      ...(this.plan.protocol === 'pbft' ? { pbft: { cluster } } : {}),
+      ...(this.plan.protocol === 'pbft'
+        ? { pbft: { cluster, ...(keyring && { keyring }) }, endpoints }
+        : {}),
     })
+  }
+
+  /** Over PBFT the first request loads a module. That takes real time, so it gets an event of its own. */
+  async loadedQuorate(machine: string, keyring?: Keyring): Promise<Client> {
+    await this.sleep(0)
+    const client = this.quorate(machine, keyring)
+    const first = attempt(() => client.get('/'))
+    await this.runtime.real(() => import('../../client/pbft/engine.js'))
+    await first
+    return client
   }
 
   #clientOptions(machine: string, user: User | null) {

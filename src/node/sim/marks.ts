@@ -1,5 +1,5 @@
 /** Situations that many seeds together have to reach. Otherwise a check has nothing to look at. */
-export const NODE_MARKS = {
+const NODE_MARKS = {
   'watch-resumed': 'a watch has lost its stream and gone on on another',
   compacted: 'the history was compacted',
   'lease-expired': 'the key of a lease that nobody renewed was deleted',
@@ -10,6 +10,17 @@ export const NODE_MARKS = {
   'backup-saved': 'a client received a whole backup',
   'write-timed-out': 'a member answered a write at its deadline',
   'connection-held': 'a member let a client wait until it could serve it',
+  'ready-compared': 'a member became ready in a cluster that had committed entries before',
+} as const
+
+export const PBFT_NODE_MARKS = {
+  ...NODE_MARKS,
+  'unordered-shown-to-replica': 'a replica was shown a change of its key that was only signed',
+  'unordered-shown-to-client': 'a client was shown a change that was only signed',
+  'member-added': 'a replica was added',
+  'member-replaced': 'a replica got another key',
+  'former-key-ended': 'a replica returned with a replaced key, and ended',
+  'wiped-refused': 'a replica with a new key lost its disk, and was refused',
 } as const
 
 export const RAFT_NODE_MARKS = {
@@ -31,4 +42,4 @@ export const RAFT_NODE_MARKS = {
   'lost-end-refused': 'a member whose log had lost its end was refused',
 } as const
 
-export type NodeMark = keyof typeof RAFT_NODE_MARKS
+export type NodeMark = keyof typeof RAFT_NODE_MARKS | keyof typeof PBFT_NODE_MARKS

@@ -35,6 +35,8 @@ export interface MemberSetup {
   readonly config: NodeConfig
   readonly syncMs: number
   readonly hasSmallPages: boolean
+  /** Called for each new process. */
+  readonly onStart: (member: Member) => void
 }
 
 export class Member {
@@ -57,8 +59,11 @@ export class Member {
   readonly #runtime: Runtime
   readonly #network: SimNetwork
   readonly #hasSmallPages: boolean
+  readonly #onStart: MemberSetup['onStart']
 
-  constructor({ runtime, network, label, machine, config, syncMs, hasSmallPages }: MemberSetup) {
+  constructor(setup: MemberSetup) {
+    const { runtime, network, label, machine, config, syncMs, hasSmallPages } = setup
+    this.#onStart = setup.onStart
     this.#hasSmallPages = hasSmallPages
     this.#runtime = runtime
     this.#network = network
@@ -87,6 +92,7 @@ export class Member {
     this.error = null
     this.#network.off.delete(this.machine)
     world.tell(() => `${this.label} starts`)
+    this.#onStart(this)
     process.after(0, () => void this.#live(process).catch(this.#runtime.fail))
   }
 

@@ -139,7 +139,7 @@ export class Operator {
   }
 }
 
-function giveUp({ members }: Cluster, member: Member): void {
+export function giveUp({ members }: Cluster, member: Member): void {
   member.isSupervised = false
   member.mayEnd = true
   members.splice(members.indexOf(member), 1)

@@ -72,7 +72,7 @@ export function drawPlan(random: RandomState, wishes: Wishes): Plan {
     tokens: isRaft && !isBulk ? one(null, 'simple', 'jwt') : null,
     hasSecret: isRaft && chance(random, 0.6),
     nameLength: one(0, 0, 57, 253),
-    changesMembers: isRaft && load === 'mixed' && chance(random, 0.5),
+    changesMembers: load === 'mixed' && chance(random, 0.5),
     lateMsMax: isBulk ? 0 : one(0, 500, 4_000),
     faults: isBulk ? [] : faults,
     faultMs: one(700, 2_000, 4_000),

@@ -19,12 +19,13 @@ import { maintain, observe, useKeys, watchKey, write } from './clients/keys.js'
 import { probe } from './clients/probes.js'
 import { fillStore, writeInBulk } from './clients/space.js'
 import { changePasswords, poseAsMember, trespass } from './clients/users.js'
-import { attempt, Cluster } from './cluster.js'
+import { Cluster } from './cluster.js'
 import { strikeUntilHealed } from './faults.js'
 import { FIRST_START_FAULTS, FirstStart, withFirstStart } from './first-start.js'
 import { replaceGlobals } from './globals.js'
 import { Operator } from './operator.js'
 import { drawPlan, FIRST_START } from './plan.js'
+import { ReplicaOperator } from './replica-operator.js'
 import { Runtime } from './runtime.js'
 
 /** Keeps the plan and the nodes' entropy apart from the draws of the world. */
@@ -133,18 +134,14 @@ function clientsOf(cluster: Cluster): Promise<void>[] {
     ...(hasUsers ? some(() => changePasswords(cluster, root)) : []),
     // Without a secret or users, whoever reaches the peer port may change the members.
     ...(hasUsers || plan.hasSecret ? [poseAsMember(cluster)] : []),
-    ...(plan.changesMembers ? [new Operator(cluster).work()] : []),
+    ...(plan.changesMembers
+      ? [new (plan.protocol === 'raft' ? Operator : ReplicaOperator)(cluster).work()]
+      : []),
   ]
 }
 
 async function useOwnApi(cluster: Cluster): Promise<void> {
-  // Over PBFT the first request loads a module. That takes real time, so it gets an event of its own.
-  await cluster.sleep(0)
-  const client = cluster.quorate('c3')
-  const first = attempt(() => client.get('/'))
-  await cluster.runtime.real(() => import('../../client/pbft/engine.js'))
-  await first
-  await useKeys(cluster, client)
+  await useKeys(cluster, await cluster.loadedQuorate('c3'))
 }
 
 /** The cluster accepts a write, the history reaches it, and every member has the same store there. */

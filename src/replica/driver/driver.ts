@@ -35,7 +35,14 @@ import { DEFAULT_LIMITS, type Limits } from './limits.js'
 import type { ReadDone, SubmitDone } from './outcomes.js'
 import { Leadership, Pending } from './pending.js'
 import { Reads } from './reads.js'
-import { type Serving, type ServingInput, stepServing, whyClosed } from './serving.js'
+import {
+  isConfirmed,
+  type Serving,
+  type ServingInput,
+  stepServing,
+  whyClosed,
+  whyUnconfirmed,
+} from './serving.js'
 import type { AskOptions, DriverSetup, DriverStatus, Ports } from './setup.js'
 import { Ticks } from './ticks.js'
 
@@ -114,7 +121,7 @@ export class Driver<M extends { readonly type: string }, R> {
       reads: this.#reads,
       complete: (input) => this.#complete(input),
       applied: (index) => {
-        if (!this.#serving.isOpen) this.#serve({ type: 'Applied', index })
+        if (!isConfirmed(this.#serving)) this.#serve({ type: 'Applied', index })
       },
     })
     this.#initial = setup.effects
@@ -241,9 +248,13 @@ export class Driver<M extends { readonly type: string }, R> {
     return this.#coreStatus
   }
 
-  /** Returns why stale reads and watches are not served yet (serving.ts), or null if they are. */
-  whyNotServing(): string | null {
-    return whyClosed(this.#serving, this.coreStatus.commitIndex)
+  /**
+   * Returns why stale reads and watches are not served yet (serving.ts), or null if they are.
+   * `current`: the cluster also has to have confirmed the state since the start.
+   */
+  whyNotServing(state: 'stale' | 'current' = 'stale'): string | null {
+    const why = state === 'stale' ? whyClosed : whyUnconfirmed
+    return why(this.#serving, this.coreStatus.commitIndex)
   }
 
   status(): DriverStatus {
@@ -348,9 +359,18 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#pending.expire(now)
     this.#reads.expire(now)
     this.#forwardAgain(now)
-    this.#serve({ type: 'Tick', now, isLed: this.coreStatus.leader !== null })
-    if (!this.#serving.isOpen && !this.#asksCommitted) this.#askCommitted()
+    if (!isConfirmed(this.#serving)) this.#tickServing(now)
     return true
+  }
+
+  #tickServing(now: number): void {
+    const { leader, reported } = this.coreStatus
+    const { provesItself } = this.#serving
+    if (reported !== undefined) this.#serve({ type: 'Reported', index: reported.executed })
+    // A PBFT replica knows the primary of its view even if it is alone.
+    const isLed = provesItself ? reported !== undefined : leader !== null
+    this.#serve({ type: 'Tick', now, isLed })
+    if (!provesItself && !this.#asksCommitted) this.#askCommitted()
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * Decides when a node serves clients from its own state: stale reads, watches and readiness. After
+ * Decides when a node serves clients from its own state: stale reads and watches. After
  * a start it may know of fewer commits than it has served before:
  * 1. A follower serves x=2 and restarts.
  * 2. Its log has the entry, but no proof that it is committed.
@@ -9,6 +9,9 @@
  * no leader is found for an election timeout, the commit mark of the last start suffices, once
  * everything up to it is applied. Without a mark the node waits for a leader. The gate never closes
  * again: a node that loses its leader later continues with its state.
+ *
+ * Over PBFT the reports of the other replicas take the place of the leader (pbft/reports.ts). With
+ * either protocol, a node whose gate has opened without them serves stale reads but is not ready.
  */
 import type { FoundMark } from '../../consensus/commit-mark.js'
 import type { EntryId } from '../../consensus/contract.js'
@@ -23,8 +26,12 @@ export interface Serving {
   readonly isMarked: boolean
   /** The entry in the mark that this start found. A later mark names no earlier one. */
   readonly marked: EntryId
-  /** PBFT: the log itself proves what is committed, so no leader has to confirm it. */
+  /** PBFT: the log itself proves what is committed, so it needs no mark. */
   provesItself: boolean
+  /** PBFT: the lowest index that the others have reported. A busy cluster would outrun the last. */
+  reported?: Index
+  /** Whether the gate has opened without the cluster, which may have committed more. */
+  mayBeStale?: boolean
   /** Time at which a leader was last known, or of the first tick (ms). Null before that. */
   ledAt: number | null
 }
@@ -36,6 +43,7 @@ export type ServingInput =
   /** A leader has reported its commit index since this start, and it is applied. */
   | { readonly type: 'Confirmed' }
   | { readonly type: 'ProvesItself' }
+  | { readonly type: 'Reported'; readonly index: Index }
   | { readonly type: 'Tick'; readonly now: number; readonly isLed: boolean }
 
 /**
@@ -60,24 +68,39 @@ export function closedGate(recovered: Index, mark: FoundMark | null): Serving {
 }
 
 export function stepServing(s: Serving, input: ServingInput, electionTimeoutMs: number): void {
-  if (s.isOpen) return
+  if (isConfirmed(s)) return
   switch (input.type) {
     case 'Applied':
       s.applied = input.index
       break
     case 'Confirmed':
-      s.isOpen = true
-      return
+      return confirm(s)
+    case 'Reported':
+      s.reported = Math.min(s.reported ?? input.index, input.index)
+      break
     case 'ProvesItself':
       s.provesItself = true
       break
     case 'Tick': {
       if (input.isLed || s.ledAt === null) s.ledAt = input.now
       const isAlone = input.now - s.ledAt >= electionTimeoutMs
-      if (isAlone && s.isMarked && s.applied >= s.target) s.isOpen = true
+      const isProven = s.isMarked || (s.provesItself && s.target > 0)
+      if (!isAlone || !isProven || s.applied < s.target) break
+      s.isOpen = true
+      s.mayBeStale = true
     }
   }
-  if (s.provesItself && s.applied >= s.target) s.isOpen = true
+  if (s.reported !== undefined && s.applied >= Math.max(s.target, s.reported)) confirm(s)
+}
+
+function confirm(s: Serving): void {
+  s.isOpen = true
+  s.mayBeStale = false
+}
+
+/** Whether the node has applied what the cluster had committed at some time since this start. */
+export function isConfirmed(s: Serving): boolean {
+  return s.isOpen && s.mayBeStale !== true
 }
 
 /**
@@ -85,8 +108,14 @@ export function stepServing(s: Serving, input: ServingInput, electionTimeoutMs: 
  * far as known.
  */
 export function whyClosed(s: Serving, committed: Index): string | null {
-  if (s.isOpen) return null
-  const needed = Math.max(s.target, committed)
+  return s.isOpen ? null : whyUnconfirmed(s, committed)
+}
+
+/** The same for a node that has to be up to date. */
+export function whyUnconfirmed(s: Serving, committed: Index): string | null {
+  if (isConfirmed(s)) return null
+  const needed = Math.max(s.target, s.reported ?? 0, committed)
   if (s.applied < needed) return `catching up: ${s.applied} of ${needed} entries are applied`
+  if (s.provesItself) return 'catching up: too few replicas have reported what is committed'
   return 'catching up: no leader has confirmed yet what is committed'
 }

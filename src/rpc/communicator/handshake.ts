@@ -16,7 +16,7 @@ import {
   type Refusal,
   RefusalCode,
 } from '../../gen/quorate/peer/v1/peer.js'
-import type { BootstrapFor, Identity } from './types.js'
+import type { BootstrapFor, Identity, ShownEpochs } from './types.js'
 
 /** Version of the streams between peers. Others are refused. */
 const PROTOCOL_VERSION = 1
@@ -121,6 +121,7 @@ export function makeReply(
     features: [...READABLE],
     challenge: EMPTY,
     keyChanges: [],
+    epochProofs: [],
     gmac: false,
   }
 }
@@ -129,12 +130,12 @@ export function makeReply(
 export function makeChallenge(
   self: Identity,
   hello: Hello,
-  terms: Pick<HelloReply, 'challenge' | 'gmac' | 'keyChanges'>,
+  terms: Pick<HelloReply, 'challenge' | 'gmac'> & Partial<ShownEpochs>,
 ): HelloReply {
   const { nodeId, incarnation } = self
   const nonce = hello.nonce.subarray(0, NONCE_BYTES)
   const nothing = { uid: '', bootstrap: EMPTY, refusal: undefined, features: [] }
-  return { ...nothing, nodeId, incarnation, nonce, ...terms }
+  return { ...nothing, keyChanges: [], epochProofs: [], nodeId, incarnation, nonce, ...terms }
 }
 
 /**

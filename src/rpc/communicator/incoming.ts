@@ -63,6 +63,8 @@ interface Answer {
 /** Answers a Hello. A refusal is counted, and logged once. */
 export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answer {
   const { identity, members, counters, log } = host
+  const epochs = host.options.proof?.epochs
+  if (hello.clusterId === identity.clusterId) epochs?.claimed(hello.configurationEpoch)
   const isNew = isNewMember(host, hello)
   const judged = refusalOf(identity, isNew ? { ...members, has: () => true } : members, hello)
   // A caller that looks for another cluster or node is told so now, because it could not answer a
@@ -76,9 +78,9 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   if (missing !== null && 'challenge' in missing) {
     // The data directory of a replica follows from its key.
     const isFormer = judged?.code === RefusalCode.UID
-    const keyChanges = isFormer ? [...(host.options.proof?.keyChanges?.all() ?? [])] : []
+    const shown = isFormer ? epochs?.after(hello.configurationEpoch) : undefined
     return {
-      reply: makeChallenge(identity, hello, { ...missing, keyChanges }),
+      reply: makeChallenge(identity, hello, { ...missing, ...shown }),
       outcome: 'challenged',
     }
   }

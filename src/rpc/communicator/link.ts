@@ -196,7 +196,7 @@ export class PeerLink {
     const verdict = connection.proof.judge(connection.hello, reply)
     if (verdict.type === 'stale') return
     if (verdict.type === 'challenged') {
-      if (reply.keyChanges.length > 0) options.proof?.keyChanges?.heard(reply.keyChanges)
+      options.proof?.epochs?.heard(reply)
       connection.writing = !connection.stream.write({
         content: { $case: 'hello', value: connection.hello },
       })

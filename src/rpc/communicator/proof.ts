@@ -36,6 +36,7 @@ export function helloTo(host: Host, id: NodeId): Hello {
   return {
     ...makeHello(host.identity, id, host.bootstrap, proves),
     gmac: proof?.hashing.gmac !== undefined,
+    ...(proof?.epochs && { configurationEpoch: proof.epochs.known }),
     ...host.options.introduction?.(),
   }
 }

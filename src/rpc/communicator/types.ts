@@ -73,12 +73,25 @@ export interface MemberProof {
   secretWith(id: NodeId): Uint8Array | null
   /** Whether members without proof are refused once the cluster has enabled these features. */
   isRequired(features: Features): boolean
-  /** Over PBFT: the changes of the members' keys. Each proves itself, whoever sends it. */
-  readonly keyChanges?: {
-    /** Told to a caller whose key may have been replaced. */
-    all(): readonly Uint8Array[]
-    heard(changes: readonly Uint8Array[]): void
-  }
+  /** Absent with Raft. */
+  readonly epochs?: HandshakeEpochs
+}
+
+/** Encoded changes of PBFT's replicas, and the proofs that they were made. */
+export interface ShownEpochs {
+  readonly keyChanges: Uint8Array[]
+  readonly epochProofs: Uint8Array[]
+}
+
+/** What handshakes say about PBFT's epochs, before either end has proved its identity. */
+export interface HandshakeEpochs {
+  /** The newest epoch that is proven to this node. */
+  readonly known: number
+  /** For a caller in this epoch whose key may have been replaced. */
+  after(epoch: number): ShownEpochs
+  heard(shown: ShownEpochs): void
+  /** A caller says that it knows this epoch. */
+  claimed(epoch: number): void
 }
 
 /** Returns what a handshake tells this peer about formation. */

@@ -71,6 +71,14 @@ export function clusterRoutes(parts: ClusterParts): Route[] {
   ]
 }
 
+/** For a PBFT node that submits no requests. */
+export function ownListRoute(parts: Omit<ClusterParts, 'backend' | 'changes'>): Route {
+  return unary(etcdCluster.memberList, () => ({
+    header: parts.headers.of(0),
+    members: listed(parts),
+  }))
+}
+
 /** The calls that change the members. */
 export function changeRoutes(
   parts: Omit<ClusterParts, 'backend' | 'changes'> & { readonly changes: MemberChanges },

@@ -36,8 +36,11 @@ const SERVICES = [
   etcdMaintenance,
 ]
 
-export function shutEtcdRoutes(): Route[] {
-  return SERVICES.flatMap((service) => Object.values(service).map(shutRoute(WHY)))
+/** `open`: the routes that need no request. */
+export function shutEtcdRoutes(open: readonly Route[] = []): Route[] {
+  return SERVICES.flatMap((service) => Object.values(service).map(shutRoute(WHY))).map(
+    (shut) => open.find(({ method }) => method.path === shut.method.path) ?? shut,
+  )
 }
 
 type Method = UnaryMethod<unknown, unknown> | StreamMethod<unknown, unknown>

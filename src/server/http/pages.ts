@@ -11,6 +11,8 @@ import type { OpenPath } from '../methods.js'
 export interface PageParts {
   /** Returns why writes and linearizable reads are not served now, or null. */
   notReady(): string | null
+  /** Asks the cluster. Resolves within a bounded time, with null if a quorum has answered. */
+  noQuorum?(): Promise<string | null>
   /** Returns why not even stale reads are served, or null. */
   notServing(): string | null
   /** The active alarms by etcd's names. */
@@ -28,7 +30,7 @@ export interface PageParts {
 export type ProbeType = 'livez' | 'readyz'
 
 /** Returns the problem, or null. */
-type Check = () => string | null
+type Check = () => string | null | Promise<string | null>
 
 type Page = (response: ServerResponse, asked: URLSearchParams) => void | Promise<void>
 
@@ -39,17 +41,20 @@ type PagePath = OpenPath | `/${ProbeType}/${string}`
 export type Pages = (path: string) => RequestListener | null
 
 export function createPages(parts: PageParts): Pages {
+  const linearizable = linearizableCheck(parts)
   const pages: ReadonlyMap<string, Page> = new Map<PagePath, Page>([
     ['/version', sendVersion],
     [
       '/health',
-      (response, asked) => {
-        const problem = alarmed(parts.alarms(), asked) ?? unready(parts, asked)
+      async (response, asked) => {
+        const isLocal = asked.get('serializable') === 'true'
+        const problem =
+          alarmed(parts.alarms(), asked) ?? (isLocal ? parts.notServing() : await linearizable())
         parts.probed?.(problem === null)
         sendHealth(response, problem)
       },
     ],
-    ...probePages(parts),
+    ...probePages(parts, linearizable),
     [
       '/metrics',
       async (response) => {
@@ -82,7 +87,7 @@ function alarmed(alarms: readonly string[], asked: URLSearchParams): string | nu
 }
 
 /** Returns `/livez` and `/readyz`, and a page for each of their checks, with etcd's names. */
-function probePages(parts: PageParts): [path: PagePath, page: Page][] {
+function probePages(parts: PageParts, linearizable: Check): [path: PagePath, page: Page][] {
   const serving = () => parts.notServing()
   const probes: { readonly [type in ProbeType]: ReadonlyMap<string, Check> } = {
     livez: new Map([['serializable_read', () => (parts.alive() ? null : 'the node is stopping')]]),
@@ -90,18 +95,20 @@ function probePages(parts: PageParts): [path: PagePath, page: Page][] {
     readyz: new Map<string, Check>([
       ['data_corruption', () => (parts.alarms().includes('CORRUPT') ? 'ALARM CORRUPT' : null)],
       ['serializable_read', serving],
-      ['linearizable_read', () => parts.notReady()],
+      ['linearizable_read', linearizable],
     ]),
   }
   return (['livez', 'readyz'] as const).flatMap((type) => {
     const checks = probes[type]
     const page =
       (names: readonly string[]): Page =>
-      (response, asked) => {
+      async (response, asked) => {
         const excluded = new Set(asked.getAll('exclude'))
-        const lines = names
-          .filter((name) => !excluded.has(name))
-          .map((name) => ({ name, problem: checks.get(name)?.() ?? null }))
+        const lines = await Promise.all(
+          names
+            .filter((name) => !excluded.has(name))
+            .map(async (name) => ({ name, problem: (await checks.get(name)?.()) ?? null })),
+        )
         for (const { name, problem } of lines) parts.checked?.(type, name, problem === null)
         sendProbe(response, lines, asked.has('verbose'))
       }
@@ -111,9 +118,24 @@ function probePages(parts: PageParts): [path: PagePath, page: Page][] {
   })
 }
 
-/** With `?serializable=true` only this node's own state counts. */
-function unready(parts: PageParts, asked: URLSearchParams): string | null {
-  return asked.get('serializable') === 'true' ? parts.notServing() : parts.notReady()
+/**
+ * A member that has lost its majority knows that only after a timeout, so each probe asks, as in
+ * etcd. Probes need no login: those that come during one question share the next.
+ */
+function linearizableCheck(parts: PageParts): Check {
+  let current: Promise<unknown> = Promise.resolve()
+  let next: Promise<string | null> | null = null
+  const ask = async () => {
+    next = null
+    return parts.notReady() ?? (await parts.noQuorum?.()) ?? null
+  }
+  return () => {
+    const known = parts.notReady()
+    if (known !== null) return known
+    next ??= current.then(ask, ask)
+    current = next
+    return next
+  }
 }
 
 function sendVersion(response: ServerResponse): void {

@@ -1,6 +1,9 @@
 /** Who believes that a replica was added or removed: replicas, clients and cluster files. */
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EMPTY, toHex } from '../../../src/base/bytes.js'
+import { SILENT } from '../../../src/base/log.js'
+import type { Answered } from '../../../src/cli/cluster-view.js'
+import { isReported } from '../../../src/cli/commands/member-key.js'
 import { replyKeyring } from '../../../src/client/pbft/connect-cluster.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { ReplicaKeys } from '../../../src/consensus/authentication/replica-keys.js'
@@ -21,6 +24,7 @@ import {
 } from '../../../src/crypto/cluster-file.js'
 import { successionProblem } from '../../../src/crypto/key-change-file.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
+import { PeerEpochs } from '../../../src/node/members/peer-epochs.js'
 import { named, signerOf, voice } from '../../support/keys.js'
 
 const nodesOf = (count: number) =>
@@ -63,6 +67,11 @@ function proofOf(change: KeyChange, by: readonly number[]): EpochProof {
 
 const ADD = adding(5, 1, [1, 2, 3])
 const REMOVE = removing(1, 2, [2, 3, 4, 5])
+
+const NEW_KEY = signed(
+  { epoch: 1, replica: 'n2', formerKey: signerOf(2).publicKey, publicKey: signerOf(9).publicKey },
+  [1, 3, 4],
+)
 
 function keysAfter(...changes: readonly KeyChange[]): ReplicaKeys {
   return replyKeyring({ ...FIRST, changes }).replicaKeys
@@ -136,6 +145,17 @@ describe('a client', () => {
 
   it('does not follow a change that is only signed', () => {
     expect(known([ADD], [])).toBe('n1 n2 n3 n4')
+    const keyring = replyKeyring(FIRST)
+    keyring.learn([NEW_KEY])
+    expect(keyring.replicaKeys.changes).toEqual([])
+    keyring.learn([NEW_KEY], [proof])
+    expect(keyring.replicaKeys.changes).toEqual([ADD])
+  })
+
+  it('keeps the changes of its cluster file, whatever former keys prove', () => {
+    const keys = keysAfter(NEW_KEY)
+    keys.learnEpochs([proof])
+    expect(keys.changes).toEqual([NEW_KEY])
   })
 
   it.each<[string, EpochProof]>([
@@ -147,6 +167,71 @@ describe('a client', () => {
   ])('does not follow %s', (_, wrong) => {
     expect(known([], [wrong])).toBe('n1 n2 n3 n4')
   })
+})
+
+describe('a replica in a handshake', () => {
+  function replica(name: string, proofs: readonly EpochProof[] = []) {
+    const keys = keysAfter(...proofs.map(({ change }) => change))
+    return { keys, epochs: new PeerEpochs({ name, keys, proofs: () => proofs, log: SILENT }) }
+  }
+  const shownWith = (...by: number[]) => replica('n4', [proofOf(NEW_KEY, by)]).epochs.after(0)
+
+  it.each([
+    ['its new key by Q checkpoints', 'n2', shownWith(1, 3, 4), 1],
+    ['nothing by fewer', 'n2', shownWith(3, 4), 0],
+    ['nothing by signatures', 'n2', { ...shownWith(1, 3, 4), epochProofs: [] }, 0],
+    ['nothing of other replicas', 'n3', shownWith(1, 3, 4), 0],
+  ])('learns %s', (_, name, shown, epoch) => {
+    const { keys, epochs } = replica(name)
+    epochs.heard(shown)
+    expect(keys.epoch).toBe(epoch)
+  })
+
+  it('shows earlier releases the signed changes', () => {
+    expect(shownWith(1, 3, 4).keyChanges).toEqual([encodeKeyChange(NEW_KEY)])
+  })
+
+  it('learns more epochs than fit into one answer', { tags: 'slow' }, () => {
+    const by = [1, 2, 3, 4]
+    const changes = Array.from({ length: 40 }, (_, at) => {
+      const keys = { formerKey: signerOf(5 + at).publicKey, publicKey: signerOf(6 + at).publicKey }
+      return signed({ epoch: 2 + at, replica: 'n5', ...keys }, by)
+    })
+    const last = signed({ ...NEW_KEY, epoch: 42, publicKey: signerOf(99).publicKey }, by)
+    const peer = replica('n4', [
+      proofOf(ADD, [1, 2, 3]),
+      ...[...changes, last].map((one) => proofOf(one, by)),
+    ])
+    const { keys, epochs } = replica('n2')
+    for (const epoch of [0, 42]) {
+      epochs.heard(peer.epochs.after(epochs.known))
+      expect(keys.epoch).toBe(epoch)
+    }
+  })
+
+  it('advises a newer cluster file while peers stay in a later epoch', () => {
+    vi.useFakeTimers({ toFake: ['performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { keys, epochs } = replica('n3')
+    epochs.claimed(1)
+    expect(epochs.advice).toBeNull()
+    vi.advanceTimersByTime(5_000)
+    epochs.claimed(1)
+    expect(epochs.advice).toContain('newest cluster file')
+    keys.follow([ADD])
+    expect(epochs.advice).toBeNull()
+  })
+})
+
+it.each([
+  ['f+1 replicas of 0.2.0', ['n1', 'n3'], [], true],
+  ['one that reports a smaller cluster', ['n1'], [], false],
+  ['one twice, and a stranger', ['n1', 'n1', 'n9'], [], false],
+  ['replicas that could show a proof', ['n1', 'n3'], ['replicaChanges'], false],
+])('member replace, when a key is reported by %s', (_, names, readable, isMade) => {
+  const said = { upgrade: { readable }, pbft: { replicaKeys: [named('n2', signerOf(9))] } }
+  const seen = names.map((name) => ({ status: { name, ...said } }) as Answered)
+  expect(isReported(seen, FIRST, NEW_KEY)).toBe(isMade)
 })
 
 describe('a cluster file', () => {

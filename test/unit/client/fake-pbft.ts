@@ -46,6 +46,7 @@ export class FakePbft {
   readonly clientKeys: Signer[] = []
   /** As all replicas report them. */
   keyChanges: readonly KeyChange[] = []
+  readonly epochProofs: Uint8Array[] = []
   primary = 'n1'
   view = 0
   /** Requests in the order of execution. */
@@ -286,7 +287,7 @@ export class FakeReplica implements ServedReplica {
         diverged: false,
         suspicions: [],
         keyChanges: this.#cluster.keyChanges.map(encodeKeyChange),
-        epochProofs: [],
+        epochProofs: this.#cluster.epochProofs,
       },
     }
   }

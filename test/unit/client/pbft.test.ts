@@ -1,10 +1,13 @@
 /** The PBFT client with real servers and signatures, and every kind of wrong reply. */
 import { afterEach, describe, expect, it } from 'vitest'
+import { EMPTY, toHex } from '../../../src/base/bytes.js'
 import { Client } from '../../../src/client/client.js'
 import { dialEndpoint } from '../../../src/client/dial.js'
 import type { ClientOptions } from '../../../src/client/options.js'
 import { signRequests } from '../../../src/consensus/authentication/sealed.js'
 import { type KeyChange, keyChangeBytes } from '../../../src/consensus/key-change.js'
+import { encodeEpochProof } from '../../../src/consensus/pbft/codec.js'
+import { lastStateBytes, signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import type { SubmitCommandsRequest } from '../../../src/gen/quorate/v1/quorate.js'
 import type { Channel } from '../../../src/rpc/types.js'
@@ -261,7 +264,8 @@ describe('a client that accepts what f+1 replicas agree on', () => {
   it.each([
     ['believes', 'Q', 3],
     ['does not believe', 'fewer than Q', 2],
-  ])('%s new keys that %s replicas of its cluster file have signed for', async (_, __, count) => {
+    ['does not believe', 'no', 0],
+  ])('%s signed keys with the checkpoints of %s replicas', async (_, __, count) => {
     const cluster = await start()
     const former = (i: number) => signerOf(10 + i)
     const held = new Map([1, 2, 3].map((i) => [`n${i}`, i < 3 ? former(i) : signerOf(i)]))
@@ -274,10 +278,17 @@ describe('a client that accepts what f+1 replicas agree on', () => {
       const replica = `n${epoch}`
       const keys = { formerKey: former(epoch).publicKey, publicKey: signerOf(epoch).publicKey }
       const bytes = keyChangeBytes('c', { epoch, replica, ...keys })
-      const signers = [...held].slice(0, count)
+      const signers = [...held]
       const signatures = signers.map(([signer, by]) => ({ signer, signature: by.sign(bytes) }))
       held.set(replica, signerOf(epoch))
-      return { epoch, replica, ...keys, signatures }
+      const end = { change: { epoch, replica, ...keys, signatures }, state: '11'.repeat(32) }
+      const digest = toHex(nodeSuite.digest(lastStateBytes(end)))
+      const checkpoints = signers.slice(0, count).map(([sender, by]) => {
+        const said = { type: 'Checkpoint', index: epoch, digest, epoch: epoch - 1, sender } as const
+        return { ...said, signature: by.sign(signedBytes('c', { ...said, signature: EMPTY })) }
+      })
+      if (count > 0) cluster.epochProofs.push(encodeEpochProof({ ...end, checkpoints }))
+      return end.change
     })
     cluster.node('n4').lie = 'silent'
     const pbft = { cluster: { clusterId: 'c', replicas } }

@@ -9,6 +9,7 @@ import {
   type ServingInput,
   stepServing,
   whyClosed,
+  whyUnconfirmed,
 } from '../../../src/replica/driver/serving.js'
 import { harness } from './scripted.js'
 
@@ -27,6 +28,7 @@ function whyAfter(
 }
 
 const applied = (index: number): ServingInput => ({ type: 'Applied', index })
+const reported = (index: number): ServingInput => ({ type: 'Reported', index })
 const tick = (now: number, isLed = false): ServingInput => ({ type: 'Tick', now, isLed })
 
 describe('the gate', () => {
@@ -65,7 +67,7 @@ describe('the gate', () => {
 
   it('opens for a log that proves itself once everything served before is applied', () => {
     const gate = closedGate(6, MARK)
-    expect(whyAfter(gate, { type: 'ProvesItself' }, applied(7), applied(8)).slice(1)).toEqual([
+    expect(whyAfter(gate, reported(6), applied(7), applied(8)).slice(1)).toEqual([
       'catching up: 7 of 8 entries are applied',
       null,
     ])
@@ -73,10 +75,30 @@ describe('the gate', () => {
 
   it('also waits for what an earlier start than the last has served', () => {
     const gate = closedGate(6, { ...MARK, isOfLastStart: false })
-    expect(whyAfter(gate, { type: 'ProvesItself' }, applied(7), applied(8)).slice(1)).toEqual([
+    expect(whyAfter(gate, reported(6), applied(7), applied(8)).slice(1)).toEqual([
       'catching up: 7 of 8 entries are applied',
       null,
     ])
+  })
+
+  it('opens for an empty replica only at the index that the others reported first', () => {
+    const gate = closedGate(0, null)
+    expect(whyAfter(gate, { type: 'ProvesItself' }, tick(0), tick(9_999))).not.toContain(null)
+    expect(whyAfter(gate, reported(143), reported(150), applied(143)).slice(1)).toEqual([
+      'catching up: 0 of 143 entries are applied',
+      null,
+    ])
+  })
+
+  it.each<[string, ServingInput[], ServingInput]>([
+    ['Raft', [], { type: 'Confirmed' }],
+    ['PBFT', [{ type: 'ProvesItself' }], reported(8)],
+  ])('does not confirm the state of a node that is alone: %s', (_, first, last) => {
+    const gate = closedGate(8, MARK)
+    expect(whyAfter(gate, ...first, applied(8), tick(0), tick(100)).at(-1)).toBeNull()
+    expect(whyUnconfirmed(gate, 0)).toMatch(/^catching up/)
+    whyAfter(gate, last)
+    expect(whyUnconfirmed(gate, 0)).toBeNull()
   })
 
   it('stays open, whoever leads', () => {

@@ -10,6 +10,7 @@ import {
 } from '../../../src/consensus/authentication/handshake-seals.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import type { Member } from '../../../src/consensus/contract.js'
+import { NO_FEATURES } from '../../../src/consensus/features.js'
 import {
   decodeAnnouncement,
   encodeAnnouncement,
@@ -24,8 +25,10 @@ import {
 } from '../../../src/consensus/formation/member-starts.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { Forming } from '../../../src/node/members/forming.js'
+import { markOfNewKey, ownStart, witnessesOf } from '../../../src/node/members/new-key.js'
 import { StartsFile } from '../../../src/node/members/starts-file.js'
 import type { NodeError } from '../../../src/replica/errors.js'
+import { named, signerOf } from '../../support/keys.js'
 
 const IDS = ['n1', 'n2', 'n3', 'n4']
 const FORMED: FormationState = { formed: true, members: [] }
@@ -304,5 +307,58 @@ describe('with signatures', () => {
     const n1 = new N1(sealsOf('n1'))
     const { start } = decodeAnnouncement(n1.saidFirst)!
     expect(start).toEqual(sealed(startOf('n1', 1), sealsOf('n1')))
+  })
+})
+
+describe('a replica with a new key', () => {
+  const signer = signerOf(1)
+  const changes = [
+    { epoch: 1, replica: 'n1', formerKey: EMPTY, publicKey: signer.publicKey, signatures: [] },
+  ]
+  const replicas = IDS.map((id, at) => named(id, signerOf(at + 1)))
+  const config = {
+    pbft: { replicas, changes, signer, clients: [], allowAnonymousClients: true, client: null },
+  }
+
+  /** Returns the starts of an empty directory, by their number. */
+  function emptyDirectory(): (starts: number) => Start {
+    const owner = { clusterId: 'c1', nodeId: 'n1', protocol: 'pbft' } as const
+    const identity = { ...owner, ...markOfNewKey(config)!, formed: false, features: NO_FEATURES }
+    return (starts) =>
+      ownStart(config, { ...identity, starts }, { id: 'n1', seed: 1, incarnation: starts })
+  }
+
+  /** `met`: the start of n1 that n2, n3 and n4 know, as far as they answer. */
+  async function outcome(own: Start, met: readonly Start[]): Promise<string> {
+    const n1 = new N1(sealsOf('n1'))
+    const members = IDS.map((id) => ({ id, uid: id === 'n1' ? own.uid : `u-${id}` }))
+    n1.forming.starts(own, n1.met, witnessesOf(config, false))
+    const forms = n1.forming.begin(members[0]!, IDS).then(() => 'forms')
+    for (const [at, known] of met.entries()) {
+      const id = `n${at + 2}`
+      const word = {
+        formation: { formed: true, members },
+        clientEndpoint: '',
+        start: sealed(startOf(id, 1), sealsOf(id)),
+      }
+      n1.hears(id, announced(word, [sealed(known, sealsOf('n1'))], sealsOf(id)))
+    }
+    await Promise.resolve()
+    return Promise.race([forms, n1.refused[0]?.message ?? 'waits'])
+  }
+
+  it('forms after starts that ended early', async () => {
+    const start = emptyDirectory()
+    expect(await outcome(start(3), [start(1), start(2), start(3)])).toBe('forms')
+  })
+
+  it.each([1, 2, 40])('is refused at start %i of a wiped directory', async (number) => {
+    expect(await outcome(emptyDirectory()(number), [emptyDirectory()(1)])).toContain('was wiped')
+  })
+
+  it('waits while only a faulty replica and one that was away may have answered', async () => {
+    const [lost, own] = [emptyDirectory()(1), emptyDirectory()(1)]
+    expect(await outcome(own, [own, own])).toBe('waits')
+    expect(await outcome(own, [own, own, lost])).toContain('was wiped')
   })
 })

@@ -64,6 +64,7 @@ export function normalise(s: State, setting: Setting, normal: Normal = new WeakS
   s.rates.clear()
   s.lastSeqs.clear()
   s.activeIn.clear()
+  s.reports = null
   s.unfit.clear()
   s.executedBytes = 0
   s.primarySuspected = false

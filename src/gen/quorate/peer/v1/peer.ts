@@ -152,6 +152,7 @@ export interface Hello {
   /** `raft` or `pbft`. */
   protocol: string;
   protocolVersion: number;
+  /** PBFT: the newest epoch that the sender knows. Releases up to 0.3.0 send 0. */
   configurationEpoch: number;
   groupId: number;
   /** What the sender knows of the cluster's formation; opaque to the transport. */
@@ -185,11 +186,13 @@ export interface HelloReply {
   challenge: Uint8Array;
   /**
    * With a challenge, for a caller with another data directory than the member's: the changes of the replicas' keys since
-   * the cluster formed. Each proves itself, so a replaced replica learns that it has to end.
+   * the cluster formed. Releases up to 0.3.0 end a replaced replica by them; later ones need `epoch_proofs`.
    */
   keyChanges: Uint8Array[];
   /** With a challenge: both ends can, and so long messages on this stream are sealed with GMAC. */
   gmac: boolean;
+  /** With `key_changes`: the proofs of the first epochs after the caller's, as many as fit. */
+  epochProofs: Uint8Array[];
 }
 
 export interface Refusal {
@@ -1222,6 +1225,7 @@ function createBaseHelloReply(): HelloReply {
     challenge: new Uint8Array(0),
     keyChanges: [],
     gmac: false,
+    epochProofs: [],
   };
 }
 
@@ -1256,6 +1260,9 @@ export const HelloReply: MessageFns<HelloReply> = {
     }
     if (message.gmac !== false) {
       writer.uint32(80).bool(message.gmac);
+    }
+    for (const v of message.epochProofs) {
+      writer.uint32(90).bytes(v!);
     }
     return writer;
   },
@@ -1351,6 +1358,14 @@ export const HelloReply: MessageFns<HelloReply> = {
             }
 
             message.gmac = reader.bool();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.epochProofs.push(reader.bytes());
             continue;
           }
         }

@@ -1,0 +1,38 @@
+/**
+ * How far the cluster is, by the Status messages of the others. Only readiness depends on it.
+ *
+ * The index that f+1 others report cannot be raised by faulty replicas. But they could lower it
+ * while few have reported:
+ * 1. An empty replica hears 143 from n1, and 0 from the faulty n2.
+ * 2. f+1 report 0 or more, and it would be ready.
+ *
+ * So the index is also no lower than what Q-1 others report at most.
+ */
+import type { Reported } from '../contract.js'
+import type { Index, NodeId } from '../ids.js'
+import type { Status } from './messages.js'
+import { quorum, weakQuorum } from './quorum.js'
+import { others, type State } from './state.js'
+import { isUnfit } from './tenure.js'
+
+export interface Reports {
+  /** The last report of each replica. Its number is 0 if the replica cannot vote. */
+  readonly of: Map<NodeId, { readonly executed: Index; readonly number: number }>
+  count: number
+  summary: Reported | null
+}
+
+export function recordReport(s: State, from: NodeId, m: Status): void {
+  s.reports ??= { of: new Map(), count: 0, summary: null }
+  const { reports } = s
+  const last = ++reports.count
+  reports.of.set(from, { executed: m.executed, number: m.isUnfit ? 0 : last })
+  const all = others(s).flatMap((id) => reports.of.get(id) ?? [])
+  const n = s.replicas.length
+  const needed = quorum(n) - 1
+  const indices = all.map((one) => one.executed).sort((a, b) => a - b)
+  const executed = indices[Math.max(needed - 1, all.length - weakQuorum(n))]
+  const numbers = all.map((one) => one.number).sort((a, b) => b - a)
+  const quorumSince = numbers[isUnfit(s) ? needed : needed - 1] ?? 0
+  reports.summary = executed === undefined ? null : { executed, last, quorumSince }
+}
