@@ -1,69 +1,175 @@
-// How long a three-node cluster takes to serve again after its leader is killed with SIGKILL.
+// How long three nodes take to acknowledge a write after their leader has failed, beside etcd.
 //
-//   npm run build && node bench/failover.mjs [runs] [election-timeout-ms]
+//   npm run build && node bench/failover.mjs [KILLS] [ELECTION-TIMEOUT-MS] [--old CHECKOUT]
 //
-// T is the lower bound of the election timeout (default 1,000 ms). Time counts from the kill to the next
-// acknowledged write of a client that keeps trying.
-
+// CHECKOUT: a built earlier release, for the rows of mixed clusters. Needs Debian's etcd-server, golang-go and
+// golang-etcd-server-dev.
+//
+// Time counts from the signal to the first acknowledged Put that began after it. All clients measure the same failures.
+// Each repeats a Put that fails, and begins another every 50 ms, since etcd loses those that it forwards to a failed
+// leader. Idle clusters wait for their timeouts side by side, and no node restarts while any is measured.
+import { spawn } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
 import { LocalCluster } from '../dist/cli/local/cluster.js'
-import { Client } from '../dist/client/index.js'
+import { QUORATE } from '../dist/cli/local/node.js'
+import { Client, EtcdClient } from '../dist/client/index.js'
+import { connect } from '../dist/rpc/channel.js'
+import { etcdMaintenance } from '../dist/rpc/etcd-services.js'
+import { buildGoClient } from './support/go-client.mjs'
 
-const runs = Number(process.argv[2] ?? 20)
-const T = Number(process.argv[3] ?? 1_000)
-const timing = ['--election-timeout', String(T), '--heartbeat-interval', String(T / 10)]
-const cluster = await LocalCluster.start({ flags: timing })
-const { names, endpoints } = cluster
-const client = new Client({ endpoints, commandTimeoutMs: 20_000, attemptTimeoutMs: 500 })
-const times = []
+const ANOTHER_PUT_MS = 50
+const WRITERS = 50
+const LOAD_MS = 500
+const FAILOVER_MS_MAX = 30_000
+const CLIENTS = ['Go client', 'EtcdClient', 'Client']
+
+const { values, positionals } = parseArgs({
+  options: { old: { type: 'string' } },
+  allowPositionals: true,
+})
+const [kills = 20, T = 1_000] = positionals.map(Number)
+const flags = ['--election-timeout', String(T), '--heartbeat-interval', String(T / 10)]
+const dir = mkdtempSync(join(tmpdir(), 'quorate-go-'))
+process.once('exit', () => rmSync(dir, { recursive: true, force: true }))
+const goProgram = buildGoClient(dir, 'failover')
+
+const beside = (failure, more) => [
+  { failure, name: 'Quorate', programs: [QUORATE, QUORATE, QUORATE], ...more },
+  { failure, name: 'etcd', programs: ['etcd', 'etcd', 'etcd'], ...more },
+]
+const mixed = (values.old === undefined ? [] : [1, 2, 3]).map((count) => ({
+  failure: 'killed, idle',
+  name: `${count} of 3 old`,
+  programs: [0, 1, 2].map((i) => (i < count ? resolve(values.old, 'bin/quorate.js') : QUORATE)),
+}))
+const idle = [...beside('killed, idle'), ...mixed, ...beside('frozen, idle', { freezes: true })]
+const loaded = beside(`killed, ${WRITERS} writers`, { writers: WRITERS })
+const rows = [...idle, ...loaded]
+// Each cluster cleans up at the exit.
+process.setMaxListeners(2 * rows.length)
+
 try {
-  await put(0)
-  for (let run = 1; run <= runs; run++) {
-    await cluster.converged()
-    const leader = await cluster.leader()
-    const killedAt = performance.now()
-    const killed = cluster.node(leader).stop('SIGKILL')
-    const elected = electedBeside(leader)
-    await put(run)
-    const took = performance.now() - killedAt
-    times.push(took)
-    const election = ((await elected) - killedAt).toFixed(0)
-    console.log(
-      `run ${run}: ${leader} killed, successor after ${election} ms, a write after ${took.toFixed(0)} ms`,
+  for (const row of rows) await start(row)
+  for (let kill = 1; kill <= kills; kill++) {
+    await Promise.all(rows.map(leaderOf))
+    const connected = await Promise.all(idle.map(clientsOf))
+    // At different moments, and at any point between two heartbeats.
+    const measured = idle.map(async (row, i) => {
+      await sleep(150 * i + (Math.random() * T) / 10)
+      await fail(row, connected[i])
+    })
+    await Promise.all(measured)
+    for (const row of loaded) {
+      const clients = await clientsOf(row)
+      await sleep(LOAD_MS + (Math.random() * T) / 10)
+      await fail(row, clients)
+    }
+    for (const row of rows) revive(row)
+    console.error(
+      `${kill} of ${kills}, ms: ${rows.map(({ times }) => times.at(-1)[0].toFixed(0)).join(' ')}`,
     )
-    await killed
-    cluster.node(leader).start()
   }
 } finally {
-  client.close()
-  await cluster.close()
+  for (const { cluster } of rows) await cluster?.close()
 }
-times.sort((a, b) => a - b)
-const at = (p) => times[Math.min(times.length - 1, Math.ceil(p * times.length) - 1)]
-const inT = (ms) => `${ms.toFixed(0)} ms (${(ms / T).toFixed(2)} T)`
-console.log(
-  `failover over ${runs} runs, T ${T} ms: p50 ${inT(at(0.5))}, p95 ${inT(at(0.95))}, max ${inT(at(1))}`,
-)
-process.exit(at(0.95) <= 2 * T && at(1) <= 4 * T ? 0 : 1)
 
-/** When one of the others says that it leads. */
-async function electedBeside(killed) {
-  const others = endpoints.filter((_, i) => names[i] !== killed)
-  for (;;) {
-    for (const endpoint of others) {
-      const status = await client.status(endpoint, { timeoutMs: 500 }).catch(() => null)
-      if (status?.role === 'leader') return performance.now()
-    }
-    await new Promise((done) => setTimeout(done, 10))
+console.log(`${kills} failures a row, T = ${T} ms: median (longest) in ms\n`)
+console.log(`| leader | cluster | ${CLIENTS.join(' | ')} | median to etcd's, Go client |`)
+console.log('|---|---|---|---|---|---|')
+for (const row of rows) {
+  const etcd = rows.find(({ name, failure }) => name === 'etcd' && failure === row.failure)
+  const cells = CLIENTS.map((_, i) =>
+    i < row.times[0].length ? `${at(row, i, 0.5).toFixed(0)} (${at(row, i, 1).toFixed(0)})` : '',
+  )
+  const ratio = (at(row, 0, 0.5) / at(etcd, 0, 0.5)).toFixed(2)
+  console.log(`| ${[row.failure, row.name, ...cells, ratio].join(' | ')} |`)
+}
+const isInTime = (row) => at(row, 0, 0.95) <= 2 * T && at(row, 0, 1) <= 4 * T
+process.exit([idle[0], loaded[0]].every(isInTime) ? 0 : 1)
+
+function at({ times }, client, share) {
+  const sorted = times.map((ms) => ms[client]).sort((a, b) => a - b)
+  return sorted[Math.ceil(share * sorted.length) - 1]
+}
+
+async function start(row) {
+  row.times = []
+  row.cluster = await LocalCluster.create({ program: row.programs[0], flags })
+  revive(row)
+}
+
+function revive({ cluster, programs }) {
+  for (const [i, node] of cluster.nodes.entries()) {
+    if (!node.alive) node.start({ program: programs[i] })
+    else node.process.child.kill('SIGCONT')
   }
 }
 
-async function put(i) {
-  for (;;) {
-    try {
-      await client.put(`run-${i}`, 'x')
-      return
-    } catch (error) {
-      if (error.kind === 'Indeterminate' || error.kind === 'InvalidRequest') throw error
-    }
+/** Waits until all nodes name the same leader, and returns it. */
+function leaderOf({ cluster }) {
+  return cluster.until('a leader', async () => {
+    const all = await Promise.all(cluster.endpoints.map(statusOf))
+    if (all.some((status) => status === null || status.leader !== all[0]?.leader)) return null
+    return cluster.nodes[all.findIndex(({ leader, header }) => leader === header.memberId)] ?? null
+  })
+}
+
+async function statusOf(endpoint) {
+  const channel = connect(endpoint)
+  const status = await channel
+    .unary(etcdMaintenance.status, {}, { timeoutMs: 1_000 })
+    .catch(() => null)
+  channel.close()
+  return status
+}
+
+/** New ones for each failure, as the last ones would still avoid the node that has restarted. */
+async function clientsOf({ cluster: { endpoints }, name, writers = 0 }) {
+  const args = ['-endpoints', endpoints.join(), '-writers', String(writers)]
+  const go = spawn(goProgram, args, { stdio: ['pipe', 'pipe', 'ignore'] })
+  const lines = createInterface(go.stdout)[Symbol.asyncIterator]()
+  const nextLine = async () => {
+    if ((await lines.next()).done) throw new Error('the Go client has ended')
   }
+  const ours = (name === 'etcd' ? [EtcdClient] : [EtcdClient, Client]).map(
+    (Kind) => new Kind({ endpoints }),
+  )
+  for (const client of ours) for (const _ of endpoints) await untilWritten(client)
+  await nextLine()
+  const put = () => {
+    go.stdin.write('\n')
+    return nextLine()
+  }
+  return [{ put, close: () => go.stdin.end() }, ...ours]
+}
+
+async function fail(row, clients) {
+  const leader = await leaderOf(row)
+  const began = performance.now()
+  const signalled = row.freezes ? leader.process.child.kill('SIGSTOP') : leader.stop('SIGKILL')
+  const timed = clients.map((client) => untilWritten(client).then(() => performance.now() - began))
+  row.times.push(await Promise.all(timed))
+  for (const client of clients) client.close()
+  await signalled
+}
+
+function untilWritten(client) {
+  let isOver = false
+  let timers = []
+  return new Promise((written, failed) => {
+    const put = () => {
+      if (!isOver) client.put('key', 'value').then(written, () => setTimeout(put, 1))
+    }
+    const late = () => failed(new Error(`no write within ${FAILOVER_MS_MAX} ms`))
+    timers = [setInterval(put, ANOTHER_PUT_MS), setTimeout(late, FAILOVER_MS_MAX)]
+    put()
+  }).finally(() => {
+    isOver = true
+    timers.forEach(clearTimeout)
+  })
 }

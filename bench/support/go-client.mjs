@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 
 /** Gives the program's path, within `dir`. */
-export function buildGoClient(dir) {
-  const program = join(dir, 'put')
-  execFileSync('go', ['build', '-o', program, join(import.meta.dirname, '../etcd-go/put.go')], {
+export function buildGoClient(dir, name = 'put') {
+  const program = join(dir, name)
+  execFileSync('go', ['build', '-o', program, join(import.meta.dirname, `../etcd-go/${name}.go`)], {
     // Debian's sources of etcd's client, as they are installed.
     env: { ...process.env, GO111MODULE: 'off', GOPATH: '/usr/share/gocode' },
     stdio: 'inherit',

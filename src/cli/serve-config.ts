@@ -133,6 +133,9 @@ function compose(
         (flag) => `${where(flag)} has no effect over PBFT without --client-signing-key-file`,
       ),
     )
+  const leaderPriority = settingOf(values, 'leader-priority')
+  if (protocol === 'pbft' && leaderPriority > 0)
+    throw usageError(`${where('leader-priority')}: with PBFT the view determines the primary`)
   const timing = timingOf(values, warnings)
   checkDataDir(dataDir, where)
   const isJoining =
@@ -162,6 +165,7 @@ function compose(
       dashboard: settingOf(values, 'dashboard'),
       http: { hosts: values['host-whitelist'] ?? [], origins: values.cors ?? [] },
       timing,
+      leaderPriority,
       limits: limitsOf(values, where),
       users: usersOf(values, where),
       slow: sectionOf(values, 'slow', DEFAULT_SLOW),

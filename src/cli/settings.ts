@@ -10,6 +10,7 @@ import {
   DEFAULT_SLOW,
   DEFAULT_TIMING,
   DEFAULT_USERS,
+  LEADER_PRIORITY_MAX,
   type NodeConfig,
   RECORDER_BYTES,
   RECORDER_BYTES_MAX,
@@ -378,6 +379,13 @@ export const SETTINGS = {
     help: "interval of the leader's heartbeats",
     default: DEFAULT_TIMING.heartbeatMs,
     key: 'timing.heartbeatMs',
+  },
+  'leader-priority': {
+    read: whole(0, LEADER_PRIORITY_MAX, 'a priority'),
+    argument: 'n',
+    help: 'Raft: a leader hands over to a healthy voter with a higher one, 0 to 1000',
+    default: 0,
+    page: 'failover.md#leader-priorities',
   },
   'snapshot-count': {
     read: whole(1, 100_000_000, 'entries'),

@@ -148,6 +148,9 @@ export interface Holding {
   readonly isMemoryLow: boolean
 }
 
+/** Why a leader that could go on hands over without being asked to. */
+export type HandOverReason = 'priority' | 'slow-disk' | 'slow-event-loop'
+
 export type Input<M> =
   | Tick
   /** `from` is the authenticated peer. All signatures in the message are verified already. */
@@ -183,7 +186,7 @@ export type Input<M> =
       readonly peer?: NodeId
       readonly unreadable?: boolean
     }
-  | { readonly type: 'TransferLeadership'; readonly to: NodeId }
+  | { readonly type: 'TransferLeadership'; readonly to: NodeId; readonly reason?: HandOverReason }
   /** Changes the members. The status reports the result in `endedChange`. */
   | {
       readonly type: 'ChangeMembers'
@@ -321,6 +324,11 @@ export interface CoreStatus {
   readonly isLogHeld?: true | undefined
   /** Raft: whether `leader` has sent nothing for an election timeout. A learner never forgets it. */
   readonly isLeaderSilent?: true | undefined
+  /**
+   * Raft: whether there is no `leader` because its connection has closed, less than an election
+   * timeout ago. The next one is expected at any moment.
+   */
+  readonly isFailingOver?: true | undefined
   /** What `snapshotBytes` of a Tick is compared with. Absent: no snapshot is being written. */
   readonly snapshotBytesExpected?: number | undefined
 }
@@ -341,6 +349,8 @@ export interface Core<M, R> {
    * count.
    */
   readFence?(): ReadFence | null
+  /** Raft: returns the peers that could take over from this leader now. */
+  successors?(): readonly NodeId[]
   /** Returns the complete hard state. Every WAL segment begins with it (PROTOCOL 5). */
   stateRecord(): R
   /**

@@ -134,6 +134,8 @@ export interface NodeConfig {
   readonly pbft: PbftKeys | null
   readonly peerAuth: PeerAuth
   readonly timing: Timing
+  /** Raft: a leader hands over to a voter with a higher one. Default 0. */
+  readonly leaderPriority?: number
   readonly limits: NodeLimits
   /** Default: those of DEFAULT_USERS. */
   readonly users?: UsersConfig
@@ -288,6 +290,8 @@ export const DEFAULT_LIMITS: NodeLimits = {
  * (COMMUNICATOR_LIMITS); a larger one could never be committed and would block the log behind it.
  */
 const REQUEST_BYTES_MAX = 6 * 1024 * 1024
+
+export const LEADER_PRIORITY_MAX = 1_000
 
 /** At least one tick for each heartbeat. */
 export function tickOf(heartbeatMs: number): number {

@@ -13,6 +13,7 @@ import {
   DEFAULT_HTTP,
   DEFAULT_LIMITS,
   DEFAULT_TIMING,
+  LEADER_PRIORITY_MAX,
   type NodeConfig,
   type NodeLimits,
   type Timing,
@@ -57,6 +58,11 @@ export interface NodeOptions {
   readonly peerAuth?: 'required' | 'optional'
   /** TLS on both ports and for connections to the other members, which all need it too. */
   readonly tls?: NodeTlsFiles
+  /**
+   * Raft only: a leader hands over to a healthy voter with a higher priority, once that has kept up
+   * for five election timeouts. A whole number from 0 (the default) to 1,000.
+   */
+  readonly leaderPriority?: number
   readonly timing?: Partial<Timing>
   readonly limits?: Partial<NodeLimits>
   readonly log?: Log
@@ -127,6 +133,7 @@ export function toConfig(options: NodeOptions): NodeConfig {
     http: DEFAULT_HTTP,
     dashboard: DEFAULT_DASHBOARD,
     timing,
+    leaderPriority: priorityOf(options),
     limits: withDefaults(DEFAULT_LIMITS, options.limits),
   }
   checkConfig(config)
@@ -172,6 +179,20 @@ function protocolOf({ protocol = 'raft', pbft }: NodeOptions): ProtocolName {
   if (protocol === 'raft' && pbft !== undefined)
     throw usage("pbft: Raft has no keys; did you mean protocol: 'pbft'?")
   return protocol
+}
+
+function priorityOf({ protocol, leaderPriority = 0 }: NodeOptions): number {
+  if (
+    !Number.isInteger(leaderPriority) ||
+    leaderPriority < 0 ||
+    leaderPriority > LEADER_PRIORITY_MAX
+  )
+    throw usage(
+      `leaderPriority: expected a whole number from 0 to ${LEADER_PRIORITY_MAX}, got ${leaderPriority}`,
+    )
+  if (protocol === 'pbft' && leaderPriority > 0)
+    throw usage('leaderPriority: with PBFT the view determines the primary')
+  return leaderPriority
 }
 
 /** Applies defaults; a property that is set to undefined counts as not given. */

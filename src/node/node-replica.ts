@@ -188,8 +188,9 @@ export class NodeReplica implements ServedReplica {
     return count >= quorum(all) ? null : `no quorum: ${count} of ${all} replicas are connected`
   }
 
+  /** Also true during a failover: calls that require a leader wait for it, and watches stay open. */
   get leaderKnown(): boolean {
-    return this.progress.leader !== null
+    return this.progress.leader !== null || this.#running?.driver.coreStatus.isFailingOver === true
   }
 
   /**

@@ -6,6 +6,7 @@
 import { type Log, SILENT } from '../base/log.js'
 import type { Note } from '../consensus/contract.js'
 import { addedAt } from '../consensus/ids.js'
+import { AlarmType } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { pagesOf, type StateMachine } from '../machine/state-machine.js'
 import { Replica } from '../replica/replica.js'
 import type { ReplicaEvents } from '../replica/surroundings.js'
@@ -162,6 +163,11 @@ async function run<M extends { readonly type: string }, R extends { readonly typ
     timing: config.timing,
     limits: { driver: { queuedBytesMax: logShare(opened.host.memory.maxBytes) } },
     isMemoryLow: () => opened.host.memory.isNearlyLow(),
+    leaderPriority: config.leaderPriority,
+    // A leader with a full disk or a differing state hands over, and must not get the lead back.
+    mayLead: () =>
+      served.notReady() === null &&
+      !opened.kv?.alarms.some(({ alarm }) => alarm === AlarmType.CORRUPT),
     recording: opened.incidents.recording(consensus.recordable()),
   })
   opened.incidents.follow(replica.recorder)
@@ -260,6 +266,7 @@ const LOGGED_NOTES: ReadonlySet<string> = new Set([
   'became-follower',
   'stepped-down-without-quorum',
   'stepped-down-slow-disk',
+  'leader-disconnected',
   'log-truncated',
   'snapshot-taken',
   'snapshot-failed',

@@ -6,6 +6,7 @@
 import { principalOf } from '../consensus/auth.js'
 import type { Note, Request } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
+import { voteResult } from '../consensus/quorum.js'
 import { UNORDERED_ANSWER_BYTES_MAX, UNORDERED_QUERY_BYTES_MAX } from '../consensus/request-size.js'
 import { encodeOk } from '../machine/answers.js'
 import type { SessionMachine } from '../machine/machine.js'
@@ -24,6 +25,7 @@ import { type SnapshotLimits, Snapshots } from './snapshots.js'
 import type { FetcherLimits } from './state-transfer/fetcher.js'
 import { StateTransfer } from './state-transfer.js'
 import type { Storage } from './storage.js'
+import { Succession } from './succession.js'
 import type { Consensus, Peers, Surroundings } from './surroundings.js'
 
 /** After this time without a write, the log gets a record that marks its end. */
@@ -60,6 +62,10 @@ export interface ReplicaSetup<M extends { readonly type: string }, R> extends Su
   readonly limits: ReplicaLimits
   /** Whether the process is close to its memory limit. Absent: never. */
   readonly isMemoryLow?: () => boolean
+  /** Raft: a leader hands over to a voter with a higher one. Default 0. */
+  readonly leaderPriority?: number | undefined
+  /** Whether the host knows no reason against leading, such as a full disk. Absent: it never does. */
+  readonly mayLead?: () => boolean
   readonly trace?: Trace<M, R>
   /** With this, and without a `trace`, the replica records the inputs of its core. */
   readonly recording?: Recording<M> | undefined
@@ -81,6 +87,10 @@ export class Replica<M extends { readonly type: string }, R> {
   #appendedAt = 0
   /** The number of the timer for the next tick. Earlier timers do nothing. */
   #timer = 0
+  readonly #succession: Succession
+  /** When the period of `#succession` ends, and what was committed when it began. */
+  #period = { endsAt: 0, commitIndex: 0 }
+  #isLeaving = false
   #stopped = false
 
   /** Nothing happens before the call has returned. */
@@ -117,6 +127,7 @@ export class Replica<M extends { readonly type: string }, R> {
         : new StateTransfer({ ...setup, snapshots, owner, parts, limits: limits.fetcher })
     this.queue = new MachineQueue(this.machine, snapshots, setup)
     const { tickMs, heartbeatMs, electionTimeoutMs } = timing
+    this.#succession = new Succession(setup.leaderPriority ?? 0, electionTimeoutMs)
     const quietTicks = Math.min(DEFAULT_LIMITS.catchUpTicksMax, Math.floor(heartbeatMs / tickMs))
     // PBFT's primary forms its batches itself.
     const busyRequests = parts === undefined ? DEFAULT_LIMITS.busyRequests : Number.MAX_SAFE_INTEGER
@@ -195,6 +206,7 @@ export class Replica<M extends { readonly type: string }, R> {
    */
   leave(msMax: number, done: () => void): void {
     const { clock, peers, recovered } = this.#setup
+    this.#isLeaving = true
     const until = clock.now() + msMax
     const look = (successor: NodeId | null): void => {
       const { leader } = this.driver.coreStatus
@@ -224,6 +236,35 @@ export class Replica<M extends { readonly type: string }, R> {
     this.scrubber.advance()
     events.ticked?.(now)
     this.#tickLater()
+    if (now >= this.#period.endsAt) this.#endPeriod(now)
+  }
+
+  #endPeriod(now: number): void {
+    const { peers, recovered, timing } = this.#setup
+    const { term, commitIndex } = this.driver.coreStatus
+    const isFit = this.#isFitToLead()
+    this.#period = { endsAt: now + timing.electionTimeoutMs, commitIndex }
+    const delay = this.delays.takeLongest(now)
+    const successors = recovered.core.successors?.()
+    // The delays of a start say nothing about the node's health.
+    if (successors === undefined || this.driver.whyNotServing() !== null) return
+    const offers = new Map<NodeId, number>()
+    for (const id of successors) {
+      const priority = peers.offerOf?.(id) ?? null
+      if (priority !== null) offers.set(id, priority)
+    }
+    const handOver = this.#succession.step({ delay, isFit, term, offers })
+    peers.offerToLead?.(this.#succession.offer)
+    if (handOver !== null) this.driver.transferLeadership(handOver.to, handOver.reason)
+  }
+
+  #isFitToLead(): boolean {
+    const { peers, recovered, mayLead } = this.#setup
+    const { configuration, missing } = this.driver.coreStatus
+    if (this.#isLeaving || missing > 0 || mayLead?.() === false) return false
+    if (this.machine.appliedIndex < this.#period.commitIndex) return false
+    const isReached = (id: NodeId) => id === recovered.self.id || peers.connected(id)
+    return voteResult(configuration, isReached) === 'won'
   }
 
   #readClocks(): [now: number, time: number] {

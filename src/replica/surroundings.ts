@@ -61,6 +61,10 @@ export interface Peers {
   askPart(from: NodeId, snapshot: Uint8Array, part: Uint8Array): void
   /** No more parts are requested from this peer for now. */
   leaveParts(from: NodeId): void
+  /** Reports to all peers that this node offers to lead with this priority or, with null, does not. */
+  offerToLead?(priority: number | null): void
+  /** Returns what a connected peer has reported last, or null. */
+  offerOf?(id: NodeId): number | null
 }
 
 /** Absent in protocols that were written for an earlier release. */

@@ -22,7 +22,7 @@ import { ledgerApplication } from './ledger-load.js'
 import { Membership } from './membership.js'
 import { Network, NO_LINK_FAULTS } from './network/network.js'
 import { SimNode } from './node/node.js'
-import type { NodeContext } from './node-context.js'
+import type { Disturbance, NodeContext } from './node-context.js'
 import type { ChangingKeys, SimProtocol } from './protocol.js'
 import { STREAM, streamOf } from './streams.js'
 import type { SwarmOptions } from './swarm.js'
@@ -45,7 +45,12 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
   readonly nodes: SimNode<M, R, O, C>[]
   readonly network: Network
   readonly clientApi: ClientApi
-  readonly disturbance = { slowMachineMs: 0, slowDiskMs: 0, snapshotFails: 0, snapshotFlips: 0 }
+  readonly disturbance: Disturbance = {
+    slowMachineMs: 0,
+    slowDiskMs: 0,
+    snapshotFails: 0,
+    snapshotFlips: 0,
+  }
   readonly notes = new Map<string, number>()
   readonly effort = new Effort()
   readonly faulty: Faulty
@@ -106,6 +111,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
     const checker = new ClusterChecker((id) => world.atEndOfEvent(() => this.#checkRestored(id)))
     const appended = new AppendedRequests()
     const shown = this.#shown
+    const offers = new Map<NodeId, number | null>()
     const members: Member[] = []
     for (let i = 1; i <= swarm.nodes; i++) members.push({ id: `n${i}`, uid: `uid-${i}` })
     const ids = members.map(({ id }) => id)
@@ -150,6 +156,7 @@ export class Cluster<M extends { readonly type: string }, R, O, C extends Core<M
         membership: this.membership,
         disturbance: this.disturbance,
         effort: this.effort,
+        offers,
         isRunning: (id) => this.#byId.get(id)?.alive === true,
         send: (from, to, bytes) => this.#connections.send(from, to, bytes),
         sendSnapshot: (from, to, file, done) =>

@@ -20,6 +20,8 @@ import type { World } from './world.js'
 export interface Disturbance {
   slowMachineMs: number
   slowDiskMs: number
+  /** Raft: a node whose syncs take half an election timeout longer. */
+  slowDiskOf?: NodeId | undefined
   snapshotFails: number
   /** Probability that a bit of a sent piece is flipped. */
   snapshotFlips: number
@@ -51,6 +53,8 @@ export interface NodeContext<M extends { readonly type: string }, R, O, C extend
   /** One of its own snapshots may be missing or replaced. */
   readonly mayLoseSnapshots: boolean
   isRunning(id: NodeId): boolean
+  /** The priorities of the running nodes that offer to lead. */
+  readonly offers: Map<NodeId, number | null>
   send(from: NodeId, to: NodeId, bytes: Uint8Array): void
   sendSnapshot(
     from: NodeId,

@@ -61,6 +61,10 @@ export interface SwarmOptions {
   readonly losesLogEnds?: boolean
   /** Whether files of snapshots rot on all nodes after the other faults (run/rotting.ts). */
   readonly rotsAtEnd?: boolean
+  /** Raft: by the position of a node. Absent: 0. */
+  readonly leaderPriorities?: readonly number[]
+  /** Raft: whether a transfer of leadership also makes the successor's disk slow, until the next. */
+  readonly slowsLeaders?: boolean
   /** Numbers of strikes that are drawn but not executed. For shrinking. */
   readonly mutedStrikes: ReadonlySet<number>
   /** Periods in which messages have no faults. For shrinking. */
@@ -145,6 +149,8 @@ export function drawSwarm(seed: number): SwarmOptions {
     losesLogEnds: chance(r, LOST_LOG_ENDS_SHARE) && !hopeless,
     awaitsClients: chance(r, 1 / 3),
     rotsAtEnd: chance(r, 1 / 2),
+    leaderPriorities: chance(r, 1 / 3) ? Array.from({ length: nodes }, () => nextInt(r, 0, 2)) : [],
+    slowsLeaders: chance(r, 1 / 3),
     limits: PRODUCTION_LIMITS,
   }
 }

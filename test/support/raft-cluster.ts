@@ -127,14 +127,14 @@ export class RaftNode extends CoreNode<Message, WalRecord, Raft> {
     return effects
   }
 
-  tick(): void {
+  tick(disconnected?: readonly NodeId[]): void {
     const { state } = this.core
     // 0 is the timeout of a sole voter, which is not drawn.
     if (this.#cluster.hasFixedTimeouts && state.electionTimeout > 0)
       state.electionTimeout = state.electionWait + ((3 * this.#place) % state.electionWait)
     this.now += TICK_MS
     const { now, nextDeadline, features } = this
-    this.step({ type: 'Tick', now, nextDeadline, features })
+    this.step({ type: 'Tick', now, nextDeadline, features, ...(disconnected && { disconnected }) })
   }
 
   /** The host has written the snapshot that the core requested. */

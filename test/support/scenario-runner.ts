@@ -212,6 +212,11 @@ const COMMANDS: { readonly [name: string]: Command } = {
     c.trace(`${who} has its snapshot through ${newest} where its disk is damaged`)
   },
 
+  close(c, [from, at, ...nodes]) {
+    if (at !== 'at') throw new Error('close WHO at WHOM')
+    for (const who of nodes) c.node(who).tick([c.idOf(from)])
+  },
+
   // Clients and operators.
   propose(c, [who, ...names]) {
     c.propose(who, names)

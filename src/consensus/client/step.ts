@@ -28,6 +28,11 @@ import {
  * node in time.
  */
 const ATTEMPT_FACTOR_MAX = 4
+/**
+ * After so many failures another node is still asked without a pause. A failover can take four: the
+ * leader fails, a follower still names it, it cannot be reached, a follower names the next one.
+ */
+const PROMPT_FAILURES_MAX = 4
 
 export function stepClient(c: ClientState, input: ClientInput): ClientEffect[] {
   const out: ClientEffect[] = []
@@ -174,11 +179,11 @@ function onOpened(c: ClientState, number: number, outcome: ReplyOutcome): void {
     }
   }
   if (opening.attempt?.number !== number) return
-  const to = opening.attempt.to
+  const { attempt } = opening
   opening.attempt = null
   opening.failures++
   if (outcome.type === 'Indeterminate') opening.unanswered++
-  opening.retryAt = retryAt(c, to, opening.failures, outcome)
+  opening.retryAt = retryAt(c, attempt, opening.failures, outcome)
 }
 
 function onReply(
@@ -207,7 +212,7 @@ function onReply(
   if (!definite) operation.unknown.push(reply.attempt)
   if (outcome.type === 'Indeterminate') operation.unanswered++
   operation.failures++
-  operation.retryAt = retryAt(c, current.to, operation.failures, outcome)
+  operation.retryAt = retryAt(c, current, operation.failures, outcome)
 }
 
 /** Returns whether this ended the operation. */
@@ -242,18 +247,27 @@ function onAnswer(
 }
 
 /** Decides when to try again, and with which node. */
-function retryAt(c: ClientState, asked: NodeId, failures: number, outcome: ReplyOutcome): number {
+function retryAt(
+  c: ClientState,
+  attempt: Attempt,
+  failures: number,
+  outcome: ReplyOutcome,
+): number {
+  const { to: asked, sentAt, timeoutMs } = attempt
   if (outcome.type === 'NotLeader') {
     const hint = outcome.leader
     if (hint !== null && hint !== asked && c.options.nodes.includes(hint)) {
       c.leader = hint
       // A hint is followed at once, unless two nodes keep naming each other.
-      if (failures <= 2) return c.now
+      if (failures <= PROMPT_FAILURES_MAX) return c.now
     } else {
       lookElsewhere(c, asked)
     }
   } else if (outcome.type === 'Indeterminate' || outcome.type === 'Unreachable') {
     lookElsewhere(c, asked)
+    // A lost connection ends an attempt early. After a timeout the cluster may be overloaded.
+    const isEarly = c.now - sentAt < timeoutMs / 2
+    if (isEarly && failures <= PROMPT_FAILURES_MAX && c.options.nodes.length > 1) return c.now
   }
   const { backoffMsMin, backoffMsMax } = c.options
   const most = backoffMs(backoffMsMin, backoffMsMax, failures)

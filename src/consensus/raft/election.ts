@@ -6,6 +6,7 @@ import { assert } from '../../base/assert.js'
 import { addedAt, compareNodeIds, type NodeId } from '../ids.js'
 import { isVoter, replicaIds, type VoteResult, voteResult } from '../quorum.js'
 import { advanceCommit } from './commitment.js'
+import { endFailover, isFailingOver, onPreVoteAnswered } from './failover.js'
 import { appendOwn, broadcastAppend } from './leader-replication.js'
 import { isUpToDate, isWhole, lastEntry, lastIndex } from './log.js'
 import type { PreVote, PreVoteReply, RequestVote, RequestVoteReply } from './messages.js'
@@ -22,7 +23,7 @@ import {
 import { continuedTime, hearTime, NO_TICK } from './time.js'
 
 /** Returns the other voters in a fixed order. */
-function otherVoters(s: State): NodeId[] {
+export function otherVoters(s: State): NodeId[] {
   const { voters, votersOutgoing } = configurationOf(s)
   const all = new Set([...voters, ...votersOutgoing])
   all.delete(s.id)
@@ -133,7 +134,9 @@ function requestVotes(s: State, out: RaftOut): void {
 }
 
 export function tickElection(s: State, out: RaftOut): void {
-  if (s.electionElapsed % s.options.heartbeatTicks === 0) requestVotes(s, out)
+  // A voter ignores the request if it notices the leader's crash a moment later than this node.
+  const isUrgent = s.role.type === 'pre-candidate' && isFailingOver(s)
+  if (isUrgent || s.electionElapsed % s.options.heartbeatTicks === 0) requestVotes(s, out)
 }
 
 /**
@@ -142,6 +145,7 @@ export function tickElection(s: State, out: RaftOut): void {
  */
 export function becomeLeader(s: State, out: RaftOut): void {
   assert(s.role.type === 'candidate', 'only a candidate is elected')
+  endFailover(s, out)
   const next = lastIndex(s.log) + 1
   const base = continuedTime(s)
   hearTime(s, { term: s.term, time: base })
@@ -224,8 +228,8 @@ export function onRequestVote(s: State, from: NodeId, m: RequestVote, out: RaftO
 }
 
 /**
- * Handles PreVote (thesis §9.6): replies whether this node would vote. Its term, vote and timer do
- * not change.
+ * Handles PreVote (thesis §9.6): replies whether this node would vote. Its term and vote do not
+ * change.
  */
 export function onPreVote(s: State, from: NodeId, m: PreVote, out: RaftOut): void {
   assert(m.term >= s.term)
@@ -240,6 +244,7 @@ export function onPreVote(s: State, from: NodeId, m: PreVote, out: RaftOut): voi
     peer: from,
     term: m.term,
   })
+  onPreVoteAnswered(s, from, m, voteGranted, out)
 }
 
 export function onPreVoteReply(s: State, from: NodeId, m: PreVoteReply, out: RaftOut): void {
@@ -249,7 +254,9 @@ export function onPreVoteReply(s: State, from: NodeId, m: PreVoteReply, out: Raf
     out.note({ rule: 'thesis §9.6', event: 'stale-reply', peer: from, term: m.term })
     return
   }
-  recordVote(s.role.votes, from, m.voteGranted)
+  // The voter hears its leader again (`endFailover`). It is asked anew.
+  if (!m.voteGranted && s.role.votes.get(from) === true) s.role.votes.delete(from)
+  else recordVote(s.role.votes, from, m.voteGranted)
   switch (tally(s, s.role.votes)) {
     case 'won':
       becomeCandidate(s, { transfer: false }, out)

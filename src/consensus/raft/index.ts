@@ -7,6 +7,7 @@ import { isVoter } from '../quorum.js'
 import * as Codec from './codec.js'
 import { applyCommitted } from './commitment.js'
 import { leaderIsAlive } from './election.js'
+import { isFailingOver } from './failover.js'
 import { lastIndex, missingCount, NO_ENTRY, snapshotIndex, termAt } from './log.js'
 import { isLogFull, snapshotBytesExpected } from './log-space.js'
 import { configuredAt } from './member-changes.js'
@@ -24,6 +25,7 @@ import { noteDamage } from './repair.js'
 import { decodeShape, encodeShape, shapeOf } from './shape.js'
 import { configurationOf, leaderOf, type State } from './state.js'
 import { stepState } from './step.js'
+import { successors } from './transfer.js'
 
 export type { Message } from './messages.js'
 export { DEFAULT_OPTIONS, type Options } from './options.js'
@@ -76,8 +78,14 @@ export class Raft implements Core<Message, WalRecord> {
       isLogFull: isLogFull(s) || undefined,
       isLogHeld: s.held !== undefined || undefined,
       isLeaderSilent: (leaderOf(s) !== null && !leaderIsAlive(s)) || undefined,
+      isFailingOver: isFailingOver(s) || undefined,
       snapshotBytesExpected: s.takingSnapshot === null ? undefined : snapshotBytesExpected(s),
     }
+  }
+
+  /** Optional, so that a program's stand-in for this class needs none. */
+  successors?(): readonly NodeId[] {
+    return successors(this.state)
   }
 
   stateRecord(): WalRecord {

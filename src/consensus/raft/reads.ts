@@ -156,6 +156,13 @@ export function tickReads(s: State, out: RaftOut): void {
   s.role.reads = waiting
 }
 
+/** Sends a new leader the reads that the last one has not answered. */
+export function forwardReadsAgain(s: State, leader: NodeId, out: RaftOut): void {
+  if (s.role.type !== 'follower') return
+  for (const { id, index } of s.role.reads)
+    if (index === null) out.send(leader, { type: 'ReadIndex', term: s.term, id })
+}
+
 /** Rejects all waiting reads, as this node's role ends. */
 export function answerReadsOnRoleChange(s: State, out: RaftOut): void {
   if (s.role.type === 'follower') {

@@ -185,6 +185,7 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
     snapshotRetryTicks: 0,
     snapshotUnreadable: false,
     held: undefined,
+    failover: undefined,
     repair: Log.isWhole(log) ? null : newRepair(options.heartbeatTicks),
     damagedThrough: folded.lostTerm > 0 ? Log.lastIndex(log) : 0,
     snapshotsOut: new Map(),

@@ -108,6 +108,20 @@ export interface HeldLog {
   readonly memoryBytes: number
 }
 
+/** Kept for an election timeout after the connection of `leader` has closed in `term`. */
+export interface Failover {
+  readonly leader: NodeId
+  readonly term: number
+  /** Ticks since then. */
+  elapsed: number
+  /** The value of `elapsed` at which this node asks for pre-votes. Null: it does not, or did. */
+  turnAt: number | null
+  /** Who has got this node's pre-vote. */
+  readonly granted: NodeId[]
+  /** Whether a leader has been known since. */
+  isOver: boolean
+}
+
 export interface State {
   readonly id: NodeId
   readonly incarnation: number
@@ -142,6 +156,7 @@ export interface State {
    * another one or heard from a leader.
    */
   electionWait: number
+  failover?: Failover | undefined
 
   /** This node's monotonic clock (ms) at the last Tick. */
   now: number

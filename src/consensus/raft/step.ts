@@ -7,6 +7,7 @@ import { voteResult } from '../quorum.js'
 import { advanceCommit, advanceDurable } from './commitment.js'
 import { measureGains, tickHeldLog } from './compaction.js'
 import * as Election from './election.js'
+import { endFailover, tickFailover } from './failover.js'
 import { onAppendEntries } from './follower-append.js'
 import { onAppendEntriesReply, sendHeartbeat } from './leader-replication.js'
 import * as Members from './member-changes.js'
@@ -15,7 +16,14 @@ import * as Proposals from './proposals.js'
 import * as Reads from './reads.js'
 import * as Repair from './repair.js'
 import * as Snapshot from './snapshot.js'
-import { configurationOf, diskHangs, type Leader, type RaftOut, type State } from './state.js'
+import {
+  configurationOf,
+  diskHangs,
+  type Leader,
+  leaderOf,
+  type RaftOut,
+  type State,
+} from './state.js'
 import { NO_TICK } from './time.js'
 import * as Transfer from './transfer.js'
 
@@ -44,7 +52,7 @@ export function stepState(s: State, input: Input<Message>, out: RaftOut): void {
     case 'SnapshotFailed':
       return Snapshot.onSnapshotFailed(s, input, out)
     case 'TransferLeadership':
-      return Transfer.onTransferLeadership(s, input.to, out)
+      return Transfer.onTransferLeadership(s, input, out)
     case 'ChangeMembers':
       return Members.onChangeMembers(s, input, out)
     default:
@@ -58,6 +66,7 @@ function onReceive(s: State, from: NodeId, m: Message, out: RaftOut): void {
   if (m.type === 'FetchEntries') return Repair.onFetchEntries(s, from, m, out)
   if (m.type === 'FetchEntriesReply') return Repair.onFetchEntriesReply(s, from, m, out)
   if (m.type === 'PreVote' || m.type === 'RequestVote') Repair.onCandidate(s, from)
+  const isNewLeader = m.term > s.term || leaderOf(s) === null
   if (m.term > s.term && !meetHigherTerm(s, from, m, out)) return
   if (m.term < s.term) return answerLowerTerm(s, from, m, out)
   switch (m.type) {
@@ -74,7 +83,9 @@ function onReceive(s: State, from: NodeId, m: Message, out: RaftOut): void {
       Election.becomeFollower(s, s.term, from, out)
       s.electionElapsed = 0
       if (s.repair !== null) s.repair.silentTicks = 0
+      endFailover(s, out)
       onAppendEntries(s, from, m, out)
+      if (isNewLeader) Reads.forwardReadsAgain(s, from, out)
       return Reads.answerAppliedReads(s, out)
     case 'AppendEntriesReply':
       return onAppendEntriesReply(s, from, m, out)
@@ -148,6 +159,7 @@ function onTick(s: State, input: Tick, out: RaftOut): void {
   Snapshot.tickSnapshot(s, out)
   tickHeldLog(s, input.holding, out)
   Repair.tickRepair(s, out)
+  if (tickFailover(s, input.disconnected, out)) return
   s.electionElapsed++
   if (s.role.type === 'leader') return tickLeader(s, s.role, out)
   Reads.tickReads(s, out)

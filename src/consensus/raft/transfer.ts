@@ -2,22 +2,44 @@
  * Leadership transfer (thesis §3.10). The leader rejects new requests, brings the successor up to
  * date and asks it to start an election.
  */
+import type { HandOverReason } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import { becomeCandidate, mayCampaign } from './election.js'
 import { sendAppend } from './leader-replication.js'
 import { lastIndex } from './log.js'
 import type { TimeoutNow } from './messages.js'
-import type { Progress } from './progress.js'
+import { isActive, type Progress } from './progress.js'
 import { configurationOf, type Leader, type RaftOut, type State } from './state.js'
 
-export function onTransferLeadership(s: State, to: NodeId, out: RaftOut): void {
+/** Returns the voters that reply and are less than T behind. None during a transfer or a change. */
+export function successors(s: State): NodeId[] {
+  const { role } = s
+  const { voters, votersOutgoing } = configurationOf(s)
+  if (role.type !== 'leader' || role.transfer !== null) return []
+  if (role.change !== null || votersOutgoing.length > 0) return []
+  return voters.filter((id) => {
+    const p = role.progress.get(id)
+    return p?.state === 'replicate' && p.catchUp === undefined && isActive(p)
+  })
+}
+
+export function onTransferLeadership(
+  s: State,
+  { to, reason }: { readonly to: NodeId; readonly reason?: HandOverReason },
+  out: RaftOut,
+): void {
   const voter = configurationOf(s).voters.includes(to)
   if (s.role.type !== 'leader' || !voter || to === s.id) {
     out.note({ rule: 'thesis §3.10', event: 'transfer-refused', peer: to })
     return
   }
   s.role.transfer = { to, elapsed: 0, sent: false }
-  out.note({ rule: 'thesis §3.10', event: 'transfer-started', peer: to })
+  out.note({
+    rule: 'thesis §3.10',
+    event: 'transfer-started',
+    peer: to,
+    ...(reason && { detail: reason }),
+  })
   sendAppend(s, to, out)
   maybeSendTimeoutNow(s, out)
 }

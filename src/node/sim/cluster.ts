@@ -118,6 +118,7 @@ export class Cluster {
             },
       peerAuth: { secret: this.#secret, mode: null },
       timing: plan.timing,
+      leaderPriority: plan.hasPriorities ? n : 0,
       limits: {
         ...DEFAULT_LIMITS,
         snapshotEntries: plan.snapshotEntries,

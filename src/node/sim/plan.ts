@@ -42,6 +42,8 @@ export interface Plan {
   /** Mean time between two faults. */
   readonly faultMs: number
   readonly timing: Timing
+  /** Whether each member has a higher leader priority than those before it. */
+  readonly hasPriorities: boolean
   readonly snapshotEntries: number
   readonly syncMs: number
   readonly network: NetworkPlan
@@ -89,5 +91,6 @@ export function drawPlan(random: RandomState, wishes: Wishes): Plan {
       bufferBytes: isBulk ? 256 * 1024 : one(512, 16 * 1024, 256 * 1024),
       splitRate: one(0, 0, 0.1),
     },
+    hasPriorities: isRaft && chance(random, 0.3),
   }
 }

@@ -18,6 +18,7 @@ import type {
   Core,
   CoreStatus,
   Effect,
+  HandOverReason,
   Input,
   Request,
   SnapshotMeta,
@@ -27,6 +28,7 @@ import { NO_FEATURES } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { ChangeOutcome, MemberChange } from '../../consensus/member-change.js'
 import { Effects } from './effects.js'
+import { FailoverWaits } from './failover-waits.js'
 import { type FencedReadDone, FencedReads } from './fenced-reads.js'
 import { Gathering } from './gathering.js'
 import { GroupCommit } from './group-commit.js'
@@ -60,6 +62,7 @@ export class Driver<M extends { readonly type: string }, R> {
   readonly #pending: Pending
   readonly #gathering: Gathering
   readonly #reads: Reads
+  readonly #failoverWaits: FailoverWaits
   readonly #fencedReads: FencedReads
   /** Updated after each Tick and Propose. */
   readonly #leadership: Leadership
@@ -106,6 +109,7 @@ export class Driver<M extends { readonly type: string }, R> {
       (ms) => setup.trace?.waited?.(ms),
     )
     this.#gathering = new Gathering(l, setup.ports.scheduler, () => this.#schedule())
+    this.#failoverWaits = new FailoverWaits(l)
     this.#reads = new Reads(l.readsMax)
     this.#fencedReads = new FencedReads(setup.core, setup.ports.machine, l.readsMax)
     this.#leadership = new Leadership(l.electionTimeoutMs, (term) =>
@@ -183,6 +187,17 @@ export class Driver<M extends { readonly type: string }, R> {
 
   /** Calls `done` once: immediately if a limit is reached. */
   submit(request: Request, options: AskOptions, done: SubmitDone): void {
+    if (options.forward === true || !this.#isFailingOver)
+      return this.#submit(request, options, done)
+    const resume = () => this.#submit(request, options, done)
+    this.#failoverWaits.add(this.#ticks.now, options.deadline, request.command.length, resume)
+  }
+
+  get #isFailingOver(): boolean {
+    return !this.#stopped && this.coreStatus.isFailingOver === true
+  }
+
+  #submit(request: Request, options: AskOptions, done: SubmitDone): void {
     if (this.#stopped) {
       done({ type: 'Overloaded', reason: 'the node stops' })
       return
@@ -197,6 +212,16 @@ export class Driver<M extends { readonly type: string }, R> {
    * synchronously.
    */
   read(options: AskOptions, done: ReadDone): void {
+    if (options.forward === true) return this.#addRead(options, done)
+    const resume = () => this.#addRead(options, done)
+    // It may have been sent to the leader before that failed.
+    this.#addRead(options, (outcome) => {
+      if (outcome.type !== 'NotLeader' || !this.#isFailingOver) done(outcome)
+      else this.#failoverWaits.add(this.#ticks.now, options.deadline, 0, resume)
+    })
+  }
+
+  #addRead(options: AskOptions, done: ReadDone): void {
     if (this.#stopped) {
       done({ type: 'Overloaded', reason: 'the node stops' })
       return
@@ -212,8 +237,8 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#fencedReads.add(this.coreStatus.appliedIndex, deadline, done)
   }
 
-  transferLeadership(to: NodeId): void {
-    this.#complete({ type: 'TransferLeadership', to })
+  transferLeadership(to: NodeId, reason?: HandOverReason): void {
+    this.#complete({ type: 'TransferLeadership', to, ...(reason && { reason }) })
   }
 
   /**
@@ -272,6 +297,7 @@ export class Driver<M extends { readonly type: string }, R> {
   /** Stops sending and ends all waiting requests. Called when the process ends and after a disk failure. */
   stop(): void {
     this.#halt()
+    this.#failoverWaits.release()
     this.#pending.endAll()
     this.#reads.endAll({ type: 'Indeterminate', reason: 'the node stops' })
     this.#fencedReads.endAll()
@@ -358,6 +384,7 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#observeLeadership()
     this.#pending.expire(now)
     this.#reads.expire(now)
+    if (this.#failoverWaits.size > 0) this.#failoverWaits.release(now)
     this.#forwardAgain(now)
     if (!isConfirmed(this.#serving)) this.#tickServing(now)
     return true
@@ -418,6 +445,7 @@ export class Driver<M extends { readonly type: string }, R> {
 
   /** Forwards waiting requests to a new leader at once, without waiting for a tick. */
   #forwardToNewLeader(): void {
+    if (this.#failoverWaits.size > 0 && !this.#isFailingOver) this.#failoverWaits.release()
     if (this.#pending.size + this.#reads.size === 0) return
     const { leader, term } = this.coreStatus
     if (leader === null || term === this.#askedTerm) return

@@ -15,6 +15,7 @@ const COMMIT_EVERY_MS = 1_000
 const RECORDED_NOTES: ReadonlySet<string> = new Set([
   ...['became-follower', 'became-pre-candidate', 'became-candidate', 'became-leader'],
   ...['stepped-down-without-quorum', 'stepped-down-slow-disk', 'stepped-down-removed'],
+  ...['leader-disconnected', 'leader-reconnected'],
   ...['vote-granted', 'vote-denied', 'transfer-started', 'transfer-sent', 'transfer-aborted'],
   ...['timeout-now', 'log-truncated', 'peer-restarted', 'configuration-appended'],
   ...['snapshot-failed', 'snapshot-installed', 'log-damaged', 'log-healed', 'repair-hopeless'],

@@ -162,6 +162,17 @@ export class Communicator implements CommunicatorPort {
     for (const link of this.#links.values()) link.announce()
   }
 
+  /** Replaces the offer in our Hello, and sends it to every peer if it has changed. */
+  offerToLead(priority: number | null): void {
+    if (priority === (this.#host.leaderPriority ?? null)) return
+    this.#host.leaderPriority = priority ?? undefined
+    for (const link of this.#links.values()) link.announce()
+  }
+
+  offerOf(id: NodeId): number | null {
+    return this.connected(id) ? this.#incoming.offerOf(id) : null
+  }
+
   /**
    * The cluster has formed with these data directories: messages are exchanged from now on, with
    * these members only.

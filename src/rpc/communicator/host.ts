@@ -39,4 +39,6 @@ export interface Host {
   /** Both can change while the communicator runs. */
   bootstrap: BootstrapFor
   formed: boolean
+  /** Present while this node offers to lead. */
+  leaderPriority?: number | undefined
 }

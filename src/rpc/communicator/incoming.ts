@@ -54,6 +54,12 @@ interface Caller {
   readonly uid: string
 }
 
+interface Welcomed {
+  readonly stream: ExchangeStream
+  readonly uid: string
+  readonly leaderPriority: number | undefined
+}
+
 interface Answer {
   readonly reply: HelloReply
   /** `challenged`: the caller has to prove its identity with another Hello. */
@@ -125,7 +131,7 @@ export class Incoming {
   readonly #host: Host
   readonly #greeted: (id: NodeId) => void
   /** For each peer the stream that was welcomed last. Earlier ones are replaced. */
-  readonly #current = new Map<NodeId, { readonly stream: ExchangeStream; readonly uid: string }>()
+  readonly #current = new Map<NodeId, Welcomed>()
   readonly #bytesFrom = new Map<NodeId, number>()
   #closed = false
 
@@ -138,6 +144,10 @@ export class Incoming {
   /** Bytes of messages since the start. */
   bytesFrom(id: NodeId): number {
     return this.#bytesFrom.get(id) ?? 0
+  }
+
+  offerOf(id: NodeId): number | null {
+    return this.#current.get(id)?.leaderPriority ?? null
   }
 
   route(): Route {
@@ -228,7 +238,11 @@ export class Incoming {
       return null
     }
     const replaced = this.#current.get(hello.nodeId)?.stream
-    this.#current.set(hello.nodeId, { stream, uid: hello.uid })
+    this.#current.set(hello.nodeId, {
+      stream,
+      uid: hello.uid,
+      leaderPriority: hello.leaderPriority,
+    })
     if (replaced !== undefined && replaced !== stream)
       replaced.fail(new RpcError(Code.ABORTED, 'replaced by a newer stream'))
     const { nodeId, uid, bootstrap, incarnation } = hello

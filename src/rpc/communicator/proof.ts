@@ -37,6 +37,7 @@ export function helloTo(host: Host, id: NodeId): Hello {
     ...makeHello(host.identity, id, host.bootstrap, proves),
     gmac: proof?.hashing.gmac !== undefined,
     ...(proof?.epochs && { configurationEpoch: proof.epochs.known }),
+    leaderPriority: host.leaderPriority,
     ...host.options.introduction?.(),
   }
 }

@@ -18,10 +18,12 @@ import { CheckQuorum } from './check-quorum.js'
 import { entryHash } from './cluster.js'
 import { DurableLog } from './durable-log.js'
 import { checkBehindSnapshot, checkElected } from './elected.js'
+import { FalseAlarms } from './false-alarms.js'
 import type { ProtocolChecker } from './protocol.js'
 import { ReadIndexChecker } from './read-index.js'
 import { checkKept, checkVote } from './restart.js'
 import { checkStickiness } from './stickiness.js'
+import { Swings } from './swings.js'
 import { check, Violation } from './violation.js'
 
 interface Node {
@@ -67,6 +69,8 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
   /** By leader, term, peer and session: the match index of the leader. */
   readonly #matches = new Map<string, Index>()
   readonly #quorum = new CheckQuorum()
+  readonly #alarms = new FalseAlarms()
+  readonly #swings = new Swings()
   readonly #reads = new ReadIndexChecker()
 
   started(id: NodeId, core: Raft, records: readonly WalRecord[]): void {
@@ -81,6 +85,8 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
     if (former !== undefined) checkKept(id, core, former, records)
     this.#quorum.started(id)
     this.#reads.started(id)
+    this.#alarms.started(id)
+    this.#swings.started(id)
     const disk = new DurableLog()
     disk.write(records)
     const isDamaged = records.some((record) => record.type === 'Lost')
@@ -122,6 +128,8 @@ export class RaftChecker implements ProtocolChecker<Raft, Message, WalRecord> {
     checkStickiness(id, { before: node.before, term: state.term }, input, effects)
     node.before = remember(state)
     this.#quorum.stepped(id, core, input)
+    this.#alarms.stepped(state, input, effects)
+    this.#swings.stepped(state, input)
     if (input.type === 'Receive' && input.message.type === 'AppendEntriesReply')
       this.#checkMatch(id, core, input.from, input.message)
     for (const effect of effects) {

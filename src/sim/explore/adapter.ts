@@ -29,6 +29,8 @@ export interface Timer<C> {
   readonly cost: Budget
   enabled(core: C): boolean
   arm(core: C): void
+  /** The peers whose connections the Tick reports as closed. */
+  readonly disconnected?: readonly NodeId[]
 }
 
 export interface Adapter<M extends { readonly type: string }, R, O, C extends Core<M, R>, F, G> {

@@ -23,16 +23,17 @@ export interface ExploreOptions {
 }
 
 export function exploreRaft(world: RaftWorld, options: ExploreOptions = {}): Exploration {
-  const { bounds, appendEntriesMax, termsBegun, begin, change } = world
+  const { bounds, appendEntriesMax, termsBegun, begin, change, disconnects = false } = world
   const adapter = raftAdapter({
     nodes: change === 'replace' ? 4 : 3,
+    disconnects,
     // The cluster is formed in term 1.
     termMax: 1 + termsBegun + bounds.terms,
     ...(appendEntriesMax === undefined ? {} : { appendEntriesMax }),
     ...(change === undefined ? {} : { change }),
   })
-  // A configuration lists the nodes in order, which renaming would change.
-  const symmetry = change === undefined && options.symmetry !== false
+  // A configuration lists the nodes in order, and a failover has turns. Renaming would change both.
+  const symmetry = change === undefined && !disconnects && options.symmetry !== false
   const worlds = new Worlds(adapter, bounds, { ...options, symmetry })
   return new Search(worlds, walk(worlds, begin))
 }

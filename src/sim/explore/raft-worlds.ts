@@ -14,6 +14,8 @@ export interface RaftWorld {
   readonly appendEntriesMax?: number
   /** Present if the first proposal changes the members. */
   readonly change?: WorldChange
+  /** Whether a closed connection may take the place of a timeout. */
+  readonly disconnects?: boolean
   /** Maximum number of states. */
   readonly statesMax: number
   /** Whether the search must reach every state within the limits. */
@@ -132,6 +134,17 @@ export const RAFT_WORLDS: readonly RaftWorld[] = [
     begin: ELECTED,
     termsBegun: 1,
     statesMax: 2_000_000,
+    whole: true,
+  },
+  {
+    name: 'disconnected',
+    about:
+      "an entry, and two closings of the leader's connections or timeouts, from an elected leader",
+    bounds: { ...NOTHING, entries: 1, timeouts: 2, resends: 1, flights: 3 },
+    begin: ELECTED,
+    termsBegun: 1,
+    disconnects: true,
+    statesMax: 3_000_000,
     whole: true,
   },
   {

@@ -48,6 +48,8 @@ export interface RaftWorldOptions {
   readonly appendEntriesMax?: number
   /** The change that each leader's first proposal requests, instead of a client's request. */
   readonly change?: WorldChange
+  /** Whether the connection of a leader may close, whatever has become of the leader. */
+  readonly disconnects?: boolean
 }
 
 /**
@@ -77,7 +79,10 @@ export function raftAdapter(given: RaftWorldOptions): RaftAdapter {
     members,
     bootstrap,
     shared,
-    timers: timersOf(given.termMax),
+    timers: [
+      ...timersOf(given.termMax),
+      ...(given.disconnects ? failoverTimers(members, given.termMax) : []),
+    ],
     stateOf: (core) => core.state,
     coreOf: (state) => new Raft(state as State),
     normalise: (core) => normalise(core.state, first),
@@ -180,6 +185,30 @@ function timersOf(termMax: number): Timer<Raft>[] {
   ]
 }
 
+function failoverTimers(members: readonly NodeId[], termMax: number): Timer<Raft>[] {
+  return [
+    {
+      name: "the leader's connection closes",
+      cost: 'timeouts',
+      enabled: ({ state: { role, term } }) =>
+        role.type === 'follower' && role.leader !== null && term < termMax,
+      // Within an election timeout of the last one it would change nothing.
+      arm: ({ state }) => {
+        state.failover = undefined
+      },
+      disconnected: members,
+    },
+    {
+      name: 'its turn after the closed connection',
+      cost: 'resends',
+      enabled: ({ state }) => state.failover?.turnAt != null,
+      arm: ({ state }) => {
+        present(state.failover).turnAt = 0
+      },
+    },
+  ]
+}
+
 /** Whether a tick makes the leader append another configuration, or step down. */
 function isChanging(s: State): boolean {
   const { index, configuration } = present(s.configurations.at(-1))
@@ -218,6 +247,12 @@ function normalise(s: State, first: LogEntry): number {
   // Each counter is set before the step that reads it.
   s.electionTimeout = 2 * ELECTION_TICKS - 1
   s.electionElapsed = 0
+  // A failover that is over only makes the node ignore the next closed connection.
+  if (s.failover?.isOver === true) s.failover = undefined
+  if (s.failover !== undefined) {
+    s.failover.elapsed = 0
+    if (s.failover.turnAt !== null) s.failover.turnAt = ELECTION_TICKS
+  }
   // The clock stands still, so all entries have the same time. Only a transfer checks whether there
   // was a tick, and there are no transfers.
   s.now = NOW_MS

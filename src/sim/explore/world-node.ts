@@ -118,9 +118,11 @@ export class WorldNode<
         const { from, message } = present(flight)
         return this.step({ type: 'Receive', from: present(members[from]), message })
       }
-      case 'timer':
-        present(timers[event.timer]).arm(this.core)
-        return this.step({ type: 'Tick', now: NOW_MS, nextDeadline: null })
+      case 'timer': {
+        const { arm, disconnected = [] } = present(timers[event.timer])
+        arm(this.core)
+        return this.step({ type: 'Tick', now: NOW_MS, nextDeadline: null, disconnected })
+      }
       case 'propose': {
         const { seq } = event
         const requests = [{ session: 1, seq, ackedThrough: 0, command: Uint8Array.of(seq) }]

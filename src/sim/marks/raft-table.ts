@@ -10,6 +10,10 @@ export const NOTED = {
   'stepped-down-without-quorum':
     'A leader stepped down after an election timeout without contact to a quorum.',
   'stepped-down-slow-disk': 'A leader stepped down because its disk hung.',
+  'leader-disconnected': 'A follower gave its leader up because their connection had closed.',
+  'leader-reconnected': 'A follower heard the leader again whose connection had closed.',
+  'disconnection-ignored':
+    "A leader's connection closed for the second time in an election timeout.",
   'stale-message': 'A message of an earlier term arrived.',
   'stale-reply': 'A reply arrived that belongs to an earlier term, round or start.',
   'append-rejected': 'A follower rejected entries because its log differs before them.',
@@ -67,6 +71,8 @@ export const OBSERVED = {
   'leader-inherits-uncommitted': 'A new leader had entries that it did not know to be committed.',
   'leader-inherits-many-terms': 'A new leader had such entries of several terms.',
   'transfer-won': 'The successor in a transfer of leadership was elected.',
+  'handed-over-by-priority': 'A leader began to hand over to a voter with a higher priority.',
+  'handed-over-when-slow': 'A leader that was slow again and again began to hand over.',
   'truncated-many': 'Five or more entries were replaced at once.',
   'append-repeated': 'Entries arrived a second time and changed nothing.',
   'append-with-a-gap': 'Entries arrived before the ones that precede them.',

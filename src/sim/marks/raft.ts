@@ -59,6 +59,8 @@ export class RaftMarks {
     else if (input.type === 'Persisted') this.#persisted(before, s, input.batch)
     else if (input.type === 'SnapshotFailed' && input.peer !== undefined)
       this.#hit('snapshot-undelivered')
+    else if (input.type === 'TransferLeadership' && input.reason !== undefined)
+      this.#hit(input.reason === 'priority' ? 'handed-over-by-priority' : 'handed-over-when-slow')
     for (const effect of effects) this.#effect(before, s, effect)
     if (s.commitIndex > before.commitIndex) this.#committed(before, s)
     if (

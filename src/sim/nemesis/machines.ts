@@ -22,6 +22,7 @@ export const MACHINES: readonly StrikeKind[] = [
           const heir = others[to % others.length]
           if (leader === null || heir === undefined) return null
           leader.transferLeadership(heir)
+          if (stage.swarm.slowsLeaders === true) stage.disturbance.slowDiskOf = heir
           return [leader.id, heir]
         },
       }

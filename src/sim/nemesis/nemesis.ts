@@ -89,6 +89,7 @@ export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M
     network.heal()
     network.unclog()
     disturbance.slowDiskMs = 0
+    disturbance.slowDiskOf = undefined
     disturbance.slowMachineMs = 0
     disturbance.snapshotFails = 0
     disturbance.snapshotFlips = 0

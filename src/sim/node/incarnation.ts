@@ -179,6 +179,8 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
         electionTimeoutMs: electionTicks * tickMs,
       },
       limits: replicaLimits(swarm),
+      // Runs with small limits count the work of an idle cluster, and a late hand-over is work.
+      leaderPriority: swarm.limits?.areSmall ? 0 : swarm.leaderPriorities?.[this.#host.index],
       ...(world.tracing
         ? { trace: lineTrace<M, R>((line) => world.tell(() => `${id} ${line}`)) }
         : {}),
@@ -249,6 +251,7 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
       },
       status: () => status,
       readFence: () => core.readFence?.() ?? null,
+      successors: () => core.successors?.() ?? [],
       stateRecord: () => core.stateRecord(),
       shape: () => core.shape(),
     }
@@ -305,6 +308,8 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
           context.requestPart(id, from, PartRequest.encode({ snapshot, part }).finish())
       },
       leaveParts: () => {},
+      offerToLead: (priority) => context.offers.set(id, priority),
+      offerOf: (peer) => context.offers.get(peer) ?? null,
     }
   }
 

@@ -59,9 +59,12 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#index = index
     this.#context = context
     const { world, swarm, disturbance } = context
+    const ownDelayMs =
+      context.sim.protocol.name === 'raft' ? (swarm.electionTicks * swarm.tickMs) / 2 : 0
     this.disk = new SimDisk(world, {
       nodeId: id,
-      syncMs: () => swarm.syncMs + disturbance.slowDiskMs,
+      syncMs: () =>
+        swarm.syncMs + disturbance.slowDiskMs + (disturbance.slowDiskOf === id ? ownDelayMs : 0),
       callMs: () => disturbance.slowDiskMs * CALL_SHARE,
       segmentBytes: swarm.segmentBytes,
       pieceMs: swarm.limits?.pieceMs,
@@ -181,6 +184,7 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     if (!isUnseen) this.#showState()
     if (how === 'power') this.#context.shown?.losesPower(this.id, this.disk.durableCommitIndex)
     this.#life.end()
+    this.#context.offers.delete(this.id)
     if (how !== 'power') this.#context.closeConnections(this.id)
     this.disk.crash(how)
     // The mark may be garbled now. Then only the log tells what was shown, and this one may be damaged.

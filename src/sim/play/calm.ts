@@ -19,6 +19,7 @@ export function calmed(drawn: SwarmOptions, { nodes, hasClient }: Calm): SwarmOp
     faultFree: true,
     hopeless: false,
     memberChanges: false,
+    leaderPriorities: [],
     kinds: new Set(),
     liars: new Map(),
     tickMs: 20,

@@ -179,8 +179,7 @@ describe('sessions', () => {
 
   it('that expired after an attempt without an answer leave the command indeterminate', () => {
     const k = withSession()
-    k.unclear(k.first)
-    const [retry] = k.tick(50)
+    const [retry] = k.unclear(k.first)
     expect(doneOf(k.answer(retry, 'expired'))).toMatchObject([
       { outcome: { type: 'Indeterminate' } },
     ])
@@ -190,8 +189,7 @@ describe('sessions', () => {
 describe('retries', () => {
   it('keep the session and sequence number, whatever happened to earlier attempts', () => {
     const k = withSession()
-    k.unclear(k.first)
-    const [second] = k.tick(50)
+    const [second] = k.unclear(k.first)
     expect(second).toMatchObject({ id: 1, request: { session: 9, seq: 1 } })
     k.tick(250) // no answer within the attempt's time
     const [third] = k.tick(350)
@@ -217,8 +215,7 @@ describe('retries', () => {
 
   it('accept the answer to any attempt, but only one', () => {
     const k = withSession()
-    k.unclear(k.first)
-    const [second] = k.tick(50)
+    const [second] = k.unclear(k.first)
     expect(doneOf(k.answer(k.first, 'late'))).toEqual([
       { type: 'Done', id: 1, outcome: { type: 'Answer', bytes: bytes('late') } },
     ])
@@ -234,7 +231,21 @@ describe('retries', () => {
     expect(second).toMatchObject({ to: hint })
     const [third] = k.notLeader(second, asked)
     expect(third).toMatchObject({ to: asked })
-    expect(k.notLeader(third, hint)).toEqual([])
+    const [fourth] = k.notLeader(third, hint)
+    const [fifth] = k.notLeader(fourth, asked)
+    expect(k.notLeader(fifth, hint)).toEqual([])
+  })
+
+  it('go to another node at once after four lost connections, but not after more or a timeout', () => {
+    const k = withSession()
+    let sent = k.first
+    for (let i = 0; i < 4; i++) {
+      const [next] = k.unclear(sent)
+      expect(sentOf(next).to).not.toBe(sentOf(sent).to)
+      sent = next
+    }
+    expect(k.unclear(sent)).toEqual([])
+    expect(withSession().tick(100)).toEqual([])
   })
 
   it('without a hint try one node after the other', () => {
@@ -288,8 +299,7 @@ describe('at the deadline', () => {
     const k = client()
     const [opening] = k.command(1, 120)
     const [first] = k.answer(opening, 'session 9')
-    k.unclear(first)
-    const [second] = k.tick(30)
+    const [second] = k.unclear(first)
     k.notLeader(second, null)
     k.c.underWay.get(1)!.retryAt = 1_000
     expect(doneOf(k.tick(120))).toMatchObject([{ outcome: { type: 'Indeterminate' } }])

@@ -168,6 +168,8 @@ export interface Hello {
   label: string;
   /** The sender can seal long messages with GMAC. 0.2.0 cannot. */
   gmac: boolean;
+  /** Raft: the sender is healthy and offers to lead, with this priority. 0.3.0 makes no offer and ignores it. */
+  leaderPriority?: number | undefined;
 }
 
 export interface HelloReply {
@@ -1003,6 +1005,7 @@ function createBaseHello(): Hello {
     endpoint: "",
     label: "",
     gmac: false,
+    leaderPriority: undefined,
   };
 }
 
@@ -1055,6 +1058,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.gmac !== false) {
       writer.uint32(128).bool(message.gmac);
+    }
+    if (message.leaderPriority !== undefined) {
+      writer.uint32(160).uint32(message.leaderPriority);
     }
     return writer;
   },
@@ -1198,6 +1204,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.gmac = reader.bool();
+            continue;
+          }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.leaderPriority = reader.uint32();
             continue;
           }
         }

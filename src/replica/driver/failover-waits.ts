@@ -1,0 +1,46 @@
+/**
+ * Requests and reads that would be rejected for want of a leader, during a failover. They wait for
+ * its end, so that their clients need not guess when to try again. Each waits for half its time at
+ * most: its client has to get the rejection, or it cannot know that nothing was executed.
+ */
+import type { Limits } from './limits.js'
+
+interface Wait {
+  readonly until: number
+  readonly bytes: number
+  readonly resume: () => void
+}
+
+type WaitLimits = Pick<Limits, 'queuedRequestsMax' | 'queuedBytesMax'>
+
+export class FailoverWaits {
+  readonly #limits: WaitLimits
+  #waits: Wait[] = []
+  #bytes = 0
+
+  constructor(limits: WaitLimits) {
+    this.#limits = limits
+  }
+
+  get size(): number {
+    return this.#waits.length
+  }
+
+  /** Calls `resume` once: immediately if a limit is reached. */
+  add(now: number, deadline: number, bytes: number, resume: () => void): void {
+    const { queuedRequestsMax, queuedBytesMax } = this.#limits
+    if (this.size >= queuedRequestsMax || this.#bytes + bytes > queuedBytesMax) return resume()
+    this.#bytes += bytes
+    this.#waits.push({ until: (now + deadline) / 2, bytes, resume })
+  }
+
+  /** Resumes those whose time is over at `now`, or all. */
+  release(now: number = Number.POSITIVE_INFINITY): void {
+    const due = this.#waits.filter(({ until }) => until <= now)
+    this.#waits = this.#waits.filter(({ until }) => until > now)
+    for (const { bytes, resume } of due) {
+      this.#bytes -= bytes
+      resume()
+    }
+  }
+}

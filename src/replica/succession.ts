@@ -1,0 +1,107 @@
+/**
+ * Decides when a leader that could go on hands over: to a voter of higher priority, or because it
+ * is slow (PROTOCOL 15). Each healthy member offers to lead, with its own priority. Elections know
+ * nothing of this. Time is counted in periods of one election timeout.
+ */
+import type { HandOverReason } from '../consensus/contract.js'
+import type { NodeId } from '../consensus/ids.js'
+import type { Delay } from './delays.js'
+
+/** Delays are remembered for so many periods. */
+const WINDOW_PERIODS = 30
+/** A leader is slow if so many of them had a delay of this share of a period. */
+const SLOW = { periods: 5, share: 1 / 4 }
+/** Far less ends an offer. If all become slow together, no offer is left when the leader looks for one. */
+const UNHEALTHY = { periods: 2, share: 1 / 8 }
+/** A successor has offered and kept up for so long. Each attempt doubles it, as it may have failed. */
+const STEADY = { periods: 5, doublingsMax: 6 }
+/**
+ * A leader that was slow makes no offer for so long, and twice as long each further time:
+ * 1. A is preferred, and slow only under a leader's load.
+ * 2. It hands over to B, and recovers at once.
+ * 3. B would hand back, and so on without end.
+ */
+const REST = { periods: 300, doublingsMax: 4 }
+/** After so many periods without an attempt or a rest, both times are the shortest again. */
+const CALM_PERIODS = 1_000
+
+export interface Period {
+  /** The longest delays in it. */
+  readonly delay: Delay
+  /** Whether nothing else keeps this node from leading. */
+  readonly isFit: boolean
+  readonly term: number
+  /** The priorities of the peers that offer to lead and keep up. Empty unless this node leads. */
+  readonly offers: ReadonlyMap<NodeId, number>
+}
+
+export interface HandOver {
+  readonly to: NodeId
+  readonly reason: HandOverReason
+}
+
+export class Succession {
+  /** This node's priority while it offers to lead, otherwise null. */
+  offer: number | null = null
+  readonly #priority: number
+  readonly #periodMs: number
+  #delays: readonly Delay[] = []
+  /** For how many periods in a row each peer has offered and kept up, in `#term`. */
+  #steady = new Map<NodeId, number>()
+  #term = 0
+  #attempts = 0
+  #rests = 0
+  /** Periods since the last attempt or rest. Negative during a rest. */
+  #calm = 0
+
+  constructor(priority: number, periodMs: number) {
+    this.#priority = priority
+    this.#periodMs = periodMs
+  }
+
+  /** Ends a period. A pause of the process makes one period longer, and so counts once. */
+  step({ delay, isFit, term, offers }: Period): HandOver | null {
+    this.#delays = [...this.#delays.slice(1 - WINDOW_PERIODS), delay]
+    if (term !== this.#term) this.#steady.clear()
+    this.#term = term
+    this.#steady = new Map([...offers.keys()].map((id) => [id, (this.#steady.get(id) ?? 0) + 1]))
+    if (++this.#calm === CALM_PERIODS) {
+      this.#attempts = 0
+      this.#rests = 0
+    }
+    const handOver = this.#choose(delay, offers)
+    if (handOver !== null) this.#attempted(handOver)
+    const isHealthy = isFit && this.#calm >= 0 && !this.#wasOften(UNHEALTHY)
+    this.offer = isHealthy ? this.#priority : null
+    return handOver
+  }
+
+  #choose(delay: Delay, offers: Period['offers']): HandOver | null {
+    const periods = doubled(STEADY, this.#attempts)
+    const steady = [...offers].filter(([id]) => (this.#steady.get(id) ?? 0) >= periods)
+    const [best] = steady.sort((a, b) => b[1] - a[1])
+    if (best === undefined) return null
+    const [to, priority] = best
+    if (this.#reaches(delay, SLOW.share) && this.#wasOften(SLOW))
+      return { to, reason: delay.diskMs > delay.loopMs ? 'slow-disk' : 'slow-event-loop' }
+    return priority > this.#priority ? { to, reason: 'priority' } : null
+  }
+
+  #attempted({ reason }: HandOver): void {
+    this.#steady.clear()
+    this.#attempts++
+    this.#calm = reason === 'priority' ? Math.min(0, this.#calm) : -doubled(REST, this.#rests++)
+  }
+
+  #wasOften({ periods, share }: typeof SLOW): boolean {
+    return this.#delays.filter((delay) => this.#reaches(delay, share)).length >= periods
+  }
+
+  #reaches({ loopMs, diskMs }: Delay, share: number): boolean {
+    return Math.max(loopMs, diskMs) >= share * this.#periodMs
+  }
+}
+
+function doubled({ periods, doublingsMax }: typeof REST, times: number): number {
+  return periods * 2 ** Math.min(times, doublingsMax)
+}

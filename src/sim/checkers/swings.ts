@@ -1,0 +1,49 @@
+/** Checks that leaders who hand over by themselves do not pass the lead back and forth (PROTOCOL 15). */
+import type { Input } from '../../consensus/contract.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { State } from '../../consensus/raft/state.js'
+import { check } from './violation.js'
+
+/**
+ * In election timeouts. Both are far below the rule's times, since they are counted in ticks, of
+ * which a suspended node misses many.
+ */
+const LEAD_MIN = 1
+const REST_MIN = 100
+
+interface Node {
+  ticks: number
+  /** The last tick at which it did not lead, or tried to hand over. */
+  ledSince: number
+  slowAt: number
+}
+
+export class Swings {
+  readonly #nodes = new Map<NodeId, Node>()
+  /** `a>b`: a has handed over to b for its priority. */
+  readonly #preferences = new Set<string>()
+
+  started(id: NodeId): void {
+    this.#nodes.set(id, { ticks: 0, ledSince: 0, slowAt: Number.NEGATIVE_INFINITY })
+  }
+
+  stepped({ id, role, options }: State, input: Input<unknown>): void {
+    const node = this.#nodes.get(id)
+    if (node === undefined) return
+    if (input.type === 'Tick') node.ticks++
+    if (role.type !== 'leader') node.ledSince = node.ticks
+    if (role.type !== 'leader' || input.type !== 'TransferLeadership') return
+    const { to, reason } = input
+    const next = this.#nodes.get(to)
+    if (reason === undefined || next === undefined) return
+    const expect = (holds: boolean, but: string) =>
+      check(holds, 'leadership-swings', () => `${id} hands over to ${to} (${reason}), but ${but}`)
+    expect(node.ticks - node.ledSince >= LEAD_MIN * options.electionTicks, 'it has hardly led')
+    expect(next.ticks - next.slowAt >= REST_MIN * options.electionTicks, `${to} was a slow leader`)
+    node.ledSince = node.ticks
+    if (reason === 'priority') {
+      expect(!this.#preferences.has(`${to}>${id}`), `${to} has preferred ${id}`)
+      this.#preferences.add(`${id}>${to}`)
+    } else node.slowAt = node.ticks
+  }
+}
