@@ -139,6 +139,16 @@ export interface Tick {
    * tick early, by one tick at most. Absent: none.
    */
   readonly disconnected?: readonly NodeId[]
+  /** Absent: the host needs no space. */
+  readonly disk?: DiskNeeds
+}
+
+/** What a host needs of its core to free space on its disk. */
+export interface DiskNeeds {
+  /** Unless 0: a snapshot is due that covers this index, and no entries are kept before it. */
+  readonly snapshotWanted: Index
+  /** Whether the last snapshot did not fit. The host then proposes only what needs no space. */
+  readonly lacksSnapshot: boolean
 }
 
 /** What limits the entries that a leader holds for peers that catch up. */

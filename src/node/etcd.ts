@@ -25,6 +25,7 @@ import { SimpleTokens } from '../server/etcd/users/simple-tokens.js'
 import type { AuditTrail } from '../server/etcd/users/trail.js'
 import type { Times } from '../server/http/metrics/times.js'
 import { DEFAULT_USERS, type NodeConfig, STATE_CHECK_MS } from './config.js'
+import type { DiskGuard } from './disk-guard.js'
 import type { Host } from './host/host.js'
 import { hostPort } from './listen.js'
 import { carryOut } from './members/changes.js'
@@ -75,6 +76,7 @@ interface Node {
   readonly times: Times
   readonly log: Log
   readonly host: Host
+  readonly diskGuard: DiskGuard
   readonly trail: AuditTrail
   /** TLS for connections to the peer ports of other members. */
   readonly tls: ClientTls | null
@@ -148,7 +150,8 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
         everyMs,
       })
     : null
-  const space = startStoreMaintenance({
+  const { space, defragmenter } = startStoreMaintenance({
+    disk: parts.diskGuard,
     checks,
     limits,
     replica,
@@ -159,7 +162,7 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
     memory,
     clock,
   })
-  replica.holds(() => ({ bytes: kv.bytesHeld, quotaBytes: space.quotaBytes }))
+  replica.holds(() => ({ bytes: kv.bytesInUse, quotaBytes: space.quotaBytes }))
   const backups = new Backups({
     freeze: () => kv.freeze(),
     origin: () => ({
@@ -185,6 +188,7 @@ export function etcdApi(config: NodeConfig, parts: Node): EtcdApi {
     store: kv,
     hub,
     space,
+    defragmenter,
     ...(changes === null
       ? {}
       : {

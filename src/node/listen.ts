@@ -24,6 +24,7 @@ import { quorateRoutes } from '../server/quorate-service.js'
 import type { Byzantine } from './byzantine.js'
 import type { Address, ListenAddress, NodeConfig } from './config.js'
 import { dashboardOf } from './dashboard.js'
+import type { DiskGuard } from './disk-guard.js'
 import { type EtcdApi, etcdApi, etcdMembers, memberListing } from './etcd.js'
 import { askQuorum } from './health.js'
 import { connectionsFor, MORE_FILES, rejections } from './host/descriptors.js'
@@ -59,6 +60,7 @@ interface ClientParts {
   readonly notices: Notices
   readonly audit: AuditTrail
   readonly host: Host
+  readonly diskGuard: DiskGuard
   readonly tls: NodeTls
 }
 
@@ -95,6 +97,7 @@ export async function listenToClients(
     kv === null || isShut(replica)
       ? null
       : etcdApi(config, {
+          diskGuard: parts.diskGuard,
           replica,
           kv,
           times,
@@ -235,6 +238,7 @@ function readMetrics(
     hasProcess: parts.host.isProcess,
     protocol: config.protocol,
     memberId: memberOf(config.name),
+    diskBytes: () => parts.diskGuard.usedBytes,
     quotaBytes: () => etcd?.quotaBytes() ?? null,
     tally,
     server: () => replica.numbers(),

@@ -67,8 +67,9 @@ export class NodeReplica implements ServedReplica {
   readonly #initialUrls: ReadonlyMap<NodeId, readonly string[]>
   readonly #catchUp = new CatchUp()
   readonly #senders: Senders
-  /** Why no commands are accepted, if the disk is nearly full. */
+  /** Why commands are refused, if the disk is nearly full. */
   #noSpace: string | null = null
+  #mayUseReserve: (request: Request) => boolean = () => false
 
   constructor(facts: NodeFacts, peers: PeersView) {
     this.name = facts.config.name
@@ -106,7 +107,8 @@ export class NodeReplica implements ServedReplica {
     this.#why = why
   }
 
-  space(problem: string | null): void {
+  space(problem: string | null, mayUseReserve: (request: Request) => boolean): void {
+    this.#mayUseReserve = mayUseReserve
     this.#noSpace = problem
   }
 
@@ -322,7 +324,7 @@ export class NodeReplica implements ServedReplica {
 
   submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {
     if (this.#running === null) done({ type: 'NotLeader', leader: null })
-    else if (this.#noSpace !== null && !this.#ledByAnother)
+    else if (this.#noSpace !== null && !this.#ledByAnother && !this.#mayUseReserve(request))
       done({ type: 'Overloaded', reason: this.#noSpace, noSpace: true })
     else {
       const { driver, machine } = this.#running

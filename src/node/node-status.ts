@@ -34,6 +34,9 @@ export type Running = Pick<
   | 'handOver'
   | 'readUnordered'
   | 'disconnected'
+  | 'neededSnapshot'
+  | 'isRemovingLog'
+  | 'removeOlderSnapshots'
 > & { readonly driver: Pick<Driver<never, never>, keyof Driver<never, never>> }
 
 /** Facts about the process, and what other parts of it report. */

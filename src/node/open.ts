@@ -15,8 +15,8 @@ import { Byzantine } from './byzantine.js'
 import { BYZANTINE_KINDS } from './byzantine-replica.js'
 import type { NodeConfig } from './config.js'
 import { clusterOf, type DataDir } from './data-dir.js'
+import { DiskGuard } from './disk-guard.js'
 import { etcdMembers } from './etcd.js'
-import { DiskSpace } from './host/disk-space.js'
 import type { Host } from './host/host.js'
 import { Incidents } from './incidents.js'
 import { CLOSE_GRACE_MS, type Life } from './life.js'
@@ -68,6 +68,7 @@ interface Assembled<M extends { readonly type: string }, R extends { readonly ty
   readonly communicator: Communicator
   /** Answers for the replica until it runs. */
   readonly served: NodeReplica
+  readonly diskGuard: DiskGuard
   readonly follower: ConfigurationFollower
 }
 
@@ -132,7 +133,8 @@ export async function open<
   life.atEnd('ports', () => peers.close(CLOSE_GRACE_MS))
   storage.commitFile.begin()
   node.communicator.start()
-  await watchSpace(node)
+  life.atEnd('ports', () => node.diskGuard.stop())
+  await node.diskGuard.start()
   return { ...node, storage, clients, peerEndpoint: peers.endpoint }
 }
 
@@ -234,9 +236,10 @@ function assemble<M extends { readonly type: string }, R extends { readonly type
     return follower.written
   })
   const kv = inner instanceof KvMachine ? inner : null
+  const diskGuard = new DiskGuard({ config, served, kv, disk: host.disk, log })
   const incidents = new Incidents({ config, log, life, kv, host })
   const parts = { self, machine, kv, replies, audit, host, metrics, notices, incidents, byzantine }
-  return { ...first, ...parts, log, life, forming, communicator, served, follower }
+  return { ...first, ...parts, log, life, forming, communicator, served, follower, diskGuard }
 }
 
 /** The calls of the peer port besides the communicator's. PBFT has none. */
@@ -251,26 +254,6 @@ function peerRoutes<M extends { readonly type: string }, R extends { readonly ty
     ...(changes === null ? [] : [passedChangesRoute(served, changes, { port, trail })]),
     ...(kv === null ? [] : [stateHashesRoute(served, kv, port)]),
   ]
-}
-
-function watchSpace<M extends { readonly type: string }, R extends { readonly type: string }>({
-  config,
-  served,
-  log,
-  life,
-  host,
-}: Assembled<M, R>): Promise<void> {
-  const changed = (low: boolean, freeBytes: number): void => {
-    served.space(low ? `no space: ${freeBytes} bytes left on the disk of ${config.name}` : null)
-    log.warn({ freeBytes }, low ? 'the disk is nearly full' : 'the disk has space again')
-    // With PBFT all replicas write the same, so their disks fill up together.
-    if (low && config.protocol === 'raft') served.running?.handOver()
-  }
-  const leads = () => served.progress.leader === served.name
-  const free = () => host.disk.freeBytes(config.dataDir)
-  const space = new DiskSpace(free, config.limits.diskReserveBytes, changed, leads)
-  life.atEnd('ports', () => space.stop())
-  return space.start()
 }
 
 function prefixed(prefix: string, counters: object): [string, number][] {

@@ -21,6 +21,14 @@ export class PageReserve {
     this.#store = store
   }
 
+  /** Keeps nothing for what the store has grown so far. */
+  clear(): void {
+    this.#held = this.#store.bytesHeld
+    this.#grown = 0
+    this.#grownBefore = 0
+    this.#store.keepFree(0)
+  }
+
   /** To be called regularly. Returns whether the store may have memory to give back now. */
   adjust(now: number, isMemoryTight: boolean): boolean {
     if (now >= this.#periodEnd) {

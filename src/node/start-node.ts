@@ -168,6 +168,7 @@ async function run<M extends { readonly type: string }, R extends { readonly typ
     mayLead: () =>
       served.notReady() === null &&
       !opened.kv?.alarms.some(({ alarm }) => alarm === AlarmType.CORRUPT),
+    diskNeeds: (snapshotIndex) => opened.diskGuard.needs(snapshotIndex),
     recording: opened.incidents.recording(consensus.recordable()),
   })
   opened.incidents.follow(replica.recorder)

@@ -6,11 +6,14 @@
 import { goDuration } from '../base/go-duration.js'
 import type { Log } from '../base/log.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
+import { unlessUnreadable } from '../machine/pages/files.js'
 import { AutoCompaction } from '../server/etcd/auto-compaction.js'
 import type { EtcdBackend } from '../server/etcd/backend.js'
 import { SpaceGuard } from '../server/etcd/space-guard.js'
 import type { NodeLimits } from './config.js'
-import { defaultQuota, fits, type MemoryWatch } from './host/memory.js'
+import { Defragmenter } from './defragmenter.js'
+import type { DiskGuard } from './disk-guard.js'
+import { defaultQuota, fits, type MemoryWatch, pagesMax } from './host/memory.js'
 import type { StateChecks } from './members/state-checks.js'
 import type { NodeReplica } from './node-replica.js'
 import { PageReserve } from './page-reserve.js'
@@ -31,13 +34,17 @@ export interface MaintenanceParts {
   readonly member: string
   readonly log: Log
   readonly memory: MemoryWatch
+  readonly disk: DiskGuard
   readonly clock: SliceClock
   /** Null if members do not compare their states. */
   readonly checks: StateChecks | null
 }
 
-/** Enforces the quota and compacts periodically until the node stops. Returns the quota's state. */
-export function startStoreMaintenance(parts: MaintenanceParts): SpaceGuard {
+/** Enforces the quota and compacts periodically until the node stops. */
+export function startStoreMaintenance(parts: MaintenanceParts): {
+  readonly space: SpaceGuard
+  readonly defragmenter: Defragmenter
+} {
   const { limits, replica, kv, backend, checks } = parts
   const { autoCompaction } = limits
   const space = spaceGuardOf(parts)
@@ -51,19 +58,32 @@ export function startStoreMaintenance(parts: MaintenanceParts): SpaceGuard {
       : new AutoCompaction(compactor, autoCompaction, performance.now())
   const reserve = new PageReserve(kv)
   const surplus = new RevisionCollector((eventsMax) => kv.collect(eventsMax), parts.clock)
-  const timer = setInterval(() => {
+  const collect = (): void => {
+    reserve.clear()
+    surplus.start()
+  }
+  const defragmenter = new Defragmenter({ ...parts, collect })
+  let collected = 0
+  const check = (): void => {
     if (!replica.healthy) return clearInterval(timer)
-    if (replica.catchingUp() !== null) return
+    // A start may have to apply the deletion of all keys.
+    if (replica.catchingUp() !== null) return parts.memory.look()
     space.look()
-    if (reserve.adjust(performance.now(), parts.memory.isTight)) surplus.start()
+    // A snapshot or a backup may have held the garbage until now.
+    const isLeft = kv.collectable && kv.counts.collected === collected
+    collected = kv.counts.collected
+    if (reserve.adjust(performance.now(), parts.memory.isTight) || isLeft) surplus.start()
+    defragmenter.tick(performance.now())
     compaction?.tick(performance.now())
     checks?.tick(performance.now())
-  }, CHECK_EVERY_MS)
+  }
+  const timer = setInterval(unlessUnreadable(check), CHECK_EVERY_MS)
   timer.unref()
-  return space
+  return { space, defragmenter }
 }
 
-function spaceGuardOf({ limits, kv, backend, member, log, memory }: MaintenanceParts): SpaceGuard {
+function spaceGuardOf(parts: MaintenanceParts): SpaceGuard {
+  const { limits, replica, kv, backend, member, log, memory } = parts
   const { maxBytes: memoryBytes } = memory
   const isDefault = limits.quotaBytes === 0
   const quotaBytes = isDefault ? defaultQuota(memoryBytes) : limits.quotaBytes
@@ -72,7 +92,13 @@ function spaceGuardOf({ limits, kv, backend, member, log, memory }: MaintenanceP
       { quotaBytes, memoryBytes, default: defaultQuota(memoryBytes) },
       'the quota does not fit into the memory of this process: writes will be refused before it is reached',
     )
-  return new SpaceGuard({ store: kv, backend, member, quotaBytes, isDefault, memory })
+  const disk = {
+    isFull: () => parts.disk.isFull,
+    leads: () => replica.progress.leader === replica.name,
+    isAlone: () => replica.members.length === 1,
+  }
+  const pages = { bytesMax: pagesMax(memoryBytes), freeBytes: () => memory.freeBytes }
+  return new SpaceGuard({ store: kv, backend, member, quotaBytes, isDefault, memory, disk, pages })
 }
 
 /** Length of one slice. With a pause of V8's garbage collector in it, it still stays below 5 ms. */

@@ -4,7 +4,7 @@
  * `formLog` for a new cluster, `recover`, then this class. `stop` and `closeStorage` end it.
  */
 import { principalOf } from '../consensus/auth.js'
-import type { Note, Request } from '../consensus/contract.js'
+import type { DiskNeeds, Note, Request } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
 import { voteResult } from '../consensus/quorum.js'
 import { UNORDERED_ANSWER_BYTES_MAX, UNORDERED_QUERY_BYTES_MAX } from '../consensus/request-size.js'
@@ -66,6 +66,7 @@ export interface ReplicaSetup<M extends { readonly type: string }, R> extends Su
   readonly leaderPriority?: number | undefined
   /** Whether the host knows no reason against leading, such as a full disk. Absent: it never does. */
   readonly mayLead?: () => boolean
+  readonly diskNeeds?: (snapshotIndex: Index) => DiskNeeds | undefined
   readonly trace?: Trace<M, R>
   /** With this, and without a `trace`, the replica records the inputs of its core. */
   readonly recording?: Recording<M> | undefined
@@ -81,6 +82,8 @@ export class Replica<M extends { readonly type: string }, R> {
   readonly transfer: StateTransfer | null
   readonly recorder: Recorder<M, R> | null
   readonly delays = new Delays()
+  /** The log on disk needs no snapshot before this one. */
+  neededSnapshot: Index
   readonly #setup: ReplicaSetup<M, R>
   /** The core's snapshot at the last release of the log. */
   #previousSnapshot: Index
@@ -111,6 +114,7 @@ export class Replica<M extends { readonly type: string }, R> {
     }
     const { snapshots: store } = storage
     const { parts } = consensus
+    this.neededSnapshot = parts === undefined ? snapshotIndex : 0
     // PBFT's replicas certify the digest of a snapshot, and their pages differ.
     const mayHavePages = parts === undefined && this.machine.hasPages
     const files = { store, owner, loaded, mayHavePages, limits: limits.snapshots }
@@ -154,6 +158,7 @@ export class Replica<M extends { readonly type: string }, R> {
       lastBatch: storage.wal.lastBatch,
       serving: closedGate(appliedIndex, storage.commitFile.found),
       readClocks: () => this.#readClocks(),
+      diskNeeds: setup.diskNeeds,
       holding: () => ({
         snapshotBytes: snapshots.lastSentBytes,
         isMemoryLow: setup.isMemoryLow?.() === true,
@@ -215,6 +220,16 @@ export class Replica<M extends { readonly type: string }, R> {
       clock.after(LOOK_MS, () => look(peers.connected(successor) ? successor : this.handOver()))
     }
     look(this.handOver())
+  }
+
+  get isRemovingLog(): boolean {
+    return this.#setup.storage.wal.isRemoving
+  }
+
+  /** Deletes the snapshot that is kept in case the last one is damaged. */
+  removeOlderSnapshots(done: () => void): void {
+    const { neededSnapshot } = this
+    this.queue.inOrder(() => this.snapshots.removeBelow(neededSnapshot, done))
   }
 
   /** After this, nothing is sent any more. */
@@ -315,6 +330,7 @@ export class Replica<M extends { readonly type: string }, R> {
     const isRaft = this.transfer === null
     if (isRaft && named === this.#previousSnapshot) return
     const needed = isRaft ? named : released
+    this.neededSnapshot = needed
     const keepFrom = Math.min(this.#previousSnapshot, needed)
     this.#previousSnapshot = named
     // In the machine's order, because a Restore that is still waiting there needs its file.

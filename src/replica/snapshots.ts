@@ -81,6 +81,10 @@ export class Snapshots {
   readonly unreadable: Set<string> = new Set()
   /** The size of the last snapshot that was opened for a peer, with its files of pages. */
   lastSentBytes = 0
+  /** This node's last snapshot, if there was no space for it. */
+  lastUnwritten: { readonly index: Index; readonly at: number } | null = null
+  /** Reports that to the core. */
+  #resume: (() => void) | null = null
   readonly #store: SnapshotStore
   readonly #interrupted: InterruptedTransfer
   readonly #owner: SnapshotOwner
@@ -122,6 +126,17 @@ export class Snapshots {
     return Math.floor(this.#pages.share * (this.#owner.status().snapshotBytesExpected ?? 0))
   }
 
+  get isWriting(): boolean {
+    return this.#writing.size > 0
+  }
+
+  /** Whether a snapshot did not fit on the disk, for as long as the core tries it again. */
+  get lacksSpace(): boolean {
+    const { lastUnwritten } = this
+    if (lastUnwritten === null) return false
+    return this.#around.clock.now() < lastUnwritten.at + 2 * this.#limits.fullPauseMs
+  }
+
   /** Missing bytes of the snapshot that a peer is sending, or null if none is. */
   get bytesMissing(): number | null {
     return this.#incoming?.bytesMissing ?? null
@@ -154,12 +169,18 @@ export class Snapshots {
       // full disk would otherwise stop them all at once, and again after each start.
       if (error !== null && DISK_FULL.has(error.code)) {
         this.#logFull(error, 'no snapshot can be written, and the log keeps growing')
-        return clock.after(this.#limits.fullPauseMs, () => done(null))
+        const resume = (): void => done(null)
+        this.#resume = resume
+        this.lastUnwritten = { index: snapshot.index, at: clock.now() }
+        return clock.after(this.#limits.fullPauseMs, () => {
+          if (this.#resume === resume) this.endPause()
+        })
       }
       if (file === null) {
         this.#fail(error)
         return done(null)
       }
+      this.lastUnwritten = null
       events.snapshotSaved?.(clock.now() - from)
       done({ ...snapshot, digest: file.digest, bytes: file.bytes })
     }
@@ -223,8 +244,15 @@ export class Snapshots {
     else this.#around.clock.soon(() => read(null, loaded.chunks))
   }
 
-  removeBelow(index: Index): void {
-    this.#store.removeBelow(index, this.#failIf)
+  removeBelow(index: Index, done?: () => void): void {
+    this.#store.removeBelow(index, (error) => (error === null ? done?.() : this.#fail(error)))
+  }
+
+  /** Lets the core try again now, after a snapshot for which there was no space. */
+  endPause(): void {
+    const resume = this.#resume
+    this.#resume = null
+    resume?.()
   }
 
   /** `done` receives null if the file cannot be read. */

@@ -39,7 +39,15 @@ export interface StorageSetup extends Pick<SnapshotStoreOptions, 'mayTake' | 've
 export interface Storage<R> {
   readonly wal: Pick<
     Wal,
-    'append' | 'sync' | 'release' | 'keepAll' | 'mark' | 'close' | 'lastBatch' | 'counters'
+    | 'append'
+    | 'sync'
+    | 'release'
+    | 'keepAll'
+    | 'isRemoving'
+    | 'mark'
+    | 'close'
+    | 'lastBatch'
+    | 'counters'
   >
   readonly commitFile: CommitFile
   readonly snapshots: SnapshotStore

@@ -49,6 +49,10 @@ export class Retention {
     return this.#segments.length
   }
 
+  get isRemoving(): boolean {
+    return this.#removing
+  }
+
   /** The segment for new records. */
   get newest(): number {
     return present(this.#segments.at(-1)).number

@@ -151,6 +151,11 @@ export class Wal {
     return this.#appendedBatch
   }
 
+  /** Whether released segments are being deleted. */
+  get isRemoving(): boolean {
+    return this.#retention.isRemoving
+  }
+
   get durableBatch(): number {
     return this.#durableBatch
   }

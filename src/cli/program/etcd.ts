@@ -198,7 +198,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
   nodesOptions(
     program
       .command('defrag')
-      .description('for scripts written for etcd; there is nothing to defragment'),
+      .description('give back the memory and disk space that compactions have freed'),
   )
     .option('--cluster', 'all members of the cluster, instead of --endpoints')
     .action(async (options) => {

@@ -300,9 +300,9 @@ export class EtcdClient {
     return this.#ask(endpoint, methods.STATUS, {}, options)
   }
 
-  /** For etcd. Members of Quorate have nothing to defragment. */
-  async defragment(endpoint: string): Promise<void> {
-    await this.#calls.at(endpoint, methods.DEFRAGMENT, {})
+  /** Resolves when the member has given back the memory and disk space that compactions have freed. */
+  async defragment(endpoint: string, options: CallTimeout = {}): Promise<void> {
+    await this.#calls.at(endpoint, methods.DEFRAGMENT, {}, options.timeoutMs)
   }
 
   hashKv(endpoint: string, revision = 0): Promise<HashKVResponse> {

@@ -137,7 +137,9 @@ function takeSnapshotIfDue(s: State, isLast: boolean, out: PbftOut): void {
   const isLate = s.lastExecuted - (s.snapshot?.index ?? 0) > 2 * every
   const isDue = isLast || s.lastExecuted % every === 0 || s.executedBytes >= snapshotBytes
   if (isDue) s.executedBytes = 0
-  if (isDue || isLate) takeSnapshot(s, out)
+  const { snapshotWanted = 0 } = s
+  const isWanted = (s.snapshot?.index ?? 0) < snapshotWanted && snapshotWanted <= s.lastExecuted
+  if (isDue || isLate || isWanted) takeSnapshot(s, out)
 }
 
 /**

@@ -56,6 +56,7 @@ export function newState(self: Self, options: Options): State {
     lastSlot: 0,
     lastExecuted: 0,
     executedBytes: 0,
+    snapshotWanted: undefined,
     history: NO_HISTORY,
     ending: null,
     changeWaitsElapsed: null,

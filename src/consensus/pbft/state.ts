@@ -145,6 +145,8 @@ export interface State {
   restoredThrough: Index
   /** Bytes executed since a snapshot was due last. */
   executedBytes: number
+  /** From the last Tick: the first checkpoint from this index on gets a snapshot. */
+  snapshotWanted?: Index | undefined
   /** Time of the last executed batch (ms). */
   agreedTime: number
   /** This replica's wall clock (ms). */

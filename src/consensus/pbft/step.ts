@@ -112,6 +112,7 @@ function onTick(s: State, input: Tick, out: PbftOut): void {
   // The wall clock may go back when it is set. Agreed time does not.
   s.now = Math.max(0, Math.floor(input.now))
   s.nextDeadline = input.nextDeadline
+  s.snapshotWanted = input.disk?.snapshotWanted
   s.features = input.features ?? NO_FEATURES
   if (s.replicas.length === 0) return
   if (!isReplica(s)) return Status.tickStatusAlone(s, out)

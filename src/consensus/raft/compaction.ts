@@ -28,7 +28,8 @@ export function coversDamage(s: State, index: Index): boolean {
 
 /** To be called when a snapshot is on disk. */
 export function compactLog(s: State, out: RaftOut): void {
-  const { keepEntries, keepBytes } = s.options
+  const { keepBytes } = s.options
+  const keepEntries = needsSpace(s) ? 0 : s.options.keepEntries
   const snapshotIndex = Log.snapshotIndex(s.log)
   if (coversDamage(s, snapshotIndex)) {
     // No entries are kept for slow followers this time, as the damaged part is among them.
@@ -36,6 +37,16 @@ export function compactLog(s: State, out: RaftOut): void {
     s.damagedThrough = 0
   } else compactThrough(s, Log.compactionPoint(s.log, keepEntries, keepBytes), neededAfter(s), out)
   configurationsCompacted(s, snapshotIndex)
+}
+
+/** Frees the entries that were kept for slow followers, if the next snapshot may need their space. */
+export function dropKeptEntries(s: State, out: RaftOut): void {
+  if (!needsSpace(s) || s.held !== undefined || !Log.isWhole(s.log)) return
+  if (s.log.offset.index < Log.snapshotIndex(s.log)) compactLog(s, out)
+}
+
+function needsSpace({ disk }: State): boolean {
+  return (disk?.snapshotWanted ?? 0) > 0
 }
 
 /**

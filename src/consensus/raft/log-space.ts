@@ -11,6 +11,12 @@ import type { Leader, State } from './state.js'
 const SLOW_REQUEST_BYTES_MAX = 16 * 1024
 
 /**
+ * By this share the log may exceed its limits while no snapshot fits on the disk, or nothing could be
+ * deleted any more. Forwarded requests get less, as this node's host has not chosen them.
+ */
+export const RESERVE = { own: 0.5, forwarded: 0.25 } as const
+
+/**
  * Returns how much an applied entry counts towards the next snapshot: its memory, and with
  * checkpoints also the time that a start would need for it.
  */
@@ -35,6 +41,7 @@ export function isLogFull(s: State): boolean {
  */
 export function isSpaceUsed(s: State, leader: Leader): boolean {
   if (s.takingSnapshot === null) return false
+  if (s.disk?.lacksSnapshot === true) return false
   const { appliedBytesSinceSnapshot, takingSnapshotBytes, takingSnapshot, log } = s
   const written = Math.min(1, s.writtenSnapshotBytes / Math.max(1, snapshotBytesExpected(s)))
   const usable = (from: number, max: number): number => from + ((max - from) * (1 + written)) / 2
@@ -52,8 +59,12 @@ export function snapshotBytesExpected({ log, takingSnapshotBytes }: State): numb
 }
 
 /** Returns why the log may not grow at all until the next snapshot is complete, or null. */
-export function logRefusal(s: State, leader: Leader): string | null {
-  const { entriesMax, bytesMax } = logLimits(s, leader)
+export function logRefusal(s: State, leader: Leader, reserve: number = RESERVE.own): string | null {
+  const { entriesMax, bytesMax } = logLimits(
+    s,
+    leader,
+    s.disk?.lacksSnapshot === true ? reserve : 0,
+  )
   if (Log.lastIndex(s.log) - Log.snapshotIndex(s.log) >= entriesMax)
     return 'the log has grown faster than snapshots are written'
   if (s.appliedBytesSinceSnapshot >= bytesMax)
@@ -61,7 +72,10 @@ export function logRefusal(s: State, leader: Leader): string | null {
   return null
 }
 
-function logLimits({ options }: State, { progress }: Leader) {
+function logLimits({ options }: State, { progress }: Leader, reserve = 0) {
   const { snapshotEntries, logEntriesMax = 2 * snapshotEntries, snapshotBytes } = options
-  return { entriesMax: logEntriesMax + progress.size, bytesMax: 2 * snapshotBytes }
+  return {
+    entriesMax: (1 + reserve) * logEntriesMax + progress.size,
+    bytesMax: (1 + reserve) * 2 * snapshotBytes,
+  }
 }

@@ -3,7 +3,7 @@ import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import { appendOwn, broadcastAppend, requestBytes } from './leader-replication.js'
 import * as Log from './log.js'
-import { isLogFull, isSpaceUsed, logRefusal } from './log-space.js'
+import { isLogFull, isSpaceUsed, logRefusal, RESERVE } from './log-space.js'
 import type { Forward } from './messages.js'
 import { type Leader, leaderOf, type RaftOut, type State } from './state.js'
 import { leaderTime } from './time.js'
@@ -67,6 +67,8 @@ function proposeFor(
   requests: readonly Request[],
   out: RaftOut,
 ): void {
+  const full = s.disk === undefined ? null : logRefusal(s, leader, RESERVE.forwarded)
+  if (full !== null) return noteRefused(full, out)
   const { refused, reason } = propose(s, leader, requests, out)
   if (refused.length < requests.length) leader.owedNews.set(from, Log.lastIndex(s.log))
   if (refused.length > 0) noteRefused(reason, out)

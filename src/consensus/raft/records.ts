@@ -186,6 +186,7 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
     snapshotUnreadable: false,
     held: undefined,
     failover: undefined,
+    disk: undefined,
     repair: Log.isWhole(log) ? null : newRepair(options.heartbeatTicks),
     damagedThrough: folded.lostTerm > 0 ? Log.lastIndex(log) : 0,
     snapshotsOut: new Map(),

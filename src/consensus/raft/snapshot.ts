@@ -6,7 +6,7 @@ import { assert, present } from '../../base/assert.js'
 import type { SnapshotMeta } from '../contract.js'
 import { addedAt, type NodeId } from '../ids.js'
 import { advanceDurable, applyCommitted } from './commitment.js'
-import { compactLog, coversDamage } from './compaction.js'
+import { compactLog, coversDamage, dropKeptEntries } from './compaction.js'
 import { becomeFollower } from './election.js'
 import * as Log from './log.js'
 import { configurationAt, configurationsIn } from './membership.js'
@@ -24,8 +24,14 @@ export function maybeTakeSnapshot(s: State, out: RaftOut): void {
     (entries > 0 && s.appliedBytesSinceSnapshot >= s.options.snapshotBytes) ||
     (entries > 0 && coversDamage(s, s.lastApplied)) ||
     (entries > 0 && isCheckpointOld(s)) ||
+    isWanted(s) ||
     s.snapshotUnreadable
   if (due) takeSnapshot(s, out)
+}
+
+function isWanted({ disk, log, lastApplied }: State): boolean {
+  const wanted = disk?.snapshotWanted ?? 0
+  return Log.snapshotIndex(log) < wanted && wanted <= lastApplied
 }
 
 function isCheckpointOld(s: State): boolean {
@@ -59,8 +65,9 @@ export function takeSnapshot(s: State, out: RaftOut): void {
 
 /** Tries a failed snapshot again after a while, and replaces an old checkpoint. */
 export function tickSnapshot(s: State, out: RaftOut): void {
+  dropKeptEntries(s, out)
   if (s.snapshotRetryTicks > 0) s.snapshotRetryTicks--
-  else if (!isCheckpointOld(s)) return
+  else if (!isCheckpointOld(s) && !isWanted(s)) return
   maybeTakeSnapshot(s, out)
 }
 

@@ -1,7 +1,7 @@
 /** The state of one Raft node: plain data, grouped as in Figure 2 of the paper. */
 
 import { nextInt, type RandomState } from '../../base/random.js'
-import type { Configuration, Request, SnapshotMeta } from '../contract.js'
+import type { Configuration, DiskNeeds, Request, SnapshotMeta } from '../contract.js'
 import type { Features } from '../features.js'
 import type { Index, NodeId, ReadId } from '../ids.js'
 import type { EndedChange } from '../member-change.js'
@@ -201,6 +201,8 @@ export interface State {
    */
   snapshotUnreadable: boolean
   held?: HeldLog | undefined
+  /** From the last Tick. */
+  disk?: DiskNeeds | undefined
 
   /** Progress of the repair while entries are missing from the log; otherwise null. */
   repair: Repair | null

@@ -155,6 +155,7 @@ function onTick(s: State, input: Tick, out: RaftOut): void {
   s.nextDeadline = input.nextDeadline
   s.features = input.features ?? NO_FEATURES
   s.writtenSnapshotBytes = input.snapshotBytes ?? 0
+  s.disk = input.disk
   watchDisk(s)
   Snapshot.tickSnapshot(s, out)
   tickHeldLog(s, input.holding, out)

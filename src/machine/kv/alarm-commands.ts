@@ -1,14 +1,22 @@
 /** The Alarm command: raises, clears and lists alarms as etcd does. */
 import { type AlarmRequest, AlarmResponse, AlarmType } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { ALARMS_MAX, type Alarm } from './alarms.js'
+import { CommandTag } from './commands.js'
 import { KV_ERRORS } from './errors.js'
 import { encodeError, encodeMessage } from './replies.js'
 import type { Store } from './store.js'
 
 const ACTIVATE = 1
 const DEACTIVATE = 2
+const ACTION_FIELD = 0x08
 
-export function runAlarm(store: Store, request: AlarmRequest): Uint8Array {
+/**
+ * Raises an alarm of no type, which changes nothing in any release and needs root's rights. The
+ * hosts take it as a request for a snapshot.
+ */
+export const ASK_FOR_SNAPSHOT: Uint8Array = Uint8Array.of(CommandTag.ALARM, ACTION_FIELD, ACTIVATE)
+
+export function runAlarm(store: Store, request: AlarmRequest, index: number): Uint8Array {
   const { alarms } = store
   const one: Alarm = { memberID: request.memberID, alarm: request.alarm }
   // Enums of proto3 are open, so any number may arrive.
@@ -16,7 +24,10 @@ export function runAlarm(store: Store, request: AlarmRequest): Uint8Array {
   switch (action) {
     case ACTIVATE:
       // Type 0 lists all alarms, but raises none.
-      if (one.alarm === AlarmType.NONE) return reply(store, [])
+      if (one.alarm === AlarmType.NONE) {
+        store.space.snapshotAsked = { index, compactRevision: store.compactRevision }
+        return reply(store, [])
+      }
       if (alarms.size >= ALARMS_MAX && !alarms.has(one)) return encodeError(KV_ERRORS.tooManyAlarms)
       alarms.add(one)
       return reply(store, [one])

@@ -42,6 +42,11 @@ export class ChangeLog {
     this.#partBytes = Math.floor(tree.pages.limits.pageBytes / 4) - CELL_HEAD_BYTES - SLOT_BYTES
   }
 
+  /** To be called when the pages have shrunk. */
+  resetCursor(): void {
+    this.#cursor.reset()
+  }
+
   has(at: Position): boolean {
     return this.#seek(at, 0).isAt(this.#probe)
   }

@@ -30,6 +30,8 @@ export class KeyIndex {
   readonly tree: Tree
   readonly #probe = new Probe()
   readonly #cursor: Cursor
+  /** The leaf of the last `pack`. */
+  #packedAt = -1
 
   constructor(tree: Tree) {
     this.tree = tree
@@ -46,6 +48,24 @@ export class KeyIndex {
     if (high !== null && low >= high) return 0
     const before = (key: string): number => this.#cursor.seek(this.#probe.of(key).at(0)).rank
     return (high === null ? this.tree.weight : before(high)) - before(low)
+  }
+
+  /** Returns the existing key with so many others before it. */
+  keyAt(rank: number): string {
+    const { leaf, slot } = this.#cursor.seekRank(rank)
+    return leaf.keyOf(slot)
+  }
+
+  /** To be called when the pages have shrunk. */
+  resetCursor(): void {
+    this.#cursor.reset()
+  }
+
+  /** To be called at each of many deletions in the order of their keys, with the cursor at it. */
+  pack(): void {
+    const { id } = this.#cursor.leaf
+    if (id !== this.#packedAt) this.#cursor.packBehind()
+    this.#packedAt = id
   }
 
   /** As `Versions.scan`. */

@@ -24,7 +24,6 @@ import { FrozenStore } from './frozen.js'
 import { expireLeases } from './lease-commands.js'
 import type { Leases } from './leases.js'
 import { KV_LIMITS, type KvLimits } from './limits.js'
-import { PagedVersions } from './paged-versions.js'
 import { plainPutsOf, runPlainPuts } from './plain-puts.js'
 import { PutFields } from './put-fields.js'
 import { encodeError, encodePutReply } from './replies.js'
@@ -32,6 +31,7 @@ import { restoreStore } from './restore.js'
 import { type RunContext, runCommand } from './run-command.js'
 import { checkpointOf, SnapshotView } from './snapshot.js'
 import { type KeyRange, Store } from './store.js'
+import type { StoreSpace } from './store-space.js'
 import { isReadOnly } from './txn.js'
 import { checkCommand } from './validate.js'
 import type { Version, Versions } from './version.js'
@@ -114,6 +114,26 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   /** Bytes that all versions take in their pages, including garbage. */
   get bytesHeld(): number {
     return this.#store.versions.bytesHeld
+  }
+
+  /** The same without the deletions that only a watch from the compact revision can see. */
+  get bytesInUse(): number {
+    return Math.max(0, this.bytesHeld - this.#store.space.keptDeletionBytes)
+  }
+
+  /** Valid until a restore. */
+  get space(): StoreSpace {
+    return this.#store.space
+  }
+
+  /** Whether `collect` has work. */
+  get collectable(): boolean {
+    return this.#store.versions.collectable
+  }
+
+  /** Whether a reader keeps garbage from being collected. */
+  get isHeldBack(): boolean {
+    return this.#store.isHeldBack
   }
 
   /** Counters since the start of the process. */
@@ -332,8 +352,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
 
   /** Sets how much of the memory that `collect` frees is kept for new writes, until a restore. */
   keepFree(bytes: number): void {
-    const { versions } = this.#store
-    if (versions instanceof PagedVersions) versions.pages.keepFree(bytes)
+    this.space.pages?.keepFree(bytes)
   }
 
   /**

@@ -51,7 +51,8 @@ export const KV_LIMITS: Required<KvLimits> = {
   trimmedAtOnceMax: 256,
   blockEvents: 256,
   slabBytes: 32 * KIB,
-  slabValuesMax: 128,
+  // 32 MiB, from which glibc always maps a block by itself.
+  slabValuesMax: 4_096,
   sharedValueBytesMax: 4 * KIB,
   pageBytes: 8 * KIB,
   pageFileBytes: 8 * KIB * KIB,

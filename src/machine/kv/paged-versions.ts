@@ -28,6 +28,8 @@ const ITEM_SEED = 0x51
 const NO_VALUE = spanOf(EMPTY)
 /** Keys that arrive in order, as from a snapshot, leave space for later versions. */
 const FILLS = { keys: 0.85, changes: 1, leases: 1 }
+/** From this change of a revision on, deletions are those of a range or a lease. */
+const PACKED_FROM = 128
 
 /** What a checkpoint keeps besides the pages. */
 interface Head {
@@ -66,6 +68,8 @@ export class PagedVersions implements Versions {
   /** Memory for copies of small values, as a buffer for each takes three times as long. */
   #slab = EMPTY
   #slabAt = 0
+  /** How often the pages had shrunk when the cursors were last reset. */
+  #shrinks = 0
 
   /** With `from`, it is the one whose head the reader has. Its table has to be read next. */
   constructor(limits: Required<KvLimits>, from?: { head: Reader; stored: StoredPages }) {
@@ -128,7 +132,10 @@ export class PagedVersions implements Versions {
   }
 
   get collectable(): boolean {
-    return this.#head.nextMod <= this.#head.released || this.pages.isSparse
+    const { pages } = this
+    return (
+      this.#head.nextMod <= this.#head.released || pages.isSparse || pages.shrinks !== this.#shrinks
+    )
   }
 
   get(key: string, revision: number): Version | null {
@@ -144,6 +151,10 @@ export class PagedVersions implements Versions {
 
   count(bounds: Bounds): number {
     return this.#keys.count(bounds)
+  }
+
+  keyAt(rank: number): string {
+    return this.#keys.keyAt(rank)
   }
 
   changes(from: Position, visit: (version: Version) => boolean, skipped = 0): void {
@@ -187,6 +198,7 @@ export class PagedVersions implements Versions {
     const replaced = this.#keys.replace(key, at)
     assert(replaced.old !== null, 'deletes what is not there')
     this.#add(replaced, at, GONE, null)
+    if (at.sub >= PACKED_FROM) this.#keys.pack()
   }
 
   compact(revision: number): void {
@@ -225,6 +237,11 @@ export class PagedVersions implements Versions {
     }
     if (passed === due.length && passed < eventsMax) this.#collectFrom(released + 1, 0)
     this.pages.shrink()
+    if (this.#shrinks !== this.pages.shrinks) {
+      this.#shrinks = this.pages.shrinks
+      this.#keys.resetCursor()
+      this.#changes.resetCursor()
+    }
     return passed
   }
 
@@ -329,7 +346,11 @@ export class PagedVersions implements Versions {
     }
     if (version === 1) return 0
     const parts = removeBefore({ mod, sub })
-    return version === GONE.version ? parts + removeBefore({ mod, sub: sub + 1 }) : parts
+    if (version !== GONE.version) return parts
+    const own = removeBefore({ mod, sub: sub + 1 })
+    // The deletion stays for watches, in a page that has become half empty.
+    if (mod === this.#head.released && sub >= PACKED_FROM) this.#keys.pack()
+    return parts + own
   }
 }
 

@@ -51,7 +51,7 @@ export function* runCommand(store: Store, command: Command, run: RunContext): St
     case 'LeaseLeases':
       return yield* listLeases(store)
     case 'Alarm':
-      return runAlarm(store, command.request)
+      return runAlarm(store, command.request, index)
     case 'Changes':
       return runChanges(store, command.request)
     default: {

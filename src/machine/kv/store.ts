@@ -12,6 +12,7 @@ import { Counts } from './counts.js'
 import { Leases } from './leases.js'
 import { KV_LIMITS, type KvLimits } from './limits.js'
 import { PagedVersions } from './paged-versions.js'
+import { StoreSpace } from './store-space.js'
 import type { Version, Versions } from './version.js'
 
 const STATE_SEED = 0x52
@@ -35,6 +36,7 @@ export class Store {
   readonly leases: Leases = new Leases(() => this.versions)
   readonly alarms = new Alarms()
   readonly auth = new AuthStore()
+  readonly space: StoreSpace = new StoreSpace(this)
   readonly counts: Counts
   readonly limits: Required<KvLimits>
   readonly #hasher = new Hasher()

@@ -97,6 +97,8 @@ export interface Versions {
   scan(bounds: Bounds, revision: number, visit: KeyVisitor, isBackwards?: boolean): void
   /** Returns how many keys exist now. */
   count(bounds: Bounds): number
+  /** Returns the existing key with so many others before it. Absent if that takes long. */
+  keyAt?(rank: number): string
   /** Visits the versions from a position on, oldest first, without the first `skipped` ones. */
   changes(from: Position, visit: (version: Version) => boolean, skipped?: number): void
   /** Returns how many changes there are from a revision on, which must not be compacted. */

@@ -4,7 +4,10 @@
  */
 import type { Steps } from '../../base/steps.js'
 import type { KeyRange, Store } from './store.js'
-import type { Position, Version } from './version.js'
+import type { Bounds, Position, Version, Versions } from './version.js'
+
+/** So many changes after a reader's revision are searched for keys that it still sees. */
+const NEWER_MAX = 256
 
 /**
  * Visits the versions that a reader at `revision` sees in the range, in the order of the keys or
@@ -26,7 +29,9 @@ export function* walk(
   for (;;) {
     let left = store.limits.stepKeys
     let next: string | null = null
+    let hasFound = false
     const ask = (key: string, version: Version | null): boolean => {
+      hasFound ||= version !== null
       if (left-- > 0) return version === null || visit(version)
       next = key
       return false
@@ -37,7 +42,30 @@ export function* walk(
     // Backwards the next key is the last one of the rest, whose end is the first key after it.
     if (isBackwards) high = `${next}\0`
     else low = next
+    if (hasFound) continue
+    const rest = withoutDeleted(store.versions, { low, high }, revision)
+    if (rest === null) return
+    low = rest.low
+    high = rest.high
   }
+}
+
+/**
+ * Leaves out the deleted keys at both ends, of which there may be millions until a compaction. Returns
+ * null if the reader sees no key. A reader that is far behind has to pass them one by one.
+ */
+function withoutDeleted(versions: Versions, bounds: Bounds, revision: number): Bounds | null {
+  if (versions.keyAt === undefined || versions.changesFrom(revision + 1) > NEWER_MAX) return bounds
+  const { low, high } = bounds
+  const first = versions.count({ low: '', high: low })
+  const count = versions.count(bounds)
+  const keys = count === 0 ? [] : [versions.keyAt(first), versions.keyAt(first + count - 1)]
+  versions.changes({ mod: revision + 1, sub: 0 }, ({ key, deleted }) => {
+    if (deleted && key >= low && (high === null || key < high)) keys.push(key)
+    return true
+  })
+  const [lowest] = keys.sort()
+  return lowest === undefined ? null : { low: lowest, high: `${keys.at(-1)}\0` }
 }
 
 /** Returns how many keys of the range a reader at `revision` sees. The range is no single key. */

@@ -70,12 +70,14 @@ export interface KeptFile {
 
 /** Changed pages may take this share of the others on disk. */
 const DEAD_SHARE_MAX = 1 / 2
+const DEFRAGMENTED_SHARE_MAX = 1 / 16
 /** A file with this share of all pages is not joined with others, unless it is small. */
 const JOINED_SHARE_MAX = 1 / 64
 
 interface Choice {
   /** About as much is written in any case. */
   readonly changedBytes: number
+  readonly isDefragmenting?: boolean
   /** Files below this size are small. */
   readonly fileBytes: number
   /** The oldest file is written again if it has no more live bytes. */
@@ -94,9 +96,10 @@ export function filesToKeep(files: readonly KeptFile[], choice: Choice): KeptFil
   let written = choice.changedBytes
   const live = [...kept].reduce((sum, one) => sum + one.liveBytes, written)
   let dead = [...kept].reduce((sum, one) => sum + bytesOf(one) - one.liveBytes, 0)
+  const deadShareMax = choice.isDefragmenting === true ? DEFRAGMENTED_SHARE_MAX : DEAD_SHARE_MAX
   const liveShare = (one: KeptFile): number => one.liveBytes / bytesOf(one)
   for (const one of [...kept].sort((a, b) => liveShare(a) - liveShare(b))) {
-    if (dead <= DEAD_SHARE_MAX * live) break
+    if (dead <= deadShareMax * live) break
     kept.delete(one)
     dead -= bytesOf(one) - one.liveBytes
     written += one.liveBytes

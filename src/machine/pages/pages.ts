@@ -30,6 +30,8 @@ const RENEWED_SHARE = 1 / 8
 
 export class Pages {
   readonly limits: PageLimits
+  /** Whether checkpoints replace even those files that have few changed pages. */
+  isDefragmenting = false
   readonly #slabs: Slabs
   readonly #places = new Places()
   #ids = 0
@@ -60,6 +62,12 @@ export class Pages {
 
   get shrinks(): number {
     return this.#slabs.shrinks
+  }
+
+  /** The memory of the pages, also of those that are still to be read. */
+  get memoryBytes(): number {
+    const pages = this.#ids - this.#freeIds.length
+    return Math.max(this.#slabs.pageBytes, pages * this.limits.pageBytes)
   }
 
   /** Sets how much free memory `shrink` leaves for new pages. */
@@ -126,6 +134,7 @@ export class Pages {
     this.#renewedBytes += Math.floor(RENEWED_SHARE * this.#changedBytes)
     const kept = filesToKeep(readable, {
       changedBytes: this.#changedBytes,
+      isDefragmenting: this.isDefragmenting,
       fileBytes: this.limits.pageFileBytes,
       renewedBytes: this.#renewedBytes,
     })

@@ -2,27 +2,39 @@
  * The memory of pages: slabs outside the JavaScript heap, each with frames of the same size. A page
  * that is larger, because of a very long key, has a slab of its own.
  *
+ * All but the first slabs are so large that the C library maps each by itself. A frame then takes no
+ * memory before its first use, and a dropped slab returns to the system. Smaller ones would stay in
+ * the library's heap.
+ *
  * What is known of each page is outside the heap too, in a row of numbers. With an object for each of
  * half a million pages, the collector would stop the event loop for tens of milliseconds.
  */
 import { present } from '../../base/assert.js'
-import { type Memory, memoryOf, PART_BITS, Page, ROW_FIELDS, slabIn } from './page.js'
+import { type Memory, memoryOf, PART_BITS, Page, ROW_FIELDS, rowOf, slabIn } from './page.js'
 
 interface Slab extends Memory {
-  /** By frame, the row of its page, or -1. Empty in the slab of a larger page. */
+  /** For each frame that was ever used, the row of its page, or -1. Empty for a larger page. */
   readonly rows: number[]
+  /** Those of them that have no page now. */
   readonly free: number[]
 }
 
-/** A new slab adds this share of the memory, so that a small store stays small. */
-const GROWTH = 1 / 8
 const FRAMES_MIN = 4
+/** Up to this share of the largest slab, each new one doubles the memory. */
+const SMALL_SHARE = 1 / 8
+/** Free frames stay while they are fewer than these shares of all, or of the largest slab. */
+const FREE_SHARE = 1 / 8
+const FREE_SLAB_SHARE = 1 / 16
+/** Pages that one call of `shrink` moves. */
+const MOVED_MAX = 64
 
 export class Slabs {
   /** How often `shrink` has moved pages. */
   shrinks = 0
   /** So much free memory is not given back. */
   keptBytes = 0
+  /** The memory of all pages, without their copies for a checkpoint. */
+  pageBytes = 0
   readonly #frameBytes: number
   readonly #framesMax: number
   /** The rows, in parts that are made when they are first needed. */
@@ -32,6 +44,10 @@ export class Slabs {
   readonly #freeNumbers: number[] = []
   /** Slabs with free frames. */
   readonly #spare: Slab[] = []
+  /** The slab that has frames which were never used. */
+  #fresh: Slab | null = null
+  /** The slab whose pages are being moved out. The numbers of frames leave it out. */
+  #leaving: Slab | null = null
   #frames = 0
   #freeFrames = 0
 
@@ -41,10 +57,9 @@ export class Slabs {
     this.#framesMax = framesMax
   }
 
-  /** Whether so many frames are free that `shrink` would give memory back. */
+  /** Whether `shrink` would give memory back. */
   get isSparse(): boolean {
-    const surplus = this.#freeFrames - this.keptBytes / this.#frameBytes
-    return surplus > 2 * this.#framesMax && this.#freeFrames > GROWTH * this.#frames
+    return this.#leaving !== null || this.#needless() !== null
   }
 
   /** Returns null if the row has no memory. */
@@ -68,34 +83,68 @@ export class Slabs {
   /** Gives a page new memory of this size, and moves its content there. */
   move(page: Page, size: number): void {
     const { slab, base, level, slots, cells } = page
+    this.#count(page, -page.size)
     this.#give(page, size)
     page.fill(level, slots, cells)
     this.#free(slab, base)
   }
 
   release(page: Page): void {
+    this.#count(page, -page.size)
     this.#free(page.slab, page.base)
     page.release()
   }
 
-  /** Moves the pages out of the emptiest slab and drops it. Every `Page` becomes invalid. */
+  /** Moves some pages out of a needless slab, and drops it after the last. Every `Page` becomes invalid. */
   shrink(): void {
-    if (!this.isSparse) return
-    const used = ({ rows, free }: Slab): number => rows.length - free.length
-    const slab = this.#spare.reduce((best, one) => (used(one) < used(best) ? one : best))
+    const slab = this.#leaving ?? this.#needless()
+    if (slab === null) return
+    if (this.#leaving === null) this.#retire(slab)
+    this.shrinks++
+    for (let moved = 0; slab.rows.length > 0; slab.rows.pop()) {
+      const row = present(slab.rows.at(-1))
+      if (row < 0) continue
+      if (moved++ === MOVED_MAX) return
+      this.move(present(this.pageAt(row)), this.#frameBytes)
+    }
+    this.#leaving = null
+    this.#drop(slab)
+  }
+
+  /**
+   * Returns the emptiest slab whose pages fit into the free frames of the others, or are very few.
+   * So shrinking needs next to no further memory.
+   */
+  #needless(): Slab | null {
+    const surplus = this.#freeFrames - this.keptBytes / this.#frameBytes
+    if (surplus <= FREE_SLAB_SHARE * this.#framesMax) return null
+    if (this.#freeFrames <= FREE_SHARE * this.#frames) return null
+    let best: Slab | null = null
+    for (const slab of this.#spare) {
+      const { rows, free } = slab
+      const hasFew = pagesIn(slab) <= Math.min(free.length, SMALL_SHARE * this.#framesMax)
+      if ((hasFew ? free : rows).length > surplus) continue
+      if (best === null || pagesIn(slab) / rows.length < pagesIn(best) / best.rows.length)
+        best = slab
+    }
+    return best
+  }
+
+  #retire(slab: Slab): void {
+    this.#leaving = slab
+    if (this.#fresh === slab) this.#fresh = null
     this.#spare.splice(this.#spare.indexOf(slab), 1)
     this.#frames -= slab.rows.length
     this.#freeFrames -= slab.free.length
-    const pages = slab.rows.filter((row) => row >= 0).map((row) => present(this.pageAt(row)))
-    // Its number is not free before they have left.
-    this.#byNumber[slab.number] = null
-    for (const page of pages) this.move(page, page.size)
-    this.#freeNumbers.push(slab.number)
-    this.shrinks++
+  }
+
+  #count({ row, id }: Page, bytes: number): void {
+    if (row === rowOf(id)) this.pageBytes += bytes
   }
 
   #give(page: Page, size: number): void {
-    if (size > this.#frameBytes) return page.place(this.#newSlab(size, 0), 0, size)
+    this.#count(page, size)
+    if (size > this.#frameBytes) return page.place(this.#newSlab(size), 0, size)
     const slab = this.#spare.at(-1) ?? this.#grow()
     const frame = present(slab.free.pop())
     if (slab.free.length === 0) this.#spare.pop()
@@ -105,35 +154,42 @@ export class Slabs {
   }
 
   #free(number: number, base: number): void {
-    const slab = this.#byNumber[number] ?? null
-    if (slab === null) return
-    if (slab.rows.length === 0) {
-      this.#byNumber[number] = null
-      this.#freeNumbers.push(number)
-      return
-    }
+    const slab = present(this.#byNumber[number])
+    if (slab.rows.length === 0) return this.#drop(slab)
     const frame = base / this.#frameBytes
     slab.rows[frame] = -1
+    if (slab === this.#leaving) return
     this.#freeFrames++
     if (slab.free.push(frame) === 1) this.#spare.push(slab)
   }
 
+  /** Adds one free frame, and returns its slab. */
   #grow(): Slab {
-    const wanted = Math.max(FRAMES_MIN, Math.floor(GROWTH * this.#frames))
-    const frames = Math.min(this.#framesMax, wanted)
-    const slab = this.#newSlab(frames * this.#frameBytes, frames)
+    const most = this.#framesMax
+    const frames = this.#frames < SMALL_SHARE * most ? Math.max(FRAMES_MIN, this.#frames) : most
+    const slab = this.#fresh ?? this.#newSlab(Math.min(most, frames) * this.#frameBytes)
+    slab.free.push(slab.rows.push(-1) - 1)
+    this.#fresh = slab.rows.length * this.#frameBytes < slab.bytes.length ? slab : null
     this.#spare.push(slab)
-    this.#frames += frames
-    this.#freeFrames += frames
+    this.#frames++
+    this.#freeFrames++
     return slab
   }
 
-  #newSlab(size: number, frames: number): Slab {
+  #newSlab(size: number): Slab {
     const number = this.#freeNumbers.pop() ?? this.#byNumber.length
     const { bytes, view } = memoryOf(size)
-    const free = Array.from({ length: frames }, (_, i) => frames - 1 - i)
-    const slab = { number, bytes, view, rows: free.map(() => -1), free }
+    const slab = { number, bytes, view, rows: [], free: [] }
     this.#byNumber[number] = slab
     return slab
   }
+
+  #drop({ number }: Slab): void {
+    this.#byNumber[number] = null
+    this.#freeNumbers.push(number)
+  }
+}
+
+function pagesIn({ rows, free }: Slab): number {
+  return rows.length - free.length
 }

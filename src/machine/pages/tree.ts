@@ -183,6 +183,43 @@ export class Cursor {
     }
   }
 
+  /**
+   * Fills the second leaf before this one from the leaf between. Cells that are inserted in order
+   * throughout a tree would otherwise leave its pages half empty. The cursor has to seek again.
+   */
+  packBehind(): void {
+    const slot = this.#depth === 0 ? 0 : this.#slotAt(this.#depth - 1) - 1
+    if (slot < 1) return
+    const parent = this.#pageAt(this.#depth - 1)
+    const { pages } = this.#tree
+    const left = pages.get(parent.childOf(slot - 1))
+    const right = pages.get(parent.childOf(slot))
+    let count = 0
+    for (let bytes = left.usedBytes; count < right.count; count++) {
+      bytes += SLOT_BYTES + right.endOf(count) - right.cellAt(count)
+      if (bytes > pages.limits.pageBytes) break
+    }
+    if (count === 0) return
+    if (count === right.count) return void this.#join(parent, slot - 1, 1)
+    const longer = lengthOf(right.headOf(count)) - lengthOf(parent.headOf(slot))
+    if (parent.usedBytes + longer > parent.size) return
+    const old = pages.copyOf(pages.change(right))
+    pages.change(left).append(old, 0, count)
+    right.empty(0)
+    right.append(old, count, old.count)
+    pages.resize(right, right.usedBytes)
+    pages.change(parent).addWeight(slot - 1, old.weightBefore(count))
+    parent.remove(slot)
+    this.#link(parent, slot, right.headOf(0), right)
+  }
+
+  /** Lets go of its pages, which keep their slabs from being freed. */
+  reset(): void {
+    this.leaf = NOWHERE
+    this.#path.length = 0
+    this.#atEndAfter = -1
+  }
+
   #root(): Page {
     this.#depth = 0
     this.#atEndAfter = -1
@@ -289,14 +326,14 @@ export class Cursor {
   }
 
   /** Joins a child and the next one if they are small enough. */
-  #join(parent: Page, slot: number): boolean {
+  #join(parent: Page, slot: number, shareMax = JOINED_SHARE_MAX): boolean {
     if (slot < 0 || slot + 1 >= parent.count) return false
     const { pages } = this.#tree
     const left = pages.get(parent.childOf(slot))
     const right = pages.get(parent.childOf(slot + 1))
     const bytes = left.usedBytes + right.usedBytes
     const isNeeded = hasTooFew(left) || hasTooFew(right)
-    if (!isNeeded && bytes > JOINED_SHARE_MAX * pages.limits.pageBytes) return false
+    if (!isNeeded && bytes > shareMax * pages.limits.pageBytes) return false
     assert(left.level === right.level, 'neighbours of different levels')
     pages.resize(pages.change(left), bytes)
     if (left.count === 0) left.fill(right.level, right.slots, right.cells)
@@ -312,6 +349,10 @@ export class Cursor {
     pages.change(page).remove(slot)
     pages.resize(page, page.usedBytes)
   }
+}
+
+function lengthOf({ from, to }: Span): number {
+  return to - from
 }
 
 function cellsMin(level: number): number {

@@ -72,7 +72,7 @@ export function gatewayRoutes(parts: ApiParts): Route[] {
     hub,
     // The replicas enforce their quotas; a gateway does not know how much they store.
     space: new SpaceGuard({
-      store: { bytesHeld: 0, alarms: [] },
+      store: { bytesInUse: 0, alarms: [] },
       backend,
       member,
       quotaBytes: null,

@@ -1,51 +1,65 @@
-/**
- * Watches the free space of the log's disk. When it falls below the reserve, the node refuses new
- * commands and hands leadership over in time, because a failed write would stop it.
- */
+/** Watches whether the free space of the log's disk is below the reserve. */
 
 const LOOK_MS = 1_000
+/** With fewer than so many reserves left it looks more often, as fast writers use one in a second. */
+const NEAR_RESERVES = 4
+const NEAR_LOOK_MS = 100
 /** How often the callback is repeated while there is too little space. */
 const LOW_AGAIN_MS = 10_000
 
 export class DiskSpace {
+  /** At the last look. */
+  freeBytes: number = Number.POSITIVE_INFINITY
   readonly #freeBytes: () => Promise<number | null>
   readonly #reserveBytes: number
   readonly #onChange: (low: boolean, freeBytes: number) => void
   readonly #leads: () => boolean
+  readonly #isShort: () => boolean
   #timer: NodeJS.Timeout | null = null
   #low = false
   #toldAtMs = 0
   #toldLeading = false
   #stopped = false
 
+  /** `isShort`: whether space is lacking even if the reserve is free. */
   constructor(
     freeBytes: () => Promise<number | null>,
     reserveBytes: number,
     onChange: (low: boolean, freeBytes: number) => void,
     leads: () => boolean,
+    isShort: () => boolean = () => false,
   ) {
     this.#freeBytes = freeBytes
     this.#reserveBytes = reserveBytes
     this.#onChange = onChange
     this.#leads = leads
+    this.#isShort = isShort
   }
 
+  get isLow(): boolean {
+    return this.#low
+  }
+
+  /** Looks now, and from then on at intervals. */
   async start(): Promise<void> {
     await this.#look()
     if (this.#stopped) return
-    this.#timer = setInterval(() => void this.#look(), LOOK_MS)
+    if (this.#timer !== null) clearTimeout(this.#timer)
+    const isNear = this.freeBytes < NEAR_RESERVES * this.#reserveBytes
+    this.#timer = setTimeout(() => void this.start(), isNear ? NEAR_LOOK_MS : LOOK_MS)
     this.#timer.unref()
   }
 
   stop(): void {
     this.#stopped = true
-    if (this.#timer !== null) clearInterval(this.#timer)
+    if (this.#timer !== null) clearTimeout(this.#timer)
   }
 
   async #look(): Promise<void> {
     const freeBytes = await this.#freeBytes()
     if (freeBytes === null || this.#stopped) return
-    const low = freeBytes < this.#reserveBytes
+    this.freeBytes = freeBytes
+    const low = freeBytes < this.#reserveBytes || this.#isShort()
     // Repeated at intervals while there is too little space, and once as soon as the node is
     // elected, because it must hand leadership over again. Repeating that at once each time would
     // pass leadership round in circles if all disks are full.

@@ -1,7 +1,7 @@
 /** All that a node does with files. Errors are the system's, with their `code`. */
 import { readFileSync } from 'node:fs'
 import { mkdir, readdir, readFile, stat, statfs, unlink } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
 import type { FileSystem } from '../../wal/file-system.js'
 import { DirectoryLock } from './directory-lock.js'
@@ -25,6 +25,8 @@ export interface Disk {
   makeDirectory(path: string): Promise<void>
   /** Null if that is unknown. The next write then shows whether there is space. */
   freeBytes(path: string): Promise<number | null>
+  /** The size of the files in a directory, as far as they can be seen. */
+  usedBytes(directory: string): Promise<number>
   /** Throws NodeError if another process uses the directory. */
   lock(directory: string): Promise<Lock>
 }
@@ -52,7 +54,16 @@ export const realDisk: Disk = {
     statfs(path)
       .catch(() => null)
       .then((space) => (space === null ? null : space.bavail * space.bsize)),
+  usedBytes,
   lock: (directory) => DirectoryLock.take(directory),
+}
+
+async function usedBytes(directory: string): Promise<number> {
+  let bytes = 0
+  // One by one, as the log needs the same threads. A file may be deleted meanwhile.
+  for (const name of await readdir(directory).catch(() => []))
+    bytes += (await stat(join(directory, name)).catch(() => null))?.size ?? 0
+  return bytes
 }
 
 /**

@@ -88,6 +88,11 @@ export function defaultQuota(memoryBytes: number, heapBytes = heapMax()): number
   return Math.floor(Math.max(QUOTA_BYTES_MIN, bytes))
 }
 
+/** Returns how much memory the pages may take once all keys are deleted. */
+export function pagesMax(memoryBytes: number, heapBytes = heapMax()): number {
+  return Math.max(spaceFor(memoryBytes, heapBytes), memoryBytes / 3)
+}
+
 /** Returns what the process and its log leave for the store. */
 function spaceFor(memoryBytes: number, heapBytes: number): number {
   return memoryBytes - PROCESS_BYTES - LOG_SHARES * logShare(memoryBytes, heapBytes)
@@ -145,9 +150,22 @@ export class MemoryWatch {
     return this.#usedShare(Number.POSITIVE_INFINITY) > ENOUGH_AT
   }
 
+  get freeBytes(): number {
+    return (1 - this.#usedShare(0)) * this.maxBytes
+  }
+
+  /** Gives back what is no longer used. */
+  collect(): void {
+    this.#collect()
+    // V8 frees buffers in the background, and the next collection waits for that.
+    this.#collect()
+    this.look()
+  }
+
   look(): void {
     this.#written = 0
     let used = this.#usedShare()
+    this.#collectAt = Math.min(this.#collectAt, Math.max(COLLECTED_AT, used + STEP))
     if (used >= this.#collectAt) {
       this.#collect()
       used = this.#usedShare()

@@ -10,6 +10,7 @@ export function appliedChecks(
   const saw = (...some: NodeMark[]): boolean => some.some((mark) => marks.has(mark))
   if (load === 'bulk') return { 'keeps-writing': saw('slowed-down') }
   if (load === 'quota') return { 'no-space': saw('no-space') }
+  if (load === 'emptied') return { 'space-back': saw('store-emptied', 'disk-emptied') }
   const hasUsers = tokens !== null
   return {
     ready: saw('ready-compared'),

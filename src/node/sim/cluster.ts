@@ -124,7 +124,7 @@ export class Cluster {
         snapshotEntries: plan.snapshotEntries,
         keepEntries: plan.snapshotEntries / 4,
         segmentBytes: plan.load === 'bulk' ? 1024 * 1024 : 64 * 1024,
-        quotaBytes: plan.load === 'quota' ? QUOTA_BYTES : null,
+        quotaBytes: plan.load === 'quota' || plan.load === 'emptied' ? QUOTA_BYTES : null,
         recorderBytes: 0,
       },
       users: this.#users,

@@ -21,6 +21,8 @@ export class MachineDisk implements Disk {
   syncMs: number
   /** Limits how fast snapshots are written. */
   snapshotBytesPerMs: number = Number.POSITIVE_INFINITY
+  /** What the free space is reckoned from. Null: the disk is large. */
+  capacityBytes: number | null = null
   readonly #world: World
 
   constructor(world: World, syncMs: number) {
@@ -88,7 +90,18 @@ export class MachineDisk implements Disk {
 
   async freeBytes(): Promise<number> {
     await this.#takes('size')
-    return FREE_BYTES
+    return this.capacityBytes === null ? FREE_BYTES : this.capacityBytes - this.bytesIn('')
+  }
+
+  async usedBytes(directory: string): Promise<number> {
+    await this.#takes('size')
+    return this.bytesIn(directory)
+  }
+
+  /** Returns the size of the files below the folders whose paths end like this. */
+  bytesIn(folder: string): number {
+    const paths = this.files.paths().filter((path) => path.includes(`${folder}/`))
+    return paths.reduce((sum, path) => sum + (this.files.content(path)?.length ?? 0), 0)
   }
 
   /** A machine runs one process at a time. */

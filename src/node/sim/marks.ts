@@ -8,6 +8,8 @@ const NODE_MARKS = {
   'lock-waited': 'a client asked for a lock that another held',
   elected: 'a client won an election',
   'backup-saved': 'a client received a whole backup',
+  'store-emptied': 'a store was filled to its quota, emptied and defragmented',
+  'disk-emptied': 'the same on disks that are smaller than the quota needs',
   'write-timed-out': 'a member answered a write at its deadline',
   'connection-held': 'a member let a client wait until it could serve it',
   'ready-compared': 'a member became ready in a cluster that had committed entries before',

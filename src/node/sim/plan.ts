@@ -26,10 +26,10 @@ export interface Plan {
   readonly protocol: ProtocolName
   readonly members: number
   /**
-   * `quota`: a client fills the store. `bulk`: clients write large values while snapshots are slow,
-   * and nothing else goes wrong.
+   * `quota`: a client fills the store. `emptied`: it also gets the space back. `bulk`: clients
+   * write large values while snapshots are slow, and nothing else goes wrong.
    */
-  readonly load: 'mixed' | 'quota' | 'bulk'
+  readonly load: 'mixed' | 'quota' | 'emptied' | 'bulk'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -62,7 +62,7 @@ export function drawPlan(random: RandomState, wishes: Wishes): Plan {
   const one = <T>(...items: T[]): T => pick(random, items)
   const isRaft = protocol === 'raft'
   const kind = nextInt(random, 1, 40)
-  const load = !isRaft || kind > 4 ? 'mixed' : kind === 1 ? 'bulk' : 'quota'
+  const load = kind > 36 ? 'emptied' : !isRaft || kind > 4 ? 'mixed' : kind === 1 ? 'bulk' : 'quota'
   const members = isRaft ? one(1, 3, 3, 3, 3, 5) : 4
   const drawn = NODE_FAULTS.filter(() => chance(random, 0.5))
   const faults = NODE_FAULTS.filter((kind) => (wishes.faults ?? drawn).includes(kind))

@@ -17,7 +17,7 @@ import { appliedChecks } from './applied-checks.js'
 import { Contest, holdLeases } from './clients/holders.js'
 import { maintain, observe, useKeys, watchKey, write } from './clients/keys.js'
 import { probe } from './clients/probes.js'
-import { fillStore, writeInBulk } from './clients/space.js'
+import { fillAndEmpty, fillStore, writeInBulk } from './clients/space.js'
 import { changePasswords, poseAsMember, trespass } from './clients/users.js'
 import { Cluster } from './cluster.js'
 import { strikeUntilHealed } from './faults.js'
@@ -119,6 +119,8 @@ function clientsOf(cluster: Cluster): Promise<void>[] {
     watchKey(cluster, cluster.etcd('c2')),
   ]
   if (plan.load === 'quota') return [...probes, ...keys, fillStore(cluster, cluster.etcd('filler'))]
+  if (plan.load === 'emptied')
+    return [...probes, ...keys, fillAndEmpty(cluster, cluster.etcd('filler'))]
   const root = cluster.etcd('operator')
   const contest = new Contest(cluster, cluster.one('lock', 'election'))
   const some = (...clients: (() => Promise<void>)[]) =>

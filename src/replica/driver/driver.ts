@@ -370,6 +370,7 @@ export class Driver<M extends { readonly type: string }, R> {
     const features = machine.features?.() ?? NO_FEATURES
     const snapshotBytes = machine.snapshotBytes?.() ?? 0
     const holding = this.coreStatus.isLogHeld && this.#setup.holding?.()
+    const disk = this.#setup.diskNeeds?.(this.coreStatus.snapshotIndex)
     const tick: Tick = {
       type: 'Tick',
       now: time,
@@ -377,6 +378,7 @@ export class Driver<M extends { readonly type: string }, R> {
       ...(features.size > 0 ? { features } : {}),
       ...(snapshotBytes > 0 ? { snapshotBytes } : {}),
       ...(holding && { holding }),
+      ...(disk && { disk }),
     }
     for (let i = 1; i < due; i++) this.#step(tick)
     for (const peer of disconnected) this.#disconnected.delete(peer)

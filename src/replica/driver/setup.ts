@@ -1,5 +1,12 @@
 /** The parts from which a driver is constructed, and its status. */
-import type { Core, CoreStatus, Effect, Holding, Protocol } from '../../consensus/contract.js'
+import type {
+  Core,
+  CoreStatus,
+  DiskNeeds,
+  Effect,
+  Holding,
+  Protocol,
+} from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Limits } from './limits.js'
 import type {
@@ -53,6 +60,8 @@ export interface DriverSetup<M extends { readonly type: string }, R> {
   /** Returns what `tick` would be called with now. Needed if `quietTicks` is above 1. */
   readonly readClocks?: () => readonly [now: number, time: number]
   readonly holding?: () => Holding
+  /** Asked at each tick, with the index of the last snapshot. */
+  readonly diskNeeds?: ((snapshotIndex: number) => DiskNeeds | undefined) | undefined
   readonly limits?: Partial<Limits>
   readonly trace?: Trace<M, R>
 }

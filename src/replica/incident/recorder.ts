@@ -175,7 +175,11 @@ export class Recorder<M, R> implements Trace<M, R> {
       case 'Read':
         return void w.byte(TAG.read).varint(elapsed).varint(input.id.number)
       case 'Tick': {
-        if (input.holding !== undefined || input.disconnected !== undefined) {
+        if (
+          input.holding !== undefined ||
+          input.disconnected !== undefined ||
+          input.disk !== undefined
+        ) {
           w.byte(TAG.otherInput).varint(elapsed)
           e.plain({ ...input, now: Math.max(0, Math.floor(input.now)) })
           return this.#observer.ticked()

@@ -23,6 +23,10 @@ export interface CommandParts {
   readonly backend: EtcdBackend
   readonly headers: Headers
   readonly space: SpaceGuard
+  /** Absent if there is no local store. Both resolve when the space is back, or throw RpcError. */
+  readonly defragmenter?:
+    | { defragment(): Promise<void>; finishCompaction(): Promise<void> }
+    | undefined
   /** Absent if the cluster cannot have users. */
   readonly identity?: Identity
 }

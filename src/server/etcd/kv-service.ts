@@ -1,4 +1,5 @@
 /** etcdserverpb.KV. */
+import { CompactionRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag } from '../../machine/kv/commands.js'
 import { etcdKv } from '../../rpc/etcd-services.js'
 import { type Route, streaming, unary } from '../../rpc/types.js'
@@ -15,6 +16,10 @@ export function kvRoutes(parts: CommandParts): Route[] {
     ),
     unary(etcdKv.txn, (request, context) => runWrite(parts, TXN, request, context)),
     streaming(etcdKv.rangeStream, (stream) => stream.fail(notYet('RangeStream'))),
-    unary(etcdKv.compact, (request, context) => runCommand(parts, COMPACT, request, context)),
+    unary(etcdKv.compact, async (request, context) => {
+      const response = await runCommand(parts, COMPACT, request, context)
+      if (CompactionRequest.decode(request).physical) await parts.defragmenter?.finishCompaction()
+      return response
+    }),
   ]
 }

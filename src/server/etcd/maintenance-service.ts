@@ -49,8 +49,9 @@ export interface StoreView {
   readonly revision: number
   readonly compactRevision: number
   readonly alarms: readonly Alarm[]
-  /** Bytes of keys and values in memory, and the part that can still be read. */
+  /** Bytes of keys and values in memory, and the part that the quota counts. */
   readonly bytesHeld: number
+  readonly bytesInUse?: number
   /** Returns a hash of everything readable between the compact revision and this one. */
   hashAt(revision: number): number
 }
@@ -66,13 +67,13 @@ export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
       requireCaughtUp(parts)
       const status = parts.status()
       const { leader, term, commitIndex, appliedIndex, problems, isLearner = false } = status
-      const { bytesHeld, alarms } = parts.store()
+      const { bytesHeld, bytesInUse = bytesHeld, alarms } = parts.store()
       const dbSize = Math.max(bytesHeld, EMPTY_STORE_BYTES)
       return {
         header: header(),
         version: ETCD_VERSION,
         dbSize,
-        dbSizeInUse: dbSize,
+        dbSizeInUse: Math.max(bytesInUse, EMPTY_STORE_BYTES),
         leader: leader === null ? '0' : ids.memberOf(leader),
         raftIndex: commitIndex,
         raftTerm: term,
@@ -83,9 +84,9 @@ export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
         dbSizeQuota: parts.space.quotaBytes ?? 0,
       }
     }),
-    // Unnecessary here: compaction frees memory, and the log deletes its segments itself.
-    unary(etcdMaintenance.defragment, () => {
+    unary(etcdMaintenance.defragment, async () => {
       requireCaughtUp(parts)
+      await parts.defragmenter?.defragment()
       return { header: undefined }
     }),
     unary(etcdMaintenance.hash, () => {

@@ -9,6 +9,7 @@ import { authRoutes, type UsersParts } from './auth-service.js'
 import type { EtcdBackend } from './backend.js'
 import type { Backups } from './backups.js'
 import { clusterRoutes, type ListedMember } from './cluster-service.js'
+import type { CommandParts } from './commands.js'
 import { electionRoutes } from './concurrency/election-service.js'
 import { lockRoutes } from './concurrency/lock-service.js'
 import type { Headers } from './header.js'
@@ -33,6 +34,7 @@ export interface EtcdParts extends MemberView {
   /** The store, as far as it is known here, and its changes. */
   readonly store: WatchSource & StoreView
   readonly space: SpaceGuard
+  readonly defragmenter?: CommandParts['defragmenter']
   /** Receives changes of the store. */
   readonly hub: WatchHub
   readonly members: () => readonly ListedMember[]
@@ -60,7 +62,7 @@ export function etcdRoutesOf(parts: EtcdParts): Route[] {
   const { backend, headers, ids, store, hub, members, space } = parts
   const { users = null } = parts
   const identity = users === null ? {} : { identity: users.identity }
-  const commands = { backend, headers, space, ...identity }
+  const commands = { backend, headers, space, defragmenter: parts.defragmenter, ...identity }
   const timed = parts.times === undefined ? {} : { times: parts.times }
   const caughtUp = () => backend.caughtUp()
   const routes = [

@@ -1,8 +1,8 @@
 /**
- * The storage quota of a member. If its store exceeds the quota, or its process is about to run out
- * of memory, it raises the alarm NOSPACE through the log, and all members reject writes that need
- * space. It clears the alarm after there has been space for a while for what was rejected, whereas
- * etcd waits for an operator.
+ * The storage quota of a member. It raises the alarm NOSPACE through the log if its store exceeds the
+ * quota, if its memory is about to run out or would not suffice to delete the keys, or if it has to
+ * lead with a full disk. All members then reject writes that need space. It clears the alarm after
+ * there has been space for a while for what was rejected, whereas etcd waits for an operator.
  */
 import {
   AlarmRequest,
@@ -11,6 +11,9 @@ import {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { type Alarm, needsSpace } from '../../machine/kv/alarms.js'
 import { type Command, CommandTag, encodeCommand } from '../../machine/kv/commands.js'
+import type { StoreSpace } from '../../machine/kv/store-space.js'
+import { Code } from '../../rpc/status.js'
+import { notExecuted } from '../errors.js'
 import type { EtcdBackend } from './backend.js'
 import { noSpace } from './errors.js'
 
@@ -18,17 +21,22 @@ const { ACTIVATE, DEACTIVATE } = AlarmRequest_AlarmAction
 const { NOSPACE } = AlarmType
 
 export interface SpaceParts {
-  readonly store: { readonly bytesHeld: number; readonly alarms: readonly Alarm[] }
+  readonly store: {
+    readonly bytesInUse: number
+    readonly alarms: readonly Alarm[]
+    readonly space?: Pick<StoreSpace, 'emptyingBytes' | 'deletionBytes' | 'needsWrite'>
+  }
   readonly backend: EtcdBackend
   /** The member's id in decimal. */
   readonly member: string
   /** Null if there is no quota. */
   readonly quotaBytes: number | null
-  /**
-   * Whether no quota was configured. The store at the start then always fits, with a tenth more.
-   */
+  /** Whether no quota was configured. */
   readonly isDefault?: boolean
   readonly memory?: MemoryView
+  /** The memory that the pages may take, and what the process has left now. */
+  readonly pages?: { readonly bytesMax: number; freeBytes(): number }
+  readonly disk?: { isFull(): boolean; leads(): boolean; isAlone(): boolean }
 }
 
 export interface MemoryView {
@@ -43,13 +51,18 @@ const GROWTH_MIN = 1.1
  * after `compact` still finds it.
  */
 const LOOKS_WITH_SPACE = 20
+/** A member with a full disk that leads at so many consecutive checks has found no successor. */
+const LOOKS_LEADING = 2
+/** Deletions that need no more memory than this are always accepted. */
+const SMALL_DELETION_BYTES = 4 * 1024 * 1024
 /** Size limit of a client's request. */
 const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024
 
 export class SpaceGuard {
   readonly #parts: SpaceParts
-  #quotaBytes: number | null
-  /** Whether the quota is final, which it is once the member serves. */
+  /** The smallest sizes of the store since the start. 0 if it was full then. */
+  #least = { inUse: 0, emptying: 0 }
+  /** Whether these are known, which they are once the member serves. */
   #isSettled = false
   /**
    * Whether the alarm may have been raised before this start, and can be cleared. An operator
@@ -62,35 +75,48 @@ export class SpaceGuard {
    */
   #rejectedBytes: number
   #looksWithSpace = 0
+  #looksLeading = 0
+  /** Whether the alarm was last raised for the disk alone. */
+  #isForDisk = false
   #raises = 0
   #asking = false
   #isConfirming = false
 
   constructor(parts: SpaceParts) {
     this.#parts = parts
-    this.#quotaBytes = parts.quotaBytes
     this.#rejectedBytes = Math.min(REQUEST_BYTES_MAX, (parts.quotaBytes ?? 0) / 2)
   }
 
   get quotaBytes(): number | null {
-    return this.#quotaBytes
+    const { quotaBytes, isDefault } = this.#parts
+    if (quotaBytes === null || isDefault !== true) return quotaBytes
+    return Math.max(quotaBytes, Math.ceil(GROWTH_MIN * this.#least.inUse))
   }
 
   /** Throws if the command needs space and there is none. `command` is null for Puts. */
   admit(command: Command | null, bytes: number): void {
-    if (!this.#isOver(bytes) || (command !== null && !needsSpace(command))) return
-    this.#raise(bytes)
-    throw noSpace()
+    if (command !== null && !needsSpace(command)) return this.#admitDeletions(command)
+    if (this.#isOver(bytes)) {
+      this.#raise(bytes)
+      throw noSpace()
+    }
+    // The store would reject it too, but only after it has taken space in the log.
+    if (this.#parts.disk?.isFull() === true && this.#isAnyActive()) throw noSpace()
+    if (command !== null) this.#admitDeletions(command)
   }
 
   /** To be called twice a second. */
   look(): void {
-    this.#parts.memory?.look()
+    const { memory, disk } = this.#parts
+    memory?.look()
+    this.#looksLeading = disk?.isFull() === true && disk.leads() ? this.#looksLeading + 1 : 0
+    this.#noteLeast()
     if (this.#isOver(0)) return this.#raise(0)
     if (this.#asking || !this.#isSettled) return
     if (!this.#wasOver) return
     if (!this.#isActive()) void this.#confirmEnd()
     else if (this.#isOver(this.#rejectedBytes)) this.#looksWithSpace = 0
+    else if (this.#isForDisk && disk?.isFull() === false) this.#ask(DEACTIVATE)
     else if (++this.#looksWithSpace >= LOOKS_WITH_SPACE) this.#ask(DEACTIVATE)
   }
 
@@ -115,6 +141,7 @@ export class SpaceGuard {
 
   #raise(rejectedBytes: number): void {
     this.#raises++
+    this.#isForDisk = !this.#exceedsQuota(rejectedBytes) && !this.#lacksMemory(0)
     this.#wasOver = true
     this.#rejectedBytes = Math.max(this.#rejectedBytes, rejectedBytes)
     this.#looksWithSpace = 0
@@ -122,26 +149,72 @@ export class SpaceGuard {
   }
 
   #isOver(more: number): boolean {
-    const { store, memory, backend } = this.#parts
+    const { store, backend } = this.#parts
     if (!this.#isSettled) {
       // Until then the store is smaller than before this start.
       if (!backend.caughtUp()) return false
       this.#settle()
     }
-    const isFull = this.#quotaBytes !== null && store.bytesHeld + more > this.#quotaBytes
-    return isFull || memory?.isLow(more) === true
+    if (this.#exceedsQuota(more)) return true
+    return (this.#lacksMemory(more) || this.#lacksDisk()) && store.space?.needsWrite !== true
+  }
+
+  #exceedsQuota(more: number): boolean {
+    const { quotaBytes } = this
+    return quotaBytes !== null && this.#parts.store.bytesInUse + more > quotaBytes
+  }
+
+  #lacksMemory(more: number): boolean {
+    const { store, memory, pages } = this.#parts
+    if (memory?.isLow(more) === true) return true
+    if (pages === undefined || store.space === undefined) return false
+    return store.space.emptyingBytes > Math.max(pages.bytesMax, GROWTH_MIN * this.#least.emptying)
+  }
+
+  #lacksDisk(): boolean {
+    const { disk } = this.#parts
+    return disk?.isFull() === true && (disk.isAlone() || this.#looksLeading >= LOOKS_LEADING)
+  }
+
+  /** A store may be too large to be deleted at once if it was filled with more memory, or by 0.3.0. */
+  #admitDeletions(command: Command): void {
+    const { store, pages } = this.#parts
+    if (pages === undefined || store.space === undefined) return
+    if (command.type !== 'DeleteRange' && command.type !== 'Txn') return
+    if (store.space.emptyingBytes <= GROWTH_MIN * pages.bytesMax) return
+    const bytes = store.space.deletionBytes(command)
+    if (bytes <= SMALL_DELETION_BYTES) return
+    const free = Math.max(0, pages.freeBytes())
+    if (bytes + SMALL_DELETION_BYTES <= free) return
+    const [needed, left] = [bytes, free].map((one) => Math.round(one / 1e6))
+    throw notExecuted(
+      Code.FAILED_PRECONDITION,
+      `quorate: deleting these keys needs ${needed} MB of memory, and ${left} MB are free: delete smaller ranges, and compact after each`,
+    )
   }
 
   /**
-   * Raises a default quota to what the store holds:
+   * Raises the limits that nobody has configured to what the store holds, until it shrinks:
    * 1. A container gets less memory.
    * 2. Its node would reject every write, although its store has not grown.
+   *
+   * A store that was full before gains nothing by a restart.
    */
   #settle(): void {
     this.#isSettled = true
-    const { isDefault, store } = this.#parts
-    if (this.#quotaBytes === null || isDefault !== true) return
-    this.#quotaBytes = Math.max(this.#quotaBytes, Math.ceil(GROWTH_MIN * store.bytesHeld))
+    if (this.#isAnyActive()) return
+    this.#least = { inUse: Number.POSITIVE_INFINITY, emptying: Number.POSITIVE_INFINITY }
+    this.#noteLeast()
+  }
+
+  #noteLeast(): void {
+    const { bytesInUse, space } = this.#parts.store
+    this.#least.inUse = Math.min(this.#least.inUse, bytesInUse)
+    this.#least.emptying = Math.min(this.#least.emptying, space?.emptyingBytes ?? 0)
+  }
+
+  #isAnyActive(): boolean {
+    return this.#parts.store.alarms.some(({ alarm }) => alarm === NOSPACE)
   }
 
   #isActive(): boolean {

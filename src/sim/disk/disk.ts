@@ -172,6 +172,9 @@ export class SimDisk {
           return wal.lastBatch
         },
         counters: wal.counters,
+        get isRemoving() {
+          return wal.isRemoving
+        },
         append: (batch, payload, about) => {
           // Its record confirms everything that is synced by now.
           this.#syncedAtWrite.set(batch, this.#durableBatch)

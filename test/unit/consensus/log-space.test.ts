@@ -128,3 +128,20 @@ it('with checkpoints, small requests count for more than their memory and large 
   expect(counted(10_000)).toBeCloseTo(4.02)
   expect(counted(1_000_000)).toBeCloseTo(1)
 })
+
+it('while no snapshot fits on the disk, the log has a reserve, whose end is for own requests', () => {
+  const core = readyLeader({ snapshotBytes: LIMIT })
+  const disk = { snapshotWanted: 0, lacksSnapshot: true }
+  step(core, { type: 'Tick', now: 20, nextDeadline: null, disk })
+  const sharesAfter = (kind: 'own' | 'forwarded') => {
+    for (let seq = 1; seq < 300; seq++) {
+      const requests = [{ session: 9, seq, ackedThrough: 0, command: new Uint8Array(100) }]
+      if (kind === 'own') step(core, { type: 'Propose', requests })
+      else receive(core, 'n3', { type: 'Forward', term: 2, requests })
+      persist(core)
+      accept(core, 'n2', core.status().lastIndex)
+    }
+    return Math.floor((10 * core.state.appliedBytesSinceSnapshot) / LIMIT) / 10
+  }
+  expect([sharesAfter('forwarded'), sharesAfter('own')]).toEqual([2.5, 3])
+})

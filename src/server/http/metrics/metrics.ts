@@ -19,6 +19,7 @@ import { Times } from './times.js'
 export interface MetricsView extends About {
   /** Whether the figures of the process are included. Default true. */
   readonly hasProcess?: boolean
+  readonly diskBytes?: () => { readonly log: number; readonly snapshots: number }
   readonly quotaBytes: () => number | null
   readonly tally: CallTally
   server(): ServerView
@@ -143,6 +144,13 @@ export class Metrics {
       ['file'],
       () =>
         view.certificates().map(({ file, daysLeft }) => ({ labels: { file }, value: daysLeft })),
+    )
+    const { diskBytes = () => ({ log: 0, snapshots: 0 }) } = view
+    to.gauge('quorate_disk_log_bytes', 'Size of the files of the log.', () => diskBytes().log)
+    to.gauge(
+      'quorate_disk_snapshot_bytes',
+      'Size of the snapshots and their files of pages.',
+      () => diskBytes().snapshots,
     )
     if (view.store !== null) readStore(to, view.store, view.quotaBytes)
     if (view.etcd !== null) {

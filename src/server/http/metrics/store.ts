@@ -9,6 +9,7 @@ export interface StoreNumbers {
   readonly compactRevision: number
   readonly keys: number
   readonly bytesHeld: number
+  readonly bytesInUse: number
   readonly counts: Readonly<Counts>
   readonly auth: { readonly revision: number }
 }
@@ -23,7 +24,11 @@ export function readStore(
   const bytes = () => store.bytesHeld
   to.gauge('etcd_mvcc_db_total_size_in_bytes', 'Keys and values held in memory.', bytes)
   to.gauge('etcd_debugging_mvcc_db_total_size_in_bytes', 'The same.', bytes)
-  to.gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'The same: nothing is preallocated.', bytes)
+  to.gauge(
+    'etcd_mvcc_db_total_size_in_use_in_bytes',
+    'The same without the deletions of the compact revision; the quota applies to it.',
+    () => store.bytesInUse,
+  )
   to.gauge(
     'etcd_server_quota_backend_bytes',
     'Quota of the store in bytes, above which writes are rejected; 0 for none.',

@@ -1,7 +1,8 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { decodeCommand } from '../../../../src/machine/kv/commands.js'
 import { etcdKv, etcdMaintenance } from '../../../../src/rpc/etcd-services.js'
 import type { Channel } from '../../../../src/rpc/types.js'
-import { SpaceGuard } from '../../../../src/server/etcd/space-guard.js'
+import { SpaceGuard, type SpaceParts } from '../../../../src/server/etcd/space-guard.js'
 import { command, del, put } from '../../machine/helpers.js'
 import { Member, refusal } from './member.js'
 
@@ -124,4 +125,78 @@ it('rejects writes when the memory of the process is nearly used up', async () =
   isLow = false
   lookOften(guard)
   await expect.poll(() => kv.alarms).toEqual([])
+})
+
+function guardWith(parts: Partial<SpaceParts>): SpaceGuard {
+  const { kv: store, backend } = member
+  return new SpaceGuard({ store, backend, member: '1', quotaBytes: null, ...parts })
+}
+
+function putLongKeys(count: number): void {
+  for (let i = 0; i < count; i++) member.apply(command.put(put({ key: `k${i}`.padEnd(1_000) })))
+}
+
+const DELETE_ALL = command.del(del({ key: 'k', rangeEnd: 'l' }))
+
+function deleteAndCompact(): void {
+  member.apply(DELETE_ALL)
+  member.apply(command.compact(member.kv.revision))
+  while (member.kv.collect(1_000));
+}
+
+it('does not count the deletions that only a further write and compaction can free', async () => {
+  putLongKeys(10)
+  deleteAndCompact()
+  await write('a')
+  expect(member.kv.bytesHeld).toBeGreaterThan(QUOTA)
+})
+
+it('lowers a default quota again when what it was raised for is freed', () => {
+  putLongKeys(10)
+  const guard = guardWith({ quotaBytes: QUOTA, isDefault: true })
+  guard.look()
+  expect(guard.quotaBytes).toBeGreaterThan(2 * QUOTA)
+  deleteAndCompact()
+  guard.look()
+  expect(guard.quotaBytes).toBe(QUOTA)
+})
+
+it('does not raise the default quota of a store that was full before the start', () => {
+  putLongKeys(10)
+  member.apply(command.alarm(1, 1, '1'))
+  const guard = guardWith({ quotaBytes: QUOTA, isDefault: true })
+  guard.look()
+  expect(guard.quotaBytes).toBe(QUOTA)
+})
+
+it('rejects writes while the memory still suffices to delete all keys', () => {
+  const guard = guardWith({ pages: { bytesMax: 1e6, freeBytes: () => 1e9 } })
+  guard.admit(null, 1)
+  putLongKeys(200)
+  expect(member.kv.bytesHeld).toBeLessThan(0.5e6)
+  expect(() => guard.admit(null, 1)).toThrow('space exceeded')
+  guard.admit(decodeCommand(DELETE_ALL), 1)
+})
+
+it('refuses a deletion that would exceed the memory, and accepts a part of it', () => {
+  putLongKeys(2_000)
+  const guard = guardWith({ pages: { bytesMax: 1e6, freeBytes: () => 2e6 } })
+  expect(() => guard.admit(decodeCommand(DELETE_ALL), 1)).toThrow('needs 6 MB of memory, and 2 MB')
+  guard.admit(decodeCommand(command.del(del({ key: 'k2', rangeEnd: 'l' }))), 1)
+})
+
+it('raises the alarm for a full disk only if the member finds no successor', async () => {
+  const is = { full: true, leader: false }
+  const guard = guardWith({
+    disk: { isFull: () => is.full, leads: () => is.leader, isAlone: () => false },
+  })
+  lookOften(guard)
+  is.leader = true
+  guard.look()
+  expect(await errors()).toEqual([])
+  guard.look()
+  expect(await errors()).toHaveLength(1)
+  is.full = false
+  guard.look()
+  expect(await errors()).toEqual([])
 })

@@ -1,0 +1,127 @@
+/**
+ * The space that a store takes on this member, and would take after a deletion. A deletion is a
+ * version with its key, so deleting needs space before a compaction frees any. Sums over many keys
+ * are estimated from a sample. They differ between members, and decide nothing in the log.
+ */
+import type { DeleteRangeRequest, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { Pages } from '../pages/pages.js'
+import type { Command } from './commands.js'
+import { PagedVersions } from './paged-versions.js'
+import { keyRange } from './range.js'
+import type { Store } from './store.js'
+import type { Bounds, Version } from './version.js'
+
+const SAMPLES = 128
+/** Steps of this share spread a sample evenly, whatever pattern the keys repeat. */
+const GOLDEN_SHARE = (Math.sqrt(5) - 1) / 2
+/** The cells of a deletion besides the key: among the keys, and among the changes. */
+const KEY_CELL_BYTES = 25
+const CHANGE_CELL_BYTES = 41
+/** Fewer bytes of deletions are no obstacle. */
+const DELETIONS_BYTES_MIN = 64 * 1024
+const GRACE = { revisions: 10_000, bytes: 1024 * 1024 }
+const ALL_KEYS: Bounds = { low: '', high: null }
+
+export class StoreSpace {
+  /** When a member has last asked all for a snapshot. This is no part of the state. */
+  snapshotAsked: { readonly index: number; readonly compactRevision: number } | null = null
+  readonly #store: Store
+  #kept = { revision: -1, bytes: 0, putBytes: 0 }
+  /** What deleting one key takes on average, and the size of the store when that was estimated. */
+  #mean = { bytes: 0, bytesHeld: 0, revision: 0 }
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  /** Null for the reference of the simulator. */
+  get pages(): Pages | null {
+    const { versions } = this.#store
+    return versions instanceof PagedVersions ? versions.pages : null
+  }
+
+  /** Bytes of the deletions at the compact revision, which stay for a watch that starts there. */
+  get keptDeletionBytes(): number {
+    const { versions, compactRevision: revision } = this.#store
+    if (this.#kept.revision === revision) return this.#kept.bytes
+    const count = versions.changesFrom(revision) - versions.changesFrom(revision + 1)
+    const bytes = estimateSum(count, (rank) => {
+      let own = 0
+      const visit = ({ key, deleted }: Version): boolean => {
+        if (deleted) own = 2 * key.length + KEY_CELL_BYTES + CHANGE_CELL_BYTES
+        return false
+      }
+      versions.changes({ mod: revision, sub: 0 }, visit, rank)
+      return own
+    })
+    this.#kept = { revision, bytes, putBytes: this.#store.counts.putBytes }
+    return bytes
+  }
+
+  /**
+   * Whether many deletions are kept, and little was written since. Only the compaction of a later
+   * revision frees them, so some writes have to be accepted even without space.
+   */
+  get needsWrite(): boolean {
+    const { revision, compactRevision, counts } = this.#store
+    return (
+      this.keptDeletionBytes >= DELETIONS_BYTES_MIN &&
+      revision - compactRevision < GRACE.revisions &&
+      counts.putBytes - this.#kept.putBytes < GRACE.bytes
+    )
+  }
+
+  /** The memory of all pages if every key were deleted now. Cheap enough for each write. */
+  get emptyingBytes(): number {
+    const { versions, revision } = this.#store
+    const { existing, bytesHeld } = versions
+    const mean = this.#mean
+    const isOld =
+      Math.abs(bytesHeld - mean.bytesHeld) > mean.bytesHeld / 32 + DELETIONS_BYTES_MIN ||
+      revision - mean.revision > existing + 100 * SAMPLES
+    if (isOld)
+      this.#mean = { bytes: this.#toDelete(ALL_KEYS) / Math.max(1, existing), bytesHeld, revision }
+    return Math.max(bytesHeld, this.pages?.memoryBytes ?? 0) + existing * this.#mean.bytes
+  }
+
+  /** Returns the memory that the command may need for the ranges that it deletes. */
+  deletionBytes(command: Command): number {
+    if (command.type === 'DeleteRange') return this.#ofRange(command.request)
+    return command.type === 'Txn' ? this.#ofTxn(command.request) : 0
+  }
+
+  #ofTxn({ success, failure }: TxnRequest): number {
+    const ofBranch = (branch: typeof success): number =>
+      branch.reduce((sum, { request }) => {
+        if (request?.$case === 'requestTxn') return sum + this.#ofTxn(request.value)
+        return request?.$case === 'requestDeleteRange' ? sum + this.#ofRange(request.value) : sum
+      }, 0)
+    return Math.max(ofBranch(success), ofBranch(failure))
+  }
+
+  #ofRange(request: DeleteRangeRequest): number {
+    const { key, end } = keyRange(request.key, request.rangeEnd)
+    return end === '' ? 0 : this.#toDelete({ low: key, high: end })
+  }
+
+  #toDelete(bounds: Bounds): number {
+    const { versions } = this.#store
+    if (!(versions instanceof PagedVersions)) return 0
+    const first = versions.count({ low: '', high: bounds.low })
+    return estimateSum(versions.count(bounds), (rank) => {
+      const keyBytes = versions.keyAt(first + rank).length
+      // Long keys leave more of a page empty, and need more inner pages.
+      const overhead = Math.min(1 / 2, (3 * keyBytes) / versions.pages.limits.pageBytes)
+      return (2 * keyBytes + KEY_CELL_BYTES + CHANGE_CELL_BYTES) * (1 + overhead)
+    })
+  }
+}
+
+/** The sum is exact for a small count. */
+function estimateSum(count: number, valueAt: (rank: number) => number): number {
+  const samples = Math.min(count, SAMPLES)
+  let sum = 0
+  for (let i = 0; i < samples; i++)
+    sum += valueAt(samples === count ? i : Math.floor(((i * GOLDEN_SHARE) % 1) * count))
+  return Math.round((sum * count) / Math.max(1, samples))
+}
