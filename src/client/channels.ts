@@ -64,6 +64,14 @@ export class Channels {
     return channel.unary(method, request, { ...options, timeoutMs })
   }
 
+  /** Returns the names, for `forget`, of the channels without calls to other endpoints than these. */
+  unused(endpoints: readonly string[]): string[] {
+    return [...this.#channels]
+      .filter(([, { calls, state }]) => calls === 0 && state !== 'connecting')
+      .map(([name]) => name)
+      .filter((name) => !endpoints.includes(name))
+  }
+
   /** Closes the channel returned by `to`. The next call opens a new one. */
   forget(endpoint: string): void {
     this.#channels.get(endpoint)?.close()

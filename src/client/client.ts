@@ -3,7 +3,9 @@
  * the outcome is unknown. It connects only to the given endpoints, to those that nodes report as
  * the leader's, and to those that Q PBFT replicas have signed for an added one.
  */
+import { types } from 'node:util'
 import { concat } from '../base/bytes.js'
+import type { Operation } from '../consensus/client/state.js'
 import { encodeFeatures } from '../consensus/features.js'
 import { encodeKeyChange, type KeyChange } from '../consensus/key-change.js'
 import type {
@@ -20,13 +22,18 @@ import { Consistency, type StatusResponse } from '../gen/quorate/v1/quorate.js'
 import { decodeAnswer } from '../machine/answers.js'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import type { UnaryMethod } from '../rpc/types.js'
+import { duration } from './arguments.js'
 import { Attempts, asRpcError } from './attempts.js'
 import { Channels } from './channels.js'
+import { publish, traced } from './diagnostics.js'
 import { dialWith } from './dial.js'
-import { endpointOf, followsHint, parseEndpoints } from './endpoints.js'
+import { EndpointSync } from './endpoint-sync.js'
+import { endpointOf, followsHint, givenEndpoints } from './endpoints.js'
 import { Engine } from './engine.js'
 import { ClientError, ofRead } from './errors.js'
 import { Login } from './etcd/login.js'
+import { MEMBER_LIST } from './etcd/methods.js'
+import { KeyPrefix } from './key-prefix.js'
 import * as kv from './kv.js'
 import {
   CAPTURE_INCIDENT,
@@ -40,11 +47,12 @@ import {
   SET_JOIN_TOKEN,
   SET_PARTITION,
   STATUS,
+  SUBMIT_COMMAND,
   TRANSFER_LEADERSHIP,
 } from './methods.js'
 import { type ClientOptions, type Dial, type Settings, settingsOf } from './options.js'
 import { LazyPbftEngine } from './pbft/lazy.js'
-import { type Failure, retried } from './retry.js'
+import { type Attempt, type Failure, retried } from './retry.js'
 import { clientTls } from './tls.js'
 import { asUser } from './user-channel.js'
 import { type Verdict, verdictOfError } from './verdict.js'
@@ -52,9 +60,22 @@ import { type Verdict, verdictOfError } from './verdict.js'
 /** No node keeps more. */
 const INCIDENT_BYTES_MAX = 256 * 1024 * 1024
 
+declare global {
+  /** Programs compile without TypeScript's library `esnext.disposable`, too. */
+  interface SymbolConstructor {
+    readonly dispose: unique symbol
+    readonly asyncDispose: unique symbol
+  }
+}
+
 export interface CallTimeout {
   /** ms, over all attempts. Default: the client's `commandTimeoutMs`. */
   readonly timeoutMs?: number
+  /**
+   * Rejects the call at once with the signal's reason, and no further attempt is made. A write that
+   * was under way may have been executed, or may still be.
+   */
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface ReadOptions extends CallTimeout {
@@ -74,20 +95,18 @@ export class Client {
   readonly #signs: boolean
   /** Endpoints without a scheme use TLS. */
   readonly #secure: boolean
+  readonly #prefix: KeyPrefix | null
+  readonly #sync: EndpointSync | null = null
   #turn = 0
 
   /** Throws ClientError (InvalidRequest) if an option is invalid. Does not connect yet. */
   constructor(options: ClientOptions) {
     this.#secure = options.tls !== undefined || options.connections?.isSecure === true
-    const parsed = parseEndpoints(options.endpoints, this.#secure)
-    if ('bad' in parsed)
-      throw new ClientError('InvalidRequest', `not an endpoint (host:port): ${parsed.bad}`)
-    if (parsed.endpoints.length === 0)
-      throw new ClientError('InvalidRequest', 'a client needs at least one endpoint')
+    const endpoints = givenEndpoints(options.endpoints, this.#secure)
     this.#settings = settingsOf(options)
     this.#channels = new Channels(dialOf(options), this.#settings.dialTimeoutMs)
     this.#attempts = new Attempts(this.#channels, this.#settings.transport)
-    const { endpoints } = parsed
+    this.#prefix = KeyPrefix.of(options.keyPrefix)
     this.#engine =
       options.pbft === undefined
         ? new Engine(endpoints, this.#settings, this.#attempts)
@@ -97,6 +116,17 @@ export class Client {
             ...(options.connections === undefined ? {} : { connections: options.connections }),
           })
     this.#signs = options.pbft !== undefined
+    const engine = this.#engine
+    if (options.syncEndpointsMs === undefined || !(engine instanceof Engine)) return
+    const call = { timeoutMs: this.#settings.attemptTimeoutMs }
+    this.#sync = new EndpointSync(endpoints, options.syncEndpointsMs, {
+      memberList: (node) =>
+        this.#channels.call(this.#channels.to(node), MEMBER_LIST, { linearizable: true }, call),
+      use: (nodes) => {
+        engine.use(nodes)
+        for (const node of this.#channels.unused(nodes)) this.#attempts.forget(node)
+      },
+    })
   }
 
   /** The given endpoints, and those learned from nodes. */
@@ -110,14 +140,15 @@ export class Client {
    */
   async submit(command: Uint8Array, options: CallTimeout = {}): Promise<Uint8Array> {
     checkBytes('command', command)
-    return resultOf(await this.#engine.run('command', command, this.#timeoutOf(options)))
+    return resultOf(await this.#run('command', command, options))
   }
 
   /** Reads from the state machine; linearizable by default. */
   async query(query: Uint8Array, options: ReadOptions = {}): Promise<Uint8Array> {
     checkBytes('query', query)
-    if (options.consistency === 'stale') return this.#staleQuery(query, this.#timeoutOf(options))
-    const asked = this.#engine.run('query', query, this.#timeoutOf(options))
+    if (options.consistency === 'stale')
+      return traced(QUERY.path, options.signal, () => this.#staleQuery(query, options))
+    const asked = this.#run('query', query, options)
     return this.#signs ? asked.then(resultOf) : asked
   }
 
@@ -126,8 +157,10 @@ export class Client {
     value: kv.Bytes,
     options: kv.PutOptions & CallTimeout = {},
   ): Promise<PutResponse> {
-    const command = kv.encodePut(kv.putRequest(key, value, options))
-    return asAllowed(async () => kv.decodePut(await this.submit(command, options)))
+    const request = kv.putRequest(key, value, options)
+    const command = kv.encodePut(this.#prefix?.put(request) ?? request)
+    const response = await asAllowed(async () => kv.decodePut(await this.submit(command, options)))
+    return this.#prefix?.fromPut(response) ?? response
   }
 
   /** Returns the key with its value, or null if it does not exist. */
@@ -136,21 +169,29 @@ export class Client {
   }
 
   async range(key: kv.Bytes, options: kv.RangeOptions & ReadOptions = {}): Promise<RangeResponse> {
-    const query = kv.encodeRange(kv.rangeRequest(key, options))
-    return asAllowed(async () => kv.decodeRange(await this.query(query, options)))
+    const request = kv.rangeRequest(key, options)
+    const query = kv.encodeRange(this.#prefix?.span(request) ?? request)
+    const response = await asAllowed(async () => kv.decodeRange(await this.query(query, options)))
+    return this.#prefix?.fromRange(response) ?? response
   }
 
   async del(
     key: kv.Bytes,
     options: kv.DeleteOptions & CallTimeout = {},
   ): Promise<DeleteRangeResponse> {
-    const command = kv.encodeDelete(kv.deleteRequest(key, options))
-    return asAllowed(async () => kv.decodeDelete(await this.submit(command, options)))
+    const request = kv.deleteRequest(key, options)
+    const command = kv.encodeDelete(this.#prefix?.span(request) ?? request)
+    const response = await asAllowed(async () =>
+      kv.decodeDelete(await this.submit(command, options)),
+    )
+    return this.#prefix?.fromDelete(response) ?? response
   }
 
   async txn(request: TxnRequest, options: CallTimeout = {}): Promise<TxnResponse> {
-    const command = kv.encodeTxn(request)
-    return asAllowed(async () => kv.decodeTxn(await this.submit(command, options)))
+    kv.checkTxn(request)
+    const command = kv.encodeTxn(this.#prefix?.txn(request) ?? request)
+    const response = await asAllowed(async () => kv.decodeTxn(await this.submit(command, options)))
+    return this.#prefix?.fromTxn(response) ?? response
   }
 
   /**
@@ -160,7 +201,7 @@ export class Client {
    */
   async enable(features: readonly string[], options: CallTimeout = {}): Promise<void> {
     const command = encodeFeatures(features)
-    resultOf(await this.#engine.run('enable', command, this.#timeoutOf(options)))
+    resultOf(await this.#run('enable', command, options))
   }
 
   /**
@@ -168,7 +209,7 @@ export class Client {
    * removed, or gets another key.
    */
   async changeKey(change: KeyChange, options: CallTimeout = {}): Promise<void> {
-    resultOf(await this.#engine.run('enable', encodeKeyChange(change), this.#timeoutOf(options)))
+    resultOf(await this.#run('enable', encodeKeyChange(change), options))
   }
 
   /** Returns a node's report about itself. */
@@ -305,7 +346,8 @@ export class Client {
     let open: string[] = [...this.endpoints]
     const { attemptTimeoutMs } = this.#settings
     const timeoutMs = this.#timeoutOf(options)
-    return retried({ repeat: 'repeatable', timeoutMs, attemptTimeoutMs }, () => {
+    const next = (): Attempt<Res> | null => {
+      options.signal?.throwIfAborted()
       const node = open.find((one) => !tried.has(one))
       if (node === undefined) return null
       tried.add(node)
@@ -314,42 +356,66 @@ export class Client {
         send: (ms) =>
           this.#channels.call(this.#channels.to(node), method, request, { timeoutMs: ms }),
         failureOf: (thrown) => {
-          const verdict = verdictOfError(asRpcError(thrown))
+          const verdict = this.#failed(node, thrown)
           const leader = verdict.type === 'NotLeader' ? verdict.leader : null
           const isFollowed = leader !== null && followsHint(this.endpoints, leader)
           if (isFollowed && tried.size <= this.endpoints.length) open = [leader, ...open]
           return { type: AT_LEADER[verdict.type], error: errorOf(verdict, node) }
         },
       }
-    })
+    }
+    const retries = { repeat: 'repeatable', timeoutMs, attemptTimeoutMs } as const
+    return traced(method.path, options.signal, () => retried(retries, next))
   }
 
   /** Ends all calls. Those without an answer are rejected. */
   close(): void {
+    this.#sync?.close()
     this.#engine.close()
     this.#attempts.close()
     this.#channels.close()
   }
 
+  /** `using` closes it. */
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+
+  #run(kind: Operation['kind'], payload: Uint8Array, options: CallTimeout): Promise<Uint8Array> {
+    const { signal } = options
+    const timeoutMs = this.#timeoutOf(options)
+    const { path } = kind === 'query' ? QUERY : SUBMIT_COMMAND
+    return traced(path, signal, () => this.#engine.run(kind, payload, timeoutMs, signal))
+  }
+
   #timeoutOf(options: CallTimeout): number {
-    return options.timeoutMs ?? this.#settings.commandTimeoutMs
+    return duration('a timeout', 'ms', options.timeoutMs ?? this.#settings.commandTimeoutMs)
   }
 
   /** Asks each node once, and returns the first answer. */
-  async #staleQuery(query: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  async #staleQuery(query: Uint8Array, options: CallTimeout): Promise<Uint8Array> {
+    const timeoutMs = this.#timeoutOf(options)
     const first = this.#turn++ % this.endpoints.length
     const open = [...this.endpoints.slice(first), ...this.endpoints.slice(0, first)]
     const request = { query, consistency: Consistency.STALE }
     const { attemptTimeoutMs } = this.#settings
     const { answer } = await retried({ repeat: 'read', timeoutMs, attemptTimeoutMs }, () => {
+      options.signal?.throwIfAborted()
       const node = open.shift()
       if (node === undefined) return null
       return {
         isLast: open.length === 0,
-        send: (ms) => this.#ask(node, QUERY, request, { timeoutMs: ms }),
+        send: (ms) => this.#attempt(node, QUERY, request, ms),
         failureOf: (error): Failure => {
           if (!(error instanceof ClientError)) throw error
-          return { type: error.kind === 'InvalidRequest' ? 'Refused' : 'NotExecuted', error }
+          return {
+            type: error.kind === 'InvalidRequest' ? 'Refused' : 'NotExecuted',
+            error: ofRead(error),
+          }
         },
       }
     })
@@ -370,19 +436,36 @@ export class Client {
     }
   }
 
-  async #call<Req, Res>(
+  #call<Req, Res>(
     endpoint: string,
     method: UnaryMethod<Req, Res>,
     request: Req,
     options: CallTimeout,
   ): Promise<Res> {
-    const channel = this.#channels.to(endpointOf(endpoint, this.#secure))
     const timeoutMs = this.#timeoutOf(options)
+    return traced(method.path, options.signal, () =>
+      this.#attempt(endpoint, method, request, timeoutMs),
+    )
+  }
+
+  async #attempt<Req, Res>(
+    endpoint: string,
+    method: UnaryMethod<Req, Res>,
+    request: Req,
+    timeoutMs: number,
+  ): Promise<Res> {
+    const channel = this.#channels.to(endpointOf(endpoint, this.#secure))
     try {
       return await this.#channels.call(channel, method, request, { timeoutMs })
     } catch (error) {
-      throw errorOf(verdictOfError(asRpcError(error)), endpoint)
+      throw errorOf(this.#failed(endpoint, error), endpoint)
     }
+  }
+
+  #failed(endpoint: string, thrown: unknown): Verdict {
+    const error = asRpcError(thrown)
+    publish('failure', { endpoint, reason: error.message })
+    return verdictOfError(error)
   }
 }
 
@@ -439,7 +522,7 @@ function errorOf(verdict: Verdict, endpoint: string): ClientError {
  * cause.
  */
 function checkBytes(what: string, bytes: unknown): void {
-  if (bytes instanceof Uint8Array) return
+  if (types.isUint8Array(bytes)) return
   const given = bytes === null ? 'null' : typeof bytes
   throw new ClientError('InvalidRequest', `a ${what} is a Uint8Array, not ${given}`)
 }

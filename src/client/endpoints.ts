@@ -1,4 +1,5 @@
 /** Parses endpoints: `host:port` or a URL, or several separated by commas. */
+import { invalid } from './arguments.js'
 import { ClientError } from './errors.js'
 
 const SECURE = 'https://'
@@ -77,4 +78,15 @@ export function parseEndpoints(
     endpoints.add(endpoint === null ? text.trim() : formatEndpoint(endpoint))
   }
   return { endpoints: [...endpoints] }
+}
+
+/** Returns the option `endpoints` of a client. Throws ClientError (InvalidRequest). */
+export function givenEndpoints(texts: readonly string[], secure: boolean): readonly string[] {
+  if (!Array.isArray(texts)) throw invalid('endpoints', "a list such as ['127.0.0.1:2379']", texts)
+  const parsed = parseEndpoints(texts.map(String), secure)
+  if ('bad' in parsed)
+    throw new ClientError('InvalidRequest', `not an endpoint (host:port): ${parsed.bad}`)
+  if (parsed.endpoints.length === 0)
+    throw new ClientError('InvalidRequest', 'a client needs at least one endpoint')
+  return parsed.endpoints
 }

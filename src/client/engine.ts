@@ -2,6 +2,7 @@
  * Runs the pure client (`core/`) with real connections and time. Its effects become calls, their
  * results are its inputs, and its outcomes settle the callers' promises.
  */
+
 import { randomInt } from 'node:crypto'
 import { EMPTY } from '../base/bytes.js'
 import {
@@ -19,7 +20,9 @@ import { stepClient } from '../consensus/client/step.js'
 import type { NodeId } from '../consensus/ids.js'
 import { encodeOk } from '../machine/answers.js'
 import { Code } from '../rpc/status.js'
+import { onAbort } from './abort.js'
 import type { Attempts } from './attempts.js'
+import { publish } from './diagnostics.js'
 import { followsHint } from './endpoints.js'
 import { ClientError } from './errors.js'
 import { HINTED_ENDPOINTS_MAX, type Settings } from './options.js'
@@ -52,7 +55,7 @@ export class Engine {
   readonly #core: ClientState
   readonly #nodes: NodeId[]
   /** Number of configured endpoints. The others were learned, oldest first. */
-  readonly #given: number
+  #given: number
   readonly #settings: Settings
   readonly #attempts: Attempts
   readonly #calls = new Map<number, PendingCall>()
@@ -93,14 +96,28 @@ export class Engine {
     return this.#nodes
   }
 
+  /** Replaces the endpoints. Attempts that are under way go on. */
+  use(endpoints: readonly NodeId[]): void {
+    this.#nodes.splice(0, this.#nodes.length, ...endpoints)
+    this.#given = endpoints.length
+    for (const node of this.#unreachable.keys())
+      if (!endpoints.includes(node)) this.#unreachable.delete(node)
+    this.#runner.feed({ type: 'NodesChanged' })
+  }
+
   /** Executes a command once and returns its result, or answers a linearizable query. */
-  run(kind: Operation['kind'], payload: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => {
+  run(
+    kind: Operation['kind'],
+    payload: Uint8Array,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<Uint8Array> {
+    const id = ++this.#lastId
+    const answer = new Promise<Uint8Array>((resolve, reject) => {
       if (this.#closed) {
         reject(new ClientError('Closed', 'the client is closed'))
         return
       }
-      const id = ++this.#lastId
       this.#calls.set(id, { resolve, reject, last: null, unknown: 0, refusal: null })
       this.#runner.startClock()
       const deadline = now() + timeoutMs
@@ -110,6 +127,8 @@ export class Engine {
         this.#runner.feed({ type, id, command: payload, deadline })
       }
     })
+    if (signal === undefined) return answer
+    return answer.finally(onAbort(signal, () => this.#runner.feed({ type: 'Abort', id })))
   }
 
   close(): void {
@@ -158,6 +177,10 @@ export class Engine {
 
   #onVerdict(from: NodeId, attempt: number, id: number, verdict: Verdict): void {
     if (this.#closed) return
+    if (verdict.type !== 'Answer') {
+      const reason = verdict.type === 'Rejected' ? verdict.error.message : verdict.reason
+      publish('failure', { endpoint: from, reason: reason ?? 'not leader' })
+    }
     if (verdict.type === 'Unreachable') this.#unreachable.set(from, verdict.reason)
     else this.#unreachable.delete(from)
     const call = this.#calls.get(id)

@@ -1,4 +1,5 @@
 /** Encodes the key-value store's commands and queries, and decodes their results. */
+import { types } from 'node:util'
 import { EMPTY } from '../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import {
@@ -14,14 +15,20 @@ import {
 import { CommandTag, encodeCommand } from '../machine/kv/commands.js'
 import { Code, toCode } from '../rpc/status.js'
 import { chunkLength, writeChunk } from '../rpc/wire.js'
+import { invalid, leaseId, oneOf, whole } from './arguments.js'
 import { ClientError } from './errors.js'
 import { REJECTIONS } from './verdict.js'
 
 /** A string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
 
-export function toBytes(text: Bytes): Uint8Array {
-  return typeof text === 'string' ? utf8Encode(text) : text
+/** Throws ClientError (InvalidRequest), which calls it `what`. */
+export function toBytes(text: Bytes, what = 'a value'): Uint8Array {
+  if (typeof text === 'string') return utf8Encode(text)
+  // Under Jest, Node's arrays are no instances of the test's class.
+  if (types.isUint8Array(text)) return text
+  const advice = what === 'a value' && text != null ? ': encode it, as with JSON.stringify' : ''
+  throw invalid(what, 'a string or a Uint8Array', text, advice)
 }
 
 /**
@@ -92,9 +99,9 @@ export interface DeleteOptions {
 
 export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): PutRequest {
   return {
-    key: toBytes(key),
+    key: toBytes(key, 'a key'),
     value: toBytes(value),
-    lease: options.lease ?? '0',
+    lease: leaseId(options.lease ?? '0'),
     prevKv: options.prevKv ?? false,
     ignoreValue: options.ignoreValue ?? false,
     ignoreLease: options.ignoreLease ?? false,
@@ -104,17 +111,17 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): 
 export function rangeRequest(key: Bytes, options: RangeOptions = {}): RangeRequest {
   return {
     ...span(key, options),
-    limit: options.limit ?? 0,
-    revision: options.revision ?? 0,
-    sortOrder: SORT_ORDERS[options.sortOrder ?? 'none'],
-    sortTarget: SORT_TARGETS[options.sortTarget ?? 'key'],
+    limit: whole('limit', options.limit ?? 0),
+    revision: whole('revision', options.revision ?? 0),
+    sortOrder: oneOf('sortOrder', SORT_ORDERS, options.sortOrder ?? 'none'),
+    sortTarget: oneOf('sortTarget', SORT_TARGETS, options.sortTarget ?? 'key'),
     serializable: false,
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,
-    minModRevision: options.minModRevision ?? 0,
-    maxModRevision: options.maxModRevision ?? 0,
-    minCreateRevision: options.minCreateRevision ?? 0,
-    maxCreateRevision: options.maxCreateRevision ?? 0,
+    minModRevision: whole('minModRevision', options.minModRevision ?? 0),
+    maxModRevision: whole('maxModRevision', options.maxModRevision ?? 0),
+    minCreateRevision: whole('minCreateRevision', options.minCreateRevision ?? 0),
+    maxCreateRevision: whole('maxCreateRevision', options.maxCreateRevision ?? 0),
   }
 }
 
@@ -122,15 +129,30 @@ export function deleteRequest(key: Bytes, options: DeleteOptions = {}): DeleteRa
   return { ...span(key, options), prevKv: options.prevKv ?? false }
 }
 
+/** Throws ClientError (InvalidRequest) unless its lists hold comparisons and operations. */
+export function checkTxn(request: TxnRequest): void {
+  const { compare, success, failure } = request ?? {}
+  if (![compare, success, failure].every(Array.isArray))
+    throw invalid('a transaction', 'three lists: { compare, success, failure }', request)
+  for (const one of compare)
+    if (!types.isUint8Array(one?.key)) throw invalid('a comparison', 'made with `compare`', one)
+  for (const one of [...success, ...failure]) {
+    if (!('request' in Object(one))) throw invalid('an operation', 'made with `op`', one)
+    if (one.request?.$case === 'requestTxn') checkTxn(one.request.value)
+  }
+}
+
 function span(key: Bytes, options: { readonly rangeEnd?: Bytes; readonly prefix?: boolean }) {
-  const bytes = toBytes(key)
+  const bytes = toBytes(key, 'a key')
+  if (typeof options.prefix === 'string')
+    throw invalid('prefix', 'true or false', options.prefix, ': pass the prefix as the key')
   if (options.prefix === true) {
     // The empty prefix means all keys, which etcd writes as a zero byte.
     if (bytes.length === 0) return { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
     return { key: bytes, rangeEnd: prefixEnd(bytes) }
   }
   const { rangeEnd } = options
-  return { key: bytes, rangeEnd: rangeEnd === undefined ? EMPTY : toBytes(rangeEnd) }
+  return { key: bytes, rangeEnd: rangeEnd === undefined ? EMPTY : toBytes(rangeEnd, 'rangeEnd') }
 }
 
 export function encodePut(request: PutRequest): Uint8Array {

@@ -8,6 +8,14 @@ import type { TlsOptions } from './tls.js'
 export interface ClientOptions {
   /** `host:port`, `http://host:port` or `https://host:port`. */
   readonly endpoints: readonly string[]
+  /**
+   * The client asks for the members at once and then at this interval, and uses their client URLs
+   * as its endpoints. Default: it keeps the given ones. Has no effect with `pbft`,
+   * which always follows the changes that the replicas have signed.
+   */
+  readonly syncEndpointsMs?: number
+  /** Added to each key that is sent, and removed from each key that is returned: `'billing/'`. */
+  readonly keyPrefix?: string | Uint8Array
   /** Certificates and keys. Not used with `connections`, which have their own. */
   readonly tls?: TlsOptions
   /**

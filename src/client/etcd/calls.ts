@@ -6,14 +6,20 @@
 import type { Repeat } from '../../consensus/client/retry.js'
 import { Code } from '../../rpc/status.js'
 import type { Channel, StreamMethod, UnaryMethod } from '../../rpc/types.js'
+import { duration } from '../arguments.js'
 import { asRpcError } from '../attempts.js'
 import { Channels } from '../channels.js'
+import type { CallTimeout } from '../client.js'
+import { publish, traced } from '../diagnostics.js'
+import { EndpointSync } from '../endpoint-sync.js'
 import { endpointOf } from '../endpoints.js'
 import { ClientError } from '../errors.js'
+import { KeyPrefix } from '../key-prefix.js'
 import { failureOf, retried } from '../retry.js'
 import { Login, type LoginMember } from './login.js'
-import { AUTHENTICATE } from './methods.js'
-import type { EtcdSettings } from './options.js'
+import { AUTHENTICATE, MEMBER_LIST } from './methods.js'
+import type { EtcdClientOptions, EtcdSettings } from './options.js'
+import { type Prefixed, prefixedMethods } from './prefixed-methods.js'
 
 /**
  * An endpoint that did not answer is used last for this time. A suspended process still accepts
@@ -26,25 +32,51 @@ export interface Call {
   /** Over all attempts. Default: the client's `requestTimeoutMs`. */
   readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
+  /** `signal` only prevents further attempts, as the caller has to undo the one under way. */
+  readonly finishesAttempt?: boolean
+}
+
+export function callOf(repeat: Repeat, { timeoutMs, signal }: CallTimeout): Call {
+  return { repeat, timeoutMs, signal }
 }
 
 export class Calls {
-  readonly endpoints: readonly string[]
+  endpoints: readonly string[]
   readonly #settings: EtcdSettings
   readonly #channels: Channels
   readonly #onClose = new Set<() => void>()
   /** By endpoint, the time until which it is used last. */
   readonly #silent = new Map<string, number>()
   readonly #login: Login | null
+  readonly #prefixed: Prefixed
   closed = false
   #turn = 0
   #inflight = 0
 
-  constructor(endpoints: readonly string[], settings: EtcdSettings) {
+  constructor(
+    endpoints: readonly string[],
+    settings: EtcdSettings,
+    { keyPrefix, syncEndpointsMs }: Pick<EtcdClientOptions, 'keyPrefix' | 'syncEndpointsMs'>,
+  ) {
     this.endpoints = endpoints
     this.#settings = settings
     this.#channels = new Channels(settings.dial, settings.dialTimeoutMs)
     this.#login = settings.user === null ? null : new Login(settings.user)
+    this.#prefixed = prefixedMethods(KeyPrefix.of(keyPrefix))
+    if (syncEndpointsMs === undefined) return
+    const request = { linearizable: true }
+    const sync = new EndpointSync(endpoints, syncEndpointsMs, {
+      memberList: (member) =>
+        this.#attempt(this.#channels.to(member), MEMBER_LIST, request, settings.attemptTimeoutMs),
+      use: (members) => {
+        this.endpoints = members
+        for (const name of this.#channels.unused(members)) {
+          this.#channels.forget(name)
+          this.#silent.delete(name)
+        }
+      },
+    })
+    this.onClose(() => sync.close())
   }
 
   get settings(): EtcdSettings {
@@ -52,7 +84,13 @@ export class Calls {
   }
 
   /** Throws ClientError, or the reason of `signal`. */
-  async unary<Req, Res>(method: UnaryMethod<Req, Res>, request: Req, call: Call): Promise<Res> {
+  unary<Req, Res>(method: UnaryMethod<Req, Res>, request: Req, call: Call): Promise<Res> {
+    const signal = call.finishesAttempt === true ? undefined : call.signal
+    return traced(method.path, signal, () => this.#counted(this.#prefixed(method), request, call))
+  }
+
+  /** An aborted call counts until its attempt has ended. */
+  async #counted<Req, Res>(method: UnaryMethod<Req, Res>, request: Req, call: Call): Promise<Res> {
     if (this.#inflight >= this.#settings.inflightMax)
       throw new ClientError('Overloaded', `${this.#inflight} calls are under way, the most allowed`)
     this.#inflight++
@@ -64,20 +102,25 @@ export class Calls {
   }
 
   /** Makes one attempt at this endpoint. */
-  async at<Req, Res>(
+  at<Req, Res>(
     endpoint: string,
     method: UnaryMethod<Req, Res>,
     request: Req,
     timeoutMs = this.#settings.requestTimeoutMs,
+    signal?: AbortSignal,
   ): Promise<Res> {
-    const channel = this.#channels.to(endpointOf(endpoint, this.#settings.secure))
-    try {
-      return await this.#attempt(channel, method, request, timeoutMs)
-    } catch (thrown) {
-      this.#throwIfClosed()
-      const { error } = failureOf(asRpcError(thrown), endpoint)
-      throw error
-    }
+    return traced(method.path, signal, async () => {
+      const ms = duration('a timeout', 'ms', timeoutMs)
+      const channel = this.#channels.to(endpointOf(endpoint, this.#settings.secure))
+      try {
+        return await this.#attempt(channel, this.#prefixed(method), request, ms)
+      } catch (thrown) {
+        this.#throwIfClosed()
+        const error = asRpcError(thrown)
+        publish('failure', { endpoint, reason: error.message })
+        throw failureOf(error, endpoint).error
+      }
+    })
   }
 
   /** Opens a stream to the next endpoint and sends `first`. Throws ClientError. */
@@ -95,7 +138,7 @@ export class Calls {
   ) {
     const stream = this.#channels
       .forStream(endpoint)
-      .stream(method, { metadata: withToken(metadata, this.#login?.token ?? null) })
+      .stream(this.#prefixed(method), { metadata: withToken(metadata, this.#login?.token ?? null) })
     try {
       stream.write(first)
     } catch (error) {
@@ -145,7 +188,14 @@ export class Calls {
   ): Promise<Res> {
     const { attemptTimeoutMs } = this.#settings
     const round = this.endpoints.length
-    return retried({ repeat, timeoutMs, attemptTimeoutMs, round, stopped: this.whyClosed }, () => {
+    const retries = {
+      repeat,
+      timeoutMs: duration('a timeout', 'ms', timeoutMs),
+      attemptTimeoutMs,
+      round,
+      stopped: this.whyClosed,
+    }
+    return retried(retries, () => {
       signal?.throwIfAborted()
       const channel = this.#next()
       return {
@@ -153,6 +203,7 @@ export class Calls {
         failureOf: (thrown) => {
           const error = asRpcError(thrown)
           if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
+          publish('failure', { endpoint: channel.endpoint, reason: error.message })
           return failureOf(error, channel.endpoint)
         },
       }

@@ -6,6 +6,7 @@
  * It trusts the member that answers. If single members must not be trusted, use `Client` with
  * `pbft`.
  */
+
 import type { Permission } from '../../gen/etcd/api/authpb/auth.js'
 import type {
   AlarmMember,
@@ -46,14 +47,15 @@ import type {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import type { UnaryMethod } from '../../rpc/types.js'
+import { leaseId, whole } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
-import { parseEndpoints } from '../endpoints.js'
+import { givenEndpoints } from '../endpoints.js'
 import { ClientError, ofRead } from '../errors.js'
 import * as kv from '../kv.js'
-import { Calls } from './calls.js'
+import { Calls, callOf } from './calls.js'
 import { Election } from './election.js'
 import { askKeepAlive, grantLease, type Lease, type LeaseOptions } from './lease.js'
-import { type HoldOptions, hold, Lock } from './lock.js'
+import { type HoldOptions, hold, Lock, tryHold } from './lock.js'
 import * as methods from './methods.js'
 import { type EtcdClientOptions, etcdSettings } from './options.js'
 import { readSnapshot } from './snapshot.js'
@@ -72,12 +74,8 @@ export class EtcdClient {
 
   /** Throws ClientError (InvalidRequest) if an option is invalid. Does not connect yet. */
   constructor(options: EtcdClientOptions) {
-    const parsed = parseEndpoints(options.endpoints, options.tls !== undefined)
-    if ('bad' in parsed)
-      throw new ClientError('InvalidRequest', `not an endpoint (host:port): ${parsed.bad}`)
-    if (parsed.endpoints.length === 0)
-      throw new ClientError('InvalidRequest', 'a client needs at least one endpoint')
-    this.#calls = new Calls(parsed.endpoints, etcdSettings(options))
+    const endpoints = givenEndpoints(options.endpoints, options.tls !== undefined)
+    this.#calls = new Calls(endpoints, etcdSettings(options), options)
   }
 
   get endpoints(): readonly string[] {
@@ -85,12 +83,12 @@ export class EtcdClient {
   }
 
   /** Not repeated if it may have been executed; it then throws `Indeterminate`. */
-  put(
+  async put(
     key: kv.Bytes,
     value: kv.Bytes,
     options: kv.PutOptions & CallTimeout = {},
   ): Promise<PutResponse> {
-    const call = { repeat: 'write', timeoutMs: options.timeoutMs } as const
+    const call = callOf('write', options)
     return this.#calls.unary(methods.PUT, kv.putRequest(key, value, options), call)
   }
 
@@ -102,26 +100,30 @@ export class EtcdClient {
     return (await this.range(key, options)).kvs[0] ?? null
   }
 
-  range(key: kv.Bytes, options: kv.RangeOptions & SerializableOption = {}): Promise<RangeResponse> {
+  async range(
+    key: kv.Bytes,
+    options: kv.RangeOptions & SerializableOption = {},
+  ): Promise<RangeResponse> {
     const serializable = options.serializable ?? false
     const request = { ...kv.rangeRequest(key, options), serializable }
-    const call = { repeat: 'read', timeoutMs: options.timeoutMs } as const
+    const call = callOf('read', options)
     return this.#calls.unary(methods.RANGE, request, call)
   }
 
   /** Not repeated if it may have been executed; it then throws `Indeterminate`. */
-  delete(
+  async delete(
     key: kv.Bytes,
     options: kv.DeleteOptions & CallTimeout = {},
   ): Promise<DeleteRangeResponse> {
-    const call = { repeat: 'write', timeoutMs: options.timeoutMs } as const
+    const call = callOf('write', options)
     return this.#calls.unary(methods.DELETE_RANGE, kv.deleteRequest(key, options), call)
   }
 
   /** Repeated like a read if it only reads. */
   txn(options: CallTimeout = {}): Txn {
-    return new Txn((request): Promise<TxnResponse> => {
-      const call = { repeat: repeatOf(request), timeoutMs: options.timeoutMs }
+    return new Txn(async (request): Promise<TxnResponse> => {
+      kv.checkTxn(request)
+      const call = callOf(repeatOf(request), options)
       return this.#calls.unary(methods.TXN, request, call)
     })
   }
@@ -140,80 +142,117 @@ export class EtcdClient {
     return new Lock(await hold(this.#calls, name, '', options))
   }
 
+  /**
+   * Takes the lock without waiting. Returns null if another holds it, or has asked for it first.
+   *
+   * @example
+   * await using lock = await client.tryLock('jobs/nightly')
+   * if (lock !== null) await runJob(lock.lost)
+   */
+  async tryLock(name: string, options: HoldOptions = {}): Promise<Lock | null> {
+    const held = await tryHold(this.#calls, name, options)
+    return held === null ? null : new Lock(held)
+  }
+
   election(name: string): Election {
     return new Election(this.#calls, name)
   }
 
   /** Deletes the history below `revision`. With `physical`, waits until its space is free. */
-  compact(
+  async compact(
     revision: number,
     options: { readonly physical?: boolean } & CallTimeout = {},
   ): Promise<CompactionResponse> {
-    const request = { revision, physical: options.physical ?? false }
-    const call = { repeat: 'write', timeoutMs: options.timeoutMs } as const
+    const request = { revision: whole('a revision', revision), physical: options.physical ?? false }
+    const call = callOf('write', options)
     return this.#calls.unary(methods.COMPACT, request, call)
   }
 
   // Leases of any client, by id.
 
-  grant(ttl: number, id = '0'): Promise<LeaseGrantResponse> {
-    return this.#calls.unary(methods.LEASE_GRANT, { TTL: String(ttl), ID: id }, { repeat: 'write' })
+  async grant(ttl: number, id = '0', options: CallTimeout = {}): Promise<LeaseGrantResponse> {
+    return this.#calls.unary(
+      methods.LEASE_GRANT,
+      { TTL: String(whole('ttl', ttl)), ID: leaseId(id) },
+      callOf('write', options),
+    )
   }
 
-  revoke(id: string): Promise<LeaseRevokeResponse> {
-    return this.#calls.unary(methods.LEASE_REVOKE, { ID: id }, { repeat: 'write' })
+  async revoke(id: string, options: CallTimeout = {}): Promise<LeaseRevokeResponse> {
+    return this.#calls.unary(methods.LEASE_REVOKE, { ID: leaseId(id) }, callOf('write', options))
   }
 
   /** The answer's TTL is 0 if the cluster does not know the lease. */
-  async keepAliveOnce(id: string): Promise<LeaseKeepAliveResponse> {
-    return (await askKeepAlive(this.#calls, id)).response
+  async keepAliveOnce(id: string, options: CallTimeout = {}): Promise<LeaseKeepAliveResponse> {
+    return (await askKeepAlive(this.#calls, leaseId(id), options)).response
   }
 
-  timeToLive(id: string, keys = false): Promise<LeaseTimeToLiveResponse> {
-    return this.#calls.unary(methods.LEASE_TIME_TO_LIVE, { ID: id, keys }, { repeat: 'read' })
+  async timeToLive(
+    id: string,
+    keys = false,
+    options: CallTimeout = {},
+  ): Promise<LeaseTimeToLiveResponse> {
+    return this.#calls.unary(
+      methods.LEASE_TIME_TO_LIVE,
+      { ID: leaseId(id), keys },
+      callOf('read', options),
+    )
   }
 
-  leases(): Promise<LeaseLeasesResponse> {
-    return this.#calls.unary(methods.LEASE_LEASES, {}, { repeat: 'read' })
+  leases(options: CallTimeout = {}): Promise<LeaseLeasesResponse> {
+    return this.#calls.unary(methods.LEASE_LEASES, {}, callOf('read', options))
   }
 
   // Members.
 
-  memberList(options: { readonly linearizable?: boolean } = {}): Promise<MemberListResponse> {
+  memberList(
+    options: { readonly linearizable?: boolean } & CallTimeout = {},
+  ): Promise<MemberListResponse> {
     const request = { linearizable: options.linearizable ?? true }
-    return this.#calls.unary(methods.MEMBER_LIST, request, { repeat: 'read' })
+    return this.#calls.unary(methods.MEMBER_LIST, request, callOf('read', options))
   }
 
   /** Adds a member, which then has to be started. A learner has no vote until it is promoted. */
-  memberAdd(member: {
-    readonly peerURLs: string[]
-    readonly isLearner: boolean
-  }): Promise<MemberAddResponse> {
-    return this.#calls.unary(methods.MEMBER_ADD, member, { repeat: 'write' })
+  memberAdd(
+    member: {
+      readonly peerURLs: string[]
+      readonly isLearner: boolean
+    },
+    options: CallTimeout = {},
+  ): Promise<MemberAddResponse> {
+    return this.#calls.unary(methods.MEMBER_ADD, member, callOf('write', options))
   }
 
-  memberRemove(id: string): Promise<MemberRemoveResponse> {
-    return this.#calls.unary(methods.MEMBER_REMOVE, { ID: id }, { repeat: 'write' })
+  memberRemove(id: string, options: CallTimeout = {}): Promise<MemberRemoveResponse> {
+    return this.#calls.unary(methods.MEMBER_REMOVE, { ID: id }, callOf('write', options))
   }
 
-  memberUpdate(id: string, peerURLs: string[]): Promise<MemberUpdateResponse> {
-    return this.#calls.unary(methods.MEMBER_UPDATE, { ID: id, peerURLs }, { repeat: 'write' })
+  memberUpdate(
+    id: string,
+    peerURLs: string[],
+    options: CallTimeout = {},
+  ): Promise<MemberUpdateResponse> {
+    return this.#calls.unary(methods.MEMBER_UPDATE, { ID: id, peerURLs }, callOf('write', options))
   }
 
-  memberPromote(id: string): Promise<MemberPromoteResponse> {
-    return this.#calls.unary(methods.MEMBER_PROMOTE, { ID: id }, { repeat: 'write' })
+  memberPromote(id: string, options: CallTimeout = {}): Promise<MemberPromoteResponse> {
+    return this.#calls.unary(methods.MEMBER_PROMOTE, { ID: id }, callOf('write', options))
   }
 
-  alarms(): Promise<AlarmResponse> {
-    return this.#calls.unary(methods.ALARM, { action: 0, memberID: '0', alarm: 0 }, READ)
+  alarms(options: CallTimeout = {}): Promise<AlarmResponse> {
+    return this.#calls.unary(
+      methods.ALARM,
+      { action: 0, memberID: '0', alarm: 0 },
+      callOf('read', options),
+    )
   }
 
   /** Ends one alarm, or all of them by default. Returns the alarms that were active. */
-  async disarm(alarm: AlarmMember = NO_ALARM): Promise<AlarmResponse> {
+  async disarm(alarm: AlarmMember = NO_ALARM, options: CallTimeout = {}): Promise<AlarmResponse> {
     const clear = (one: AlarmMember) =>
-      this.#calls.unary(methods.ALARM, { action: 2, ...one }, { repeat: 'repeatable' })
+      this.#calls.unary(methods.ALARM, { action: 2, ...one }, callOf('repeatable', options))
     if (alarm.memberID !== NO_ALARM.memberID || alarm.alarm !== NO_ALARM.alarm) return clear(alarm)
-    const { header, alarms } = await this.alarms()
+    const { header, alarms } = await this.alarms(options)
     const cleared: AlarmMember[] = []
     for (const one of alarms) cleared.push(...(await clear(one)).alarms)
     return { header, alarms: cleared }
@@ -221,77 +260,102 @@ export class EtcdClient {
 
   // Users and roles.
 
-  authEnable(): Promise<AuthEnableResponse> {
-    return this.#calls.unary(methods.AUTH_ENABLE, {}, { repeat: 'write' })
+  authEnable(options: CallTimeout = {}): Promise<AuthEnableResponse> {
+    return this.#calls.unary(methods.AUTH_ENABLE, {}, callOf('write', options))
   }
 
-  authDisable(): Promise<AuthDisableResponse> {
-    return this.#calls.unary(methods.AUTH_DISABLE, {}, { repeat: 'write' })
+  authDisable(options: CallTimeout = {}): Promise<AuthDisableResponse> {
+    return this.#calls.unary(methods.AUTH_DISABLE, {}, callOf('write', options))
   }
 
-  authStatus(): Promise<AuthStatusResponse> {
-    return this.#calls.unary(methods.AUTH_STATUS, {}, READ)
+  authStatus(options: CallTimeout = {}): Promise<AuthStatusResponse> {
+    return this.#calls.unary(methods.AUTH_STATUS, {}, callOf('read', options))
   }
 
   /** Without a password it is known by its certificate alone. */
-  userAdd(name: string, password: string | null): Promise<AuthUserAddResponse> {
-    const options = { noPassword: password === null }
-    const request = { name, password: password ?? '', options, hashedPassword: '' }
-    return this.#calls.unary(methods.USER_ADD, request, { repeat: 'write' })
+  userAdd(
+    name: string,
+    password: string | null,
+    options: CallTimeout = {},
+  ): Promise<AuthUserAddResponse> {
+    const noPassword = password === null
+    const request = { name, password: password ?? '', options: { noPassword }, hashedPassword: '' }
+    return this.#calls.unary(methods.USER_ADD, request, callOf('write', options))
   }
 
-  userGet(name: string): Promise<AuthUserGetResponse> {
-    return this.#calls.unary(methods.USER_GET, { name }, READ)
+  userGet(name: string, options: CallTimeout = {}): Promise<AuthUserGetResponse> {
+    return this.#calls.unary(methods.USER_GET, { name }, callOf('read', options))
   }
 
-  userList(): Promise<AuthUserListResponse> {
-    return this.#calls.unary(methods.USER_LIST, {}, READ)
+  userList(options: CallTimeout = {}): Promise<AuthUserListResponse> {
+    return this.#calls.unary(methods.USER_LIST, {}, callOf('read', options))
   }
 
-  userDelete(name: string): Promise<AuthUserDeleteResponse> {
-    return this.#calls.unary(methods.USER_DELETE, { name }, { repeat: 'write' })
+  userDelete(name: string, options: CallTimeout = {}): Promise<AuthUserDeleteResponse> {
+    return this.#calls.unary(methods.USER_DELETE, { name }, callOf('write', options))
   }
 
-  userChangePassword(name: string, password: string): Promise<AuthUserChangePasswordResponse> {
+  userChangePassword(
+    name: string,
+    password: string,
+    options: CallTimeout = {},
+  ): Promise<AuthUserChangePasswordResponse> {
     const request = { name, password, hashedPassword: '' }
-    return this.#calls.unary(methods.USER_CHANGE_PASSWORD, request, { repeat: 'write' })
+    return this.#calls.unary(methods.USER_CHANGE_PASSWORD, request, callOf('write', options))
   }
 
-  userGrantRole(user: string, role: string): Promise<AuthUserGrantRoleResponse> {
-    return this.#calls.unary(methods.USER_GRANT_ROLE, { user, role }, { repeat: 'write' })
+  userGrantRole(
+    user: string,
+    role: string,
+    options: CallTimeout = {},
+  ): Promise<AuthUserGrantRoleResponse> {
+    return this.#calls.unary(methods.USER_GRANT_ROLE, { user, role }, callOf('write', options))
   }
 
-  userRevokeRole(name: string, role: string): Promise<AuthUserRevokeRoleResponse> {
-    return this.#calls.unary(methods.USER_REVOKE_ROLE, { name, role }, { repeat: 'write' })
+  userRevokeRole(
+    name: string,
+    role: string,
+    options: CallTimeout = {},
+  ): Promise<AuthUserRevokeRoleResponse> {
+    return this.#calls.unary(methods.USER_REVOKE_ROLE, { name, role }, callOf('write', options))
   }
 
-  roleAdd(name: string): Promise<AuthRoleAddResponse> {
-    return this.#calls.unary(methods.ROLE_ADD, { name }, { repeat: 'write' })
+  roleAdd(name: string, options: CallTimeout = {}): Promise<AuthRoleAddResponse> {
+    return this.#calls.unary(methods.ROLE_ADD, { name }, callOf('write', options))
   }
 
-  roleGet(role: string): Promise<AuthRoleGetResponse> {
-    return this.#calls.unary(methods.ROLE_GET, { role }, READ)
+  roleGet(role: string, options: CallTimeout = {}): Promise<AuthRoleGetResponse> {
+    return this.#calls.unary(methods.ROLE_GET, { role }, callOf('read', options))
   }
 
-  roleList(): Promise<AuthRoleListResponse> {
-    return this.#calls.unary(methods.ROLE_LIST, {}, READ)
+  roleList(options: CallTimeout = {}): Promise<AuthRoleListResponse> {
+    return this.#calls.unary(methods.ROLE_LIST, {}, callOf('read', options))
   }
 
-  roleDelete(role: string): Promise<AuthRoleDeleteResponse> {
-    return this.#calls.unary(methods.ROLE_DELETE, { role }, { repeat: 'write' })
+  roleDelete(role: string, options: CallTimeout = {}): Promise<AuthRoleDeleteResponse> {
+    return this.#calls.unary(methods.ROLE_DELETE, { role }, callOf('write', options))
   }
 
-  roleGrantPermission(name: string, perm: Permission): Promise<AuthRoleGrantPermissionResponse> {
-    return this.#calls.unary(methods.ROLE_GRANT_PERMISSION, { name, perm }, { repeat: 'write' })
+  roleGrantPermission(
+    name: string,
+    perm: Permission,
+    options: CallTimeout = {},
+  ): Promise<AuthRoleGrantPermissionResponse> {
+    return this.#calls.unary(
+      methods.ROLE_GRANT_PERMISSION,
+      { name, perm },
+      callOf('write', options),
+    )
   }
 
   roleRevokePermission(
     role: string,
     range: Pick<Permission, 'key' | 'rangeEnd'>,
+    options: CallTimeout = {},
   ): Promise<AuthRoleRevokePermissionResponse> {
     const { key, rangeEnd } = range
     const request = { role, key, rangeEnd }
-    return this.#calls.unary(methods.ROLE_REVOKE_PERMISSION, request, { repeat: 'write' })
+    return this.#calls.unary(methods.ROLE_REVOKE_PERMISSION, request, callOf('write', options))
   }
 
   // Requests to the member at `endpoint`.
@@ -302,11 +366,11 @@ export class EtcdClient {
 
   /** Resolves when the member has given back the memory and disk space that compactions have freed. */
   async defragment(endpoint: string, options: CallTimeout = {}): Promise<void> {
-    await this.#calls.at(endpoint, methods.DEFRAGMENT, {}, options.timeoutMs)
+    await this.#calls.at(endpoint, methods.DEFRAGMENT, {}, options.timeoutMs, options.signal)
   }
 
-  hashKv(endpoint: string, revision = 0): Promise<HashKVResponse> {
-    return this.#ask(endpoint, methods.HASH_KV, { revision })
+  hashKv(endpoint: string, revision = 0, options: CallTimeout = {}): Promise<HashKVResponse> {
+    return this.#ask(endpoint, methods.HASH_KV, { revision }, options)
   }
 
   /**
@@ -325,8 +389,14 @@ export class EtcdClient {
   }
 
   /** Transfers leadership from the member at `endpoint` to the member `target`. */
-  async moveLeader(endpoint: string, target: string): Promise<void> {
-    await this.#calls.at(endpoint, methods.MOVE_LEADER, { targetID: target })
+  async moveLeader(endpoint: string, target: string, options: CallTimeout = {}): Promise<void> {
+    await this.#calls.at(
+      endpoint,
+      methods.MOVE_LEADER,
+      { targetID: target },
+      options.timeoutMs,
+      options.signal,
+    )
   }
 
   /** Asks one member, for requests that change nothing. */
@@ -334,10 +404,10 @@ export class EtcdClient {
     endpoint: string,
     method: UnaryMethod<Req, Res>,
     request: Req,
-    { timeoutMs }: CallTimeout = {},
+    { timeoutMs, signal }: CallTimeout,
   ): Promise<Res> {
     try {
-      return await this.#calls.at(endpoint, method, request, timeoutMs)
+      return await this.#calls.at(endpoint, method, request, timeoutMs, signal)
     } catch (error) {
       throw error instanceof ClientError ? ofRead(error) : error
     }
@@ -349,8 +419,15 @@ export class EtcdClient {
   close(): void {
     this.#calls.close()
   }
-}
 
-const READ = { repeat: 'read' } as const
+  /** `using` closes it. */
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+}
 
 const NO_ALARM: AlarmMember = { memberID: '0', alarm: 0 }

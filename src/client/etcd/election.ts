@@ -2,12 +2,15 @@
  * Elections: one client leads at a time. They exclude other leaders of the same name, including
  * those of etcdctl's `elect`.
  */
+
 import type { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
+import { abortable } from '../abort.js'
+import type { CallTimeout } from '../client.js'
 import { ClientError, CompactedError } from '../errors.js'
 import { type Bytes, rangeRequest } from '../kv.js'
-import type { Calls } from './calls.js'
+import { type Calls, callOf } from './calls.js'
 import { writePlace } from './line.js'
-import { type Held, type HoldOptions, hold } from './lock.js'
+import { giveBackUntil, type Held, type HoldOptions, hold } from './lock.js'
 import { RANGE } from './methods.js'
 import { Watch } from './watch.js'
 
@@ -35,13 +38,19 @@ export class Leadership {
   }
 
   /** Changes the value that observers see. Throws `LeaseLost` if the leadership is lost. */
-  proclaim(value: Bytes): Promise<void> {
-    return writePlace(this.#calls, this.#held.place, this.#held.lease, value)
+  proclaim(value: Bytes, { signal }: Pick<CallTimeout, 'signal'> = {}): Promise<void> {
+    const { place, lease } = this.#held
+    return abortable(signal, () => writePlace(this.#calls, place, lease, { value, signal }))
   }
 
-  /** Ends the leadership, so that the next candidate leads. */
-  resign(): Promise<void> {
-    return this.#held.giveBack()
+  /** Ends the leadership, so that the next candidate leads. The signal ends only the wait. */
+  resign(options?: Pick<CallTimeout, 'signal'>): Promise<void> {
+    return giveBackUntil(this.#held, options?.signal)
+  }
+
+  /** `await using` resigns. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.resign()
   }
 }
 
@@ -82,8 +91,8 @@ export class Election {
   /**
    * Returns the current leader's key and value, confirmed by a quorum, or null if there is none.
    */
-  async leader(): Promise<KeyValue | null> {
-    return (await this.#look()).leader
+  async leader(options: CallTimeout = {}): Promise<KeyValue | null> {
+    return (await this.#look(options)).leader
   }
 
   /**
@@ -93,7 +102,10 @@ export class Election {
   async *observe(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<KeyValue> {
     let told = 0
     while (options.signal?.aborted !== true && !this.#calls.closed) {
-      const { leader, revision } = await this.#look()
+      const { leader, revision } = await this.#look(options).catch((error: unknown) => {
+        if (options.signal?.aborted !== true) throw error
+        return { leader: null, revision: 0 }
+      })
       if (leader !== null && leader.modRevision !== told) {
         told = leader.modRevision
         yield leader
@@ -102,10 +114,12 @@ export class Election {
     }
   }
 
-  async #look(): Promise<{ readonly leader: KeyValue | null; readonly revision: number }> {
+  async #look(
+    options: CallTimeout,
+  ): Promise<{ readonly leader: KeyValue | null; readonly revision: number }> {
     const first = { sortTarget: 'create', sortOrder: 'ascend', limit: 1 } as const
     const request = rangeRequest(`${this.name}/`, { prefix: true, ...first })
-    const { kvs, header } = await this.#calls.unary(RANGE, request, { repeat: 'read' })
+    const { kvs, header } = await this.#calls.unary(RANGE, request, callOf('read', options))
     if (header === undefined) throw new ClientError('Unavailable', 'an answer without a header')
     return { leader: kvs[0] ?? null, revision: header.revision }
   }

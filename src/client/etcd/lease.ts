@@ -15,13 +15,17 @@ import type {
   LeaseTimeToLiveResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { Code, RpcError } from '../../rpc/status.js'
+import { duration, leaseId } from '../arguments.js'
+import type { CallTimeout } from '../client.js'
+import { publish, traced } from '../diagnostics.js'
 import { ClientError } from '../errors.js'
-import { type Failure, failureOf, retried } from '../retry.js'
-import type { Calls } from './calls.js'
+import { type Attempt, type Failure, failureOf, retried } from '../retry.js'
+import { type Calls, callOf } from './calls.js'
 import { LockQueues } from './lock-queue.js'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, LEASE_TIME_TO_LIVE } from './methods.js'
 
-export interface LeaseOptions {
+/** The timeout and the signal apply to the grant, not to the life of the lease. */
+export interface LeaseOptions extends CallTimeout {
   /** Any 64 bits except 0. Default: chosen by the cluster. */
   readonly id?: string
   /** Whether the client renews it. If false, call `keepAliveOnce`. Default true. */
@@ -38,8 +42,11 @@ export async function grantLease(
   options: LeaseOptions = {},
 ): Promise<Lease> {
   const sentAt = performance.now()
-  const request = { TTL: String(Math.ceil(ttl)), ID: options.id ?? '0' }
-  const granted = await calls.unary(LEASE_GRANT, request, { repeat: 'write' })
+  const request = {
+    TTL: String(Math.ceil(duration('ttl', 'seconds', ttl))),
+    ID: leaseId(options.id ?? '0'),
+  }
+  const granted = await calls.unary(LEASE_GRANT, request, callOf('write', options))
   if (granted.error !== '') throw new ClientError('InvalidRequest', granted.error)
   return new Lease(calls, granted.ID, {
     ttl: granted.TTL,
@@ -88,8 +95,8 @@ export class Lease {
    * Renews the lease once and returns its seconds. Throws `LeaseLost` if the cluster does not know
    * it.
    */
-  async keepAliveOnce(): Promise<number> {
-    const { ttl, sentAt } = await askKeepAlive(this.#calls, this.id)
+  async keepAliveOnce(options: CallTimeout = {}): Promise<number> {
+    const { ttl, sentAt } = await askKeepAlive(this.#calls, this.id, options)
     if (ttl <= 0) throw lost(this.id, 'it has expired')
     if (!this.#keeps) this.#state = kept(ttl, sentAt, true)
     return ttl
@@ -98,20 +105,27 @@ export class Lease {
   /**
    * Returns the remaining seconds (-1 if the lease is unknown) and, with `keys`, the attached keys.
    */
-  timeToLive(options: { readonly keys?: boolean } = {}): Promise<LeaseTimeToLiveResponse> {
+  timeToLive(
+    options: { readonly keys?: boolean } & CallTimeout = {},
+  ): Promise<LeaseTimeToLiveResponse> {
     const request = { ID: this.id, keys: options.keys ?? false }
-    return this.#calls.unary(LEASE_TIME_TO_LIVE, request, { repeat: 'read' })
+    return this.#calls.unary(LEASE_TIME_TO_LIVE, request, callOf('read', options))
   }
 
   /** Ends the lease and deletes its keys. */
-  async revoke(): Promise<void> {
+  async revoke(options: CallTimeout = {}): Promise<void> {
     this.release()
     try {
-      await this.#calls.unary(LEASE_REVOKE, { ID: this.id }, { repeat: 'repeatable' })
+      await this.#calls.unary(LEASE_REVOKE, { ID: this.id }, callOf('repeatable', options))
     } catch (error) {
       // It does not exist any more, perhaps because of an earlier attempt whose answer was lost.
       if (!(error instanceof ClientError) || error.code !== Code.NOT_FOUND) throw error
     }
+  }
+
+  /** `await using` revokes it. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.revoke()
   }
 
   /** Stops renewing the lease. It ends when its time is over. */
@@ -169,7 +183,9 @@ export class Lease {
   #lose(why: string): void {
     if (this.#done) return
     this.release()
-    this.#lost.abort(lost(this.id, why))
+    const error = lost(this.id, why)
+    this.#lost.abort(error)
+    publish('lease-lost', { id: this.id, error })
   }
 }
 
@@ -193,16 +209,27 @@ interface KeepAliveResult {
  * Renews any lease once, with attempts until the client's timeout. `ttl` is 0 if the lease is
  * unknown.
  */
-export function askKeepAlive(calls: Calls, id: string): Promise<KeepAliveResult> {
-  const { requestTimeoutMs: timeoutMs, attemptTimeoutMs } = calls.settings
+export function askKeepAlive(
+  calls: Calls,
+  id: string,
+  options: CallTimeout,
+): Promise<KeepAliveResult> {
+  const { requestTimeoutMs, attemptTimeoutMs } = calls.settings
+  const timeoutMs = duration('a timeout', 'ms', options.timeoutMs ?? requestTimeoutMs)
   const retries = { timeoutMs, attemptTimeoutMs, round: 1, stopped: calls.whyClosed }
-  return retried({ repeat: 'repeatable', ...retries }, () => ({
+  const attempt: Attempt<KeepAliveResult> = {
     send: (ms) => keepAlive(calls, id, ms),
     failureOf: (error): Failure => {
       if (!(error instanceof ClientError)) throw error
       return { type: AGAIN.includes(error.kind) ? 'NotExecuted' : 'Refused', error }
     },
-  }))
+  }
+  return traced(LEASE_KEEP_ALIVE.path, options.signal, () =>
+    retried({ repeat: 'repeatable', ...retries }, () => {
+      options.signal?.throwIfAborted()
+      return attempt
+    }),
+  )
 }
 
 const AGAIN: readonly string[] = ['NoLeader', 'Unavailable', 'Overloaded', 'Indeterminate']
@@ -231,6 +258,7 @@ function keepAlive(
     stream.onClose((error) => {
       clearTimeout(silent)
       clearTimeout(limit)
+      if (error !== null) publish('failure', { endpoint, reason: error.message })
       const why = error ?? new RpcError(Code.UNAVAILABLE, 'the stream ended without an answer')
       const again = new ClientError('Unavailable', `${endpoint}: ${why.message}`)
       reject(calls.renewsLogin(why.message) ? again : failureOf(why, endpoint).error)

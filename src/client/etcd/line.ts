@@ -93,7 +93,7 @@ export async function takePlace(
   const place = { prefix, key, revision: kv.createRevision, written: kv.modRevision, ticket }
   // The key is written again, so that an earlier attempt to delete it has no effect.
   if (ticket !== null || !isSame(line.value, kv.value))
-    await writePlace(calls, place, line.lease, line.value)
+    await writePlace(calls, place, line.lease, line)
   return place
 }
 
@@ -102,10 +102,10 @@ export async function writePlace(
   calls: Calls,
   place: LinePosition,
   lease: Lease,
-  value: Bytes,
+  { value, signal }: { readonly value: Bytes; readonly signal?: AbortSignal | undefined },
 ): Promise<void> {
   for (;;) {
-    const write = txn(calls)
+    const write = txn(calls, signal)
       .if(compare.modRevision(place.key, '=', place.written))
       .success(op.put(place.key, value, { lease: lease.id }))
       .failure(op.get(place.key))
@@ -143,25 +143,36 @@ export async function awaitTurn(
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
-    const ahead = await txn(calls, signal)
-      .if(compare.createRevision(place.key, '=', place.revision))
-      .success(
-        op.get(place.prefix, {
-          prefix: true,
-          sortTarget: 'create',
-          sortOrder: 'descend',
-          maxCreateRevision: place.revision - 1,
-          limit: 1,
-          keysOnly: true,
-        }),
-      )
-      .commit()
-    if (!ahead.succeeded) throw gone(place)
-    const [before] = rangeOf(ahead)?.kvs ?? []
-    // Keys that are created later come after this one.
-    if (before === undefined || place.revision <= 1) return
-    await deletionOf(calls, before.key, (ahead.header?.revision ?? 0) + 1, signal)
+    const before = await predecessor(calls, place, signal)
+    if (before === null) return
+    await deletionOf(calls, before.key, before.seenAt + 1, signal)
   }
+}
+
+/** Returns the key before this position and the revision of the read, or null for the first one. */
+export async function predecessor(
+  calls: Calls,
+  place: LinePosition,
+  signal: AbortSignal,
+): Promise<{ readonly key: Uint8Array; readonly seenAt: number } | null> {
+  const ahead = await txn(calls, signal)
+    .if(compare.createRevision(place.key, '=', place.revision))
+    .success(
+      op.get(place.prefix, {
+        prefix: true,
+        sortTarget: 'create',
+        sortOrder: 'descend',
+        maxCreateRevision: place.revision - 1,
+        limit: 1,
+        keysOnly: true,
+      }),
+    )
+    .commit()
+  if (!ahead.succeeded) throw gone(place)
+  const [before] = rangeOf(ahead)?.kvs ?? []
+  // Keys that are created later come after this one.
+  if (before === undefined || place.revision <= 1) return null
+  return { key: before.key, seenAt: ahead.header?.revision ?? 0 }
 }
 
 async function deletionOf(
@@ -185,7 +196,8 @@ async function deletionOf(
 
 /** A transaction that may be repeated, since it names the revision that it changes. */
 function txn(calls: Calls, signal?: AbortSignal): Txn {
-  return new Txn((request) => calls.unary(TXN, request, { repeat: 'repeatable', signal }))
+  const call = { repeat: 'repeatable', signal, finishesAttempt: true } as const
+  return new Txn((request) => calls.unary(TXN, request, call))
 }
 
 function rangeOf(response: TxnResponse): RangeResponse | null {

@@ -5,6 +5,10 @@
 export class LockQueues {
   readonly #byName = new Map<string, Queue>()
 
+  isTaken(name: string): boolean {
+    return this.#byName.get(name)?.isTaken ?? false
+  }
+
   /** Resolves when all earlier holds have ended. Throws the signal's reason. */
   async take(name: string, signal: AbortSignal): Promise<LockTurn> {
     const queue = this.#byName.get(name) ?? { last: null, isTaken: false, waiting: new Set() }

@@ -2,6 +2,11 @@
  * A lock with a fencing token. It excludes other holders of the same name, including those of
  * etcdctl's `lock`.
  */
+
+import { abortable, throwIfAborted } from '../abort.js'
+import { invalid } from '../arguments.js'
+import type { CallTimeout } from '../client.js'
+import { type Bytes, toBytes } from '../kv.js'
 import type { Calls } from './calls.js'
 import { grantLease, type Lease } from './lease.js'
 import {
@@ -9,6 +14,7 @@ import {
   type Line,
   type LinePosition,
   leavePlace,
+  predecessor,
   takePlace,
   takeTicket,
 } from './line.js'
@@ -37,11 +43,38 @@ export interface Held {
 export async function hold(
   calls: Calls,
   name: string,
-  value: string | Uint8Array,
-  { ttl = TTL_S, lease: given, signal }: HoldOptions,
+  value: Bytes,
+  options: HoldOptions,
 ): Promise<Held> {
-  signal?.throwIfAborted()
-  const lease = given ?? (await grantLease(calls, ttl))
+  return (await enter(calls, { name, value: toBytes(value), waits: true }, options)).held
+}
+
+/** Returns null instead of waiting. */
+export async function tryHold(
+  calls: Calls,
+  name: string,
+  options: HoldOptions,
+): Promise<Held | null> {
+  throwIfAborted(options.signal)
+  if (options.lease?.turns?.isTaken(name) === true) return null
+  const { held, isFirst } = await enter(calls, { name, value: '', waits: false }, options)
+  if (isFirst) return held
+  await held.giveBack()
+  return null
+}
+
+/** Takes a position in the queue, and leaves it if anything fails. */
+async function enter(
+  calls: Calls,
+  { name, value, waits }: Pick<Line, 'name' | 'value'> & { readonly waits: boolean },
+  { ttl = TTL_S, lease: given, signal }: HoldOptions,
+): Promise<{ readonly held: Held; readonly isFirst: boolean }> {
+  throwIfAborted(signal)
+  // All such names would be one lock.
+  if (name == null || String(name) === '[object Object]') throw invalid('a name', 'a string', name)
+  if (given !== undefined && given?.lost === undefined)
+    throw invalid('lease', 'what client.lease() returns', given)
+  const lease = given ?? (await grantLease(calls, ttl, { signal }))
   let turn: LockTurn | null = null
   let line: Line | null = null
   let place: LinePosition | null = null
@@ -66,15 +99,23 @@ export async function hold(
     const ticket = given === undefined ? null : await takeTicket(calls, { name, lease }, waiting)
     line = { name, lease, value, ticket }
     place = await takePlace(calls, line, waiting)
-    await awaitTurn(calls, place, waiting)
+    if (waits) await awaitTurn(calls, place, waiting)
+    const isFirst = waits || (await predecessor(calls, place, waiting)) === null
     waiting.throwIfAborted()
-    return { place, lease, giveBack }
+    return { held: { place, lease, giveBack }, isFirst }
   } catch (error) {
     // The key is deleted or expires with the lease. A given lease may hold more and is kept.
     if (given === undefined) lease.release()
     await giveBack().catch(() => {})
     throw error
   }
+}
+
+/** Gives it back even if the signal is aborted already, as its lease would be renewed for ever. */
+export function giveBackUntil(held: Held, signal: AbortSignal | undefined): Promise<void> {
+  const given = held.giveBack()
+  given.catch(() => {})
+  return abortable(signal, () => given)
 }
 
 export class Lock {
@@ -103,9 +144,14 @@ export class Lock {
 
   /**
    * Releases the lock. If the outcome is unknown, it ends with its lease or with the next hold of
-   * this name by the lease.
+   * this name by the lease. The signal ends only the wait for that.
    */
-  release(): Promise<void> {
-    return this.#held.giveBack()
+  release(options?: Pick<CallTimeout, 'signal'>): Promise<void> {
+    return giveBackUntil(this.#held, options?.signal)
+  }
+
+  /** `await using` releases it. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release()
   }
 }

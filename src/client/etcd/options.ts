@@ -10,6 +10,13 @@ export interface EtcdClientOptions {
    * Members of one cluster, used in turn: `host:port`, `http://host:port` or `https://host:port`.
    */
   readonly endpoints: readonly string[]
+  /**
+   * The client asks for the members at once and then at this interval, and uses their client URLs
+   * as its endpoints. Default: it keeps the given ones.
+   */
+  readonly syncEndpointsMs?: number
+  /** Added to each key that is sent, and removed from each key that is returned: `'billing/'`. */
+  readonly keyPrefix?: string | Uint8Array
   readonly tls?: TlsOptions
   /** Time to connect. Default 2,000. */
   readonly dialTimeoutMs?: number

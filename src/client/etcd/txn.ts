@@ -8,6 +8,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { leaseId, oneOf, whole } from '../arguments.js'
 import * as kv from '../kv.js'
 
 export type Comparator = '=' | '!=' | '<' | '>'
@@ -30,13 +31,13 @@ export const compare = {
   value: (key: kv.Bytes, is: Comparator, value: kv.Bytes, span?: CompareSpan): Compare =>
     made(key, is, 3, { $case: 'value', value: kv.toBytes(value) }, span),
   version: (key: kv.Bytes, is: Comparator, version: number, span?: CompareSpan): Compare =>
-    made(key, is, 0, { $case: 'version', value: version }, span),
+    made(key, is, 0, { $case: 'version', value: whole('a version', version) }, span),
   createRevision: (key: kv.Bytes, is: Comparator, revision: number, span?: CompareSpan): Compare =>
-    made(key, is, 1, { $case: 'createRevision', value: revision }, span),
+    made(key, is, 1, { $case: 'createRevision', value: whole('a revision', revision) }, span),
   modRevision: (key: kv.Bytes, is: Comparator, revision: number, span?: CompareSpan): Compare =>
-    made(key, is, 2, { $case: 'modRevision', value: revision }, span),
+    made(key, is, 2, { $case: 'modRevision', value: whole('a revision', revision) }, span),
   lease: (key: kv.Bytes, is: Comparator, lease: string, span?: CompareSpan): Compare =>
-    made(key, is, 4, { $case: 'lease', value: lease }, span),
+    made(key, is, 4, { $case: 'lease', value: leaseId(lease) }, span),
 } as const
 
 function made(
@@ -47,7 +48,7 @@ function made(
   span: CompareSpan = {},
 ): Compare {
   const { key: from, rangeEnd }: Pick<RangeRequest, 'key' | 'rangeEnd'> = kv.rangeRequest(key, span)
-  return { result: RESULTS[is], target, key: from, targetUnion, rangeEnd }
+  return { result: oneOf('a comparator', RESULTS, is), target, key: from, targetUnion, rangeEnd }
 }
 
 /** Operations. */

@@ -16,6 +16,9 @@ import type {
 import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ClientStream } from '../../rpc/types.js'
+import { isAborted, onAbort } from '../abort.js'
+import { oneOf, whole } from '../arguments.js'
+import { publish } from '../diagnostics.js'
 import { ClientError, CompactedError, ofRead } from '../errors.js'
 import * as kv from '../kv.js'
 import { failureOf } from '../retry.js'
@@ -95,21 +98,17 @@ export class Watch implements AsyncIterable<WatchBatch> {
     this.#calls = calls
     this.#key = key
     this.#options = options
-    this.#place = watchFrom(options.startRevision ?? 0)
+    this.#place = watchFrom(whole('startRevision', options.startRevision ?? 0))
     this.created = new Promise((resolve, reject) => {
       this.#settleCreated = { resolve, reject }
     })
     // Prevents an unhandled rejection if the caller does not use it.
     this.created.catch(() => {})
     const { signal } = options
-    const isOver = signal?.aborted === true || calls.closed
+    const isOver = isAborted(signal) || calls.closed
     // Opened first, as this throws if the options are invalid.
     if (!isOver) this.#open()
-    if (signal !== undefined) {
-      const onAbort = () => this.close()
-      signal.addEventListener('abort', onAbort)
-      this.#cleanUp.push(() => signal.removeEventListener('abort', onAbort))
-    }
+    this.#cleanUp.push(onAbort(signal, () => this.close()))
     this.#cleanUp.push(calls.onClose(() => this.close()))
     if (isOver) this.close()
   }
@@ -140,6 +139,15 @@ export class Watch implements AsyncIterable<WatchBatch> {
   /** Ends the watch. Received batches can still be read. */
   close(): void {
     this.#finish(null)
+  }
+
+  /** `using` closes it. */
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
   }
 
   #end(error: Error | null): Promise<IteratorResult<WatchBatch, undefined>> {
@@ -176,7 +184,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
       rangeEnd: end,
       startRevision: this.#place.next,
       progressNotify: progressNotify ?? false,
-      filters: only === undefined ? [] : [only === 'put' ? NODELETE : NOPUT],
+      filters: only === undefined ? [] : [oneOf('only', { put: NODELETE, delete: NOPUT }, only)],
       prevKv: prevKv ?? false,
       watchId: 0,
       fragment: false,
@@ -238,6 +246,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     this.#stopTimer()
     this.#stream = null
     const broken = error ?? new RpcError(Code.UNAVAILABLE, 'the server ended the stream')
+    publish('failure', { endpoint, reason: broken.message })
     const failure = failureOf(broken, endpoint)
     if (failure.type === 'Refused' && !this.#calls.renewsLogin(broken.message))
       return this.#finish(failure.error)

@@ -24,7 +24,9 @@ import type { NodeId, RequestId } from '../../consensus/ids.js'
 import { epochOf } from '../../consensus/pbft/quorum.js'
 import { nodeSuite } from '../../crypto/node.js'
 import type { Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
+import { onAbort } from '../abort.js'
 import type { Channels } from '../channels.js'
+import { publish } from '../diagnostics.js'
 import { ClientError } from '../errors.js'
 import type { Settings } from '../options.js'
 import { now, Runner } from '../runner.js'
@@ -111,19 +113,27 @@ export class PbftEngine {
   }
 
   /** Runs an operation and returns the result that f+1 replicas agree on. */
-  async run(kind: Operation['kind'], payload: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  async run(
+    kind: Operation['kind'],
+    payload: Uint8Array,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<Uint8Array> {
     const deadline = now() + timeoutMs
     if (this.#cluster === null) await this.#connectOnce()
-    return new Promise((resolve, reject) => {
+    signal?.throwIfAborted()
+    const id = ++this.#lastId
+    const answer = new Promise<Uint8Array>((resolve, reject) => {
       if (this.#closed) {
         reject(new ClientError('Closed', 'the client is closed'))
         return
       }
-      const id = ++this.#lastId
       this.#calls.set(id, { resolve, reject })
       this.#runner.startClock()
       this.#runner.feed({ type: TYPES[kind], id, payload, deadline })
     })
+    if (signal === undefined) return answer
+    return answer.finally(onAbort(signal, () => this.#runner.feed({ type: 'Abort', id })))
   }
 
   close(): void {
@@ -253,6 +263,7 @@ export class PbftEngine {
     if (this.#closed || this.#cluster?.links.includes(link) === false) return
     this.#cluster?.subscriptions.lost(link)
     this.#unreachable.set(link.endpoint, why)
+    publish('failure', { endpoint: link.endpoint, reason: why })
     if (denied) this.#denied.add(link.endpoint)
     else this.#denied.delete(link.endpoint)
     if (this.#denied.size > this.#faultyMax)

@@ -18,9 +18,14 @@ export class LazyPbftEngine {
     this.#setup = setup
   }
 
-  async run(kind: Operation['kind'], payload: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  async run(
+    kind: Operation['kind'],
+    payload: Uint8Array,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<Uint8Array> {
     const engine = this.#engine ?? (await this.#load())
-    return engine.run(kind, payload, timeoutMs)
+    return engine.run(kind, payload, timeoutMs, signal)
   }
 
   close(): void {

@@ -125,6 +125,8 @@ export type PbftClientInput =
     }
   /** Drops all operations. Their callers were notified. */
   | { readonly type: 'GiveUp' }
+  /** Ends an operation as if its deadline had passed. */
+  | { readonly type: 'Abort'; readonly id: number }
   | { readonly type: 'Tick'; readonly now: number }
 
 export type PbftClientEffect =

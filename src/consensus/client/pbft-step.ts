@@ -59,6 +59,9 @@ export function stepPbftClient(c: PbftClientState, input: PbftClientInput): Pbft
     case 'GiveUp':
       giveUpAll(c, out)
       break
+    case 'Abort':
+      abort(c, input.id, out)
+      break
     case 'Tick':
       assert(input.now >= c.now, 'the clock is monotonic')
       c.now = input.now
@@ -377,6 +380,12 @@ function giveUp(c: PbftClientState, operation: PbftOperation, out: PbftClientEff
   const unknown = operation.kind !== 'query' && operation.told
   const type = unknown ? 'Indeterminate' : 'Failed'
   finish(c, operation, { type, reason: DEADLINE_PASSED }, out)
+}
+
+function abort(c: PbftClientState, id: number, out: PbftClientEffect[]): void {
+  const at = c.queue.findLastIndex((operation) => operation.id === id)
+  const operation = at < 0 ? c.underWay.get(id) : c.queue.splice(at, 1)[0]
+  if (operation !== undefined) giveUp(c, operation, out)
 }
 
 function finish(

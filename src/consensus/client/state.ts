@@ -98,6 +98,10 @@ export type ClientInput =
       readonly outcome: ReplyOutcome
     }
   | { readonly type: 'Tick'; readonly now: number }
+  /** Ends an operation as if its deadline had passed. */
+  | { readonly type: 'Abort'; readonly id: number }
+  /** The host has changed `options.nodes`. */
+  | { readonly type: 'NodesChanged' }
 
 /** The result of one attempt, reported by the node or the transport. */
 export type ReplyOutcome =

@@ -50,6 +50,12 @@ export function stepClient(c: ClientState, input: ClientInput): ClientEffect[] {
       if (input.id === OPENING) onOpened(c, input.attempt, input.outcome)
       else onReply(c, input, out)
       break
+    case 'Abort':
+      abort(c, input.id, out)
+      break
+    case 'NodesChanged':
+      if (c.leader !== null && !c.options.nodes.includes(c.leader)) c.leader = null
+      break
     case 'Tick':
       assert(input.now >= c.now, 'the clock is monotonic')
       c.now = input.now
@@ -324,6 +330,12 @@ function giveUp(c: ClientState, operation: Operation, out: ClientEffect[]): void
     operation.kind === 'query' || (operation.unknown.length === 0 && operation.attempt === null)
   const type = known ? 'Failed' : 'Indeterminate'
   finish(c, operation, { type, reason: DEADLINE_PASSED }, out)
+}
+
+function abort(c: ClientState, id: number, out: ClientEffect[]): void {
+  const at = c.queue.findLastIndex((operation) => operation.id === id)
+  const operation = at < 0 ? c.underWay.get(id) : c.queue.splice(at, 1)[0]
+  if (operation !== undefined) giveUp(c, operation, out)
 }
 
 function finish(

@@ -2,6 +2,7 @@ import { expect, it, vi } from 'vitest'
 import type { Calls } from '../../../src/client/etcd/calls.js'
 import type { Lease } from '../../../src/client/etcd/lease.js'
 import { hold } from '../../../src/client/etcd/lock.js'
+import { etcdClients } from './both.js'
 
 it("cancelling a lock request keeps the caller's own lease alive", async () => {
   const giveUp = new AbortController()
@@ -15,3 +16,25 @@ it("cancelling a lock request keeps the caller's own lease alive", async () => {
   await expect(held).rejects.toThrow()
   expect(release).not.toHaveBeenCalled()
 })
+
+it.each(['new leases', 'given leases', 'one lease'])(
+  'of tryLocks with %s one succeeds, and the others leave nothing',
+  async (kind) => {
+    const client = (await etcdClients())()
+    const leases = [await client.lease(600), await client.lease(600), await client.lease(600)]
+    const attempt = (lease: Lease) =>
+      client.tryLock(
+        'l',
+        kind === 'new leases' ? {} : { lease: kind === 'one lease' ? leases[0]! : lease },
+      )
+    const held = (await Promise.all(leases.map(attempt))).filter((lock) => lock !== null)
+    expect(held).toHaveLength(1)
+    expect((await client.range('l/', { prefix: true })).kvs.map(({ key }) => String(key))).toEqual([
+      held[0]!.key,
+    ])
+    await held[0]!.release()
+    expect((await client.range('', { prefix: true })).count).toBe(0)
+    expect((await client.leases()).leases).toHaveLength(3)
+    expect((await attempt(leases[2]!))?.token).toBeGreaterThan(held[0]!.token)
+  },
+)

@@ -1,0 +1,47 @@
+/** Ends calls when their AbortSignal is aborted. */
+import { invalid } from './arguments.js'
+
+/** Any number of calls may share a signal, but Node warns of a leak from 11 listeners on. */
+const CALLBACKS = new WeakMap<AbortSignal, Set<() => void>>()
+
+/** Calls back when the signal is aborted later. Returns a function that removes the callback. */
+export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
+  if (signal == null) return () => {}
+  const callbacks = CALLBACKS.get(signal) ?? new Set()
+  if (callbacks.size === 0) {
+    CALLBACKS.set(signal, callbacks)
+    signal.addEventListener('abort', callBack)
+  }
+  callbacks.add(callback)
+  return () => {
+    callbacks.delete(callback)
+    if (callbacks.size === 0) signal.removeEventListener('abort', callBack)
+  }
+}
+
+function callBack(this: AbortSignal): void {
+  // The newest first: an older call that ends would let one that waits behind it be sent.
+  for (const callback of [...(CALLBACKS.get(this) ?? [])].reverse()) callback()
+}
+
+/** Rejects with the signal's reason as soon as it is aborted. `run` has to stop its own work. */
+export function abortable<T>(signal: AbortSignal | undefined, run: () => Promise<T>): Promise<T> {
+  if (signal == null) return run()
+  return new Promise((resolve, reject) => {
+    throwIfAborted(signal)
+    const forget = onAbort(signal, () => reject(signal.reason))
+    new Promise<T>((started) => started(run())).finally(forget).then(resolve, reject)
+  })
+}
+
+/** Also throws ClientError (InvalidRequest) for what is no signal, such as its controller. */
+export function throwIfAborted(signal: AbortSignal | undefined): void {
+  if (isAborted(signal)) throw signal?.reason
+}
+
+/** Throws ClientError (InvalidRequest) for what is no signal. */
+export function isAborted(signal: AbortSignal | undefined): boolean {
+  if (signal == null) return false
+  if (typeof signal.aborted !== 'boolean') throw invalid('signal', 'an AbortSignal', signal)
+  return signal.aborted
+}

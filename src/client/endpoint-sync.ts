@@ -1,0 +1,88 @@
+/** Replaces a client's endpoints regularly with the client URLs of the cluster's voting members. */
+import { messageOf } from '../base/error-code.js'
+import { TIMER_MS_MAX } from '../base/timers.js'
+import type { MemberListResponse } from '../gen/etcd/api/etcdserverpb/rpc.js'
+import { invalid } from './arguments.js'
+import { publish } from './diagnostics.js'
+import { followsHint, parseEndpoints } from './endpoints.js'
+
+/** Further URLs of a member list are ignored. */
+const ENDPOINTS_MAX = 64
+
+interface SyncedClient {
+  /** Makes one attempt. */
+  memberList(endpoint: string): Promise<MemberListResponse>
+  /** Called after each round, so that it can close connections whose last calls have ended. */
+  use(endpoints: readonly string[]): void
+}
+
+export class EndpointSync {
+  readonly #given: readonly string[]
+  readonly #intervalMs: number
+  readonly #client: SyncedClient
+  #endpoints: readonly string[]
+  /** Null once it is closed. */
+  #timer: NodeJS.Timeout | null
+
+  /** Throws ClientError (InvalidRequest). */
+  constructor(given: readonly string[], intervalMs: number, client: SyncedClient) {
+    if (!(intervalMs > 0)) throw invalid('syncEndpointsMs', 'a number of ms above 0', intervalMs)
+    this.#given = given
+    this.#endpoints = given
+    this.#intervalMs = Math.min(intervalMs, TIMER_MS_MAX)
+    this.#client = client
+    this.#timer = setTimeout(() => this.#sync(), 0).unref()
+  }
+
+  close(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer)
+    this.#timer = null
+  }
+
+  async #sync(): Promise<void> {
+    const endpoints = await this.#find()
+    if (this.#timer === null) return
+    this.#timer = setTimeout(() => this.#sync(), this.#intervalMs).unref()
+    const isChanged = endpoints.toSorted().join() !== this.#endpoints.toSorted().join()
+    if (isChanged) this.#endpoints = endpoints
+    this.#client.use(this.#endpoints)
+    if (isChanged) publish('endpoints', { endpoints })
+  }
+
+  async #find(): Promise<readonly string[]> {
+    // A given name may still lead to the cluster after all known members were replaced.
+    for (const asked of new Set([...this.#endpoints, ...this.#given])) {
+      const list = await this.#ask(asked)
+      if (list === null) continue
+      const listed = this.#urlsOf(list)
+      // A member may advertise `localhost`, which here is nothing, or another cluster.
+      const answering = await Promise.all(
+        listed.map(async (url) => {
+          const other = url === asked ? list : await this.#ask(url)
+          return other !== null && other.header?.clusterId === list.header?.clusterId
+        }),
+      )
+      if (!answering.includes(true)) return this.#given
+      // A member that restarts stays.
+      return listed.filter((url, i) => answering[i] || this.#endpoints.includes(url))
+    }
+    return this.#endpoints
+  }
+
+  #urlsOf({ members }: MemberListResponse): string[] {
+    const urls = members
+      .flatMap(({ isLearner, clientURLs }) => (isLearner ? [] : clientURLs))
+      .map((url) => parseEndpoints([url]))
+      .flatMap((parsed) => ('bad' in parsed ? [] : parsed.endpoints))
+    return [...new Set(urls)].filter((url) => followsHint(this.#given, url)).slice(0, ENDPOINTS_MAX)
+  }
+
+  async #ask(endpoint: string): Promise<MemberListResponse | null> {
+    try {
+      return await this.#client.memberList(endpoint)
+    } catch (error) {
+      if (this.#timer !== null) publish('failure', { endpoint, reason: messageOf(error) })
+      return null
+    }
+  }
+}
