@@ -16,7 +16,7 @@ it('clients with syncEndpointsMs outlive the only member that they were given', 
   await client.put('k', 'before')
   await expectEndpoints('n1', 'n2', 'n3')
   const { ID } = (await etcd.memberList()).members.find(({ name }) => name === 'n1')!
-  await cluster.node('n1').stop()
+  await cluster.node('n1').stop('SIGKILL')
   // A cluster refuses changes until its members have been connected for a while.
   await cluster.until('n1 is removed', async () => {
     await etcd.memberRemove(ID).catch(() => {})
