@@ -23,7 +23,10 @@ const AFTERMATH_TIMEOUTS = 5
 /** Between two attempts to write a file. */
 const AGAIN_MS = 10_000
 
-type Recorded = Pick<Recorder<never, never>, 'capture' | 'alarm' | 'isDiskSlow' | 'fromMs'>
+type Recorded = Pick<
+  Recorder<never, never>,
+  'capture' | 'alarm' | 'applied' | 'isDiskSlow' | 'fromMs'
+>
 
 /** An incident that has no file yet. Later ones go into the same file. */
 interface Unwritten {
@@ -71,6 +74,7 @@ export class Incidents implements IncidentSource {
     if (this.#bytes === 0) return undefined
     return {
       ...{ core, bytes: this.#bytes, release: VERSION },
+      cpuMs: this.#parts.host.isProcess ? cpuMs : undefined,
       triggered: (reason) => this.#triggered(reason),
       failed: (error) => {
         this.#hasFailed = true
@@ -93,6 +97,10 @@ export class Incidents implements IncidentSource {
       await this.#write(recorder)
       this.#recorder = null
     })
+  }
+
+  applied(index: number, ms: number): void {
+    this.#recorder?.applied(index, ms)
   }
 
   /** Returns the write that is under way, if any. It never rejects. */
@@ -183,4 +191,9 @@ export class Incidents implements IncidentSource {
   #logUnwritten(error: unknown): void {
     this.#parts.log.warn({ err: error }, 'an incident could not be written')
   }
+}
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1_000
 }

@@ -239,6 +239,7 @@ function listen<M extends { readonly type: string }, R extends { readonly type: 
     applied: (entry, answers, ms) => {
       metrics.applied(ms / 1_000)
       notices.applied(entry.index, ms)
+      opened.incidents.applied(entry.index, ms)
       replies?.applied(entry, answers)
     },
     snapshotSaved: (ms) => metrics.times.snapshotSaved(ms / 1_000),

@@ -139,7 +139,7 @@ export class Replica<M extends { readonly type: string }, R> {
     this.recorder =
       recording === undefined
         ? null
-        : new Recorder({ ...recording, self, clock, timing, connected })
+        : new Recorder({ ...recording, self, clock, timing, connected, delays: this.delays })
     const trace = setup.trace ?? this.recorder ?? undefined
     this.driver = new Driver({
       id: self.id,

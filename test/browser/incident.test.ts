@@ -1,15 +1,17 @@
 /** Real clusters get faults. Their recordings are saved, replayed and shown. */
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { LocalCluster } from '../../src/cli/local/cluster.js'
+import { EtcdClient } from '../../src/client/index.js'
 import { decodeFrames, encodeFrame, FRAME } from '../../src/replica/incident/format.js'
 import { MAIN, quorate } from '../process/support/cluster.js'
 import { openBrowser, openPage } from './support/browser.js'
-import { type Fault, SECRET, save, startCluster, strike } from './support/faults.js'
+import { type Fault, SECRET, save, startCluster, strike, write } from './support/faults.js'
 
 const SAMPLE = join(import.meta.dirname, '../../examples/incident')
 
@@ -61,7 +63,7 @@ describe('an incident of a real cluster', () => {
   it.each<['raft' | 'pbft', Fault, string, string]>([
     ['raft', 'slow disk', 'slow disk of OLD', "because OLD's disk (took|had not finished)"],
     ['raft', 'cut link', 'cut links from OLD', 'because the links from OLD to .* were cut'],
-    ['raft', 'killed leader', 'OLD was killed', 'heard nothing from OLD .* because OLD was killed'],
+    ['raft', 'killed leader', 'OLD was killed', 'ceased to follow OLD, because OLD was killed'],
     ['pbft', 'killed leader', 'OLD was killed', 'heard nothing from OLD .* because OLD was killed'],
   ])(
     '%s, %s: is replayed to the same states, and names its cause',
@@ -76,7 +78,7 @@ describe('an incident of a real cluster', () => {
       expect(await factsOf(page)).toEqual([
         expect.stringContaining(cause.replace('OLD', before)),
         expect.stringMatching(`^${after}, (term|view) \\d`),
-        expect.stringMatching(/^\d+\.\d s$/),
+        expect.stringMatching(/^(\d+\.\d s|\d+ ms)$/),
       ])
       await ringOf(page)
         .getByRole('button', { name: new RegExp(`^${after}: (leader|primary)`) })
@@ -159,6 +161,113 @@ describe('an incident of a real cluster', () => {
     expect((await quorate(['incident', 'open', '--text', dir])).stdout).toContain(
       'replayed to the recorded',
     )
+  })
+})
+
+describe('the cause of a real incident', () => {
+  /** The data is in memory where that is possible, so that no disk is slow by chance. */
+  async function begin(electionTimeoutMs = 1_000) {
+    const parentDir = existsSync('/dev/shm') ? '/dev/shm' : null
+    const cluster = await startCluster({ parentDir, electionTimeoutMs })
+    const leader = await cluster.leader()
+    const signal = (names: readonly string[], how: NodeJS.Signals) => {
+      for (const name of names) cluster.node(name).process.child.kill(how)
+    }
+    const freeze = async (names: readonly string[], ms: number) => {
+      signal(names, 'SIGSTOP')
+      await sleep(ms)
+      signal(names, 'SIGCONT')
+    }
+    const tell = async () => {
+      await cluster.converged()
+      const { dir } = await save(cluster, 'saved')
+      const { stdout } = await quorate(['incident', 'open', '--text', dir])
+      if (parentDir !== null) expect(stdout).not.toContain('disk')
+      expect(stdout).not.toMatch(/links? from/)
+      return {
+        dir,
+        text: stdout,
+        paragraphs: stdout.split('\n').filter((line) => line.includes(' UTC ')),
+      }
+    }
+    const followers = cluster.names.filter((name) => name !== leader)
+    return { cluster, leader, followers, signal, freeze, tell }
+  }
+
+  it('is the event loop of a leader that is starved of CPU', async () => {
+    const { cluster, leader, freeze, tell } = await begin()
+    const stop = write(cluster, [leader], 0)
+    for (let i = 0; i < 25; i++) await freeze([leader], 300).then(() => sleep(50))
+    await stop()
+    expect((await tell()).text).toMatch(
+      new RegExp(`${leader}'s (event loop|process).* short of CPU`),
+    )
+  })
+
+  it('is the entry that deletes many keys', async () => {
+    const { cluster, leader, tell } = await begin(600)
+    const client = new EtcdClient({ endpoints: [cluster.endpoint(leader)] })
+    onTestFinished(() => client.close())
+    for (let from = 0; from < 60_000; from += 500)
+      await Promise.all(
+        Array.from({ length: 500 }, (_, i) => client.put(`many/${from + i}`.padEnd(500, '.'), '')),
+      )
+    const stop = write(cluster, [leader])
+    await quorate(['del', '--prefix', 'many/', '--endpoints', cluster.endpoint(leader)])
+    await stop()
+    expect((await tell()).text).toMatch(/took \S+ m?s to apply entry \d+.* waited for/)
+  })
+
+  it('is unknown for a leader that froze and was killed later', async () => {
+    const { cluster, leader, signal, tell } = await begin()
+    await sleep(1_000)
+    signal([leader], 'SIGSTOP')
+    await sleep(7_000)
+    await cluster.node(leader).stop('SIGKILL')
+    cluster.node(leader).start()
+    const { text } = await tell()
+    expect(text).toMatch(
+      new RegExp(`why ${leader} was silent is unknown.*started again.* became leader`),
+    )
+    expect(text).not.toMatch(/killed|crashed/)
+  })
+
+  it.each(['frozen', 'ended'])('has both followers if both were %s', async (how) => {
+    const { cluster, followers, freeze, tell } = await begin()
+    await sleep(1_000)
+    if (how === 'frozen') await freeze(followers, 4_000)
+    else {
+      await Promise.all(followers.map((name) => cluster.node(name).stop('SIGTERM')))
+      await sleep(4_000)
+      for (const name of followers) cluster.node(name).start()
+    }
+    await cluster.leader()
+    const [worst] = (await tell()).paragraphs
+    for (const name of followers)
+      expect(worst).toContain(
+        `${name}${how === 'frozen' ? "'s process stood still" : ' was stopped or killed'}`,
+      )
+  })
+
+  it('is told once if it repeats, and the page begins with the worst', async () => {
+    const { cluster, followers, freeze, tell } = await begin()
+    const stop = write(cluster, cluster.names)
+    for (let i = 0; i < 33; i++) {
+      if (i === 20) await freeze(followers, 5_000)
+      else await freeze([cluster.names[i % 3]!], 600)
+      await sleep(400)
+    }
+    await stop()
+    const { dir, paragraphs } = await tell()
+    expect(paragraphs.length).toBeLessThan(9)
+    expect(paragraphs[0]).toMatch(/stood still for [5-9]\.\d s/)
+    expect(paragraphs.join()).toMatch(/the worst of \d\d such cases/)
+    const { page, errors } = await openFiles(dir)
+    const group = page.getByRole('group', { name: 'Episodes' })
+    expect(await group.getByRole('button').count()).toBe(paragraphs.length)
+    expect(await group.getByRole('button').first().getAttribute('aria-pressed')).toBe('true')
+    expect(await group.evaluate((one) => one.scrollHeight - one.clientHeight)).toBe(0)
+    expect(errors).toEqual([])
   })
 })
 

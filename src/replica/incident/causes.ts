@@ -1,5 +1,6 @@
 /** Finds in the histories why a node was not heard, and says only what they show. */
-import type { History, Sync } from './history.js'
+import type { History } from './history.js'
+import { type Apply, type Burst, coveredMs, cpuShareIn, type Sync } from './slowness.js'
 import { includes, lengthOf, overlapOf, type Span } from './spans.js'
 import { duration, listed } from './words.js'
 
@@ -11,13 +12,15 @@ export interface Cluster {
 }
 
 export interface Cause extends Span {
-  readonly kind: 'disk' | 'link' | 'ended' | 'stall' | 'transfer' | 'state' | 'unknown'
+  readonly kind: 'disk' | 'link' | 'ended' | 'stall' | 'apply' | 'transfer' | 'state' | 'unknown'
   /** The node at fault. For a link: the sender, then those that it did not reach. */
   readonly nodes: readonly History[]
   /** A few words, for a heading. */
   readonly title: string
   /** A sentence that can follow "because", or for `unknown` a semicolon. */
   readonly clause: string
+  /** If several nodes were at fault together, the cause of each. */
+  readonly parts?: readonly Cause[]
 }
 
 export function slowDisk(node: History, sync: Sync): Cause {
@@ -28,9 +31,56 @@ export function slowDisk(node: History, sync: Sync): Cause {
   return { ...sync, kind: 'disk', nodes: [node], title: `slow disk of ${node.name}`, clause }
 }
 
-export function stalled(node: History, stall: Span): Cause {
-  const clause = `${node.name}'s process stood still for ${duration(lengthOf(stall))}`
-  return { ...stall, kind: 'stall', nodes: [node], title: `${node.name} stood still`, clause }
+function longApply(node: History, { index, ...span }: Apply): Cause {
+  const clause = `${node.name} took ${duration(lengthOf(span))} to apply entry ${index}`
+  return { ...span, kind: 'apply', nodes: [node], title: `long apply at ${node.name}`, clause }
+}
+
+/** Returns why the event loop did not run: the entry that it was applying, if that took most of the time. */
+function stalled(node: History, stall: Span | Burst): Cause {
+  const apply = explaining(node.longApplies, stall)
+  if (apply !== undefined) return longApply(node, apply)
+  const { name } = node
+  const { fromMs, toMs } = stall
+  const share = cpuShareIn(stall, node.delays)
+  const isBusy = share !== null && share >= 1 / 2
+  const how = isBusy ? 'it was computing' : 'it was suspended, blocked or short of CPU'
+  const evidence = share === null ? '' : ` (at ${Math.round(100 * share)} % of a core, so ${how})`
+  const isStill = !isBusy && !('delayedMs' in stall)
+  const what = isStill ? 'process stood still' : 'event loop was delayed'
+  const title = isStill ? `${name} stood still` : `delayed event loop of ${name}`
+  const clause = `${name}'s ${what} for ${timeOf(stall)}${evidence}`
+  return { fromMs, toMs, kind: 'stall', nodes: [node], title, clause }
+}
+
+function timeOf(stall: Span | Burst): string {
+  const whole = duration(lengthOf(stall))
+  if (!('delayedMs' in stall) || stall.longestMs + 1 >= stall.delayedMs) return whole
+  return `${duration(stall.delayedMs)} within ${whole}, up to ${duration(stall.longestMs)} at a time`
+}
+
+/** Returns all times at which the node's process was slow, whatever its disk did. */
+export function slowProcess(node: History): Cause[] {
+  const stalls = [...node.stalls, ...node.bursts].map((one) => stalled(node, one))
+  const applies = node.longApplies.map((one) => longApply(node, one))
+  return [...applies, ...stalls.filter(({ kind }) => kind !== 'apply')]
+}
+
+/** Joins the causes of several nodes. It begins with the last of them. */
+export function together(causes: readonly [Cause, ...Cause[]]): Cause {
+  const parts = [...new Map(causes.map((one) => [one.title, one])).values()]
+  const [last = causes[0]] = [...parts].sort((a, b) => b.fromMs - a.fromMs)
+  if (parts.length === 1) return last
+  const known = parts.filter(({ kind }) => kind !== 'unknown')
+  const silent = parts.flatMap(({ kind, nodes }) => (kind === 'unknown' ? nodes : []))
+  const rest = silent.length === 0 ? [] : [unknown(silent, last)]
+  const clauses = [known.map(({ clause }) => clause).join(', and '), rest[0]?.clause ?? '']
+  return {
+    ...{ fromMs: last.fromMs, toMs: last.toMs, kind: known[0]?.kind ?? 'unknown', parts },
+    nodes: parts.flatMap(({ nodes }) => nodes),
+    title: [...known, ...rest].map(({ title }) => title).join(', '),
+    clause: clauses.filter((one) => one !== '').join('; '),
+  }
 }
 
 /** Returns the one of `spans` that covers most of `span`, if it covers half of it. */
@@ -45,7 +95,10 @@ export function whySilent(c: Cluster, sender: History, receiver: History, silenc
   const early = { ...silence, toMs: Math.min(silence.toMs, silence.fromMs + c.electionTimeoutMs) }
   const middleMs = (early.fromMs + early.toMs) / 2
   for (const node of [sender, receiver]) {
-    const stall = explaining(node.stalls, early)
+    // Short delays explain a silence only if they have left the node little time to send and read.
+    const awakeMs = lengthOf(silence) - coveredMs(silence, node.delays)
+    const bursts = awakeMs < c.electionTimeoutMs ? node.bursts : []
+    const stall = explaining(node.stalls, early) ?? explaining(bursts, early)
     if (stall !== undefined) return stalled(node, stall)
   }
   // Only the replies of Raft's followers all wait for the disk.
@@ -60,7 +113,7 @@ export function whySilent(c: Cluster, sender: History, receiver: History, silenc
     const isLeader = c.protocol === 'pbft' || sender.standingAt(early.fromMs)?.role === 'leader'
     return cutLink(sender, isLeader && deaf.includes(receiver) ? deaf : [receiver], silence)
   }
-  return ended(c, sender, silence) ?? unknown(sender, silence)
+  return ended(c, sender, silence) ?? notEnded(c, sender, silence)
 }
 
 function cutLink(sender: History, deaf: readonly History[], silence: Span): Cause {
@@ -77,17 +130,16 @@ function cutLink(sender: History, deaf: readonly History[], silence: Span): Caus
 export function ended(c: Cluster, node: History, silence: Span): Cause | null {
   const { fromMs } = silence
   const around = { fromMs: fromMs - c.electionTimeoutMs, toMs: fromMs + c.electionTimeoutMs }
-  const closedAt = c.nodes.filter((other) => {
-    const changes = other.all('connection').filter(({ peer }) => peer === node.id)
-    return changes.some(
-      ({ isOpen, atMs }, i) => !isOpen && changes[i - 1]?.isOpen && includes(around, atMs),
-    )
-  })
+  const closedAt = c.nodes.filter((other) =>
+    closings(other, node).some((atMs) => includes(around, atMs)),
+  )
   const startMs = node.starts.find((atMs) => atMs > fromMs && atMs <= silence.toMs + 1)
   const hasFailed = node
     .all('alarm')
     .some((one) => one.reason === 'error' && includes(around, one.atMs))
-  if (closedAt.length === 0 && startMs === undefined && !hasFailed) return null
+  // A later start shows nothing: a node that hangs or is cut off is often killed for that.
+  const hasStarted = startMs !== undefined && includes(around, startMs)
+  if (closedAt.length === 0 && !hasStarted && !hasFailed) return null
   const signs = [
     ...(closedAt.length === 0
       ? []
@@ -98,7 +150,7 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
   // off is restarted.
   const surely = closedAt.length + (startMs === undefined ? 0 : 1) > 1 ? '' : ' probably'
   // A leader that is stopped hands its leadership over first.
-  const wasLeader = c.nodes.some((other) => other.standingAt(fromMs)?.leader === node.id)
+  const wasLeader = c.nodes.some((other) => other.standingAt(fromMs - 1)?.leader === node.id)
   const how = hasFailed
     ? 'ended with an error'
     : `was${surely} ${wasLeader ? 'killed or crashed' : 'stopped or killed'}`
@@ -109,9 +161,38 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
   }
 }
 
-function unknown(node: History, silence: Span): Cause {
+/** Returns when a node saw its connection with the peer close. */
+function closings(node: History, { id }: History): number[] {
+  const changes = node.all('connection').filter(({ peer }) => peer === id)
+  return [
+    ...changes.filter(({ isOpen }, i) => !isOpen && changes[i - 1]?.isOpen),
+    ...node.all('note').filter(({ event, peer }) => event === 'leader-disconnected' && peer === id),
+  ].map(({ atMs }) => atMs)
+}
+
+/** An unknown cause, with what happened too late to be the cause. */
+function notEnded(c: Cluster, node: History, silence: Span): Cause {
+  const cause = unknown([node], silence)
+  const first = (times: readonly number[], what: string): string[] => {
+    const [atMs] = times.filter((one) => includes(silence, one)).sort((a, b) => a - b)
+    return atMs === undefined ? [] : [`${what} after ${duration(atMs - silence.fromMs)}`]
+  }
+  const closed = c.nodes.flatMap((other) => closings(other, node))
+  const later = [
+    ...first(closed, 'its connections closed only'),
+    ...first(node.starts, 'it started again'),
+  ]
+  return later.length === 0
+    ? cause
+    : { ...cause, clause: `${cause.clause} (${later.join(', and ')})` }
+}
+
+function unknown(nodes: readonly History[], { fromMs, toMs }: Span): Cause {
+  const names = listed(nodes.map(({ name }) => name))
+  const [was, it, recording] =
+    nodes.length === 1 ? ['was', 'it', 'a recording'] : ['were', 'they', 'recordings']
   return {
-    ...{ ...silence, kind: 'unknown', nodes: [node], title: `${node.name} was silent` },
-    clause: `only a recording of ${node.name} from that time can tell whether it was cut off, stood still or had another reason`,
+    ...{ fromMs, toMs, kind: 'unknown', nodes, title: `${names} ${was} silent, cause unknown` },
+    clause: `why ${names} ${was} silent is unknown: only ${recording} of ${names} from that time can tell whether ${it} ${was} cut off, stood still or had another reason`,
   }
 }

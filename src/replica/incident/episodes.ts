@@ -1,40 +1,41 @@
-/** Says in plain words what happened: a paragraph for each change of the leader and each fault. */
-import { type Cause, type Cluster, slowDisk, stalled, whySilent } from './causes.js'
+/** Says in plain words what happened: each change of the leader, and each fault. */
+import { type Cause, type Cluster, slowDisk, slowProcess, whySilent } from './causes.js'
 import type { History } from './history.js'
 import { because, endOf, type Leadership, leadershipsIn, ownEndOf } from './leader-changes.js'
+import { type Episode, type Occurrence, ranked } from './ranking.js'
 import { joined, lengthOf, overlapOf, type Span } from './spans.js'
-import { counted, duration } from './words.js'
+import { duration } from './words.js'
 
 /** After a start, so many election timeouts without a message are no fault: peers connect first. */
 const CONNECT_TIMEOUTS = 5
 
-export interface Episode extends Span {
-  readonly cause: Cause
-  /** Who led afterwards. Null: nobody, as far as the recordings go. */
-  readonly leadership: Leadership | null
-  readonly isLeaderChange: boolean
-  readonly text: string
-}
-
-/** Returns them oldest first. */
+/** Returns one for each cause, the worst first. */
 export function episodesIn(c: Cluster): Episode[] {
   const leaderships = leadershipsIn(c)
   const episodes = leaderChanges(c, leaderships)
   const add = (cause: Cause, span: Span, sentence: string) => {
-    if (episodes.some((one) => explains(one.cause, cause, span))) return
+    if (episodes.some((one) => explains(c, one.cause, cause, span))) return
     const leadership = leaderships.findLast(({ atMs }) => atMs <= span.toMs) ?? null
-    const stayed = cause.kind !== 'state' && leadership !== null && leadership.atMs <= span.fromMs
+    const isLed = !episodes.some((one) => one.isLeaderChange && overlapOf(one, span) > 0)
+    const stayed =
+      isLed && cause.kind !== 'state' && leadership !== null && leadership.atMs <= span.fromMs
     const text = stayed ? `${sentence} ${leadership.leader.name} remained ${titleOf(c)}.` : sentence
     const { fromMs, toMs } = span
     episodes.push({ fromMs, toMs, cause, leadership, isLeaderChange: false, text })
   }
   for (const [cause, span, sentence] of faultsIn(c, leaderships)) add(cause, span, sentence)
-  return withWaits(c, episodes, leaderships).sort((a, b) => a.fromMs - b.fromMs)
+  return ranked(c, episodes, leaderships)
 }
 
 /** Whether a fault is part of one that has its paragraph already. */
-function explains(known: Cause, fault: Cause, span: Span): boolean {
-  if (fault.kind === 'state') return known.title === fault.title && overlapOf(known, span) >= 0
+function explains(c: Cluster, known: Cause, fault: Cause, span: Span): boolean {
+  if (known.parts?.some((part) => explains(c, part, fault, span))) return true
+  if (fault.kind === 'state')
+    return known.title === fault.title && overlapOf(known, span) >= -c.electionTimeoutMs
+  // What a node has measured is a fault of its own, whatever else happened to it.
+  if (['disk', 'stall', 'apply'].includes(fault.kind))
+    return known.title === fault.title && overlapOf(known, fault) > 0
+  if (known.kind === 'stall' || known.kind === 'apply') return false
   return overlapOf(known, span) > 0 && fault.nodes.every((node) => known.nodes.includes(node))
 }
 
@@ -46,11 +47,11 @@ export function termWords({ protocol }: Pick<Cluster, 'protocol'>, term: number)
   return `${protocol === 'raft' ? 'term' : 'view'} ${term}`
 }
 
-function leaderChanges(c: Cluster, leaderships: readonly Leadership[]): Episode[] {
+function leaderChanges(c: Cluster, leaderships: readonly Leadership[]): Occurrence[] {
   const endMs = Math.max(...c.nodes.flatMap(({ covered }) => covered.at(-1)?.toMs ?? []))
   const atEnd = c.nodes.filter((node) => node.isCovered(endMs - c.electionTimeoutMs))
   const endsLed = atEnd.some((node) => node.standingAt(endMs)?.leader != null)
-  return leaderships.flatMap(({ leader, atMs }, i): Episode[] => {
+  return leaderships.flatMap(({ leader, atMs }, i): Occurrence[] => {
     const next = leaderships[i + 1] ?? null
     if (next === null && endsLed) return []
     const toMs = next?.atMs ?? endMs
@@ -76,10 +77,7 @@ function* faultsIn(
   leaderships: readonly Leadership[],
 ): Generator<[cause: Cause, span: Span, sentence: string]> {
   for (const node of c.nodes) {
-    for (const stall of node.stalls) {
-      const cause = stalled(node, stall)
-      yield [cause, stall, `${cause.clause}.`]
-    }
+    for (const cause of slowProcess(node)) yield [cause, cause, `${cause.clause}.`]
     // One paragraph for a disk that is slow again and again, with its longest sync.
     for (const span of joined(node.slowSyncs, 5 * c.electionTimeoutMs)) {
       const syncs = node.slowSyncs.filter((sync) => overlapOf(sync, span) > 0)
@@ -139,31 +137,4 @@ function* alarms(node: History): Generator<[Cause, Span, string]> {
     const span = { fromMs: one.atMs, toMs: one.atMs }
     yield [{ ...span, kind: 'state', nodes: [node], title, clause }, span, clause]
   }
-}
-
-/** Adds to each episode the requests that waited during it, and an episode for the others. */
-function withWaits(
-  c: Cluster,
-  episodes: readonly Episode[],
-  leaderships: readonly Leadership[],
-): Episode[] {
-  let left = c.nodes
-    .flatMap((node) => node.all('waits'))
-    .map(({ atMs, ms, count }) => ({ fromMs: atMs - ms, toMs: atMs, count }))
-  const take = (span: Span): string => {
-    const waits = left.filter((wait) => overlapOf(wait, span) > 0)
-    left = left.filter((wait) => overlapOf(wait, span) <= 0)
-    const count = waits.reduce((sum, wait) => sum + wait.count, 0)
-    const longest = duration(waits.reduce((ms, wait) => Math.max(ms, lengthOf(wait)), 0))
-    const what = counted(count, c.protocol === 'raft' ? 'write' : 'request')
-    return count === 0 ? '' : `${what} waited for ${count === 1 ? '' : 'up to '}${longest}.`
-  }
-  const told = episodes.map((one) => ({ ...one, text: `${one.text} ${take(one)}`.trim() }))
-  const others = joined(left, c.electionTimeoutMs).map((span): Episode => {
-    const text = `${take(span)} The recordings show no fault at that time.`
-    const cause = { ...span, kind: 'unknown', nodes: [], title: 'long waits', clause: '' } as const
-    const leadership = leaderships.findLast(({ atMs }) => atMs <= span.toMs) ?? null
-    return { fromMs: span.fromMs, toMs: span.toMs, cause, leadership, isLeaderChange: false, text }
-  })
-  return [...told, ...others]
 }

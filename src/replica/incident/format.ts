@@ -13,7 +13,9 @@ import type { Note } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 
 /** Changes with every change of an encoding in this folder. */
-export const FORMAT = 1
+export const FORMAT = 2
+/** That of 0.3.0, which is still read. It lacks the delays of the event loop, and long applies. */
+export const FIRST_FORMAT = 1
 export const EXTENSION = '.incident'
 /** Times in blocks are tenths of a millisecond on the node's monotonic clock. */
 export const UNITS_PER_MS = 10
@@ -73,8 +75,20 @@ export interface Standing {
 export type Observation =
   | ({ readonly type: 'standing' } & Standing)
   | ({ readonly type: 'note' } & Note)
-  /** A slow sync of the log has ended or, at the end of a recording, is still running. */
-  | { readonly type: 'sync'; readonly ms: number; readonly isOver: boolean }
+  /**
+   * A slow sync of the log has ended or, at the end of a recording, is still running. `loopMs`: for so
+   * much of it the event loop was delayed.
+   */
+  | {
+      readonly type: 'sync'
+      readonly ms: number
+      readonly isOver: boolean
+      readonly loopMs?: number
+    }
+  /** The event loop was delayed until now. `cpuMs`: what the process has used meanwhile. */
+  | { readonly type: 'delay'; readonly ms: number; readonly cpuMs?: number }
+  /** An entry took long to apply, until `agoMs` before now. */
+  | { readonly type: 'apply'; readonly index: Index; readonly ms: number; readonly agoMs: number }
   /** So many requests have ended after a long wait. `ms`: the longest. */
   | { readonly type: 'waits'; readonly count: number; readonly ms: number }
   | { readonly type: 'connection'; readonly peer: NodeId; readonly isOpen: boolean }

@@ -1,7 +1,18 @@
 /** What all recordings of one node say about it, on the common clock. */
 import type { NodeId } from '../../consensus/ids.js'
-import type { Observation, Standing } from './format.js'
-import { gapsIn, includes, joined, overlapOf, type Span, shifted } from './spans.js'
+import { FIRST_FORMAT, type Observation, type Standing } from './format.js'
+import { SLOW_SHARE } from './observer.js'
+import {
+  type Apply,
+  type Burst,
+  burstsOf,
+  coveredMs,
+  type Delay,
+  isDiskAtFault,
+  isLongApply,
+  type Sync,
+} from './slowness.js'
+import { gapsIn, includes, joined, lengthOf, overlapOf, type Span, shifted } from './spans.js'
 import { type Observed, type Survey, usualGapMs } from './survey.js'
 
 /** A recording, and what is added to its times. */
@@ -9,8 +20,6 @@ export interface Track<M extends { readonly type: string }, C> {
   readonly survey: Survey<M, C>
   readonly offsetMs: number
 }
-
-export type Sync = Span & { readonly isOver: boolean }
 
 type Of<T extends Observation['type']> = Extract<Observation, { type: T }> & { atMs: number }
 
@@ -21,6 +30,10 @@ export class History {
   readonly covered: readonly Span[]
   /** When the process ran no timer and read no message. */
   readonly stalls: readonly Span[]
+  /** All delays of the event loop, and the series of those that are too short for a stall. */
+  readonly delays: readonly Delay[]
+  readonly bursts: readonly Burst[]
+  readonly longApplies: readonly Apply[]
   readonly slowSyncs: readonly Sync[]
   /** When the node was started, if a recording goes back so far. */
   readonly starts: readonly number[]
@@ -43,15 +56,40 @@ export class History {
       recording.blocks[0]?.number === 0 ? [(covered[0]?.fromMs ?? 0) + offsetMs] : [],
     )
     this.observed = onceEach(tracks)
-    const syncs = this.all('sync').map(({ atMs, ms, isOver }) => ({
-      ...{ fromMs: atMs - ms, toMs: atMs, isOver },
+    const slowMs = SLOW_SHARE * (tracks[0]?.survey.recording.header.electionTimeoutMs ?? 0)
+    // Without recorded delays, the pauses between inputs stand for them.
+    const pauses = all(({ recording, covered, running }) =>
+      recording.header.format === FIRST_FORMAT ? gapsIn(covered, running.spans, 0) : [],
+    )
+    this.delays = [
+      ...joined(pauses, -1).map((pause) => ({ ...pause, cpuShare: null })),
+      ...this.all('delay').map(({ atMs, ms, cpuMs }) => ({
+        ...{ fromMs: atMs - ms, toMs: atMs },
+        cpuShare: typeof cpuMs === 'number' ? Math.min(1, cpuMs / ms) : null,
+      })),
+    ]
+    const short = this.delays.filter((one) => 2 * coveredMs(one, this.stalls) < lengthOf(one))
+    this.bursts = burstsOf(short, slowMs)
+    this.longApplies = this.all('apply')
+      .map(({ atMs, agoMs, ms, index }) => ({
+        fromMs: atMs - agoMs - ms,
+        toMs: atMs - agoMs,
+        index,
+      }))
+      .filter((apply) => isLongApply(apply, this.delays, slowMs))
+    this.slowSyncs = this.#slowSyncs(slowMs)
+  }
+
+  #slowSyncs(slowMs: number): Sync[] {
+    const delayed = joined([...this.stalls, ...this.delays])
+    const syncs = this.all('sync').map(({ atMs, ms, isOver, loopMs = 0 }) => ({
+      ...{ fromMs: atMs - ms, toMs: atMs, isOver, loopMs },
     }))
-    this.slowSyncs = syncs.filter((sync) => {
+    return syncs.filter((sync) => {
       const isSeenLater =
         !sync.isOver && syncs.some((one) => one.isOver && overlapOf(one, sync) > 2)
-      // A process that stands still does not see the end of a sync either.
-      const isStall = this.stalls.some((one) => 2 * overlapOf(one, sync) > sync.toMs - sync.fromMs)
-      return !isSeenLater && !isStall
+      const delayedMs = Math.max(sync.loopMs, coveredMs(sync, delayed))
+      return !isSeenLater && isDiskAtFault(sync, delayedMs, slowMs)
     })
   }
 

@@ -1,14 +1,15 @@
 /** Puts the recordings of a cluster's nodes together: replays them, lines them up and explains them. */
 import type { Index, NodeId } from '../../consensus/ids.js'
 import { BUILD } from './build.js'
-import type { Cluster } from './causes.js'
+import type { Cause, Cluster } from './causes.js'
 import { align } from './clocks.js'
-import { type Episode, episodesIn, termWords } from './episodes.js'
+import { episodesIn, termWords } from './episodes.js'
 import type { Header } from './format.js'
 import { History, type Track } from './history.js'
 import { leadershipsIn } from './leader-changes.js'
 import { replayablePbft } from './pbft.js'
 import { replayableRaft } from './raft.js'
+import type { Episode } from './ranking.js'
 import type { Replayable } from './recordable.js'
 import { openRecording, type Recording } from './recording.js'
 import type { Span } from './spans.js'
@@ -33,7 +34,10 @@ export type AnyTrack = Track<{ readonly type: string }, unknown>
 /** Times are those of the first recording's wall clock. */
 export interface Incident extends Cluster, Span {
   readonly tracks: readonly AnyTrack[]
+  /** The worst first. */
   readonly episodes: readonly Episode[]
+  /** The fault of each node in each of their occurrences. */
+  readonly faults: readonly Cause[]
   /** For an incident without an episode. */
   readonly calm: string
   /** What is missing or uncertain, in sentences. */
@@ -70,9 +74,10 @@ export function openIncident(files: readonly IncidentFile[], options: OpenOption
   const fromMs = Math.min(...covered.map((span) => span.fromMs))
   const toMs = Math.max(...covered.map((span) => span.toMs))
   const episodes = episodesIn(cluster)
-  caveats.push(...tracks.flatMap(caveatsOf), ...unrecorded(cluster, episodes))
+  const faults = episodes.flatMap(({ causes }) => causes.flatMap((one) => one.parts ?? one))
+  caveats.push(...tracks.flatMap(caveatsOf), ...unrecorded(cluster, faults))
   return {
-    ...{ ...cluster, fromMs, toMs, tracks, episodes, caveats, twoEntries },
+    ...{ ...cluster, fromMs, toMs, tracks, episodes, faults, caveats, twoEntries },
     calm: calmWords(cluster, toMs - fromMs),
     twoLeaders: twoLeadersIn(cluster),
   }
@@ -175,11 +180,11 @@ function caveatsOf({ survey, offsetMs }: AnyTrack): string[] {
   return said
 }
 
-function unrecorded({ nodes }: Cluster, episodes: readonly Episode[]): string[] {
+function unrecorded({ nodes }: Cluster, faults: readonly Span[]): string[] {
   return nodes.flatMap(({ name, covered, starts }) => {
     const [first] = covered
     if (first === undefined) return [`There is no recording of ${name}.`]
-    if (episodes.every(({ fromMs }) => fromMs >= first.fromMs)) return []
+    if (faults.every(({ fromMs }) => fromMs >= first.fromMs)) return []
     const why = starts.includes(first.fromMs) ? ', when it started' : ''
     return [`The recording of ${name} begins only at ${timeOfDay(first.fromMs, 1)}${why}.`]
   })

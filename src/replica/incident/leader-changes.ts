@@ -1,6 +1,16 @@
 /** Finds who led when, and why each leadership ended. */
 import type { NodeId } from '../../consensus/ids.js'
-import { type Cause, type Cluster, explaining, slowDisk, whySilent } from './causes.js'
+import { faultsMax } from '../../consensus/pbft/quorum.js'
+import {
+  type Cause,
+  type Cluster,
+  ended,
+  explaining,
+  slowDisk,
+  slowProcess,
+  together,
+  whySilent,
+} from './causes.js'
 import type { History } from './history.js'
 import { includes, lengthOf, overlapOf, type Span } from './spans.js'
 import { duration, listed } from './words.js'
@@ -53,9 +63,10 @@ export function because({ kind, clause }: Cause): string {
 /** `tenure` lasts until the next leader was elected, or the recordings end. */
 export function endOf(c: Cluster, leader: History, tenure: Span, next: History | null): Ending {
   return (
-    bySlowDisk(leader, tenure) ??
+    bySlowDisk(c, leader, tenure) ??
     byPlan(c, leader, tenure) ??
     bySilence(c, leader, tenure, next) ??
+    byDisconnection(c, leader, tenure) ??
     byLostQuorum(c, leader, tenure) ??
     bySlowPrimary(c, leader, tenure) ??
     unexplained(
@@ -66,14 +77,40 @@ export function endOf(c: Cluster, leader: History, tenure: Span, next: History |
   )
 }
 
-function bySlowDisk(leader: History, tenure: Span): Ending | null {
+function bySlowDisk(c: Cluster, leader: History, tenure: Span): Ending | null {
   const note = leader.noted('stepped-down-slow-disk', tenure)
   if (note === undefined) return null
   const seen = leader.slowSyncs.find((sync) => includes(sync, note.atMs))
-  if (seen === undefined)
-    return unexplained(leader, note.atMs, `${leader.name} stepped down, as its disk was slow.`)
-  const cause = slowDisk(leader, seen)
-  return { cause, fromMs: seen.fromMs, sentence: `${leader.name} stepped down${because(cause)}.` }
+  const cause =
+    seen === undefined
+      ? lastBefore(slowProcess(leader), note.atMs, c.electionTimeoutMs)
+      : slowDisk(leader, seen)
+  const stepped = `${leader.name} stepped down`
+  if (cause !== undefined)
+    return { cause, fromMs: cause.fromMs, sentence: `${stepped}${because(cause)}.` }
+  const sentence = `${stepped}, as it had not seen a sync end. The recordings do not show why.`
+  return unexplained(leader, note.atMs, sentence)
+}
+
+/** Returns the last cause that had begun at this time, and had ended at most `withinMs` before. */
+function lastBefore(causes: readonly Cause[], atMs: number, withinMs: number): Cause | undefined {
+  const recent = causes.filter(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs + withinMs)
+  return recent.sort((a, b) => b.fromMs - a.fromMs)[0]
+}
+
+/** The leader has measured that it was slow again and again, and has handed over for that. */
+function bySlowness(c: Cluster, leader: History, atMs: number, isDisk: boolean): Ending {
+  const { name } = leader
+  const causes = isDisk ? leader.slowSyncs.map((one) => slowDisk(leader, one)) : slowProcess(leader)
+  const last = lastBefore(causes, atMs, 2 * c.electionTimeoutMs)
+  const clause = `its ${isDisk ? 'disk was slow' : 'event loop was delayed'} again and again`
+  const cause = last ?? {
+    ...{ fromMs: atMs, toMs: atMs, nodes: [leader], clause },
+    kind: isDisk ? 'disk' : 'stall',
+    title: `${isDisk ? 'slow disk' : 'delayed event loop'} of ${name}`,
+  }
+  const sentence = `${name} handed its leadership over, because ${clause}${last === undefined ? '' : `: ${last.clause}`}.`
+  return { cause, fromMs: cause.fromMs, sentence }
 }
 
 function byPlan(c: Cluster, leader: History, tenure: Span): Ending | null {
@@ -92,6 +129,14 @@ function byPlan(c: Cluster, leader: History, tenure: Span): Ending | null {
   if (removed !== undefined)
     return planned(removed.atMs, `${name} was removed`, `${name} was removed from the cluster.`)
   const own = leader.noted('transfer-started', end)
+  if (own?.detail === 'slow-disk' || own?.detail === 'slow-event-loop')
+    return bySlowness(c, leader, own.atMs, own.detail === 'slow-disk')
+  if (own?.detail === 'priority')
+    return planned(
+      own.atMs,
+      `${name} handed over`,
+      `${name} handed its leadership over to a member with a higher priority.`,
+    )
   if (own !== undefined)
     return planned(
       own.atMs,
@@ -100,7 +145,7 @@ function byPlan(c: Cluster, leader: History, tenure: Span): Ending | null {
     )
   const asked = first('timeout-now', leader.id)
   if (asked !== undefined) {
-    const sentence = `${name} handed its leadership over. Only its own recording can tell whether it was asked to, was stopping or had a slow disk.`
+    const sentence = `${name} handed its leadership over. Only its own recording can tell whether it was asked to, was stopping, was slow or had a lower priority.`
     return planned(asked.atMs, `${name} handed over`, sentence)
   }
   const left = first('view-change-joined', leader.id)
@@ -120,9 +165,15 @@ function bySilence(c: Cluster, leader: History, tenure: Span, next: History | nu
       const isLeading = silence !== undefined && silence.fromMs + c.electionTimeoutMs / 2 < ownEndMs
       return isLeading ? [{ node, silence }] : []
     })
-  const [first] = witnesses
+  const [first, ...others] = witnesses
   if (first === undefined) return null
-  const cause = whySilent(c, leader, first.node, first.silence)
+  const why = ({ node, silence }: typeof first): Cause => whySilent(c, leader, node, silence)
+  const own = why(first)
+  const isAtLeader = own.nodes[0] === leader
+  // The leader knows best which of its followers have failed.
+  const lostQuorum = isAtLeader ? null : byLostQuorum(c, leader, tenure)
+  if (lostQuorum !== null) return lostQuorum
+  const cause = isAtLeader ? own : together([own, ...others.map(why)])
   const names = listed(witnesses.map(({ node }) => node.name).sort())
   const { fromMs, toMs } = first.silence
   const time = duration(Math.min(toMs, tenure.toMs) - fromMs)
@@ -130,22 +181,47 @@ function bySilence(c: Cluster, leader: History, tenure: Span, next: History | nu
   return { cause, fromMs, sentence }
 }
 
+/** Followers do not wait for a leader whose connections have closed. */
+function byDisconnection(c: Cluster, leader: History, tenure: Span): Ending | null {
+  const lateTenure = { ...tenure, toMs: tenure.toMs + c.electionTimeoutMs }
+  const witnesses = c.nodes.flatMap((node) => {
+    const atMs = leftAt(node, leader.id, lateTenure)
+    const isNoted =
+      atMs !== undefined && node.noted('leader-disconnected', { fromMs: atMs - 1, toMs: atMs + 1 })
+    return isNoted ? [{ node, atMs }] : []
+  })
+  const [first] = [...witnesses].sort((a, b) => a.atMs - b.atMs)
+  if (first === undefined || first.atMs > ownEndOf(leader, tenure)) return null
+  const fromMs = first.atMs
+  const silence = first.node.silencesOf(leader.id).find((one) => includes(one, fromMs))
+  const span = { fromMs, toMs: silence?.toMs ?? fromMs + c.electionTimeoutMs / 2 }
+  const keptRunning = leader.covered.some(
+    (one) => includes(one, fromMs) && includes(one, tenure.toMs),
+  )
+  const hasFailed = leader
+    .all('alarm')
+    .some((one) => one.reason === 'error' && includes(lateTenure, one.atMs))
+  const nodes = witnesses.map(({ node }) => node)
+  const cause = (keptRunning && !hasFailed ? null : ended(c, leader, span)) ?? {
+    ...{ ...span, kind: 'link', nodes: [leader, ...nodes] },
+    title: `closed connections of ${leader.name}`,
+    clause: `its connections closed while ${leader.name} kept running`,
+  }
+  const sentence = `${listed(nodes.map(({ name }) => name))} ceased to follow ${leader.name}${because(cause)}.`
+  return { cause, fromMs, sentence }
+}
+
 function byLostQuorum(c: Cluster, leader: History, tenure: Span): Ending | null {
   const note = leader.noted('stepped-down-without-quorum', tenure)
   if (note === undefined) return null
-  const causes = c.nodes.flatMap((peer) => {
+  const [first, ...others] = c.nodes.flatMap((peer) => {
     const silence = peer === leader ? undefined : silenceAt(c, leader, peer, note.atMs)
     return silence === undefined ? [] : [whySilent(c, peer, leader, silence)]
   })
   const stepped = `${leader.name} heard from no majority and stepped down`
-  const [last] = [...causes].sort((a, b) => b.fromMs - a.fromMs)
-  if (last === undefined) return unexplained(leader, note.atMs, `${stepped}.`)
-  const known = causes.filter(({ kind }) => kind !== 'unknown')
-  const clauses = known.map(({ clause }) => clause).join(', and ')
-  const why = known.length > 0 ? `, because ${clauses}` : because(last)
-  const title = known.length > 0 ? known.map((one) => one.title).join(', ') : 'no majority'
-  const cause = { ...last, title, nodes: causes.flatMap(({ nodes }) => nodes) }
-  return { cause, fromMs: last.fromMs, sentence: `${stepped}${why}.` }
+  if (first === undefined) return unexplained(leader, note.atMs, `${stepped}.`)
+  const cause = together([first, ...others])
+  return { cause, fromMs: cause.fromMs, sentence: `${stepped}${because(cause)}.` }
 }
 
 /** PBFT: the primary was heard, but did not get requests executed. */
@@ -155,11 +231,20 @@ function bySlowPrimary(c: Cluster, leader: History, tenure: Span): Ending | null
   if (atMs === undefined) return null
   const waited = { fromMs: atMs - c.electionTimeoutMs, toMs: atMs }
   const slow = `A request was not executed in time under ${leader.name}`
-  for (const node of [leader, ...c.nodes]) {
-    const sync = explaining(node.slowSyncs, waited)
-    if (sync === undefined) continue
-    const cause = slowDisk(node, sync)
-    return { cause, fromMs: sync.fromMs, sentence: `${slow}${because(cause)}.` }
+  const slownessOf = (node: History): Cause[] => {
+    const syncs = node.slowSyncs.map((one) => slowDisk(node, one))
+    const cause = explaining([...syncs, ...slowProcess(node)], waited)
+    return cause === undefined ? [] : [cause]
+  }
+  // A quorum does not need f of the backups.
+  const backups = c.nodes.filter((node) => node !== leader).flatMap(slownessOf)
+  const [first, ...others] = [
+    ...slownessOf(leader),
+    ...(backups.length > faultsMax(c.nodes.length) ? backups : []),
+  ]
+  if (first !== undefined) {
+    const cause = together([first, ...others])
+    return { cause, fromMs: cause.fromMs, sentence: `${slow}${because(cause)}.` }
   }
   return unexplained(leader, waited.fromMs, `${slow}. The recordings do not show why.`)
 }
@@ -171,6 +256,6 @@ function silenceAt(c: Cluster, node: History, peer: History, atMs: number): Span
 }
 
 function unexplained(leader: History, atMs: number, sentence: string): Ending {
-  const cause = { fromMs: atMs, toMs: atMs, nodes: [leader], title: 'not recorded', clause: '' }
+  const cause = { fromMs: atMs, toMs: atMs, nodes: [leader], title: 'unknown', clause: '' }
   return { cause: { ...cause, kind: 'unknown' }, fromMs: atMs, sentence }
 }

@@ -1,11 +1,14 @@
 /** Finds what is worth recording beside the inputs of a core, and what counts as an incident. */
 import type { Note } from '../../consensus/contract.js'
-import type { NodeId } from '../../consensus/ids.js'
+import type { Index, NodeId } from '../../consensus/ids.js'
+import type { Delays } from '../delays.js'
 import type { Observation, Reason, Standing } from './format.js'
 import type { Recordable } from './recordable.js'
 
-/** A sync or a request is slow if it takes this part of the election timeout. */
+/** A sync, an apply or a request is slow if it takes this part of the election timeout. */
 export const SLOW_SHARE = 1 / 4
+/** A delay of the event loop is recorded from this part on, as many short ones add up. */
+const DELAY_SHARE = 1 / 25
 /** After a slow sync the disk counts as slow for so many election timeouts. */
 const RECOVERY_TIMEOUTS = 5
 /** How often a growing commit index is recorded. */
@@ -27,6 +30,10 @@ const RECORDED_NOTES: ReadonlySet<string> = new Set([
 export interface ObserverSetup<M> {
   readonly core: Recordable<M>
   readonly timing: Record<'heartbeatMs' | 'electionTimeoutMs', number>
+  /** Absent: the event loop is never delayed. */
+  readonly delays?: Pick<Delays, 'loopMsTotal'>
+  /** Returns the CPU time of the process so far (ms). */
+  readonly cpuMs?: (() => number) | undefined
   connected(id: NodeId): boolean
   /** Something has happened that is worth a file. It is called within a turn, and must not throw. */
   triggered(reason: Reason): void
@@ -47,25 +54,49 @@ export class Observer<M> {
   #urgentBatch = 0
   #syncSinceMs = Number.POSITIVE_INFINITY
   #slowSyncAtMs = Number.NEGATIVE_INFINITY
-  #endedSync: Observation | null = null
+  /** The sum of the event loop's delays when the disk began to work, and at the last tick. */
+  #loopMsAtSync = 0
+  #loopMsAtTick = 0
+  #cpuMsAtTick: number
+  /** Long ones since the last tick. */
+  readonly #applies: { readonly index: Index; readonly ms: number; readonly endMs: number }[] = []
+  /** To be recorded after this step. */
+  readonly #ended: Observation[] = []
   #waits = { count: 0, ms: 0 }
 
   constructor(setup: ObserverSetup<M>, record: (seen: Observation) => void) {
     this.#setup = setup
     this.#record = record
     this.#slowMs = SLOW_SHARE * setup.timing.electionTimeoutMs
+    this.#cpuMsAtTick = setup.cpuMs?.() ?? 0
   }
 
   ticked(): void {
     this.#hasNews = true
+    const [loopMs, cpuMs] = [this.#loopMs(this.nowMs), this.#setup.cpuMs?.()]
+    const ms = Math.round(loopMs - this.#loopMsAtTick)
+    if (ms >= DELAY_SHARE * this.#setup.timing.electionTimeoutMs) {
+      const used = cpuMs === undefined ? {} : { cpuMs: Math.round(cpuMs - this.#cpuMsAtTick) }
+      this.#ended.push({ type: 'delay', ms, ...used })
+    }
+    this.#loopMsAtTick = loopMs
+    this.#cpuMsAtTick = cpuMs ?? 0
+    for (const { endMs, ...apply } of this.#applies.splice(0))
+      this.#ended.push({ type: 'apply', ...apply, agoMs: Math.round(this.nowMs - endMs) })
+  }
+
+  /** Only an input gives a record its time, so this one waits for the next tick. */
+  applied(index: Index, ms: number, clock: { now(): number }): void {
+    if (ms >= this.#slowMs) this.#applies.push({ index, ms: Math.round(ms), endMs: clock.now() })
   }
 
   synced(batch: number): void {
-    const ms = this.nowMs - this.#syncSinceMs
-    this.#syncSinceMs = batch < this.#urgentBatch ? this.nowMs : Number.POSITIVE_INFINITY
-    if (ms < this.#slowMs) return
+    const sync = this.runningSync(this.nowMs)
+    this.#syncSinceMs = Number.POSITIVE_INFINITY
+    if (batch < this.#urgentBatch) this.#beginSync()
+    if (sync === null) return
     this.#slowSyncAtMs = this.nowMs
-    this.#endedSync = { type: 'sync', ms: Math.round(ms), isOver: true }
+    this.#ended.push({ ...sync, isOver: true })
     this.#hasNews = true
   }
 
@@ -73,7 +104,7 @@ export class Observer<M> {
     // Effects of the recovery come before the first input, and have no time.
     if (this.#standing === null) return
     this.#urgentBatch = batch
-    if (this.nowMs < this.#syncSinceMs) this.#syncSinceMs = this.nowMs
+    if (this.nowMs < this.#syncSinceMs) this.#beginSync()
   }
 
   noted(note: Note): void {
@@ -89,8 +120,7 @@ export class Observer<M> {
   }
 
   flush(): void {
-    if (this.#endedSync !== null) this.#record(this.#endedSync)
-    this.#endedSync = null
+    for (const seen of this.#ended.splice(0)) this.#record(seen)
     this.#recordWaits()
     this.#recordConnections()
     const [before, now] = [this.#standing, this.#setup.core.standing()]
@@ -122,14 +152,25 @@ export class Observer<M> {
   }
 
   /** Returns the sync that is running, if it is slow. */
-  runningSync(nowMs: number): Observation | null {
+  runningSync(nowMs: number): Extract<Observation, { type: 'sync' }> | null {
     const ms = Math.round(nowMs - this.#syncSinceMs)
-    return ms < this.#slowMs ? null : { type: 'sync', ms, isOver: false }
+    if (ms < this.#slowMs) return null
+    const loopMs = Math.round(this.#loopMs(nowMs) - this.#loopMsAtSync)
+    return ms - loopMs < this.#slowMs ? null : { type: 'sync', ms, isOver: false, loopMs }
   }
 
   isDiskSlow(nowMs: number): boolean {
     const recoveryMs = RECOVERY_TIMEOUTS * this.#setup.timing.electionTimeoutMs
     return this.runningSync(nowMs) !== null || nowMs < this.#slowSyncAtMs + recoveryMs
+  }
+
+  #beginSync(): void {
+    this.#syncSinceMs = this.nowMs
+    this.#loopMsAtSync = this.#loopMs(this.nowMs)
+  }
+
+  #loopMs(nowMs: number): number {
+    return this.#setup.delays?.loopMsTotal(nowMs) ?? 0
   }
 
   #recordStanding(standing: Standing): void {

@@ -47,6 +47,8 @@ const OBSERVATIONS: { readonly [T in Observation['type']]: Readonly<Record<strin
   standing: { role: 'string', term: 'number', commitIndex: 'number' },
   note: { event: 'string', rule: 'string' },
   sync: { ms: 'number', isOver: 'boolean' },
+  delay: { ms: 'number' },
+  apply: { index: 'number', ms: 'number', agoMs: 'number' },
   waits: { count: 'number', ms: 'number' },
   connection: { peer: 'string', isOpen: 'boolean' },
   alarm: { reason: 'string' },

@@ -4,7 +4,7 @@
  */
 import { utf8Encode } from '../../base/utf8.js'
 import type { Effect, Input, Self, Tick } from '../../consensus/contract.js'
-import type { NodeId } from '../../consensus/ids.js'
+import type { Index, NodeId } from '../../consensus/ids.js'
 import type { Trace } from '../driver/trace.js'
 import { BUILD } from './build.js'
 import { Encoder } from './encoder.js'
@@ -104,6 +104,11 @@ export class Recorder<M, R> implements Trace<M, R> {
 
   waited(ms: number): void {
     this.#observer.waited(ms)
+  }
+
+  /** The machine has just applied an entry, which took so long. */
+  applied(index: Index, ms: number): void {
+    if (!this.#hasFailed) this.#observer.applied(index, ms, this.#setup.clock)
   }
 
   alarm(reason: 'corrupt' | 'error'): void {

@@ -1,6 +1,6 @@
 /** Opens the file of a recording, and says what is missing in it. */
 import { utf8Decode } from '../../base/utf8.js'
-import { decodeFrames, FORMAT, FRAME, type Frame, type Header } from './format.js'
+import { decodeFrames, FIRST_FORMAT, FORMAT, FRAME, type Frame, type Header } from './format.js'
 
 export interface Recording {
   /** The name of its file. */
@@ -21,7 +21,7 @@ export function openRecording(file: string, bytes: Uint8Array): Recording | stri
     const isOurs = frames.length > 0 || utf8Decode(bytes.subarray(0, 4)) === 'QINC'
     return isOurs ? 'is damaged or cut off, and has no header left' : 'is no recording of Quorate'
   }
-  if (header.format !== FORMAT)
+  if (header.format !== FORMAT && header.format !== FIRST_FORMAT)
     return `was written by Quorate ${header.release} in a format that this release cannot read; open it with that release`
   if (!isComplete(header)) return 'has an invalid header'
   const blocks = frames.filter(({ kind }) => kind !== FRAME.header)

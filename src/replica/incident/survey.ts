@@ -25,6 +25,11 @@ export function usualGapMs({ electionTimeoutMs, heartbeatMs }: Header): number {
   return Math.max(electionTimeoutMs / 2, 3 * heartbeatMs)
 }
 
+/** The same for two inputs alone: even an idle node has a tick in each heartbeat interval. */
+function tickGapMs({ heartbeatMs }: Header): number {
+  return 1.5 * heartbeatMs
+}
+
 export class Survey<M extends { readonly type: string }, C> {
   readonly recording: Recording
   readonly isReplayed: boolean
@@ -63,7 +68,7 @@ export class Survey<M extends { readonly type: string }, C> {
     this.isReplayed = replays
     this.#protocol = protocol
     this.#applied = applied
-    this.running = new Moments(usualGapMs(recording.header))
+    this.running = new Moments(tickGapMs(recording.header))
     const playback = new Playback(recording, protocol, replays)
     let span: { fromMs: number; toMs: number } | null = null
     for (let played = playback.next(); played !== null; played = playback.next()) {

@@ -26,6 +26,27 @@ export async function startCluster(options: ClusterOptions = {}): Promise<LocalC
   return cluster
 }
 
+/** Clients write through these nodes until the result is called. */
+export function write(
+  cluster: LocalCluster,
+  names: readonly string[],
+  pauseMs = 100,
+): () => Promise<void> {
+  const client = new EtcdClient({ endpoints: names.map((name) => cluster.endpoint(name)) })
+  let isOver = false
+  const writers = Array.from({ length: WRITERS }, async (_, i) => {
+    while (!isOver) {
+      await client.put(`${SECRET}-key-${i}`, `${SECRET}-value-${i}`).catch(() => {})
+      await sleep(pauseMs)
+    }
+  })
+  return async () => {
+    isOver = true
+    await Promise.all(writers)
+    client.close()
+  }
+}
+
 /** Resolves when the fault is over, with the leaders before and after it. */
 export async function strike(
   cluster: LocalCluster,
@@ -33,14 +54,7 @@ export async function strike(
 ): Promise<{ readonly before: string; readonly after: string }> {
   const before = await cluster.leader()
   const others = cluster.names.filter((name) => name !== before)
-  const client = new EtcdClient({ endpoints: others.map((name) => cluster.endpoint(name)) })
-  let isOver = false
-  const writers = Array.from({ length: WRITERS }, async (_, i) => {
-    while (!isOver) {
-      await client.put(`${SECRET}-key-${i}`, `${SECRET}-value-${i}`).catch(() => {})
-      await sleep(100)
-    }
-  })
+  const stopWriting = write(cluster, others)
   await sleep(1_000)
   const end = await begin(cluster, fault, before, others)
   const after = await cluster.until('another leader', async () => {
@@ -51,9 +65,7 @@ export async function strike(
   })
   await sleep(300)
   await end()
-  isOver = true
-  await Promise.all(writers)
-  client.close()
+  await stopWriting()
   await cluster.converged()
   return { before, after }
 }

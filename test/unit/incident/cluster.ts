@@ -2,6 +2,7 @@
 import type { Input, Request } from '../../../src/consensus/contract.js'
 import { READABLE } from '../../../src/consensus/features.js'
 import { DEFAULT_OPTIONS, type Message, raft } from '../../../src/consensus/raft/index.js'
+import { Delays } from '../../../src/replica/delays.js'
 import type { Reason } from '../../../src/replica/incident/format.js'
 import type { IncidentFile } from '../../../src/replica/incident/incident.js'
 import { recordableRaft } from '../../../src/replica/incident/raft.js'
@@ -23,6 +24,8 @@ export class RecordedNode {
   readonly triggers: Reason[] = []
   readonly failures: unknown[] = []
   life: 'up' | 'paused' | 'killed' = 'up'
+  readonly delays = new Delays()
+  cpuMs = 0
   isCutOff = false
   isDiskSlow = false
   /** What waits for the disk. */
@@ -38,6 +41,8 @@ export class RecordedNode {
       ...{ self, bytes, core: recordableRaft(this.core), release: '9.9.9' },
       clock: { now: () => cluster.nowMs, wall: () => 1_800_000_000_000 + cluster.nowMs },
       timing: { heartbeatMs: 100, electionTimeoutMs: 1_000 },
+      delays: this.delays,
+      cpuMs: () => this.cpuMs,
       connected: (peer) => peer !== id && cluster.node(peer).life !== 'killed',
       triggered: (reason) => this.triggers.push(reason),
       failed: (error) => this.failures.push(error),
@@ -86,6 +91,7 @@ export class RecordedCluster {
     for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
       this.nowMs += TICK_MS
       for (const node of this.nodes) {
+        if (node.life === 'up') node.delays.timerSet(this.nowMs, this.nowMs + TICK_MS)
         this.give(node, { type: 'Tick', now: this.nowMs, nextDeadline: null, features: READABLE })
       }
     }

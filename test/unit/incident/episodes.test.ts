@@ -1,6 +1,8 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { type IncidentFile, openIncident } from '../../../src/replica/incident/incident.js'
-import { RecordedCluster } from './cluster.js'
+import { RecordedCluster, type RecordedNode } from './cluster.js'
 
 const textsOf = (files: readonly IncidentFile[]) =>
   openIncident(files).episodes.map(({ text }) => text)
@@ -125,8 +127,8 @@ describe('the paragraph of an incident', () => {
     cluster.run(3_000)
     followers[0]!.recorder.alarm('corrupt')
     expect(textsOf([last, ...cluster.files])).toEqual([
-      expect.stringContaining(`because ${a} ended with an error (`),
       `${followers[0]!.id} saw the alarm CORRUPT: the states of members differ.`,
+      expect.stringContaining(`because ${a} ended with an error (`),
     ])
   })
 
@@ -158,5 +160,156 @@ describe('the paragraph of an incident', () => {
     const early = cluster.files
     cluster.run(500)
     expect(textsOf([...early, ...cluster.files])).toEqual(textsOf(cluster.files))
+  })
+})
+
+function pause(cluster: RecordedCluster, nodes: readonly RecordedNode[], ms: number): void {
+  for (const node of nodes) node.life = 'paused'
+  cluster.run(ms)
+  for (const node of nodes) node.life = 'up'
+}
+
+describe('the cause of an incident', () => {
+  it('is the event loop if syncs end late because the process is starved', () => {
+    const { cluster, leader, a } = begin()
+    for (let i = 0; i < 10; i++) {
+      leader.isDiskSlow = true
+      cluster.put()
+      pause(cluster, [leader], 300)
+      leader.isDiskSlow = false
+      cluster.run(60)
+    }
+    expect(textsOf(cluster.files)).toEqual([
+      `${a}'s event loop was delayed for 3.0 s within 3.5 s, up to 300 ms at a time (at 0 % of a core, so it was suspended, blocked or short of CPU). ${a} remained leader.`,
+    ])
+    expect(leader.recorder.isDiskSlow()).toBe(false)
+  })
+
+  it.each([
+    [4, ['stall']],
+    [30, ['link', 'stall']],
+  ])('is a link only if a starved node had time to read: %i delays', (count, kinds) => {
+    const { cluster, followers } = begin()
+    const follower = followers[0]!
+    follower.isCutOff = true
+    for (let i = 0; i < count; i++) {
+      pause(cluster, [follower], 300)
+      cluster.run(60)
+    }
+    follower.isCutOff = false
+    cluster.run(500)
+    expect(
+      openIncident(cluster.files)
+        .episodes.map(({ cause }) => cause.kind)
+        .sort(),
+    ).toEqual(kinds)
+  })
+
+  it('is the event loop in a recording of 0.3.0 too, which has slow syncs instead', () => {
+    const dir = join(import.meta.dirname, 'starved-0.3.0')
+    const files = readdirSync(dir).map((name) => ({ name, bytes: readFileSync(join(dir, name)) }))
+    const { episodes, nodes } = openIncident(files)
+    expect(nodes[0]!.all('sync').length).toBeGreaterThan(0)
+    expect(episodes.map(({ cause }) => cause.kind)).toEqual(['stall'])
+  })
+
+  it.each([
+    [400, 'took 400 ms to apply entry 7'],
+    [0, 'event loop was delayed for 400 ms'],
+  ])('is an entry only if the process computed: with %i ms of CPU', (cpuMs, words) => {
+    const { cluster, leader } = begin()
+    pause(cluster, [leader], 400)
+    leader.cpuMs += cpuMs
+    leader.recorder.applied(7, 400)
+    cluster.run(100)
+    expect(textsOf(cluster.files)).toEqual([expect.stringContaining(words)])
+  })
+
+  it('is unknown for a leader that hung before it was killed', () => {
+    const { cluster, leader, a } = begin()
+    pause(cluster, [leader], 7_000)
+    leader.life = 'killed'
+    cluster.run(500)
+    expect(textsOf(cluster.files)).toEqual([
+      expect.stringMatching(`why ${a} was silent is unknown.*connections closed only after 7`),
+    ])
+  })
+
+  it('has both followers, with and without their recordings', () => {
+    const { cluster, leader, followers, others } = begin()
+    pause(cluster, followers, 4_000)
+    cluster.run(3_000)
+    const titles = (files: IncidentFile[]) =>
+      openIncident(files).episodes.map(({ cause }) => cause.title)
+    expect(titles(cluster.files)).toEqual([
+      followers.map(({ id }) => `${id} stood still`).join(', '),
+    ])
+    expect(titles([leader.file])).toEqual([`${others} were silent, cause unknown`])
+  })
+
+  it('is unknown for a wait that a short delay, or one follower, cannot explain', () => {
+    const { cluster, leader, followers } = begin()
+    pause(cluster, [leader], 300)
+    cluster.run(3_000)
+    leader.recorder.waited(3_300)
+    pause(cluster, followers.slice(1), 700)
+    leader.recorder.waited(600)
+    cluster.run(100)
+    expect(textsOf(cluster.files)[0]).toBe(
+      '2 writes waited for up to 3.3 s. The recordings do not show why.',
+    )
+  })
+
+  it('is told once however often it repeats, and the worst one first', () => {
+    const { cluster, leader, followers, a } = begin()
+    for (const ms of [300, 700, 400]) {
+      pause(cluster, followers.slice(1), 600)
+      cluster.run(2_000)
+      pause(cluster, [leader], ms)
+      cluster.run(20)
+      leader.recorder.waited(ms)
+      cluster.run(2_000)
+    }
+    expect(textsOf(cluster.files)).toEqual([
+      expect.stringMatching(
+        `^${a}'s process stood still for 720 ms.* worst of 3 such .* In all, 3 writes`,
+      ),
+      expect.stringMatching(`^${followers[1]!.id}'s .* worst of 3 such`),
+    ])
+  })
+
+  it.each([
+    ['killed', 'was killed or crashed'],
+    ['up', 'its connections closed while'],
+  ] as const)(
+    'is found after an election without a timeout, if the leader is %s',
+    (life, words) => {
+      const { cluster, leader, followers, a, others } = begin()
+      Object.assign(leader, { life, isCutOff: true })
+      for (const node of followers)
+        cluster.give(node, {
+          type: 'Tick',
+          now: cluster.nowMs,
+          nextDeadline: null,
+          disconnected: [a],
+        })
+      cluster.run(3_000)
+      expect(textsOf(cluster.files)).toEqual([
+        expect.stringMatching(
+          `^${others} ceased to follow ${a}, because .*${words}.* \\d+ ms after`,
+        ),
+      ])
+    },
+  )
+
+  it.each([
+    ['priority', 'to a member with a higher priority'],
+    ['slow-disk', 'because its disk was slow again and again'],
+    ['slow-event-loop', 'because its event loop was delayed again and again'],
+  ] as const)('is the reason of a handover: %s', (reason, words) => {
+    const { cluster, leader, followers } = begin()
+    cluster.give(leader, { type: 'TransferLeadership', to: followers[0]!.id, reason })
+    cluster.run(500)
+    expect(textsOf(cluster.files)).toEqual([expect.stringContaining(words)])
   })
 })

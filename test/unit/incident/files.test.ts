@@ -50,6 +50,7 @@ function newNode(limits: Partial<NodeLimits> = {}) {
   const recording = incidents.recording(null as never)
   const recorder = {
     fromMs: 0,
+    applied: () => {},
     isDiskSlow: () => world.isSlow,
     alarm: (reason: 'corrupt' | 'error') => recording?.triggered(reason),
     capture: (): Frame[] => {

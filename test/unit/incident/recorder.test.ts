@@ -226,7 +226,7 @@ describe('opening recordings', () => {
     [utf8Encode('{"level":"info"}'), 'f is no recording of Quorate'],
     [bytes.subarray(0, 40), 'f is damaged or cut off, and has no header left'],
     [
-      withHeader(bytes, { format: 2, release: '7.0.0' }),
+      withHeader(bytes, { format: 99, release: '7.0.0' }),
       'Quorate 7.0.0 in a format that this release cannot read',
     ],
     [withHeader(bytes, { heartbeatMs: -1 }), 'f has an invalid header'],

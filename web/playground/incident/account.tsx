@@ -27,7 +27,7 @@ export function Account(props: {
         )}
         <p class="paragraph">{episode?.text ?? summary.calm}</p>
         {episodes.length > 1 && (
-          <fieldset class="buttons episodes" aria-label="Episodes">
+          <fieldset class="buttons episodes" aria-label="Episodes, the worst first">
             {episodes.map((one, i) => (
               <button
                 key={i}
@@ -36,6 +36,7 @@ export function Account(props: {
                 onClick={() => onChoose(one)}
               >
                 <span class="muted">{timeOfDay(one.fromMs)}</span> {one.cause}
+                {one.count > 1 && <span class="muted"> ×{one.count}</span>}
               </button>
             ))}
           </fieldset>

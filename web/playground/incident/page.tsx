@@ -37,9 +37,7 @@ export function IncidentPage({ link }: { link: URLSearchParams }) {
     open(filesFrom(link.get('incident') ?? ''), link.get('replay') === 'all')
   }, [])
   useEffect(() => {
-    if (summary === null) return
-    const { episodes } = summary
-    show(episodes.findLast(({ isLeaderChange }) => isLeaderChange) ?? episodes.at(-1) ?? null)
+    if (summary !== null) show(summary.episodes[0] ?? null)
   }, [summary])
 
   return (

@@ -42,9 +42,9 @@ export class IncidentPlayer {
   }
 
   get moment(): Moment {
-    const { nodes, episodes, toMs } = this.#incident
+    const { nodes, faults, toMs } = this.#incident
     const atMs = this.#atMs
-    const cutLinks = episodes.flatMap(({ cause }) => {
+    const cutLinks = faults.flatMap((cause) => {
       const [from, ...deaf] = cause.nodes.map(({ name }) => name)
       const isCut = cause.kind === 'link' && includes(cause, atMs)
       return isCut && from !== undefined ? deaf.map((to) => ({ from, to })) : []
@@ -144,8 +144,8 @@ export class IncidentPlayer {
   }
 
   #isDown(node: History, atMs: number): boolean {
-    return this.#incident.episodes.some(
-      ({ cause }) => cause.kind === 'ended' && cause.nodes[0] === node && includes(cause, atMs),
+    return this.#incident.faults.some(
+      (cause) => cause.kind === 'ended' && cause.nodes[0] === node && includes(cause, atMs),
     )
   }
 

@@ -1,9 +1,10 @@
 /** What a page shows of an incident wherever its cursor is, as plain data. Times are wall clock ms. */
 import { BUILD } from '../../../replica/incident/build.js'
-import { type Episode, termWords } from '../../../replica/incident/episodes.js'
+import { termWords } from '../../../replica/incident/episodes.js'
 import type { Observation } from '../../../replica/incident/format.js'
 import type { History } from '../../../replica/incident/history.js'
 import { type Incident, replayWords } from '../../../replica/incident/incident.js'
+import type { Episode } from '../../../replica/incident/ranking.js'
 import { lengthOf, overlapOf, type Span } from '../../../replica/incident/spans.js'
 import { counted, duration } from '../../../replica/incident/words.js'
 import type { Happening } from '../scene.js'
@@ -11,6 +12,7 @@ import { noteWords } from './views.js'
 
 export interface Summary extends Span {
   readonly protocol: 'raft' | 'pbft'
+  /** The worst first. */
   readonly episodes: readonly EpisodeSummary[]
   /** Shown if there is no episode. */
   readonly calm: string
@@ -28,6 +30,8 @@ export interface EpisodeSummary extends Span {
   readonly cause: string
   readonly leader: string
   readonly duration: string
+  /** How often it happened. The times are those of the worst case. */
+  readonly count: number
   readonly isLeaderChange: boolean
   readonly text: string
 }
@@ -70,7 +74,8 @@ function episodeSummary(incident: Incident, episode: Episode): EpisodeSummary {
       ? 'none'
       : `${leadership.leader.name}, ${termWords(incident, leadership.term)}`
   const time = duration(lengthOf(episode))
-  return { fromMs, toMs, cause: cause.title, leader, duration: time, isLeaderChange, text }
+  const count = episode.causes.length
+  return { fromMs, toMs, cause: cause.title, leader, duration: time, count, isLeaderChange, text }
 }
 
 function checksOf({ protocol, tracks, twoLeaders, twoEntries }: Incident): Check[] {
@@ -128,9 +133,7 @@ function laneOf(incident: Incident, node: History): Lane {
         ...{ role, label: `${role}, ${termWords(incident, term)}` },
       }))
   })
-  const causes = incident.episodes
-    .map(({ cause }) => cause)
-    .filter(({ nodes }) => nodes[0] === node)
+  const causes = incident.faults.filter(({ nodes }) => nodes[0] === node)
   const faults = causes.map(({ fromMs, toMs, title }) => ({ fromMs, toMs, label: title }))
   return { node: node.name, roles, faults }
 }
@@ -142,10 +145,6 @@ function happeningsOf(incident: Incident, node: History): Happening[] {
     switch (seen.type) {
       case 'note':
         return { kind: 'rule', ...noteWords(incident, seen) }
-      case 'sync': {
-        const text = `${seen.isOver ? 'has waited' : 'is still waiting after'} ${duration(seen.ms)} for its disk`
-        return { kind: 'fault', text, rule: null }
-      }
       case 'waits': {
         const text = `ends ${counted(seen.count, 'request')} after up to ${duration(seen.ms)}`
         return { kind: 'client', text, rule: null }
@@ -161,7 +160,8 @@ function happeningsOf(incident: Incident, node: History): Happening[] {
         const text = seen.reason === 'error' ? 'ends with an error' : 'sees the alarm CORRUPT'
         return { kind: 'fault', text, rule: null }
       }
-      case 'standing':
+      // Syncs, delays and applies are shown as far as the history takes them for faults.
+      default:
         return null
     }
   }
@@ -169,7 +169,20 @@ function happeningsOf(incident: Incident, node: History): Happening[] {
   const life = (atMs: number, text: string): Happening => {
     return { ...at(atMs), kind: 'life', text, rule: null, isDetail: false }
   }
+  const fault = (span: Span, words: (time: string) => string): Happening => {
+    return { ...life(span.toMs, words(duration(lengthOf(span)))), kind: 'fault' }
+  }
   return [
+    ...node.slowSyncs.map((one) =>
+      fault(
+        one,
+        (time) => `${one.isOver ? 'has waited' : 'is still waiting after'} ${time} for its disk`,
+      ),
+    ),
+    ...node.bursts.map((one) => fault(one, (time) => `has had a delayed event loop for ${time}`)),
+    ...node.longApplies.map((one) =>
+      fault(one, (time) => `has taken ${time} to apply entry ${one.index}`),
+    ),
     ...node.starts.map((atMs) => life(atMs, 'starts')),
     ...node.stalls.map((one) => life(one.toMs, `runs again after ${duration(lengthOf(one))}`)),
     ...node.observed.flatMap(({ atMs, seen }) => {
