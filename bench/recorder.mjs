@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import * as Pbft from '../dist/consensus/pbft/index.js'
 import * as Raft from '../dist/consensus/raft/index.js'
-import { withoutRepeats } from '../dist/node/raft.js'
+import { withoutRepeats } from '../dist/node/protocols/raft.js'
 import { recordablePbft } from '../dist/replica/incident/pbft.js'
 import { recordableRaft } from '../dist/replica/incident/raft.js'
 import { Recorder } from '../dist/replica/incident/recorder.js'

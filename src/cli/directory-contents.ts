@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { addedAt } from '../consensus/ids.js'
-import { IDENTITY_FILE } from '../node/data-dir.js'
+import { IDENTITY_FILE } from '../node/data/data-dir.js'
 import { MEMBERS_FILE } from '../node/members/known.js'
 import { segmentNumber } from '../wal/segments.js'
 

@@ -2,7 +2,7 @@
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { PAGES } from '../node/dashboard.js'
+import { PAGES } from '../node/pages.js'
 import { PAGE_HEADERS, sendFile } from '../server/dashboard/files.js'
 import { print } from './output.js'
 

@@ -21,9 +21,9 @@ import {
   tickOf,
   type UsersConfig,
 } from '../node/config.js'
-import type { ReadKeys, readKeys as readKeysOf } from '../node/key-files.js'
 import { VOTE_FILE } from '../node/members/first-start.js'
-import { readPeerAuth } from '../node/members/stream-proof.js'
+import type { ReadKeys, readKeys as readKeysOf } from '../node/protocols/key-files.js'
+import { readPeerAuth } from '../node/protocols/stream-proof.js'
 import { PASSWORD_BYTES_MAX } from '../server/etcd/users/passwords.js'
 import { readAuthToken } from './auth-token.js'
 import { usageError } from './errors.js'

@@ -8,7 +8,7 @@
  * older ones are rejected.
  *
  * A rule that changes the result of an entry is a feature, too. A new cluster enables all features
- * by itself (node/first-features.ts), and an upgraded one when the upgrade is finished.
+ * by itself (node/requests/first-features.ts), and an upgraded one when the upgrade is finished.
  */
 import { utf8Decode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'

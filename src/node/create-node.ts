@@ -8,10 +8,9 @@ import { READABLE } from '../consensus/features.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { NodeError } from '../replica/errors.js'
 import type { CommandOutcome } from '../server/etcd/backend.js'
+import type { Node } from './node.js'
 import { type NodeOptions, toConfig } from './node-options.js'
-import type { NodeReplica } from './node-replica.js'
-import { RequestSigner } from './request-signer.js'
-import { SessionClient } from './session-client.js'
+import { SessionClient } from './requests/session-client.js'
 import { startNode } from './start-node.js'
 
 /** Pause between learning of a new leader and the next attempt. */
@@ -97,8 +96,10 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
     if (machine !== undefined) taken.delete(machine)
     throw error
   })
-  const { replica } = node
-  const client = clientOf(replica)
+  const client = new SessionClient(node, {
+    ...node.protocol.submitting,
+    forward: node.requests.signed !== null,
+  })
   let isClosed = false
   const requireOpen = (): void => {
     if (isClosed) throw new NodeError(2, 'this node is closed')
@@ -109,49 +110,50 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
   node.closed.then(ended, ended)
   return {
     clientEndpoint: node.clientEndpoint,
-    async submit(command, { timeoutMs = replica.commandTimeoutMs } = {}) {
+    async submit(command, { timeoutMs = node.requests.commandTimeoutMs } = {}) {
       requireOpen()
       requireBytes('command', command)
       requireTime(timeoutMs)
-      if (command.length > replica.commandBytesMax)
-        throw new RangeError(`a command has at most ${replica.commandBytesMax} bytes`)
+      if (command.length > node.requests.commandBytesMax)
+        throw new RangeError(`a command has at most ${node.requests.commandBytesMax} bytes`)
       // Copied because the command can still be in use after a timeout, when the caller may
       // reuse its buffer.
       const copy = new Uint8Array(command)
-      const send = (leftMs: number) => client.submit(node.ownCommand(copy), leftMs)
-      return resultOf(await onceLed(replica, timeoutMs, send))
+      const send = (leftMs: number) => client.submit(node.requests.ownCommand(copy), leftMs)
+      return resultOf(await onceLed(node, timeoutMs, send))
     },
     async query(
       query,
-      { consistency = 'linearizable', timeoutMs = replica.commandTimeoutMs } = {},
+      { consistency = 'linearizable', timeoutMs = node.requests.commandTimeoutMs } = {},
     ) {
       requireOpen()
       requireBytes('query', query)
       requireTime(timeoutMs)
       if (consistency === 'stale') {
-        await untilCaughtUp(replica, timeoutMs)
-        return replica.query(node.ownCommand(query))
+        await untilCaughtUp(node, timeoutMs)
+        return node.requests.query(node.requests.ownCommand(query))
       }
-      if (replica.signing !== null) {
+      if (node.requests.signed !== null) {
         // With PBFT a single replica cannot be trusted, so the query is ordered like a command.
         const copy = new Uint8Array(query)
         const ask = (leftMs: number) => client.submit(copy, leftMs, true)
-        return resultOf(await onceLed(replica, timeoutMs, ask))
+        return resultOf(await onceLed(node, timeoutMs, ask))
       }
-      const ask = (leftMs: number) => read(replica, () => node.ownCommand(query), leftMs)
-      const outcome = await onceLed(replica, timeoutMs, ask)
+      const ask = (leftMs: number) => read(node, () => node.requests.ownCommand(query), leftMs)
+      const outcome = await onceLed(node, timeoutMs, ask)
       if (outcome.type !== 'Result') throw errorOf(outcome)
       return outcome.result
     },
     async leaderKnown({ timeoutMs = Number.POSITIVE_INFINITY } = {}) {
       requireOpen()
       requireTime(timeoutMs)
-      const leader = await replica.leaderWithin(timeoutMs)
+      const leader = await node.status.leaderWithin(timeoutMs)
       if (leader === null) throw errorOf({ type: 'NotLeader', leader })
       return leader
     },
     status() {
-      const { role, term, leader, commitIndex, appliedIndex, stateHash, formed } = replica.status()
+      const { role, term, leader, commitIndex, appliedIndex, stateHash, formed } =
+        node.status.report()
       return {
         role,
         term,
@@ -162,10 +164,10 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
         formed,
       }
     },
-    async finishUpgrade({ timeoutMs = replica.commandTimeoutMs } = {}) {
+    async finishUpgrade({ timeoutMs = node.requests.commandTimeoutMs } = {}) {
       requireOpen()
       requireTime(timeoutMs)
-      resultOf(await onceLed(replica, timeoutMs, (leftMs) => client.enable(READABLE, leftMs)))
+      resultOf(await onceLed(node, timeoutMs, (leftMs) => client.enable(READABLE, leftMs)))
     },
     on(_event, listener) {
       node.closed.catch(listener)
@@ -177,19 +179,19 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
   }
 }
 
-async function untilCaughtUp(replica: NodeReplica, timeoutMs: number): Promise<void> {
-  if (replica.catchingUp() === null) return
+async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void> {
+  if (node.status.catchingUp() === null) return
   const late = new AbortController()
   const tooLate = sleep(Math.min(timeoutMs, TIMER_MS_MAX), null, { signal: late.signal })
-  await Promise.race([replica.readiness.caughtUp, tooLate.catch(() => {})])
+  await Promise.race([node.status.readiness.caughtUp, tooLate.catch(() => {})])
   late.abort()
-  const why = replica.catchingUp()
-  if (why !== null) throw new SubmitError('NotLeader', why, replica.progress.leader)
+  const why = node.status.catchingUp()
+  if (why !== null) throw new SubmitError('NotLeader', why, node.replica.leader)
 }
 
 /** Repeats a request that was not executed because no leader was known, as soon as there is one. */
 async function onceLed(
-  replica: NodeReplica,
+  node: Node,
   timeoutMs: number,
   ask: (leftMs: number) => Promise<CommandOutcome>,
 ): Promise<CommandOutcome> {
@@ -197,28 +199,26 @@ async function onceLed(
   for (let leftMs = timeoutMs; ; leftMs = end - performance.now()) {
     const outcome = await ask(leftMs)
     if (outcome.type !== 'NotLeader' || outcome.leader !== null) return outcome
-    if ((await replica.leaderWithin(end - performance.now())) === null) return outcome
+    if ((await node.status.leaderWithin(end - performance.now())) === null) return outcome
     // The new leader may already be gone again.
     await sleep(AGAIN_MS)
     if (performance.now() >= end) return outcome
   }
 }
 
-function read(
-  replica: NodeReplica,
-  query: () => Uint8Array,
-  timeoutMs: number,
-): Promise<CommandOutcome> {
+function read(node: Node, query: () => Uint8Array, timeoutMs: number): Promise<CommandOutcome> {
   return new Promise((resolve) => {
-    replica.read(timeoutMs, (outcome) => {
+    node.requests.read(timeoutMs, (outcome) => {
       // The query runs inside a promise, so that an error of the machine reaches the caller
       // instead of ending the process.
       if (outcome.type === 'Ready')
         resolve(
-          new Promise<Uint8Array>((answer) => answer(replica.query(query()))).then((result) => ({
-            type: 'Result',
-            result,
-          })),
+          new Promise<Uint8Array>((answer) => answer(node.requests.query(query()))).then(
+            (result) => ({
+              type: 'Result',
+              result,
+            }),
+          ),
         )
       else if (outcome.type === 'Unsupported')
         resolve({ type: 'Overloaded', reason: 'this protocol has no such reads' })
@@ -263,19 +263,6 @@ function requireBytes(what: string, bytes: unknown): void {
 function requireTime(timeoutMs: unknown): void {
   if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
     throw new TypeError(`timeoutMs is a number, not ${JSON.stringify(String(timeoutMs))}`)
-}
-
-function clientOf(replica: NodeReplica): Pick<SessionClient, 'submit' | 'enable'> {
-  const { signing } = replica
-  if (signing === null) return new SessionClient(replica)
-  if (signing.client !== null)
-    return new SessionClient(replica, {
-      forward: true,
-      requestSigner: new RequestSigner(signing.client),
-    })
-  const reason = 'this node cannot submit requests: it was started without pbft.clientKeyFile'
-  const refused = async () => ({ type: 'Overloaded', reason }) as const
-  return { submit: refused, enable: refused }
 }
 
 /** Returns the result for the caller, who may change it. Throws SubmitError. */

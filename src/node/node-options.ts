@@ -19,8 +19,8 @@ import {
   type Timing,
   tickOf,
 } from './config.js'
-import { type PbftFiles, readKeys } from './key-files.js'
-import { readPeerAuth } from './members/stream-proof.js'
+import { type PbftFiles, readKeys } from './protocols/key-files.js'
+import { readPeerAuth } from './protocols/stream-proof.js'
 
 export interface NodeOptions {
   /**

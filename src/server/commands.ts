@@ -4,27 +4,27 @@ import { decodeFeatures, featureSet, unreadable } from '../consensus/features.js
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
 import type { Command } from '../gen/quorate/v1/quorate.js'
 import type { CallerProof, Identity } from './etcd/users/identity.js'
-import type { ServedReplica } from './replica.js'
+import type { ServedNode, ServedRequests } from './served-node.js'
 
 /** Returns why the command cannot be proposed, or null. `request` is the decoded command. */
 export function refusal(
   command: Command,
   request: Request,
-  replica: ServedReplica,
+  node: ServedNode,
   isUnordered = false,
 ): string | null {
   const { session, seq, ackedThrough } = command
   for (const value of [session, seq, ackedThrough])
     if (!Number.isSafeInteger(value) || value < 0) return 'a number is above 2^53-1'
-  if (command.command.length > replica.commandBytesMax) return 'request is too large'
+  if (command.command.length > node.requests.commandBytesMax) return 'request is too large'
   if (request.enables === true) {
-    const why = enablingRefusal(command.command, replica)
+    const why = enablingRefusal(command.command, node)
     if (why !== null) return why
   } else if (session === 0 && command.command.length > 0) return 'a command needs a session'
   if (session !== 0 && seq === 0) return 'seq starts at 1'
   if (session !== 0 && seq <= ackedThrough)
     return 'acked_through covers seq: its answer was already acknowledged'
-  if (replica.signed != null) return replica.signed.refusal(request, isUnordered)
+  if (node.requests.signed != null) return node.requests.signed.refusal(request, isUnordered)
   // Raft's log does not store these fields, and a query would be read from it as a command.
   if ((command.auth ?? command.readOnly ?? command.manifest) !== undefined)
     return "this cluster runs Raft: auth, read_only and manifest are PBFT's"
@@ -39,7 +39,7 @@ export function identified(
   request: Request,
   call: CallerProof,
   identity: Identity | null,
-  { signed }: Pick<ServedReplica, 'signed'>,
+  { signed }: Pick<ServedRequests, 'signed'>,
 ): Request {
   if (request.enables === true) identity?.requireRoot(call)
   const caller = identity?.userOf(call) ?? null
@@ -53,18 +53,19 @@ export function identified(
     : { ...request, command }
 }
 
-function enablingRefusal(command: Uint8Array, replica: ServedReplica): string | null {
+function enablingRefusal(command: Uint8Array, node: ServedNode): string | null {
   const change = decodeKeyChange(command)
   if (change === null) {
     const features = decodeFeatures(command)
-    return features === null ? 'a command needs a session' : replica.cannotEnable(features)
+    return features === null ? 'a command needs a session' : node.members.cannotEnable(features)
   }
-  if (replica.signed == null) return 'this cluster runs Raft: its members have no keys to change'
-  const missing = [...unreadable(featuresOf(change), replica.features)]
+  if (node.requests.signed == null)
+    return 'this cluster runs Raft: its members have no keys to change'
+  const missing = [...unreadable(featuresOf(change), node.replica.features)]
   if (missing.length === 0) return null
   // It enables them, too. The machine of a replica that leaves may be lost.
   const named = featureSet(missing.filter((feature) => feature !== 'upgrade'))
-  return replica.cannotEnable(named, change.replica)
+  return node.members.cannotEnable(named, change.replica)
 }
 
 /** `manifest`: that of the command before it in the message, if it has none itself. */

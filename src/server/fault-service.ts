@@ -4,7 +4,7 @@ import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import { faultInjection } from '../rpc/services.js'
 import { type Route, unary } from '../rpc/types.js'
 import { invalid } from './errors.js'
-import type { FaultSwitch } from './replica.js'
+import type { FaultSwitch } from './served-node.js'
 
 /** A day. Beyond the limit of timers the fault would end at once. */
 const TTL_MS_MAX = 86_400_000

@@ -25,7 +25,7 @@ import { changeError, requirePeerUrls } from './etcd/member-changes.js'
 import type { CommandAudit } from './etcd/users/command-audit.js'
 import type { Identity } from './etcd/users/identity.js'
 import { addressOf } from './etcd/users/trail.js'
-import type { ServedReplica } from './replica.js'
+import type { ServedNode } from './served-node.js'
 import type { Hear } from './signed-submissions.js'
 import { displaced, type SubmitHooks, serveSubmitStream } from './submit-stream.js'
 
@@ -34,14 +34,14 @@ const HASH_BYTES = 32
 
 /** `identity` and `audit`: null if the state machine has no users. */
 export function quorateRoutes(
-  replica: ServedReplica,
+  node: ServedNode,
   identity: Identity | null = null,
   audit: CommandAudit | null = null,
 ): Route[] {
   const hooksOf = ({ path: method }: { readonly path: string }, context: CallContext) => {
     const source = { address: addressOf(context), method }
     const hooks: SubmitHooks = {
-      identify: (request) => identified(request, context, identity, replica),
+      identify: (request) => identified(request, context, identity, node.requests),
       answered: (request, answer) => audit?.answered(request, answer, source),
       refused: (error) => audit?.refused(error, source),
     }
@@ -49,56 +49,56 @@ export function quorateRoutes(
   }
   return [
     unary(quorate.submitCommand, (request, context) =>
-      submitCommand(replica, request, context, hooksOf(quorate.submitCommand, context)),
+      submitCommand(node, request, context, hooksOf(quorate.submitCommand, context)),
     ),
     streaming(quorate.submitCommands, (stream, context) =>
-      serveSubmitStream(stream, replica, hooksOf(quorate.submitCommands, context)),
+      serveSubmitStream(stream, node, hooksOf(quorate.submitCommands, context)),
     ),
     unary(quorate.query, (request, context) =>
-      query(replica, request, context, async (bytes) => {
+      query(node, request, context, async (bytes) => {
         const command = identity?.withCaller(context, bytes) ?? bytes
-        const result = await replica.query(command)
+        const result = await node.requests.query(command)
         const source = { address: addressOf(context), method: quorate.query.path }
         audit?.queried({ command }, result, source)
         return result
       }),
     ),
-    unary(quorate.status, () => replica.status()),
-    unary(quorate.transferLeadership, (request) => transferLeadership(replica, request)),
-    unary(quorate.replaceMember, (request, context) => replaceMember(replica, request, context)),
-    unary(quorate.setJoinToken, (request, context) => setJoinToken(replica, request, context)),
+    unary(quorate.status, () => node.status.report()),
+    unary(quorate.transferLeadership, (request) => transferLeadership(node, request)),
+    unary(quorate.replaceMember, (request, context) => replaceMember(node, request, context)),
+    unary(quorate.setJoinToken, (request, context) => setJoinToken(node, request, context)),
   ]
 }
 
-function requireServing(replica: ServedReplica): void {
-  const why = replica.unavailable()
+function requireServing(node: ServedNode): void {
+  const why = node.replica.unavailable()
   if (why !== null) throw unavailable(why)
 }
 
-function timeoutOf(replica: ServedReplica, context: CallContext): number {
-  return Math.min(context.remainingMs(), replica.commandTimeoutMs)
+function timeoutOf(node: ServedNode, context: CallContext): number {
+  return Math.min(context.remainingMs(), node.requests.commandTimeoutMs)
 }
 
 function submitCommand(
-  replica: ServedReplica,
+  node: ServedNode,
   request: SubmitCommandRequest,
   context: CallContext,
   { identify, answered }: SubmitHooks,
 ): Promise<SubmitCommandResponse> {
-  requireServing(replica)
+  requireServing(node)
   const { command } = request
   if (command === undefined) throw invalid('command is not provided')
   const told = toRequest(command)
-  const reason = refusal(command, told, replica)
+  const reason = refusal(command, told, node)
   if (reason !== null) throw invalid(reason)
   const sent = identify(told)
   const [asked = sent] = copyIfWasteful([sent])
   return new Promise((resolve, reject) => {
-    const { signed } = replica
-    const endpointOf = (name: NodeId) => replica.clientEndpointOf(name)
-    const timeoutMs = timeoutOf(replica, context)
+    const { signed } = node.requests
+    const endpointOf = (name: NodeId) => node.members.clientEndpointOf(name)
+    const timeoutMs = timeoutOf(node, context)
     if (signed == null) {
-      replica.submit(asked, timeoutMs, (outcome) => {
+      node.requests.submit(asked, timeoutMs, (outcome) => {
         if (outcome.type !== 'Answer') return reject(toRpcError(outcome, endpointOf))
         answered(asked, outcome.bytes)
         resolve({ answer: outcome.bytes })
@@ -109,95 +109,95 @@ function submitCommand(
       resolve({ answer: first?.answer ?? EMPTY, voucher: { ...voucher } })
     if (signed.stored(asked, hear)) return
     const expected = signed.expect(asked, { hear, answered })
-    replica.submit(asked, timeoutMs, (outcome) => {
+    node.requests.submit(asked, timeoutMs, (outcome) => {
       if (expected.callOff()) reject(toRpcError(displaced(outcome), endpointOf))
     })
   })
 }
 
 function query(
-  replica: ServedReplica,
+  node: ServedNode,
   request: QueryRequest,
   context: CallContext,
   run: (query: Uint8Array) => Promise<Uint8Array>,
 ): Promise<QueryResponse> {
   const ask = async () => {
     // Entries may be applied before a long query ends, which does not see them.
-    const appliedIndex = replica.appliedIndex()
+    const appliedIndex = node.replica.appliedIndex()
     return { answer: await run(request.query), appliedIndex }
   }
   if (request.consistency === Consistency.STALE) {
-    const why = replica.catchingUp()
+    const why = node.status.catchingUp()
     if (why !== null) throw unavailable(why)
     return ask()
   }
-  requireServing(replica)
+  requireServing(node)
   return new Promise((resolve, reject) => {
-    replica.read(timeoutOf(replica, context), (outcome) => {
+    node.requests.read(timeoutOf(node, context), (outcome) => {
       // An exception of an embedder's state machine only fails the call. Thrown further it would
       // end the process.
-      if (outcome.type === 'Ready') resolve(askInTurn(replica, context, ask))
-      else reject(readError(outcome, replica))
+      if (outcome.type === 'Ready') resolve(askInTurn(node, context, ask))
+      else reject(readError(outcome, node))
     })
   })
 }
 
 /** Yields first, since many reads are confirmed at once. */
 async function askInTurn(
-  replica: ServedReplica,
+  node: ServedNode,
   context: CallContext,
   ask: () => Promise<QueryResponse>,
 ): Promise<QueryResponse> {
   await context.yieldTurn()
-  requireServing(replica)
+  requireServing(node)
   return ask()
 }
 
 /** A read changes nothing, so one that was not confirmed in time has failed. */
-function readError(outcome: Parameters<typeof toRpcError>[0], replica: ServedReplica): RpcError {
+function readError(outcome: Parameters<typeof toRpcError>[0], node: ServedNode): RpcError {
   if (outcome.type === 'Indeterminate')
     return new RpcError(Code.DEADLINE_EXCEEDED, `not confirmed by a quorum: ${outcome.reason}`)
-  return toRpcError(outcome, (name) => replica.clientEndpointOf(name))
+  return toRpcError(outcome, (name) => node.members.clientEndpointOf(name))
 }
 
 async function replaceMember(
-  replica: ServedReplica,
+  node: ServedNode,
   request: ReplaceMemberRequest,
   context: CallContext,
 ): Promise<ReplaceMemberResponse> {
-  requireServing(replica)
+  requireServing(node)
   requirePeerUrls(request.peerUrls)
-  const outcome = await replica.replaceMember?.(request, timeoutOf(replica, context))
-  return { id: changedIn(replica, outcome) }
+  const outcome = await node.members.replaceMember?.(request, timeoutOf(node, context))
+  return { id: changedIn(node, outcome) }
 }
 
 async function setJoinToken(
-  replica: ServedReplica,
+  node: ServedNode,
   request: SetJoinTokenRequest,
   context: CallContext,
 ): Promise<SetJoinTokenResponse> {
-  requireServing(replica)
+  requireServing(node)
   if (request.tokenHash.length !== HASH_BYTES) throw invalid('token_hash is a SHA-256')
-  changedIn(replica, await replica.setJoinToken?.(request, timeoutOf(replica, context)))
-  return { authority: replica.memberAuthority?.() ?? EMPTY }
+  changedIn(node, await node.members.setJoinToken?.(request, timeoutOf(node, context)))
+  return { authority: node.members.memberAuthority?.() ?? EMPTY }
 }
 
 /** Returns the id of the member that was changed. Throws RpcError if none was. */
-function changedIn(replica: ServedReplica, outcome: ChangeOutcome | undefined): NodeId {
+function changedIn(node: ServedNode, outcome: ChangeOutcome | undefined): NodeId {
   if (outcome?.type === 'Changed') return outcome.id
   if (outcome?.type === 'NotLeader')
-    throw toRpcError(outcome, (name) => replica.clientEndpointOf(name))
+    throw toRpcError(outcome, (name) => node.members.clientEndpointOf(name))
   throw changeError(outcome ?? { type: 'Unsupported' })
 }
 
 function transferLeadership(
-  replica: ServedReplica,
+  node: ServedNode,
   request: TransferLeadershipRequest,
 ): Record<string, never> {
-  requireServing(replica)
+  requireServing(node)
   if (request.to === '') throw invalid('name the node that should lead')
-  const refusal = replica.transferLeadership(request.to)
+  const refusal = node.members.transferLeadership(request.to)
   if (refusal === null) return {}
   if (refusal.type === 'Refused') throw new RpcError(Code.FAILED_PRECONDITION, refusal.reason)
-  throw toRpcError(refusal, (name) => replica.clientEndpointOf(name))
+  throw toRpcError(refusal, (name) => node.members.clientEndpointOf(name))
 }

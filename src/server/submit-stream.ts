@@ -19,7 +19,7 @@ import { RpcError } from '../rpc/status.js'
 import type { ServerStream } from '../rpc/types.js'
 import { refusal, toRequest } from './commands.js'
 import { invalid, unavailable } from './errors.js'
-import type { ServedReplica } from './replica.js'
+import type { ServedNode } from './served-node.js'
 import type {
   Hear,
   Listening,
@@ -60,10 +60,10 @@ const NO_HOOKS: SubmitHooks = { identify: (request) => request, answered() {}, r
 
 export function serveSubmitStream(
   stream: SubmitCall,
-  replica: ServedReplica,
+  node: ServedNode,
   hooks: SubmitHooks = NO_HOOKS,
 ): void {
-  const session = new SubmitStream(stream, replica, hooks)
+  const session = new SubmitStream(stream, node, hooks)
   stream.onMessage((message) => session.take(message))
   stream.onEnd(() => session.end())
   stream.onDrain(() => session.drained())
@@ -72,7 +72,7 @@ export function serveSubmitStream(
 
 class SubmitStream {
   readonly #stream: SubmitCall
-  readonly #replica: ServedReplica
+  readonly #node: ServedNode
   readonly #hooks: SubmitHooks
   #inflight = 0
   #results: Result[] = []
@@ -111,19 +111,19 @@ class SubmitStream {
     this.#finish()
   }
 
-  constructor(stream: SubmitCall, replica: ServedReplica, hooks: SubmitHooks) {
+  constructor(stream: SubmitCall, node: ServedNode, hooks: SubmitHooks) {
     this.#stream = stream
-    this.#replica = replica
+    this.#node = node
     this.#hooks = hooks
   }
 
   take({ listen, commands }: SubmitCommandsRequest): void {
-    const why = this.#replica.unavailable()
+    const why = this.#node.replica.unavailable()
     if (why !== null) {
       this.#stream.fail(unavailable(why))
       return
     }
-    const signed = listen.length + (this.#replica.signed == null ? 0 : commands.length)
+    const signed = listen.length + (this.#node.requests.signed == null ? 0 : commands.length)
     if (signed > SIGNED_MAX) {
       this.#stream.fail(
         invalid(`a message may have at most ${SIGNED_MAX} signed commands and subscriptions`),
@@ -151,7 +151,7 @@ class SubmitStream {
         manifest = own
       const request = toRequest(command, manifest)
       const checked =
-        refusal(command, request, this.#replica, isUnordered(command)) ?? this.#identified(request)
+        refusal(command, request, this.#node, isUnordered(command)) ?? this.#identified(request)
       if (typeof checked !== 'string') taken.push({ command, request: checked })
       else this.#answer({ session, seq, outcome: { $case: 'invalid', value: { reason: checked } } })
     }
@@ -182,7 +182,7 @@ class SubmitStream {
       this.#listening.delete(principal)
       return
     }
-    const listening = this.#replica.signed?.listen(wish, this.#hear) ?? null
+    const listening = this.#node.requests.signed?.listen(wish, this.#hear) ?? null
     // Not an error: a faulty replica with proofs for others may have used up the places. This
     // stream still gets the replies to its own requests.
     if (listening === 'full') return
@@ -215,17 +215,17 @@ class SubmitStream {
 
   #submit(command: Command, request: Request): void {
     const { session, seq } = command
-    const { commandTimeoutMs } = this.#replica
+    const { commandTimeoutMs } = this.#node.requests
     const asked = command.timeoutMs > 0 ? command.timeoutMs : commandTimeoutMs
     // As for a single command, so that nothing is kept for weeks.
     const timeoutMs = Math.min(asked, commandTimeoutMs)
-    const { signed } = this.#replica
+    const { signed } = this.#node.requests
     if (signed != null && isUnordered(command)) this.#read(signed, request)
     else if (signed != null) this.#submitSigned(signed, request, timeoutMs)
     else
-      this.#replica.submit(request, timeoutMs, (outcome) => {
+      this.#node.requests.submit(request, timeoutMs, (outcome) => {
         if (outcome.type === 'Answer') this.#hooks.answered(request, outcome.bytes)
-        this.#answer({ session, seq, outcome: toResult(outcome, this.#replica) })
+        this.#answer({ session, seq, outcome: toResult(outcome, this.#node) })
       })
   }
 
@@ -241,9 +241,9 @@ class SubmitStream {
       hear: listens ? null : this.#hearOwn,
       answered: listens ? this.#answered : this.#hooks.answered,
     })
-    this.#replica.submit(request, timeoutMs, (outcome) => {
+    this.#node.requests.submit(request, timeoutMs, (outcome) => {
       if (!expected.callOff()) return
-      this.#answer({ session, seq, outcome: toResult(displaced(outcome), this.#replica) })
+      this.#answer({ session, seq, outcome: toResult(displaced(outcome), this.#node) })
     })
   }
 
@@ -349,7 +349,7 @@ export function displaced(outcome: SubmitOutcome): Exclude<SubmitOutcome, { type
   return { type: 'Indeterminate', reason: 'another request took its number' }
 }
 
-function toResult(outcome: SubmitOutcome, replica: ServedReplica): Result['outcome'] {
+function toResult(outcome: SubmitOutcome, node: ServedNode): Result['outcome'] {
   switch (outcome.type) {
     case 'Answer':
       return { $case: 'answer', value: outcome.bytes }
@@ -358,7 +358,8 @@ function toResult(outcome: SubmitOutcome, replica: ServedReplica): Result['outco
         $case: 'notLeader',
         value: {
           leaderName: outcome.leader ?? '',
-          leaderEndpoint: outcome.leader === null ? '' : replica.clientEndpointOf(outcome.leader),
+          leaderEndpoint:
+            outcome.leader === null ? '' : node.members.clientEndpointOf(outcome.leader),
         },
       }
     case 'Overloaded':

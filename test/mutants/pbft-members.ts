@@ -138,7 +138,7 @@ export const BUGS: Bugs = {
     },
   },
   'epochs-signed-change-ends-a-replica': {
-    file: 'node/members/peer-epochs.ts',
+    file: 'node/protocols/peer-epochs.ts',
     find: 'this.#later.learnEpochs(epochProofs.flatMap((bytes) => decodeEpochProof(bytes) ?? []))',
     replace:
       'this.#later.learn(epochProofs.flatMap((bytes) => decodeEpochProof(bytes)?.change ?? []))',
@@ -159,7 +159,7 @@ export const BUGS: Bugs = {
     },
   },
   'epochs-wiped-new-replica-votes': {
-    file: 'node/members/new-key.ts',
+    file: 'node/protocols/new-key.ts',
     find: 'number: 1, incarnation: firstIncarnation',
     replace: 'number: starts, incarnation',
     why: 'An added replica that has lost its disk votes again after some failed starts.',
@@ -169,7 +169,7 @@ export const BUGS: Bugs = {
     },
   },
   'epochs-new-key-of-few-witnesses': {
-    file: 'node/members/new-key.ts',
+    file: 'node/protocols/new-key.ts',
     find: 'Math.ceil((n + faultsMax(n)) / 2)',
     replace: 'faultsMax(n) + 1',
     why: 'A wiped replica votes again if it meets only a faulty replica and one that was away.',

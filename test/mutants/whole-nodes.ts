@@ -3,9 +3,8 @@ import type { Bugs } from './support/mutant.js'
 
 export const BUGS: Bugs = {
   'feature-without-the-silent': {
-    file: 'node/node-replica.ts',
-    find: `      if (readable === null)
-        return \`\${what}: \${name} has not been heard of since \${this.name} started\`
+    file: 'node/members/membership.ts',
+    find: `      if (readable === null) return \`\${what}: \${name} has not been heard of since \${own} started\`
 `,
     replace: `      if (readable === null) continue
 `,
@@ -39,15 +38,15 @@ export const BUGS: Bugs = {
     attack: { numbers: [], defence: 'a peer that has proved its identity must do so each time' },
   },
   'node-accepts-before-it-serves': {
-    file: 'node/listen.ts',
-    find: 'const ready = replica.readiness.connectable',
+    file: 'node/ports/listen.ts',
+    find: 'const ready = node.status.readiness.connectable',
     replace: 'const ready = Promise.resolve()',
     why: "A member accepts etcd's clients before it can serve them, so they do not use another one.",
     caughtBy: { mode: 'raft-nodes' },
   },
   'node-believes-a-strangers-user': {
     file: 'node/members/passed-changes.ts',
-    find: 'const standing = standingOf({ certificate, isSealed }, port, replica.members)',
+    find: 'const standing = standingOf({ certificate, isSealed }, port, node.members.list)',
     replace: "const standing = 'member'",
     why: 'The peer port believes the user that a request names, without a proof that a member sent it.',
     caughtBy: { mode: 'raft-nodes' },
@@ -64,7 +63,7 @@ export const BUGS: Bugs = {
     },
   },
   'node-first-writes-fail-together': {
-    file: 'node/session-client.ts',
+    file: 'node/requests/session-client.ts',
     find: "while (session !== null && 'type' in session && isUnanswered(session))",
     replace: 'while (false)',
     why: "A member's first writes share one attempt to open a session, and all fail when its time is over.",
@@ -135,8 +134,8 @@ export const BUGS: Bugs = {
     },
   },
   'node-ready-before-its-users': {
-    file: 'node/etcd.ts',
-    find: "first.isDone ? null : 'the first users are being created'",
+    file: 'node/status/status.ts',
+    find: "lacksUsers ? 'the first users are being created' : null",
     replace: 'null',
     why: 'A new cluster is ready before root exists, so the first login fails.',
     caughtBy: { mode: 'raft-nodes' },
@@ -198,7 +197,7 @@ export const BUGS: Bugs = {
     },
   },
   'port-opens-before-catching-up': {
-    file: 'node/readiness.ts',
+    file: 'node/status/readiness.ts',
     find: '    if (this.hasStarted || !isCaughtUp) return\n',
     replace:
       '    if (this.leaderlessMs(now) >= LEADERLESS_MS) this.#isConnectable()\n    if (this.hasStarted || !isCaughtUp) return\n',
@@ -208,9 +207,9 @@ export const BUGS: Bugs = {
     },
   },
   'port-opens-without-a-leader': {
-    file: 'node/listen.ts',
-    find: 'replica.readiness.connectable',
-    replace: 'replica.readiness.caughtUp',
+    file: 'node/ports/listen.ts',
+    find: 'node.status.readiness.connectable',
+    replace: 'node.status.readiness.caughtUp',
     why: 'A member accepts clients as soon as it has caught up, so their writes wait there while other members have a leader.',
     caughtBy: {
       mode: 'raft-nodes',
@@ -218,28 +217,28 @@ export const BUGS: Bugs = {
     },
   },
   'port-stays-closed-without-a-leader': {
-    file: 'node/listen.ts',
-    find: 'replica.readiness.connectable',
-    replace: 'replica.readiness.started',
+    file: 'node/ports/listen.ts',
+    find: 'node.status.readiness.connectable',
+    replace: 'node.status.readiness.started',
     why: 'A member without a leader never accepts clients, although it could serve stale reads.',
     caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' } },
   },
   'port-wait-counts-from-zero': {
-    file: 'node/node-replica.ts',
-    find: '    this.readiness.begins(this.#facts.now())\n',
+    file: 'node/start-node.ts',
+    find: '  node.status.readiness.begins(life.clock.now())\n',
     replace: '',
     why: 'The wait for a leader includes the time in which the log was read, so after a slow start there is none.',
     caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' } },
   },
   'port-wait-ignores-the-last-leader': {
-    file: 'node/readiness.ts',
+    file: 'node/status/readiness.ts',
     find: '    if (orders) this.#orderedAt = now\n',
     replace: '',
     why: 'A member that loses its leader while it catches up accepts clients without waiting for the next.',
     caughtBy: { test: { file: 'node/readiness.test.ts', title: 'count from the last one' } },
   },
   'port-opens-without-a-quorum': {
-    file: 'node/node-replica.ts',
+    file: 'node/status/status.ts',
     find: 'orders: this.cannotOrder() === null',
     replace: 'orders: this.leaderKnown',
     why: 'A PBFT replica accepts clients because it knows the primary of its view, although it reaches no other replica.',

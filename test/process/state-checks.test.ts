@@ -38,7 +38,7 @@ it('members detect the one whose state differs, and the cluster rejects further 
   )
   const client = new EtcdClient({ endpoints: ports.slice(3, 5).map((port) => `127.0.0.1:${port}`) })
   try {
-    await Promise.all(nodes.map(({ replica }) => replica.readiness.started))
+    await Promise.all(nodes.map(({ status }) => status.readiness.started))
     await client.put('a', 'kept')
     await client.put('b', 'forget me')
     const { members } = await client.memberList()

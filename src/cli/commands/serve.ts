@@ -27,7 +27,7 @@ export async function serve(
   const found = DISCOVERY.some((flag) => given.has(flag)) ? await discovered(given) : null
   const written = found?.written ?? given
   const isPbft = written.get('protocol')?.value === 'pbft'
-  const keys = isPbft ? await import('../../node/key-files.js') : null
+  const keys = isPbft ? await import('../../node/protocols/key-files.js') : null
   const { node, log: settings, ...read } = toServeConfig(written, keys?.readKeys)
   const config = options.etcdDefaults === true ? withDualStack(node) : node
   const warnings = [...settled.warnings, ...read.warnings]
@@ -86,14 +86,14 @@ async function run(
   const node = await startNode(config, { log, collect: collectGarbage })
   log.info({ client: node.clientEndpoint, peer: node.peerEndpoint }, 'listening')
   // Lines that scripts wait for, in etcd's words.
-  node.replica.readiness.started.then(() => {
+  node.status.readiness.started.then(() => {
     log.info({ name: config.name }, 'published local member to cluster')
     log.info({ 'cluster-version': API_VERSION }, `enabled capabilities for version ${API_VERSION}`)
     log.info({ client: node.clientEndpoint }, 'ready to serve client requests')
     onReady()
     stop.ready()
   })
-  process.once('exit', (code) => code === EXIT.generic && node.writeIncidentAtExit())
+  process.once('exit', (code) => code === EXIT.generic && node.status.incidents.writeAtExit())
   stop.whenAsked(() => node.close())
   await onStarted()
   await node.closed

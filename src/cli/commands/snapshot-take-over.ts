@@ -6,7 +6,7 @@ import { existsSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import type { InitialMember } from '../../node/config.js'
-import { IDENTITY_FILE } from '../../node/data-dir.js'
+import { IDENTITY_FILE } from '../../node/data/data-dir.js'
 import { urlsOf } from '../../node/members/known.js'
 import { writeRestored } from '../../node/restore/data-dir.js'
 import {

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
-import { IDENTITY_FILE } from '../../node/data-dir.js'
+import { IDENTITY_FILE } from '../../node/data/data-dir.js'
 import { onDisk, replaceFile } from '../../node/host/small-file.js'
 import { MEMBERS_FILE, urlOf } from '../../node/members/known.js'
 import { usageError } from '../errors.js'

@@ -13,7 +13,7 @@ import { shutRoute } from '../../server/etcd/shut.js'
 import { SpaceGuard } from '../../server/etcd/space-guard.js'
 import { healthRoutes } from '../../server/health-service.js'
 import { type Address, DEFAULT_LIMITS } from '../config.js'
-import { hostPort } from '../listen.js'
+import { hostPort } from '../ports/addresses.js'
 import type { ChangeFeed } from './change-feed.js'
 
 /**

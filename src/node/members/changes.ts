@@ -4,8 +4,7 @@ import { toHex } from '../../base/bytes.js'
 import { featureSet } from '../../consensus/features.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
 import type { ChangeOutcome, MemberChange } from '../../consensus/member-change.js'
-import type { NodeReplica } from '../node-replica.js'
-import { SessionClient } from '../session-client.js'
+import type { RaftNode } from '../protocols/raft-membership.js'
 import { findMember, type KnownMember } from './known.js'
 
 const CHANGES = featureSet(['memberChanges'])
@@ -13,21 +12,21 @@ const BUSY_PAUSE_MS = 50
 
 /** Ends when the change is complete. It waits while another change is under way. */
 export async function carryOut(
-  replica: NodeReplica,
+  node: RaftNode,
   change: MemberChange,
   timeoutMs: number,
 ): Promise<ChangeOutcome> {
   const until = performance.now() + timeoutMs
-  const { leader } = replica.progress
-  if (leader !== replica.name) return { type: 'NotLeader', leader }
+  const { leader } = node.replica
+  if (leader !== node.name) return { type: 'NotLeader', leader }
   // From then on an older release takes no part, so the first change also ends an upgrade.
   const leaving = leavingBy(change)
-  const lost = leaving === undefined || replica.isConnected(leaving) ? undefined : leaving
-  const client = new SessionClient(replica)
+  const lost = leaving === undefined || node.members.isConnected(leaving) ? undefined : leaving
+  const { client } = node.requests
   const enabled = await client.enable(CHANGES, timeoutMs, lost)
   if (enabled.type !== 'Result') return { type: 'Refused', refusal: 'not-enabled' }
   for (;;) {
-    const outcome = await replica.changeMembers(change)
+    const outcome = await node.members.changeMembers(change)
     if (outcome.type !== 'Refused' || performance.now() >= until) return outcome
     const { refusal, feature } = outcome
     if (feature !== undefined) {
@@ -45,12 +44,17 @@ export async function carryOut(
  * turn.
  */
 function replacedBefore(
-  replica: NodeReplica,
+  node: RaftNode,
   { id, peerUrls }: KnownMember,
   urls: readonly string[],
 ): ChangeOutcome | null {
   const isThere = addedAt(id) > 1 && urls.every((url) => peerUrls.includes(url))
-  return isThere && replica.isConnected(id) ? replica.unchanged(id) : null
+  return isThere && node.members.isConnected(id) ? unchanged(node, id) : null
+}
+
+/** Returns the outcome of a change that was made before, or null while the node starts. */
+function unchanged({ replica: { core } }: RaftNode, id: NodeId): ChangeOutcome | null {
+  return core === undefined ? null : { type: 'Changed', id, configuration: core.configuration }
 }
 
 /** Returns the member that the change is to remove. If it is down, the release that it runs does not matter. */
@@ -63,32 +67,29 @@ function leavingBy(change: MemberChange): NodeId | undefined {
  * Resolves with null once this node leads and its list of members is committed, or with the outcome
  * for the caller. A follower's list may lack a member, and an uncommitted one may lose it again.
  */
-async function untilCommitted(
-  replica: NodeReplica,
-  timeoutMs: number,
-): Promise<ChangeOutcome | null> {
+async function untilCommitted(node: RaftNode, timeoutMs: number): Promise<ChangeOutcome | null> {
   for (const until = performance.now() + timeoutMs; ; await sleep(BUSY_PAUSE_MS)) {
-    const { leader } = replica.progress
-    if (leader !== replica.name) return { type: 'NotLeader', leader }
-    if (!replica.isChanging) return null
+    const { leader } = node.replica
+    if (leader !== node.name) return { type: 'NotLeader', leader }
+    if (!node.members.isChanging) return null
     if (performance.now() >= until) return { type: 'Refused', refusal: 'busy' }
   }
 }
 
 /** From now on only the holder of the token can join as the new member with this URL. */
 export async function setJoinToken(
-  replica: NodeReplica,
+  node: RaftNode,
   { peerUrl, tokenHash }: { readonly peerUrl: string; readonly tokenHash: Uint8Array },
   timeoutMs: number,
 ): Promise<ChangeOutcome> {
-  const early = await untilCommitted(replica, timeoutMs)
+  const early = await untilCommitted(node, timeoutMs)
   if (early !== null) return early
   // A member that is replaced may have the same URL.
-  const found = replica.members.filter(({ peerUrls }) => peerUrls.includes(peerUrl))
+  const found = node.members.list.filter(({ peerUrls }) => peerUrls.includes(peerUrl))
   const member = found.find(({ hasJoined }) => !hasJoined) ?? found[0]
   if (member === undefined) return { type: 'Refused', refusal: 'not-found' }
   const change = { type: 'SetJoinToken', id: member.id, tokenHash: toHex(tokenHash) } as const
-  return await carryOut(replica, change, timeoutMs)
+  return await carryOut(node, change, timeoutMs)
 }
 
 /**
@@ -96,16 +97,20 @@ export async function setJoinToken(
  * again, it finds the one that was added.
  */
 export async function replaceMember(
-  replica: NodeReplica,
+  node: RaftNode,
   { member, peerUrls }: { readonly member: string; readonly peerUrls: readonly string[] },
   timeoutMs: number,
 ): Promise<ChangeOutcome> {
-  const early = await untilCommitted(replica, timeoutMs)
+  const early = await untilCommitted(node, timeoutMs)
   if (early !== null) return early
-  const old = findMember(replica.members, member)
+  const old = findMember(node.members.list, member)
   if (old === undefined) return { type: 'Refused', refusal: 'not-found' }
-  const done = replica.successorOf(old.id) ?? replacedBefore(replica, old, peerUrls)
+  const successor = node.replica.core?.configuration.members.find(
+    ({ details }) => details?.replaces === old.id,
+  )
+  const done =
+    successor !== undefined ? unchanged(node, successor.id) : replacedBefore(node, old, peerUrls)
   if (done !== null) return done
   const change = { type: 'Add', name: '', peerUrls, promotes: true, replaces: old.id } as const
-  return await carryOut(replica, change, timeoutMs)
+  return await carryOut(node, change, timeoutMs)
 }

@@ -14,8 +14,10 @@ import {
 import { addedAt } from '../../consensus/ids.js'
 import { dataRefused, diskFailed } from '../../replica/errors.js'
 import { formLog } from '../../replica/storage.js'
-import { clusterOf } from '../data-dir.js'
+import { clusterOf } from '../data/data-dir.js'
+import type { Node } from '../node.js'
 import type { Opened } from '../open.js'
+import type { Typed } from '../protocols/protocol.js'
 import type { MajorityStart } from './forming.js'
 import { joinLate } from './joining.js'
 import { membersOfFlags } from './known.js'
@@ -27,27 +29,26 @@ const WAIT_MS_MIN = 1_000
 const LOOK_MS = 2_000
 const WARNING_MS = 60_000
 
-type Typed = { readonly type: string }
-
 /** Never resolves if the node ends before. Throws NodeError. */
 export async function form<M extends Typed, R extends Typed>(opened: Opened<M, R>): Promise<void> {
-  const { config, consensus, storage, dataDir, forming, served, self, log } = opened
+  const { node, consensus, storage } = opened
+  const { config, dataDir, self, log } = node
+  const { forming } = node.members
   const initial = membersOfFlags(config).map(({ id }) => id)
   const { uid } = dataDir.identity
-  const majority = config.firstStart === 'majority' ? majorityStart(opened) : null
+  const majority = config.firstStart === 'majority' ? majorityStart(node) : null
   const { members, isLate } = await forming.begin({ id: config.name, uid }, initial, majority)
   if (isLate) {
     await dataDir.clearFormedBy()
-    served.waits('the cluster has formed without this member: waiting for its leader')
-    await joinLate({ ...opened, uid, clusterId: clusterOf(dataDir.identity) })
+    node.replica.why = 'the cluster has formed without this member: waiting for its leader'
+    await joinLate({ ...node, uid, clusterId: clusterOf(dataDir.identity) })
   }
   await new Promise<void>((done) => formLog(storage, consensus, { self, members }, done))
   await dataDir.setFormed()
   log.info({ members }, 'the cluster has formed')
 }
 
-function majorityStart<M extends Typed, R extends Typed>(opened: Opened<M, R>): MajorityStart {
-  const { config, dataDir, host, life } = opened
+function majorityStart({ config, dataDir, host, life }: Node): MajorityStart {
   const file = dataDir.file(VOTE_FILE)
   const failed = (error: unknown) =>
     diskFailed(`${file}: ${error instanceof Error ? error.message : String(error)}`)
@@ -82,30 +83,29 @@ function majorityStart<M extends Typed, R extends Typed>(opened: Opened<M, R>): 
  * 2. A stops, and B is wiped.
  * 3. C starts for the first time. Neither it nor B can tell that there was a cluster, and they form one.
  */
-export async function warnOfAbsent<M extends Typed, R extends Typed>(
-  opened: Opened<M, R>,
-): Promise<void> {
-  const { config, dataDir, host, forming, served, life, log } = opened
+export async function warnOfAbsent(node: Node): Promise<void> {
+  const { config, dataDir, host, members, status, life, log } = node
   const file = dataDir.file(VOTE_FILE)
   const hasVoted = await host.disk.exists(file)
   const absent = () =>
-    served.members
+    members.list
       .map(({ id }) => id)
       .filter((id) => id !== config.name && addedAt(id) === 1)
-      .filter((id) => served.uidOf(id) === '' || (hasVoted && !forming.hasFormed(id)))
+      .filter((id) => members.uidOf(id) === '' || (hasVoted && !members.forming.hasFormed(id)))
   let warnAt = 0
   const look = (): void => {
     if (life.hasEnded) return
     const names = absent()
-    served.formationWarning = names.length === 0 ? null : warningAbout(names)
-    if (served.formationWarning === null) {
+    if (names.length === 0) {
+      status.warnings.delete('formation')
       if (warnAt > 0) log.info({}, 'every initial member has joined the cluster')
       if (hasVoted) host.disk.remove(file).catch(() => {})
       return
     }
+    status.warnings.set('formation', warningAbout(names))
     if (life.clock.now() >= warnAt) {
       warnAt = life.clock.now() + WARNING_MS
-      log.warn({ absent: names }, served.formationWarning)
+      log.warn({ absent: names }, warningAbout(names))
     }
     life.clock.after(LOOK_MS, look)
   }

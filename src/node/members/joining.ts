@@ -22,12 +22,12 @@ import type { ClientTls } from '../../rpc/tls/dial.js'
 import { type Route, unary } from '../../rpc/types.js'
 import { GO_ON_WITHOUT } from '../../wal/refusal.js'
 import type { NodeConfig } from '../config.js'
-import { adviceForEtcdData } from '../etcd-directory.js'
+import { adviceForEtcdData } from '../data/etcd-directory.js'
 import type { Disk } from '../host/disk.js'
 import type { Host } from '../host/host.js'
 import { onDisk } from '../host/small-file.js'
 import type { Life } from '../life.js'
-import type { NodeReplica } from '../node-replica.js'
+import type { RaftNode } from '../protocols/raft-membership.js'
 import { CallProof } from './call-proof.js'
 import { carryOut } from './changes.js'
 import {
@@ -233,7 +233,7 @@ const WHY: { readonly [K in ChangeRefusal]?: string } = {
  * cluster was formed.
  */
 export function joinRoute(
-  replica: NodeReplica,
+  node: RaftNode,
   cluster: () => Omit<JoinResponse, 'nodeId' | 'members' | 'proof'>,
   { peerAuth, clusterToken }: NodeConfig,
 ): Route {
@@ -254,27 +254,27 @@ export function joinRoute(
     // An empty uid would look like a member that has not joined, and use up its token.
     if (!UID.test(request.uid))
       throw new RpcError(Code.FAILED_PRECONDITION, 'the id of the data directory is malformed')
-    if (!(await isUpToDate(replica))) throw notLeading()
-    const { members } = replica
+    if (!(await isUpToDate(node))) throw notLeading()
+    const members = node.members.list
     const answer = (nodeId: string): JoinResponse => {
-      const response = { ...cluster(), nodeId, members: [...replica.members], proof: EMPTY }
+      const response = { ...cluster(), nodeId, members: [...node.members.list], proof: EMPTY }
       return { ...response, proof: proof.of(responseBytes(request, response)) }
     }
     const { uid, name, peerUrls } = request
     // Any member can refuse a node. Only the leader can admit it, so the node asks all members.
-    const leads = replica.progress.leader === replica.name
+    const leads = node.replica.leads
     if (request.clusterId !== '') {
       if (!leads) throw notLeading()
-      await bindLate(replica, request)
+      await bindLate(node, request)
       return answer(name)
     }
-    const isAbsent = ({ id }: KnownMember) => addedAt(id) === 1 && replica.uidOf(id) === ''
+    const isAbsent = ({ id }: KnownMember) => addedAt(id) === 1 && node.members.uidOf(id) === ''
     if (members.some((one) => isAbsent(one) && one.peerUrls.some((url) => peerUrls.includes(url))))
       throw new RpcError(Code.FAILED_PRECONDITION, IS_INITIAL)
     const joining = members.find(
       (one) => one.peerUrls.some((url) => peerUrls.includes(url)) && !one.hasJoined,
     )
-    const known = joining ?? members.find(({ id }) => replica.uidOf(id) === uid)
+    const known = joining ?? members.find(({ id }) => node.members.uidOf(id) === uid)
     if (known === undefined)
       throw new RpcError(
         Code.NOT_FOUND,
@@ -283,7 +283,7 @@ export function joinRoute(
     if (!leads) throw notLeading()
     const shown = request.token.length === 0 ? {} : { tokenHash: toHex(digest(request.token)) }
     const change = { type: 'Join', id: known.id, uid, name, ...shown } as const
-    const outcome = await replica.changeMembers(change)
+    const outcome = await node.members.changeMembers(change)
     if (outcome.type === 'Changed') return answer(known.id)
     if (outcome.type === 'Refused' && !isPassing(outcome))
       throw new RpcError(
@@ -295,9 +295,9 @@ export function joinRoute(
 }
 
 /** Asks a quorum, since a follower or a former leader may not know the new member yet. */
-async function isUpToDate(replica: NodeReplica): Promise<boolean> {
-  const { type } = await new Promise<ReadOutcome>((done) => replica.read(TIMEOUT_MS, done))
-  return type === 'Ready' || (type === 'Unsupported' && replica.progress.leader === replica.name)
+async function isUpToDate(node: RaftNode): Promise<boolean> {
+  const { type } = await new Promise<ReadOutcome>((done) => node.requests.read(TIMEOUT_MS, done))
+  return type === 'Ready' || (type === 'Unsupported' && node.replica.leads)
 }
 
 function notLeading(): RpcError {
@@ -313,13 +313,10 @@ function isPassing({ refusal, feature }: Extract<ChangeOutcome, { type: 'Refused
 }
 
 /** Binds an initial member that the cluster has formed without. Throws RpcError. */
-async function bindLate(
-  replica: NodeReplica,
-  { clusterId, name, uid }: JoinRequest,
-): Promise<void> {
-  if (clusterId !== replica.clusterId || addedAt(name) > 1)
+async function bindLate(node: RaftNode, { clusterId, name, uid }: JoinRequest): Promise<void> {
+  if (clusterId !== node.members.clusterId || addedAt(name) > 1)
     throw new RpcError(Code.FAILED_PRECONDITION, 'it belongs to another cluster')
-  const outcome = await carryOut(replica, { type: 'Join', id: name, uid, name }, TIMEOUT_MS)
+  const outcome = await carryOut(node, { type: 'Join', id: name, uid, name }, TIMEOUT_MS)
   if (outcome.type === 'Changed') return
   const why = outcome.type === 'Refused' ? outcome.refusal : outcome.type
   if (why !== 'joined-before')

@@ -13,7 +13,7 @@ import { DISK_FULL, dataRefused, diskFailed } from '../../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../../wal/refusal.js'
 import type { InitialMember, ListenAddress, NodeConfig } from '../config.js'
 import { type Disk, realDisk } from '../host/disk.js'
-import { endpointOf, hostPort } from '../listen.js'
+import { endpointOf, hostPort } from '../ports/addresses.js'
 
 export const MEMBERS_FILE = 'members.json'
 const FORMAT = 1

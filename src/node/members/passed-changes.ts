@@ -17,7 +17,7 @@ import { noLeader } from '../../server/etcd/streams.js'
 import { type CallerProof, type Identity, tokenOf } from '../../server/etcd/users/identity.js'
 import { type AuditTrail, addressOf, isRefusal, namesIn } from '../../server/etcd/users/trail.js'
 import type { PeerAuth } from '../config.js'
-import type { NodeReplica } from '../node-replica.js'
+import type { RaftNode } from '../protocols/raft-membership.js'
 import { CallProof, type PeerPort, standingOf } from './call-proof.js'
 import { endpointsOf } from './known.js'
 
@@ -36,25 +36,32 @@ export interface PassedChanges {
   >
 }
 
+/** For a machine that has no users. */
+export const NO_USERS: PassedChanges['users'] = {
+  enabled: false,
+  serves: true,
+  nameOf: () => '',
+  untilKnown: () => null,
+  admitRoot: () => Promise.resolve(),
+  admitRootNamed: () => Promise.resolve(),
+}
+
 interface FollowerParts {
   readonly peerAuth: PeerAuth
   readonly toPeers: ConnectOptions
   readonly users: Pick<Identity, 'nameOf'>
 }
 
-export function passOnTo(
-  replica: NodeReplica,
-  { peerAuth, toPeers, users }: FollowerParts,
-): PassOn {
+export function passOnTo(node: RaftNode, { peerAuth, toPeers, users }: FollowerParts): PassOn {
   const { secret, mode } = peerAuth
   const proof = new CallProof(secret, PURPOSE)
   return async (method, request, call, timeoutMs) => {
-    const { leader } = replica.progress
-    const endpoint = endpointsOf(replica.members, replica.name).get(leader ?? '')
+    const { leader } = node.replica
+    const endpoint = endpointsOf(node.members.list, node.name).get(leader ?? '')
     if (endpoint === undefined) throw noLeader()
     const unsigned = {
-      clusterId: replica.clusterId,
-      appliedIndex: replica.appliedIndex(),
+      clusterId: node.members.clusterId,
+      appliedIndex: node.replica.appliedIndex(),
       nonce: randomBytes(NONCE_BYTES),
       method: method.path,
       request: method.request.encode(request),
@@ -83,7 +90,7 @@ export function passOnTo(
 }
 
 export function passedChangesRoute(
-  replica: NodeReplica,
+  node: RaftNode,
   { routes, users }: PassedChanges,
   { port, trail }: { readonly port: PeerPort; readonly trail: AuditTrail },
 ): Route {
@@ -92,13 +99,13 @@ export function passedChangesRoute(
   const admit = async (sent: ChangeMembersRequest, context: CallContext): Promise<string> => {
     const { certificate } = context
     const isSealed = proof.isGood(requestBytes(sent), sent.proof)
-    const standing = standingOf({ certificate, isSealed }, port, replica.members)
-    if (standing === 'stranger' || sent.clusterId !== replica.clusterId)
+    const standing = standingOf({ certificate, isSealed }, port, node.members.list)
+    if (standing === 'stranger' || sent.clusterId !== node.members.clusterId)
       throw new RpcError(Code.PERMISSION_DENIED, 'only for members of this cluster')
     // The follower tries again until it has the same configuration, and a new cluster its first users.
     // Indices of configurations cannot be compared, since a restarted member only knows that of its
     // snapshot.
-    if (sent.appliedIndex < replica.configuredAt || !users.serves) throw noLeader()
+    if (sent.appliedIndex < node.members.configuredAt || !users.serves) throw noLeader()
     if (standing === 'member') {
       await users.admitRootNamed(sent.user)
       return sent.user

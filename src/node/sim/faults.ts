@@ -59,7 +59,7 @@ export async function strikeUntilHealed(
   while (plan.faults.length > 0 && (await cluster.pause(plan.faultMs))) {
     const members = cluster.members.filter(({ isSupervised }) => isSupervised)
     if (members.length === 0) continue
-    const leader = members.find(({ node }) => node?.replica.numbers().isLeader === true)
+    const leader = members.find(({ node }) => node?.status.numbers().isLeader === true)
     const member = leader !== undefined && world.chance(0.4) ? leader : cluster.one(...members)
     const kind = cluster.one(...plan.faults)
     const ms = world.int(10, cluster.one(300, 2_000, LASTS_MS_MAX))

@@ -56,7 +56,7 @@ export class FirstStart {
       members.every((one) => bindsAll(one, members)),
     )
     await cluster.until('the warnings end', () =>
-      members.every(({ node }) => node?.replica.formationWarning === null),
+      members.every(({ node }) => node?.status.warnings.has('formation') === false),
     )
   }
 
@@ -128,6 +128,6 @@ function identityOf(disk: Member['disk']): { readonly formed?: boolean; readonly
 
 function bindsAll({ node }: Member, members: readonly Member[]): boolean {
   return members.every(
-    ({ config, disk }) => node?.replica.uidOf(config.name) === identityOf(disk).uid,
+    ({ config, disk }) => node?.members.uidOf(config.name) === identityOf(disk).uid,
   )
 }

@@ -96,7 +96,7 @@ export class Operator {
       const { voters = [], votersOutgoing = [] } =
         replica?.running?.driver.coreStatus.configuration ?? {}
       // Until the joint configuration is left, the former majority is needed as well.
-      const isVoter = voters.includes(replica?.name ?? '') && votersOutgoing.length === 0
+      const isVoter = voters.includes(member.node?.name ?? '') && votersOutgoing.length === 0
       return isVoter && (await this.#listed(member))?.isLearner === false
     })
     if (replaced !== null)
@@ -162,7 +162,7 @@ async function requireRefusal(cluster: Cluster, member: Member, why: string): Pr
   for (let starts = 0; starts < 2; starts++) {
     member.start()
     await cluster.until(`${member.label} is refused ${why}`, () => {
-      const hasStarted = member.node?.replica.readiness.hasStarted === true
+      const hasStarted = member.node?.status.readiness.hasStarted === true
       check(!hasStarted, 'refused', () => `${member.label} takes part ${why}`)
       return member.process === null
     })
@@ -196,7 +196,7 @@ async function restoreCopy(cluster: Cluster, member: Member): Promise<boolean> {
   await cluster.until(`${member.label} meets the others`, () =>
     cluster.members.every((other) => {
       const met = other.disk.files.content(`${DATA_DIR}/peers.json`)
-      const own = member.node?.replica.status().incarnation
+      const own = member.node?.status.report().incarnation
       return other === member || (met !== null && latin1Decode(met).includes(`: ${own},`))
     }),
   )
@@ -224,7 +224,7 @@ async function loseSecond(cluster: Cluster, member: Member): Promise<boolean> {
   const { files } = disk
   const segments = () => files.paths().filter((path) => path.startsWith(LOG))
   if (node === null || node.replica.running === null) return false
-  const { lastIndex } = node.replica.progress
+  const { lastIndex } = node.replica.running.driver.coreStatus
   const before = new Map(segments().map((path) => [path, files.content(path)]))
   await cluster.sleep(1_000)
   const marked = files.content(`${DATA_DIR}/${COMMIT_FILE}`)

@@ -10,9 +10,9 @@ export async function checkReadiness(cluster: Cluster, member: Member): Promise<
   const { process, label } = member
   const least = committedWithout(cluster, member)
   for (; least > 0 && member.process === process; await cluster.sleep(LOOK_MS)) {
-    const replica = member.node?.replica
-    if (replica === undefined || replica.notReady() !== null) continue
-    const applied = replica.appliedIndex()
+    const { node } = member
+    if (node === null || node.status.notReady() !== null) continue
+    const applied = node.replica.appliedIndex()
     check(applied >= least, 'ready', () => `${label} is ready with ${applied} of ${least} entries`)
     return cluster.mark('ready-compared')
   }

@@ -132,7 +132,7 @@ export class ReplicaOperator {
   async #order(client: Client, change: KeyChange): Promise<void> {
     const cluster = this.#cluster
     cluster.world.tell(() => `operator: a key for ${change.replica}`)
-    const hasBegun = ({ node }: Member) => epochOf(node?.replica.progress.term ?? 0) >= change.epoch
+    const hasBegun = ({ node }: Member) => epochOf(node?.replica.term ?? 0) >= change.epoch
     await cluster.until(`epoch ${change.epoch} begins`, async () => {
       if (!cluster.members.some(hasBegun)) await attempt(() => client.changeKey(change))
       return cluster.members.some(hasBegun)
@@ -142,7 +142,7 @@ export class ReplicaOperator {
 }
 
 function isReady({ node }: Member): boolean {
-  return node?.replica.notReady() === null
+  return node?.status.notReady() === null
 }
 
 /** The empty directory has some starts that no peer sees. Its core must never run. */

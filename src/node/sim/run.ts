@@ -5,8 +5,8 @@
 import { seededRandom } from '../../base/random.js'
 // Loaded before a run: time stands still while a module loads, but its code must not draw from the seed.
 import '../../client/pbft/engine.js'
-import '../pbft.js'
-import '../raft.js'
+import '../protocols/pbft.js'
+import '../protocols/raft.js'
 import 'jose'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import type { ProtocolName } from '../../consensus/protocols.js'

@@ -23,8 +23,8 @@ export async function showUnordered(
 ): Promise<() => Promise<void>> {
   const { runtime, world } = cluster
   const status = await cluster.until(`${member.label} runs`, () => {
-    const replica = member.node?.replica
-    return replica?.hasRun === true && replica.status()
+    const { node } = member
+    return node?.replica.hasRun === true && node.status.report()
   })
   world.tell(() => `${member.label} shows a change of ${change.replica} that was never ordered`)
   member.isSupervised = false

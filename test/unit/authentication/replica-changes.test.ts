@@ -24,7 +24,7 @@ import {
 } from '../../../src/crypto/cluster-file.js'
 import { successionProblem } from '../../../src/crypto/key-change-file.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
-import { PeerEpochs } from '../../../src/node/members/peer-epochs.js'
+import { PeerEpochs } from '../../../src/node/protocols/peer-epochs.js'
 import { named, signerOf, voice } from '../../support/keys.js'
 
 const nodesOf = (count: number) =>

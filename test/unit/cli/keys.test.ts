@@ -21,7 +21,7 @@ import { parseClusterFile, readClusterFile } from '../../../src/crypto/cluster-f
 import { readKeyFile } from '../../../src/crypto/key-file.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { isOpenToOthers } from '../../../src/crypto/private-file.js'
-import { readKeys } from '../../../src/node/key-files.js'
+import { readKeys } from '../../../src/node/protocols/key-files.js'
 import { FakePbft } from '../client/fake-pbft.js'
 import { MAIN, runHere as run } from './run.js'
 

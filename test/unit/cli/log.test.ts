@@ -20,7 +20,7 @@ import { RotatingFile } from '../../../src/cli/log/rotating-file.js'
 import { toServeConfig } from '../../../src/cli/serve-config.js'
 import { gather } from '../../../src/cli/serve-written.js'
 import { DEFAULT_TIMING } from '../../../src/node/config.js'
-import { Notices } from '../../../src/node/notices.js'
+import { Notices } from '../../../src/node/status/notices.js'
 
 const AT = Date.UTC(2026, 0, 2, 15, 4, 5, 60)
 let dir = ''

@@ -2,6 +2,7 @@
  * Nodes without consensus: real servers and services with one shared state machine, to test clients in isolation.
  * A test chooses the leader and how a node treats commands.
  */
+
 import type { Request } from '../../../src/consensus/contract.js'
 import { NO_FEATURES } from '../../../src/consensus/features.js'
 import type { TargetFaults } from '../../../src/gen/quorate/v1/faults.js'
@@ -14,7 +15,8 @@ import { createServer } from '../../../src/rpc/server.js'
 import type { Server } from '../../../src/rpc/types.js'
 import { faultRoutes } from '../../../src/server/fault-service.js'
 import { quorateRoutes } from '../../../src/server/quorate-service.js'
-import type { FaultSwitch, ServedReplica, TransferRefusal } from '../../../src/server/replica.js'
+import type { FaultSwitch, TransferRefusal } from '../../../src/server/served-node.js'
+import { nodeOf, type ServedParts } from '../../support/fake-node.js'
 
 export type Treatment =
   | 'execute'
@@ -64,7 +66,7 @@ export class FakeCluster {
   }
 }
 
-export class FakeNode implements ServedReplica, FaultSwitch {
+export class FakeNode implements ServedParts, FaultSwitch {
   readonly name: string
   readonly commandTimeoutMs = 5_000
   readonly commandBytesMax = 1.5 * 1024 * 1024
@@ -90,7 +92,7 @@ export class FakeNode implements ServedReplica, FaultSwitch {
 
   async listen(port = 0): Promise<void> {
     this.#server = createServer({
-      routes: [...quorateRoutes(this), ...faultRoutes(this)],
+      routes: [...quorateRoutes(nodeOf(this)), ...faultRoutes(this)],
       limits: CLIENT_PORT_LIMITS,
     })
     const { host, port: bound } = await this.#server.listen('127.0.0.1', port)
@@ -200,7 +202,7 @@ export class FakeNode implements ServedReplica, FaultSwitch {
     return this.byzantineOn.map((kind) => ({ kind, acted: 1 }))
   }
 
-  status(): StatusResponse {
+  report(): StatusResponse {
     const { leader, machine, nodes } = this.#cluster
     return {
       name: this.name,

@@ -19,8 +19,9 @@ import { CLIENT_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
 import type { Server } from '../../../src/rpc/types.js'
 import { quorateRoutes } from '../../../src/server/quorate-service.js'
-import type { ServedReplica, TransferRefusal } from '../../../src/server/replica.js'
+import type { TransferRefusal } from '../../../src/server/served-node.js'
 import { SignedReplies } from '../../../src/server/signed-replies.js'
+import { nodeOf, type ServedParts } from '../../support/fake-node.js'
 
 export type Lie =
   | 'none'
@@ -92,7 +93,7 @@ export class FakePbft {
   }
 }
 
-export class FakeReplica implements ServedReplica {
+export class FakeReplica implements ServedParts {
   readonly name: string
   readonly signer: Signer
   readonly commandTimeoutMs = 5_000
@@ -167,7 +168,7 @@ export class FakeReplica implements ServedReplica {
   }
 
   async listen(port = 0): Promise<void> {
-    this.#server = createServer({ routes: quorateRoutes(this), limits: CLIENT_PORT_LIMITS })
+    this.#server = createServer({ routes: quorateRoutes(nodeOf(this)), limits: CLIENT_PORT_LIMITS })
     const { host, port: bound } = await this.#server.listen('127.0.0.1', port)
     this.endpoint = `${host}:${bound}`
   }
@@ -241,7 +242,7 @@ export class FakeReplica implements ServedReplica {
     return { type: 'Refused', reason: 'PBFT' }
   }
 
-  status(): StatusResponse {
+  report(): StatusResponse {
     const keys = this.#cluster.keys
     if (this.lie === 'wrong-keys-told') keys[0]!.publicKey = new Uint8Array(32).fill(5)
     return {

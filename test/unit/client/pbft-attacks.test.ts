@@ -37,9 +37,9 @@ it('a replica that claims to be a cluster of one is not trusted, even if the key
     n1.lie = entry.requests[0]?.session === 0 ? 'none' : 'wrong-result'
     apply(entry)
   }
-  const status = n1.status.bind(n1)
+  const status = n1.report.bind(n1)
   const replicaKeys = [{ name: 'n1', publicKey: n1.signer.publicKey }]
-  n1.status = () => ({ ...status(), pbft: { ...status().pbft!, replicaKeys } })
+  n1.report = () => ({ ...status(), pbft: { ...status().pbft!, replicaKeys } })
   const found = await clientOf(cluster, { pbft: { signer: signerOf(77) } }).get('k')
   expect(utf8Decode(found!.value)).toBe('v')
 })
@@ -47,8 +47,8 @@ it('a replica that claims to be a cluster of one is not trusted, even if the key
 it("a replica with another one's name gets no proof for it if the cluster file contains the endpoints", async () => {
   const cluster = await clusterFor()
   const n4 = cluster.node('n4')
-  const status = n4.status.bind(n4)
-  n4.status = () => ({ ...status(), name: 'n1' })
+  const status = n4.report.bind(n4)
+  n4.report = () => ({ ...status(), name: 'n1' })
   let proofs = 0
   n4.signed.listen = () => {
     proofs++
@@ -104,9 +104,9 @@ it('a replica that uses the names of others excludes no client if the cluster fi
   const trust = { clusterId: 'c', replicas: cluster.keys }
   const newClient = () => clientOf(cluster, { pbft: { signer: signerOf(77), cluster: trust } })
   const n4 = cluster.node('n4')
-  const status = n4.status.bind(n4)
+  const status = n4.report.bind(n4)
   let name = 'n4'
-  n4.status = () => ({ ...status(), name })
+  n4.report = () => ({ ...status(), name })
   const proofs = new Map<string, Uint8Array>()
   n4.signed.listen = (proof) => {
     proofs.set(name, new Uint8Array(proof))

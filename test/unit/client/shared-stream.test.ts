@@ -352,8 +352,8 @@ describe('clients of one program over PBFT', () => {
     closing.push(cluster)
     const [first] = cluster.nodes
     let asked = 0
-    const status = first!.status.bind(first)
-    first!.status = () => {
+    const status = first!.report.bind(first)
+    first!.report = () => {
       asked++
       return status()
     }

@@ -25,8 +25,8 @@ import {
 } from '../../../src/consensus/formation/member-starts.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { Forming } from '../../../src/node/members/forming.js'
-import { markOfNewKey, ownStart, witnessesOf } from '../../../src/node/members/new-key.js'
 import { StartsFile } from '../../../src/node/members/starts-file.js'
+import { markOfNewKey, ownStart, witnessesOf } from '../../../src/node/protocols/new-key.js'
 import type { NodeError } from '../../../src/replica/errors.js'
 import { named, signerOf } from '../../support/keys.js'
 

@@ -200,16 +200,16 @@ describe('a gateway', () => {
   it('refuses to start for a Raft cluster, and names the solution', async () => {
     const cluster = await startCluster()
     for (const node of cluster.nodes) {
-      const told = node.status()
-      node.status = () => ({ ...told, protocol: 'raft' })
+      const told = node.report()
+      node.report = () => ({ ...told, protocol: 'raft' })
     }
     const started = startGateway(cluster)
     await expect(started).rejects.toThrow(/belong to a Raft cluster.*connect the clients to them/)
     await expect(started).rejects.toMatchObject({ exitCode: 2 })
     // One replica that reports another protocol is not enough.
     const other = await startCluster()
-    const told = other.node('n1').status()
-    other.node('n1').status = () => ({ ...told, protocol: 'raft' })
+    const told = other.node('n1').report()
+    other.node('n1').report = () => ({ ...told, protocol: 'raft' })
     await (await startGateway(other)).client.put('a', '1')
   })
 

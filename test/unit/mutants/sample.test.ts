@@ -9,10 +9,10 @@ import { changedFiles, sample } from '../../mutants/support/sample.js'
 const mutants = await loadMutants()
 
 it('the sample has forty bugs, those of the most recently changed files first', () => {
-  const chosen = sample(mutants, ['README.md', 'src/wal/writer.ts', 'src/node/listen.ts'])
+  const chosen = sample(mutants, ['README.md', 'src/wal/writer.ts', 'src/node/ports/listen.ts'])
   expect(chosen).toHaveLength(40)
   const files = [...new Set(chosen.map(({ file }) => file))]
-  expect(files.slice(0, 2)).toEqual(['wal/writer.ts', 'node/listen.ts'])
+  expect(files.slice(0, 2)).toEqual(['wal/writer.ts', 'node/ports/listen.ts'])
   expect(sample(mutants, [])).toHaveLength(40)
 })
 

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { Byzantine } from '../../../src/node/byzantine.js'
-import { ByzantineReplica } from '../../../src/node/byzantine-replica.js'
+import { Byzantine } from '../../../src/node/protocols/byzantine.js'
+import { ByzantineReplica } from '../../../src/node/protocols/byzantine-replica.js'
 
 it('counts Byzantine actions from when the behaviour was enabled', () => {
   let acted = 0

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { CatchUp } from '../../../src/node/readiness.js'
+import { CatchUp } from '../../../src/node/status/readiness.js'
 
 function left(...samples: readonly (readonly [at: number, entries: number, bytes?: number])[]) {
   const catchUp = new CatchUp()

@@ -4,9 +4,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { expect, it } from 'vitest'
 import { DEFAULT_HTTP, type NodeConfig } from '../../../src/node/config.js'
-import { dashboardOf } from '../../../src/node/dashboard.js'
+import { dashboardOf } from '../../../src/node/ports/dashboard.js'
 
-type Parts = Parameters<typeof dashboardOf>[1]
+type Parts = Parameters<typeof dashboardOf>[0]
 
 function open(protocol: NodeConfig['protocol'], identity: object | null) {
   const config: Partial<NodeConfig> = {
@@ -15,13 +15,14 @@ function open(protocol: NodeConfig['protocol'], identity: object | null) {
   }
   const kv = { auth: { enabled: true } }
   const parts = {
-    kv,
-    identity,
-    replica: { name: 'n1', catchingUp: () => null },
+    config,
+    name: 'n1',
+    replica: { kv },
+    requests: { users: identity && { identity }, signed: protocol === 'pbft' ? {} : null },
+    status: { catchingUp: () => null },
     tls: {},
-    routes: [],
   }
-  const { dashboard } = dashboardOf(config as NodeConfig, parts as unknown as Parts)
+  const { dashboard } = dashboardOf(parts as unknown as Parts, [], () => {})
   if (dashboard === undefined) throw new Error('there is no dashboard')
   return dashboard
 }

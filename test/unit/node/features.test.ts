@@ -6,20 +6,19 @@ import {
   READABLE,
 } from '../../../src/consensus/features.js'
 import type { NodeConfig } from '../../../src/node/config.js'
-import { NodeReplica } from '../../../src/node/node-replica.js'
-import type { NodeFacts, PeersView } from '../../../src/node/node-status.js'
+import { RaftMembership } from '../../../src/node/protocols/raft-membership.js'
 
 /** The node n1, with what its peers n2 and n3 have told about what they can read. */
-function nodeWith(readable: { readonly [peer: string]: Features | null }): NodeReplica {
+function nodeWith(readable: { readonly [peer: string]: Features | null }): RaftMembership {
   const address = { host: '10.0.0.1', port: 2380 }
   const config: Partial<NodeConfig> = {
     name: 'n1',
     limits: { commandTimeoutMs: 1_000, requestBytesMax: 1_000 } as NodeConfig['limits'],
     initialCluster: ['n1', 'n2', 'n3'].map((name) => ({ name, address })),
   }
-  const facts: Partial<NodeFacts> = { config: config as NodeConfig, now: () => 0 }
-  const peers: Partial<PeersView> = { readableBy: (id) => readable[id] ?? null }
-  return new NodeReplica(facts as NodeFacts, peers as PeersView)
+  const communicator = { readableBy: (id: string) => readable[id] ?? null }
+  const others = { replica: {}, protocol: {}, life: { atEnd() {} } }
+  return new RaftMembership({ name: 'n1', config, communicator, ...others } as never)
 }
 
 it('a feature can be enabled once every member has reported that it can read it', () => {

@@ -6,8 +6,8 @@ import {
   READABLE,
   releaseOf,
 } from '../../../src/consensus/features.js'
-import type { DataDirIdentity } from '../../../src/node/data-dir.js'
-import { firstFeatures } from '../../../src/node/first-features.js'
+import type { DataDirIdentity } from '../../../src/node/data/data-dir.js'
+import { firstFeatures } from '../../../src/node/requests/first-features.js'
 
 function member(formedBy: string | undefined) {
   const identity = { formedBy, features: NO_FEATURES }

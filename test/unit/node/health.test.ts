@@ -1,7 +1,7 @@
 /** What a member concludes from the reports of its peers. */
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { askQuorum, whyBehind } from '../../../src/node/health.js'
-import type { Running } from '../../../src/node/node-status.js'
+import type { Running } from '../../../src/node/local-replica.js'
+import { askQuorum, whyBehind } from '../../../src/node/status/health.js'
 import type { ReadDone } from '../../../src/replica/driver/outcomes.js'
 import { PbftCluster } from '../../support/pbft-cluster.js'
 
@@ -47,12 +47,12 @@ it.each([
 it('a member that has fallen far behind is not ready any more', () => {
   const { hears, running } = replicaOf(4)
   hears([20, 20, 821])
-  expect(whyBehind(running, 'pbft')).toBeNull()
+  expect(whyBehind(running, 32)).toBeNull()
   hears([821])
   const why = 'catching up: 10 of 821 entries are applied'
-  expect(whyBehind(running, 'pbft')).toBe(why)
+  expect(whyBehind(running, 32)).toBe(why)
   const follower = { ...running, driver: { coreStatus: { leaderCommit: 821 } } } as Running
-  expect(whyBehind(follower, 'raft')).toBe(why)
+  expect(whyBehind(follower, 100)).toBe(why)
 })
 
 it.each([

@@ -2,7 +2,7 @@
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, it } from 'vitest'
-import { type HttpParts, httpListener } from '../../../src/node/http.js'
+import { type HttpParts, httpListener } from '../../../src/node/ports/http.js'
 
 it('a gateway that cannot be loaded is reported and tried again', async () => {
   const errors: string[] = []

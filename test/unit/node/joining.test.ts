@@ -4,9 +4,9 @@ import type { ChangeRefusal, MemberChange } from '../../../src/consensus/member-
 import { type Role, uriOf } from '../../../src/crypto/certificate-names.js'
 import type { NodeConfig } from '../../../src/node/config.js'
 import { joinRoute } from '../../../src/node/members/joining.js'
-import type { NodeReplica } from '../../../src/node/node-replica.js'
 import { Code } from '../../../src/rpc/status.js'
 import type { CallContext, Route } from '../../../src/rpc/types.js'
+import { nodeOf, type RaftParts } from '../../support/fake-node.js'
 
 const CLUSTER = { clusterId: 'c', etcdClusterId: '7', clusterToken: 'token', initialToken: 'token' }
 const NEW = { id: '9@2', name: '', peerUrls: ['http://n4:1'], isLearner: false, hasJoined: false }
@@ -21,10 +21,10 @@ function joining({
   refusal = 'busy' as ChangeRefusal,
 } = {}) {
   const asked: MemberChange[] = []
-  const replica: Partial<NodeReplica> = {
+  const replica: RaftParts = {
     name: 'n1',
-    progress: { leader, term: 2, lastIndex: 9 },
-    members: [NEW],
+    leads: leader === 'n1',
+    list: [NEW],
     uidOf: () => '',
     read: (_, done) => done(isDeposed ? { type: 'NotLeader', leader: null } : { type: 'Ready' }),
     changeMembers: (change) => {
@@ -34,7 +34,7 @@ function joining({
   }
   const config = { peerAuth: { secret, mode: null }, clusterToken: 'token' }
   const route = joinRoute(
-    replica as NodeReplica,
+    nodeOf(replica),
     () => CLUSTER,
     config as Partial<NodeConfig> as NodeConfig,
   ) as Route & { kind: 'unary' }

@@ -2,12 +2,7 @@ import { expect, it } from 'vitest'
 import type { Member } from '../../../src/consensus/contract.js'
 import { mayBeNew } from '../../../src/consensus/member-change.js'
 import type { NodeConfig } from '../../../src/node/config.js'
-import {
-  ConfigurationFollower,
-  type FollowerParts,
-} from '../../../src/node/members/configuration-follower.js'
-import { NodeReplica } from '../../../src/node/node-replica.js'
-import type { NodeFacts, PeersView, Running } from '../../../src/node/node-status.js'
+import { RaftMembership } from '../../../src/node/protocols/raft-membership.js'
 
 const described = (id: string): Member => ({
   ...{ id, uid: 'u' },
@@ -18,10 +13,7 @@ const described = (id: string): Member => ({
 function nodeOf(name: string, atStart: readonly string[]) {
   const initialCluster = atStart.map((name) => ({ name, address: { host: 'host', port: 1 } }))
   const config = { name, protocol: 'raft', limits: {}, initialCluster } as unknown as NodeConfig
-  const replica = new NodeReplica(
-    { config, signing: null, now: () => 0 } as NodeFacts,
-    {} as PeersView,
-  )
+  const replica = {}
   let peers = atStart.filter((id) => id !== name)
   const communicator = {
     setPeers: (all: Map<string, string>) => {
@@ -29,13 +21,13 @@ function nodeOf(name: string, atStart: readonly string[]) {
     },
     setFormed: () => {},
   }
-  const parts = { config, replica, communicator, dataDir: { identity: { formed: true } } }
-  const follower = new ConfigurationFollower(parts as unknown as FollowerParts)
+  const others = { protocol: {}, life: { atEnd() {} } }
+  const known = new RaftMembership({ name, config, replica, communicator, ...others } as never)
   const learns = (members: Member[], configuredAt: number, commitIndex: number) => {
     const coreStatus = { configuration: { members, learners: [] }, configuredAt, commitIndex }
-    replica.serve({ driver: { coreStatus } } as unknown as Running)
-    follower.followMembers()
-    return { members: replica.members.map(({ id }) => id), peers, isChanging: replica.isChanging }
+    Object.assign(replica, { core: coreStatus })
+    known.follow(coreStatus as never)
+    return { members: known.list.map(({ id }) => id), peers, isChanging: known.isChanging }
   }
   return { learns }
 }

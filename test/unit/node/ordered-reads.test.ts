@@ -2,18 +2,19 @@ import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
 import { encodeAnswer, encodeOk } from '../../../src/machine/answers.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
-import { etcdApi } from '../../../src/node/etcd.js'
-import { realHost } from '../../../src/node/host/host.js'
+import { SessionClient } from '../../../src/node/requests/session-client.js'
+import { Headers } from '../../../src/server/etcd/header.js'
+import { kvRoutes } from '../../../src/server/etcd/kv-service.js'
+import { nodeOf } from '../../support/fake-node.js'
 import { command, range } from '../machine/helpers.js'
 
 it('an ordered read leaves nothing in its session', async () => {
   const kv = new KvMachine()
   const asked: Request[] = []
   const replica = {
-    ...{ name: 'n1', commandTimeoutMs: 1_000, signing: null, progress: { term: 1, leader: 'n1' } },
+    commandTimeoutMs: 1_000,
     unavailable: () => null,
     catchingUp: () => null,
-    holds: () => {},
     // PBFT supports only ordered reads.
     read: (_: number, done: (outcome: unknown) => void) => done({ type: 'Unsupported' }),
     query: (query: Uint8Array) => kv.query(query),
@@ -24,12 +25,9 @@ it('an ordered read leaves nothing in its session', async () => {
       done({ type: 'Answer', bytes: isOpening ? opened : encodeOk(kv.query(request.command)) })
     },
   }
-  const address = { host: '127.0.0.1', port: 1 }
-  const config = {
-    ...{ name: 'n1', clusterToken: 't', pbft: null, initialCluster: [{ name: 'n1', address }] },
-    ...{ limits: { autoCompaction: null, quotaBytes: null }, timing: { electionTimeoutMs: 10 } },
-  }
-  const { routes } = etcdApi(config as never, { replica, kv, times: {}, host: realHost() } as never)
+  const backend = new SessionClient(nodeOf(replica as never))
+  const headers = new Headers({ cluster: '1', member: '1' }, () => 1)
+  const routes = kvRoutes({ backend, headers, space: { admit() {} } } as never)
   const route = routes.find(({ method }) => method.path.endsWith('KV/Range'))
   if (route?.kind !== 'unary') throw new Error('no such method')
   const request = command.range(range({ key: 'k' })).subarray(1)

@@ -2,8 +2,8 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
+import { PageReserve } from '../../../src/node/data/page-reserve.js'
 import { MemoryWatch } from '../../../src/node/host/memory.js'
-import { PageReserve } from '../../../src/node/page-reserve.js'
 import { speak } from '../machine/helpers.js'
 
 const MIB = 1024 * 1024

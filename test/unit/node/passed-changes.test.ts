@@ -8,13 +8,13 @@ import {
   passedChangesRoute,
   passOnTo,
 } from '../../../src/node/members/passed-changes.js'
-import type { NodeReplica } from '../../../src/node/node-replica.js'
 import { etcdCluster } from '../../../src/rpc/etcd-services.js'
 import { PEER_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
 import { type CallContext, unary } from '../../../src/rpc/types.js'
 import { authError } from '../../../src/server/etcd/errors.js'
 import { AuditTrail } from '../../../src/server/etcd/users/trail.js'
+import { nodeOf, type RaftParts } from '../../support/fake-node.js'
 
 const SECRET: PeerAuth = { secret: new Uint8Array(32).fill(1), mode: null }
 const ANOTHER: PeerAuth = { secret: new Uint8Array(32).fill(2), mode: null }
@@ -47,12 +47,12 @@ async function passOn(follower: PeerAuth, scenario: Scenario = {}) {
   const audit: object[] = []
   const replicaOf = (name: string, at: number, address = '') => {
     const place = { isLearner: false, hasJoined: true }
-    const replica: Partial<NodeReplica> = {
+    const replica: RaftParts = {
       ...{ name, clusterId: 'c', configuredAt: at, appliedIndex: () => applied },
-      progress: { leader: 'n1', term: 2, lastIndex: 9 },
-      members: [{ ...place, id: 'n1', name: 'n1', peerUrls: [`http://${address}`] }],
+      leader: 'n1',
+      list: [{ ...place, id: 'n1', name: 'n1', peerUrls: [`http://${address}`] }],
     }
-    return replica as NodeReplica
+    return nodeOf(replica)
   }
   const removal = unary(etcdCluster.memberRemove, ({ ID }: MemberRemoveRequest) => {
     removed.push(ID)

@@ -7,7 +7,7 @@ import { ReplicaKeys } from '../../../src/consensus/authentication/replica-keys.
 import { signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Commit, CommittedBatch } from '../../../src/consensus/pbft/messages.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
-import { pbftCodec } from '../../../src/node/pbft-codec.js'
+import { pbftCodec } from '../../../src/node/protocols/pbft-codec.js'
 import { CLUSTER, named, signerOf, voice } from '../../support/keys.js'
 
 const SIGNERS = [1, 2, 3, 4].map(signerOf)

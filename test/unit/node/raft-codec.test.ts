@@ -3,7 +3,7 @@ import { encodeMessage } from '../../../src/consensus/raft/codec.js'
 import { encodeEntry, packEntry } from '../../../src/consensus/raft/codec-parts.js'
 import { memoryOf } from '../../../src/consensus/raft/log.js'
 import type { AppendEntries, AppendEntriesReply } from '../../../src/consensus/raft/messages.js'
-import { messageEncoder } from '../../../src/node/raft.js'
+import { messageEncoder } from '../../../src/node/protocols/raft.js'
 
 const base = { type: 'AppendEntriesReply', term: 2, round: 1, incarnation: 5 } as const
 const accepted: AppendEntriesReply = { ...base, accepted: true, matchIndex: 7 }

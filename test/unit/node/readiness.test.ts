@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { Readiness } from '../../../src/node/readiness.js'
+import { Readiness } from '../../../src/node/status/readiness.js'
 
 /** Returns which promises have resolved after each tick. */
 async function play(...ticks: [now: number, isCaughtUp: boolean, orders: boolean][]) {

@@ -1,9 +1,8 @@
 import { expect, it } from 'vitest'
 import type { Configuration } from '../../../src/consensus/contract.js'
-import { READABLE } from '../../../src/consensus/features.js'
 import type { ChangeOutcome, MemberChange } from '../../../src/consensus/member-change.js'
 import { replaceMember, setJoinToken } from '../../../src/node/members/changes.js'
-import type { NodeReplica } from '../../../src/node/node-replica.js'
+import { nodeOf, type RaftParts } from '../../support/fake-node.js'
 
 const configuration: Configuration = {
   ...{ members: [], voters: [], votersOutgoing: [], learners: [], learnersNext: [] },
@@ -15,17 +14,17 @@ function leader(id: string, given: { connected: boolean; successor?: string }) {
   const asked: MemberChange[] = []
   const ended = (one: string): ChangeOutcome => ({ type: 'Changed', id: one, configuration })
   const known = { isLearner: false, hasJoined: true }
-  const replica: Partial<NodeReplica> = {
+  const successors =
+    given.successor === undefined ? [] : [{ id: given.successor, details: { replaces: id } }]
+  const replica: RaftParts = {
     name: 'n1',
-    progress: { leader: 'n1', term: 2, lastIndex: 9 },
-    features: READABLE,
-    commandTimeoutMs: 1_000,
-    members: [
+    leader: 'n1',
+    client: { enable: async () => ({ type: 'Result' }) } as never,
+    list: [
       { ...known, id: 'n1', name: 'n1', peerUrls: ['http://n1:1'] },
       { ...known, id, name: 'n2', peerUrls: ['http://n2:1'] },
     ],
-    successorOf: () => (given.successor === undefined ? null : ended(given.successor)),
-    unchanged: ended,
+    core: { configuration: { members: successors } } as never,
     isConnected: () => given.connected,
     changeMembers: (change) => {
       asked.push(change)
@@ -33,7 +32,7 @@ function leader(id: string, given: { connected: boolean; successor?: string }) {
     },
   }
   const request = { member: 'n2', peerUrls: ['http://n2:1'] }
-  return { asked, replica, replace: () => replaceMember(replica as NodeReplica, request, 1_000) }
+  return { asked, replica, replace: () => replaceMember(nodeOf(replica), request, 1_000) }
 }
 
 it('a lost member is replaced at its own address', async () => {
@@ -60,14 +59,14 @@ it('a replacement is not reported before its entry is committed', async () => {
   const { replica, replace } = leader('n2', { connected: false, successor: '8@2' })
   Object.assign(replica, { isChanging: true })
   const outcome = replace()
-  Object.assign(replica, { progress: { leader: 'n3' } })
+  Object.assign(replica, { leader: 'n3' })
   expect(await outcome).toEqual({ type: 'NotLeader', leader: 'n3' })
 })
 
 it('a follower that does not know a member yet names the leader', async () => {
   const { replica, replace } = leader('n2', { connected: false })
-  Object.assign(replica, { progress: { leader: 'n3' }, members: [] })
+  Object.assign(replica, { leader: 'n3', list: [] })
   const token = { peerUrl: 'http://n2:1', tokenHash: new Uint8Array(32) }
-  for (const outcome of [replace(), setJoinToken(replica as NodeReplica, token, 1_000)])
+  for (const outcome of [replace(), setJoinToken(nodeOf(replica), token, 1_000)])
     expect(await outcome).toEqual({ type: 'NotLeader', leader: 'n3' })
 })

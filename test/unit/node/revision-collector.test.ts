@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
-import { RevisionCollector } from '../../../src/node/store-maintenance.js'
+import { RevisionCollector } from '../../../src/node/data/revision-collector.js'
 import { speak } from '../machine/helpers.js'
 
 it('an idle node frees compacted revisions in slices', () => {

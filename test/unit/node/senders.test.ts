@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import type { Request } from '../../../src/consensus/contract.js'
 import { encodeFeatures, FEATURES, READABLE, releaseOf } from '../../../src/consensus/features.js'
 import { encodeAnswer } from '../../../src/machine/answers.js'
-import { Senders } from '../../../src/node/senders.js'
+import { Senders } from '../../../src/node/requests/senders.js'
 import type { SubmitDone, SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 
 const opening: Request = { session: 0, seq: 7, ackedThrough: 0, command: new Uint8Array(0) }

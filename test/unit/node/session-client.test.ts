@@ -2,11 +2,11 @@ import { expect, it } from 'vitest'
 import { encodeAnswer, encodeOk } from '../../../src/machine/answers.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
-import { SessionClient } from '../../../src/node/session-client.js'
-import type { ServedReplica } from '../../../src/server/replica.js'
+import { SessionClient } from '../../../src/node/requests/session-client.js'
+import { nodeOf, type ServedParts } from '../../support/fake-node.js'
 
 /** Answers after 50 ms, if the caller's timeout is long enough. */
-const submit: ServedReplica['submit'] = ({ session }, timeoutMs, done) => {
+const submit: ServedParts['submit'] = ({ session }, timeoutMs, done) => {
   const answer =
     session === 0 ? encodeAnswer({ type: 'SessionOpened', session: 1 }) : encodeOk(Uint8Array.of(0))
   if (timeoutMs < 50)
@@ -15,7 +15,7 @@ const submit: ServedReplica['submit'] = ({ session }, timeoutMs, done) => {
 }
 
 it('a caller with a long timeout is served although one with a short timeout opened the session', async () => {
-  const client = new SessionClient({ submit } as unknown as ServedReplica)
+  const client = new SessionClient(nodeOf({ submit }))
   const command = Uint8Array.of(1)
   const events: string[] = []
   // Timers of one process fire in the order of their times, however busy the machine is.
@@ -34,13 +34,13 @@ it.each([
   'an attempt to open a session that ends as $type fails no command with time left',
   async (unanswered) => {
     let attempts = 0
-    const submit: ServedReplica['submit'] = ({ session }, _, done) => {
+    const submit: ServedParts['submit'] = ({ session }, _, done) => {
       const opened = encodeAnswer({ type: 'SessionOpened', session: 1 })
       const bytes = session === 0 ? opened : encodeOk(Uint8Array.of(0))
       const isFirst = session === 0 && ++attempts === 1
       setImmediate(() => done(isFirst ? unanswered : { type: 'Answer', bytes }))
     }
-    const client = new SessionClient({ submit } as unknown as ServedReplica, { forward: true })
+    const client = new SessionClient(nodeOf({ submit }), { forward: true })
     const outcomes = await Promise.all([1, 2].map((n) => client.submit(Uint8Array.of(n), 60_000)))
     expect(outcomes.map(({ type }) => type)).toEqual(['Result', 'Result'])
     // The commands share the second attempt as well.
@@ -52,17 +52,14 @@ it('a command that is lost on its way to the leader does not block others', asyn
   const machine = new SessionMachine(new KvMachine())
   let index = 0
   // The leader dropped sequence number 1, which is forwarded again a second later.
-  const submit: ServedReplica['submit'] = (request, _, done) => {
+  const submit: ServedParts['submit'] = (request, _, done) => {
     if (request.session !== 0 && request.seq === 1 && index === 1) return
     const [bytes] = machine.applyEntry({ index: ++index, time: 0, requests: [request] })
     if (bytes !== undefined) setImmediate(() => done({ type: 'Answer', bytes }))
   }
-  const client = new SessionClient(
-    { submit, commandTimeoutMs: 5_000 } as unknown as ServedReplica,
-    {
-      forward: true,
-    },
-  )
+  const client = new SessionClient(nodeOf({ submit, commandTimeoutMs: 5_000 }), {
+    forward: true,
+  })
   void client.submit(new Uint8Array(0), 5_000)
   const seen = new Set<string>()
   for (let i = 0; i < 3_000; i++) seen.add((await client.submit(new Uint8Array(0), 5_000)).type)
@@ -75,12 +72,12 @@ it.each([
   { type: 'Indeterminate', reason: 'deposed' },
 ] as const)('forwards $type once', async (outcome) => {
   const asked: number[] = []
-  const submit: ServedReplica['submit'] = ({ session, seq }, _, done) => {
+  const submit: ServedParts['submit'] = ({ session, seq }, _, done) => {
     if (session !== 0) asked.push(seq)
     const bytes = encodeAnswer({ type: 'SessionOpened', session: 1 })
     setImmediate(() => done(session === 0 ? { type: 'Answer', bytes } : outcome))
   }
-  const client = new SessionClient({ submit } as unknown as ServedReplica)
+  const client = new SessionClient(nodeOf({ submit }))
   expect(await client.submit(Uint8Array.of(1), 1_000)).toEqual(outcome)
   expect(asked).toEqual([1])
 })
@@ -88,13 +85,13 @@ it.each([
 it('distributes commands over its sessions, and counts those that were not executed', async () => {
   const sessions = new Set<number>()
   let opened = 0
-  const submit: ServedReplica['submit'] = ({ session }, _, done) => {
+  const submit: ServedParts['submit'] = ({ session }, _, done) => {
     if (session !== 0) sessions.add(session)
     else setImmediate(() => done({ type: 'Answer', bytes: opening(++opened) }))
   }
   const opening = (session: number) => encodeAnswer({ type: 'SessionOpened', session })
   const options = { forward: true, sessions: 4 }
-  const client = new SessionClient({ submit } as unknown as ServedReplica, options)
+  const client = new SessionClient(nodeOf({ submit }), options)
   // There are no answers: each session takes 512 commands, and the next one is rejected at once.
   for (let i = 0; i < 4 * 512; i++) void client.submit(Uint8Array.of(1), 60_000)
   expect(await client.submit(Uint8Array.of(1), 60_000)).toMatchObject({ type: 'Overloaded' })
@@ -105,8 +102,8 @@ it('distributes commands over its sessions, and counts those that were not execu
 it('counts reads that were not confirmed', async () => {
   const outcomes = [{ type: 'Ready' }, { type: 'NotLeader', leader: null }] as const
   const asked = [...outcomes]
-  const read: ServedReplica['read'] = (_, done) => done(asked.shift()!)
-  const client = new SessionClient({ read } as unknown as ServedReplica)
+  const read: ServedParts['read'] = (_, done) => done(asked.shift()!)
+  const client = new SessionClient(nodeOf({ read }))
   expect([await client.read(1_000), await client.read(1_000)]).toEqual(outcomes)
   expect(client.outcomes).toMatchObject({ readsFailed: 1, readsSlow: 0 })
 })
@@ -125,12 +122,12 @@ it.each([
   'a command is sent again after a snapshot, and ends as %s if it %s',
   async (type, _, last) => {
     const asked: number[] = []
-    const submit: ServedReplica['submit'] = ({ session, seq }, _, done) => {
+    const submit: ServedParts['submit'] = ({ session, seq }, _, done) => {
       const bytes = encodeAnswer({ type: 'SessionOpened', session: 1 })
       if (session === 0) done({ type: 'Answer', bytes })
       else done(asked.push(seq) < 3 ? RESTORED : last)
     }
-    const client = new SessionClient({ submit } as unknown as ServedReplica, { forward: true })
+    const client = new SessionClient(nodeOf({ submit }), { forward: true })
     expect(await client.submit(Uint8Array.of(1), 1_000)).toMatchObject({ type })
     expect(asked).toEqual([1, 1, 1])
   },

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { findCorrupt } from '../../../src/node/members/state-checks.js'
+import { findCorrupt } from '../../../src/node/data/state-checks.js'
 
 type Known = Record<string, Record<number, string>>
 

@@ -7,9 +7,9 @@ import type {
 import type { SubmitOutcome } from '../../../src/replica/driver/outcomes.js'
 import { Code, type RpcError } from '../../../src/rpc/status.js'
 import type { ServerStream } from '../../../src/rpc/types.js'
-import type { ServedReplica } from '../../../src/server/replica.js'
 import type { Hear, SignedSubmissions } from '../../../src/server/signed-submissions.js'
 import { serveSubmitStream } from '../../../src/server/submit-stream.js'
+import { nodeOf, type ServedParts } from '../../support/fake-node.js'
 
 /** The client's end of the stream, controlled by the test. */
 class Caller {
@@ -25,7 +25,7 @@ class Caller {
     this.#ended = resolve
   })
 
-  constructor(replica: Partial<ServedReplica>) {
+  constructor(replica: Partial<ServedParts>) {
     const stream = {
       onMessage: (callback: Caller['ask']) => {
         this.ask = callback
@@ -46,7 +46,7 @@ class Caller {
       },
     } as unknown as ServerStream<SubmitCommandsRequest, SubmitCommandsResponse>
     const common = { unavailable: () => null, commandBytesMax: 1024, commandTimeoutMs: 1_000 }
-    serveSubmitStream(stream, { ...common, ...replica } as unknown as ServedReplica)
+    serveSubmitStream(stream, nodeOf({ ...common, ...replica }))
   }
 }
 

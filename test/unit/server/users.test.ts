@@ -1,4 +1,5 @@
 /** Commands of `quorate.v1` while users are enabled. */
+
 import { expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.js'
 import type { Request } from '../../../src/consensus/contract.js'
@@ -9,7 +10,7 @@ import { quorate } from '../../../src/rpc/services.js'
 import { admitted } from '../../../src/server/admission.js'
 import { ownCommand } from '../../../src/server/etcd/users/identity.js'
 import { quorateRoutes } from '../../../src/server/quorate-service.js'
-import type { ServedReplica } from '../../../src/server/replica.js'
+import { nodeOf, type ServedParts } from '../../support/fake-node.js'
 import { answer, auth } from '../machine/auth/helpers.js'
 import { command, put, range } from '../machine/helpers.js'
 import { refusal } from './etcd/member.js'
@@ -22,7 +23,7 @@ function setup(
 ) {
   const calls = callsOf()
   const { member, identity } = calls
-  const replica: Partial<ServedReplica> = {
+  const replica: Partial<ServedParts> = {
     commandBytesMax: 1_000_000,
     commandTimeoutMs: 1_000,
     unavailable: () => null,
@@ -37,7 +38,7 @@ function setup(
     query: (query) => member.kv.query(query),
     appliedIndex: () => 1,
   }
-  const routes = admitted(quorateRoutes(replica as ServedReplica, identity), { identity })
+  const routes = admitted(quorateRoutes(nodeOf(replica), identity), { identity })
   member.routes.push(...routes)
   const commandOf = (bytes: Uint8Array, session = 1) => ({
     command: { session, seq: 1, ackedThrough: 0, command: bytes, timeoutMs: 0 },

@@ -108,7 +108,7 @@ async function connectAsGoDoes(cluster: Cluster, member: Member, isSame: () => b
   }
   const ageMs = Math.round(member.process?.now ?? 0)
   check(
-    !isSame() || member.node?.replica.readiness.leaderChanges !== 0 || ageMs >= LEADERLESS_MS,
+    !isSame() || member.node?.status.readiness.leaderChanges !== 0 || ageMs >= LEADERLESS_MS,
     'connectable',
     () => `${member.label} accepts a client ${ageMs} ms after its start, and has known no leader`,
   )

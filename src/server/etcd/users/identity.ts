@@ -276,7 +276,9 @@ export function asCluster(backend: EtcdBackend, auth: KvMachine['auth']): EtcdBa
     enable: (features, timeoutMs) => backend.enable(features, timeoutMs),
     read: (timeoutMs) => backend.read(timeoutMs),
     query: backend.query === null ? null : (query) => backend.query?.(own(query)) ?? query,
-    commandTimeoutMs: backend.commandTimeoutMs,
+    get commandTimeoutMs() {
+      return backend.commandTimeoutMs
+    },
   }
 }
 

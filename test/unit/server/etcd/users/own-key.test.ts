@@ -1,4 +1,5 @@
 /** A PBFT node gives its clients the rights of the key with which it signs, and no others. */
+
 import { expect, test } from 'vitest'
 import { Consistency } from '../../../../../src/gen/quorate/v1/quorate.js'
 import { encodeCall } from '../../../../../src/machine/auth/caller.js'
@@ -9,7 +10,7 @@ import { admitted } from '../../../../../src/server/admission.js'
 import { Identity } from '../../../../../src/server/etcd/users/identity.js'
 import { SimpleTokens } from '../../../../../src/server/etcd/users/simple-tokens.js'
 import { quorateRoutes } from '../../../../../src/server/quorate-service.js'
-import type { ServedReplica } from '../../../../../src/server/replica.js'
+import { nodeOf, type ServedParts } from '../../../../support/fake-node.js'
 import { answer, auth, FEATURES, READ } from '../../../machine/auth/helpers.js'
 import { command, range } from '../../../machine/helpers.js'
 import { refusal } from '../member.js'
@@ -78,14 +79,14 @@ test('methods without a signature are rejected while users are on', async () => 
 
 test('a query that nobody signed is rejected while users are on, also if it names a caller', async () => {
   const { machine } = setup()
-  const replica: Partial<ServedReplica> = {
+  const replica: Partial<ServedParts> = {
     catchingUp: () => null,
     appliedIndex: () => 9,
     query: (bytes) => machine.query(bytes),
   }
   const read = command.range(range({ key: 'r' }))
   const forged = encodeCall({ type: 'Cluster', revision: 9 }, read)
-  const routes = admitted(quorateRoutes(replica as ServedReplica), {
+  const routes = admitted(quorateRoutes(nodeOf(replica)), {
     needsSignature: () => machine.auth.enabled,
   })
   const route = routes.find(({ method }) => method.path === quorate.query.path)

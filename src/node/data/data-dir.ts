@@ -1,0 +1,373 @@
+/**
+ * The data directory of a node. Only one process can use it at a time, and `node.json` records
+ * which node and cluster it belongs to. Each directory has a random uid. If the log is lost but the
+ * cluster knows the uid, the node is refused, because it may have made promises that it no longer
+ * remembers.
+ */
+
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import { messageOf, systemCode } from '../../base/error-code.js'
+import {
+  FEATURES,
+  type Features,
+  featureSet,
+  isFeature,
+  NO_FEATURES,
+  READABLE,
+  releaseOf,
+} from '../../consensus/features.js'
+import { addedAt } from '../../consensus/ids.js'
+import type { ProtocolName } from '../../consensus/protocols.js'
+import { dataRefused, diskFailed } from '../../replica/errors.js'
+import { REPLACE_OR_RESTORE } from '../../wal/refusal.js'
+import { type Disk, type Lock, realDisk } from '../host/disk.js'
+import { onDisk } from '../host/small-file.js'
+
+const FORMAT = 1
+export const IDENTITY_FILE = 'node.json'
+
+/** The node and cluster that a directory belongs to. */
+export interface Owner {
+  readonly clusterId: string
+  readonly nodeId: string
+  /** The protocol that wrote the log; another one could not read it. */
+  readonly protocol: ProtocolName
+}
+
+/** What else is recorded in a new directory. */
+export interface Mark {
+  readonly uid: string
+  /**
+   * Digest of the state that a restored cluster started with. It distinguishes this cluster from
+   * earlier ones with the same token.
+   */
+  readonly restoredFrom?: string | undefined
+  /** A random number, where the uid is none (members/new-key.ts). */
+  readonly firstIncarnation?: number | undefined
+}
+
+export interface DataDirIdentity extends Owner, Mark {
+  /** Whether the cluster has formed with this directory. If so, a log must exist. */
+  readonly formed: boolean
+  /** Raft: whether 0.3.0 or a later release has formed or restored the cluster. */
+  readonly isNew?: true | undefined
+  /** The release that formed or restored the cluster with this member, from 0.4.0 on. */
+  readonly formedBy?: string | undefined
+  /** Number of starts, including the current one. */
+  readonly starts: number
+  /** Why this directory must not be used any more. */
+  readonly refused?: string | undefined
+  /**
+   * The features that the cluster has enabled. A release that does not know one of them must not
+   * read this directory.
+   */
+  readonly features: Features
+  /** Set by `--force-new-cluster`. `clusterId` above is then that of the cluster before. */
+  readonly newCluster?: NewCluster | undefined
+}
+
+export interface NewCluster {
+  readonly id: string
+  /** False while the log may still name the members of the cluster before. */
+  readonly isComplete: boolean
+}
+
+/** Returns the id of the cluster that this directory takes part in. */
+export function clusterOf({ clusterId, newCluster }: DataDirIdentity): string {
+  return newCluster?.id ?? clusterId
+}
+
+export class DataDir {
+  readonly path: string
+  readonly disk: Disk
+  readonly #lock: Lock
+  #identity: DataDirIdentity
+  /** The most recent write of `node.json`. */
+  #writing: Promise<void> = Promise.resolve()
+
+  private constructor(path: string, disk: Disk, lock: Lock, identity: DataDirIdentity) {
+    this.disk = disk
+    this.path = path
+    this.#lock = lock
+    this.#identity = identity
+  }
+
+  /**
+   * Opens the directory and creates it if necessary. Throws NodeError if it is in use, belongs to
+   * another node, needs a later release or cannot be written.
+   */
+  static async open(
+    path: string,
+    owner: Owner,
+    ofNew = randomMark(),
+    disk: Disk = realDisk,
+  ): Promise<DataDir> {
+    await onDisk(path, () => disk.makeDirectory(path))
+    const lock = await disk.lock(path)
+    try {
+      const found = await readIdentity(disk, path)
+      if (found !== null) {
+        checkOwner(path, found, owner)
+        if (found.refused !== undefined) throw dataRefused(found.refused)
+        // Recorded before any message is sent, because the other members remember the number
+        // (consensus/formation/member-starts.ts).
+        const started = markedIfNew({ ...found, starts: found.starts + 1 })
+        await writeIdentity(disk, path, started)
+        return new DataDir(path, disk, lock, started)
+      }
+      const first = { formed: false, starts: 1, features: NO_FEATURES }
+      const formedBy = addedAt(owner.nodeId) === 1 ? releaseOf(READABLE) : undefined
+      const fresh = markedIfNew({ ...owner, ...ofNew, ...first, formedBy })
+      await writeIdentity(disk, path, fresh)
+      return new DataDir(path, disk, lock, fresh)
+    } catch (error) {
+      await lock.release()
+      throw error
+    }
+  }
+
+  get identity(): DataDirIdentity {
+    return this.#identity
+  }
+
+  file(name: string): string {
+    return join(this.path, name)
+  }
+
+  /** Resolves once this is on disk. */
+  async setFormed(): Promise<void> {
+    if (this.#identity.formed) return
+    this.#identity = { ...this.#identity, formed: true }
+    await this.#writeBehind()
+  }
+
+  /** Resolves once this is on disk. */
+  setFeatures(features: Features): Promise<void> {
+    this.#identity = { ...this.#identity, features }
+    return this.#writeBehind()
+  }
+
+  /** Records that the cluster may be older than this directory. Resolves once this is on disk. */
+  clearFormedBy(): Promise<void> {
+    this.#identity = { ...this.#identity, formedBy: undefined }
+    return this.#writeBehind()
+  }
+
+  /** Resolves once this is on disk. Earlier releases cannot use the directory any more. */
+  setNewCluster(newCluster: NewCluster): Promise<void> {
+    const features: Features = new Set([...this.#identity.features, 'upgrade', 'memberChanges'])
+    this.#identity = { ...this.#identity, features, newCluster }
+    return this.#writeBehind()
+  }
+
+  /**
+   * Undoes the count of a start that no other member can have heard of. Otherwise an outdated copy
+   * of a directory could pass for the newest:
+   *
+   * 1. A copy is started while the original runs, and ends because the port is taken.
+   * 2. A supervisor restarts it many times.
+   * 3. The original ends. The copy now has start number 40, which is higher than any that the other
+   *    members have seen.
+   *
+   * A first start that has not created its log leaves no trace: the next one may have another name.
+   */
+  async uncount(): Promise<void> {
+    const starts = this.#identity.starts - 1
+    if (starts === 0) {
+      if (!(await this.disk.exists(this.file('wal'))))
+        await this.disk.remove(this.file(IDENTITY_FILE))
+      return
+    }
+    this.#identity = { ...this.#identity, starts }
+    this.#writing = writeIdentity(this.disk, this.path, this.#identity)
+    await this.#writing
+  }
+
+  /**
+   * Records that this directory must not be used any more. Resolves once this is on disk. Without
+   * it an outdated copy could return to the cluster:
+   *
+   * 1. The copy makes its start 4. Another member has seen start 5 and refuses it.
+   * 2. A supervisor restarts the copy twice.
+   * 3. Its start 6 is higher than any that was seen, so it could vote although it has forgotten
+   *    earlier votes.
+   */
+  refuse(why: string): Promise<void> {
+    // Set first, so that every later write contains it too.
+    this.#identity = { ...this.#identity, refused: why }
+    return this.#writeBehind()
+  }
+
+  /** Writes `node.json` after the write that is under way. */
+  #writeBehind(): Promise<void> {
+    this.#writing = this.#writing
+      .catch(() => {})
+      .then(() => writeIdentity(this.disk, this.path, this.#identity))
+    return this.#writing
+  }
+
+  /**
+   * Releases the lock, even after a disk error, but only once the last write has ended: it could
+   * otherwise overwrite what the next process writes.
+   */
+  async close(): Promise<void> {
+    await this.#writing.catch(() => {})
+    await this.#lock.release()
+  }
+}
+
+/** Throws NodeError if `open` would refuse the directory for what it records. Changes nothing. */
+export async function checkIdentity(path: string, owner: Owner): Promise<void> {
+  const found = await readIdentity(realDisk, path)
+  if (found !== null) checkOwner(path, found, owner)
+  if (found?.refused !== undefined) throw dataRefused(found.refused)
+}
+
+/** Whether a node has used this directory before. */
+export async function isDataDir(path: string, disk: Disk = realDisk): Promise<boolean> {
+  return (await disk.exists(join(path, IDENTITY_FILE))) || (await disk.exists(join(path, 'wal')))
+}
+
+/**
+ * The mark outlasts the start, or users could take each other's sessions:
+ * 1. A cluster forms, and its members restart before the first request.
+ * 2. They take it for an upgraded one, and turn users on without the feature `senders`.
+ * 3. While a member is down, the feature cannot be enabled any more.
+ */
+function markedIfNew(identity: DataDirIdentity): DataDirIdentity {
+  const { protocol, nodeId, formed, restoredFrom, starts } = identity
+  // The first start of a restored directory follows the one that wrote it.
+  const isNew = formed ? restoredFrom !== undefined && starts <= 2 : addedAt(nodeId) === 1
+  return isNew && protocol === 'raft' ? { ...identity, isNew } : identity
+}
+
+function randomMark(): Mark {
+  return { uid: randomBytes(16).toString('hex') }
+}
+
+async function readIdentity(disk: Disk, path: string): Promise<DataDirIdentity | null> {
+  const file = join(path, IDENTITY_FILE)
+  let text: string
+  try {
+    text = await disk.read(file)
+  } catch (error) {
+    if (systemCode(error) !== 'ENOENT')
+      throw diskFailed(`${file} cannot be read: ${messageOf(error)}`)
+    if (await disk.exists(join(path, 'wal')))
+      throw dataRefused(`${path} has a log but no ${IDENTITY_FILE}. ${REPLACE_OR_RESTORE}`)
+    return null
+  }
+  const value = jsonOf(text)
+  requireReadable(path, value?.enabled)
+  const found = parse(value)
+  if (found === null) throw dataRefused(`${file} is damaged. ${REPLACE_OR_RESTORE}`)
+  const { format, ...identity } = found
+  if (format > FORMAT)
+    throw dataRefused(
+      `${file} is of format ${format}, which this version does not know; start a later version`,
+    )
+  return identity
+}
+
+type Json = { readonly [key: string]: unknown }
+
+function jsonOf(text: string): Json | null {
+  try {
+    const value: unknown = JSON.parse(text)
+    return isJson(value) ? value : null
+  } catch {
+    return null
+  }
+}
+
+function isJson(value: unknown): value is Json {
+  return typeof value === 'object' && value !== null
+}
+
+/**
+ * Throws NodeError if the directory uses a feature of a later release. Each feature is stored with
+ * the release that introduced it, so the message can name that release.
+ */
+function requireReadable(path: string, enabled: unknown): void {
+  const unknown = isJson(enabled)
+    ? Object.entries(enabled).filter(([name]) => !isFeature(name))
+    : []
+  const [, release] = unknown.at(-1) ?? []
+  if (release !== undefined) throw dataRefused(`${path}: ${needs(String(release))}`)
+}
+
+function needs(release: string): string {
+  return `the cluster of this data directory was upgraded to Quorate ${release}: start ${release} or later`
+}
+
+function parse(value: Json | null): (DataDirIdentity & { format: number }) | null {
+  if (value === null) return null
+  const { format, clusterId, nodeId, uid, formed, starts, protocol, enabled } = value
+  const restoredFrom = typeof value.restoredFrom === 'string' ? value.restoredFrom : undefined
+  if (typeof format !== 'number' || typeof formed !== 'boolean') return null
+  if (typeof starts !== 'number' || !Number.isSafeInteger(starts) || starts < 1) return null
+  if (typeof clusterId !== 'string' || typeof nodeId !== 'string' || typeof uid !== 'string')
+    return null
+  if (protocol !== 'raft' && protocol !== 'pbft') return null
+  const refused = value.refuses === EARLIER ? undefined : value.refused
+  if (refused !== undefined && typeof refused !== 'string') return null
+  const features = featureSet(isJson(enabled) ? Object.keys(enabled).filter(isFeature) : [])
+  const newCluster = newClusterOf(value.newCluster)
+  if (newCluster === null) return null
+  const isNew = value.isNew === true || undefined
+  const firstIncarnation =
+    typeof value.firstIncarnation === 'number' ? value.firstIncarnation : undefined
+  const formedBy = Object.values(FEATURES).find((release) => release === value.formedBy)
+  const of = { clusterId, nodeId, uid, firstIncarnation, restoredFrom, newCluster, isNew, formedBy }
+  return { format, ...of, protocol, formed, starts, refused, features }
+}
+
+/** Returns undefined if there is none, or null if it is damaged. */
+function newClusterOf(value: unknown): NewCluster | undefined | null {
+  if (value === undefined) return undefined
+  if (!isJson(value)) return null
+  const { id, isComplete } = value
+  return typeof id === 'string' && typeof isComplete === 'boolean' ? { id, isComplete } : null
+}
+
+/**
+ * Value of `refuses`: the reason in `refused` applies only to earlier releases. Without `refuses`
+ * it applies to all.
+ */
+const EARLIER = 'earlier releases'
+
+/**
+ * Writes the format of 0.1.0 until a feature is enabled. After that, 0.1.0 finds in `refused` why
+ * it cannot run here, prints it and exits.
+ */
+function jsonText({ features, refused, ...identity }: DataDirIdentity): string {
+  // In the order of their releases, the newest last.
+  const names = [...READABLE].filter((name) => features.has(name))
+  const enabled = Object.fromEntries(names.map((name) => [name, FEATURES[name]]))
+  const ofRelease = { refused: needs(releaseOf(features)), refuses: EARLIER }
+  const rest =
+    features.size === 0
+      ? { refused }
+      : { ...(refused === undefined ? ofRelease : { refused }), enabled }
+  return `${JSON.stringify({ format: FORMAT, ...identity, ...rest }, null, 2)}\n`
+}
+
+function checkOwner(path: string, found: DataDirIdentity, owner: Owner): void {
+  if (found.protocol !== owner.protocol)
+    throw dataRefused(
+      `${path} was written by ${found.protocol}, not ${owner.protocol}; check --protocol and --data-dir`,
+    )
+  if (found.nodeId !== owner.nodeId)
+    throw dataRefused(
+      `${path} belongs to node ${found.nodeId}, not ${owner.nodeId}; check --name and --data-dir`,
+    )
+  if (![found.clusterId, found.newCluster?.id].includes(owner.clusterId))
+    throw dataRefused(
+      `${path} belongs to cluster ${found.clusterId}, not ${owner.clusterId}; check --initial-cluster, --initial-cluster-token and --data-dir`,
+    )
+}
+
+async function writeIdentity(disk: Disk, path: string, identity: DataDirIdentity): Promise<void> {
+  await onDisk(path, () => disk.replace(join(path, IDENTITY_FILE), jsonText(identity)))
+}

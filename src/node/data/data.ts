@@ -1,0 +1,55 @@
+/** What a node does for its data by itself, with or without a client port. */
+import { releaseOf, unreadable } from '../../consensus/features.js'
+import type { Wal } from '../../wal/wal.js'
+import type { Node } from '../node.js'
+import { DiskGuard } from './disk-guard.js'
+import { StateChecks } from './state-checks.js'
+import { StoreMaintenance } from './store-maintenance.js'
+
+export class Data {
+  /**
+   * Whether the default quota and a divergence stop writes. Otherwise they are only reported, since
+   * 0.3.0 checked them only where it served etcd's API.
+   */
+  readonly isStrict: boolean
+  readonly disk: DiskGuard
+  /** Null if the state machine is an embedder's. */
+  readonly store: StoreMaintenance | null
+  /** Null until the log is open. */
+  wal: Pick<Wal, 'counters'> | null = null
+  readonly #node: Node
+  readonly #checks: StateChecks | null
+
+  constructor(node: Node) {
+    const { config, protocol, requests } = node
+    const { kv } = node.replica
+    this.#node = node
+    this.isStrict = config.listenClients.length > 0 && requests.users !== null
+    this.disk = new DiskGuard(node)
+    this.store = kv === null ? null : new StoreMaintenance(node, kv, this)
+    const isChecked = kv !== null && !protocol.certifiesState && config.stateCheckMs !== 0
+    this.#checks = isChecked ? new StateChecks(node, kv) : null
+  }
+
+  tick(now: number): void {
+    const { dataDir, replica, life } = this.#node
+    this.recordFeatures()
+    if (!dataDir.identity.formed && replica.appliedIndex() > 0) dataDir.setFormed().catch(life.fail)
+    this.store?.tick(now)
+    this.#checks?.tick(now)
+  }
+
+  /**
+   * Informs peers and, through the data directory, later starts with an older release of the
+   * enabled features.
+   */
+  recordFeatures(): void {
+    const { dataDir, communicator, replica, log, life } = this.#node
+    const { features } = replica.machine
+    // After a restart the log is replayed from the last snapshot, and enables fewer at first.
+    if (unreadable(features, dataDir.identity.features).size === 0) return
+    log.info({ features: [...features] }, `the cluster was upgraded to ${releaseOf(features)}`)
+    communicator.setFeatures(features)
+    dataDir.setFeatures(features).catch(life.fail)
+  }
+}

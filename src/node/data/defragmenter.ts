@@ -1,0 +1,249 @@
+/**
+ * Gives the memory and the disk space that compactions have freed back to the system: on request, and
+ * by itself once the store has shrunk and does not grow again.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Index } from '../../consensus/ids.js'
+import { ASK_FOR_SNAPSHOT } from '../../machine/kv/alarm-commands.js'
+import { CommandTag } from '../../machine/kv/commands.js'
+import type { KvMachine } from '../../machine/kv/kv-machine.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import { notExecuted } from '../../server/errors.js'
+import type { EtcdBackend } from '../../server/etcd/backend.js'
+import { etcdError, notServing } from '../../server/etcd/errors.js'
+import type { MemoryWatch } from '../host/memory.js'
+import type { Running } from '../local-replica.js'
+import type { Node } from '../node.js'
+import type { DiskGuard } from './disk-guard.js'
+
+const POLL_MS = 10
+/** A member without a majority waits so long for it, and then does what it can alone. */
+const ORDER_MS_MAX = 2_000
+/** Time for the other replicas to learn that a snapshot is wanted, before its index comes. */
+const NOTICE_MS = 150
+/** Empty commands that may be under way. */
+const UNANSWERED_MAX = 64
+/** Reads that began before the compaction are awaited so long. What they hold then is freed later. */
+const READERS_MS_MAX = 30_000
+const WORK_MS_MAX = 30 * 60_000
+/** A store has shrunk if it has lost this share, and so many bytes. */
+const SHRUNK_SHARE = 1 / 4
+const SHRUNK_BYTES_MIN = 4 * 1024 * 1024
+/** It is quiet if it grows by less than this share of what it lost, in so much time. */
+const QUIET_SHARE = 1 / 64
+const QUIET_MS = 10_000
+/** Lists the alarms. */
+const NO_CHANGE = Uint8Array.of(CommandTag.ALARM)
+
+export interface DefragmenterParts {
+  readonly kv: KvMachine
+  readonly node: Node
+  readonly backend: EtcdBackend
+  readonly disk: DiskGuard
+  readonly memory: MemoryWatch
+  /** Starts to free the garbage of the store, keeping no memory in reserve. */
+  readonly collect: () => void
+}
+
+export class Defragmenter {
+  readonly #parts: DefragmenterParts
+  #current: Promise<void> | null = null
+  /** Shared by all who ask meanwhile, as the current run may have begun before their compaction. */
+  #next: Promise<void> | null = null
+  /** The largest size of the store since the last run, or -1 before the first look. */
+  #peakBytes = -1
+  #quiet = { since: 0, bytesHeld: 0 }
+  /** The compact revision when the last run began. */
+  #compactRevision = -1
+  #unanswered = 0
+
+  constructor(parts: DefragmenterParts) {
+    this.#parts = parts
+  }
+
+  /** Resolves when the space is back. Throws RpcError. */
+  defragment(): Promise<void> {
+    if (this.#current === null) {
+      this.#current = this.#run().finally(() => {
+        this.#current = null
+      })
+      return this.#current
+    }
+    const again = (): Promise<void> => {
+      this.#next = null
+      return this.defragment()
+    }
+    this.#next ??= this.#current.then(again, again)
+    return this.#next
+  }
+
+  /** Waits for the work of a compaction. A small one is not worth a snapshot. Throws RpcError. */
+  async finishCompaction(): Promise<void> {
+    const { kv, disk } = this.#parts
+    this.#notePeak()
+    await this.#collect()
+    // The compaction has succeeded even if this fails, which is logged.
+    if (disk.isFull || this.#hasShrunk(kv.bytesHeld)) await this.defragment().catch(() => {})
+  }
+
+  /** To be called twice a second. */
+  tick(now: number): void {
+    const { kv, disk, memory } = this.#parts
+    const { bytesHeld, compactRevision } = kv
+    this.#notePeak()
+    const grown = bytesHeld - this.#quiet.bytesHeld
+    if (kv.collectable || Math.abs(grown) > QUIET_SHARE * (this.#peakBytes - bytesHeld))
+      this.#quiet = { since: now, bytesHeld }
+    if (this.#current !== null || kv.collectable || compactRevision < 0) return
+    const isNew = compactRevision !== this.#compactRevision
+    const isUrgent = isNew && (disk.isFull || memory.isLow(0))
+    if (isUrgent || (this.#hasShrunk(bytesHeld) && now - this.#quiet.since >= QUIET_MS))
+      this.defragment().catch(() => {})
+  }
+
+  #notePeak(): void {
+    const { kv, disk } = this.#parts
+    // After a start, the files tell how large the store was. They take up to twice its size.
+    if (this.#peakBytes < 0) this.#peakBytes = disk.usedBytes.snapshots / 2
+    this.#peakBytes = Math.max(this.#peakBytes, kv.bytesHeld)
+  }
+
+  #hasShrunk(bytesHeld: number): boolean {
+    return this.#peakBytes - bytesHeld >= Math.max(SHRUNK_BYTES_MIN, SHRUNK_SHARE * this.#peakBytes)
+  }
+
+  async #run(): Promise<void> {
+    const {
+      kv,
+      disk,
+      memory,
+      node: { log },
+    } = this.#parts
+    const began = performance.now()
+    try {
+      // The compaction may have come through another member.
+      await this.#order(NO_CHANGE)
+      this.#compactRevision = kv.compactRevision
+      await this.#collect()
+      this.#peakBytes = kv.bytesHeld
+      await this.#replaceFiles().finally(() => memory.collect())
+    } catch (error) {
+      log.warn({ error: error instanceof Error ? error.message : error }, 'failed to defragment')
+      throw error
+    }
+    const ms = Math.round(performance.now() - began)
+    const diskBytes = disk.usedBytes.log + disk.usedBytes.snapshots
+    log.info({ storeBytes: kv.bytesHeld, diskBytes, ms }, 'finished defragmenting')
+  }
+
+  async #collect(): Promise<void> {
+    const { kv, collect } = this.#parts
+    const end = performance.now() + READERS_MS_MAX
+    await this.#until(() => !kv.isHeldBack || performance.now() > end)
+    collect()
+    await this.#until(() => !kv.collectable)
+  }
+
+  /** Has a snapshot written, and deletes the older ones and the log before it. */
+  async #replaceFiles(): Promise<void> {
+    const { kv, disk } = this.#parts
+    const { snapshots } = this.#running
+    const { certifiesState } = this.#parts.node.protocol
+    const { pages } = kv.space
+    if (disk.isFull) await this.#removeOlder()
+    // Old and new files exist side by side for a moment.
+    if (pages !== null) pages.isDefragmenting = disk.spareBytes > pages.memoryBytes
+    try {
+      const wanted = await (certifiesState ? this.#askReplicas() : this.#nextIndex())
+      disk.snapshotWanted = wanted
+      const { lastUnwritten } = snapshots
+      await this.#until(() => {
+        const unwritten = snapshots.lastUnwritten
+        if (unwritten !== lastUnwritten && (unwritten?.index ?? 0) >= wanted) throw this.#noSpace()
+        if (this.#running.neededSnapshot >= wanted) return true
+        snapshots.endPause()
+        if (certifiesState) this.#advance(wanted)
+        return false
+      })
+    } finally {
+      disk.snapshotWanted = 0
+      if (pages !== null) pages.isDefragmenting = false
+    }
+    await this.#removeOlder()
+  }
+
+  /** An index has one snapshot, and that of the last one may still contain the garbage. */
+  async #nextIndex(): Promise<Index> {
+    await this.#order(NO_CHANGE)
+    return this.#running.machine.appliedIndex
+  }
+
+  /** Returns the index at which all replicas were asked for a snapshot of the compacted store. */
+  async #askReplicas(): Promise<Index> {
+    const { kv } = this.#parts
+    const asked = (): Index | null => {
+      const { index = 0, compactRevision = -1 } = kv.space.snapshotAsked ?? {}
+      return compactRevision >= this.#compactRevision ? index : null
+    }
+    if (asked() === null) {
+      await this.#order(ASK_FOR_SNAPSHOT)
+      await sleep(NOTICE_MS)
+    }
+    // A replica whose key may not raise alarms writes it alone.
+    return asked() ?? this.#running.machine.appliedIndex
+  }
+
+  /**
+   * Certified snapshots are written at checkpoints only, and an idle cluster would not reach the next. This does
+   * not wait for the answer, as slow commands may lie between the empty ones.
+   */
+  #advance(wanted: Index): void {
+    const { backend, node } = this.#parts
+    const { snapshots, driver } = this.#running
+    if (snapshots.isWriting || driver.coreStatus.snapshotIndex >= wanted) return
+    if (node.status.leaderlessMs > backend.commandTimeoutMs)
+      throw etcdError({ type: 'NotLeader', leader: null })
+    if (this.#unanswered >= UNANSWERED_MAX) return
+    this.#unanswered++
+    void backend.submit(NO_CHANGE, backend.commandTimeoutMs).finally(() => this.#unanswered--)
+  }
+
+  async #order(command: Uint8Array): Promise<void> {
+    const { backend, node } = this.#parts
+    if (node.status.leaderlessMs === 0) await backend.submit(command, ORDER_MS_MAX)
+  }
+
+  async #removeOlder(): Promise<void> {
+    let isDone = false
+    this.#running.removeOlderSnapshots(() => {
+      isDone = true
+    })
+    await this.#until(() => isDone && !this.#running.isRemovingLog)
+    await this.#parts.disk.measure()
+  }
+
+  async #until(isDone: () => boolean): Promise<void> {
+    for (const end = performance.now() + WORK_MS_MAX; !isDone(); await sleep(POLL_MS)) {
+      if (this.#parts.node.replica.running === null) throw notServing()
+      if (performance.now() > end)
+        throw new RpcError(Code.UNAVAILABLE, 'etcdserver: request timed out')
+    }
+  }
+
+  get #running(): Running {
+    const { running } = this.#parts.node.replica
+    if (running === null) throw notServing()
+    return running
+  }
+
+  #noSpace(): RpcError {
+    const advice = this.#parts.kv.space.needsWrite
+      ? 'the last revision keeps its deleted keys for watches, so disarm the alarm, put one key, then compact'
+      : 'free some space on it, or delete more keys, then compact'
+    return notExecuted(
+      Code.FAILED_PRECONDITION,
+      `quorate: a new snapshot does not fit on the disk beside the old one: ${advice} and defragment again`,
+    )
+  }
+}

@@ -1,0 +1,127 @@
+import type { DiskNeeds, Request } from '../../consensus/contract.js'
+import type { Index } from '../../consensus/ids.js'
+import { decodeCall } from '../../machine/auth/caller.js'
+import { needsSpace } from '../../machine/kv/alarms.js'
+import { decodeCommand } from '../../machine/kv/commands.js'
+import { SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.js'
+import { DiskSpace } from '../host/disk-space.js'
+import type { Node } from '../node.js'
+
+const MEASURE_EVERY_MS = 5_000
+
+export class DiskGuard {
+  /** Set while this node is defragmented. */
+  snapshotWanted: Index = 0
+  /** The sizes of the files when they were last measured. */
+  usedBytes: { readonly log: number; readonly snapshots: number } = { log: 0, snapshots: 0 }
+  /** Null unless the disk is nearly full. */
+  problem: string | null = null
+  readonly #node: Node
+  readonly #space: DiskSpace
+
+  constructor(node: Node) {
+    const { config, host, replica } = node
+    this.#node = node
+    this.#space = new DiskSpace(
+      () => host.disk.freeBytes(config.dataDir),
+      config.limits.diskReserveBytes,
+      (isLow, freeBytes) => this.#changed(isLow, freeBytes),
+      () => replica.leads,
+      () => this.#lacksSnapshot,
+    )
+  }
+
+  get isFull(): boolean {
+    return this.#space.isLow
+  }
+
+  /** Free bytes beyond the reserve. */
+  get spareBytes(): number {
+    return this.#space.freeBytes - this.#node.config.limits.diskReserveBytes
+  }
+
+  start(): Promise<void> {
+    const timer = setInterval(() => void this.measure(), MEASURE_EVERY_MS).unref()
+    this.#node.life.atEnd('ports', () => {
+      clearInterval(timer)
+      this.#space.stop()
+    })
+    return this.measure()
+  }
+
+  async measure(): Promise<void> {
+    const {
+      config,
+      host: { disk },
+    } = this.#node
+    const [log, snapshots] = await Promise.all([
+      disk.usedBytes(`${config.dataDir}/${WAL_FOLDER}`),
+      disk.usedBytes(`${config.dataDir}/${SNAPSHOT_FOLDER}`),
+      this.#space.start(),
+    ])
+    this.usedBytes = { log, snapshots }
+  }
+
+  /**
+   * Returns why the request must not enter the log, or null. A node that another leads refuses none:
+   * 1. The disk of n1 is full, and n1 has handed leadership over to n2.
+   * 2. A client sends a request to n1, is told to back off, and retries on n1.
+   * 3. It never learns that n2 leads and has space.
+   */
+  refusal(request: Request): string | null {
+    if (this.problem === null) return null
+    const { leader, leads } = this.#node.replica
+    return (leader !== null && !leads) || this.#mayUseReserve(request) ? null : this.problem
+  }
+
+  /** Returns what the core has to know with its next tick, if anything. */
+  needs(snapshotIndex: Index): DiskNeeds | undefined {
+    const {
+      protocol,
+      replica: { kv },
+    } = this.#node
+    // Replicas that certify each other's snapshots all write the one that is asked for.
+    const asked = protocol.certifiesState ? (kv?.space.snapshotAsked?.index ?? 0) : 0
+    const snapshotWanted = asked > snapshotIndex ? asked : this.snapshotWanted
+    const lacksSnapshot = this.#lacksSnapshot
+    return snapshotWanted > 0 || lacksSnapshot ? { snapshotWanted, lacksSnapshot } : undefined
+  }
+
+  get #lacksSnapshot(): boolean {
+    const { kv, running } = this.#node.replica
+    return kv !== null && running?.snapshots.lacksSpace === true
+  }
+
+  #changed(isLow: boolean, freeBytes: number): void {
+    const { config, protocol, replica, log } = this.#node
+    const problem = `no space: ${freeBytes} bytes left on the disk of ${config.name}`
+    this.problem = isLow ? problem : null
+    log.warn({ freeBytes }, isLow ? 'the disk is nearly full' : 'the disk has space again')
+    if (isLow && protocol.electsLeader) replica.running?.handOver()
+  }
+
+  #mayUseReserve(request: Request): boolean {
+    const {
+      config,
+      replica: { kv },
+    } = this.#node
+    // No command of an embedder's machine is known to free space.
+    if (kv === null) return false
+    if (request.session === 0) return true
+    const command = decodeCommand(decodeCall(request.command).command)
+    switch (command.type) {
+      case 'DeleteRange':
+      case 'LeaseRevoke':
+      case 'Compact':
+      case 'Alarm':
+      case 'Auth':
+        return true
+      case 'Refused':
+        return false
+      default:
+        // Renewals of leases never end, so they must not take the log's last segment.
+        if (this.#space.freeBytes < config.limits.segmentBytes) return false
+        return !needsSpace(command) || kv.space.needsWrite
+    }
+  }
+}

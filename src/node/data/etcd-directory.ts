@@ -1,0 +1,37 @@
+/** Recognises a data directory of etcd, and names the command that takes its data over. */
+import { join } from 'node:path'
+import { addedAt } from '../../consensus/ids.js'
+import { dataRefused } from '../../replica/errors.js'
+import type { NodeConfig } from '../config.js'
+import type { Disk } from '../host/disk.js'
+import { IDENTITY_FILE } from './data-dir.js'
+
+/**
+ * Throws NodeError if the directory has etcd's data and none of Quorate. Otherwise this node would
+ * begin with an empty store beside it. A member that has joined gets its data from the others.
+ */
+export async function requireNoEtcdData(config: NodeConfig, disk: Disk): Promise<void> {
+  const advice = addedAt(config.name) > 1 ? null : await adviceForEtcdData(config, disk)
+  if (advice !== null) throw dataRefused(advice)
+}
+
+/** Returns null unless the directory has etcd's data and none of Quorate. */
+export async function adviceForEtcdData(
+  { dataDir, protocol }: NodeConfig,
+  disk: Disk,
+): Promise<string | null> {
+  if (!(await disk.exists(join(dataDir, 'member')))) return null
+  // It was taken over, or an earlier release has begun a store beside etcd's data.
+  if (await disk.exists(join(dataDir, IDENTITY_FILE))) return null
+  const steps =
+    protocol === 'pbft'
+      ? 'Save a snapshot of etcd, and restore it into a new directory on each replica (docs/backups.md)'
+      : `Stop all members of etcd, and run \`quorate snapshot take-over ${quoted(dataDir)}\` on one of them only. ` +
+        'Start the others with --initial-cluster-state existing (docs/moving-from-etcd.md)'
+  return `${dataDir} is a data directory of etcd. ${steps}`
+}
+
+/** Quotes an argument for a shell if necessary. */
+function quoted(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+}

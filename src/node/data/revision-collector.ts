@@ -1,0 +1,90 @@
+/** Frees what compactions have removed, in slices of time. */
+import { goDuration } from '../../base/go-duration.js'
+import type { Log } from '../../base/log.js'
+
+interface SliceClock {
+  readonly now: () => number
+  readonly soon: (task: () => void) => void
+}
+
+/** Length of one slice. With a pause of V8's garbage collector in it, it still stays below 5 ms. */
+const SLICE_MS = 1
+/** Revisions freed between two readings of the clock. After a start each may read two pages. */
+const EVENTS_PER_CLOCK_READ = 16
+
+/** Receives the durations for the metrics. */
+export interface CompactionTimes {
+  slice(ms: number): void
+  /** Time from the start of the first slice of a compaction to the end of the last. */
+  compacted(ms: number): void
+}
+
+/** Also logs each compaction, in etcd's words. Those that overlap end in one line. */
+export function loggedCompactions(
+  times: CompactionTimes,
+  log: Log,
+): CompactionTimes & { begins(revision: number): void } {
+  let unfinished: number | null = null
+  return {
+    begins: (revision) => {
+      unfinished = revision
+      log.info({ revision }, 'compact tree index')
+    },
+    slice: (ms) => times.slice(ms),
+    compacted: (ms) => {
+      times.compacted(ms)
+      if (unfinished === null) return
+      const fields = { 'compact-revision': unfinished, took: goDuration(ms) }
+      log.info(fields, 'finished scheduled compaction')
+      unfinished = null
+    },
+  }
+}
+
+/**
+ * Frees the revisions that compactions removed. It works in short slices, so that requests are
+ * served in between and an idle node frees them as well.
+ */
+export class RevisionCollector {
+  readonly #collect: (eventsMax: number) => boolean
+  readonly #now: () => number
+  readonly #soon: (task: () => void) => void
+  readonly #times: CompactionTimes | null
+  #due = false
+  #began: number | null = null
+
+  /** `collect` frees up to `eventsMax` revisions and returns whether there are more. */
+  constructor(
+    collect: (eventsMax: number) => boolean,
+    host: SliceClock,
+    times: CompactionTimes | null = null,
+  ) {
+    this.#collect = collect
+    this.#now = host.now
+    this.#soon = host.soon
+    this.#times = times
+  }
+
+  /** Frees everything that can be freed now. Does nothing while it is already at work. */
+  start(): void {
+    if (this.#due) return
+    this.#due = true
+    this.#soon(() => {
+      this.#due = false
+      const from = this.#now()
+      this.#began ??= from
+      let more = true
+      let now = from
+      while (more && now < from + SLICE_MS) {
+        more = this.#collect(EVENTS_PER_CLOCK_READ)
+        now = this.#now()
+      }
+      this.#times?.slice(now - from)
+      if (more) this.start()
+      else {
+        this.#times?.compacted(now - this.#began)
+        this.#began = null
+      }
+    })
+  }
+}

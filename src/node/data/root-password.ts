@@ -1,0 +1,43 @@
+/**
+ * The way back in when the password of `root` is lost: anyone with write access to a member's data
+ * directory puts a password there, which logs `root` in once.
+ */
+import { timingSafeEqual } from 'node:crypto'
+import { join } from 'node:path'
+import { systemCode } from '../../base/error-code.js'
+import type { Log } from '../../base/log.js'
+import { utf8Encode } from '../../base/utf8.js'
+import { digest } from '../../crypto/hashing.js'
+import { type Disk, realDisk } from '../host/disk.js'
+
+/** Its first line is the password. */
+export const ROOT_PASSWORD_FILE = 'root-password'
+
+/** Whether the file has this password. Then the file is removed. */
+export async function takeRootPassword(
+  dataDir: string,
+  password: string,
+  log: Log,
+  disk: Disk = realDisk,
+): Promise<boolean> {
+  const file = join(dataDir, ROOT_PASSWORD_FILE)
+  const text = await disk.read(file).catch((error: unknown) => {
+    if (systemCode(error) !== 'ENOENT') log.warn({ err: error, file }, 'the file cannot be read')
+    return ''
+  })
+  const [line = ''] = text.split(/\r?\n/)
+  if (line === '' || !isSame(line, password)) return false
+  try {
+    // Of two logins at the same time, only one removes it.
+    await disk.remove(file)
+  } catch (error) {
+    log.warn({ err: error, file }, 'the password is not accepted, since its file cannot be removed')
+    return false
+  }
+  log.warn({ file }, 'root has logged in with the password in the data directory')
+  return true
+}
+
+function isSame(a: string, b: string): boolean {
+  return timingSafeEqual(digest(utf8Encode(a)), digest(utf8Encode(b)))
+}

@@ -1,0 +1,148 @@
+/** Gives a replica its place on this machine: the directory with its lock, its files, and SHA-256. */
+
+import { createHash } from 'node:crypto'
+import { normalize } from 'node:path'
+import type { Log } from '../../base/log.js'
+import type { Hasher } from '../../base/sha256.js'
+import { addedAt } from '../../consensus/ids.js'
+import { clusterIdOf } from '../../crypto/cluster-id.js'
+import { dataRefused, diskFailed, wiped } from '../../replica/errors.js'
+import { type Recovered, type RecoverySetup, recover } from '../../replica/recovery.js'
+import { CUTTING } from '../../replica/state-transfer/cutter.js'
+import type { Hashing } from '../../replica/state-transfer/tree.js'
+import { closeStorage, openStorage, type Storage, WAL_FOLDER } from '../../replica/storage.js'
+import { segmentNumber } from '../../wal/segments.js'
+import type { SnapshotStoreOptions } from '../../wal/snapshot-store.js'
+import { isAlone, type NodeConfig } from '../config.js'
+import type { Disk } from '../host/disk.js'
+import type { Life } from '../life.js'
+import { uidOf } from '../members/joining.js'
+import { initialNames } from '../members/known.js'
+import { markOfNewKey } from '../protocols/new-key.js'
+import type { NodeProtocol } from '../protocols/protocol.js'
+import { DataDir } from './data-dir.js'
+import { requireNoEtcdData } from './etcd-directory.js'
+
+export function nativeHasher(): Hasher {
+  return createHash('sha256')
+}
+
+/** How a PBFT node divides and hashes its snapshots. */
+export const PARTS: Hashing = { newHasher: nativeHasher, cutting: CUTTING }
+
+/** It stays locked until the end of `life`. Throws NodeError. */
+export async function openDirectory(config: NodeConfig, life: Life, disk: Disk): Promise<DataDir> {
+  await requireNoEtcdData(config, disk)
+  const clusterId =
+    config.remembered?.clusterId ?? clusterIdOf(config.clusterToken, initialNames(config))
+  const owner = { clusterId, nodeId: config.name, protocol: config.protocol }
+  const isAdded = addedAt(config.name) > 1
+  const uid = isAdded ? await uidOf(config.dataDir, disk) : null
+  const dataDir = await DataDir.open(
+    config.dataDir,
+    owner,
+    uid === null ? markOfNewKey(config) : { uid },
+    disk,
+  )
+  life.atEnd('lock', () => dataDir.close())
+  return dataDir
+}
+
+interface FilesSetup<M extends { readonly type: string }, R extends { readonly type: string }> {
+  readonly config: NodeConfig
+  readonly consensus: NodeProtocol<M, R>
+  readonly dataDir: DataDir
+  readonly log: Log
+  readonly life: Life
+  /** The log was synced. `seconds`: how long that took. */
+  readonly synced?: (seconds: number) => void
+  /** Asked at the end: as for `closeStorage`. */
+  readonly graceMs: () => number
+}
+
+/** Opens the files in the directory, until the end of `life`. Throws NodeError. */
+export async function openFiles<
+  M extends { readonly type: string },
+  R extends { readonly type: string },
+>({
+  config,
+  consensus,
+  dataDir,
+  log,
+  life,
+  synced,
+  graceMs,
+}: FilesSetup<M, R>): Promise<Storage<R>> {
+  const { clusterId, uid, formed, starts } = dataDir.identity
+  const { segmentBytes } = config.limits
+  const { clock } = life
+  if (formed) await requireLog(dataDir)
+  const setup = {
+    disk: dataDir.disk.files,
+    logDisk: dataDir.disk.logFiles(synced),
+    directory: normalize(dataDir.path).replace(/(?<=.)[/\\]$/, ''),
+    identity: { clusterId, nodeId: config.name, uid },
+    start: starts,
+    segmentBytes,
+    newHasher: nativeHasher,
+    isAlone: isAlone(config),
+    mayTake: besideLog(dataDir, segmentBytes),
+  }
+  const around = { clock, log, events: { failed: life.fail, note: () => {} } }
+  const storage = await outcome<Storage<R>>((done) => openStorage(setup, consensus, around, done))
+  life.atEnd('files', () =>
+    outcome<void>((done) => closeStorage(storage, { graceMs: graceMs(), clock }, done)),
+  )
+  // The log has to match what the directory records about itself.
+  const isBootstrapped = consensus.isBootstrapped(storage.records)
+  if (!(formed && isBootstrapped) && storage.records.some(({ type }) => type === 'Lost'))
+    throw dataRefused(storage.damage?.error.message ?? 'the log is damaged')
+  if (formed && !isBootstrapped) throw wiped(dataDir.path)
+  return storage
+}
+
+/** Throws NodeError. */
+export function recoverCore<M extends { readonly type: string }, R>(
+  setup: RecoverySetup<M, R>,
+): Promise<Recovered<M, R>> {
+  return outcome((done) => recover(setup, done))
+}
+
+function outcome<T>(act: (done: (result: T | Error) => void) => void): Promise<T> {
+  return new Promise((resolve, reject) =>
+    act((result) => (result instanceof Error ? reject(result) : resolve(result))),
+  )
+}
+
+/**
+ * Refuses to start a new log where there was one. Otherwise a log that is put back later would be
+ * damaged:
+ *
+ * 1. The log is missing, and the start creates a new segment 1.
+ * 2. The old files are put back. They begin with segment 10.
+ * 3. The segments between seem to be lost, and a PBFT replica would never vote again.
+ */
+async function requireLog(dataDir: DataDir): Promise<void> {
+  const names = await dataDir.disk
+    .list(dataDir.file(WAL_FOLDER))
+    .catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return []
+      throw diskFailed(error.message)
+    })
+  if (!names.some((name) => segmentNumber(name) !== null)) throw wiped(dataDir.path)
+}
+
+/**
+ * Allows a snapshot only if there is still space for the log's next segment. All members write
+ * their snapshots at the same entry, so on full disks their logs would otherwise all fail at once,
+ * and again after each start.
+ */
+function besideLog(
+  dataDir: DataDir,
+  segmentBytes: number,
+): NonNullable<SnapshotStoreOptions['mayTake']> {
+  return (bytes, answer) =>
+    void dataDir.disk
+      .freeBytes(dataDir.file(WAL_FOLDER))
+      .then((free) => answer(free === null || free - bytes >= segmentBytes))
+}

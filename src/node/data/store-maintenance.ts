@@ -1,0 +1,147 @@
+import type { KvMachine } from '../../machine/kv/kv-machine.js'
+import { unlessUnreadable } from '../../machine/pages/files.js'
+import { WatchHub } from '../../machine/watch/hub.js'
+import { AutoCompaction } from '../../server/etcd/auto-compaction.js'
+import { Backups } from '../../server/etcd/backups.js'
+import { SpaceGuard } from '../../server/etcd/space-guard.js'
+import { defaultQuota, fits, pagesMax } from '../host/memory.js'
+import { etcdMembers } from '../members/etcd-ids.js'
+import type { Node } from '../node.js'
+import type { Data } from './data.js'
+import { Defragmenter } from './defragmenter.js'
+import { PageReserve } from './page-reserve.js'
+import { loggedCompactions, RevisionCollector } from './revision-collector.js'
+
+const CHECK_EVERY_MS = 500
+
+type Rules = Pick<Data, 'isStrict' | 'disk'>
+
+export class StoreMaintenance {
+  readonly kv: KvMachine
+  readonly hub: WatchHub
+  readonly space: SpaceGuard
+  readonly defragmenter: Defragmenter
+  readonly backups: Backups
+  readonly #node: Node
+  readonly #compaction: AutoCompaction | null
+  readonly #reserve: PageReserve
+  /** Frees what no compaction is at work on. */
+  readonly #surplus: RevisionCollector
+  /** The size above which a store without a quota is reported. */
+  readonly #reportedBytes: number
+  /** The count of collected events at the last check. */
+  #collected = 0
+  #checkAt = 0
+
+  constructor(node: Node, kv: KvMachine, rules: Rules) {
+    const { config, replica, members, status, log } = node
+    const { memory } = node.host
+    const soon = (task: () => void): void => void setImmediate(unlessUnreadable(task))
+    const clock = { soon, now: () => performance.now() }
+    this.#node = node
+    this.kv = kv
+    this.hub = new WatchHub(kv, clock)
+    this.space = spaceGuardOf(node, kv, rules)
+    this.#compaction = autoCompactionOf(node, kv)
+    this.#reserve = new PageReserve(kv)
+    this.#surplus = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock)
+    const isReported = !rules.isStrict && config.limits.quotaBytes === 0
+    this.#reportedBytes = isReported ? defaultQuota(memory.maxBytes) : Number.POSITIVE_INFINITY
+    this.defragmenter = new Defragmenter({
+      ...{ node, kv, memory, disk: rules.disk, backend: node.requests.ownClient },
+      collect: () => {
+        this.#reserve.clear()
+        this.#surplus.start()
+      },
+    })
+    this.backups = new Backups({
+      freeze: () => kv.freeze(),
+      origin: () => ({
+        clusterId: members.clusterId,
+        appliedIndex: replica.appliedIndex(),
+        term: replica.term,
+      }),
+    })
+    const compactions = loggedCompactions(status.metrics.times, log)
+    const garbage = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock, compactions)
+    kv.listen({
+      changed: () => this.hub.changed(),
+      restored: () => this.hub.restored(),
+      compacting: (revision) => {
+        this.hub.compacting(revision)
+        compactions.begins(revision)
+      },
+      compacted: () => garbage.start(),
+    })
+  }
+
+  tick(now: number): void {
+    if (now < this.#checkAt) return
+    this.#checkAt = now - (now % CHECK_EVERY_MS) + CHECK_EVERY_MS
+    unlessUnreadable(() => this.#check(now))()
+  }
+
+  #check(now: number): void {
+    const { host, status, protocol } = this.#node
+    const { kv } = this
+    // A start may have to apply the deletion of all keys.
+    if (status.catchingUp() !== null) return host.memory.look()
+    // A snapshot or a backup may have held the garbage until now.
+    const isLeft = kv.collectable && kv.counts.collected === this.#collected
+    this.#collected = kv.counts.collected
+    if (this.#reserve.adjust(now, host.memory.isTight) || isLeft) this.#surplus.start()
+    this.#reportSize()
+    if (protocol.submitting.refusal !== undefined) return
+    this.space.look()
+    this.defragmenter.tick(now)
+    this.#compaction?.tick(now)
+  }
+
+  #reportSize(): void {
+    const { status, log } = this.#node
+    const quotaBytes = this.#reportedBytes
+    if (this.kv.bytesInUse <= quotaBytes) status.warnings.delete('quota')
+    else if (!status.warnings.has('quota')) {
+      const warning = `the store exceeds the ${Math.round(quotaBytes / 1e6)} MB that fit into the memory, and no quota stops it: delete and compact, or set a quota`
+      status.warnings.set('quota', warning)
+      log.warn({ quotaBytes }, warning)
+    }
+  }
+}
+
+function autoCompactionOf(
+  { config, replica, requests, log }: Node,
+  store: KvMachine,
+): AutoCompaction | null {
+  const { autoCompaction } = config.limits
+  if (autoCompaction === null) return null
+  const compacted = (revision: number): void =>
+    log.info({ revision }, `completed auto ${autoCompaction.mode} compaction`)
+  const compactor = { backend: requests.ownClient, store, leads: () => replica.leads, compacted }
+  return new AutoCompaction(compactor, autoCompaction, performance.now())
+}
+
+function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
+  const { config, replica, members, log } = node
+  const { limits } = config
+  const { memory } = node.host
+  const { maxBytes: memoryBytes } = memory
+  const isDefault = limits.quotaBytes === 0
+  const quotaBytes = isDefault ? defaultQuota(memoryBytes) : limits.quotaBytes
+  if (!isDefault && quotaBytes !== null && !fits(quotaBytes, memoryBytes))
+    log.warn(
+      { quotaBytes, memoryBytes, default: defaultQuota(memoryBytes) },
+      'the quota does not fit into the memory of this process: writes will be refused before it is reached',
+    )
+  const disk = {
+    isFull: () => rules.disk.isFull,
+    leads: () => replica.leads,
+    isAlone: () => members.list.length === 1,
+  }
+  const member = etcdMembers(config).memberOf(config.name)
+  const parts = { store, backend: node.requests.ownClient, member, disk }
+  if (!rules.isStrict)
+    return new SpaceGuard({ ...parts, quotaBytes: isDefault ? null : quotaBytes })
+  const pages = { bytesMax: pagesMax(memoryBytes), freeBytes: () => memory.freeBytes }
+  return new SpaceGuard({ ...parts, quotaBytes, isDefault, memory, pages })
+}

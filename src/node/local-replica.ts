@@ -1,0 +1,79 @@
+/** The replica of a node, which runs from the forming of the cluster until the node stops. */
+import type { CoreStatus } from '../consensus/contract.js'
+import { type Features, NO_FEATURES } from '../consensus/features.js'
+import type { NodeId } from '../consensus/ids.js'
+import { KvMachine } from '../machine/kv/kv-machine.js'
+import { SessionMachine } from '../machine/machine.js'
+import type { StateMachine } from '../machine/state-machine.js'
+import type { Driver } from '../replica/driver/driver.js'
+import type { Replica } from '../replica/replica.js'
+
+/** A replica of either protocol. */
+export type Running = Omit<Replica<never, never>, 'driver' | 'recorder'> & {
+  readonly driver: Pick<Driver<never, never>, keyof Driver<never, never>>
+}
+
+export class LocalReplica {
+  readonly machine: SessionMachine
+  /** Null if the state machine is an embedder's. */
+  readonly kv: KvMachine | null
+  /** Null while the node starts or stops. */
+  running: Running | null = null
+  hasRun = false
+  /** Whether the node stops, or has failed. */
+  hasStopped = false
+  /** Why it is not running. */
+  why = 'the node is starting'
+  readonly #name: NodeId
+
+  constructor(name: NodeId, machine: StateMachine) {
+    this.#name = name
+    this.machine = new SessionMachine(machine)
+    this.kv = machine instanceof KvMachine ? machine : null
+  }
+
+  start(running: Running): void {
+    this.running = running
+    this.hasRun = true
+  }
+
+  stop(): void {
+    this.running?.stop()
+    this.running = null
+    this.hasStopped = true
+    this.why = 'the node is stopping'
+  }
+
+  unavailable(): string | null {
+    return this.running === null ? this.why : null
+  }
+
+  get core(): CoreStatus | undefined {
+    return this.running?.driver.coreStatus
+  }
+
+  get leader(): NodeId | null {
+    return this.core?.leader ?? null
+  }
+
+  get leads(): boolean {
+    return this.leader === this.#name
+  }
+
+  get term(): number {
+    return this.core?.term ?? 0
+  }
+
+  get features(): Features {
+    return this.running === null ? NO_FEATURES : this.machine.features
+  }
+
+  appliedIndex(): number {
+    return this.running === null ? 0 : this.machine.appliedIndex
+  }
+
+  /** Hash of the state after the last applied entry, or null in the middle of the next one. */
+  stateHash(): string | null {
+    return this.running !== null && this.machine.isBetweenEntries ? this.machine.hash() : null
+  }
+}

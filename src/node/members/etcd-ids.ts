@@ -1,0 +1,50 @@
+import type { NodeId } from '../../consensus/ids.js'
+import { Headers } from '../../server/etcd/header.js'
+import { etcdIds, etcdMemberId } from '../../server/etcd/ids.js'
+import type { EtcdParts } from '../../server/etcd/routes.js'
+import type { NodeConfig } from '../config.js'
+import type { Node } from '../node.js'
+import { hostPort } from '../ports/addresses.js'
+import { initialNames } from './known.js'
+
+/**
+ * Returns the ids of the cluster and its members in etcd's API, also for members that are added
+ * later.
+ */
+export function etcdMembers(config: NodeConfig) {
+  const { initialCluster, clusterToken, restoredFrom = '', remembered } = config
+  const token = remembered?.clusterToken ?? clusterToken + restoredFrom
+  // The ids do not depend on TLS, so they stay the same if it is introduced.
+  const names = initialNames(config)
+  const plain = initialCluster
+    .filter(({ name }) => names.includes(name))
+    .map(({ name, address }) => ({ name, address: hostPort(address) }))
+  const cluster = remembered?.etcdClusterId ?? etcdIds(token, plain).cluster
+  return { token, cluster, memberOf: (id: NodeId) => etcdMemberId(token, id) }
+}
+
+/** What etcd's API says about the members. */
+export function memberListing(
+  node: Node,
+): Pick<EtcdParts, 'ids' | 'headers' | 'members' | 'clientEndpointsOf'> {
+  const { config } = node
+  const { cluster, memberOf } = etcdMembers(config)
+  const nameOf = (member: string) =>
+    node.members.list.find(({ id }) => memberOf(id) === member)?.id ?? null
+  const ids = { cluster, memberOf, nameOf }
+  const who = { cluster: ids.cluster, member: ids.memberOf(config.name) }
+  const headers = new Headers(who, () => node.replica.term)
+  return {
+    ids,
+    headers,
+    members: () =>
+      node.members.list.map(({ id, name, peerUrls, isLearner }) => {
+        const [address = '', ...others] = peerUrls
+        return { name: id, address, others, label: name, isLearner }
+      }),
+    clientEndpointsOf: (name) =>
+      name === config.name && config.advertiseClients.length > 0
+        ? config.advertiseClients
+        : [node.members.clientEndpointOf(name)],
+  }
+}

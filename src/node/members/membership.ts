@@ -1,0 +1,128 @@
+/** The members of the cluster as a node knows them. How they change depends on the protocol. */
+import type { Configuration, CoreStatus, Member } from '../../consensus/contract.js'
+import { type Features, READABLE, releaseOf, unreadable } from '../../consensus/features.js'
+import { addedAt, type NodeId } from '../../consensus/ids.js'
+import type { ConnectOptions } from '../../rpc/channel.js'
+import type { Route } from '../../rpc/types.js'
+import type { MemberChanges } from '../../server/etcd/member-changes.js'
+import type { ServedMembers, TransferRefusal } from '../../server/served-node.js'
+import { clusterOf } from '../data/data-dir.js'
+import type { Node } from '../node.js'
+import { Forming } from './forming.js'
+import type { KnownMember } from './known.js'
+
+export abstract class Membership implements ServedMembers {
+  readonly forming: Forming
+  protected readonly node: Node
+  #ownEndpoint = ''
+
+  constructor(node: Node) {
+    const { life, dataDir, replica } = node
+    this.node = node
+    this.forming = new Forming(node.protocol, {
+      announce: (bytes) => node.communicator.setBootstrap(bytes),
+      waits: (why) => {
+        replica.why = why
+      },
+      refused: life.fail,
+      outdated: (error) => life.fail(error, dataDir.refuse(error.message)),
+    })
+  }
+
+  /** The newest that are known. The array is replaced when they change. */
+  abstract readonly list: readonly KnownMember[]
+
+  /** Null if a change needs the signatures of operators. */
+  abstract changes(): MemberChanges | null
+  abstract readonly replaceMember: NonNullable<ServedMembers['replaceMember']>
+  abstract readonly setJoinToken: NonNullable<ServedMembers['setJoinToken']>
+  /** `member`: its id, or its name if no other member has it. */
+  abstract transferLeadership(member: string): TransferRefusal | null
+  /** The calls of the peer port besides the communicator's. */
+  abstract peerRoutes(): Route[]
+
+  /** Connects to new members, and ends this node if it was removed. Called at each tick. */
+  abstract follow(status: CoreStatus): void
+  /** Returns the members with their data directories. */
+  abstract directoriesIn(configuration: Configuration): readonly Member[]
+  /** Returns why this node can order nothing although it knows a leader, or null. */
+  abstract cutOff(): string | null
+  abstract wasRemoved(id: NodeId): boolean
+  /** Whether an unknown caller may be a member whose addition this node has missed. */
+  abstract mayBeNew(id: NodeId): boolean
+  /** A peer says that this node was removed. */
+  abstract heardRemoved(by: NodeId): void
+
+  /** The replica has begun to run with these members. */
+  begin(directories: readonly Member[]): void {
+    this.forming.formed(directories)
+  }
+
+  get clusterId(): string {
+    return clusterOf(this.node.dataDir.identity)
+  }
+
+  /** For connections to the peer ports of other members. */
+  get toPeers(): ConnectOptions {
+    const { network } = this.node.host
+    const tls = this.node.tls.toPeers
+    return tls === null ? { network } : { network, tls }
+  }
+
+  memberAuthority(): Uint8Array | null {
+    return this.node.tls.toPeers?.credentials.authority ?? null
+  }
+
+  /** Announces this node's endpoint for clients. */
+  listensAt(endpoint: string): void {
+    this.#ownEndpoint = endpoint
+    this.forming.listensAt(endpoint)
+  }
+
+  clientEndpointOf(id: NodeId): string {
+    return id === this.node.name ? this.#ownEndpoint : this.forming.clientEndpointOf(id)
+  }
+
+  isConnected(id: NodeId): boolean {
+    return id === this.node.name || this.node.communicator.connected(id)
+  }
+
+  /** Returns an empty string if the member has not joined yet, and undefined if it is no member. */
+  uidOf(id: NodeId): string | undefined {
+    return this.node.replica.core?.configuration.members.find((one) => one.id === id)?.uid
+  }
+
+  /** Whether the member supports the same features as this node, so that equal states hash equally. */
+  isOfSameRelease(id: NodeId): boolean {
+    const readable = this.node.communicator.readableBy(id)
+    return readable?.size === READABLE.size && unreadable(READABLE, readable).size === 0
+  }
+
+  cannotEnable(features: Features, except?: NodeId): string | null {
+    const { name: own, communicator } = this.node
+    const what = `${[...features].join(', ')} cannot be enabled`
+    for (const { id: name } of this.list) {
+      // An initial member that has not started is refused later if it cannot read them.
+      if (name === except || (addedAt(name) === 1 && this.uidOf(name) === '')) continue
+      const readable = name === own ? READABLE : communicator.readableBy(name)
+      if (readable === null) return `${what}: ${name} has not been heard of since ${own} started`
+      const missing = unreadable(features, readable)
+      if (missing.size > 0)
+        return `${what}: ${name} runs a release before ${releaseOf(missing)}; upgrade it first`
+    }
+    return null
+  }
+
+  /** Returns false if the node is ending already. The text is etcd's: operators search their logs for it. */
+  protected endRemoved(text = 'the member has been permanently removed from the cluster'): boolean {
+    const { dataDir, log, life } = this.node
+    if (dataDir.identity.refused !== undefined) return false
+    const advice = `${text}: move ${dataDir.path} away`
+    log.warn({}, advice)
+    dataDir
+      .refuse(advice)
+      .then(() => life.close())
+      .catch(life.fail)
+    return true
+  }
+}

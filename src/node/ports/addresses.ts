@@ -1,0 +1,69 @@
+/** Binds a server to its addresses, and writes them as text. */
+import { messageOf } from '../../base/error-code.js'
+import { NodeError, USAGE } from '../../replica/errors.js'
+import type { Security, Server } from '../../rpc/types.js'
+import type { Address, ListenAddress } from '../config.js'
+
+/**
+ * Opens all addresses or none. Returns the first TCP address, otherwise the first socket. Throws
+ * NodeError.
+ */
+export async function bind(
+  server: Server,
+  addresses: readonly ListenAddress[],
+  what: string,
+): Promise<string> {
+  const opened = new Set<string>()
+  for (const address of addresses) {
+    try {
+      if ('path' in address)
+        await server.listenSocket(address.path, address.secure === true ? 'tls' : 'plaintext')
+      else if (address.port === 0 || !opened.has(hostPort(address))) {
+        opened.add(hostPort(address))
+        const listen = (host: string) =>
+          server.listen(host, address.port, securityOf(address, addresses))
+        if (address.dualStack === true) await listen('::').catch(() => listen('0.0.0.0'))
+        else await listen(address.host)
+      }
+    } catch (error) {
+      await server.close(0)
+      throw portTaken(what, hostPort(address), messageOf(error))
+    }
+  }
+  const first = addresses.find((one) => 'host' in one) ?? addresses[0]
+  if (first === undefined) return ''
+  if ('path' in first) return endpointOf(first)
+  const named = first.dualStack === true ? { host: first.host } : {}
+  return endpointOf({ ...first, ...server.address, ...named })
+}
+
+/** A port that is listed twice accepts both plaintext and TLS. */
+function securityOf(address: Address, all: readonly ListenAddress[]): Security {
+  const spoken = new Set(
+    all.flatMap((one) =>
+      'host' in one && hostPort(one) === hostPort(address) ? [one.secure === true] : [],
+    ),
+  )
+  if (address.port === 0 || spoken.size === 1) return address.secure === true ? 'tls' : 'plaintext'
+  return 'either'
+}
+
+/** Returns the endpoint for clients: `host:port`, `https://host:port`, or the URL of a socket. */
+export function endpointOf(address: ListenAddress): string {
+  if ('path' in address) return `unix${address.secure === true ? 's' : ''}://${address.path}`
+  return `${address.secure === true ? 'https://' : ''}${hostPort(address)}`
+}
+
+/** Of a Unix socket, its path. */
+export function hostPort(address: ListenAddress): string {
+  if ('path' in address) return address.path
+  const { host, port } = address
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}
+
+export function portTaken(what: string, where: string, why: string): NodeError {
+  const next = /EADDRNOTAVAIL|ENOTFOUND/.test(why)
+    ? 'use an address of this machine'
+    : 'choose another port'
+  return new NodeError(USAGE, `${what} cannot listen on ${where}: ${why}; ${next}`)
+}

@@ -1,0 +1,57 @@
+/** Creates the dashboard of a node with its access rules. */
+
+import { connect } from '../../rpc/channel.js'
+import type { Route } from '../../rpc/types.js'
+import { admitHttp } from '../../server/admission.js'
+import { createDashboard, type Dashboard } from '../../server/dashboard/dashboard.js'
+import { notServing } from '../../server/etcd/errors.js'
+import type { Node } from '../node.js'
+import { PAGES } from '../pages.js'
+import { callersOf } from './http.js'
+
+export function dashboardOf(
+  node: Node,
+  routes: readonly Route[],
+  onError: (error: unknown, path: string) => void,
+): { readonly dashboard?: Dashboard } {
+  const { config, tls, requests } = node
+  if (config.dashboard === 'off') return {}
+  const { kv } = node.replica
+  const identity = requests.users?.identity ?? null
+  const options = tls.toClientPorts === null ? {} : { tls: tls.toClientPorts }
+  // Over PBFT every caller has the rights of the node's own key.
+  const hasUsers = () => requests.signed === null && identity?.enabled === true
+  // A PBFT replica without a client key has no rights to give.
+  const users =
+    identity === null ? { needsSignature: () => kv?.auth.enabled === true } : { identity }
+  const dashboard = createDashboard({
+    admit: (path, context) => admitHttp({ ...users, trail: requests.audit }, path, context),
+    access: { names: callersOf(config).hosts, hasUsers },
+    folder: PAGES,
+    mayWrite: config.dashboard === 'write',
+    self: node.name,
+    routes,
+    store: kv,
+    members: () =>
+      node.members.list.map(({ id, name }) => ({
+        ...{ id, name: name === '' ? id : name },
+        endpoint: node.members.clientEndpointOf(id),
+      })),
+    samples: () => node.status.recent.samples,
+    agreedTimeMs: () => node.status.recent.agreedTimeMs(performance.now()),
+    connect: (endpoint) => connect(endpoint, {}, options),
+    requireRead(context, range) {
+      const why = node.status.catchingUp()
+      if (why !== null) throw notServing(why)
+      identity?.requireRead(context, range)
+    },
+    requireRoot: async (context) => {
+      if (identity?.enabled !== true) return
+      await identity.untilKnown(context)
+      await identity.admitRoot(context)
+    },
+    passedOn: (context, advice) => identity?.passedOn(context, advice) ?? {},
+    onError,
+  })
+  return { dashboard }
+}

@@ -1,0 +1,83 @@
+/**
+ * Answers HTTP/1.1 requests on the client port: etcd's JSON gateway and the pages for operators.
+ */
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
+import type { CallTally } from '../../rpc/call-tally.js'
+import { type CallersAllowed, letIn } from '../../rpc/http/callers.js'
+import type { Gateway } from '../../rpc/http/gateway.js'
+import { sendError } from '../../rpc/http/status.js'
+import { CLIENT_PORT_LIMITS, limitsWithin } from '../../rpc/limits.js'
+import { Code } from '../../rpc/status.js'
+import type { Route } from '../../rpc/types.js'
+import type { Dashboard } from '../../server/dashboard/dashboard.js'
+import { createPages, type PageParts } from '../../server/http/pages.js'
+import type { NodeConfig } from '../config.js'
+import { memoryMax } from '../host/memory.js'
+
+/** The configured names and addresses of this node. */
+type HttpConfig = Pick<NodeConfig, 'http' | 'listenClients' | 'advertiseClients' | 'initialCluster'>
+
+export interface HttpParts extends PageParts {
+  /** Absent: there is none on this port. */
+  readonly dashboard?: Dashboard
+  readonly routes: readonly Route[]
+  readonly tally?: CallTally
+  /** As GatewayOptions'. */
+  readonly onReserved?: (bytes: number) => void
+  readonly onError: (error: unknown, path: string) => void
+}
+
+export function httpListener(config: HttpConfig, parts: HttpParts): RequestListener {
+  const callers = callersOf(config)
+  const pages = createPages(parts)
+  // Created for the first JSON request, because reading all its descriptors would make up a
+  // tenth of a node's start.
+  let gateway: Promise<Gateway> | null = null
+  const makeGateway = async (): Promise<Gateway> => {
+    const { createGateway } = await import('../../rpc/http/gateway.js')
+    return createGateway({ ...limitsWithin(CLIENT_PORT_LIMITS, memoryMax()), ...parts })
+  }
+  const serveGateway = (path: string, request: IncomingMessage, response: ServerResponse) => {
+    gateway ??= makeGateway()
+    gateway.then(
+      (find) => {
+        // The caller has disconnected, and no further event would report that.
+        if (request.destroyed) return
+        const found = find(path)
+        if (found !== null) found(request, response)
+        else sendError(response, { status: 404, code: Code.NOT_FOUND, message: 'no such page' })
+      },
+      (error: unknown) => {
+        // An upgrade may have replaced the files while the node runs. It continues without the
+        // gateway and tries again for the next request.
+        gateway = null
+        parts.onError(error, path)
+        sendError(response, { status: 500, code: Code.INTERNAL, message: 'internal error' })
+      },
+    )
+  }
+  return (request, response) => {
+    response.on('error', () => {})
+    const path = (request.url ?? '').split('?', 1)[0] ?? ''
+    if (parts.dashboard?.(path, request, response, serveGateway) === true) return
+    if (!letIn(request, response, callers)) return
+    if (request.method === 'OPTIONS') {
+      response.writeHead(204, { Allow: 'POST, GET, HEAD, OPTIONS' }).end()
+      return
+    }
+    const page = pages(path)
+    if (page === null) serveGateway(path, request, response)
+    else page(request, response)
+  }
+}
+
+export function callersOf(config: HttpConfig): CallersAllowed {
+  const { http, listenClients, advertiseClients, initialCluster } = config
+  const addresses = [...initialCluster.map(({ address }) => address), ...listenClients]
+  const names = addresses.flatMap((address) => ('host' in address ? [address.host] : []))
+  for (const address of advertiseClients) names.push(address.replace(/^https:\/\/|:\d+$/g, ''))
+  return {
+    hosts: new Set([...names, ...http.hosts].map((name) => name.toLowerCase())),
+    origins: new Set(http.origins.map((origin) => origin.toLowerCase())),
+  }
+}

@@ -1,0 +1,204 @@
+/** Opens a node's ports, for peers and for clients. */
+
+import type { Log } from '../../base/log.js'
+import { VERSION } from '../../base/version.js'
+import { alarmName } from '../../machine/kv/alarms.js'
+import { CallTally } from '../../rpc/call-tally.js'
+import { CLIENT_PORT_LIMITS, limitsWithin, PEER_PORT_LIMITS } from '../../rpc/limits.js'
+import { createServer } from '../../rpc/server.js'
+import type { Route } from '../../rpc/types.js'
+import { admitted } from '../../server/admission.js'
+import { CommandAudit } from '../../server/etcd/users/command-audit.js'
+import { faultRoutes } from '../../server/fault-service.js'
+import { healthRoutes } from '../../server/health-service.js'
+import { incidentRoutes } from '../../server/incident-service.js'
+import { quorateRoutes } from '../../server/quorate-service.js'
+import { connectionsFor, MORE_FILES, rejections } from '../host/descriptors.js'
+import { etcdMembers } from '../members/etcd-ids.js'
+import type { Node } from '../node.js'
+import { askQuorum } from '../status/health.js'
+import { bind } from './addresses.js'
+import { dashboardOf } from './dashboard.js'
+import { etcdRoutes } from './etcd.js'
+import { httpListener } from './http.js'
+import { daysLeft } from './tls.js'
+
+export interface Listening {
+  readonly endpoint: string
+  /** Gives calls in progress so much time to end. */
+  close(graceMs: number): Promise<unknown>
+}
+
+/** Throws NodeError. */
+export async function listenToPeers(node: Node): Promise<Listening> {
+  const { config, communicator, log, tls } = node
+  const { metrics } = node.status
+  const { network, memory, descriptorsMax } = node.host
+  const onError = errorLog(log)
+  const connectionsMax = connectionsFor(descriptorsMax).peers
+  const limits = { ...limitsWithin(PEER_PORT_LIMITS, memory.maxBytes), connectionsMax }
+  const onRejected = rejections(
+    { log, metrics },
+    { port: 'peer', connectionsMax, advice: MORE_FILES },
+  )
+  const secure = tls.peerPort === null ? {} : { tls: tls.peerPort }
+  const routes = [...communicator.routes(), ...node.members.peerRoutes()]
+  const server = createServer({ routes, limits, network, onError, onRejected, ...secure })
+  const endpoint = await bind(server, config.listenPeers, 'the peer port')
+  return { endpoint, close: (graceMs) => server.close(graceMs) }
+}
+
+/** Returns the endpoint for clients, or null if there is no client port. Throws NodeError. */
+export async function listenToClients(node: Node): Promise<Listening | null> {
+  const { config, log, host } = node
+  if (config.listenClients.length === 0) return null
+  const { kv } = node.replica
+  const { metrics, notices } = node.status
+  const { network, memory, descriptorsMax } = host
+  const onError = errorLog(log)
+  const { times } = metrics
+  const routes = clientRoutes(node)
+  const tally = new CallTally(routes, {
+    ms: notices.slow.requestMs,
+    report: (path, ms) => notices.answeredLate(path, ms),
+  })
+  await node.life.nextTurn()
+  readMetrics(node, tally)
+  await node.life.nextTurn()
+  const pages = {
+    onError,
+    notReady: () => node.status.notReady(),
+    noQuorum: async () =>
+      node.replica.running === null
+        ? node.replica.unavailable()
+        : askQuorum(node.replica.running, node.life.clock.now, 2 * config.timing.electionTimeoutMs),
+    notServing: () => node.status.catchingUp(),
+    alarms: () => (kv?.alarms ?? []).map(({ alarm }) => alarmName(alarm)),
+    alive: () => !node.replica.hasStopped,
+    probed: (healthy: boolean) => times.probed(healthy),
+    checked: times.checked.bind(times),
+    metrics: () => metrics.text(),
+  }
+  const allowed = connectionsFor(descriptorsMax)
+  const { connectionsMax, streamsPerConnectionMax } = config.limits
+  if ((connectionsMax ?? 0) > allowed.clients)
+    log.warn(
+      { connectionsMax, allowed: allowed.clients },
+      'the limit on open files allows fewer clients',
+    )
+  const onReserved = (bytes: number): void => void memory.isLow(bytes)
+  const limits = {
+    ...limitsWithin(CLIENT_PORT_LIMITS, memory.maxBytes),
+    connectionsMax: Math.min(connectionsMax ?? allowed.clients, allowed.clients),
+    streamsPerConnectionMax,
+    onReserved,
+  }
+  const dashboard = dashboardOf(node, routes, onError)
+  const http1 = httpListener(config, { ...pages, ...dashboard, routes, tally, onReserved })
+  const secure = node.tls.clientPort === null ? {} : { tls: node.tls.clientPort }
+  const advice =
+    limits.connectionsMax < allowed.clients ? 'raise --max-client-connections' : MORE_FILES
+  const onRejected = rejections({ log, metrics }, { port: 'client', ...limits, advice })
+  const ready = node.status.readiness.connectable
+  const options = { routes, tally, limits, network, http1, onError, onRejected, ready, ...secure }
+  const server = createServer(options)
+  const bound = await bind(server, config.listenClients, 'the client port')
+  const endpoint = config.advertiseClients[0] ?? bound
+  node.members.listensAt(endpoint)
+  const servers = [server]
+  const close = (graceMs: number) => Promise.all(servers.map((one) => one.close(graceMs)))
+  if (config.listenMetrics.length === 0) return { endpoint, close }
+  const probeLimits = { ...limits, connectionsMax: allowed.probes }
+  const probes = createServer({
+    routes: healthRoutesOf(node),
+    limits: probeLimits,
+    network,
+    onRejected: rejections(
+      { log, metrics },
+      { port: 'metrics', ...probeLimits, advice: MORE_FILES },
+    ),
+    http1: httpListener(config, { ...pages, routes: [] }),
+    onError,
+    ...secure,
+  })
+  await bind(probes, config.listenMetrics, 'the metrics port').catch(async (error: unknown) => {
+    await close(0)
+    throw error
+  })
+  servers.push(probes)
+  return { endpoint, close }
+}
+
+function errorLog(log: Log): (error: unknown, path: string) => void {
+  return (error, path) => log.error({ err: error, path }, 'a call failed')
+}
+
+function clientRoutes(node: Node): Route[] {
+  const { config, requests } = node
+  const { kv } = node.replica
+  const trail = requests.audit
+  // A client of `quorate.v1` that signs its commands needs no login.
+  const identity = requests.signed === null ? (requests.users?.identity ?? null) : null
+  const users =
+    identity === null ? { needsSignature: () => kv?.auth.enabled === true } : { identity }
+  const commands = kv === null ? null : new CommandAudit(trail, kv)
+  const own = [
+    ...quorateRoutes(node, identity, commands),
+    ...incidentRoutes(node.status.incidents),
+    ...(config.enableFaultInjection ? faultRoutesOf(node) : []),
+  ]
+  return [
+    ...admitted(own, kv === null ? {} : { ...users, trail }),
+    ...etcdRoutes(node),
+    ...healthRoutesOf(node),
+  ]
+}
+
+function faultRoutesOf(node: Node): Route[] {
+  const { communicator, log } = node
+  const { byzantine } = node.protocol
+  log.warn({}, 'fault injection is enabled: every client can disconnect this node')
+  return faultRoutes({
+    unknownNodes: (ids) => ids.filter((id) => !node.members.list.some((one) => one.id === id)),
+    setPartition: (blocked, ttlMs) => communicator.setPartition(blocked, ttlMs),
+    setFaults: (targets, ttlMs) => communicator.setFaults(targets, ttlMs),
+    faults: () => communicator.faults(),
+    byzantineKinds: byzantine.kinds,
+    setByzantine: (kinds) => byzantine.set(kinds),
+    byzantine: () => byzantine.acts(),
+  })
+}
+
+function healthRoutesOf(node: Node): Route[] {
+  return healthRoutes({
+    processServing: () => !node.replica.hasStopped,
+    ready: () =>
+      (node.status.catchingUp() ?? node.status.cannotOrder() ?? node.status.behind()) === null,
+  })
+}
+
+function readMetrics(node: Node, tally: CallTally): void {
+  const { config, communicator, requests, data } = node
+  const { metrics } = node.status
+  const { store } = data
+  const { outcomes } = requests.client
+  const { memberOf } = etcdMembers(config)
+  metrics.read({
+    version: VERSION,
+    hasProcess: node.host.isProcess,
+    protocol: config.protocol,
+    memberId: memberOf(config.name),
+    diskBytes: () => data.disk.usedBytes,
+    quotaBytes: () => store?.space.quotaBytes ?? null,
+    tally,
+    server: () => node.status.numbers(),
+    store: node.replica.kv,
+    etcd:
+      store === null ? null : { watch: () => store.hub.numbers, outcomes, backups: store.backups },
+    peers: () => communicator.traffic().map((peer) => ({ ...peer, memberId: memberOf(peer.id) })),
+    counters: () => node.status.counters(),
+    scrubber: () => node.replica.running?.scrubber,
+    certificates: () =>
+      node.tls.expiries().map((one) => ({ file: one.name, daysLeft: daysLeft(one) })),
+  })
+}

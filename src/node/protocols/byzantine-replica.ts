@@ -1,0 +1,144 @@
+/**
+ * Fault injection for PBFT: switches for the behaviours of fault-injection/byzantine/ on a real
+ * node. A decorated core changes what it sends to peers, and the signed replies what it sends to
+ * clients.
+ */
+
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Core } from '../../consensus/contract.js'
+import {
+  BEHAVIOURS,
+  type Behaviour,
+  type BehaviourName,
+  FaultyReplica,
+  lying,
+} from '../../consensus/fault-injection/byzantine/index.js'
+import type { Message, Pbft, WalRecord } from '../../consensus/pbft/index.js'
+import type { ByzantineKind } from './byzantine.js'
+
+type PeerBehaviour = Exclude<BehaviourName, 'amnesia' | 'wrong-parts'>
+
+export const BYZANTINE_KINDS: readonly string[] = Object.keys(BEHAVIOURS)
+
+const SWITCHED: readonly PeerBehaviour[] = Object.keys(BEHAVIOURS).filter(
+  (kind): kind is PeerBehaviour => kind !== 'amnesia' && kind !== 'wrong-parts',
+)
+
+export class ByzantineReplica {
+  readonly amnesia: Amnesia
+  readonly #on = new Map<PeerBehaviour, Behaviour>()
+  readonly #acted = new Map<PeerBehaviour, number>()
+  #honest: Pbft | null = null
+  /** The honest core, decorated with each behaviour that is on. */
+  #decoratedCore: Core<Message, WalRecord> | null = null
+
+  constructor(dataDir: string) {
+    this.amnesia = new Amnesia(dataDir)
+  }
+
+  get kinds(): ByzantineKind[] {
+    const switches = SWITCHED.map((kind) => ({
+      kind,
+      isOn: false,
+      set: (on: boolean) => this.#set(kind, on),
+      acted: () => this.#acted.get(kind) ?? 0,
+    }))
+    return [...switches, this.amnesia]
+  }
+
+  /** Whether any behaviour is on. */
+  get areOn(): boolean {
+    return this.#on.size > 0
+  }
+
+  /** Returns the core that the driver runs instead of the honest one. */
+  around(honest: Pbft): Core<Message, WalRecord> {
+    this.#honest = honest
+    this.#decoratedCore = this.#decorated(honest)
+    return {
+      step: (input) => (this.#decoratedCore ?? honest).step(input),
+      status: () => honest.status(),
+      readFence: () => honest.readFence(),
+      stateRecord: () => honest.stateRecord(),
+      shape: () => honest.shape(),
+    }
+  }
+
+  /** Returns what a client gets instead of the answer, or null for none. */
+  answer(answer: Uint8Array): Uint8Array | null {
+    let changed: Uint8Array | null = answer
+    for (const [kind, behaviour] of this.#on) {
+      if (behaviour.answer === undefined || changed === null) continue
+      changed = behaviour.answer(changed)
+      this.#act(kind)
+    }
+    return changed
+  }
+
+  #set(kind: PeerBehaviour, on: boolean): void {
+    if (on === this.#on.has(kind)) return
+    if (on) this.#on.set(kind, BEHAVIOURS[kind]())
+    else this.#on.delete(kind)
+    if (this.#honest !== null) this.#decoratedCore = this.#decorated(this.#honest)
+  }
+
+  #decorated(honest: Pbft): Core<Message, WalRecord> {
+    const { state } = honest
+    const { clusterId, crypto } = state.options
+    let core: Core<Message, WalRecord> = honest
+    for (const [kind, behaviour] of this.#on) {
+      const replica = new FaultyReplica({ clusterId, crypto, state, partners: new Set() })
+      core = lying(core, { behaviour, replica, acted: () => this.#act(kind) })
+    }
+    return core
+  }
+
+  #act(kind: PeerBehaviour): void {
+    this.#acted.set(kind, (this.#acted.get(kind) ?? 0) + 1)
+  }
+}
+
+const FILE = 'byzantine-amnesia'
+
+/**
+ * A replica that forgets at a start what it signed (the behaviour `amnesia`). This takes
+ * effect at the next start, so a file in the data directory keeps the switch.
+ */
+class Amnesia implements ByzantineKind {
+  readonly kind = 'amnesia'
+  readonly #path: string
+  #acted = 0
+
+  constructor(dataDir: string) {
+    this.#path = join(dataDir, FILE)
+  }
+
+  get isOn(): boolean {
+    return existsSync(this.#path)
+  }
+
+  set(on: boolean): void {
+    if (on)
+      writeFileSync(
+        this.#path,
+        'With --enable-fault-injection the next start forgets what this replica promised.\n',
+      )
+    else rmSync(this.#path, { force: true })
+  }
+
+  acted(): number {
+    return this.#acted
+  }
+
+  /** Returns what is still known of the log at a start. */
+  remembered(records: readonly WalRecord[]): readonly WalRecord[] {
+    if (!this.isOn) return records
+    const known = BEHAVIOURS.amnesia().records?.(records) ?? records
+    // An empty log has nothing to forget, and in a compacted one only the State record may be
+    // changed.
+    if (known.length < records.length || known.some((record, i) => record !== records[i]))
+      this.#acted++
+    return known
+  }
+}

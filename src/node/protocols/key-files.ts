@@ -1,0 +1,101 @@
+/** Reads the keys of a PBFT node and checks them against the initial members. */
+
+import { equalBytes, toHex } from '../../base/bytes.js'
+import type { Signer } from '../../consensus/authentication/suite.js'
+import { kindOf } from '../../consensus/key-change.js'
+import { type ClusterKeys, readClusterFile } from '../../crypto/cluster-file.js'
+import { readKeyFile } from '../../crypto/key-file.js'
+import { KeyFileError } from '../../crypto/private-file.js'
+import { NodeError } from '../../replica/errors.js'
+import type { PbftKeys } from '../config.js'
+
+export interface PbftFiles {
+  /** Written by `quorate pki`. */
+  readonly clusterFile: string
+  /** The replica's private key: PKCS8 in PEM, mode 0600. */
+  readonly keyFile: string
+  /**
+   * The private key that this node uses as a client, for `submit` and `query` of its own process.
+   * It must differ from the replica's key. Without it the node only takes part in the cluster.
+   */
+  readonly clientKeyFile?: string
+  /** @deprecated Older name of `clientKeyFile`. */
+  readonly frontDoorKeyFile?: string
+}
+
+export interface ReadKeys {
+  readonly keys: PbftKeys
+  /** The token of the cluster file, which signatures and handshakes contain. */
+  readonly token: string
+}
+
+const USAGE = 2
+
+/**
+ * Throws NodeError if a file is missing or invalid, or if the cluster file has other members than
+ * `names`.
+ */
+export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
+  try {
+    const cluster = readClusterFile(files.clusterFile)
+    const { replicas, clients, allowAnonymousClients, changes = [], token } = cluster
+    const told = replicas.map((one) => one.name)
+    if (!areSameNodes(cluster, names))
+      throw new NodeError(
+        USAGE,
+        `${files.clusterFile} names ${told.join(', ')}, and the initial cluster is ${names.join(', ')}: they must be the same nodes`,
+      )
+    const clientKeyFile = files.clientKeyFile ?? files.frontDoorKeyFile
+    return {
+      token,
+      keys: {
+        replicas,
+        clients,
+        allowAnonymousClients,
+        changes,
+        signer: readKeyFile(files.keyFile),
+        client: clientKeyFile === undefined ? null : clientKeyOf(clientKeyFile, files, cluster),
+      },
+    }
+  } catch (error) {
+    if (error instanceof KeyFileError) throw new NodeError(USAGE, error.message)
+    throw error
+  }
+}
+
+/**
+ * The flags give the addresses of the initial replicas. Those that were added or removed since may
+ * be named or not, so that no flag has to change with them.
+ */
+function areSameNodes({ replicas, changes = [] }: ClusterKeys, names: readonly string[]): boolean {
+  const isFree = (name: string) =>
+    changes.some((one) => one.replica === name && kindOf(one) !== 'replace')
+  const fixed = (all: readonly string[]) => all.filter((name) => !isFree(name)).sort()
+  return fixed(replicas.map(({ name }) => name)).join() === fixed(names).join()
+}
+
+/**
+ * Reads the key that the node uses as a client. Throws NodeError if the replicas would not accept
+ * it:
+ *
+ * 1. The node submits requests under such a key.
+ * 2. No primary orders them.
+ * 3. The node waits in vain and votes for a view change. With f+1 such nodes, the view changes for
+ *    ever.
+ */
+function clientKeyOf(file: string, { clusterFile }: PbftFiles, cluster: ClusterKeys): Signer {
+  const signer = readKeyFile(file)
+  const isIts = (one: { readonly publicKey: Uint8Array }) =>
+    equalBytes(one.publicKey, signer.publicKey)
+  const replica = cluster.replicas.find(isIts)
+  if (replica !== undefined)
+    throw new NodeError(
+      USAGE,
+      `${file} is the key of the replica ${replica.name}; expected the key of a client`,
+    )
+  if (cluster.allowAnonymousClients || cluster.clients.some(isIts)) return signer
+  throw new NodeError(
+    USAGE,
+    `${file}: its public key ${toHex(signer.publicKey)} is not among the clients in ${clusterFile}; add it there on every node, or use the key of a listed client`,
+  )
+}

@@ -1,0 +1,56 @@
+/**
+ * The first start of a PBFT replica that was added or has got another key. The uid of its data
+ * directory follows from the key, so only its starts tell it from a wiped one. Counting them from
+ * the beginning would not do:
+ * 1. n5 votes in its start 1, and loses its directory.
+ * 2. Start 1 of the empty directory fails before a peer has seen it.
+ * 3. The peers take start 2 for a restart, and n5 votes again without its promises.
+ *
+ * So until a directory has formed, each of its starts is announced as the same first one. A peer
+ * that knows any other start of that key refuses it.
+ */
+import { randomInt } from 'node:crypto'
+import { EMPTY, equalBytes } from '../../base/bytes.js'
+import type { Self } from '../../consensus/contract.js'
+import type { Start } from '../../consensus/formation/member-starts.js'
+import { uidOfKey } from '../../consensus/key-change.js'
+import { faultsMax } from '../../consensus/pbft/quorum.js'
+import type { NodeConfig } from '../config.js'
+import type { DataDirIdentity, Mark } from '../data/data-dir.js'
+
+const INCARNATION_MAX = 2 ** 47
+
+type Keyed = Pick<NodeConfig, 'pbft'>
+
+/** Returns null unless a change has brought in this replica's key. */
+function newKeyOf({ pbft }: Keyed): Uint8Array | null {
+  const own = pbft?.signer.publicKey ?? EMPTY
+  return pbft?.changes?.some(({ publicKey }) => equalBytes(publicKey, own)) === true ? own : null
+}
+
+/** Returns what an empty directory records, or undefined if the key is not new. */
+export function markOfNewKey(config: Keyed): Mark | undefined {
+  const key = newKeyOf(config)
+  if (key === null) return undefined
+  return { uid: uidOfKey(key), firstIncarnation: randomInt(1, INCARNATION_MAX) }
+}
+
+/** Returns the start that this node announces. */
+export function ownStart(
+  config: Keyed,
+  identity: DataDirIdentity,
+  { id, incarnation }: Self,
+): Start {
+  const { uid, formed, starts, firstIncarnation = incarnation } = identity
+  if (formed || newKeyOf(config) === null) return { id, uid, number: starts, incarnation }
+  return { id, uid, number: 1, incarnation: firstIncarnation }
+}
+
+/**
+ * Returns how many peers must have recorded that start before the node forms. Any two such sets of
+ * the n-1 others share an honest replica, so only one directory of a key ever forms.
+ */
+export function witnessesOf(config: Keyed, hasFormed: boolean): number {
+  const n = config.pbft?.replicas.length ?? 0
+  return hasFormed || newKeyOf(config) === null ? 0 : Math.ceil((n + faultsMax(n)) / 2)
+}

@@ -1,0 +1,79 @@
+/**
+ * Encodes and decodes PBFT messages. Outgoing messages are authenticated, and incoming ones are
+ * verified before the core sees them.
+ */
+
+import type { Log } from '../../base/log.js'
+import { admitMessage } from '../../consensus/authentication/admit-message.js'
+import { CommitMacs, readMaced } from '../../consensus/authentication/commit-macs.js'
+import type { Evidence } from '../../consensus/authentication/evidence.js'
+import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
+import type { Commit, Message } from '../../consensus/pbft/messages.js'
+import type { State } from '../../consensus/pbft/state.js'
+import { protocols } from '../../consensus/protocols.js'
+import type { Signing } from './protocol.js'
+
+const HOLLOW =
+  'a COMMIT has a valid MAC but an invalid signature: from now on only signatures count for this replica'
+
+interface CodecSetup {
+  /** The name of this replica. */
+  readonly name: NodeId
+  readonly signing: Signing
+  readonly evidence: Evidence
+  readonly log: Log
+  /**
+   * Whether fault injection makes this replica Byzantine. It then also sends messages that prove
+   * nothing.
+   */
+  readonly isByzantine: () => boolean
+}
+
+interface PbftCodec {
+  /** Takes over the keys of the core's epoch. To be called before messages are encoded or decoded. */
+  follow(state: State): void
+  /** Returns null if the message would prove nothing to its receiver. */
+  encode(message: Message): Uint8Array | null
+  /**
+   * `state`: the state of the core that will receive the message, or null if there is no core yet.
+   */
+  decode(bytes: Uint8Array, state: State | null): Message | null | 'unneeded'
+}
+
+export function pbftCodec({ name, signing, evidence, log, isByzantine }: CodecSetup): PbftCodec {
+  const { keyring, replicaKeys, voice } = signing
+  const newMacs = () =>
+    new CommitMacs(
+      name,
+      { ...voice, replicas: replicaKeys.newest },
+      {
+        verify: (commit) => keyring.verifyStatement(commit),
+        random: Math.random,
+        onHollow: (replica) => log.warn({ replica }, HOLLOW),
+      },
+    )
+  let macs = newMacs()
+  let epoch = FIRST_EPOCH
+  return {
+    follow: (state) => {
+      if (state.epoch === epoch) return
+      epoch = state.epoch
+      replicaKeys.follow(state.epochs.map(({ change }) => change))
+      macs = newMacs()
+    },
+    encode: (message) => {
+      const isProof = message.type === 'CommittedBatch' && !isByzantine()
+      if (isProof && !macs.areShowable(message.commits)) return null
+      const bytes = protocols.pbft.encodeMessage(message)
+      return message.type === 'Commit' && message.sender === name ? macs.macedOf(bytes) : bytes
+    },
+    decode: (bytes, state) => {
+      const maced = readMaced(bytes)
+      const message = maced === null ? null : protocols.pbft.decodeMessage(maced.bytes)
+      if (maced === null || message === null) return null
+      if (state === null) return keyring.admit(message)
+      const isVouchedFor = (commit: Commit) => macs.isVouchedFor(commit, maced)
+      return admitMessage(state, message, { keyring, evidence, isVouchedFor })
+    },
+  }
+}

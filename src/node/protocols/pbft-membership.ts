@@ -1,0 +1,110 @@
+/** PBFT's replicas: those of the newest epoch that is known. Only signed requests change them. */
+import type { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
+import type { Configuration, CoreStatus, Member } from '../../consensus/contract.js'
+import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
+import { membersAfter } from '../../consensus/key-change.js'
+import type { ChangeOutcome } from '../../consensus/member-change.js'
+import { quorum, weakQuorum } from '../../consensus/pbft/quorum.js'
+import type { NodeError } from '../../replica/errors.js'
+import type { Route } from '../../rpc/types.js'
+import type { TransferRefusal } from '../../server/served-node.js'
+import { endpointsOf, type KnownMember, membersOfFlags, replicasAfter } from '../members/known.js'
+import { Membership } from '../members/membership.js'
+import type { Node } from '../node.js'
+
+interface Epochs {
+  readonly keys: ReplicaKeys
+  /** Whether this replica's key has been replaced by another one. */
+  isReplaced(): boolean
+  /** Whether this replica was removed, and a restart would find that. */
+  wasRemoved(id: NodeId): boolean
+  /** Returns an error if the cluster has made another change than the cluster file lists. */
+  fileConflict(): NodeError | null
+}
+
+const unsupported = (): Promise<ChangeOutcome> => Promise.resolve({ type: 'Unsupported' })
+
+export class PbftMembership extends Membership {
+  readonly replaceMember: Membership['replaceMember'] = unsupported
+  readonly setJoinToken: Membership['setJoinToken'] = unsupported
+  readonly #epochs: Epochs
+  #newest: readonly KnownMember[]
+  #epoch = FIRST_EPOCH
+  /** Those that the communicator knows. */
+  #connected: readonly KnownMember[]
+  /** The peers that have said that this node was removed. */
+  readonly #removedBy = new Set<NodeId>()
+
+  constructor(node: Node, epochs: Epochs) {
+    super(node)
+    this.#epochs = epochs
+    this.#newest = membersOfFlags(node.config)
+    this.#connected = this.list
+  }
+
+  get list(): readonly KnownMember[] {
+    const { epoch, changes } = this.#epochs.keys
+    if (epoch !== this.#epoch) this.#newest = replicasAfter(this.#newest, changes)
+    this.#epoch = epoch
+    return this.#newest
+  }
+
+  changes(): null {
+    return null
+  }
+
+  transferLeadership(): TransferRefusal {
+    const reason = 'with PBFT the view determines the primary, and it cannot be chosen'
+    return { type: 'Refused', reason: this.node.replica.unavailable() ?? reason }
+  }
+
+  peerRoutes(): Route[] {
+    return []
+  }
+
+  follow({ configuration }: CoreStatus): void {
+    const { name, communicator, life } = this.node
+    const conflict = this.#epochs.fileConflict()
+    if (conflict !== null) return life.fail(conflict)
+    if (this.list !== this.#connected) {
+      this.#connected = this.list
+      const directories = this.directoriesIn(configuration)
+      communicator.setPeers(endpointsOf(this.list, name))
+      communicator.setFormed(directories)
+      this.forming.formed(directories)
+    }
+    if (this.#epochs.isReplaced()) this.endRemoved("another key has replaced this replica's")
+  }
+
+  /** A node may know of later epochs than its core, and talks to the replicas of the newest. */
+  directoriesIn({ members }: Configuration): readonly Member[] {
+    return membersAfter(members, this.#epochs.keys.changes)
+  }
+
+  /** A replica knows the primary of its view even if it reaches no other. */
+  cutOff(): string | null {
+    const all = this.list.length
+    const count = this.list.filter(({ id }) => this.isConnected(id)).length
+    return count >= quorum(all) ? null : `no quorum: ${count} of ${all} replicas are connected`
+  }
+
+  wasRemoved(id: NodeId): boolean {
+    return this.#epochs.wasRemoved(id)
+  }
+
+  mayBeNew(): boolean {
+    return false
+  }
+
+  /**
+   * A replica ends only when f+1 say that it was removed, even if it knows that:
+   * 1. n5 of five is removed. It has Q checkpoints for the end of the epoch, and ends.
+   * 2. Its own checkpoint was lost, and the faulty n4 withholds its one.
+   * 3. n1, n2 and n3 would never enter the next epoch.
+   */
+  heardRemoved(by: NodeId): void {
+    this.#removedBy.add(by)
+    const count = this.list.filter(({ id }) => this.#removedBy.has(id)).length
+    if (count >= weakQuorum(this.list.length)) this.endRemoved()
+  }
+}

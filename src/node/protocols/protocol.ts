@@ -1,0 +1,73 @@
+/** What a node needs to know about its protocol in addition to what its replica does. */
+
+import type { HandshakeSeals } from '../../consensus/authentication/handshake-seals.js'
+import type { Keyring } from '../../consensus/authentication/keyring.js'
+import type { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
+import type { Voice } from '../../consensus/authentication/sealed.js'
+import type { PbftStatus } from '../../gen/quorate/v1/quorate.js'
+import type { Recordable } from '../../replica/incident/recordable.js'
+import type { Consensus } from '../../replica/surroundings.js'
+import type { MemberProof } from '../../rpc/communicator/types.js'
+import type { SignedReplies } from '../../server/signed-replies.js'
+import type { Membership } from '../members/membership.js'
+import type { Node } from '../node.js'
+import type { SessionClientOptions } from '../requests/session-client.js'
+import type { Byzantine } from './byzantine.js'
+
+export type Typed = { readonly type: string }
+
+/** All that the parts of a node know of its protocol. */
+export interface ProtocolTraits {
+  membership(node: Node): Membership
+  /** Returns null if clients trust each member, and sign nothing. */
+  signedReplies(node: Node): SignedReplies | null
+  /** How the node submits requests of its own. */
+  readonly submitting: Pick<SessionClientOptions, 'requestSigner' | 'refusal'>
+  /** Returns undefined if members do not prove their identity. */
+  memberProof(): MemberProof | undefined
+  readonly seals: HandshakeSeals
+  /** W: of this many members that say the same, at least one is honest. */
+  readonly weakQuorum: number
+  /** Whether the leader is chosen, and alone hears from all members. Otherwise they take turns. */
+  readonly electsLeader: boolean
+  /** Whether the members vote on their states and snapshots, which they take at the same indices. */
+  readonly certifiesState: boolean
+  /** The role before the replica runs. */
+  readonly firstRole: string
+  /** A member that lacks more committed entries is not ready. */
+  readonly behindMax: number
+  /** The faulty behaviours that can be injected. */
+  readonly byzantine: Byzantine
+  /** Returns what may help a node that is not ready, or null. */
+  advice(): string | null
+  counters(node: Node): [string, number][]
+  /** Details of the core for `status`. */
+  details(): PbftStatus | undefined
+}
+
+/** What the start of a node needs besides. */
+export interface NodeProtocol<M extends Typed, R extends Typed>
+  extends ProtocolTraits,
+    Consensus<M, R> {
+  /** Whether the cluster has formed. This can be told from a damaged log, too. */
+  isBootstrapped(records: readonly R[]): boolean
+  /** Takes over the keys in the log, before any peer is heard. Throws NodeError. */
+  readKeys?(records: readonly R[]): void
+  /** Returns the core that was recovered last, for the recorder. */
+  recordable(): Recordable<M>
+}
+
+/** The keys of a cluster whose replicas do not trust each other. */
+export interface Signing {
+  readonly keyring: Keyring
+  /** The keys of the replicas in each epoch. */
+  readonly replicaKeys: ReplicaKeys
+  /** Signs as this replica. */
+  readonly voice: Voice
+  /**
+   * Signs as a client, for requests that this node submits on behalf of clients that trust it. It
+   * uses another key than the replica: signatures of a replica must not be valid for a client
+   * (PROTOCOL 8). Null if the node submits no requests.
+   */
+  readonly client: Voice | null
+}

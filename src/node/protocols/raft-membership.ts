@@ -1,0 +1,204 @@
+/** Raft's members: those of the newest configuration in the log, which the leader changes. */
+import type { Configuration, CoreStatus, Member } from '../../consensus/contract.js'
+import { addedAt, type NodeId } from '../../consensus/ids.js'
+import {
+  type ChangeOutcome,
+  hasRemoved,
+  type MemberChange,
+  mayBeNew,
+} from '../../consensus/member-change.js'
+import type { Route } from '../../rpc/types.js'
+import { changeRoutes } from '../../server/etcd/cluster-service.js'
+import type { MemberChanges } from '../../server/etcd/member-changes.js'
+import type { TransferRefusal } from '../../server/served-node.js'
+import { stateHashesRoute } from '../data/state-checks.js'
+import { carryOut, replaceMember, setJoinToken } from '../members/changes.js'
+import { etcdMembers, memberListing } from '../members/etcd-ids.js'
+import { warnOfAbsent } from '../members/first-start.js'
+import { joinRoute } from '../members/joining.js'
+import {
+  endpointsOf,
+  findMember,
+  type KnownMember,
+  membersIn,
+  membersOfFlags,
+  type Remembered,
+  writeMembers,
+} from '../members/known.js'
+import { Membership } from '../members/membership.js'
+import { NO_USERS, passedChangesRoute, passOnTo } from '../members/passed-changes.js'
+import type { Node } from '../node.js'
+
+export type RaftNode = Omit<Node, 'members'> & { readonly members: RaftMembership }
+
+export class RaftMembership extends Membership {
+  declare protected readonly node: RaftNode
+  readonly #atStart: readonly KnownMember[]
+  #newest: readonly KnownMember[]
+  #configuration: Configuration | null = null
+  /** The members of the last configuration that was committed. */
+  #committed: readonly KnownMember[]
+  /** Whether the peers include members of a configuration that may still be truncated. */
+  #hasUncommittedPeers = false
+  /** Ends when the members' file is written. */
+  #writing: Promise<void> = Promise.resolve()
+
+  constructor(node: Node) {
+    super(node)
+    this.#atStart = membersOfFlags(node.config)
+    this.#newest = this.#atStart
+    this.#committed = this.#atStart
+    // Written before the lock is released, as another process may then use the directory.
+    node.life.atEnd('ports', () => this.#writing)
+  }
+
+  /**
+   * Those known at the start apply while the log has only ids, as after the first change was
+   * truncated, or is older than this member.
+   */
+  get list(): readonly KnownMember[] {
+    const configuration = this.node.replica.core?.configuration ?? null
+    if (configuration !== null && configuration !== this.#configuration) {
+      this.#configuration = configuration
+      const isOlder = addedAt(this.node.name) > Math.max(1, this.configuredAt)
+      this.#newest = (isOlder ? null : membersIn(configuration)) ?? this.#atStart
+    }
+    return this.#newest
+  }
+
+  /**
+   * Index of the entry with the current configuration, or of a later snapshot if the entry is only
+   * known from there.
+   */
+  get configuredAt(): number {
+    return this.node.replica.core?.configuredAt ?? 0
+  }
+
+  /** Whether the newest configuration may still be truncated. */
+  get isChanging(): boolean {
+    return this.configuredAt > (this.node.replica.core?.commitIndex ?? 0)
+  }
+
+  changes(): MemberChanges {
+    const { node } = this
+    const { peerAuth } = node.config
+    const users = node.requests.users?.identity ?? NO_USERS
+    return {
+      isLeader: () => node.replica.leads,
+      isChanging: () => this.isChanging,
+      change: (change, timeoutMs) => carryOut(node, change, timeoutMs),
+      passOn: passOnTo(node, { peerAuth, toPeers: this.toPeers, users }),
+    }
+  }
+
+  readonly replaceMember: Membership['replaceMember'] = (request, timeoutMs) =>
+    replaceMember(this.node, request, timeoutMs)
+
+  readonly setJoinToken: Membership['setJoinToken'] = (request, timeoutMs) =>
+    setJoinToken(this.node, request, timeoutMs)
+
+  /** Proposes one change, on the leader only. */
+  changeMembers(change: MemberChange): Promise<ChangeOutcome> {
+    const { running } = this.node.replica
+    if (running === null) return Promise.resolve({ type: 'NotLeader', leader: null })
+    const initialUrls = new Map(this.#atStart.map(({ id, peerUrls }) => [id, peerUrls]))
+    return new Promise((resolve) => running.driver.changeMembers(change, initialUrls, resolve))
+  }
+
+  transferLeadership(member: string): TransferRefusal | null {
+    const { running, why } = this.node.replica
+    const to = findMember(this.list, member)?.id ?? member
+    if (running === null) return { type: 'Refused', reason: why }
+    const status = running.driver.status()
+    if (status.role !== 'leader') return { type: 'NotLeader', leader: status.leader }
+    if (to === this.node.name) return { type: 'Refused', reason: `${to} leads already` }
+    if (!status.configuration.voters.includes(to))
+      return { type: 'Refused', reason: `${to} is not a voter of this cluster` }
+    running.driver.transferLeadership(to)
+    return null
+  }
+
+  peerRoutes(): Route[] {
+    const { node } = this
+    const { config: port, requests, replica } = node
+    const routes = changeRoutes({
+      ...memberListing(node),
+      changes: { ...this.changes(), passOn: null },
+    })
+    const passed = { routes, users: requests.users?.identity ?? NO_USERS }
+    return [
+      joinRoute(node, () => this.#cluster(), port),
+      passedChangesRoute(node, passed, { port, trail: requests.audit }),
+      ...(replica.kv === null ? [] : [stateHashesRoute(node, replica.kv, port)]),
+    ]
+  }
+
+  override begin(directories: readonly Member[]): void {
+    super.begin(directories)
+    void warnOfAbsent(this.node)
+  }
+
+  follow(status: CoreStatus): void {
+    if (this.list !== this.#committed || this.#hasUncommittedPeers)
+      this.#connectTo(this.list, status)
+    if (hasRemoved(status, this.node.name)) this.heardRemoved()
+  }
+
+  directoriesIn({ members }: Configuration): readonly Member[] {
+    return members
+  }
+
+  /** A node that is cut off forgets its leader. */
+  cutOff(): null {
+    return null
+  }
+
+  wasRemoved(id: NodeId): boolean {
+    const { core } = this.node.replica
+    return core !== undefined && hasRemoved(core, id)
+  }
+
+  mayBeNew(id: NodeId): boolean {
+    const { core } = this.node.replica
+    return core !== undefined && mayBeNew(core, id)
+  }
+
+  heardRemoved(): void {
+    const { replica, dataDir, log } = this.node
+    // A leader steps down first, and the client that removed it gets its answer.
+    if (replica.core?.role !== 'leader' && this.endRemoved())
+      log.warn({ dataDir: dataDir.path }, 'data-dir used by this member must be removed')
+  }
+
+  /** Returns the values that stay the same for the life of the cluster, whichever members it has. */
+  #cluster(): Required<Omit<Remembered, 'nodeId' | 'members'>> {
+    const { config } = this.node
+    const { token, cluster } = etcdMembers(config)
+    const initialToken = config.clusterToken
+    return { clusterId: this.clusterId, clusterToken: token, etcdClusterId: cluster, initialToken }
+  }
+
+  /**
+   * Until the configuration is committed, members that it removes are still needed:
+   * 1. The leader is removed, and a follower has the entry.
+   * 2. If the follower hung up now, its acknowledgement would not reach the leader.
+   */
+  #connectTo(members: readonly KnownMember[], status: CoreStatus): void {
+    const { name, communicator, dataDir, log, life } = this.node
+    const isCommitted = status.commitIndex >= (status.configuredAt ?? 0)
+    const before = isCommitted ? [] : endpointsOf(this.#committed, name)
+    communicator.setPeers(new Map([...before, ...endpointsOf(members, name)]))
+    communicator.setFormed(status.configuration.members)
+    this.#hasUncommittedPeers = !isCommitted
+    if (!isCommitted || members === this.#committed) return
+    this.#committed = members
+    const content = { ...this.#cluster(), nodeId: name, members: [...members] }
+    this.#writing = this.#writing
+      .then(async () => {
+        // If it fails, the next start finds its peers by the previous list, and the rest in the log.
+        if (!(await writeMembers(dataDir.path, content, dataDir.disk)))
+          log.warn({}, 'the disk is full: the list of members is not saved')
+      })
+      .catch(life.fail)
+  }
+}

@@ -1,0 +1,157 @@
+/** Sets up a node that runs Raft. */
+
+import { present } from '../../base/assert.js'
+import { NO_SEALS } from '../../consensus/authentication/handshake-seals.js'
+import { protocols } from '../../consensus/protocols.js'
+import {
+  DEFAULT_OPTIONS,
+  type Message,
+  type Options,
+  type Raft,
+  type WalRecord,
+} from '../../consensus/raft/index.js'
+import { recordableRaft } from '../../replica/incident/raft.js'
+import type { NodeConfig } from '../config.js'
+import { logShare, memoryMax } from '../host/memory.js'
+import { Byzantine } from './byzantine.js'
+import type { NodeProtocol } from './protocol.js'
+import { RaftMembership } from './raft-membership.js'
+import { memberProofOf } from './stream-proof.js'
+
+/**
+ * Minimum that allows writes to continue while a snapshot is written, even with a small
+ * `--snapshot-count`. The memory is limited by the size in bytes.
+ */
+const LOG_ENTRIES_MIN = 10_000
+
+/**
+ * A start applies up to twice `bytes` of small requests (docs/performance.md has the times).
+ * Less would slow writes down, as each checkpoint writes the busy pages again.
+ */
+const CHECKPOINTS = { bytes: 8 * 1024 * 1024, oldBytes: 4 * 1024 * 1024, oldMs: 30_000 }
+
+/** `hasPages`: whether the state machine writes checkpoints. */
+export function raftOf(
+  config: NodeConfig,
+  memoryBytes: number = memoryMax(),
+  hasPages = false,
+): NodeProtocol<Message, WalRecord> {
+  const options = {
+    ...optionsOf(config, memoryBytes),
+    ...(hasPages ? { checkpoints: CHECKPOINTS } : {}),
+  }
+  const encodeMessage = messageEncoder(config.timing.heartbeatMs / 2, () => performance.now())
+  let core: Raft | null = null
+  return {
+    protocol: { ...protocols.raft, encodeMessage },
+    recover: (records, self) => {
+      const recovered = protocols.raft.recover(records, self, options)
+      core = recovered.core
+      return recovered
+    },
+    recordable: () => recordableRaft(present(core)),
+    isBootstrapped: (records) =>
+      records.some(
+        (record) =>
+          record.type === 'Bootstrap' ||
+          // A member that was added gets the first entries from the others.
+          record.type === 'Append' ||
+          record.type === 'SnapshotInstalled' ||
+          record.type === 'Lost' ||
+          (record.type === 'State' && record.snapshot !== null),
+      ),
+    wallClock: false,
+    membership: (node) => new RaftMembership(node),
+    signedReplies: () => null,
+    submitting: {},
+    memberProof: () => memberProofOf(config, undefined),
+    seals: NO_SEALS,
+    weakQuorum: 1,
+    electsLeader: true,
+    certifiesState: false,
+    firstRole: 'follower',
+    behindMax: 100,
+    byzantine: new Byzantine([]),
+    advice: () => null,
+    counters: () => [],
+    details: () => undefined,
+  }
+}
+
+function optionsOf({ timing, limits }: NodeConfig, memoryBytes: number): Options {
+  const logBytes = logShare(memoryBytes)
+  return {
+    ...DEFAULT_OPTIONS,
+    electionTicks: Math.max(2, Math.round(timing.electionTimeoutMs / timing.tickMs)),
+    firstElectionTicks: Math.max(1, Math.round(timing.heartbeatMs / timing.tickMs)),
+    heartbeatTicks: Math.max(1, Math.round(timing.heartbeatMs / timing.tickMs)),
+    snapshotEntries: limits.snapshotEntries,
+    logEntriesMax: Math.max(2 * limits.snapshotEntries, LOG_ENTRIES_MIN),
+    snapshotBytes: logBytes,
+    keepBytes: logBytes,
+    uncommittedBytesMax: logBytes,
+    keepEntries: limits.keepEntries,
+  }
+}
+
+type AppendEntries = Message & { readonly type: 'AppendEntries' }
+type Reply = Message & { readonly type: 'AppendEntriesReply'; readonly accepted: true }
+
+/**
+ * Returns an encoder that does no work twice. Followers in step get the same bytes, and a reply that
+ * was just sent to the leader is left out. For a single client's Put, a follower sends two of them:
+ * one when it has the entry, and the same again when it learns of the commit. After `repeatMs` the
+ * same reply is sent again, so that heartbeats with a longer interval are all answered. These
+ * replies also replace lost ones.
+ */
+export function messageEncoder(
+  repeatMs: number,
+  now: () => number,
+): (message: Message) => Uint8Array | null {
+  let last: Reply | null = null
+  let sentAt = 0
+  const encodeAppend = onceForAllFollowers()
+  return (message) => {
+    if (message.type === 'AppendEntries') return encodeAppend(message)
+    if (message.type === 'AppendEntriesReply') {
+      if (!message.accepted) last = null
+      else if (last !== null && isSame(last, message) && now() - sentAt < repeatMs) return null
+      else {
+        last = message
+        sentAt = now()
+      }
+    }
+    return protocols.raft.encodeMessage(message)
+  }
+}
+
+/**
+ * Whether both replies say the same. The incarnation is not compared because it is always this
+ * node's.
+ */
+function isSame(one: Reply, other: Reply): boolean {
+  return one.matchIndex === other.matchIndex && one.round === other.round && one.term === other.term
+}
+
+/** Gives followers that are in step the same bytes, whose frame is then made only once, too. */
+function onceForAllFollowers(): (message: AppendEntries) => Uint8Array | null {
+  let last: AppendEntries | null = null
+  let bytes: Uint8Array | null = null
+  return (message) => {
+    if (last === null || !isSameAppend(last, message)) bytes = protocols.raft.encodeMessage(message)
+    last = message
+    return bytes
+  }
+}
+
+/** In one term, a leader has the same entries after the same index. */
+function isSameAppend(one: AppendEntries, other: AppendEntries): boolean {
+  return (
+    one.term === other.term &&
+    one.prev.index === other.prev.index &&
+    one.entries.length === other.entries.length &&
+    one.leaderCommit === other.leaderCommit &&
+    one.round === other.round &&
+    one.agreedTime === other.agreedTime
+  )
+}

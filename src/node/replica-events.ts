@@ -1,0 +1,76 @@
+import type { Note } from '../consensus/contract.js'
+import type { ReplicaEvents } from '../replica/surroundings.js'
+import type { Node } from './node.js'
+import { firstFeatures } from './requests/first-features.js'
+
+export function replicaEvents(node: Node): ReplicaEvents {
+  const { replica, requests, members, status, data, host, life, log } = node
+  const { metrics, notices } = status
+  const enableFirst = firstFeatures({
+    dataDir: node.dataDir,
+    readable: () => members.list.map(({ id }) => node.communicator.readableBy(id)),
+    isInUse: () => replica.machine.sessionCount > 0 && status.notReady() === null,
+    enable: (features, timeoutMs) => requests.client.enable(features, timeoutMs),
+    fail: life.fail,
+  })
+  return {
+    failed: life.fail,
+    note: (note: Note) => {
+      if (LOGGED_NOTES.has(note.event))
+        log.info({ ...note, memberId: notices.idOf() }, note.event.replaceAll('-', ' '))
+      if (note.event === 'new-view-refused') status.newViewsRefused++
+    },
+    ticked: (now) => {
+      data.tick(now)
+      if (replica.core !== undefined) members.follow(replica.core)
+      status.tick(now)
+      enableFirst(now)
+    },
+    applied: (entry, answers, ms) => {
+      metrics.applied(ms / 1_000)
+      notices.applied(entry.index, ms)
+      requests.signed?.applied(entry, answers)
+    },
+    snapshotSaved: (ms) => metrics.times.snapshotSaved(ms / 1_000),
+    restoring: () => host.memory.look(),
+  }
+}
+
+/**
+ * The core's notes that are logged in production. For PBFT none is included that messages of a
+ * single faulty replica can trigger, because it could fill the disk that way. Contradictory
+ * statements are reported by consensus/authentication/evidence.ts, which limits their number.
+ */
+const LOGGED_NOTES: ReadonlySet<string> = new Set([
+  'became-leader',
+  'became-candidate',
+  'became-follower',
+  'stepped-down-without-quorum',
+  'stepped-down-slow-disk',
+  'leader-disconnected',
+  'log-truncated',
+  'snapshot-taken',
+  'snapshot-failed',
+  'snapshot-installed',
+  'peer-restarted',
+  'transfer-started',
+  'transfer-aborted',
+  'log-damaged',
+  'entries-filled',
+  'log-healed',
+  'repair-hopeless',
+  // PBFT
+  'request-timed-out',
+  'tenure-over',
+  'view-change-started',
+  'view-change-joined',
+  'view-change-timed-out',
+  'new-view-sent',
+  'new-view-accepted',
+  'fetching-state',
+  'state-fetched',
+  'fetch-failed',
+  'state-diverged',
+  'epoch-begun',
+  'mute',
+])

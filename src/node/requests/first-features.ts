@@ -1,0 +1,40 @@
+/**
+ * A new cluster has no release to go back to, so it enables the features of the release that formed
+ * it without a command. Over Raft its first request usually does that (senders.ts). Over PBFT, and
+ * if a member had not been heard of then, the initial members propose it once there is a session.
+ */
+import { type Features, featuresUpTo, unreadable } from '../../consensus/features.js'
+import type { DataDir } from '../data/data-dir.js'
+
+/** Time between two attempts, and the timeout of each. */
+const ATTEMPT_MS = 2_000
+
+interface Parts {
+  readonly dataDir: Pick<DataDir, 'identity' | 'clearFormedBy'>
+  /** Returns the features that each peer can read, or null for one that was not heard of. */
+  readable(): readonly (Features | null)[]
+  /** Whether this node has caught up, and a client has opened a session. */
+  isInUse(): boolean
+  enable(features: Features, timeoutMs: number): Promise<unknown>
+  fail(error: unknown): void
+}
+
+/** Returns the function to call at each tick, with the time in ms. */
+export function firstFeatures(parts: Parts): (now: number) => void {
+  const { dataDir } = parts
+  const wanted = featuresUpTo(dataDir.identity.formedBy ?? '')
+  const lacks = (features: Features | null) =>
+    features !== null && unreadable(wanted, features).size > 0
+  let nextAt = Number.NEGATIVE_INFINITY
+  return (now) => {
+    if (now < nextAt) return
+    const { formedBy, features } = dataDir.identity
+    if (formedBy === undefined || !lacks(features)) nextAt = Number.POSITIVE_INFINITY
+    // That member will be upgraded, and must be able to go back until the operator decides.
+    else if (parts.readable().some(lacks)) dataDir.clearFormedBy().catch(parts.fail)
+    else if (parts.isInUse()) {
+      nextAt = now + ATTEMPT_MS
+      parts.enable(wanted, ATTEMPT_MS).catch(parts.fail)
+    }
+  }
+}

@@ -1,0 +1,101 @@
+/** Takes commands, reads and queries to the replica, whichever way they have come into the node. */
+import type { Request } from '../../consensus/contract.js'
+import type { ReadDone, SubmitDone } from '../../replica/driver/outcomes.js'
+import type { AskOptions } from '../../replica/driver/setup.js'
+import type { UsersParts } from '../../server/etcd/auth-service.js'
+import type { EtcdBackend } from '../../server/etcd/backend.js'
+import { ownCommand } from '../../server/etcd/users/identity.js'
+import { AuditTrail } from '../../server/etcd/users/trail.js'
+import type { ServedRequests, Way } from '../../server/served-node.js'
+import type { SignedReplies } from '../../server/signed-replies.js'
+import type { Node } from '../node.js'
+import { Senders } from './senders.js'
+import { SessionClient } from './session-client.js'
+import { usersOf } from './users.js'
+
+/** Number of sessions that share the commands, as each keeps a limited number of answers. */
+const SESSIONS = 4
+
+export class Requests implements ServedRequests {
+  readonly commandTimeoutMs: number
+  readonly commandBytesMax: number
+  /** Null unless clients sign their requests. */
+  readonly signed: SignedReplies | null
+  /** Submits commands for those who trust this node, through the leader. */
+  readonly client: SessionClient
+  /** Null if the machine has no users, or the node cannot submit. */
+  readonly users: UsersParts | null
+  readonly audit: AuditTrail
+  readonly #node: Node
+  readonly #senders: Senders
+
+  constructor(node: Node) {
+    const { config, protocol, dataDir, members } = node
+    const { kv } = node.replica
+    this.#node = node
+    this.commandTimeoutMs = config.limits.commandTimeoutMs
+    this.commandBytesMax = config.limits.requestBytesMax
+    this.signed = protocol.signedReplies(node)
+    this.client = new SessionClient(node, {
+      ...protocol.submitting,
+      forward: true,
+      sessions: SESSIONS,
+    })
+    const canSubmit = protocol.submitting.refusal === undefined
+    this.users = kv !== null && canSubmit ? usersOf(node, kv, this.client) : null
+    this.audit = new AuditTrail(node.log)
+    this.#senders = new Senders(
+      () => dataDir.identity,
+      (features) => members.cannotEnable(features),
+    )
+  }
+
+  /** Submits the commands of the node's own duties, which need no user. */
+  get ownClient(): EtcdBackend {
+    return this.users?.ownBackend ?? this.client
+  }
+
+  /** Returns a command or query of this process. It needs no user, as the process has all data. */
+  ownCommand(command: Uint8Array): Uint8Array {
+    const { kv } = this.#node.replica
+    return kv === null || this.signed !== null ? command : ownCommand(command, kv.auth)
+  }
+
+  submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {
+    const { replica, status, data } = this.#node
+    if (replica.running === null) return done({ type: 'NotLeader', leader: null })
+    const reason = data.disk.refusal(request)
+    if (reason !== null) return done({ type: 'Overloaded', reason, noSpace: true })
+    const { driver, machine } = replica.running
+    const options = this.#within(timeoutMs, way)
+    // A member's own commands are most of all, and need nothing more than their session.
+    const isFirst = request.session === 0 || request.user !== undefined
+    if (!isFirst || this.signed !== null || machine.features.has('senders'))
+      driver.submit(request, options, status.recent.timed(done))
+    else
+      this.#senders.submit(
+        request,
+        (one, answered) => driver.submit(one, options, answered),
+        status.recent.timed(done),
+      )
+  }
+
+  read(timeoutMs: number, done: ReadDone, way?: Way): void {
+    const { running } = this.#node.replica
+    if (running === null) done({ type: 'NotLeader', leader: null })
+    else running.driver.read(this.#within(timeoutMs, way), done)
+  }
+
+  query(query: Uint8Array, principal?: Uint8Array): Uint8Array | Promise<Uint8Array> {
+    const { running, why } = this.#node.replica
+    if (running === null) throw new Error(why)
+    const answer = running.queue.query(query, principal === undefined ? {} : { principal })
+    return ArrayBuffer.isView(answer) ? answer : new Promise(answer)
+  }
+
+  /** Every replica accepts a signed request, and keeps it when the view changes. */
+  #within(timeoutMs: number, way: Way | undefined): AskOptions {
+    const forward = (way?.forward ?? false) || this.signed !== null
+    return { deadline: this.#node.life.clock.now() + timeoutMs, forward }
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Has the log name the senders of requests (the feature `senders`), so that nobody can use the
+ * session of somebody else. It is enabled with the first request that needs it:
+ * - any in a cluster that is new, as no member can go back to an earlier release there. For the same
+ *   reason it gets the other features of the release that formed it;
+ * - one that a user's client sends through `quorate.v1`, where it chooses the session itself.
+ * Otherwise an upgraded cluster waits until the upgrade is finished, as for every other feature. Up
+ * to then this member rejects requests that name one of its own sessions.
+ */
+import { randomInt } from 'node:crypto'
+import type { Request } from '../../consensus/contract.js'
+import {
+  decodeFeatures,
+  encodeFeatures,
+  type Features,
+  featureSet,
+  featuresUpTo,
+  NO_FEATURES,
+} from '../../consensus/features.js'
+import { decodeAnswer, encodeAnswer } from '../../machine/answers.js'
+import type { SubmitDone } from '../../replica/driver/outcomes.js'
+import type { DataDirIdentity } from '../data/data-dir.js'
+
+const SENDERS = featureSet(['senders'])
+/** What 0.3.0 enables in a cluster that it has formed. */
+const OF_A_NEW_CLUSTER = featureSet(['senders', 'checkpoints'])
+const EXPIRED = encodeAnswer({ type: 'SessionExpired' })
+
+const NONCE_MAX = 2 ** 47
+
+/** A member uses few sessions at a time, and seldom opens a new one. */
+const OWN_MAX = 256
+
+/**
+ * Each with a number of its own: equal requests share an outcome, and only some of those that wait
+ * may be forwarded to the leader.
+ */
+function enabling(features: Features): Request {
+  const command = encodeFeatures(features)
+  return { session: 0, seq: randomInt(1, NONCE_MAX), ackedThrough: 0, command, enables: true }
+}
+
+type Origin = Pick<DataDirIdentity, 'isNew' | 'formedBy'>
+
+/** Returns the features that a cluster enables with its first request. */
+export function featuresOfNew({ isNew, formedBy }: Origin): Features {
+  if (formedBy !== undefined) return featuresUpTo(formedBy)
+  return isNew === true ? OF_A_NEW_CLUSTER : NO_FEATURES
+}
+
+type Submit = (request: Request, done: SubmitDone) => void
+
+export class Senders {
+  readonly #origin: () => Origin
+  readonly #cannotEnable: (features: Features) => string | null
+  /** This member's last sessions, oldest first. */
+  readonly #own = new Set<number>()
+  /**
+   * Requests under way that finish the upgrade. Meanwhile every request needs the feature:
+   * 1. The leader has appended the entry that enables it, but not applied it.
+   * 2. It appends a client's request without its sender, which now means a member's own request.
+   * 3. The session passes to the members, and the client's next request finds it expired.
+   */
+  #finishing = 0
+
+  constructor(origin: () => Origin, cannotEnable: (features: Features) => string | null) {
+    this.#origin = origin
+    this.#cannotEnable = cannotEnable
+  }
+
+  /** Submits a request that opens a session or that a client sent, while the feature is not enabled. */
+  submit({ user, ...request }: Request, submit: Submit, done: SubmitDone): void {
+    const ofNew = featuresOfNew(this.#origin())
+    const isNeeded = ofNew.size > 0 || this.#finishing > 0 || (user !== undefined && user !== '')
+    const features = ofNew.size > 0 ? ofNew : SENDERS
+    if (isNeeded && this.#cannotEnable(features) === null)
+      submit(enabling(features), (outcome) => {
+        if (outcome.type === 'Answer')
+          submit(user === undefined ? request : { ...request, user }, done)
+        // The request itself was not appended.
+        else if (outcome.type !== 'Indeterminate') done(outcome)
+        else done({ type: 'Overloaded', reason: outcome.reason, timedOut: true })
+      })
+    else if (request.enables === true && decodeFeatures(request.command)?.has('senders')) {
+      this.#finishing++
+      submit(request, (outcome) => {
+        this.#finishing--
+        done(outcome)
+      })
+    } else if (user === undefined) submit(request, this.#remembering(done))
+    else if (this.#own.has(request.session)) done({ type: 'Answer', bytes: EXPIRED })
+    else submit(request, done)
+  }
+
+  #remembering(done: SubmitDone): SubmitDone {
+    return (outcome) => {
+      const answer = outcome.type === 'Answer' ? decodeAnswer(outcome.bytes) : null
+      if (answer?.type === 'SessionOpened') {
+        this.#own.add(answer.session)
+        for (const oldest of this.#own) {
+          if (this.#own.size <= OWN_MAX) break
+          this.#own.delete(oldest)
+        }
+      }
+      done(outcome)
+    }
+  }
+}

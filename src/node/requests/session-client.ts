@@ -1,0 +1,287 @@
+/**
+ * Submits commands in the node's own name. Each is executed exactly once, in a session of this node
+ * that is opened when it is first needed.
+ */
+import { randomInt } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { TIMER_MS_MAX } from '../../base/timers.js'
+import { SESSIONS } from '../../client/sessions.js'
+import { isUsedUp, noSession, type SessionState, seqEnded } from '../../consensus/client/session.js'
+import type { Request } from '../../consensus/contract.js'
+import { encodeFeatures, type Features, unreadable } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { decodeAnswer } from '../../machine/answers.js'
+import type { ReadOutcome, SubmitDone, SubmitOutcome } from '../../replica/driver/outcomes.js'
+import type { CommandOutcome, EtcdBackend } from '../../server/etcd/backend.js'
+import { Outcomes } from '../../server/etcd/outcomes.js'
+import type { ServedNode, Way } from '../../server/served-node.js'
+import type { RequestSigner } from '../protocols/request-signer.js'
+
+/**
+ * Maximum number of commands in progress per lane. A session keeps 1,024 answers that are not
+ * acknowledged.
+ */
+const INFLIGHT_MAX = 512
+const NONCE_MAX = 2 ** 47
+
+type Refusal = Exclude<SubmitOutcome, { readonly type: 'Answer' }>
+
+/** The current session and the number of commands in progress. */
+interface Lane {
+  session: SessionState | null
+  /** The current attempt, shared by all commands that wait for the session. */
+  opening: Promise<SessionState | Refusal> | null
+  inflight: number
+}
+
+interface Submission {
+  readonly lane: Lane
+  readonly command: Uint8Array
+  /** On the clock of `performance.now()`. */
+  readonly deadline: number
+  readonly readOnly: boolean
+  readonly done: (outcome: CommandOutcome) => void
+}
+
+export interface SessionClientOptions {
+  /**
+   * Whether to forward to the leader what this node cannot order itself. By default it is refused.
+   */
+  readonly forward?: boolean
+  /** Signs the requests, for protocols that need signatures. */
+  readonly requestSigner?: RequestSigner | null
+  /** Why nothing can be submitted, if requests need a signature and the node has no key. */
+  readonly refusal?: string
+  /**
+   * Number of sessions that share the commands, each with a limited number in progress. Default 1.
+   */
+  readonly sessions?: number
+}
+
+export class SessionClient implements EtcdBackend {
+  readonly outcomes: Outcomes = new Outcomes()
+  readonly #node: ServedNode
+  readonly #way: Way
+  readonly #requestSigner: RequestSigner | null
+  readonly #refusal: string | undefined
+  readonly #lanes: readonly Lane[]
+  #submitted = 0
+
+  constructor(node: ServedNode, options: SessionClientOptions = {}) {
+    const { forward = false, requestSigner = null, sessions = 1 } = options
+    this.#node = node
+    this.#refusal = options.refusal
+    this.#way = { forward }
+    this.#requestSigner = requestSigner
+    const newLane = (): Lane => ({ session: null, opening: null, inflight: 0 })
+    this.#lanes = Array.from({ length: sessions }, newLane)
+  }
+
+  get commandTimeoutMs(): number {
+    return this.#node.requests.commandTimeoutMs
+  }
+
+  serving(): boolean {
+    return this.#node.replica.unavailable() === null
+  }
+
+  caughtUp(): boolean {
+    return this.#node.status.catchingUp() === null
+  }
+
+  /** `readOnly`: a query that is ordered like a command but changes nothing. */
+  submit(command: Uint8Array, timeoutMs: number, readOnly = false): Promise<CommandOutcome> {
+    return new Promise((resolve) => {
+      const lane = this.#lanes[this.#submitted++ % this.#lanes.length] as Lane
+      const deadline = performance.now() + timeoutMs
+      const submission = { lane, command, deadline, readOnly, done: resolve }
+      if (lane.inflight++ >= INFLIGHT_MAX)
+        this.#end(submission, {
+          type: 'Overloaded',
+          reason: `${INFLIGHT_MAX} commands are under way`,
+        })
+      else this.#start(submission)
+    })
+  }
+
+  /**
+   * Enables features in the whole cluster. Resolves once this node has applied that; commands
+   * submitted afterwards may use them. Enabling twice has no further effect, so this needs no
+   * session. Overloaded: a member does not support one of the features.
+   */
+  async enable(features: Features, timeoutMs: number, leaving?: NodeId): Promise<CommandOutcome> {
+    const node = this.#node
+    const command = encodeFeatures(features)
+    if (unreadable(features, node.replica.features).size === 0)
+      return { type: 'Result', result: command }
+    const reason = node.members.cannotEnable(features, leaving)
+    if (reason !== null) return { type: 'Overloaded', reason }
+    const seq = randomInt(1, NONCE_MAX)
+    const request = { session: 0, seq, ackedThrough: 0, command, enables: true } as const
+    const outcome = await this.#answerTo(request, timeoutMs, { forward: true })
+    if (outcome.type !== 'Answer') return outcome
+    const answer = decodeAnswer(outcome.bytes)
+    return answer?.type === 'Ok' ? { type: 'Result', result: answer.result } : UNREADABLE_ANSWER
+  }
+
+  read(timeoutMs: number): Promise<ReadOutcome> {
+    const began = performance.now()
+    return new Promise((resolve) =>
+      this.#node.requests.read(
+        timeoutMs,
+        (outcome) => {
+          this.outcomes.countRead(outcome, performance.now() - began)
+          resolve(outcome)
+        },
+        this.#way,
+      ),
+    )
+  }
+
+  query(query: Uint8Array): Uint8Array | Promise<Uint8Array> {
+    return this.#node.requests.query(query, this.#requestSigner?.principal)
+  }
+
+  #start(submission: Submission): void {
+    const { lane } = submission
+    const now = performance.now()
+    if (lane.session !== null && isUsedUp(lane.session, now, SESSIONS)) lane.session = null
+    if (lane.session !== null) this.#send(submission, lane.session, now)
+    else
+      void this.#opened(submission).then((opened) => {
+        if ('type' in opened) this.#end(submission, opened)
+        else this.#send(submission, opened, performance.now())
+      })
+  }
+
+  #send(submission: Submission, session: SessionState, now: number): void {
+    const { command, deadline, readOnly } = submission
+    const seq = ++session.lastSeq
+    const { session: id, ackedThrough } = session
+    const request: Request = readOnly
+      ? { session: id, seq, ackedThrough, command, readOnly }
+      : { session: id, seq, ackedThrough, command }
+    const ended = (outcome: SubmitOutcome): void => {
+      // The session keeps no answer to a query, and a query does not keep it alive.
+      const isKept = outcome.type === 'Answer' && !readOnly
+      seqEnded(session, seq, isKept ? outcome.bytes.length : 0)
+      if (isKept) session.sessionAliveAt = Math.max(session.sessionAliveAt, now)
+      if (outcome.type === 'Answer') this.#answered(submission, session, outcome.bytes)
+      else this.#end(submission, outcome)
+    }
+    this.#ask(request, Math.max(0, deadline - now), (outcome) => {
+      if (this.#way.forward && isRestored(outcome)) this.#repeat(request, deadline, outcome, ended)
+      else ended(outcome)
+    })
+  }
+
+  /**
+   * Sends a request again after this node has caught up by a snapshot, which is no reason to fail
+   * it. A refusal proves nothing now, and neither does an expired session: the first copy may have
+   * been executed before.
+   */
+  #repeat(request: Request, deadline: number, unknown: SubmitOutcome, done: SubmitDone): void {
+    this.#ask(request, msLeft(deadline), (outcome) => {
+      if (isRestored(outcome)) return this.#repeat(request, deadline, unknown, done)
+      const isOk = outcome.type === 'Answer' && decodeAnswer(outcome.bytes)?.type === 'Ok'
+      done(isOk ? outcome : unknown)
+    })
+  }
+
+  #answered(submission: Submission, session: SessionState, bytes: Uint8Array): void {
+    const answer = decodeAnswer(bytes)
+    switch (answer?.type) {
+      case 'Ok':
+        return this.#end(submission, { type: 'Result', result: answer.result })
+      case 'Overloaded': {
+        // Not executed. But a copy of a forwarded command may still arrive, and by then there
+        // may be space for its answer.
+        const mayFollow = this.#way.forward && !submission.readOnly
+        const type = mayFollow ? 'Indeterminate' : 'Overloaded'
+        return this.#end(submission, {
+          type,
+          reason: 'the session has no space for another answer',
+        })
+      }
+      case 'SessionExpired':
+        // Never executed, because this was the only attempt. It is repeated in a new session.
+        if (submission.lane.session === session) submission.lane.session = null
+        return this.#start(submission)
+      default:
+        return this.#end(submission, UNREADABLE_ANSWER)
+    }
+  }
+
+  #end({ lane, done }: Submission, outcome: CommandOutcome): void {
+    lane.inflight--
+    if (outcome.type !== 'Result') this.outcomes.proposalsFailed++
+    done(outcome)
+  }
+
+  /**
+   * Returns the session, or why the command cannot get one. An attempt that was not answered in time
+   * is followed by another for as long as a command waits.
+   */
+  async #opened({ lane, deadline }: Submission): Promise<SessionState | Refusal> {
+    const late = new AbortController()
+    const tooLate = sleep(Math.min(msLeft(deadline), TIMER_MS_MAX), null, {
+      signal: late.signal,
+    }).catch(() => null)
+    let session: SessionState | Refusal | null
+    do {
+      lane.opening ??= this.#open(lane).finally(() => {
+        lane.opening = null
+      })
+      session = await Promise.race([lane.opening, tooLate])
+    } while (session !== null && 'type' in session && isUnanswered(session))
+    late.abort()
+    // The command itself was not sent.
+    return session ?? { type: 'NotLeader', leader: null }
+  }
+
+  async #open(lane: Lane): Promise<SessionState | Refusal> {
+    const nonce = randomInt(1, NONCE_MAX)
+    const sessionAliveAt = performance.now()
+    const command = SESSIONS.openCommand
+    const opening = { session: 0, seq: nonce, ackedThrough: 0, command }
+    const outcome = await this.#answerTo(opening, this.commandTimeoutMs, this.#way)
+    if (outcome.type !== 'Answer') return outcome
+    const session = SESSIONS.opened(outcome.bytes)
+    if (session === null) return { type: 'Overloaded', reason: 'no session' }
+    lane.session = { ...noSession(), session, sessionAliveAt }
+    return lane.session
+  }
+
+  #answerTo(request: Request, timeoutMs: number, way: Way): Promise<SubmitOutcome> {
+    return new Promise((resolve) => this.#ask(request, timeoutMs, resolve, way))
+  }
+
+  #ask(request: Request, timeoutMs: number, done: SubmitDone, way = this.#way): void {
+    const node = this.#node
+    if (this.#refusal !== undefined) done({ type: 'Overloaded', reason: this.#refusal })
+    else if (this.#requestSigner === null) node.requests.submit(request, timeoutMs, done, way)
+    else
+      this.#requestSigner.sign(request, (signed) =>
+        node.requests.submit(signed, timeoutMs, done, way),
+      )
+  }
+}
+
+const UNREADABLE_ANSWER = {
+  type: 'Indeterminate',
+  reason: 'an answer that is none',
+} as const
+
+function msLeft(deadline: number): number {
+  return Math.max(0, deadline - performance.now())
+}
+
+function isUnanswered(outcome: Refusal): boolean {
+  return (
+    outcome.type === 'Indeterminate' || (outcome.type === 'Overloaded' && outcome.timedOut === true)
+  )
+}
+
+function isRestored(outcome: SubmitOutcome): boolean {
+  return outcome.type === 'Indeterminate' && outcome.restored === true
+}

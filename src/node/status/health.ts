@@ -1,0 +1,62 @@
+/** Whether a member is up to date and has a quorum, for readiness and the health pages. */
+import type { Running } from '../local-replica.js'
+
+const LOOK_MS = 10
+
+/** Returns the number of committed entries that are not applied, as far as the member knows. */
+export function entriesBehind({ driver, machine }: Running): number {
+  const { reported, leaderCommit = reported?.executed ?? 0 } = driver.coreStatus
+  return Math.max(0, leaderCommit - machine.appliedIndex)
+}
+
+/** Returns null if the member has caught up since its start, and has not fallen far behind again. */
+export function whyBehind(running: Running, behindMax: number): string | null {
+  const isFar = entriesBehind(running) > behindMax
+  return isFar ? lagOf(running) : running.driver.whyNotServing('current')
+}
+
+function lagOf(running: Running): string {
+  const applied = running.machine.appliedIndex
+  return `catching up: ${applied} of ${applied + entriesBehind(running)} entries are applied`
+}
+
+/**
+ * Resolves with null once a quorum has been heard after this call, and what it had committed is
+ * applied. Otherwise with the reason. `now`: the driver's clock.
+ */
+export function askQuorum(
+  running: Running,
+  now: () => number,
+  timeoutMs: number,
+): Promise<string | null> {
+  const deadline = now() + timeoutMs
+  const late = () =>
+    entriesBehind(running) > 0 ? lagOf(running) : `no quorum has answered within ${timeoutMs} ms`
+  return new Promise((resolve) =>
+    running.driver.read({ deadline }, (outcome) => {
+      if (outcome.type === 'Ready') resolve(null)
+      else if (outcome.type === 'NotLeader') resolve('no leader')
+      else if (outcome.type === 'Overloaded') resolve(outcome.reason)
+      else if (outcome.type === 'Indeterminate') resolve(late())
+      else resolve(awaitReports(running, () => (now() < deadline ? null : late())))
+    }),
+  )
+}
+
+/** PBFT has no such read, and a request would let anybody write to all logs. */
+async function awaitReports(
+  { driver, machine }: Running,
+  expired: () => string | null,
+): Promise<string | null> {
+  const before = driver.coreStatus.reported?.last ?? 0
+  let target = Number.POSITIVE_INFINITY
+  for (;;) {
+    const { reported } = driver.coreStatus
+    if (reported !== undefined && reported.quorumSince > before)
+      target = Math.min(target, reported.executed)
+    if (machine.appliedIndex >= target) return null
+    const why = expired()
+    if (why !== null) return why
+    await new Promise((resolve) => setTimeout(resolve, LOOK_MS).unref())
+  }
+}

@@ -1,0 +1,157 @@
+/** The folder `incidents` of a data directory, and the limits on what is written there. */
+import * as fs from 'node:fs'
+import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import { systemCode } from '../../base/error-code.js'
+import type { StoredIncident } from '../../gen/quorate/v1/incidents.js'
+import {
+  EXTENSION,
+  encodeFrame,
+  type Frame,
+  type Reason,
+  sizeOfFrames,
+} from '../../replica/incident/format.js'
+
+export const FILE_EVERY_MS = 10 * 60_000
+export const FOLDER_BYTES_MAX = 256 * 1024 * 1024
+const FILES_MAX = 500
+/** What a file must leave free beyond the node's reserve, so that it never makes the node reject writes. */
+const SPARE_BYTES = 64 * 1024 * 1024
+const UNFINISHED = 'unfinished.tmp'
+const NAME = /^(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d)Z-([a-z]+)-[\w.-]+\.incident$/
+
+interface Stored extends StoredIncident {
+  readonly writtenAtMs: number
+}
+
+/** `too-soon`: the last file was written less than ten minutes ago. */
+export type Written = 'written' | 'too-soon' | 'no-space'
+
+/** Returns a name such as `2026-03-01T021507Z-election-n2.incident`. */
+export function fileNameOf(wallMs: number, reason: Reason, node: string): string {
+  const time = new Date(wallMs).toISOString().slice(0, 19).replaceAll(':', '')
+  return `${time}Z-${reason}-${node.replace(/[^\w.-]/g, '_').slice(0, 100)}${EXTENSION}`
+}
+
+export function isIncidentName(name: string): boolean {
+  return NAME.test(name)
+}
+
+/** Files are not synced, as that would delay the syncs of the log. */
+export class IncidentFolder {
+  readonly #dataDir: string
+  readonly #path: string
+  readonly #reserveBytes: number
+
+  constructor(dataDir: string, reserveBytes: number) {
+    this.#dataDir = dataDir
+    this.#path = join(dataDir, 'incidents')
+    this.#reserveBytes = reserveBytes
+  }
+
+  /** Newest first. */
+  async list(): Promise<Stored[]> {
+    const stored: Stored[] = []
+    for (const name of (await readdir(this.#path).catch(ifAbsent([]))).filter(isIncidentName)) {
+      const stats = await stat(join(this.#path, name)).catch(ifAbsent(null))
+      if (stats !== null) stored.push(storedOf(name, stats))
+    }
+    return newestFirst(stored)
+  }
+
+  /** Resolves with null if there is no such file. */
+  async read(name: string, at: number, bytesMax: number): Promise<Uint8Array | null> {
+    if (!isIncidentName(name)) return null
+    const file = await open(join(this.#path, name)).catch(ifAbsent(null))
+    if (file === null) return null
+    try {
+      const { buffer, bytesRead } = await file.read(new Uint8Array(bytesMax), 0, bytesMax, at)
+      return buffer.subarray(0, bytesRead)
+    } finally {
+      await file.close()
+    }
+  }
+
+  /** The thread pool writes it, a frame at a time. `take` is called only if it is not too soon. */
+  async write(name: string, take: () => readonly Frame[]): Promise<Written> {
+    const [stored, space] = [await this.list(), await statfs(this.#dataDir)]
+    if (isTooSoon(stored)) return 'too-soon'
+    if (!this.#fits(0, space)) return 'no-space'
+    const frames = take()
+    const bytes = sizeOfFrames(frames)
+    if (!this.#fits(bytes, space)) return 'no-space'
+    await mkdir(this.#path, { mode: 0o700 }).catch(ifPresent)
+    for (const old of displaced(stored, bytes))
+      await rm(join(this.#path, old.name), { force: true })
+    const unfinished = join(this.#path, UNFINISHED)
+    const file = await open(unfinished, 'w', 0o600)
+    try {
+      for (const frame of frames) await file.writeFile(encodeFrame(frame))
+    } catch (error) {
+      await rm(unfinished, { force: true })
+      throw error
+    } finally {
+      await file.close()
+    }
+    await rename(unfinished, join(this.#path, name))
+    return 'written'
+  }
+
+  /** For a process that is ending, whose event loop runs no more. */
+  writeNow(name: string, frames: readonly Frame[]): Written {
+    const names = fs.existsSync(this.#path) ? fs.readdirSync(this.#path).filter(isIncidentName) : []
+    const stored = newestFirst(
+      names.map((one) => storedOf(one, fs.statSync(join(this.#path, one)))),
+    )
+    const bytes = sizeOfFrames(frames)
+    if (isTooSoon(stored)) return 'too-soon'
+    if (!this.#fits(bytes, fs.statfsSync(this.#dataDir))) return 'no-space'
+    fs.mkdirSync(this.#path, { recursive: true, mode: 0o700 })
+    for (const old of displaced(stored, bytes))
+      fs.rmSync(join(this.#path, old.name), { force: true })
+    fs.rmSync(join(this.#path, UNFINISHED), { force: true })
+    fs.writeFileSync(join(this.#path, name), Buffer.concat(frames.map(encodeFrame)), {
+      mode: 0o600,
+    })
+    return 'written'
+  }
+
+  #fits(bytes: number, { bavail, bsize }: fs.StatsFs): boolean {
+    return bavail * bsize - bytes >= this.#reserveBytes + SPARE_BYTES
+  }
+}
+
+/** A clock that was set far back does not stop the files until it has caught up. */
+function isTooSoon(stored: readonly Stored[]): boolean {
+  return stored.some(({ writtenAtMs }) => Math.abs(Date.now() - writtenAtMs) < FILE_EVERY_MS)
+}
+
+/** Returns the oldest files, as many as have to go for a new one. */
+function displaced(stored: readonly Stored[], newBytes: number): Stored[] {
+  let bytes = newBytes
+  return stored.filter((one, newer) => {
+    bytes += one.bytes
+    return bytes > FOLDER_BYTES_MAX || newer + 2 > FILES_MAX
+  })
+}
+
+function storedOf(name: string, { size, mtimeMs }: fs.Stats): Stored {
+  const [, hour, minute, second, reason = ''] = NAME.exec(name) ?? []
+  const atMs = Math.max(0, Date.parse(`${hour}:${minute}:${second}Z`) || 0)
+  return { name, reason, atMs, bytes: size, writtenAtMs: mtimeMs }
+}
+
+function newestFirst(stored: Stored[]): Stored[] {
+  return stored.sort((a, b) => b.atMs - a.atMs)
+}
+
+function ifAbsent<T>(value: T): (error: unknown) => T {
+  return (error) => {
+    if (systemCode(error) === 'ENOENT') return value
+    throw error
+  }
+}
+
+function ifPresent(error: unknown): void {
+  if (systemCode(error) !== 'EEXIST') throw error
+}

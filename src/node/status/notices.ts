@@ -1,0 +1,102 @@
+/**
+ * Logs what operators alert on: slow work and changes of the leader. The lines about slow work have
+ * etcd's messages and fields.
+ */
+import { goDuration } from '../../base/go-duration.js'
+import type { Log } from '../../base/log.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { hex } from '../../server/http/metrics/server.js'
+import { DEFAULT_SLOW, type NodeConfig, type SlowWork } from '../config.js'
+
+/** As in etcd. */
+const SLOW_SYNC_MS = 1_000
+/** Of each message about slow work. More would slow an overloaded node down further. */
+const LINES_PER_SECOND_MAX = 10
+
+export class Notices {
+  readonly slow: SlowWork
+  readonly #config: Pick<NodeConfig, 'name' | 'timing'>
+  readonly #log: Log
+  readonly #memberOf: (id: NodeId) => string
+  readonly #now: () => number
+  /** For each message: when its current second began (ms), its lines since then, and those left out. */
+  readonly #rates = new Map<string, { since: number; lines: number; dropped: number }>()
+  #leader: NodeId | null = null
+
+  /** `memberOf` returns a member's id in etcd's API. `now`: monotonic ms. */
+  constructor(
+    config: Pick<NodeConfig, 'name' | 'timing' | 'slow'>,
+    parts: { readonly log: Log; memberOf(id: NodeId): string; now(): number },
+  ) {
+    this.slow = config.slow ?? DEFAULT_SLOW
+    this.#config = config
+    this.#log = parts.log
+    this.#memberOf = parts.memberOf
+    this.#now = parts.now
+  }
+
+  /** Returns a member's id as etcd's log and `etcdctl member list` show it. */
+  idOf(id: NodeId = this.#config.name): string {
+    return hex(this.#memberOf(id))
+  }
+
+  synced(ms: number): void {
+    if (ms > SLOW_SYNC_MS) this.#warn(took(ms, SLOW_SYNC_MS), 'slow fdatasync')
+  }
+
+  /** The requests are not logged: their keys and values may be secret. */
+  applied(index: number, ms: number): void {
+    const { applyMs } = this.slow
+    if (ms > applyMs) this.#warn({ ...took(ms, applyMs), index }, 'apply request took too long')
+  }
+
+  /** To be called for a request that took longer than `slow.requestMs`. */
+  answeredLate(path: string, ms: number): void {
+    const fields = { 'start time': new Date(Date.now() - ms), 'time spent': goDuration(ms) }
+    this.#warn({ ...fields, 'response type': path }, 'request stats')
+  }
+
+  /** This leader sent no heartbeat for so long. */
+  heartbeatLate(ms: number): void {
+    const { heartbeatMs } = this.#config.timing
+    this.#warn(
+      {
+        'heartbeat-interval': goDuration(heartbeatMs),
+        'expected-duration': goDuration(2 * heartbeatMs),
+        'exceeded-duration': goDuration(ms - 2 * heartbeatMs),
+      },
+      'leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk',
+    )
+  }
+
+  /** To be called at each tick. */
+  follows(leader: NodeId | null, term: number): void {
+    const before = this.#leader
+    if (leader === before) return
+    this.#leader = leader
+    const fields = {
+      ...{ memberId: this.idOf(), term },
+      ...(before === null ? {} : { before, beforeId: this.idOf(before) }),
+      ...(leader === null ? {} : { leader, leaderId: this.idOf(leader) }),
+    }
+    if (leader === null) this.#log.info(fields, 'lost the leader')
+    else this.#log.info(fields, before === null ? 'found a leader' : 'the leader has changed')
+  }
+
+  #warn(fields: object, message: string): void {
+    const now = this.#now()
+    const rate = this.#rates.get(message) ?? { since: now, lines: 0, dropped: 0 }
+    this.#rates.set(message, rate)
+    if (now - rate.since >= 1_000) Object.assign(rate, { since: now, lines: 0 })
+    if (++rate.lines > LINES_PER_SECOND_MAX) {
+      rate.dropped++
+      return
+    }
+    this.#log.warn(rate.dropped === 0 ? fields : { ...fields, dropped: rate.dropped }, message)
+    rate.dropped = 0
+  }
+}
+
+function took(ms: number, expectedMs: number): object {
+  return { took: goDuration(ms), 'expected-duration': goDuration(expectedMs) }
+}

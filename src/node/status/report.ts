@@ -1,0 +1,123 @@
+/** What a node reports about itself and its peers, for `status` and the dashboard. */
+
+import { VERSION } from '../../base/version.js'
+import { featureSet, READABLE, releaseOf, unreadable } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
+import type { DriverStatus } from '../../replica/driver/setup.js'
+import { endpointsOf, type KnownMember } from '../members/known.js'
+import type { Node } from '../node.js'
+import { expiryWarnings, firstEnd } from '../ports/tls.js'
+import { PROOF_IS_OPTIONAL } from '../protocols/stream-proof.js'
+import { featuresOfNew } from '../requests/senders.js'
+
+export function reportOf(node: Node): StatusResponse {
+  const { config, protocol, communicator: peers, replica, tls } = node
+  const { running } = replica
+  const { list: members, clusterId } = node.members
+  const { store } = node.data
+  const { behind, catchUpMs } = node.status.numbers()
+  const recent = node.status.recent.samples.at(-1)
+  const status = running?.driver.status() ?? null
+  const leader = status?.leader ?? null
+  const directory = node.dataDir.identity
+  // The machine has fewer while the node starts and replays its log.
+  const features = featureSet([...directory.features, ...(running?.machine.features ?? [])])
+  // A PBFT replica without a client key enables nothing by itself.
+  const ofNew = featuresOfNew(protocol.submitting.refusal !== undefined ? {} : directory)
+  return {
+    name: config.name,
+    label: labelOf(members, config.name),
+    endpoint: node.members.clientEndpointOf(config.name),
+    pid: process.pid,
+    version: VERSION,
+    protocol: config.protocol,
+    role: status?.role ?? protocol.firstRole,
+    term: status?.term ?? 0,
+    leader: leader ?? '',
+    leaderEndpoint: leader === null ? '' : node.members.clientEndpointOf(leader),
+    firstIndex: status?.firstIndex ?? 0,
+    lastIndex: status?.lastIndex ?? 0,
+    commitIndex: status?.commitIndex ?? 0,
+    // What the machine has applied; the core only knows what it has passed on.
+    appliedIndex: running?.machine.appliedIndex ?? 0,
+    entriesBehind: behind,
+    catchUpMs: catchUpMs ?? undefined,
+    snapshotIndex: status?.snapshotIndex ?? 0,
+    stateHash: replica.stateHash() ?? '',
+    agreedTimeMs: running?.machine.time ?? 0,
+    blocked: [...peers.blocked()],
+    faults: [...peers.faults().targets],
+    peers: peerStatus(node, status),
+    incarnation: node.self.incarnation,
+    uid: directory.uid,
+    clusterId,
+    formed: status !== null,
+    configuration: configurationOf(status),
+    uptimeMs: Math.floor(node.life.clock.now() - node.status.startedAt),
+    faultInjection: config.enableFaultInjection,
+    counters: [...node.status.counters()].map(([name, value]) => ({ name, value })),
+    pbft: protocol.details(),
+    lies: protocol.byzantine.acts().map(({ kind }) => kind),
+    storeBytes: store?.kv.bytesInUse ?? 0,
+    quotaBytes: store?.space.quotaBytes ?? undefined,
+    certificateEndsAtMs: firstEnd(tls.expiries()) ?? undefined,
+    diskSyncUs: microseconds(node.status.metrics.syncMs),
+    requestMedianUs: microseconds(recent?.medianMs),
+    requestSlowestUs: microseconds(recent?.slowestMs),
+    warnings: [
+      ...(config.peerAuth.mode === 'optional' ? [PROOF_IS_OPTIONAL] : []),
+      ...expiryWarnings(tls.expiries()),
+      ...node.status.warnings.values(),
+    ],
+    upgrade: {
+      writes: releaseOf(features),
+      reads: releaseOf(READABLE),
+      readable: [...READABLE],
+      finished: unreadable(READABLE, features).size === 0,
+      formedBy: ofNew.size === 0 ? undefined : releaseOf(ofNew),
+    },
+  }
+}
+
+/** Returns a member's name for people, unless that is its id. */
+function labelOf(members: readonly KnownMember[], id: NodeId): string | undefined {
+  return members.find((one) => one.id === id && !['', id].includes(one.name))?.name
+}
+
+function peerStatus(
+  { config, protocol, communicator: peers, members: { list: members } }: Node,
+  status: DriverStatus | null,
+): StatusResponse['peers'] {
+  return [...endpointsOf(members, config.name)].map(([name, address]) => {
+    const matchIndex = status?.matchIndex.get(name) ?? 0
+    const readable = peers.readableBy(name)
+    const leads = status?.role === 'leader' || !protocol.electsLeader
+    return {
+      name,
+      label: labelOf(members, name),
+      address: address.replace(/^https:\/\//, ''),
+      connected: peers.connected(name),
+      reads: readable === null ? '' : releaseOf(readable),
+      matchIndex,
+      lag: status !== null && leads ? Math.max(0, status.lastIndex - matchIndex) : 0,
+    }
+  })
+}
+
+function microseconds(ms: number | null | undefined): number | undefined {
+  return ms == null ? undefined : Math.round(ms * 1_000)
+}
+
+function configurationOf(status: DriverStatus | null): StatusResponse['configuration'] {
+  if (status === null) return undefined
+  const c = status.configuration
+  return {
+    members: c.members.map((member) => ({ name: member.id, uid: member.uid })),
+    voters: [...c.voters],
+    votersOutgoing: [...c.votersOutgoing],
+    learners: [...c.learners],
+    learnersNext: [...c.learnersNext],
+    autoLeave: c.autoLeave,
+  }
+}

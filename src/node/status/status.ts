@@ -1,0 +1,155 @@
+/** Whether a node serves, why not, and what it tells about itself: metrics, log lines and incidents. */
+import type { NodeId } from '../../consensus/ids.js'
+import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
+import { Recent } from '../../server/dashboard/recent.js'
+import { Metrics } from '../../server/http/metrics/metrics.js'
+import type { ServerView } from '../../server/http/metrics/server.js'
+import { etcdMembers } from '../members/etcd-ids.js'
+import type { Node } from '../node.js'
+import { entriesBehind, whyBehind } from './health.js'
+import { Incidents } from './incidents.js'
+import { Notices } from './notices.js'
+import { CatchUp, Readiness } from './readiness.js'
+import { reportOf } from './report.js'
+
+export class Status {
+  readonly readiness: Readiness = new Readiness()
+  readonly recent: Recent = new Recent()
+  readonly metrics: Metrics = new Metrics()
+  readonly notices: Notices
+  readonly incidents: Incidents
+  /** Problems that an operator should solve, by their subject. */
+  readonly warnings: Map<'formation' | 'quota' | 'divergence', string> = new Map()
+  readonly startedAt: number
+  /** Counted instead of logged, because a faulty member decides how often this happens. */
+  newViewsRefused = 0
+  readonly #node: Node
+  readonly #catchUp = new CatchUp()
+
+  constructor(node: Node) {
+    const { config, log, life, host, replica } = node
+    const { memberOf } = etcdMembers(config)
+    this.#node = node
+    this.startedAt = life.clock.now()
+    this.notices = new Notices(config, { log, memberOf, now: life.clock.now })
+    this.incidents = new Incidents({ config, log, life, kv: replica.kv, host })
+    life.atEnd('replica', () => this.readiness.endWaits(null))
+  }
+
+  /** Returns why the node does not serve stale reads and watches from its own state yet, or null. */
+  catchingUp(): string | null {
+    const { replica, requests } = this.#node
+    if (replica.running === null) return replica.why
+    const lacksUsers = requests.users?.identity.serves === false
+    return (
+      replica.running.driver.whyNotServing() ??
+      (lacksUsers ? 'the first users are being created' : null)
+    )
+  }
+
+  /** Returns why the node cannot serve every request now, or null. */
+  notReady(): string | null {
+    const { data, protocol } = this.#node
+    const why = this.catchingUp() ?? data.disk.problem ?? this.cannotOrder() ?? this.behind()
+    const advice = protocol.advice()
+    return why === null || advice === null ? why : `${why}; ${advice}`
+  }
+
+  /** Returns why the node is not up to date, or null. */
+  behind(): string | null {
+    const { replica, protocol } = this.#node
+    return replica.running === null ? replica.why : whyBehind(replica.running, protocol.behindMax)
+  }
+
+  /** Returns why no request can be ordered now, or null. */
+  cannotOrder(): string | null {
+    return this.leaderKnown ? this.#node.members.cutOff() : 'no leader'
+  }
+
+  /** For how long no request could be ordered (ms). 0: one can be now. */
+  get leaderlessMs(): number {
+    return this.cannotOrder() === null
+      ? 0
+      : this.readiness.leaderlessMs(this.#node.life.clock.now())
+  }
+
+  /** Also true during a failover: calls that require a leader wait for it, and watches stay open. */
+  get leaderKnown(): boolean {
+    const { leader, core } = this.#node.replica
+    return leader !== null || core?.isFailingOver === true
+  }
+
+  /**
+   * Resolves with the leader as soon as it is known, and with null after the timeout, when the node
+   * stops, or if too many callers wait already.
+   */
+  leaderWithin(timeoutMs: number): Promise<NodeId | null> {
+    const { leader, hasStopped } = this.#node.replica
+    return leader !== null || hasStopped
+      ? Promise.resolve(leader)
+      : this.readiness.nextLeader(timeoutMs)
+  }
+
+  tick(now: number): void {
+    const { config, protocol, replica, members } = this.#node
+    const { running, machine, leader } = replica
+    if (running === null) return
+    const snapshotBytes = running.snapshots.bytesMissing
+    this.#catchUp.note(now, { entries: entriesBehind(running), snapshotBytes })
+    this.recent.tick(now, { executed: machine.ordinal, timeMs: machine.time })
+    this.readiness.note(now, {
+      isCaughtUp: this.catchingUp() === null,
+      orders: this.cannotOrder() === null && (this.readiness.hasStarted || this.behind() === null),
+      leader,
+    })
+    this.incidents.tick(now)
+    const lateMs = this.metrics.times.ticked(
+      now,
+      2 * config.timing.heartbeatMs,
+      () => replica.leads,
+    )
+    if (!protocol.electsLeader) return
+    this.notices.follows(leader, replica.term)
+    if (lateMs !== null && members.list.length > 1) this.notices.heartbeatLate(lateMs)
+  }
+
+  /** Figures for the metrics. */
+  numbers(): ServerView {
+    const { replica } = this.#node
+    const status = replica.running?.driver.status()
+    return {
+      leader: replica.leader,
+      isLeader: replica.leads,
+      isLearner: status?.role === 'learner',
+      leaderChanges: this.readiness.leaderChanges,
+      term: replica.term,
+      committed: status?.commitIndex ?? 0,
+      applied: replica.appliedIndex(),
+      behind: replica.running === null ? 0 : entriesBehind(replica.running),
+      catchUpMs: this.#catchUp.msLeft,
+      pending: status?.pendingRequests ?? 0,
+      unsyncedBatches: status?.unsyncedBatches ?? 0,
+    }
+  }
+
+  /** Counters of the peers, the protocol and the log, under the names that `status` shows. */
+  counters(): ReadonlyMap<string, number> {
+    const { communicator, requests, protocol, data } = this.#node
+    return new Map([
+      ...communicator.counters(),
+      ...requests.audit.counters,
+      ...protocol.counters(this.#node),
+      ...prefixed('wal', data.wal?.counters ?? {}),
+    ])
+  }
+
+  report(): StatusResponse {
+    return reportOf(this.#node)
+  }
+}
+
+export function prefixed(prefix: string, counters: object): [string, number][] {
+  return Object.entries(counters).flatMap(([name, value]) =>
+    typeof value === 'number' ? [[`${prefix}_${name}`, value]] : [],
+  )
+}

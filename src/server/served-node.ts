@@ -1,0 +1,91 @@
+/** What the services need from their node. */
+import type { Request } from '../consensus/contract.js'
+import type { Features } from '../consensus/features.js'
+import type { NodeId } from '../consensus/ids.js'
+import type { ChangeOutcome } from '../consensus/member-change.js'
+import type { TargetFaults } from '../gen/quorate/v1/faults.js'
+import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
+import type { ReadDone, SubmitDone } from '../replica/driver/outcomes.js'
+import type { SignedSubmissions } from './signed-submissions.js'
+
+export interface ServedNode {
+  readonly replica: {
+    /** Returns why the node does not serve yet, or null. */
+    unavailable(): string | null
+    /** Features that the cluster has enabled, as far as this node has applied the log. */
+    readonly features: Features
+    appliedIndex(): number
+  }
+  readonly requests: ServedRequests
+  readonly members: ServedMembers
+  readonly status: {
+    /** Returns why the node does not serve stale reads and watches from its own state yet, or null. */
+    catchingUp(): string | null
+    report(): StatusResponse
+  }
+}
+
+export interface ServedRequests {
+  /** Timeout of commands without one of their own. */
+  readonly commandTimeoutMs: number
+  readonly commandBytesMax: number
+  /** Null with Raft, where nothing is signed. */
+  readonly signed?: SignedSubmissions | null
+  submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void
+  read(timeoutMs: number, done: ReadDone, way?: Way): void
+  /**
+   * Queries the state machine as it is now. Returns a promise if that takes long. `principal`: the
+   * key whose rights the query has.
+   */
+  query(query: Uint8Array, principal?: Uint8Array): Uint8Array | Promise<Uint8Array>
+}
+
+export interface ServedMembers {
+  /**
+   * Returns why these features cannot be enabled now, or null if every member can read them.
+   * `except`: a member that is about to leave, and need not read them.
+   */
+  cannotEnable(features: Features, except?: NodeId): string | null
+  /** Returns `host:port` for clients of a member, or an empty string. */
+  clientEndpointOf(name: NodeId): string
+  /** Returns null if the transfer has begun. */
+  transferLeadership(to: NodeId): TransferRefusal | null
+  /** Only the leader does it. Absent if the members cannot change. */
+  replaceMember?(
+    request: { readonly member: string; readonly peerUrls: readonly string[] },
+    timeoutMs: number,
+  ): Promise<ChangeOutcome>
+  setJoinToken?(
+    request: { readonly peerUrl: string; readonly tokenHash: Uint8Array },
+    timeoutMs: number,
+  ): Promise<ChangeOutcome>
+  /** The SHA-256 of the certificate of the authority that signs the members' certificates, if any. */
+  memberAuthority?(): Uint8Array | null
+}
+
+export interface Way {
+  /** Whether a node that does not lead forwards the request, and waits while there is no leader. */
+  readonly forward: boolean
+}
+
+export type TransferRefusal =
+  | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
+  | { readonly type: 'Refused'; readonly reason: string }
+
+/** What the fault-injection service needs. Absent unless it is enabled. */
+export interface FaultSwitch {
+  /** Returns the names that are no members of the cluster. */
+  unknownNodes(ids: readonly NodeId[]): NodeId[]
+  setPartition(blocked: readonly NodeId[], ttlMs: number): void
+  setFaults(targets: readonly TargetFaults[], ttlMs: number): void
+  faults(): {
+    blocked: readonly NodeId[]
+    ttlLeftMs: number
+    targets: readonly TargetFaults[]
+    faultsTtlLeftMs: number
+  }
+  /** The available Byzantine behaviours. */
+  readonly byzantineKinds: readonly string[]
+  setByzantine(kinds: readonly string[]): void
+  byzantine(): { readonly kind: string; readonly acted: number }[]
+}
