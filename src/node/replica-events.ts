@@ -29,6 +29,7 @@ export function replicaEvents(node: Node): ReplicaEvents {
     applied: (entry, answers, ms) => {
       metrics.applied(ms / 1_000)
       notices.applied(entry.index, ms)
+      status.incidents.applied(entry.index, ms)
       requests.signed?.applied(entry, answers)
     },
     snapshotSaved: (ms) => metrics.times.snapshotSaved(ms / 1_000),
