@@ -1,11 +1,19 @@
 /** The steps of docs/moving-from-etcd.md, there and back, with etcd's own programs. */
-import { copyFileSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import {
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { present } from '../../src/base/assert.js'
 import { type LocalNode, QUORATE } from '../../src/cli/local/node.js'
 import { startProgram } from './support/etcdctl.js'
-import { BIN_ETCD, ctl, READY, run, stoppedCluster } from './support/programs.js'
+import { BIN_ETCD, ctl, READY, run, stoppedCluster, takeOver } from './support/programs.js'
 
 const ROOT = '--user=root:secret'
 
@@ -44,9 +52,6 @@ async function factsOf(node: LocalNode) {
   }
 }
 
-const takeOver = (...args: string[]) =>
-  startProgram(QUORATE, ['snapshot', 'take-over', ...args]).ended
-
 it('one directory is taken over, the others join, and etcd takes the data back', async () => {
   const cluster = await stoppedCluster()
   const { nodes } = cluster
@@ -65,7 +70,9 @@ it('one directory is taken over, the others join, and etcd takes the data back',
 
   const said = await run(QUORATE, ['snapshot', 'take-over', second.dataDir])
   expect(said).toContain(`Revision ${facts.revision}, keys: 2, leases: 1, users: 2`)
-  expect(said).toContain(`Start n3 at ${third.peerUrl} with --initial-cluster-state existing`)
+  expect(said).toContain(
+    `Start n3 with --initial-advertise-peer-urls ${third.peerUrl} --initial-cluster-state existing`,
+  )
   expect((await takeOver(second.dataDir)).stderr).toMatch(/has Quorate's data already/)
   const ours = start(BIN_ETCD, (one) =>
     one === second ? [] : ['--initial-cluster-state=existing'],
@@ -123,4 +130,74 @@ it('writes that only the log of a crashed etcd has are taken over', async () => 
   writeFileSync(wal, bytes.fill('x', bytes.indexOf('leased'), bytes.indexOf('leased') + 1))
   const { code, stderr } = await takeOver(node.dataDir, '--dry-run')
   expect([code, stderr]).toEqual([7, expect.stringMatching(/log is damaged .* another member/)])
+})
+
+it('other files stay, on the way there and back, and the dry run refuses what the real one does', async () => {
+  const node = (await stoppedCluster({ nodes: 1 })).node('n1')
+  const path = (name: string) => join(node.dataDir, name)
+  const list = () => readdirSync(node.dataDir).sort()
+  node.start({ program: 'etcd', flags: ['--wal-dir', path('wal')] })
+  await ctl(node, 'put', 'a', 'etcd')
+  await node.stop('SIGTERM')
+  writeFileSync(path('config'), '')
+  const expectRefusal = async (text: string, ...flags: string[]) => {
+    const before = list()
+    const dry = await takeOver(node.dataDir, ...flags, '--dry-run')
+    expect(dry.stderr).toContain(text)
+    expect(dry.code).not.toBe(0)
+    expect(await takeOver(node.dataDir, ...flags)).toEqual(dry)
+    expect(list()).toEqual(before)
+  }
+  await expectRefusal(`${path('wal')} has etcd's log`, '--wal-dir', path('wal'))
+  // As if it had tried to join.
+  writeFileSync(path('joining'), '')
+  await takeOver(node.dataDir, '--undo')
+  renameSync(path('wal'), path('log'))
+  const log = ['--wal-dir', path('log')]
+  await expectRefusal('--name: expected one of n1', ...log, '--name', 'other')
+  await expectRefusal('is not writable', ...log, '--data-dir', path('config/new'))
+  mkdirSync(path('restoring/by-hand'), { recursive: true })
+  await expectRefusal(path('restoring'), ...log)
+  rmSync(path('restoring'), { recursive: true })
+
+  expect((await takeOver(node.dataDir, ...log)).code).toBe(0)
+  await expectRefusal("has Quorate's data already", ...log)
+  node.start({ flags: log })
+  await ctl(node, 'put', 'a', 'Quorate')
+  expect((await takeOver(node.dataDir, '--undo')).stderr).toMatch(/is in use/)
+  await node.stop('SIGKILL')
+  await takeOver(node.dataDir, '--undo')
+  expect(list().filter((name) => !name.startsWith('quorate-undone-'))).toEqual([
+    'config',
+    'log',
+    'member',
+  ])
+  node.start({ program: 'etcd', flags: log })
+  expect(await ctl(node, 'get', 'a')).toBe('a\netcd\n')
+  await node.stop('SIGTERM')
+  expect((await takeOver(node.dataDir, ...log)).code).toBe(0)
+})
+
+it("a learner is not taken over, and joins once etcd's log is out of the way", async () => {
+  const cluster = await stoppedCluster({ nodes: 1 })
+  const [voter, learner] = [
+    cluster.node('n1'),
+    cluster.add('n2', ['--initial-cluster-state=existing']),
+  ]
+  const wal = join(learner.dataDir, 'wal')
+  voter.start({ program: 'etcd' })
+  await ctl(voter, 'member', 'add', 'n2', '--learner', '--peer-urls', learner.peerUrl)
+  await learner.start({ program: 'etcd' }).logs('published')
+  for (const node of cluster.nodes) await node.stop('SIGTERM')
+  expect((await takeOver(learner.dataDir)).stderr).toMatch(/is a learner. Take over a voter/)
+  expect((await takeOver(voter.dataDir)).stdout).toContain(
+    `Member n2 at ${learner.peerUrl}: learner`,
+  )
+
+  await voter.start().logs(READY)
+  renameSync(join(learner.dataDir, 'member/wal'), wal)
+  expect(await learner.start().ended).toBe(7)
+  expect(learner.process.log).toContain(`${wal} has etcd's log`)
+  renameSync(wal, `${wal}.etcd`)
+  await learner.start().logs(READY)
 })

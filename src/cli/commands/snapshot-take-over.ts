@@ -5,15 +5,20 @@
 import { existsSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
+import { alarmName } from '../../machine/kv/alarms.js'
 import type { InitialMember } from '../../node/config.js'
 import { IDENTITY_FILE } from '../../node/data/data-dir.js'
+import { quoted } from '../../node/data/etcd-directory.js'
 import { urlsOf } from '../../node/members/known.js'
-import { writeRestored } from '../../node/restore/data-dir.js'
+import { checkTakeOver, writeRestored } from '../../node/restore/data-dir.js'
 import {
-  type EtcdMember,
+  type EtcdData,
   findEtcdDirectory,
   readEtcdDirectory,
 } from '../../node/restore/etcd-member.js'
+import type { EtcdMember } from '../../node/restore/etcd-membership.js'
+import type { Growing } from '../../node/restore/growing.js'
+import { setOwnFilesAside } from '../../node/restore/own-files.js'
 import { dataRefused } from '../../replica/errors.js'
 import { complain, usageError } from '../errors.js'
 import { print } from '../output.js'
@@ -25,55 +30,111 @@ import { gather } from '../serve-written.js'
 interface TakeOverFlags {
   readonly walDir?: string
   readonly dryRun?: boolean
+  readonly undo?: boolean
 }
+
+type Listed = Growing['listed']
 
 /** `options` and `sourceOf` are the same as for `serve`. */
 export async function takeOver(
   path: string,
-  { walDir, dryRun = false, ...options }: Readonly<Record<string, unknown>> & TakeOverFlags,
+  {
+    walDir,
+    dryRun = false,
+    undo = false,
+    ...options
+  }: Readonly<Record<string, unknown>> & TakeOverFlags,
   sourceOf: (option: string) => string,
 ): Promise<void> {
   const { values } = valuesOf(gather(options, sourceOf))
   const from = findEtcdDirectory(resolve(path))
   const dataDir = resolve(values['data-dir'] ?? from)
-  if (!dryRun && existsSync(join(dataDir, IDENTITY_FILE)))
-    throw dataRefused(`${dataDir} has Quorate's data already: start the member on it`)
-  const { store, members, log } = await readEtcdDirectory(
-    from,
-    walDir === undefined ? {} : { walDir },
-  )
+  if (undo) return await undoTakeOver(dataDir)
+  if (existsSync(join(dataDir, IDENTITY_FILE)))
+    throw dataRefused(
+      `${dataDir} has Quorate's data already: start the member on it. If etcd has run since, set that data aside with --undo`,
+    )
+  const data = await readEtcdDirectory(from, walDir === undefined ? {} : { walDir })
+  describe(data)
+  await checkTakeOver(data.store, dataDir)
+
+  const own = data.members.get(data.log.memberId)
+  const given = values['initial-cluster']
+  if (given === undefined && (own === undefined || own.isLearner || own.name === '')) {
+    const what = own?.isLearner ? 'is a learner' : 'was removed or has not finished joining'
+    throw dataRefused(
+      `${from}: this member ${what}. Take over a voter; if none is left, give --name and --initial-cluster`,
+    )
+  }
+  const listed = listedOf([...data.members.values()], given)
+  const names = listed.map((member) => member.name).filter((one) => one !== '')
+  const name = values.name ?? own?.name ?? ''
+  if (!names.includes(name))
+    throw usageError(`--name: expected one of ${names.join(', ')}, got ${JSON.stringify(name)}`)
+  const token = settingOf(values, 'initial-cluster-token')
+  const owner = { clusterId: clusterIdOf(token, names), nodeId: name, protocol: 'raft' } as const
+  if (dryRun) print('Nothing was written. After the take-over of this directory:')
+  else
+    await writeRestored(data.store, { dataDir, members: [name], owner, growing: { token, listed } })
+  printSteps(listed, name, dataDir)
+  warnIfNotServed(dataDir)
+  const { uid } = statSync(from)
+  if (process.getuid?.() === 0 && uid !== 0)
+    complain(
+      `the new files ${dryRun ? 'would ' : ''}belong to root; for etcd's user, run: chown -R ${uid} ${quoted(dataDir)}`,
+    )
+}
+
+async function undoTakeOver(dataDir: string): Promise<void> {
+  const aside = await setOwnFilesAside(dataDir)
+  if (aside === null) print(`${dataDir} has no files of Quorate.`)
+  else print(`Moved Quorate's files to ${aside}. etcd has none of the writes to Quorate.`)
+}
+
+function describe({ store, members, alarms, log }: EtcdData): void {
   const keys = store.versions.existing
   const users = store.auth.capture().users.length
   print(`etcd's log ends at term ${log.last.term}, index ${log.last.index}`)
   print(`Revision ${store.revision}, keys: ${keys}, leases: ${store.leases.size}, users: ${users}`)
-  if (dryRun) return
+  const lines = [...members].map(([id, { name, peerURLs, isLearner }]) => {
+    const role = `${isLearner ? 'learner' : 'voter'}${id === log.memberId ? ', this directory' : ''}`
+    return `Member ${name === '' ? '(unstarted)' : name} at ${peerURLs.join()}: ${role}`
+  })
+  for (const line of lines.sort()) print(line)
+  for (const { alarm, memberID } of alarms) {
+    const id = BigInt(memberID).toString(16)
+    complain(
+      `the alarm ${alarmName(alarm)} of member ${members.get(id)?.name ?? id} is not taken over`,
+    )
+  }
+}
 
-  const cluster = values['initial-cluster'] ?? clusterOf(members)
-  const name = values.name ?? members.find(({ isOwner }) => isOwner)?.name ?? ''
-  const names = cluster.map((member) => member.name)
-  if (!names.includes(name))
-    throw usageError(`--name: expected one of ${names.join(', ')}, got ${JSON.stringify(name)}`)
-  const token = settingOf(values, 'initial-cluster-token')
-  const listed = cluster.map((member) => ({
+/** A member's own flags may be outdated: etcd reads those that begin with `--initial` only once. */
+function printSteps(listed: Listed, first: string, dataDir: string): void {
+  const named = listed.filter(({ name }) => name !== '')
+  const flagOf = ({ peerUrls }: Listed[number]) =>
+    `--initial-advertise-peer-urls ${quoted(peerUrls.join())}`
+  for (const one of named.filter(({ name }) => name === first))
+    print(`Start ${first} with ${flagOf(one)} --data-dir ${quoted(dataDir)}`)
+  for (const one of named.filter(({ name }) => name !== first))
+    print(`Start ${one.name} with ${flagOf(one)} --initial-cluster-state existing`)
+  const cluster = named.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`))
+  print(`Give each --initial-cluster ${quoted(cluster.join())}`)
+  if (named.length > 1) print('Take over no other directory: it would begin a second cluster.')
+}
+
+/** Returns the members of the new cluster: those of `--initial-cluster`, or all of etcd's. */
+function listedOf(
+  members: readonly EtcdMember[],
+  given: readonly InitialMember[] | undefined,
+): Listed {
+  const named = (given ?? clusterOf(members)).map((member) => ({
     name: member.name,
     peerUrls: urlsOf(member),
     isLearner: members.some((one) => one.name === member.name && one.isLearner),
   }))
-  await writeRestored(store, {
-    dataDir,
-    members: [name],
-    owner: { clusterId: clusterIdOf(token, names), nodeId: name, protocol: 'raft' },
-    growing: { token, listed },
-  })
-  print(`Start ${name} with --data-dir ${dataDir}`)
-  const others = listed.filter((member) => member.name !== name)
-  for (const { name: other, peerUrls } of others)
-    print(`Start ${other} at ${peerUrls.join()} with --initial-cluster-state existing`)
-  if (others.length > 0) print('Take over no other directory: it would begin a second cluster.')
-  warnIfNotServed(dataDir)
-  const { uid } = statSync(from)
-  if (process.getuid?.() === 0 && uid !== 0)
-    complain(`the new files belong to root; for etcd's user, run: chown -R ${uid} ${dataDir}`)
+  const unstarted = given === undefined ? members.filter(({ name }) => name === '') : []
+  return [...named, ...unstarted.map(({ peerURLs, ...rest }) => ({ ...rest, peerUrls: peerURLs }))]
 }
 
 /** Leaves out members that have never started, which have no name. Throws CliError. */

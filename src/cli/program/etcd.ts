@@ -286,7 +286,10 @@ function addTakeOver(snapshot: Command): void {
     .command('take-over')
     .description('make the first member of a cluster from a stopped member of etcd')
     .argument('<dir>', "etcd's data directory")
-    .option('--dry-run', 'only show what the directory contains, and where its log ends')
+    .option('--dry-run', 'check and print everything, but write nothing')
+    .addOption(
+      new Option('--undo', "go back to etcd: move Quorate's files aside").conflicts('dryRun'),
+    )
     .option('--data-dir <dir>', "where Quorate's files go (default: beside etcd's, which stay)")
     .option('--wal-dir <dir>', "etcd's --wal-dir, if it had one")
     .option('--name <name>', "name of this member (default: as in etcd's data)")

@@ -6,22 +6,28 @@
  * so clients may have received their answers; if not, they had to expect either outcome.
  */
 import { base64Decode } from '@bufbuild/protobuf/wire'
+import { present } from '../../base/assert.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { finish } from '../../base/steps.js'
 import { utf8Decode } from '../../base/utf8.js'
-import { AlarmMember } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { AlarmMember, AlarmRequest, type RequestOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Caller } from '../auth/caller.js'
-import { permit } from '../auth/permit.js'
+import { AUTH_ERRORS } from '../auth/errors.js'
+import { isAlarmQuery, runAlarm } from '../kv/alarm-commands.js'
+import { type Alarm, Alarms } from '../kv/alarms.js'
 import { type Command, CommandTag, decodeCommand, encodeCommand } from '../kv/commands.js'
-import { KV_ERRORS } from '../kv/errors.js'
+import { KV_ERRORS, type KvError } from '../kv/errors.js'
+import { decodeResult } from '../kv/replies.js'
 import { runCommand } from '../kv/run-command.js'
 import type { Store } from '../kv/store.js'
 import { checkCommand } from '../kv/validate.js'
 import { BackupError, type BoltReader } from './bolt-reader.js'
 import { BUCKETS, META_KEYS, readNumber } from './etcd-file.js'
-import { type EtcdEntry, type Fields, fieldsOf } from './etcd-wal.js'
+import { verdictOf } from './etcd-rules.js'
+import { type EtcdEntry, type EtcdLog, type Fields, fieldsOf } from './etcd-wal.js'
 
 const HEADER = 100
+const ALARM = 10
 
 /** The fields of etcd's InternalRaftRequest that change what a backup contains. */
 const TAGS: ReadonlyMap<number, CommandTag> = new Map([
@@ -31,7 +37,7 @@ const TAGS: ReadonlyMap<number, CommandTag> = new Map([
   [7, CommandTag.COMPACT],
   [8, CommandTag.LEASE_GRANT],
   [9, CommandTag.LEASE_REVOKE],
-  [10, CommandTag.ALARM],
+  [ALARM, CommandTag.ALARM],
   [1000, CommandTag.AUTH_ENABLE],
   [1011, CommandTag.AUTH_DISABLE],
   [1100, CommandTag.USER_ADD],
@@ -62,57 +68,121 @@ export function appliedIndexOf(file: BoltReader): number {
   return 0
 }
 
+/** Invalid requests that reach etcd's log, and that every version rejects then. */
+const REJECTED: readonly KvError[] = [
+  KV_ERRORS.leaseTtlTooLarge,
+  AUTH_ERRORS.userEmpty,
+  AUTH_ERRORS.roleEmpty,
+  AUTH_ERRORS.permissionNotGiven,
+]
+
+/** The log is intact, but only etcd can say what one of its entries does. */
+export class UnknownOutcome extends BackupError {
+  constructor(index: number, why: string) {
+    super(`entry ${index} of its log cannot be executed: ${why}`)
+  }
+}
+
 export interface Replay {
   /** The file that the store was read from, with its users. */
-  readonly file: BoltReader
-  readonly entries: readonly EtcdEntry[]
+  readonly file: Pick<BoltReader, 'entries'>
+  /** Its earlier entries include those for which `concernsAlarms` holds. */
+  readonly log: Pick<EtcdLog, 'earlier' | 'entries'>
   /** Returns bcrypt's hash. The log of etcd 3.4 has passwords in clear text. */
   hash(password: string): string
 }
 
-/** Throws BackupError for an entry that Quorate cannot execute as etcd did. */
-export function replay(store: Store, { file, entries, hash }: Replay): void {
-  // etcd has rejected writes while an alarm was active.
+export function concernsAlarms(entry: EtcdEntry): boolean {
+  return alarmChangeOf(entry) !== null
+}
+
+function alarmChangeOf({ request }: EtcdEntry): AlarmRequest | null {
+  const fields = fieldsOf(request)
+  const alarm = fields?.messages.includes(ALARM) ? AlarmRequest.decode(fields.bytes(ALARM)) : null
+  return alarm === null || isAlarmQuery(alarm) ? null : alarm
+}
+
+/** Clears the alarms at the end, and returns them. Throws BackupError. */
+export function replay(store: Store, { file, log, hash }: Replay): readonly Alarm[] {
+  // The earlier alarms are repeated, since the file of etcd 3.4 can be ahead of its own index:
+  // 1. A key is deleted during an alarm. The file gets the index of that entry.
+  // 2. A put is rejected, and the alarm is cleared. Neither moves the index.
+  // 3. The file has no alarm, so the put would be executed here.
+  const repeated = log.earlier.filter(concernsAlarms)
   for (const { key } of file.entries(BUCKETS.alarm)) store.alarms.add(AlarmMember.decode(key))
-  for (const { index, request } of entries) {
+  for (const entry of repeated) store.alarms.remove(present(alarmChangeOf(entry)))
+  const obeyed = new Alarms()
+  for (const alarm of store.alarms.list()) obeyed.add(alarm)
+  for (const { index, request } of [...repeated, ...log.entries]) {
     const fields = fieldsOf(request)
     if (fields === null) throw new BackupError(`entry ${index} of its log is malformed`)
     // A request of the v2 API has a method in field 2, and other fields with other meanings.
     if (fields.messages.includes(2)) continue
     for (const field of fields.messages.filter((one) => !WITHOUT_EFFECT.has(one))) {
       const tag = TAGS.get(field)
-      if (tag === undefined)
-        throw new BackupError(`entry ${index} of its log is of an unknown kind (${field})`)
-      const command = withHash(decodeCommand(encodeCommand(tag, fields.bytes(field))), hash)
-      execute(store, command, { index, header: fieldsOf(fields.bytes(HEADER)) })
+      if (tag === undefined) throw new UnknownOutcome(index, `it is of an unknown kind (${field})`)
+      const command = decodeCommand(encodeCommand(tag, fields.bytes(field)))
+      const caller = callerOf(fieldsOf(fields.bytes(HEADER)))
+      if (command.type === 'Alarm') changeAlarms(store, command.request, obeyed)
+      else execute(store, command, { index, caller, obeyed, hash })
     }
   }
-  for (const alarm of store.alarms.list()) store.alarms.remove(alarm)
+  const active = store.alarms.list()
+  for (const alarm of active) store.alarms.remove(alarm)
+  return active
 }
 
-function execute(
-  store: Store,
-  command: Command,
-  { index, header }: { readonly index: number; readonly header: Fields | null },
-): void {
+/** A running etcd obeys only the type of alarm that was raised last, and none once a type is cleared. */
+function changeAlarms(store: Store, request: AlarmRequest, obeyed: Alarms): void {
+  const isActive = () => store.alarms.list(request.alarm).length > 0
+  const was = isActive()
+  runAlarm(store, request, 0)
+  if (isActive() === was) return
+  for (const alarm of obeyed.list()) obeyed.remove(alarm)
+  if (!was) obeyed.add(request)
+}
+
+interface Execution extends Pick<Replay, 'hash'> {
+  readonly index: number
+  readonly caller: Caller | null
+  readonly obeyed: Alarms
+}
+
+function execute(store: Store, logged: Command, execution: Execution): void {
+  const { index, caller, hash } = execution
+  const verdict = verdictOf(store, logged, execution)
+  if (verdict === 'rejected') return
+  const command = withHash(logged, hash)
   const invalid = checkCommand(command)
-  // etcd's limits can be raised by flags.
-  if (invalid !== null && (command.type === 'Refused' || invalid === KV_ERRORS.tooManyOps))
-    throw new BackupError(`entry ${index} of its log cannot be executed: ${invalid.message}`)
-  const caller = callerOf(store, command, header)
-  if ((invalid ?? permit(store, caller, command) ?? store.alarms.refusal(command)) !== null) return
-  const context = { index, time: 0 }
-  const listeners = { tokens: null, compacting: () => {}, compacted: () => {} }
-  finish(runCommand(store, command, { caller, context, readAt: null, ...listeners }))
-  store.commit()
+  if (invalid !== null && REJECTED.includes(invalid)) return
+  // A transaction in the log was within etcd's limit, which a flag can raise.
+  if (invalid !== null && invalid !== KV_ERRORS.tooManyOps)
+    throw new UnknownOutcome(index, invalid.message)
+
+  const run = (one: Command, doubt: string | null): boolean => {
+    const state = () =>
+      [store.revision, store.compactRevision, store.leases.size, store.auth.revision].join()
+    const before = state()
+    const listeners = { tokens: null, compacting: () => {}, compacted: () => {} }
+    const context = { caller, context: { index, time: 0 }, readAt: null, ...listeners }
+    const result = decodeResult(finish(runCommand(store, one, context)))
+    store.commit()
+    // Without a change it does not matter whether etcd has executed it.
+    if (doubt !== null && state() !== before) throw new UnknownOutcome(index, doubt)
+    // All errors with this code are limits that etcd does not have.
+    if (result?.ok === false && result.error.code === KV_ERRORS.answerTooLarge.code)
+      throw new UnknownOutcome(index, result.error.message)
+    return result?.ok === true
+  }
+  if (run(command, verdict === 'executed' ? null : verdict.doubt) || command.type !== 'Txn') return
+  // Only the member that answers the client executes the ranges of a transaction.
+  const isWrite = ({ request }: RequestOp) => request?.$case !== 'requestRange'
+  const { compare, success, failure } = command.request
+  const request = { compare, success: success.filter(isWrite), failure: failure.filter(isWrite) }
+  run({ type: 'Txn', request }, 'a range in it fails, which only some members of etcd notice')
 }
 
-/** etcd checks no rights for some requests once they are in its log. */
-function callerOf({ auth, leases }: Store, command: Command, header: Fields | null): Caller | null {
-  const isUnchecked =
-    ['Compact', 'Alarm', 'LeaseGrant'].includes(command.type) ||
-    (command.type === 'LeaseRevoke' && leases.get(command.request.ID)?.keys.size === 0)
-  if (isUnchecked) return { type: 'Cluster', revision: auth.revision }
+function callerOf(header: Fields | null): Caller | null {
   const name = header === null ? '' : utf8Decode(header.bytes(2))
   return name === '' ? null : { type: 'User', name, revision: Number(header?.number(3)) }
 }
@@ -124,9 +194,7 @@ function withHash(command: Command, hash: Replay['hash']): Command {
     ...request,
     password: '',
     hashedPassword:
-      request.hashedPassword === ''
-        ? hash(request.password)
-        : latin1Decode(base64Decode(request.hashedPassword)),
+      request.hashedPassword === '' ? hash(request.password) : decoded(request.hashedPassword),
   })
   const auth = command.request
   if (auth.type === 'UserAdd')
@@ -134,4 +202,13 @@ function withHash(command: Command, hash: Replay['hash']): Command {
   if (auth.type === 'UserChangePassword')
     return { type: 'Auth', request: { ...auth, request: hashed(auth.request) } }
   return command
+}
+
+/** A client can put any text into the log. What is no base64 is no valid hash either. */
+function decoded(base64: string): string {
+  try {
+    return latin1Decode(base64Decode(base64))
+  } catch {
+    return 'malformed'
+  }
 }

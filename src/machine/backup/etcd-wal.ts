@@ -7,17 +7,24 @@ import { EMPTY } from '../../base/bytes.js'
 import { crc32c } from '../../base/crc32c.js'
 import { BackupError } from './bolt-reader.js'
 
-const RECORD = { metadata: 1, entry: 2, crc: 4, snapshot: 5 } as const
-const NORMAL_ENTRY = 0
+const RECORD = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const
+const ENTRY = { normal: 0n, change: 1n } as const
 const LENGTH_BYTES = 8
 const SECTOR_BYTES = 512
-const FILE_NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/
+/** etcd begins the next file once one has this size. */
+const FULL_FILE_BYTES = 64_000_000
+const FILE_NAME = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/
 
-export interface EtcdEntry {
-  readonly index: number
+interface Position {
   readonly term: number
+  readonly index: number
+}
+
+export interface EtcdEntry extends Position {
   /** An InternalRaftRequest. Empty for a change of the members and for a new leader's entry. */
   readonly request: Uint8Array
+  /** A ConfChange, or empty. */
+  readonly change: Uint8Array
 }
 
 export interface EtcdLog {
@@ -25,8 +32,14 @@ export interface EtcdLog {
   readonly memberId: string
   /** Those after the index that was asked for, without a gap. */
   readonly entries: readonly EtcdEntry[]
+  /** The wanted ones between `wholeAfter` and those. */
+  readonly earlier: readonly EtcdEntry[]
+  /** The files have every entry after this index. */
+  readonly wholeAfter: number
+  /** Oldest first. */
+  readonly snapshots: readonly Position[]
   /** Of two members, the one with the higher term, and then index, has the newer log. */
-  readonly last: { readonly term: number; readonly index: number }
+  readonly last: Position
 }
 
 export interface WalFiles {
@@ -34,90 +47,185 @@ export interface WalFiles {
   read(name: string): Uint8Array
 }
 
-/** Throws BackupError if the log is damaged, or lacks entries after this index. */
-export function readEtcdLog(files: WalFiles, after: number): EtcdLog {
+/** Reads all files. Throws BackupError if the log is damaged, or lacks entries after this index. */
+export function readEtcdLog(
+  files: WalFiles,
+  after: number,
+  isWanted: (earlier: EtcdEntry) => boolean = () => false,
+): EtcdLog {
   let memberId = ''
-  let last = { term: 0, index: 0 }
-  let snapshotIndex = 0
-  const entries: EtcdEntry[] = []
-  for (const { type, data } of recordsOf(files, after)) {
-    const fields = type === RECORD.entry || type === RECORD.metadata || type === RECORD.snapshot
-    const record = fields ? fieldsOf(data) : null
-    if (record === null) continue
-    if (type === RECORD.metadata) memberId = record.number(1).toString(16)
-    else if (type === RECORD.snapshot) {
-      const snapshot = { index: Number(record.number(1)), term: Number(record.number(2)) }
-      snapshotIndex = Math.max(snapshotIndex, snapshot.index)
-      // A snapshot from the leader replaces the log.
-      if (snapshot.term > last.term || snapshot.index > last.index) {
-        last = snapshot
-        entries.length = 0
+  let last: Position = { term: 0, index: 0 }
+  let wholeAfter = 0
+  let committed = 0
+  const snapshots: Position[] = []
+  let kept: EtcdEntry[] = []
+  // A snapshot from the leader replaces the log. After a crash etcd may go on without it, so it
+  // counts only once an entry follows it, or at the end.
+  const installSnapshotBefore = (index: number): void => {
+    const snapshot = snapshots.at(-1)
+    if (snapshot === undefined || snapshot.index >= index) return
+    if (snapshot.term <= last.term && snapshot.index <= last.index) return
+    last = snapshot
+    wholeAfter = snapshot.index
+    kept = []
+  }
+  for (const { type, fields } of recordsOf(files)) {
+    if (type === RECORD.metadata) memberId = fields.number(1).toString(16)
+    else if (type === RECORD.state) committed = Number(fields.number(3))
+    else if (type === RECORD.snapshot)
+      snapshots.push({ index: Number(fields.number(1)), term: Number(fields.number(2)) })
+    else if (type === RECORD.entry) {
+      const entry = entryOf(fields)
+      const { term, index, request, change } = entry
+      installSnapshotBefore(index)
+      if (index > last.index + 1 || index <= wholeAfter) {
+        wholeAfter = index - 1
+        kept = []
       }
-    } else {
-      last = { term: Number(record.number(2)), index: Number(record.number(3)) }
       // A new leader's entry replaces the one at its index and all later ones.
-      while ((entries.at(-1)?.index ?? 0) >= Math.max(1, last.index)) entries.pop()
-      const request = record.number(1) === BigInt(NORMAL_ENTRY) ? record.bytes(4) : EMPTY
-      if (last.index > after) entries.push({ ...last, request })
+      while ((kept.at(-1)?.index ?? -1) >= index) kept.pop()
+      last = { term, index }
+      // A view would keep its whole file in memory.
+      if (index > after || isWanted(entry))
+        kept.push({ ...last, request: new Uint8Array(request), change: new Uint8Array(change) })
     }
   }
-  const isWhole = entries.every(({ index }, i) => index === after + 1 + i)
-  if (!isWhole || after + entries.length < snapshotIndex)
+  installSnapshotBefore(Number.POSITIVE_INFINITY)
+  if (wholeAfter > after)
     throw new BackupError(`its db ends at entry ${after}, and its log does not continue from there`)
-  return { memberId, entries, last }
+  const reached = Math.max(after, committed)
+  if (last.index < reached)
+    throw new BackupError(
+      `its log is damaged: it ends at entry ${last.index}, but ${reached} was committed`,
+    )
+  const entries = kept.filter(({ index }) => index > after)
+  const earlier = kept.filter(({ index }) => index <= after)
+  return { memberId, entries, earlier, wholeAfter, snapshots, last }
 }
 
-/** Begins with the last file that starts at or before the entry after this one. */
-function* recordsOf({ names, read }: WalFiles, after: number): Generator<WalRecord> {
-  const all = [...names].sort().flatMap((name) => {
-    const [, number, first = ''] = FILE_NAME.exec(name) ?? []
-    if (number === undefined) return []
-    return [{ name, number: Number.parseInt(number, 16), first: Number.parseInt(first, 16) }]
-  })
-  if (all.length === 0) throw new BackupError('it has no log: if etcd had --wal-dir, give it here')
-  const needed = all.slice(
-    Math.max(
-      0,
-      all.findLastIndex(({ first }) => first <= after + 1),
-    ),
-  )
-  for (const [i, { name, number }] of needed.entries()) {
-    if (i > 0 && needed[i - 1]?.number !== number - 1)
-      throw new BackupError(`the file of its log before ${name} is missing`)
-    yield* framesOf(read(name), { name, isLast: i === needed.length - 1 })
-  }
+function entryOf(fields: Fields): EtcdEntry {
+  const [term, index] = [Number(fields.number(2)), Number(fields.number(3))]
+  const [type, data] = [fields.number(1), fields.bytes(4)]
+  if (type === ENTRY.normal) return { term, index, request: data, change: EMPTY }
+  if (type === ENTRY.change && data.length > 0) return { term, index, request: EMPTY, change: data }
+  throw new BackupError(`its log is damaged: entry ${index} is malformed`)
 }
 
 interface WalRecord {
   readonly type: number
-  readonly data: Uint8Array
+  readonly fields: Fields
 }
 
-function* framesOf(
-  file: Uint8Array,
-  { name, isLast }: { readonly name: string; readonly isLast: boolean },
-): Generator<WalRecord> {
-  const view = new DataView(file.buffer, file.byteOffset, file.length)
-  let sum = 0
-  for (let at = 0; at + LENGTH_BYTES <= file.length; ) {
-    const length = Number(view.getBigUint64(at, true) & 0xff_ffff_ffff_ffffn)
-    const from = at + LENGTH_BYTES
-    // Space that etcd has reserved. A torn write may have left later sectors in it.
-    if (length === 0) return
-    const end = from + length + (view.getUint8(at + 7) & 0x07)
-    const record = end <= file.length ? fieldsOf(file.subarray(from, from + length)) : null
-    const type = Number(record?.number(1))
-    const data = record?.bytes(3) ?? EMPTY
-    // Each file begins with the checksum that the file before ended with.
-    sum = type === RECORD.crc ? Number(record?.number(2)) : crc32c(data, sum) >>> 0
-    if (record === null || type === 0 || BigInt(sum) !== record.number(2)) {
-      // etcd has acknowledged nothing of a write that it did not complete.
-      if (isLast && (end > file.length || hasEmptySector(file, from, end))) return
-      throw new BackupError(`its log is damaged at byte ${at} of ${name}`)
-    }
-    yield { type, data }
-    at = end
+function* recordsOf({ names, read }: WalFiles): Generator<WalRecord> {
+  const all = names.filter((name) => FILE_NAME.test(name)).sort()
+  if (all.length === 0) throw new BackupError('it has no log: if etcd had --wal-dir, give it here')
+  const first = Number.parseInt(all[0] ?? '', 16)
+  let sumBefore: number | null = null
+  for (const [i, name] of all.entries()) {
+    if (Number.parseInt(name, 16) !== first + i)
+      throw new BackupError(`the file of its log before ${name} is missing`)
+    sumBefore = yield* recordsIn(read(name), { name, sumBefore, isLast: i === all.length - 1 })
   }
+}
+
+interface Place {
+  readonly name: string
+  /** The checksum that the file before ends with, or null for the oldest. */
+  readonly sumBefore: number | null
+  readonly isLast: boolean
+}
+
+/** Returns the last checksum. */
+function* recordsIn(
+  file: Uint8Array,
+  { name, sumBefore, isLast }: Place,
+): Generator<WalRecord, number> {
+  const view = new DataView(file.buffer, file.byteOffset, file.length)
+  let at = 0
+  let count = 0
+  let lastType = 0
+  let sum = frameAt(file, view, 0)?.sum ?? 0
+  const damaged = () => new BackupError(`its log is damaged at byte ${at} of ${name}`)
+  if (sumBefore !== null && sum !== sumBefore)
+    throw new BackupError(`its log is damaged: ${name} does not continue the file before`)
+  for (; ; count++) {
+    const frame = frameAt(file, view, at)
+    if (frame === null || frame.sum !== crc32c(frame.data, sum) >>> 0) break
+    const { type, data } = frame
+    const fields = fieldsOf(data)
+    if (fields === null || !isPlausible({ type, fields }, count)) throw damaged()
+    yield { type, fields }
+    sum = frame.sum
+    at = frame.end
+    lastType = type
+  }
+  // etcd syncs the first two records before the file gets its name.
+  if (count < 2 || (at < file.length && !isEnd(file, view, { at, isLast }))) throw damaged()
+  // Only the record of a snapshot can fill a file without beginning the next.
+  if (isLast && at >= FULL_FILE_BYTES && lastType !== RECORD.snapshot)
+    throw new BackupError(`the file of its log after ${name} is missing`)
+  return sum
+}
+
+/** The checksum does not cover the type of a record. */
+function isPlausible({ type, fields }: WalRecord, place: number): boolean {
+  if (place < 2) return type === (place === 0 ? RECORD.crc : RECORD.metadata)
+  if (type === RECORD.entry) return fields.number(3) > 0n
+  if (type === RECORD.state) return fields.number(1) > 0n && fields.messages.length === 0
+  return type === RECORD.snapshot && fields.number(3) === 0n
+}
+
+interface Frame {
+  readonly type: number
+  readonly sum: number
+  readonly data: Uint8Array
+  readonly end: number
+}
+
+/** Returns null unless a well-formed frame begins here. Does not verify its checksum. */
+function frameAt(file: Uint8Array, view: DataView, at: number): Frame | null {
+  const from = at + LENGTH_BYTES
+  // A record begins with the tags of its type and its checksum.
+  if (file[from] !== 0x08 || file[from + 2] !== 0x10) return null
+  const end = frameEnd(view, at)
+  if (end === null) return null
+  const record = fieldsOf(file.subarray(from, from + view.getUint32(at, true)))
+  if (record === null) return null
+  return {
+    type: Number(record.number(1)),
+    sum: Number(record.number(2)),
+    data: record.bytes(3),
+    end,
+  }
+}
+
+/** Returns null if the length is malformed, or leads beyond the file. */
+function frameEnd(view: DataView, at: number): number | null {
+  if (at + LENGTH_BYTES > view.byteLength) return null
+  const length = view.getUint32(at, true)
+  const padding = -length & 7
+  const end = at + LENGTH_BYTES + length + padding
+  const isPadded = view.getUint32(at + 4) === (padding === 0 ? 0 : 0x80 | padding)
+  return isPadded && end <= view.byteLength ? end : null
+}
+
+/**
+ * Whether only reserved space follows, or a torn write, of which etcd has acknowledged nothing. A
+ * power loss can also leave whole records behind an empty sector. So does a sector that the disk has
+ * lost later, and then they were acknowledged: that counts as damage.
+ */
+function isEnd(
+  file: Uint8Array,
+  view: DataView,
+  { at, isLast }: { readonly at: number; readonly isLast: boolean },
+): boolean {
+  const end = frameEnd(view, at)
+  if (end === null) return false
+  const isReserved = hasEmptySector(file, at, at - (at % SECTOR_BYTES) + SECTOR_BYTES)
+  if (!isReserved && !(isLast && hasEmptySector(file, at + LENGTH_BYTES, end))) return false
+  for (let next = at + LENGTH_BYTES; next < file.length; next += LENGTH_BYTES)
+    if (frameAt(file, view, next) !== null) return false
+  return true
 }
 
 function hasEmptySector(file: Uint8Array, from: number, end: number): boolean {

@@ -6,13 +6,22 @@ import type { NodeConfig } from '../config.js'
 import type { Disk } from '../host/disk.js'
 import { IDENTITY_FILE } from './data-dir.js'
 
+export const ETCD_LOG_FILE: RegExp = /[0-9a-f]{16}-[0-9a-f]{16}\.wal$/
+
 /**
  * Throws NodeError if the directory has etcd's data and none of Quorate. Otherwise this node would
  * begin with an empty store beside it. A member that has joined gets its data from the others.
  */
 export async function requireNoEtcdData(config: NodeConfig, disk: Disk): Promise<void> {
-  const advice = addedAt(config.name) > 1 ? null : await adviceForEtcdData(config, disk)
-  if (advice !== null) throw dataRefused(advice)
+  const advice = await adviceForEtcdData(config, disk)
+  if (advice === null) return
+  if (addedAt(config.name) <= 1) throw dataRefused(advice)
+  const wal = join(config.dataDir, 'wal')
+  const names = await disk.list(wal).catch(() => [])
+  if (names.some((name) => ETCD_LOG_FILE.test(name)))
+    throw dataRefused(
+      `${wal} has etcd's log, and is in the way of Quorate's: rename it, and start again`,
+    )
 }
 
 /** Returns null unless the directory has etcd's data and none of Quorate. */
@@ -32,6 +41,6 @@ export async function adviceForEtcdData(
 }
 
 /** Quotes an argument for a shell if necessary. */
-function quoted(text: string): string {
+export function quoted(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }

@@ -5,9 +5,9 @@
  * rejected by the others.
  */
 import { createHash } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { mkdir, readdir, rename, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { constants, existsSync } from 'node:fs'
+import { access, mkdir, readdir, rename, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import type { Member } from '../../consensus/contract.js'
 import { READABLE } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -28,6 +28,7 @@ import { onDisk, syncDirectory } from '../host/small-file.js'
 import { MEMBERS_FILE, writeMembers } from '../members/known.js'
 import { firstBatch } from './first-batch.js'
 import { type Growing, growingConfiguration, rememberedOf } from './growing.js'
+import { hasEtcdLog, isOwnName, requireNoCollision } from './own-files.js'
 
 export interface Target {
   readonly dataDir: string
@@ -44,8 +45,6 @@ export interface Target {
  */
 const UNFINISHED = 'restoring'
 const FOLDERS = ['snap', 'wal']
-/** etcd's data and its self-signed certificates, which stay in a directory that is taken over. */
-const OF_ETCD = ['member', 'fixtures']
 /** An empty file system has this folder. */
 const LOST_AND_FOUND = 'lost+found'
 /**
@@ -61,15 +60,17 @@ const SYNC_MS_MAX = 600_000
  */
 export async function writeRestored(store: Store, target: Target): Promise<void> {
   const { dataDir } = target
+  const isGrowing = target.growing !== undefined
   await onDisk(dataDir, () => makeDirectory(dataDir))
   const unfinished = join(dataDir, UNFINISHED)
-  const isGrowing = target.growing !== undefined
-  const parts = isGrowing ? [...FOLDERS, MEMBERS_FILE] : FOLDERS
-  await clear(dataDir, { parts, others: isGrowing ? OF_ETCD : [] })
+  await onDisk(dataDir, async () => {
+    for (const name of await leftoversIn(dataDir, isGrowing))
+      await rm(join(dataDir, name), { recursive: true, force: true })
+  })
   await onDisk(dataDir, () => mkdir(unfinished, { mode: 0o700 }))
   await writeParts(store, target, unfinished)
   await onDisk(dataDir, async () => {
-    for (const name of parts) await rename(join(unfinished, name), join(dataDir, name))
+    for (const name of partsOf(isGrowing)) await rename(join(unfinished, name), join(dataDir, name))
     await syncDirectory(dataDir)
     await rename(join(unfinished, IDENTITY_FILE), join(dataDir, IDENTITY_FILE))
     await syncDirectory(dataDir)
@@ -77,23 +78,48 @@ export async function writeRestored(store: Store, target: Target): Promise<void>
   })
 }
 
-/** Removes what an interrupted restore left, and throws NodeError if there is anything else. */
-async function clear(
-  dataDir: string,
-  { parts, others }: { readonly parts: readonly string[]; readonly others: readonly string[] },
-): Promise<void> {
-  const unfinished = join(dataDir, UNFINISHED)
-  const names = await onDisk(dataDir, () => readdir(dataDir))
-  // `node.json` is moved last. While it is in the folder, everything beside it belongs to the same
-  // restore.
-  const isInterrupted =
-    existsSync(join(unfinished, IDENTITY_FILE)) && !names.includes(IDENTITY_FILE)
-  const leftovers = isInterrupted ? [...parts, UNFINISHED] : [UNFINISHED]
-  if (names.some((name) => ![LOST_AND_FOUND, ...leftovers, ...others].includes(name)))
-    throw dataRefused(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`)
-  await onDisk(dataDir, async () => {
-    for (const name of leftovers) await rm(join(dataDir, name), { recursive: true, force: true })
+/** Throws NodeError if a take-over could not write this store there. Changes nothing. */
+export function checkTakeOver(store: Store, dataDir: string): Promise<void> {
+  return onDisk(dataDir, async () => {
+    let nearest = dataDir
+    while (!existsSync(nearest) && dirname(nearest) !== nearest) nearest = dirname(nearest)
+    // With the dot, it also fails for a file.
+    await access(`${nearest}/.`, constants.R_OK | constants.W_OK | constants.X_OK)
+    if (nearest === dataDir) await leftoversIn(dataDir, true)
+    // With less than its reserve, the node would start and reject writes.
+    let needed = DEFAULT_LIMITS.segmentBytes + DEFAULT_LIMITS.diskReserveBytes
+    for (const part of machineSnapshot(store, 1, READABLE)) needed += part.length
+    const free = (await realDisk.freeBytes(nearest)) ?? needed
+    if (free < needed)
+      throw diskFailed(
+        `${dataDir} needs ${Math.ceil(needed / 1e6)} MB, and ${Math.floor(free / 1e6)} MB are free: make space, or give another --data-dir`,
+      )
   })
+}
+
+function partsOf(isGrowing: boolean): readonly string[] {
+  return isGrowing ? [...FOLDERS, MEMBERS_FILE] : FOLDERS
+}
+
+/**
+ * Returns what an interrupted restore has left. Throws NodeError if there is anything else, or in a
+ * take-over, anything else with a name that Quorate uses.
+ */
+async function leftoversIn(dataDir: string, isGrowing: boolean): Promise<readonly string[]> {
+  const names = await readdir(dataDir)
+  const inside = await readdir(join(dataDir, UNFINISHED)).catch(() => null)
+  // `node.json` is moved last. While it is in the folder, the parts beside it belong to the same
+  // restore.
+  const isInterrupted = inside?.includes(IDENTITY_FILE) === true && !names.includes(IDENTITY_FILE)
+  const leftovers = [
+    ...(isInterrupted ? partsOf(isGrowing) : []),
+    ...(!isGrowing || inside?.every(isOwnName) ? [UNFINISHED] : []),
+  ].filter((name) => !hasEtcdLog(join(dataDir, name)))
+  const others = names.filter((name) => name !== LOST_AND_FOUND && !leftovers.includes(name))
+  if (isGrowing) requireNoCollision(dataDir, others)
+  else if (others.length > 0)
+    throw dataRefused(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`)
+  return leftovers
 }
 
 async function writeParts(store: Store, target: Target, folder: string): Promise<void> {

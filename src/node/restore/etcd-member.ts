@@ -1,39 +1,37 @@
 /** Reads the data directory of a stopped member of etcd: its db file, and its log after that. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { z } from 'zod'
 import { systemCode } from '../../base/error-code.js'
-import { latin1Decode } from '../../base/latin1.js'
-import { utf8Decode } from '../../base/utf8.js'
 import { BackupError, BoltReader } from '../../machine/backup/bolt-reader.js'
-import { BUCKETS } from '../../machine/backup/etcd-file.js'
-import { appliedIndexOf, replay } from '../../machine/backup/etcd-replay.js'
-import { type EtcdLog, readEtcdLog } from '../../machine/backup/etcd-wal.js'
+import {
+  appliedIndexOf,
+  concernsAlarms,
+  replay,
+  UnknownOutcome,
+} from '../../machine/backup/etcd-replay.js'
+import { type EtcdLog, readEtcdLog, type WalFiles } from '../../machine/backup/etcd-wal.js'
 import { type ImportOptions, importStore } from '../../machine/backup/import.js'
+import type { Alarm } from '../../machine/kv/alarms.js'
 import type { Store } from '../../machine/kv/store.js'
 import { dataRefused } from '../../replica/errors.js'
 import { DEFAULT_USERS } from '../config.js'
 import { isLocked } from '../host/directory-lock.js'
 import { openBackup } from './backup-file.js'
+import { concernsMembers, type EtcdMember, membersOf } from './etcd-membership.js'
 
 const DB = 'member/snap/db'
 const INSTEAD =
   'Take the directory of another member; or start etcd, run `quorate snapshot save FILE`, and restore that file (docs/backups.md)'
-
-const MEMBER = z.object({
-  name: z.string().default(''),
-  peerURLs: z.array(z.string()),
-  isLearner: z.boolean().default(false),
-})
-
-export interface EtcdMember extends z.infer<typeof MEMBER> {
-  /** Whether the directory is this member's. */
-  readonly isOwner: boolean
-}
+/** The write makes etcd 3.4 record in its db file how far it has come. */
+const LET_ETCD_EXECUTE =
+  'Start etcd again, write any key, stop all members with SIGTERM, and repeat this command'
 
 export interface EtcdData {
   readonly store: Store
-  readonly members: readonly EtcdMember[]
+  /** By id. */
+  readonly members: ReadonlyMap<string, EtcdMember>
+  /** Those that were active. The store has none. */
+  readonly alarms: readonly Alarm[]
   readonly log: EtcdLog
 }
 
@@ -60,20 +58,29 @@ export async function readEtcdDirectory(
   { walDir = join(dir, 'member/wal'), ...options }: ImportOptions & { readonly walDir?: string },
 ): Promise<EtcdData> {
   const { hashSync } = await import('@node-rs/bcrypt')
-  const names = list(walDir)
-  const read = (name: string) => readFileSync(join(walDir, name))
+  const wal = filesIn(walDir)
   const backup = openBackup(join(dir, DB), { skipHashCheck: true, sumNeeded: false })
   try {
     // etcd locks the files of its log that it uses.
-    if (names.some((name) => name.endsWith('.wal') && isLocked(join(walDir, name))))
+    if (wal.names.some((name) => name.endsWith('.wal') && isLocked(join(walDir, name))))
       throw dataRefused(`etcd is running on ${dir}: stop all its members first`)
     const file = new BoltReader(backup.file)
-    const log = readEtcdLog({ names, read }, appliedIndexOf(file))
+    const appliedIndex = appliedIndexOf(file)
+    const log = readEtcdLog(wal, appliedIndex, (one) => concernsMembers(one) || concernsAlarms(one))
+    const members = membersOf({
+      db: file,
+      appliedIndex,
+      log,
+      snap: filesIn(join(dir, dirname(DB))),
+    })
     const hash = (password: string) => hashSync(password, DEFAULT_USERS.bcryptCost)
-    const later = (store: Store) => replay(store, { file, entries: log.entries, hash })
+    const alarms: Alarm[] = []
+    const later = (store: Store) => alarms.push(...replay(store, { file, log, hash }))
     const store = importStore(file, { ...options, users: true, later })
-    return { store, members: membersOf(file, log.memberId), log }
+    return { store, members, alarms, log }
   } catch (error) {
+    if (error instanceof UnknownOutcome)
+      throw dataRefused(`${dir}: ${error.message}. ${LET_ETCD_EXECUTE}`)
     if (error instanceof BackupError) throw dataRefused(`${dir}: ${error.message}. ${INSTEAD}`)
     if (error instanceof Error && systemCode(error) !== undefined) throw dataRefused(error.message)
     throw error
@@ -82,15 +89,8 @@ export async function readEtcdDirectory(
   }
 }
 
-function membersOf(file: BoltReader, ownId: string): EtcdMember[] {
-  return [...file.entries(BUCKETS.members)].map(({ key, value }) => {
-    try {
-      const isOwner = latin1Decode(key) === ownId
-      return { ...MEMBER.parse(JSON.parse(utf8Decode(value))), isOwner }
-    } catch {
-      throw new BackupError('it has a malformed member')
-    }
-  })
+function filesIn(dir: string): WalFiles {
+  return { names: list(dir), read: (name) => readFileSync(join(dir, name)) }
 }
 
 function list(dir: string): string[] {

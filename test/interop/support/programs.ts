@@ -2,8 +2,8 @@
 import { resolve } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import { LocalCluster, type LocalOptions } from '../../../src/cli/local/cluster.js'
-import type { LocalNode } from '../../../src/cli/local/node.js'
-import { startProgram } from './etcdctl.js'
+import { type LocalNode, QUORATE } from '../../../src/cli/local/node.js'
+import { type Ran, startProgram } from './etcdctl.js'
 
 export const BIN_ETCD = resolve(import.meta.dirname, '../../../bin/etcd')
 /** etcd 3.4 has only the second line in its JSON. */
@@ -33,4 +33,8 @@ export function ctl({ clientUrl }: LocalNode, ...args: string[]): Promise<string
     '--command-timeout=15s',
     ...args,
   ])
+}
+
+export function takeOver(...args: string[]): Promise<Ran> {
+  return startProgram(QUORATE, ['snapshot', 'take-over', ...args]).ended
 }

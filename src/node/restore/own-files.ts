@@ -1,0 +1,66 @@
+/** Distinguishes Quorate's files from others in a directory that it shares with etcd. */
+import { existsSync, readdirSync, statSync } from 'node:fs'
+import { mkdtemp, readdir, rename } from 'node:fs/promises'
+import { join } from 'node:path'
+import { dataRefused } from '../../replica/errors.js'
+import { IDENTITY_FILE } from '../data/data-dir.js'
+import { ETCD_LOG_FILE } from '../data/etcd-directory.js'
+import { requireUnlocked } from '../host/directory-lock.js'
+import { onDisk, syncDirectory } from '../host/small-file.js'
+
+/** A node that has failed to join leaves these. They do not disturb a take-over. */
+const HARMLESS: readonly string[] = ['joining', 'node.lock']
+
+/** All that a node on Raft or a restore creates in a data directory. */
+const OWN: readonly string[] = [
+  ...['wal', 'snap', 'committed', 'incidents', 'restoring', 'forming', 'lock'],
+  ...['members.json', 'peers.json', IDENTITY_FILE, ...HARMLESS],
+]
+
+export function isOwnName(name: string): boolean {
+  return OWN.includes(name.replace(/\.tmp$/, ''))
+}
+
+/** Whether this is a folder with etcd's log, at any depth. */
+export function hasEtcdLog(path: string): boolean {
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return false
+  const names = readdirSync(path, { recursive: true, encoding: 'utf8' })
+  return names.some((name) => ETCD_LOG_FILE.test(name))
+}
+
+/**
+ * Moves Quorate's files into a new folder of the directory, and returns its path. Returns null if
+ * Quorate has not used the directory. Throws NodeError.
+ */
+export async function setOwnFilesAside(dir: string): Promise<string | null> {
+  // Otherwise a file with one of our names belongs to another program.
+  const marks = [IDENTITY_FILE, 'joining', join('restoring', IDENTITY_FILE)]
+  if (!marks.some((name) => existsSync(join(dir, name)))) return null
+  await requireUnlocked(dir)
+  return await onDisk(dir, async () => {
+    const own = (await readdir(dir)).filter(
+      (name) => isOwnName(name) && !hasEtcdLog(join(dir, name)),
+    )
+    // The marks move last, so that an interrupted command can be repeated.
+    const isMark = (name: string) => Number(marks.some((mark) => mark.startsWith(name)))
+    const aside = await mkdtemp(join(dir, 'quorate-undone-'))
+    for (const name of own.sort((a, b) => isMark(a) - isMark(b)))
+      await rename(join(dir, name), join(aside, name))
+    await syncDirectory(aside)
+    await syncDirectory(dir)
+    return aside
+  })
+}
+
+/** Throws NodeError, which names them, if there are files in the way of Quorate's. */
+export function requireNoCollision(dir: string, names: readonly string[]): void {
+  const paths = names
+    .filter((name) => isOwnName(name) && !HARMLESS.includes(name))
+    .map((name) => join(dir, name))
+  if (paths.length === 0) return
+  const log = paths.find(hasEtcdLog)
+  const warning = log === undefined ? '' : ` ${log} has etcd's log, so do not delete it.`
+  throw dataRefused(
+    `in the way of Quorate's files: ${paths.join(', ')}.${warning} Rename that, or give Quorate another --data-dir`,
+  )
+}
