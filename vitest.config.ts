@@ -48,6 +48,7 @@ const PROJECTS: Record<string, TestUserConfig> = {
 const SUITES: Record<string, typeof PROJECTS> = {
   chaos: { chaos: {} },
   soak: { soak: { disableConsoleIntercept: true } },
+  'take-over': { 'take-over': { disableConsoleIntercept: true } },
   browser: { browser: {} },
   interop: {
     interop: { exclude: CHECK_PERF, maxWorkers: CLUSTERS },

@@ -3,6 +3,7 @@
 //   npm run test:soak -- [--for 2h] [--seed N]
 //   npm run test:browser -- [FILES...]                  CHROMIUM names a browser that is not on the PATH
 //   npm run test:interop -- [FILES...] [--etcd-suite]   the flag adds etcd's own end-to-end tests
+//   npm run test:take-over -- [--seed FIRST] [--seeds 30]
 import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
@@ -45,8 +46,22 @@ switch (suite) {
     if (filters.length < args.length) process.exitCode = node('test/interop/etcd-suite.mjs')
     break
   }
+  case 'take-over': {
+    const seed = { type: 'string', default: String(randomInt(1, 1_000_000)) }
+    const { values } = parseArgs({
+      args,
+      options: { seed, seeds: { type: 'string', default: '30' } },
+    })
+    for (const [name, value] of Object.entries(values)) {
+      if (!/^[1-9][0-9]{0,8}$/.test(value)) usage(`--${name}: expected 1 or more, got ${value}`)
+      env[`TAKE_OVER_${name.toUpperCase()}`] = value
+    }
+    install('etcd-client', 'etcd-server')
+    vitest([])
+    break
+  }
   default:
-    usage('expected chaos, soak, browser or interop')
+    usage('expected chaos, soak, browser, interop or take-over')
 }
 
 /** Hands the duration and the seed to the tests as variables. Returns the filters for Vitest. */

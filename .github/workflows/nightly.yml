@@ -39,8 +39,16 @@ jobs:
           node-version: 20
       - if: matrix.suite == 'kubernetes'
         uses: mamba-org/setup-micromamba@v2
+      # The runner has no mirror of Debian, from which these suites would take etcd 3.5.
+      - if: contains(fromJSON('["interop", "differential", "take-over"]'), matrix.suite)
+        run: |
+          mkdir -p "$RUNNER_TEMP/etcd"
+          gh release download v3.5.16 --repo etcd-io/etcd --pattern '*-linux-amd64.tar.gz' --output - |
+            tar -xz --strip-components 1 -C "$RUNNER_TEMP/etcd"
+        env:
+          GH_TOKEN: ${{ github.token }}
       # Namespaces and the full disk of the chaos suite need root.
-      - run: sudo env "PATH=$PATH" "FIRST_SEED=$FIRST_SEED" CI=true .ci/long "$SUITE"
+      - run: sudo env "PATH=$PATH" "FIRST_SEED=$FIRST_SEED" "PROGRAMS_OF_ETCD_3_5=$RUNNER_TEMP/etcd" CI=true .ci/long "$SUITE"
         env:
           FIRST_SEED: ${{ inputs.first-seed }}
           SUITE: ${{ matrix.suite }}

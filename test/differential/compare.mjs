@@ -14,10 +14,24 @@ export const EXPLAINED = {
     holds: ({ etcd, ours }) =>
       etcd.status === 412 && ours.status === 400 && same(etcd.lines, ours.lines),
   },
+  'field-error': {
+    why: "an error has its text in `error` as well as in `message`; Debian's etcd 3.5.16 has only `message`",
+    holds: ({ etcd, ours }) => {
+      const twice = etcd.lines?.map((line) => ({ error: line.message, ...line }))
+      return etcd.status >= 400 && same({ ...etcd, lines: twice }, ours)
+    },
+  },
   'words-of-json': {
     why: 'errors in JSON have another text than those of Go, which names the field',
     holds: ({ etcd, ours }) =>
       etcd.status === 400 && ours.status === 400 && isJsonError(etcd) && isJsonError(ours),
+  },
+  'unknown-enum': {
+    why: "an unknown name of an enum's value is rejected, as by etcd 3.4; Debian's 3.5.16 ignores it",
+    holds: ({ etcd, ours }) =>
+      etcd.status === 200 &&
+      ours.status === 400 &&
+      /sort_order .* there is no "UP"/.test(ours.lines?.[0].message),
   },
   'delete-at-compacted': {
     why: 'a watch from the compacted revision gets a deletion in that revision; etcd 3.4.23 loses it',
@@ -40,9 +54,11 @@ export const EXPLAINED = {
     },
   },
   'not-found-page': {
-    why: 'an unknown path is answered in JSON as well',
+    why: 'an unknown path is answered in JSON as well, and with another text',
     holds: ({ etcd, ours }) =>
-      etcd.status === 404 && ours.status === 404 && etcd.lines[0]?.notJson !== undefined,
+      etcd.status === 404 &&
+      ours.status === 404 &&
+      (etcd.lines[0]?.notJson !== undefined || etcd.lines[0]?.message === 'Not Found'),
   },
 }
 

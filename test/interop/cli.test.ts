@@ -34,6 +34,11 @@ function bare(text: string): string {
     .replace(/^"(ClusterID|MemberID|RaftTerm)" : .*\n/gm, '')
 }
 
+/** etcdctl 3.5 has other names for the responses within a transaction. */
+function asIn34(json: string): string {
+  return json.replaceAll('{"response_range":', '{"ResponseRange":')
+}
+
 describe('the quorate command line prints what etcdctl prints', () => {
   let ours: Target
   let etcd: Target
@@ -54,7 +59,7 @@ describe('the quorate command line prints what etcdctl prints', () => {
       const what = args.join(' ')
       expect.soft(mine.code === 0, `${what}: ${mine.stderr}`).toBe(theirs.code === 0)
       if (theirs.code === 0)
-        expect.soft(bare(mine.stdout), `quorate ${what}`).toBe(bare(theirs.stdout))
+        expect.soft(bare(mine.stdout), `quorate ${what}`).toBe(bare(asIn34(theirs.stdout)))
       else {
         const error = /etcdserver: .*/.exec(theirs.stderr)?.[0] ?? ''
         expect.soft(mine.stderr, `quorate ${what}`).toContain(error)
