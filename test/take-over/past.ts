@@ -13,6 +13,8 @@ export const NO_SPACE = { memberID: 1, alarm: 'NOSPACE' } as const
 export class Past {
   /** The names of what has happened, in order. */
   readonly events: string[] = []
+  /** It was added, and has never run. */
+  unstarted: Member | null = null
   readonly #etcd: EtcdCluster
   readonly #random: RandomState
   #leases = 0
@@ -39,6 +41,11 @@ export class Past {
     if (etcd.voters.length > 2 && chance(random, 0.6))
       await this.#event('stale', () => pick(random, etcd.voters).node.stop('SIGTERM'))
     await this.#requests()
+    if (this.#hasUsers && chance(random, 0.6)) {
+      // The user lacks the right, which neither etcd 3.4.23 nor 3.5.16 notices.
+      const success = [{ request_txn: { success: [{ request_put: { key: b64('c') } }] } }]
+      await this.#event('disputed', () => etcd.call('kv/txn', { success }, 'alice'))
+    }
     if (chance(random, 0.3)) await this.#event('last-alarm', () => this.#alarm(chance(random, 0.5)))
   }
 
@@ -155,7 +162,12 @@ export class Past {
   async #addUnstarted(): Promise<void> {
     const etcd = this.#etcd
     const isLearner = etcd.voters.length !== 2
-    await etcd.call('cluster/member/add', { peerURLs: [etcd.newMember().peerUrl], isLearner })
+    const member = etcd.newMember(isLearner)
+    const { message } = await etcd.call('cluster/member/add', {
+      peerURLs: [member.peerUrl],
+      isLearner,
+    })
+    if (message === undefined) this.unstarted = member
   }
 
   async #promote(member: Member): Promise<void> {

@@ -45,7 +45,7 @@ it.each(SEEDS)('seed %d keeps members, keys, revisions, leases and rights', asyn
   let chosen = await choose(etcd)
   if (typeof chosen === 'string' && signal === 'SIGKILL') {
     expect(chosen).toMatch(
-      /^exit code 7: .* cannot be executed: .* Start etcd again, write any key/,
+      /^exit code 7: .* cannot be executed: .* Start etcd again, write or delete a key/,
     )
     past.events.push('refused')
     await etcd.run(etcd.members)
@@ -74,6 +74,12 @@ it.each(SEEDS)('seed %d keeps members, keys, revisions, leases and rights', asyn
   etcd.members = [...others, first]
   expect(await etcd.facts()).toEqual(facts)
   await etcd.must('kv/put', { key: b64('to Quorate') })
+  if (past.unstarted !== null) {
+    const { node, peerUrl } = past.unstarted
+    const cluster = `${flagsAfter('Give each').join('=')},${node.name}=${peerUrl}`
+    etcd.start(past.unstarted, [cluster, '--initial-cluster-state=existing'], BIN_ETCD)
+    await node.process.logs(READY)
+  }
 
   await etcd.stop(signal)
   const { dataDir } = pick(random, etcd.members).node

@@ -24,7 +24,7 @@ const INSTEAD =
   'Take the directory of another member; or start etcd, run `quorate snapshot save FILE`, and restore that file (docs/backups.md)'
 /** The write makes etcd 3.4 record in its db file how far it has come. */
 const LET_ETCD_EXECUTE =
-  'Start etcd again, write any key, stop all members with SIGTERM, and repeat this command'
+  'Start etcd again, write or delete a key, stop all members with SIGTERM, and repeat this command'
 
 export interface EtcdData {
   readonly store: Store
