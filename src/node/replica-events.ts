@@ -63,6 +63,7 @@ const LOGGED_NOTES: ReadonlySet<string> = new Set([
   // PBFT
   'request-timed-out',
   'tenure-over',
+  'primary-lost',
   'view-change-started',
   'view-change-joined',
   'view-change-timed-out',

@@ -2,6 +2,16 @@
 import type { Bugs } from './support/mutant.js'
 
 export const BUGS: Bugs = {
+  'pbft-one-closed-link-ends-the-view': {
+    file: 'consensus/pbft/lost-primary.ts',
+    find: ' || by.length < quorum(s.replicas.length)',
+    replace: '',
+    why: 'A backup leaves its view alone when its connection from the primary closes.',
+    caughtBy: {
+      mode: 'pbft',
+      test: { file: 'consensus/pbft/lost-primary.test.ts', title: 'f faulty replicas of 4' },
+    },
+  },
   'pbft-damaged-view-change-counted': {
     file: 'consensus/pbft/view-change.ts',
     find: `  if (problem !== null) return out.note({ ...about, event: 'view-change-refused', detail: problem })

@@ -246,7 +246,8 @@ export class PbftEngine {
   }
 
   #refusedBy(link: ReplicaLink, { session, seq }: RequestId, told: boolean): void {
-    this.#runner.feed({ type: 'Refused', session, seq, told, replica: link.name ?? '' })
+    const isLost = this.#unreachable.has(link.endpoint)
+    this.#runner.feed({ type: 'Refused', session, seq, told, replica: link.name ?? '', isLost })
   }
 
   #agreed({ answers }: InFlightRequest, on: Uint8Array): void {

@@ -112,8 +112,10 @@ export type PbftClientInput =
       readonly session: number
       readonly seq: number
       readonly told: boolean
-      /** As far as known. It only decides how soon a query is ordered. */
+      /** As far as known. It only decides how soon the request goes to all. */
       readonly replica?: NodeId
+      /** The connection to that replica has closed, or could not be opened. */
+      readonly isLost?: boolean
     }
   /** A later epoch has begun. The host has verified that. */
   | {

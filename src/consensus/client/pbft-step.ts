@@ -80,7 +80,10 @@ function onRefused(c: PbftClientState, input: PbftClientInput & { type: 'Refused
   if (operation === undefined) return
   operation.told = input.told
   operation.askAllAt = Math.min(operation.askAllAt, c.now + c.options.againMsMin)
-  const { replica } = input
+  const { replica, isLost } = input
+  // Only the primary had it. The backups hand it to the next one.
+  if (isLost === true && operation.sends === 1 && replica === believedPrimary(c))
+    operation.askAllAt = c.now
   if (replica === undefined || operation.reads?.has(replica) !== false) return
   if (!c.replicas.includes(replica)) return
   operation.reads.set(replica, null)

@@ -41,6 +41,7 @@ const LAST_OF_EPOCH = 24
 const ACTIVE = 1
 const OVER = 2
 const UNFIT = 4
+const LOST_PRIMARY = 8
 
 /**
  * The last encoded message. A message to all replicas is encoded once, as it is sent to one after
@@ -76,7 +77,12 @@ function encode(m: Message): Uint8Array {
       break
     case 'Status':
       w.varint(m.view)
-        .byte((m.active ? ACTIVE : 0) | (m.isOver ? OVER : 0) | (m.isUnfit ? UNFIT : 0))
+        .byte(
+          (m.active ? ACTIVE : 0) |
+            (m.isOver ? OVER : 0) |
+            (m.isUnfit ? UNFIT : 0) |
+            (m.hasLostPrimary ? LOST_PRIMARY : 0),
+        )
         .varint(m.stable)
         .varint(m.executed)
       break
@@ -136,6 +142,7 @@ function readMessage(r: Reader, tag: number): Message | null {
         executed: r.varint(),
         isOver: (flags & OVER) !== 0,
         isUnfit: (flags & UNFIT) !== 0,
+        ...((flags & LOST_PRIMARY) !== 0 && { hasLostPrimary: true }),
       }
     }
     case TAGS.FetchBatch:

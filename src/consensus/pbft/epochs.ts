@@ -220,6 +220,7 @@ export function enterEpoch(s: State, proof: EpochProof): void {
   s.frozenElapsed = 0
   s.tenure = newTenure()
   s.primarySuspected = false
+  s.lostPrimary = null
   s.primary = null
   s.parked = []
   s.ownStatements = []

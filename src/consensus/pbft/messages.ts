@@ -133,6 +133,8 @@ export interface Status {
   readonly isOver: boolean
   /** Whether the sender could not lead a view. */
   readonly isUnfit: boolean
+  /** The sender's connection from the primary has closed. Releases up to 0.3.0 ignore it. */
+  readonly hasLostPrimary?: true
 }
 
 export interface FetchBatch {

@@ -84,6 +84,7 @@ export function newState(self: Self, options: Options): State {
     lastSeqs: new Map(),
     activeIn: new Map(),
     reports: null,
+    lostPrimary: null,
     unfit: new Set(),
     movedElapsed: 0,
     primaryElapsed: 0,

@@ -6,6 +6,7 @@ import type { Features } from '../features.js'
 import { compareNodeIds, type Index, type NodeId } from '../ids.js'
 import type { Out } from '../out.js'
 import type { Ending } from './epochs.js'
+import type { LostPrimary } from './lost-primary.js'
 import type {
   Checkpoint,
   Commit,
@@ -190,6 +191,8 @@ export interface State {
   readonly activeIn: Map<NodeId, number>
   /** Absent or null: no Status has come yet. */
   reports?: Reports | null
+  /** Absent or null: no connection is known to have closed. */
+  lostPrimary?: LostPrimary | null
   /** Replicas that could not lead a view, or are behind. */
   readonly unfit: Set<NodeId>
   /** Ticks since something was accepted or executed, and since the primary was heard. */

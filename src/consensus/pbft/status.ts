@@ -67,7 +67,8 @@ export function sendStatus(s: State, id: NodeId, out: PbftOut): void {
   const { isOver } = s.tenure
   s.statusExecuted = executed
   s.statusBytes = 0
-  out.send(id, { type: 'Status', view, active, stable, executed, isOver, isUnfit: isUnfit(s) })
+  const m: Status = { type: 'Status', view, active, stable, executed, isOver, isUnfit: isUnfit(s) }
+  out.send(id, s.lostPrimary?.views.get(s.id) === view ? { ...m, hasLostPrimary: true } : m)
 }
 
 /**

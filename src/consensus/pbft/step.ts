@@ -7,6 +7,7 @@ import * as Checkpoints from './checkpoint.js'
 import { heardFrom, recordView, tickConnectivity } from './connectivity.js'
 import { onEpochEnd } from './epochs.js'
 import { tickChange } from './execution.js'
+import { recordLostPrimary, tickLostPrimary, withdrawIfHeard } from './lost-primary.js'
 import type { Message } from './messages.js'
 import * as NewViews from './new-view.js'
 import * as Ordering from './ordering.js'
@@ -58,6 +59,7 @@ function onReceive(s: State, from: NodeId, m: Message, out: PbftOut): void {
   if (s.replicas.length === 0) return
   if (!isReplica(s) || !s.replicas.includes(from)) return onReceiveAcrossEpochs(s, from, m, out)
   heardFrom(s, from)
+  withdrawIfHeard(s, from, out)
   switch (m.type) {
     case 'PrePrepare':
       return Ordering.onPrePrepare(s, m, out)
@@ -86,6 +88,7 @@ function onReceive(s: State, from: NodeId, m: Message, out: PbftOut): void {
       recordReport(s, from, m)
       Tenures.recordTenureStatus(s, from, m)
       ViewChanges.endTenure(s, out)
+      recordLostPrimary(s, from, m, out)
       return Status.onStatus(s, from, m, out)
     case 'FetchBatch':
       return Status.onFetchBatch(s, from, m, out)
@@ -117,6 +120,7 @@ function onTick(s: State, input: Tick, out: PbftOut): void {
   if (s.replicas.length === 0) return
   if (!isReplica(s)) return Status.tickStatusAlone(s, out)
   if (tickConnectivity(s)) Requests.resendAll(s)
+  tickLostPrimary(s, input.disconnected, out)
   Ordering.retryParked(s, out)
   Requests.tickForward(s, out)
   if (tickLockstep(s)) Ordering.proposeQueued(s, out)

@@ -187,7 +187,10 @@ function byDisconnection(c: Cluster, leader: History, tenure: Span): Ending | nu
   const witnesses = c.nodes.flatMap((node) => {
     const atMs = leftAt(node, leader.id, lateTenure)
     const isNoted =
-      atMs !== undefined && node.noted('leader-disconnected', { fromMs: atMs - 1, toMs: atMs + 1 })
+      atMs !== undefined &&
+      ['leader-disconnected', 'primary-lost'].some((event) =>
+        node.noted(event, { fromMs: atMs - 1, toMs: atMs + 1 }),
+      )
     return isNoted ? [{ node, atMs }] : []
   })
   const [first] = [...witnesses].sort((a, b) => a.atMs - b.atMs)

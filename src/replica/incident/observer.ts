@@ -24,7 +24,7 @@ const RECORDED_NOTES: ReadonlySet<string> = new Set([
   ...['snapshot-failed', 'snapshot-installed', 'log-damaged', 'log-healed', 'repair-hopeless'],
   ...['request-timed-out', 'tenure-over', 'view-change-started', 'view-change-joined'],
   ...['view-change-timed-out', 'new-view-sent', 'new-view-accepted', 'equivocation-seen'],
-  ...['fetching-state', 'state-fetched', 'state-diverged', 'mute', 'epoch-begun'],
+  ...['fetching-state', 'state-fetched', 'state-diverged', 'mute', 'epoch-begun', 'primary-lost'],
 ])
 
 export interface ObserverSetup<M> {

@@ -15,6 +15,7 @@ import { epochOf, quorum } from '../../consensus/pbft/quorum.js'
 import { unanswered } from '../../consensus/pbft/requests/quota.js'
 import { isReplica, type State, type Waiting } from '../../consensus/pbft/state.js'
 import { PbftMarks } from '../marks/pbft.js'
+import { LostPrimaryChecker } from './lost-primary.js'
 import { Promises } from './promises.js'
 import type { ProtocolChecker } from './protocol.js'
 import { ReadFenceChecker } from './read-fence.js'
@@ -54,6 +55,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
   readonly #replicas = new Map<NodeId, Replica>()
   readonly #marks = new PbftMarks()
   readonly #fences = new ReadFenceChecker()
+  readonly #lost = new LostPrimaryChecker()
   readonly #proven: Proven = new WeakSet()
   /**
    * By sender, type, view and index: the only digest that was signed, and the start in which it was
@@ -115,6 +117,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
     const looked = { proven: this.#proven, above }
     const wrong = checkState(core.state, looked) ?? checkTransition(replica.before, core.state)
     if (wrong !== null) throw new Violation('pbft-state', `${id}: ${wrong}`)
+    this.#lost.stepped(core.state, replica.before.view, input, effects)
     replica.before = remember(core.state)
     this.#marks.stepped(id, core, input, effects)
     if (input.type === 'Receive' && input.from !== id && replica.peers.includes(input.from))

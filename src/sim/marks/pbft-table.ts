@@ -17,6 +17,8 @@ export const NOTED = {
   'fetch-failed': 'A requested state did not arrive.',
   'proposal-refused': 'A replica rejected a request because too many were waiting.',
   'request-timed-out': 'A request had waited too long, and the replica left the view.',
+  'primary-lost': 'Q replicas had lost their connections from the primary, and left its view.',
+  'primary-reconnected': 'A backup heard the primary after its connection had closed.',
   'tenure-over': 'Q replicas found that a primary had led for long enough.',
   'view-change-timed-out': 'Q replicas had requested a view that did not begin in time.',
   'view-change-joined':

@@ -3,13 +3,18 @@ import type { NewView, Proposed, ViewChange } from '../../pbft/messages.js'
 import { consequenceOf } from '../../pbft/new-view.js'
 import { type Behaviour, type FaultyReplica, type Flight, instead } from './faulty-replica.js'
 
-/** It leaves a view without showing what it prepared, or with an h that it cannot prove. */
+/**
+ * It leaves a view without showing what it prepared, or with an h that it cannot prove. It also
+ * reports each primary as lost.
+ */
 export const lyingViewChange = (): Behaviour => ({
   send: (flight, replica) => {
     const { message: m } = flight
+    if (m.type === 'Status') return instead(flight, { ...m, hasLostPrimary: true })
     if (m.type !== 'ViewChange' || m.sender !== replica.id) return [flight]
     return instead(flight, replica.signed({ ...m, ...lie(m, replica) }))
   },
+  isLie: ({ message }) => message.type === 'ViewChange',
 })
 
 function lie(m: ViewChange, replica: FaultyReplica): Partial<ViewChange> {

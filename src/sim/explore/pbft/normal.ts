@@ -65,6 +65,7 @@ export function normalise(s: State, setting: Setting, normal: Normal = new WeakS
   s.lastSeqs.clear()
   s.activeIn.clear()
   s.reports = null
+  s.lostPrimary = null
   s.unfit.clear()
   s.executedBytes = 0
   s.primarySuspected = false

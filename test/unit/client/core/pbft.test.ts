@@ -215,6 +215,19 @@ describe('receivers', () => {
     expect(b.done.size).toBe(0)
   })
 
+  it('are all replicas at once when the connection to the primary is lost, but only once', () => {
+    const b = new Bench().opened()
+    const { session, seq } = b.last.request
+    const lose = (replica: string) => {
+      b.feed({ type: 'Refused', session, seq, told: true, replica, isLost: true })
+      return b.last
+    }
+    expect(lose('n2').to).toBe('n1')
+    const again = lose('n1')
+    expect(again.to).toBeNull()
+    expect(lose('n1')).toBe(again)
+  })
+
   it('follow the view that f+1 replicas report, never one that a single replica claims', () => {
     const b = new Bench().opened()
     b.ok('n4', b.last.request, 'lie', 1_000_001)
