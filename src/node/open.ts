@@ -85,7 +85,11 @@ export async function open<M extends Typed, R extends Typed>(
     (one) => members.has(one.id) && forming.believes(one),
     host.disk,
   )
-  forming.starts(ownStart(config, dataDir.identity, self), met, witnessesOf(config, hasFormed))
+  forming.starts(
+    ownStart(config, dataDir.identity, self),
+    met,
+    witnessesOf(config, dataDir.identity),
+  )
 
   const peers = await listenToPeers(node).catch(uncount)
   life.atEnd('ports', () => peers.close(CLOSE_GRACE_MS))

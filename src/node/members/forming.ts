@@ -261,6 +261,8 @@ export class Forming {
         this.#agreed({ members: decision.members, isLate: decision.type === 'Late' })
         return
       case 'Refuse':
+        // Peers that have just accepted a new key list the former directory until their next tick.
+        if (this.#witnessesMin > 0) return this.#awaitWitnesses(this.#formation)
         this.#formation = null
         this.#events.refused(wiped(decision.by, decision.formedWith))
     }

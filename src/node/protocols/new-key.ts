@@ -50,7 +50,12 @@ export function ownStart(
  * Returns how many peers must have recorded that start before the node forms. Any two such sets of
  * the n-1 others share an honest replica, so only one directory of a key ever forms.
  */
-export function witnessesOf(config: Keyed, hasFormed: boolean): number {
+export function witnessesOf(
+  config: Keyed,
+  { formed, uid }: Pick<DataDirIdentity, 'formed' | 'uid'>,
+): number {
+  const key = newKeyOf(config)
+  if (formed || key === null || uid !== uidOfKey(key)) return 0
   const n = config.pbft?.replicas.length ?? 0
-  return hasFormed || newKeyOf(config) === null ? 0 : Math.ceil((n + faultsMax(n)) / 2)
+  return Math.ceil((n + faultsMax(n)) / 2)
 }

@@ -329,11 +329,11 @@ describe('a replica with a new key', () => {
   }
 
   /** `met`: the start of n1 that n2, n3 and n4 know, as far as they answer. */
-  async function outcome(own: Start, met: readonly Start[]): Promise<string> {
+  async function outcome(own: Start, met: readonly Start[], listed = own.uid): Promise<string> {
     const n1 = new N1(sealsOf('n1'))
-    const members = IDS.map((id) => ({ id, uid: id === 'n1' ? own.uid : `u-${id}` }))
-    n1.forming.starts(own, n1.met, witnessesOf(config, false))
-    const forms = n1.forming.begin(members[0]!, IDS).then(() => 'forms')
+    const members = IDS.map((id) => ({ id, uid: id === 'n1' ? listed : `u-${id}` }))
+    n1.forming.starts(own, n1.met, witnessesOf(config, { ...own, formed: false }))
+    const forms = n1.forming.begin(own, IDS).then(() => 'forms')
     for (const [at, known] of met.entries()) {
       const id = `n${at + 2}`
       const word = {
@@ -354,6 +354,11 @@ describe('a replica with a new key', () => {
 
   it.each([1, 2, 40])('is refused at start %i of a wiped directory', async (number) => {
     expect(await outcome(emptyDirectory()(number), [emptyDirectory()(1)])).toContain('was wiped')
+  })
+
+  it('waits while its peers still list the directory of the former key', async () => {
+    const own = emptyDirectory()(1)
+    expect(await outcome(own, [own, own], 'u-n1')).toBe('waits')
   })
 
   it('waits while only a faulty replica and one that was away may have answered', async () => {
