@@ -2,7 +2,13 @@
 
 export { VERSION } from './base/version.js'
 export type { ApplyContext, StateMachine } from './machine/state-machine.js'
-export type { QuorateNode, QuorateNodeStatus } from './node/create-node.js'
-export { createNode, SubmitError } from './node/create-node.js'
+export { createNode } from './node/create-node.js'
+export type {
+  EmbeddedNode,
+  LeaderTask,
+  QuorateNode,
+  QuorateNodeStatus,
+} from './node/embedded/api.js'
+export { SubmitError } from './node/embedded/api.js'
 export type { NodeOptions, NodeTlsFiles } from './node/node-options.js'
 export { NodeError } from './replica/errors.js'

@@ -63,6 +63,8 @@ export interface NodeOptions {
    * for five election timeouts. A whole number from 0 (the default) to 1,000.
    */
   readonly leaderPriority?: number
+  /** Whether `submit` works on any member. By default Raft's followers reject it with `NotLeader`. */
+  readonly forward?: boolean
   readonly timing?: Partial<Timing>
   readonly limits?: Partial<NodeLimits>
   readonly log?: Log

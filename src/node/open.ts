@@ -5,6 +5,7 @@ import { KvMachine } from '../machine/kv/kv-machine.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { dataRefused } from '../replica/errors.js'
 import type { Storage } from '../replica/storage.js'
+import { CallTally } from '../rpc/call-tally.js'
 import type { NodeConfig } from './config.js'
 import { openDirectory, openFiles } from './data/storage.js'
 import type { Host } from './host/host.js'
@@ -15,6 +16,7 @@ import { type Listening, listenToClients, listenToPeers } from './ports/listen.j
 import { openTls } from './ports/tls.js'
 import { ownStart, witnessesOf } from './protocols/new-key.js'
 import type { NodeProtocol, Typed } from './protocols/protocol.js'
+import { readMetrics } from './status/metrics.js'
 
 interface Given {
   readonly machine?: StateMachine
@@ -66,7 +68,8 @@ export async function open<M extends Typed, R extends Typed>(
   await life.nextTurn()
   // Health checks and `status` are answered while the log is read, which may take long.
   const clients = await listenToClients(node).catch(uncount)
-  if (clients !== null) life.atEnd('ports', () => clients.close(CLOSE_GRACE_MS))
+  if (clients === null) readMetrics(node, new CallTally([]))
+  else life.atEnd('ports', () => clients.close(CLOSE_GRACE_MS))
 
   const storage = await openFiles({
     ...node,

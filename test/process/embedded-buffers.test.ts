@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { Counter } from '../../examples/counter/counter.js'
 import { createNode, type QuorateNode } from '../../src/index.js'
-import { resultOf } from '../../src/node/create-node.js'
+import { resultOf } from '../../src/node/embedded/commands.js'
 import { freePorts } from '../support/ports.js'
 
 /**

@@ -1,7 +1,6 @@
 /** Opens a node's ports, for peers and for clients. */
 
 import type { Log } from '../../base/log.js'
-import { VERSION } from '../../base/version.js'
 import { alarmName } from '../../machine/kv/alarms.js'
 import { CallTally } from '../../rpc/call-tally.js'
 import { CLIENT_PORT_LIMITS, limitsWithin, PEER_PORT_LIMITS } from '../../rpc/limits.js'
@@ -14,14 +13,13 @@ import { healthRoutes } from '../../server/health-service.js'
 import { incidentRoutes } from '../../server/incident-service.js'
 import { quorateRoutes } from '../../server/quorate-service.js'
 import { connectionsFor, MORE_FILES, rejections } from '../host/descriptors.js'
-import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
 import { askQuorum } from '../status/health.js'
+import { readMetrics } from '../status/metrics.js'
 import { bind } from './addresses.js'
 import { dashboardOf } from './dashboard.js'
 import { etcdRoutes } from './etcd.js'
 import { httpListener } from './http.js'
-import { daysLeft } from './tls.js'
 
 export interface Listening {
   readonly endpoint: string
@@ -174,31 +172,5 @@ function healthRoutesOf(node: Node): Route[] {
     processServing: () => !node.replica.hasStopped,
     ready: () =>
       (node.status.catchingUp() ?? node.status.cannotOrder() ?? node.status.behind()) === null,
-  })
-}
-
-function readMetrics(node: Node, tally: CallTally): void {
-  const { config, communicator, requests, data } = node
-  const { metrics } = node.status
-  const { store } = data
-  const { outcomes } = requests.client
-  const { memberOf } = etcdMembers(config)
-  metrics.read({
-    version: VERSION,
-    hasProcess: node.host.isProcess,
-    protocol: config.protocol,
-    memberId: memberOf(config.name),
-    diskBytes: () => data.disk.usedBytes,
-    quotaBytes: () => store?.space.quotaBytes ?? null,
-    tally,
-    server: () => node.status.numbers(),
-    store: node.replica.kv,
-    etcd:
-      store === null ? null : { watch: () => store.hub.numbers, outcomes, backups: store.backups },
-    peers: () => communicator.traffic().map((peer) => ({ ...peer, memberId: memberOf(peer.id) })),
-    counters: () => node.status.counters(),
-    scrubber: () => node.replica.running?.scrubber,
-    certificates: () =>
-      node.tls.expiries().map((one) => ({ file: one.name, daysLeft: daysLeft(one) })),
   })
 }

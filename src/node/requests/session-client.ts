@@ -21,7 +21,7 @@ import type { RequestSigner } from '../protocols/request-signer.js'
  * Maximum number of commands in progress per lane. A session keeps 1,024 answers that are not
  * acknowledged.
  */
-const INFLIGHT_MAX = 512
+export const INFLIGHT_MAX = 512
 const NONCE_MAX = 2 ** 47
 
 type Refusal = Exclude<SubmitOutcome, { readonly type: 'Answer' }>

@@ -20,6 +20,8 @@ export class Status {
   readonly incidents: Incidents
   /** Problems that an operator should solve, by their subject. */
   readonly warnings: Map<'formation' | 'quota' | 'divergence', string> = new Map()
+  /** Called at each tick. */
+  readonly listeners: Set<() => void> = new Set()
   readonly startedAt: number
   /** Counted instead of logged, because a faulty member decides how often this happens. */
   newViewsRefused = 0
@@ -103,6 +105,7 @@ export class Status {
       leader,
     })
     this.incidents.tick(now)
+    for (const listener of this.listeners) listener()
     const lateMs = this.metrics.times.ticked(
       now,
       2 * config.timing.heartbeatMs,

@@ -47,6 +47,9 @@ const CERTIFICATE_OVER_JSON =
 
 const OWN_CALLER: KvError = { code: 3, message: 'quorate: a command cannot name its own caller' }
 
+/** No valid name of a header. */
+const PROCESS_KEY = 'Of This Process'
+
 /** A command that only root may send. */
 const FOR_ROOT: Command = { type: 'Auth', request: { type: 'Status' } }
 
@@ -54,6 +57,7 @@ export class Identity {
   readonly #parts: IdentityParts
   /** The users as which changes of users were admitted. */
   readonly #admitted = new WeakMap<CallerProof, string>()
+  #processSecret: string | null = null
 
   constructor(parts: IdentityParts) {
     this.#parts = parts
@@ -69,11 +73,19 @@ export class Identity {
     return this.#parts.serves?.() ?? true
   }
 
+  /** Returns metadata with which calls are root's. It never leaves the process, which has all data. */
+  proofOfProcess(): Readonly<Record<string, string>> {
+    this.#processSecret ??= newSecret()
+    return { [PROCESS_KEY]: this.#processSecret }
+  }
+
   /** Returns null if the request names no user. Throws RpcError if its token is not valid. */
   callerOf(call: CallerProof): User | null {
     const { machine, tokens, jwts, certificatesNameUsers, ownKey } = this.#parts
     const { revision } = machine.auth
     if (ownKey !== undefined) return callerOfKey(ownKey, revision)
+    if (this.#processSecret !== null && call.metadata(PROCESS_KEY) === this.#processSecret)
+      return { type: 'User', name: ROOT, revision }
     const isJson = call.metadata('grpcgateway-accept') !== undefined
     const named = certificatesNameUsers ? commonNameOf(call.certificate) : null
     if (named !== null && isJson) throw authError({ code: 3, message: CERTIFICATE_OVER_JSON })

@@ -9,7 +9,7 @@ import type { CallTally } from '../../../rpc/call-tally.js'
 import type { Outcomes } from '../../etcd/outcomes.js'
 import { helpOf } from './counters.js'
 import { type PeerNumbers, readCalls, readPeers } from './network.js'
-import { readProcess } from './process.js'
+import { processMetrics } from './process.js'
 import { Register } from './register.js'
 import { readScrubber, type ScrubNumbers } from './scrubber.js'
 import { type About, describe, hex, readOutcomes, readServer, type ServerView } from './server.js'
@@ -96,6 +96,7 @@ export class Metrics {
   /** Durations that are not in the histograms yet. */
   readonly #syncs: number[] = []
   #counters: () => ReadonlyMap<string, number> = () => new Map()
+  #process: Registry | null = null
   /** Names of the registered counters. */
   readonly #counted = new Set<string>()
 
@@ -133,7 +134,7 @@ export class Metrics {
   /** Registers all other metrics. To be called once. */
   read(view: MetricsView): void {
     const to = this.#register
-    if (view.hasProcess !== false) readProcess(this.#registry)
+    if (view.hasProcess !== false) this.#process = processMetrics()
     describe(to, view)
     readServer(to, () => view.server())
     readCalls(to, view.tally)
@@ -168,6 +169,12 @@ export class Metrics {
   }
 
   async text(): Promise<{ type: string; text: string }> {
+    const text = `${await this.ofNode()}${(await this.#process?.metrics()) ?? ''}`
+    return { type: this.#registry.contentType, text }
+  }
+
+  /** Leaves out those of the process. */
+  ofNode(): Promise<string> {
     // Registered here instead of in `read`, since the client port opens before the log, whose
     // counters are added later.
     for (const name of this.#counters().keys()) {
@@ -176,6 +183,6 @@ export class Metrics {
       const read = () => this.#counters().get(name) ?? 0
       this.#register.counter(`quorate_${name}_total`, helpOf(name), read)
     }
-    return { type: this.#registry.contentType, text: await this.#registry.metrics() }
+    return this.#registry.metrics()
   }
 }

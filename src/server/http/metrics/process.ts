@@ -1,5 +1,5 @@
 /** Metrics of the process, from prom-client. */
-import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client'
+import { collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 
 /**
  * Interval at which the delay of the event loop is measured (ms). prom-client's default of 10 ms is
@@ -11,6 +11,17 @@ const LAGS = ['min', 'max', 'mean', 'p50', 'p90', 'p99']
  * Without samples the minimum is a number of 63 bits (ns). Larger values than this are left out.
  */
 const SECONDS_MAX = 1e9
+
+let shared: Registry | undefined
+
+/** All nodes of a process share them: their observers never end, and would keep a closed node alive. */
+export function processMetrics(): Registry {
+  if (shared === undefined) {
+    shared = new Registry()
+    readProcess(shared)
+  }
+  return shared
+}
 
 export function readProcess(registry: Registry): void {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: LOOK_MS })

@@ -1,0 +1,89 @@
+/** What a program gets from `createNode`. */
+// Declares `Symbol.asyncDispose` for programs whose compiler lacks it.
+import type { EtcdClient } from '../../client/index.js'
+
+export interface QuorateNodeStatus {
+  readonly role: string
+  readonly term: number
+  readonly leader: string | null
+  readonly commitIndex: number
+  readonly appliedIndex: number
+  /** A machine of your own is hashed when this field is first read, as that may take long. */
+  readonly stateHash: string
+  readonly formed: boolean
+}
+
+export interface QuorateNode {
+  /** `host:port`, with `https://` if it uses TLS, or null if the node has no client port. */
+  readonly clientEndpoint: string | null
+  /**
+   * Resolves with the name of the leader once it is known. Rejects with a SubmitError (NotLeader)
+   * after `timeoutMs`, if given, and when the node stops.
+   */
+  leaderKnown(options?: { readonly timeoutMs?: number }): Promise<string>
+  /**
+   * Replicates a command, executes it exactly once and resolves with the machine's result once this
+   * node has applied it. Waits for a leader if none is known; `timeoutMs` limits the total time.
+   * Rejects with a SubmitError, whose `outcome` tells whether the command may have been executed.
+   */
+  submit(command: Uint8Array, options?: { readonly timeoutMs?: number }): Promise<Uint8Array>
+  /**
+   * Queries the machine. The answer is linearizable unless `consistency` is `stale`: then it is
+   * this node's current state, which needs no leader. Right after a start, both can wait: until a
+   * leader is known, or until the node has applied what it knew to be committed.
+   */
+  query(
+    query: Uint8Array,
+    options?: { readonly consistency?: 'linearizable' | 'stale'; readonly timeoutMs?: number },
+  ): Promise<Uint8Array>
+  status(): QuorateNodeStatus
+  /**
+   * Enables all features of this release, once every member runs it. Afterwards no member can
+   * return to an earlier release. Rejects with a SubmitError that names a member which still runs
+   * an earlier release.
+   */
+  finishUpgrade(options?: { readonly timeoutMs?: number }): Promise<void>
+  /** `failed` is emitted when the node had to stop because of an error. */
+  on(event: 'failed', listener: (error: Error) => void): void
+  close(): Promise<void>
+}
+
+/** `signal` aborts when the node stops leading. `term` is higher for each later leader. */
+export type LeaderTask = (signal: AbortSignal, tenure: { readonly term: number }) => unknown
+
+/** A type of its own, so that programs which implement `QuorateNode` keep compiling. */
+export interface EmbeddedNode extends QuorateNode {
+  /**
+   * Keys, watches, leases, locks and elections of the key-value store, without a port or a login. It
+   * works on any member, and closes with the node.
+   */
+  readonly client: EtcdClient
+  /**
+   * Runs the task each time that this node becomes the leader, once it has applied all that was
+   * committed and the last run has returned. Resolves after the node has stopped or `signal` has
+   * aborted. Rejects, and runs the task no more, if it throws while the node leads.
+   */
+  whileLeading(task: LeaderTask, options?: { readonly signal?: AbortSignal }): Promise<void>
+  /** Resolves with the node's metrics in Prometheus's text format, without those of the process. */
+  metrics(): Promise<string>
+  /** `await using` closes the node. */
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+/** The error of a command or query that did not succeed. */
+export class SubmitError extends Error {
+  override readonly name = 'SubmitError'
+  /**
+   * NotLeader and Overloaded: not executed. Indeterminate: it may have been executed, or may still
+   * be.
+   */
+  readonly outcome: 'NotLeader' | 'Overloaded' | 'Indeterminate'
+  /** With NotLeader: the leader, if known. */
+  readonly leader: string | null
+
+  constructor(outcome: SubmitError['outcome'], message: string, leader: string | null = null) {
+    super(message)
+    this.outcome = outcome
+    this.leader = leader
+  }
+}

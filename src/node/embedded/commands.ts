@@ -1,0 +1,141 @@
+/** A program's commands and queries: checks them, waits for a leader, and turns outcomes into errors. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { TIMER_MS_MAX } from '../../base/timers.js'
+import { READABLE } from '../../consensus/features.js'
+import type { CommandOutcome } from '../../server/etcd/backend.js'
+import type { Node } from '../node.js'
+import { SessionClient } from '../requests/session-client.js'
+import { type QuorateNode, SubmitError } from './api.js'
+import { Turns } from './turns.js'
+
+/** Pause between learning of a new leader and the next attempt. */
+const AGAIN_MS = 5
+
+/** `requireOpen` throws once the node is closed. */
+export function commandsOf(
+  node: Node,
+  forwards: boolean,
+  requireOpen: () => void,
+): Pick<QuorateNode, 'submit' | 'query' | 'leaderKnown' | 'finishUpgrade'> {
+  const forward = forwards || node.requests.signed !== null
+  const client = new SessionClient(node, { ...node.protocol.submitting, forward })
+  const turns = new Turns()
+  const inTurn: Turns['run'] = (bytes, timeoutMs, send) =>
+    turns.run(bytes, timeoutMs, (leftMs) => onceLed(node, leftMs, send))
+  return {
+    async submit(command, { timeoutMs = node.requests.commandTimeoutMs } = {}) {
+      requireOpen()
+      requireBytes('command', command)
+      requireTime(timeoutMs)
+      if (command.length > node.requests.commandBytesMax)
+        throw new RangeError(`a command has at most ${node.requests.commandBytesMax} bytes`)
+      // Copied because the command can still be in use after a timeout, when the caller may
+      // reuse its buffer.
+      const copy = new Uint8Array(command)
+      const send = (leftMs: number) => client.submit(node.requests.ownCommand(copy), leftMs)
+      return resultOf(await inTurn(copy.length, timeoutMs, send))
+    },
+    async query(
+      query,
+      { consistency = 'linearizable', timeoutMs = node.requests.commandTimeoutMs } = {},
+    ) {
+      requireOpen()
+      requireBytes('query', query)
+      requireTime(timeoutMs)
+      if (consistency === 'stale') {
+        await untilCaughtUp(node, timeoutMs)
+        return node.requests.query(node.requests.ownCommand(query))
+      }
+      if (node.requests.signed !== null) {
+        // A single replica is not trusted, so the query is ordered like a command.
+        const copy = new Uint8Array(query)
+        const ask = (leftMs: number) => client.submit(copy, leftMs, true)
+        return resultOf(await inTurn(copy.length, timeoutMs, ask))
+      }
+      const ask = async (leftMs: number): Promise<CommandOutcome> => {
+        const read = await client.read(leftMs)
+        if (read.type === 'Unsupported')
+          return { type: 'Overloaded', reason: 'this protocol has no such reads' }
+        if (read.type !== 'Ready') return read
+        return {
+          type: 'Result',
+          result: await node.requests.query(node.requests.ownCommand(query)),
+        }
+      }
+      const outcome = await onceLed(node, timeoutMs, ask)
+      if (outcome.type !== 'Result') throw errorOf(outcome)
+      return outcome.result
+    },
+    async leaderKnown({ timeoutMs = Number.POSITIVE_INFINITY } = {}) {
+      requireOpen()
+      requireTime(timeoutMs)
+      const leader = await node.status.leaderWithin(timeoutMs)
+      if (leader === null) throw errorOf({ type: 'NotLeader', leader })
+      return leader
+    },
+    async finishUpgrade({ timeoutMs = node.requests.commandTimeoutMs } = {}) {
+      requireOpen()
+      requireTime(timeoutMs)
+      resultOf(await onceLed(node, timeoutMs, (leftMs) => client.enable(READABLE, leftMs)))
+    },
+  }
+}
+
+async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void> {
+  if (node.status.catchingUp() === null) return
+  const late = new AbortController()
+  const tooLate = sleep(Math.min(timeoutMs, TIMER_MS_MAX), null, { signal: late.signal })
+  await Promise.race([node.status.readiness.caughtUp, tooLate.catch(() => {})])
+  late.abort()
+  const why = node.status.catchingUp()
+  if (why !== null) throw new SubmitError('NotLeader', why, node.replica.leader)
+}
+
+/** Repeats a request that was not executed because no leader was known, as soon as there is one. */
+async function onceLed(
+  node: Node,
+  timeoutMs: number,
+  ask: (leftMs: number) => Promise<CommandOutcome>,
+): Promise<CommandOutcome> {
+  const end = performance.now() + timeoutMs
+  for (let leftMs = timeoutMs; ; leftMs = end - performance.now()) {
+    const outcome = await ask(leftMs)
+    if (outcome.type !== 'NotLeader' || outcome.leader !== null) return outcome
+    if ((await node.status.leaderWithin(end - performance.now())) === null) return outcome
+    // The new leader may already be gone again.
+    await sleep(AGAIN_MS)
+    if (performance.now() >= end) return outcome
+  }
+}
+
+/**
+ * Checked at run time for callers in JavaScript: a command that is not bytes would fail on every
+ * node.
+ */
+function requireBytes(what: string, bytes: unknown): void {
+  if (!(bytes instanceof Uint8Array)) throw new TypeError(`a ${what} is a Uint8Array`)
+}
+
+/**
+ * Checked at run time: with NaN, for example from `Number(undefined)`, a deadline would never pass
+ * or would pass at once.
+ */
+function requireTime(timeoutMs: unknown): void {
+  if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
+    throw new TypeError(`timeoutMs is a number, not ${JSON.stringify(String(timeoutMs))}`)
+}
+
+/** Returns the result for the caller, who may change it. Throws SubmitError. */
+export function resultOf(submitted: CommandOutcome): Uint8Array {
+  // Copied because the session keeps these bytes for repeated requests and for snapshots.
+  if (submitted.type === 'Result') return new Uint8Array(submitted.result)
+  throw errorOf(submitted)
+}
+
+function errorOf(outcome: Exclude<CommandOutcome, { type: 'Result' }>): SubmitError {
+  if (outcome.type === 'NotLeader') {
+    const hint = outcome.leader === null ? 'no leader is known' : `${outcome.leader} leads`
+    return new SubmitError('NotLeader', `not leader: ${hint}`, outcome.leader)
+  }
+  return new SubmitError(outcome.type, outcome.reason)
+}

@@ -1,0 +1,60 @@
+/** Runs a program's task during each term in which its node leads. */
+
+import type { Node } from '../node.js'
+import { askQuorum } from '../status/health.js'
+import type { LeaderTask } from './api.js'
+
+/** Resolves when one of `ends` has aborted and the task has returned. Rejects if the task fails. */
+export async function whileLeading(
+  node: Node,
+  task: LeaderTask,
+  ends: readonly AbortSignal[],
+): Promise<void> {
+  const { replica, requests, status } = node
+  const isOver = (): boolean => ends.some(({ aborted }) => aborted)
+  const leadsIn = (term: number): boolean =>
+    !isOver() &&
+    replica.leads &&
+    replica.term === term &&
+    (status.catchingUp() ?? status.cannotOrder()) === null
+  let look = (): void => {}
+  const changed = (): void => look()
+  const until = (isDue: () => boolean) =>
+    new Promise<void>((resolve) => {
+      look = () => {
+        if (isDue()) resolve()
+      }
+    })
+  status.listeners.add(changed)
+  for (const end of ends) end.addEventListener('abort', changed)
+  try {
+    while (!isOver()) {
+      await until(() => isOver() || leadsIn(replica.term))
+      const { term } = replica
+      // The task has to see all that earlier leaders have committed.
+      if (isOver() || !(await isCurrent(node, requests.commandTimeoutMs)) || !leadsIn(term))
+        continue
+      const tenure = new AbortController()
+      const lost = until(() => !leadsIn(term)).then(() => tenure.abort())
+      try {
+        await task(tenure.signal, { term })
+        await lost
+      } catch (error) {
+        // After the loss its calls fail, which is no error of the task.
+        if (!tenure.signal.aborted && leadsIn(term)) throw error
+      } finally {
+        tenure.abort()
+      }
+    }
+  } finally {
+    status.listeners.delete(changed)
+    for (const end of ends) end.removeEventListener('abort', changed)
+  }
+}
+
+async function isCurrent({ replica, life }: Node, timeoutMs: number): Promise<boolean> {
+  return (
+    replica.running !== null &&
+    (await askQuorum(replica.running, life.clock.now, timeoutMs)) === null
+  )
+}

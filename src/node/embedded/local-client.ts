@@ -1,0 +1,27 @@
+/** An EtcdClient that calls its node's services directly. Like `submit`, it needs no login. */
+import { dialWith } from '../../client/dial.js'
+import { EtcdClient } from '../../client/etcd/client.js'
+import { LocalChannel, type LocalServer } from '../../rpc/local-channel.js'
+import type { Node } from '../node.js'
+import { etcdRoutes } from '../ports/etcd.js'
+
+/** It is never resolved, and appears in the messages of errors. */
+const ENDPOINT = 'this-node:2379'
+
+export function localClient(node: Node): EtcdClient {
+  const { requests, tls, life, log } = node
+  const server: LocalServer = {
+    routes: new Map(etcdRoutes(node).map((route) => [route.method.path, route])),
+    metadata: requests.users?.identity.proofOfProcess() ?? {},
+    onError: (error, path) => log.error({ err: error, path }, 'a call failed'),
+  }
+  const dialMember = dialWith(tls.toClientPorts)
+  const client = new EtcdClient({
+    endpoints: [ENDPOINT],
+    dial: (endpoint) =>
+      endpoint === ENDPOINT ? new LocalChannel(endpoint, server) : dialMember(endpoint),
+  })
+  if (life.hasEnded) client.close()
+  else life.atEnd('replica', () => client.close())
+  return client
+}

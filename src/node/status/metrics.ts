@@ -1,0 +1,32 @@
+import { VERSION } from '../../base/version.js'
+import type { CallTally } from '../../rpc/call-tally.js'
+import { etcdMembers } from '../members/etcd-ids.js'
+import type { Node } from '../node.js'
+import { daysLeft } from '../ports/tls.js'
+
+/** `tally` counts the calls at the client port. To be called once. */
+export function readMetrics(node: Node, tally: CallTally): void {
+  const { config, communicator, requests, data } = node
+  const { metrics } = node.status
+  const { store } = data
+  const { outcomes } = requests.client
+  const { memberOf } = etcdMembers(config)
+  metrics.read({
+    version: VERSION,
+    hasProcess: node.host.isProcess && config.listenClients.length > 0,
+    protocol: config.protocol,
+    memberId: memberOf(config.name),
+    diskBytes: () => data.disk.usedBytes,
+    quotaBytes: () => store?.space.quotaBytes ?? null,
+    tally,
+    server: () => node.status.numbers(),
+    store: node.replica.kv,
+    etcd:
+      store === null ? null : { watch: () => store.hub.numbers, outcomes, backups: store.backups },
+    peers: () => communicator.traffic().map((peer) => ({ ...peer, memberId: memberOf(peer.id) })),
+    counters: () => node.status.counters(),
+    scrubber: () => node.replica.running?.scrubber,
+    certificates: () =>
+      node.tls.expiries().map((one) => ({ file: one.name, daysLeft: daysLeft(one) })),
+  })
+}
