@@ -252,6 +252,8 @@ export class SharedPort implements Port {
         socket.setKeepAlive(true, this.#options.limits.keepaliveMs)
         this.#http.emit('connection', socket)
         socket.resume()
+        // Deno may give its parser the next bytes from the system before those that were put back.
+        if ('Deno' in globalThis) socket.read()
       } else {
         // TLS on a plaintext port, or garbage: there is no way to answer.
         socket.destroy()

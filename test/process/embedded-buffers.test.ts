@@ -73,22 +73,25 @@ it('a command may have an infinite timeout', async () => {
 })
 
 /** 1. A start fails after the log was opened. 2. The cause is fixed, and the same program tries again. */
-it('a node that fails to start leaves no file open', async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'quorate-embed-'))
-  const [port] = await freePorts(1)
-  const peers = { solo: `127.0.0.1:${port}` }
-  try {
-    await writeFile(join(dir, 'snap'), '')
-    await expect(
-      createNode({ name: 'solo', dataDir: dir, listenPeer: peers.solo, peers }),
-    ).rejects.toThrow('EEXIST')
-    const open = async () => {
-      const fds = await readdir('/proc/self/fd')
-      const paths = fds.map((fd) => readlink(`/proc/self/fd/${fd}`).catch(() => ''))
-      return (await Promise.all(paths)).filter((path) => path.startsWith(dir))
+it.skipIf(process.platform !== 'linux')(
+  'a node that fails to start leaves no file open',
+  async () => {
+    const dir = await mkdtemp(join(tmpdir(), 'quorate-embed-'))
+    const [port] = await freePorts(1)
+    const peers = { solo: `127.0.0.1:${port}` }
+    try {
+      await writeFile(join(dir, 'snap'), '')
+      await expect(
+        createNode({ name: 'solo', dataDir: dir, listenPeer: peers.solo, peers }),
+      ).rejects.toThrow('EEXIST')
+      const open = async () => {
+        const fds = await readdir('/proc/self/fd')
+        const paths = fds.map((fd) => readlink(`/proc/self/fd/${fd}`).catch(() => ''))
+        return (await Promise.all(paths)).filter((path) => path.startsWith(dir))
+      }
+      await expect.poll(open).toEqual([])
+    } finally {
+      await rm(dir, { recursive: true, force: true })
     }
-    await expect.poll(open).toEqual([])
-  } finally {
-    await rm(dir, { recursive: true, force: true })
-  }
-})
+  },
+)

@@ -3,6 +3,9 @@
 /** What each project prints once it has read what it wrote. */
 export const FOUND = 'found: world'
 
+/** The package, in the folder above the projects. */
+export const PACKED = 'quorate.tgz'
+
 const ADDRESS = '127.0.8.1'
 
 const USE_CLIENT = `
@@ -31,12 +34,61 @@ const { EtcdClient } = require('quorate/client')
 const TYPESCRIPT = `${IMPORT_NODE}${IMPORT_CLIENT}${USE_CLIENT}${USE_NODE}main()\n`
 const COMMONJS = `${REQUIRE}${untyped(USE_CLIENT + USE_NODE)}`
 
+/** Does this with its node before it prints. */
+const withStep = (step) => TYPESCRIPT.replace('  console.log', `${step}\n  console.log`)
+const USING = `
+  {
+    await using client = new EtcdClient({ endpoints: [listenClient] })
+    for (const _ of [1, 2]) {
+      await using lock = await client.tryLock('l')
+      if (lock === null) throw new Error('the lock was not released')
+    }
+  }`
+/** Each on a new connection, and in several packets. */
+const LARGE_JSON = `
+  await ask(listenClient)
+  const args = ['send.mjs', 'http://' + listenClient + '/v3/kv/range']
+  if (!(await new Deno.Command('node', { args }).spawn().status).success) Deno.exit(1)`
+const SEND_JSON = `
+const body = JSON.stringify({ key: 'eHh4'.repeat(100_000), serializable: true })
+for (let i = 0; i < 300; i++) {
+  const answer = await fetch(process.argv[2], { method: 'POST', body, headers: { connection: 'close' } })
+  const text = await answer.text()
+  if (!answer.ok) throw new Error(answer.status + ' ' + text)
+}
+`
+const SAVE_BACKUP = `
+  await ask(listenClient)
+  const { exec } = await import('node:child_process')
+  const { promisify } = await import('node:util')
+  await promisify(exec)('quorate snapshot save backup.db --endpoints ' + listenClient)
+  await promisify(exec)('quorate snapshot restore backup.db --data-dir restored')`
+const YARN_SETTINGS = `enableTelemetry: false
+enableImmutableInstalls: false
+globalFolder: .yarn/global
+`
+
 export const PROJECTS = {
   'TypeScript, commonjs': typescript('commonjs', 'commonjs'),
   'TypeScript, node16, CommonJS': typescript('node16', 'commonjs'),
   'TypeScript, node16, ES modules': typescript('node16', 'module'),
   'TypeScript, nodenext, CommonJS': typescript('nodenext', 'commonjs'),
   'TypeScript, bundler': typescript('esnext', 'module', '--moduleResolution', 'bundler'),
+  'TypeScript, await using': {
+    ...typescript('node16', 'module'),
+    files: { 'main.ts': withStep(USING), 'package.json': '{ "type": "module" }' },
+  },
+  "Yarn 4 with Plug'n'Play": {
+    files: {
+      'main.mjs': untyped(withStep(SAVE_BACKUP)),
+      'yarn.lock': '',
+      '.yarnrc.yml': YARN_SETTINGS,
+    },
+    steps: [
+      ['yarn', 'add', `quorate@file:../${PACKED}`],
+      ['yarn', 'node', 'main.mjs'],
+    ],
+  },
   'Jest with default settings': {
     files: { 'main.test.js': `${COMMONJS}test('writes and reads', main, 60_000)\n` },
     steps: [['jest']],
@@ -52,8 +104,18 @@ export const PROJECTS = {
     },
     steps: [esbuild('client.ts', 'esm', 'client.mjs'), ['node', 'main.mjs']],
   },
+  'esbuild, a client as CommonJS': {
+    files: {
+      'client.ts': `${IMPORT_CLIENT}${USE_CLIENT}export { ask }\n`,
+      'main.mjs': `${IMPORT_NODE}import { ask } from './client.cjs'\n${untyped(USE_NODE)}main()\n`,
+    },
+    steps: [esbuild('client.ts', 'cjs', 'client.cjs'), ['node', 'main.mjs']],
+  },
   Bun: { files: { 'main.ts': TYPESCRIPT }, steps: [['bun', 'main.ts']] },
-  Deno: { files: { 'main.ts': TYPESCRIPT }, steps: [['deno', 'run', '--allow-all', 'main.ts']] },
+  Deno: {
+    files: { 'main.ts': withStep(LARGE_JSON), 'send.mjs': SEND_JSON },
+    steps: [['deno', 'run', '--allow-all', 'main.ts']],
+  },
   'PM2 in cluster mode': {
     files: { 'main.js': `${COMMONJS}main().then(() => process.exit())\n` },
     steps: [['pm2-runtime', 'start', 'main.js', '--instances', '1', '--no-autorestart']],

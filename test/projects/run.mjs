@@ -1,11 +1,19 @@
 // `npm run test:projects -- [--only TEXT]`: the packed library in a fresh project of each kind, or of those whose names
 // contain TEXT. Each one starts a node, writes and reads.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { FOUND, PROJECTS } from './projects.mjs'
+import { FOUND, PACKED, PROJECTS } from './projects.mjs'
 
 /** The packages that each command of a step needs. */
 const TOOLS = {
@@ -15,6 +23,7 @@ const TOOLS = {
   esbuild: ['esbuild@0.28'],
   bun: ['bun@1'],
   deno: ['deno@2'],
+  yarn: ['@yarnpkg/cli-dist@4'],
   'pm2-runtime': ['pm2@7'],
 }
 /** Of one step, on a busy machine. */
@@ -27,6 +36,7 @@ if (projects.length === 0) {
   process.exit(2)
 }
 const root = mkdtempSync(join(tmpdir(), 'quorate-projects-'))
+const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
 let failed = 0
 try {
   install()
@@ -48,22 +58,25 @@ function install() {
   const silent = ['--silent', '--no-audit', '--no-fund']
   execFileSync('npm', ['pack', ...silent, '--ignore-scripts', '--pack-destination', root], quiet)
   const packed = readdirSync(root).find((name) => name.endsWith('.tgz'))
+  renameSync(join(root, packed), join(root, PACKED))
   writeFileSync(join(root, 'package.json'), '{ "private": true }')
   const tools = new Set(projects.flatMap(([, { steps }]) => steps.flatMap(([name]) => TOOLS[name])))
-  execFileSync('npm', ['install', ...silent, `./${packed}`, ...tools], { ...quiet, cwd: root })
+  execFileSync('npm', ['install', ...silent, `./${PACKED}`, ...tools], { ...quiet, cwd: root })
 }
 
 /** Returns what the last step printed. */
 function run(dir, { files, steps }) {
   mkdirSync(dir)
   const modules = join(root, 'node_modules')
-  symlinkSync(modules, join(dir, 'node_modules'), 'dir')
+  // Yarn installs the package itself.
+  if (steps[0][0] !== 'yarn') symlinkSync(modules, join(dir, 'node_modules'), 'dir')
   for (const [name, text] of Object.entries({ 'package.json': '{ "private": true }', ...files }))
     writeFileSync(join(dir, name), text)
   const env = {
     ...process.env,
     PATH: `${join(modules, '.bin')}:${process.env.PATH}`,
     PM2_HOME: join(dir, 'pm2'),
+    YARN_NPM_REGISTRY_SERVER: registry,
   }
   let output = ''
   for (const [i, [command, ...args]] of steps.entries()) {

@@ -6,7 +6,7 @@ import { dirname, resolve } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { BoltReader } from '../../machine/backup/bolt-reader.js'
 import { summaryOf } from '../../machine/backup/summary.js'
-import { syncDirectory } from '../../node/host/small-file.js'
+import { syncDirectory, syncFile } from '../../node/host/small-file.js'
 import { openBackup, refused } from '../../node/restore/backup-file.js'
 import { CliError, complain, EXIT, lineOf, usageError } from '../errors.js'
 import { bytesText } from '../format/bytes.js'
@@ -48,7 +48,7 @@ export async function writeBackup(path: string, source: string, pieces: Pieces):
   const file = await onFile(path, () => open(part, 'w', 0o600))
   try {
     await receive(pieces, { file, path, endpoint: source })
-    await onFile(path, () => file.sync())
+    await onFile(path, () => syncFile(file))
   } catch (error) {
     await file.close()
     await rm(part, { force: true })

@@ -89,11 +89,16 @@ export async function requireUnlocked(path: string): Promise<void> {
   }
 }
 
-/** Whether another process has locked this file. False on a system where that cannot be asked. */
+/**
+ * Whether another process has locked this file. False on a system where that cannot be asked. Linux
+ * has two kinds of locks: the addon sees those of `fcntl`, and the command those of `flock`.
+ */
 export function isLocked(file: string): boolean {
   const fd = openSync(file, 'r')
   try {
-    nativeLocks()?.tryLock(fd, 0, 0, false)
+    const native = nativeLocks()
+    if (native === null) return !lockedByCommand(fd)
+    native.tryLock(fd, 0, 0, false)
     return false
   } catch (error) {
     return LOCKED.has(systemCode(error))

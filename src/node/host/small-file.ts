@@ -2,8 +2,8 @@
  * Replaces small files as a whole: a reader finds either the old or the new content, even after a
  * power loss.
  */
-import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:fs'
-import { open, writeFile } from 'node:fs/promises'
+import { closeSync, fsync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:fs'
+import { type FileHandle, open, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { messageOf, systemCode } from '../../base/error-code.js'
@@ -32,11 +32,16 @@ export function replaceFileSync(file: string, text: string, mode = OWNERS_MODE):
   }
 }
 
+/** Yarn's Plug'n'Play replaces FileHandle with a class whose `sync` throws. */
+export function syncFile({ fd }: FileHandle): Promise<void> {
+  return promisify(fsync)(fd)
+}
+
 export async function syncDirectory(path: string): Promise<void> {
   if (!SYNCS_DIRECTORIES) return
   const directory = await open(path, 'r')
   try {
-    await directory.sync()
+    await syncFile(directory)
   } finally {
     await directory.close()
   }

@@ -61,8 +61,11 @@ export async function readEtcdDirectory(
   const wal = filesIn(walDir)
   const backup = openBackup(join(dir, DB), { skipHashCheck: true, sumNeeded: false })
   try {
-    // etcd locks the files of its log that it uses.
-    if (wal.names.some((name) => name.endsWith('.wal') && isLocked(join(walDir, name))))
+    // etcd locks the files of its log that it uses with `fcntl`, and its database with `flock`.
+    if (
+      wal.names.some((name) => name.endsWith('.wal') && isLocked(join(walDir, name))) ||
+      isLocked(join(dir, DB))
+    )
       throw dataRefused(`etcd is running on ${dir}: stop all its members first`)
     const file = new BoltReader(backup.file)
     const appliedIndex = appliedIndexOf(file)

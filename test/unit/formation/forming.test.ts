@@ -245,18 +245,21 @@ describe('with signatures', () => {
     expect(again.hears('n2', announced(older, [], n2))).toBe('start')
   })
 
-  it('on a full disk a member neither rejects a start nor stops; the start is stored once there is space', () => {
-    const n1 = new N1(sealsOf('n1'))
-    const full = join(folder, 'peers.json.tmp')
-    symlinkSync('/dev/full', full)
-    expect(n1.hears('n2', announced(honest, [], n2))).toBe('malformed')
-    n1.forming.heard({ nodeId: 'n2', uid: 'u-n2', bootstrap: announced(honest, [], n2) })
-    expect(n1.refused).toEqual([])
-    expect(n1.met.all).toEqual([])
-    rmSync(full)
-    expect(n1.hears('n2', announced(honest, [], n2))).toBeNull()
-    expect(new N1(sealsOf('n1')).met.all).toEqual([honest.start])
-  })
+  it.skipIf(process.platform !== 'linux')(
+    'on a full disk a member neither rejects a start nor stops; the start is stored once there is space',
+    () => {
+      const n1 = new N1(sealsOf('n1'))
+      const full = join(folder, 'peers.json.tmp')
+      symlinkSync('/dev/full', full)
+      expect(n1.hears('n2', announced(honest, [], n2))).toBe('malformed')
+      n1.forming.heard({ nodeId: 'n2', uid: 'u-n2', bootstrap: announced(honest, [], n2) })
+      expect(n1.refused).toEqual([])
+      expect(n1.met.all).toEqual([])
+      rmSync(full)
+      expect(n1.hears('n2', announced(honest, [], n2))).toBeNull()
+      expect(new N1(sealsOf('n1')).met.all).toEqual([honest.start])
+    },
+  )
 
   it('unsigned starts in peers.json, from an earlier version or a faulty member, are ignored', () => {
     const file = join(folder, 'peers.json')
