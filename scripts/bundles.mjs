@@ -1,12 +1,20 @@
 // What the bundles of `npm run build` have in common.
-import { readdirSync, readFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 
 /** Compiled addons stay outside. */
 const EXTERNAL = ['sodium-native', '@node-rs/bcrypt', '@node-rs/crc32']
 
-/** Returns CommonJS files. `names` are options of rolldown. */
+/** Returns files, by default CommonJS. `names` are options of rolldown. */
 export async function bundle(input, names) {
   const bundled = await rolldown({
     input,
@@ -26,6 +34,19 @@ export async function bundle(input, names) {
   })
   await bundled.close()
   return output
+}
+
+/** Writes a bundle, to which `complete` may add. A program that starts meanwhile finds either build. */
+export function replaceFolder(folder, output, complete = () => {}) {
+  const dir = `${folder}.${process.pid}`
+  mkdirSync(dir, { recursive: true })
+  for (const { fileName, code } of output) writeFileSync(join(dir, fileName), code)
+  writeFileSync(join(dir, 'LICENSES.txt'), licensesOf(output.flatMap((chunk) => chunk.moduleIds)))
+  complete(dir)
+  const last = `${dir}.last`
+  if (existsSync(folder)) renameSync(folder, last)
+  renameSync(dir, folder)
+  rmSync(last, { recursive: true, force: true })
 }
 
 /** Returns the licenses of the packages that these modules belong to. */

@@ -1,21 +1,11 @@
 // A step of `npm run build`: the library for CommonJS projects (dist/commonjs), such as Jest's tests. Its JavaScript is bundled, since
 // some packages that it uses are ES modules only. Its types are copies, since TypeScript takes the kind of a module from the nearest
 // package.json.
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
-import { bundle, licensesOf } from './bundles.mjs'
+import { bundle, replaceFolder } from './bundles.mjs'
 
 const dist = resolve(import.meta.dirname, '../dist')
-/** Renamed when it is complete, so that a program that starts meanwhile finds either build. */
-const dir = join(dist, `commonjs.${process.pid}`)
 const input = {
   index: join(dist, 'index.js'),
   client: join(dist, 'client/index.js'),
@@ -25,23 +15,16 @@ const input = {
 
 const output = await bundle(input, { chunkFileNames: 'shared-[name].js' })
 
-mkdirSync(dir, { recursive: true })
-writeFileSync(join(dir, 'package.json'), '{ "type": "commonjs" }\n')
-for (const { fileName, code } of output) writeFileSync(join(dir, fileName), code)
-writeFileSync(join(dir, 'LICENSES.txt'), licensesOf(output.flatMap((chunk) => chunk.moduleIds)))
-
-const types = new Set(Object.values(input).map((file) => file.replace(/\.js$/, '.d.ts')))
-for (const file of types) {
-  const copy = join(dir, 'types', relative(dist, file))
-  mkdirSync(dirname(copy), { recursive: true })
-  copyFileSync(file, copy)
-  for (const [, to] of readFileSync(file, 'utf8').matchAll(
-    /(?:from |import\()['"](\.[^'"]+)\.js['"]/g,
-  ))
-    types.add(resolve(dirname(file), `${to}.d.ts`))
-}
-
-const last = `${dir}.last`
-if (existsSync(join(dist, 'commonjs'))) renameSync(join(dist, 'commonjs'), last)
-renameSync(dir, join(dist, 'commonjs'))
-rmSync(last, { recursive: true, force: true })
+replaceFolder(join(dist, 'commonjs'), output, (dir) => {
+  writeFileSync(join(dir, 'package.json'), '{ "type": "commonjs" }\n')
+  const types = new Set(Object.values(input).map((file) => file.replace(/\.js$/, '.d.ts')))
+  for (const file of types) {
+    const copy = join(dir, 'types', relative(dist, file))
+    mkdirSync(dirname(copy), { recursive: true })
+    copyFileSync(file, copy)
+    for (const [, to] of readFileSync(file, 'utf8').matchAll(
+      /(?:from |import\()['"](\.[^'"]+)\.js['"]/g,
+    ))
+      types.add(resolve(dirname(file), `${to}.d.ts`))
+  }
+})

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 const root = resolve(import.meta.dirname, '..')
 const dist = join(root, 'dist')
 /** Made by the next steps of the build. */
-const OTHERS = /^(program|commonjs|web)\b/
+const OTHERS = /^(program|commonjs|modules|web)\b/
 
 for (const file of readdirSync(dist, { recursive: true })) {
   const source = file.replace(/(\.js|\.js\.map|\.d\.ts)$/, '.ts')

@@ -63,6 +63,12 @@ const SAVE_BACKUP = `
   const { promisify } = await import('node:util')
   await promisify(exec)('quorate snapshot save backup.db --endpoints ' + listenClient)
   await promisify(exec)('quorate snapshot restore backup.db --data-dir restored')`
+/** Loads the code that a client of Raft does without. */
+const LOAD_PBFT = `
+await readPbftTrust({ clusterFile: 'missing.json', keyFile: 'missing.key' }).catch((error) => {
+  if (!error.message.includes('missing.')) throw error
+})
+`
 const YARN_SETTINGS = `enableTelemetry: false
 enableImmutableInstalls: false
 globalFolder: .yarn/global
@@ -106,8 +112,8 @@ export const PROJECTS = {
   },
   'esbuild, a client as CommonJS': {
     files: {
-      'client.ts': `${IMPORT_CLIENT}${USE_CLIENT}export { ask }\n`,
-      'main.mjs': `${IMPORT_NODE}import { ask } from './client.cjs'\n${untyped(USE_NODE)}main()\n`,
+      'client.ts': `${IMPORT_CLIENT}${USE_CLIENT}export { ask }\nexport * from 'quorate/client'\n`,
+      'main.mjs': `${IMPORT_NODE}import { ask, readPbftTrust } from './client.cjs'\n${LOAD_PBFT}${untyped(USE_NODE)}main()\n`,
     },
     steps: [esbuild('client.ts', 'cjs', 'client.cjs'), ['node', 'main.mjs']],
   },

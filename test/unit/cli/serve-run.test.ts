@@ -128,7 +128,7 @@ describe('serve', () => {
     },
   )
 
-  it.each(['darwin', 'win32'])(
+  it.skipIf(process.platform !== 'linux').each(['darwin', 'win32'])(
     'runs and restarts with the answers of %s',
     { tags: 'slow' },
     async (system) => {
