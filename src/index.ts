@@ -10,5 +10,7 @@ export type {
   QuorateNodeStatus,
 } from './node/embedded/api.js'
 export { SubmitError } from './node/embedded/api.js'
+export type { Invitation, Member, Members, ReplicaChange } from './node/embedded/members-api.js'
+export { MemberError } from './node/embedded/members-api.js'
 export type { NodeOptions, NodeTlsFiles } from './node/node-options.js'
 export { NodeError } from './replica/errors.js'

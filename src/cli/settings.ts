@@ -1,6 +1,7 @@
 /**
- * The settings of `serve`, one row each. The help, the variables, the keys of the YAML file and
- * docs/flags.md follow from it. They have etcd's names where they mean the same.
+ * The settings of `serve`, one row each. The help, the variables, the keys of the YAML file,
+ * docs/flags.md and the checks of `createNode`'s options follow from it.
+ * They have etcd's names where they mean the same.
  */
 import { isNodeId } from '../consensus/ids.js'
 import {
@@ -53,6 +54,8 @@ export interface Setting {
   readonly shown?: string
   /** The field of the configuration that gets the value as it is. Others are set in serve-config.ts. */
   readonly key?: { [S in Section]: `${S}.${keyof NonNullable<NodeConfig[S]> & string}` }[Section]
+  /** The option of `createNode`, unless that is `key`. It is read in node/node-options.ts. */
+  readonly option?: string
   /** The page in `docs` that says more. */
   readonly page?: string
   /** Heading of this row and the following ones. */
@@ -63,12 +66,14 @@ export const SETTINGS = {
   name: {
     read: text('1 to 253 letters, digits, dots, underscores, dashes or single spaces', isNodeId),
     argument: 'name',
+    option: 'name',
     help: 'name of this node: up to 253 characters, with PBFT 63',
     default: 'default',
   },
   'data-dir': {
     read: text('a folder'),
     argument: 'dir',
+    option: 'dataDir',
     help: 'data directory',
     shown: 'NAME.quorate',
     page: 'configuration.md#the-data-directory',
@@ -76,6 +81,7 @@ export const SETTINGS = {
   'listen-client-urls': {
     read: listed((text) => parseListenUrl(text, { portZero: true })),
     argument: 'urls',
+    option: 'listenClient',
     help: 'where clients connect, comma-separated',
     default: [{ host: '127.0.0.1', port: 2379 }],
     page: 'etcd-compatibility.md#unix-sockets',
@@ -83,12 +89,14 @@ export const SETTINGS = {
   'listen-peer-urls': {
     read: listed((text) => parseListenUrl(text, { portZero: true })),
     argument: 'urls',
+    option: 'listenPeer',
     help: 'where other nodes connect, comma-separated',
     default: [{ host: '127.0.0.1', port: 2380 }],
   },
   'listen-metrics-urls': {
     read: listed((text) => parseListenUrl(text, { portZero: true })),
     argument: 'urls',
+    option: 'listenMetrics',
     help: 'separate addresses with only /metrics and health checks',
     shown: 'none; the client port also has them',
   },
@@ -101,6 +109,7 @@ export const SETTINGS = {
   'advertise-client-urls': {
     read: listed(parseAdvertised),
     argument: 'urls',
+    option: 'advertiseClient',
     help: 'client URLs that this node announces',
     shown: 'same as --listen-client-urls',
   },
@@ -113,12 +122,14 @@ export const SETTINGS = {
   'initial-cluster': {
     read: parsedBy(parseInitialCluster),
     argument: 'members',
+    option: 'peers',
     help: 'name=url of every initial member, comma-separated',
     shown: 'only this node',
   },
   'initial-cluster-state': {
     read: choice(['new', 'existing']),
     argument: 'state',
+    option: 'clusterState',
     help: 'new, or existing to join or restart',
     default: 'new',
     page: 'members.md',
@@ -126,12 +137,14 @@ export const SETTINGS = {
   'initial-cluster-token': {
     read: text('1 to 255 characters', ({ length }) => length >= 1 && length <= 255),
     argument: 'token',
+    option: 'clusterToken',
     help: 'name of the cluster; nodes with another one are refused',
     default: DEFAULT_CLUSTER_TOKEN,
   },
   'first-start': {
     read: choice(['all', 'majority']),
     argument: 'all|majority',
+    option: 'firstStart',
     help: 'the initial members that a new Raft cluster needs',
     shown: 'all; majority in bin/etcd',
     page: 'first-start.md',
@@ -139,11 +152,13 @@ export const SETTINGS = {
   'join-token-file': {
     read: file,
     argument: 'file',
+    option: 'joinToken',
     help: 'for a new member: file with the token that `quorate member add` printed; or set QUORATE_JOIN_TOKEN',
     page: 'members.md#join-tokens',
   },
   'force-new-cluster': {
     read: flag,
+    option: 'forceNewCluster',
     help: 'continue alone with the data of this node, if the majority is lost permanently',
     page: 'members.md#the-majority-is-lost-for-good',
   },
@@ -190,13 +205,20 @@ export const SETTINGS = {
     heading: 'TLS:',
     read: file,
     argument: 'file',
+    option: 'tls.certFile',
     help: 'certificate of the client port, for https:// URLs',
     page: 'tls.md',
   },
-  'key-file': { read: file, argument: 'file', help: 'private key for --cert-file' },
+  'key-file': {
+    read: file,
+    argument: 'file',
+    option: 'tls.keyFile',
+    help: 'private key for --cert-file',
+  },
   'trusted-ca-file': {
     read: file,
     argument: 'file',
+    option: 'tls.caFile',
     help: 'require client certificates signed by these authorities',
   },
   'client-cert-auth': {
@@ -233,12 +255,19 @@ export const SETTINGS = {
   'peer-cert-file': {
     read: file,
     argument: 'file',
+    option: 'tls.certFile',
     help: 'certificate of the peer port, also used to connect to peers',
   },
-  'peer-key-file': { read: file, argument: 'file', help: 'private key for --peer-cert-file' },
+  'peer-key-file': {
+    read: file,
+    argument: 'file',
+    option: 'tls.keyFile',
+    help: 'private key for --peer-cert-file',
+  },
   'peer-trusted-ca-file': {
     read: file,
     argument: 'file',
+    option: 'tls.caFile',
     help: 'require peer certificates signed by these authorities',
   },
   'peer-client-cert-auth': {
@@ -308,6 +337,7 @@ export const SETTINGS = {
     heading: 'Protocol and authentication:',
     read: choice(['raft', 'pbft']),
     argument: 'name',
+    option: 'protocol',
     help: 'consensus protocol: raft or pbft',
     default: 'raft',
     page: 'operating.md#a-pbft-cluster',
@@ -315,18 +345,26 @@ export const SETTINGS = {
   'cluster-file': {
     read: file,
     argument: 'file',
+    option: 'pbft.clusterFile',
     help: 'PBFT: public keys of the replicas and clients',
   },
-  'signing-key-file': { read: file, argument: 'file', help: "PBFT: this replica's private key" },
+  'signing-key-file': {
+    read: file,
+    argument: 'file',
+    option: 'pbft.keyFile',
+    help: "PBFT: this replica's private key",
+  },
   'client-signing-key-file': {
     read: file,
     argument: 'file',
+    option: 'pbft.clientKeyFile',
     help: "PBFT: private key of a client, which signs the requests of this node's etcd API",
     shown: 'none; there is no etcd API',
   },
   'cluster-secret-file': {
     read: file,
     argument: 'file',
+    option: 'clusterSecretFile',
     help: 'Raft: shared secret by which members authenticate each other',
     shown: 'none',
     page: 'tls.md#a-shared-secret',
@@ -334,6 +372,7 @@ export const SETTINGS = {
   'peer-auth': {
     read: choice(['required', 'optional']),
     argument: 'mode',
+    option: 'peerAuth',
     help: 'required, or optional during an upgrade: also accept members without the secret',
     shown: 'required with --cluster-secret-file',
   },
@@ -383,6 +422,7 @@ export const SETTINGS = {
   'leader-priority': {
     read: whole(0, LEADER_PRIORITY_MAX, 'a priority'),
     argument: 'n',
+    option: 'leaderPriority',
     help: 'Raft: a leader hands over to a healthy voter with a higher one, 0 to 1000',
     default: 0,
     page: 'failover.md#leader-priorities',
@@ -404,6 +444,7 @@ export const SETTINGS = {
   'quota-backend-bytes': {
     read: quota,
     argument: 'bytes',
+    option: 'limits.quotaBytes',
     help: 'writes are rejected when the store is larger; negative: unlimited',
     shown: 'depends on the memory, at most 2 GiB',
     page: 'operating.md#memory',
@@ -431,6 +472,7 @@ export const SETTINGS = {
   'auto-compaction-retention': {
     read: retention,
     argument: 'what',
+    option: 'limits.autoCompaction',
     help: 'history to keep: 5m, 1 (hours), or a number of revisions; 0: all',
     default: '0',
   },
@@ -444,6 +486,7 @@ export const SETTINGS = {
   'corrupt-check-time': {
     read: checkTime,
     argument: 'duration',
+    option: 'stateCheckMs',
     help: 'between comparisons of the state of all members; 0: never',
     default: STATE_CHECK_MS,
     page: 'members.md#a-member-with-another-state',
@@ -505,12 +548,14 @@ export const SETTINGS = {
     heading: 'HTTP/1.1 and other options:',
     read: list,
     argument: 'names',
+    option: 'http.hosts',
     help: 'host names accepted in HTTP/1.1 requests, comma-separated; *: any',
     shown: 'those in the URLs of this node',
   },
   cors: {
     read: list,
     argument: 'origins',
+    option: 'http.origins',
     help: 'origins of web pages that may send requests, as https://host:port, comma-separated; *: any',
     shown: 'none',
     page: 'etcd-compatibility.md#json-over-http11',
@@ -518,12 +563,14 @@ export const SETTINGS = {
   dashboard: {
     read: choice(['off', 'read', 'write']),
     argument: 'off|read|write',
+    option: 'dashboard',
     help: 'what the web page at the client port permits',
     default: DEFAULT_DASHBOARD,
     page: 'dashboard.md',
   },
   'enable-fault-injection': {
     read: flag,
+    option: 'enableFaultInjection',
     help: 'let clients inject faults, for tests only',
     page: 'your-own-system.md#fault-injection',
   },

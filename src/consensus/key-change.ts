@@ -48,6 +48,8 @@ const REPLICAS_MIN = 4
 const GROWN_MAX = 16
 export const PEER_URLS_MAX = 4
 export const URL_BYTES_MAX = 300
+/** The endpoint of a replica without a client port. It is no address, so no client dials it. */
+export const NO_ENDPOINT = 'none'
 
 const KEY_BYTES = 32
 const NO_KEY = new Uint8Array(KEY_BYTES)

@@ -10,7 +10,7 @@ import { messageOf } from '../base/error-code.js'
 import type { NamedKey } from '../consensus/authentication/keyring.js'
 import { KeyError } from '../consensus/authentication/suite.js'
 import { isReplicaId } from '../consensus/ids.js'
-import { type KeyChange, kindOf, replicasBefore } from '../consensus/key-change.js'
+import { type KeyChange, kindOf, NO_ENDPOINT, replicasBefore } from '../consensus/key-change.js'
 import { clusterIdOf } from './cluster-id.js'
 import { fromJson, KeyChangeJson, keysOf, toJson } from './key-change-file.js'
 import { KeyFileError } from './private-file.js'
@@ -153,7 +153,8 @@ export function withKeyChange(text: string, change: KeyChange): string {
     if (one.name !== name) return [one]
     return kindOf(change) === 'remove' ? [] : [{ ...one, publicKey }]
   })
-  if (addresses !== undefined) nodes.push({ name, publicKey, endpoint: addresses.endpoint })
+  if (addresses?.endpoint === NO_ENDPOINT) nodes.push({ name, publicKey })
+  else if (addresses !== undefined) nodes.push({ name, publicKey, endpoint: addresses.endpoint })
   const keyChanges = [...content.keyChanges, toJson(change)]
   return `${JSON.stringify({ ...content, nodes, keyChanges }, null, 2)}\n`
 }

@@ -6,10 +6,11 @@
 import { z } from 'zod'
 import { equalBytes, fromHex, toHex } from '../base/bytes.js'
 import { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
-import type { NamedKey } from '../consensus/authentication/suite.js'
+import type { NamedKey, Signer } from '../consensus/authentication/suite.js'
 import {
   encodeKeyChange,
   type KeyChange,
+  keyChangeBytes,
   PEER_URLS_MAX,
   URL_BYTES_MAX,
 } from '../consensus/key-change.js'
@@ -59,6 +60,41 @@ export function toJson(change: KeyChange): z.infer<typeof KeyChangeJson> {
       : { addresses: { ...addresses, peerUrls: [...addresses.peerUrls] } }),
     signatures: Object.fromEntries(signed),
   }
+}
+
+const PendingJson = KeyChangeJson.extend({
+  cluster: z.string(),
+  replicas: z.record(z.string(), z.string()),
+})
+
+/** The change to be signed, and the replicas that can sign it. */
+export interface Pending {
+  readonly change: KeyChange
+  readonly clusterId: string
+  /** Public keys in hex, by name. */
+  readonly replicas: Readonly<Record<string, string>>
+}
+
+/** Returns null if the text is no such change. */
+export function parsePending(text: string): Pending | null {
+  try {
+    const { cluster: clusterId, replicas, ...change } = PendingJson.parse(JSON.parse(text))
+    return { change: fromJson(change), clusterId, replicas }
+  } catch {
+    return null
+  }
+}
+
+export function pendingText({ change, clusterId, replicas }: Pending): string {
+  return `${JSON.stringify({ cluster: clusterId, ...toJson(change), replicas }, null, 2)}\n`
+}
+
+export function signedBy(pending: Pending, name: string, signer: Signer): Pending {
+  const { change, clusterId } = pending
+  const signature = signer.sign(keyChangeBytes(clusterId, change))
+  const others = change.signatures.filter((one) => one.signer !== name)
+  const signatures = [...others, { signer: name, signature }]
+  return { ...pending, change: { ...change, signatures } }
 }
 
 /** The keys of a cluster, as a file names them. `replicas` have their newest keys. */

@@ -181,6 +181,8 @@ export interface PbftKeys {
   readonly allowAnonymousClients: boolean
   /** Key changes that the cluster file lists, oldest first. */
   readonly changes?: readonly KeyChange[]
+  /** The cluster file as it was at the start. */
+  readonly clusterFileText?: string
   /** The replica's own key. */
   readonly signer: Signer
   /**

@@ -3,9 +3,12 @@ import type { EtcdClient } from '../client/etcd/client.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { NodeError } from '../replica/errors.js'
 import type { EmbeddedNode, QuorateNodeStatus } from './embedded/api.js'
+import { backupOf } from './embedded/backup.js'
 import { commandsOf } from './embedded/commands.js'
 import { whileLeading } from './embedded/leading.js'
 import { localClient } from './embedded/local-client.js'
+import { membersOf, whenRemoved } from './embedded/members.js'
+import { nameOptionsIn } from './embedded/option-check.js'
 import type { Node } from './node.js'
 import { type NodeOptions, toConfig } from './node-options.js'
 import { startNode } from './start-node.js'
@@ -19,14 +22,17 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   const { machine, log } = options
   if (machine !== undefined) take(machine)
   const parts = {
+    restoreFrom: options.restoreFrom,
     ...(machine === undefined ? {} : { machine }),
     ...(log === undefined ? {} : { log }),
   }
   const node = await startNode(config, parts).catch((error: unknown) => {
     // The node never ran, so the machine is still unused and can be passed to the next attempt.
     if (machine !== undefined) taken.delete(machine)
+    nameOptionsIn(error)
     throw error
   })
+  node.closed.catch(nameOptionsIn)
   const closing = new AbortController()
   setMaxListeners(0, closing.signal)
   const end = (): void => closing.abort()
@@ -55,24 +61,27 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
         signal === undefined ? [closing.signal] : [closing.signal, signal],
       )
     },
+    members: membersOf(node, requireOpen),
+    backup: backupOf(node, requireOpen),
     status: () => statusOf(node),
     metrics: () => node.status.metrics.ofNode(),
-    on(_event, listener) {
-      node.closed.catch(listener)
+    on(event, listener) {
+      if (event === 'removed') void whenRemoved(node, listener)
+      else node.closed.catch(listener)
     },
     close,
     [Symbol.asyncDispose]: close,
   }
 }
 
-function statusOf({ replica, protocol }: Node): QuorateNodeStatus {
+function statusOf({ replica, protocol, members }: Node): QuorateNodeStatus {
   const { core, leader, term } = replica
   // The store keeps its hash up to date. Another machine may have to read all of its state.
   let stateHash = replica.kv === null ? undefined : (replica.stateHash() ?? '')
   return {
     role: core?.role ?? protocol.firstRole,
     term,
-    leader,
+    leader: leader === null ? null : members.nameOf(leader),
     commitIndex: core?.commitIndex ?? 0,
     appliedIndex: replica.appliedIndex(),
     get stateHash() {

@@ -1,8 +1,10 @@
 /** The options of an embedded node: what a caller may pass, and the checked configuration made of it. */
+import { existsSync } from 'node:fs'
 import { resolve as absolute } from 'node:path'
 import type { Log } from '../base/log.js'
 import { isNodeId } from '../consensus/ids.js'
 import type { ProtocolName } from '../consensus/protocols.js'
+import { parseJoinToken } from '../crypto/join-token.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { NodeError } from '../replica/errors.js'
 import {
@@ -12,13 +14,20 @@ import {
   DEFAULT_DASHBOARD,
   DEFAULT_HTTP,
   DEFAULT_LIMITS,
+  DEFAULT_SLOW,
   DEFAULT_TIMING,
-  LEADER_PRIORITY_MAX,
+  DEFAULT_USERS,
+  type HttpCallers,
   type NodeConfig,
   type NodeLimits,
+  type SlowWork,
   type Timing,
   tickOf,
 } from './config.js'
+import { IDENTITY_FILE } from './data/data-dir.js'
+import { checkOptions, warnProgram } from './embedded/option-check.js'
+import { VOTE_FILE } from './members/first-start.js'
+import { endpointOf } from './ports/addresses.js'
 import { type PbftFiles, readKeys } from './protocols/key-files.js'
 import { readPeerAuth } from './protocols/stream-proof.js'
 
@@ -44,7 +53,39 @@ export interface NodeOptions {
   readonly machine?: StateMachine
   /** `host:port` for gRPC clients. Without it the node has no client port. */
   readonly listenClient?: string
+  /** `host:port` at which clients reach this node, if that is not `listenClient`. */
+  readonly advertiseClient?: string
+  /** `host:port` with only metrics and health checks. It needs `listenClient`. */
+  readonly listenMetrics?: string
   readonly clusterToken?: string
+  /**
+   * Raft: a node with an empty directory joins as the member that this token was made for. Later
+   * starts ignore it. Default: the variable QUORATE_JOIN_TOKEN.
+   */
+  readonly joinToken?: string | undefined
+  /** Raft: with `existing`, a node with an empty directory joins even without a token. */
+  readonly clusterState?: 'new' | 'existing'
+  /** Raft: the initial members that a new cluster needs. Default: all. */
+  readonly firstStart?: 'all' | 'majority'
+  /**
+   * Raft: continues alone with the data of this node, after the majority is lost permanently. It
+   * works once in a directory.
+   */
+  readonly forceNewCluster?: boolean
+  /**
+   * A backup with which a new cluster begins. Each initial member needs the same file, and an empty
+   * directory. Later starts ignore it.
+   */
+  readonly restoreFrom?: string | undefined
+  /** Time between two comparisons of the members' states; 0: never. Default: a minute. */
+  readonly stateCheckMs?: number
+  /** What the web page at the client port permits. Default: read. */
+  readonly dashboard?: 'off' | 'read' | 'write'
+  readonly http?: Partial<HttpCallers>
+  readonly slow?: Partial<SlowWork>
+  readonly users?: { readonly bcryptCost?: number }
+  /** Lets clients inject faults. For tests only. */
+  readonly enableFaultInjection?: boolean
   /**
    * Raft only: a file with a secret that all members share, created by `quorate pki`. A node
    * without the secret cannot take part. If this is not set, everyone who can reach `listenPeer` is
@@ -89,8 +130,9 @@ export interface NodeTlsFiles {
   readonly plaintext?: 'prefer' | 'accept'
 }
 
-/** Throws NodeError for options that no node could run with. */
+/** Throws NodeError for options that no node could run with, and warns of unknown ones. */
 export function toConfig(options: NodeOptions): NodeConfig {
+  for (const warning of checkOptions(options)) warnProgram(options.log, warning)
   const names = Object.keys(options.peers)
   for (const name of names)
     if (!isNodeId(name)) throw usage(`${JSON.stringify(name)} is no node name`)
@@ -116,12 +158,8 @@ export function toConfig(options: NodeOptions): NodeConfig {
     // Resolved now because the program may change its working directory later.
     dataDir: absolute(options.dataDir),
     listenPeers: listenedAs(listenPeer, tls),
-    listenClients:
-      options.listenClient === undefined
-        ? []
-        : listenedAs(parse(options.listenClient, 'listenClient'), tls),
-    listenMetrics: [],
-    advertiseClients: [],
+    ...clientPortsOf(options),
+    ...joiningOf(options),
     initialCluster: Object.entries(options.peers).map(([name, text]) => ({
       name,
       address: {
@@ -130,16 +168,58 @@ export function toConfig(options: NodeOptions): NodeConfig {
       },
     })),
     clusterToken: pbft?.token ?? options.clusterToken ?? DEFAULT_CLUSTER_TOKEN,
-    enableFaultInjection: false,
+    enableFaultInjection: options.enableFaultInjection ?? false,
     ...(tls === undefined ? {} : tlsOf(tls)),
-    http: DEFAULT_HTTP,
-    dashboard: DEFAULT_DASHBOARD,
+    http: withDefaults(DEFAULT_HTTP, options.http),
+    dashboard: options.dashboard ?? DEFAULT_DASHBOARD,
+    slow: withDefaults(DEFAULT_SLOW, options.slow),
+    users: { ...DEFAULT_USERS, bcryptCost: options.users?.bcryptCost ?? DEFAULT_USERS.bcryptCost },
+    ...(options.stateCheckMs === undefined ? {} : { stateCheckMs: options.stateCheckMs }),
     timing,
     leaderPriority: priorityOf(options),
     limits: withDefaults(DEFAULT_LIMITS, options.limits),
   }
   checkConfig(config)
   return config
+}
+
+function clientPortsOf(
+  options: NodeOptions,
+): Pick<NodeConfig, 'listenClients' | 'listenMetrics' | 'advertiseClients'> {
+  const addresses = (option: 'listenClient' | 'listenMetrics' | 'advertiseClient') => {
+    const text = options[option]
+    if (text === undefined) return []
+    if (options.listenClient === undefined) throw usage(`${option}: it needs listenClient`)
+    return listenedAs(parse(text, option), options.tls)
+  }
+  return {
+    listenClients: addresses('listenClient'),
+    listenMetrics: addresses('listenMetrics'),
+    advertiseClients: addresses('advertiseClient').map(endpointOf),
+  }
+}
+
+function joiningOf(
+  options: NodeOptions,
+): Pick<NodeConfig, 'joins' | 'joinToken' | 'firstStart' | 'forcesNewCluster'> {
+  const { protocol, dataDir, firstStart = 'all', forceNewCluster = false } = options
+  const has = (file: string) => existsSync(absolute(dataDir, file))
+  const isExisting = options.clusterState === 'existing'
+  if (protocol === 'pbft') {
+    if (options.joinToken) throw usage('joinToken: a PBFT replica joins with its key instead')
+    if (firstStart === 'majority') throw usage('firstStart: PBFT needs all replicas')
+    return { forcesNewCluster: forceNewCluster }
+  }
+  const text = options.joinToken ?? process.env.QUORATE_JOIN_TOKEN ?? ''
+  // As with `serve`, a node that is told of an existing cluster helps to form no second one.
+  const mayVote = firstStart === 'majority' && (!isExisting || has(VOTE_FILE))
+  const start = { forcesNewCluster: forceNewCluster, ...(mayVote ? { firstStart } : {}) }
+  if (has(IDENTITY_FILE)) return start
+  if (text === '') return { ...start, joins: isExisting }
+  const joinToken = parseJoinToken(String(text))
+  if (joinToken !== null) return { ...start, joins: true, joinToken }
+  const from = options.joinToken === undefined ? 'QUORATE_JOIN_TOKEN' : 'joinToken'
+  throw usage(`${from}: expected the token of members.add or \`quorate member add\``)
 }
 
 /** One port speaks plaintext and TLS if it is listed as both. */
@@ -184,14 +264,6 @@ function protocolOf({ protocol = 'raft', pbft }: NodeOptions): ProtocolName {
 }
 
 function priorityOf({ protocol, leaderPriority = 0 }: NodeOptions): number {
-  if (
-    !Number.isInteger(leaderPriority) ||
-    leaderPriority < 0 ||
-    leaderPriority > LEADER_PRIORITY_MAX
-  )
-    throw usage(
-      `leaderPriority: expected a whole number from 0 to ${LEADER_PRIORITY_MAX}, got ${leaderPriority}`,
-    )
   if (protocol === 'pbft' && leaderPriority > 0)
     throw usage('leaderPriority: with PBFT the view determines the primary')
   return leaderPriority

@@ -43,6 +43,8 @@ export interface NodeParts {
    * Runs a quick garbage collection. Only for a process that does nothing else than run this node.
    */
   readonly collect?: () => void
+  /** A backup that fills an empty data directory. */
+  readonly restoreFrom?: string | undefined
   /** Default: the machine of this process. */
   readonly host?: Host
 }
@@ -60,6 +62,10 @@ export interface RunningNode extends Node {
 export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promise<RunningNode> {
   const log = parts.log ?? SILENT
   const host = parts.host ?? realHost(parts.collect)
+  if (parts.restoreFrom !== undefined) {
+    const { restoreAtStart } = await import('./restore/at-start.js')
+    await restoreAtStart(parts.restoreFrom, given, parts)
+  }
   await makeOwnCertificates(given, log)
   const config = await withMembers(given, log, host)
   const all = { ...parts, log, host }

@@ -53,7 +53,8 @@ export function identified(
     : { ...request, command }
 }
 
-function enablingRefusal(command: Uint8Array, node: ServedNode): string | null {
+/** Returns why these features or this change of the replicas cannot be proposed, or null. */
+export function enablingRefusal(command: Uint8Array, node: ServedNode): string | null {
   const change = decodeKeyChange(command)
   if (change === null) {
     const features = decodeFeatures(command)

@@ -21,16 +21,18 @@ import { Code, RpcError } from '../rpc/status.js'
 import { type CallContext, type Route, streaming, unary } from '../rpc/types.js'
 import { identified, refusal, toRequest } from './commands.js'
 import { invalid, toRpcError, unavailable } from './errors.js'
-import { changeError, requirePeerUrls } from './etcd/member-changes.js'
+import {
+  changeError,
+  type MemberCalls,
+  requirePeerUrls,
+  requireTokenHash,
+} from './etcd/member-changes.js'
 import type { CommandAudit } from './etcd/users/command-audit.js'
 import type { Identity } from './etcd/users/identity.js'
 import { addressOf } from './etcd/users/trail.js'
 import type { ServedNode } from './served-node.js'
 import type { Hear } from './signed-submissions.js'
 import { displaced, type SubmitHooks, serveSubmitStream } from './submit-stream.js'
-
-/** Length of a SHA-256. */
-const HASH_BYTES = 32
 
 /** `identity` and `audit`: null if the state machine has no users. */
 export function quorateRoutes(
@@ -168,6 +170,8 @@ async function replaceMember(
   requireServing(node)
   requirePeerUrls(request.peerUrls)
   const outcome = await node.members.replaceMember?.(request, timeoutOf(node, context))
+  const calls = callsToPassOn(node, outcome)
+  if (calls !== null) return await calls.replace.run(request, context, timeoutOf(node, context))
   return { id: changedIn(node, outcome) }
 }
 
@@ -177,9 +181,22 @@ async function setJoinToken(
   context: CallContext,
 ): Promise<SetJoinTokenResponse> {
   requireServing(node)
-  if (request.tokenHash.length !== HASH_BYTES) throw invalid('token_hash is a SHA-256')
-  changedIn(node, await node.members.setJoinToken?.(request, timeoutOf(node, context)))
+  requireTokenHash(request.tokenHash)
+  const outcome = await node.members.setJoinToken?.(request, timeoutOf(node, context))
+  const calls = callsToPassOn(node, outcome)
+  if (calls !== null)
+    return await calls.setJoinToken.run(request, context, timeoutOf(node, context))
+  changedIn(node, outcome)
   return { authority: node.members.memberAuthority?.() ?? EMPTY }
+}
+
+/** Returns null unless the call has to be passed on, because the leader has no client port. */
+function callsToPassOn(
+  { members }: ServedNode,
+  outcome: ChangeOutcome | undefined,
+): MemberCalls | null {
+  if (outcome?.type !== 'NotLeader' || outcome.leader === null) return null
+  return members.clientEndpointOf(outcome.leader) === '' ? (members.calls?.() ?? null) : null
 }
 
 /** Returns the id of the member that was changed. Throws RpcError if none was. */

@@ -1,4 +1,5 @@
 /** What the services need from their node. */
+
 import type { Request } from '../consensus/contract.js'
 import type { Features } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
@@ -6,6 +7,7 @@ import type { ChangeOutcome } from '../consensus/member-change.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
 import type { ReadDone, SubmitDone } from '../replica/driver/outcomes.js'
+import type { MemberCalls } from './etcd/member-changes.js'
 import type { SignedSubmissions } from './signed-submissions.js'
 
 export interface ServedNode {
@@ -50,6 +52,8 @@ export interface ServedMembers {
   clientEndpointOf(name: NodeId): string
   /** Returns null if the transfer has begun. */
   transferLeadership(to: NodeId): TransferRefusal | null
+  /** The changes as any member accepts them. Null if they need the signatures of operators. */
+  calls?(): MemberCalls | null
   /** Only the leader does it. Absent if the members cannot change. */
   replaceMember?(
     request: { readonly member: string; readonly peerUrls: readonly string[] },

@@ -204,13 +204,20 @@ async function leaderKnown(client: Client, flags: ClientFlags): Promise<void> {
   const until = performance.now() + flags.commandTimeout
   for (;;) {
     const seen = await lookAround(client, flags)
-    if (leaderOf(seen) !== null) return
+    if (leaderOf(seen) !== null || isLedByOther(seen)) return
     if (performance.now() >= until) {
       if (answered(seen).length === 0) throw silence(seen)
       throw new CliError(EXIT.unavailable, `no leader among ${endpointsOf(flags).join()}`)
     }
     await sleep(LOOK_MS)
   }
+}
+
+/** Whether a member is connected to its leader, which may have no client port. */
+function isLedByOther(seen: readonly Seen[]): boolean {
+  return answered(seen).some(({ status: { leader, peers } }) =>
+    peers.some(({ name, connected }) => name === leader && connected),
+  )
 }
 
 /**
@@ -230,7 +237,8 @@ function hasReplaced({ configuration }: StatusResponse, id: string): boolean {
 
 function progressOf(seen: readonly Seen[], id: string): string {
   const leader = leaderOf(seen)
-  if (leader === null) return 'no leader'
+  if (leader === null)
+    return isLedByOther(seen) ? 'waiting for the new member to start and catch up' : 'no leader'
   const peer = leader.status.peers.find(({ name }) => name === id)
   if (peer?.connected !== true) return 'waiting for the new member to start'
   if (peer.lag === 0) return 'it has caught up'

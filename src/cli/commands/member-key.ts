@@ -5,15 +5,14 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { z } from 'zod'
 import { EMPTY, equalBytes, fromHex, toHex } from '../../base/bytes.js'
 import type { Client } from '../../client/client.js'
 import { formatEndpoint, parseEndpoint } from '../../client/endpoints.js'
 import {
   isSameChange,
   type KeyChange,
-  keyChangeBytes,
   kindOf,
+  NO_ENDPOINT,
   PEER_URLS_MAX,
   type ReplicaAddresses,
   URL_BYTES_MAX,
@@ -22,12 +21,13 @@ import { decodeEpochProof } from '../../consensus/pbft/codec.js'
 import { faultsMax, quorum, weakQuorum } from '../../consensus/pbft/quorum.js'
 import { type ClusterKeys, withKeyChange } from '../../crypto/cluster-file.js'
 import {
-  fromJson,
-  KeyChangeJson,
   keysOf,
+  type Pending,
+  parsePending,
+  pendingText,
   problemOf,
+  signedBy,
   successionProblem,
-  toJson,
 } from '../../crypto/key-change-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
 import { addressOf } from '../../node/members/known.js'
@@ -42,19 +42,6 @@ const LOOK_MS = 200
 /** Time from the execution of a change to its epoch. It may need a view change. */
 const IN_FORCE_MS_MAX = 60_000
 const FILE_MODE = 0o644
-
-/** The change to be signed, and the replicas that can sign it. */
-const ChangeFile = KeyChangeJson.extend({
-  cluster: z.string(),
-  replicas: z.record(z.string(), z.string()),
-})
-
-interface Pending {
-  readonly change: KeyChange
-  readonly clusterId: string
-  /** Public keys in hex, by name. */
-  readonly replicas: Readonly<Record<string, string>>
-}
 
 export interface ChangeFlags extends ClientFlags {
   readonly publicKey?: string
@@ -150,10 +137,11 @@ function addressesOf({ peerUrls: text = '', clientUrl = '' }: AddFlags): Replica
     throw usageError(
       `--peer-urls: expected 1 to ${PEER_URLS_MAX} URLs such as http://10.0.0.5:2380, got ${JSON.stringify(text)}`,
     )
+  if (clientUrl === NO_ENDPOINT) return { peerUrls, endpoint: NO_ENDPOINT }
   const endpoint = clientUrl.length <= URL_BYTES_MAX ? parseEndpoint(clientUrl) : null
   if (endpoint === null)
     throw usageError(
-      `--client-url: expected where clients reach it, such as http://10.0.0.5:2379, got ${JSON.stringify(clientUrl)}`,
+      `--client-url: expected where clients reach it, such as http://10.0.0.5:2379, or none, got ${JSON.stringify(clientUrl)}`,
     )
   return { peerUrls, endpoint: formatEndpoint(endpoint) }
 }
@@ -302,7 +290,7 @@ export function sign(file: string, { signingKey }: { readonly signingKey?: strin
   if (signingKey === undefined)
     throw usageError("--signing-key: expected the file with a replica's private key, got none")
   const pending = readPending(file)
-  const { change, clusterId, replicas } = pending
+  const { change, replicas } = pending
   const signer = signerOf({ flag: '--signing-key', file: signingKey })
   const publicKey = toHex(signer.publicKey)
   const name = Object.keys(replicas).find((one) => replicas[one] === publicKey)
@@ -310,10 +298,9 @@ export function sign(file: string, { signingKey }: { readonly signingKey?: strin
     throw usageError(
       `--signing-key: ${signingKey} is the key of none of ${Object.keys(replicas).join(', ')}`,
     )
-  const signature = signer.sign(keyChangeBytes(clusterId, change))
-  const others = change.signatures.filter((one) => one.signer !== name)
-  const signatures = [...others, { signer: name, signature }]
-  writePending(file, { ...pending, change: { ...change, signatures } })
+  const signed = signedBy(pending, name, signer)
+  const { signatures } = signed.change
+  writePending(file, signed)
   const needed = quorum(Object.keys(replicas).length)
   print(`${name} agrees that ${change.replica} ${wordsOf(change)}`)
   print(`${signatures.length} of ${needed} signatures`)
@@ -323,7 +310,11 @@ function wordsOf(change: KeyChange): string {
   const { publicKey, addresses } = change
   if (kindOf(change) === 'remove') return 'is removed'
   if (addresses === undefined) return `gets the key ${toHex(publicKey)}`
-  return `is added with the key ${toHex(publicKey)}, at ${addresses.peerUrls.join()} and for clients at ${addresses.endpoint}`
+  const clients =
+    addresses.endpoint === NO_ENDPOINT
+      ? 'without a client port'
+      : `for clients at ${addresses.endpoint}`
+  return `is added with the key ${toHex(publicKey)}, at ${addresses.peerUrls.join()} and ${clients}`
 }
 
 /** Checks a newer cluster file against the one that is trusted. */
@@ -345,18 +336,14 @@ function readPending(file: string): Pending {
   } catch (error) {
     throw usageError(`${file} cannot be read: ${error instanceof Error ? error.message : error}`)
   }
-  try {
-    const { cluster: clusterId, replicas, ...change } = ChangeFile.parse(JSON.parse(text))
-    return { change: fromJson(change), clusterId, replicas }
-  } catch {
-    throw usageError(`${file} is no key change: quorate member replace, add or remove makes one`)
-  }
+  const pending = parsePending(text)
+  if (pending !== null) return pending
+  throw usageError(`${file} is no key change: quorate member replace, add or remove makes one`)
 }
 
-function writePending(file: string, { change, clusterId, replicas }: Pending): void {
-  const text = JSON.stringify({ cluster: clusterId, ...toJson(change), replicas }, null, 2)
+function writePending(file: string, pending: Pending): void {
   try {
-    replaceFileSync(file, `${text}\n`, FILE_MODE)
+    replaceFileSync(file, pendingText(pending), FILE_MODE)
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error)
     throw new CliError(EXIT.generic, `${file} cannot be written: ${why}`)

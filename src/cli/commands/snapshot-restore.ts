@@ -1,8 +1,6 @@
 import { clusterIdOf } from '../../crypto/cluster-id.js'
-import { BoltReader } from '../../machine/backup/bolt-reader.js'
-import { hasUsers, importStore, originOf } from '../../machine/backup/import.js'
-import { openBackup, refused } from '../../node/restore/backup-file.js'
-import { type Target, writeRestored } from '../../node/restore/data-dir.js'
+import type { Target } from '../../node/restore/data-dir.js'
+import { restoreMember } from '../../node/restore/restore.js'
 import { complain, usageError } from '../errors.js'
 import { note, print } from '../output.js'
 import { followData, warnIfNotServed } from '../serve-directory.js'
@@ -43,28 +41,16 @@ export async function restore(
   const { values, warnings } = valuesOf(new Map(used))
   for (const warning of warnings) complain(warning)
   const target = await targetOf(values)
-  const backup = openBackup(path, { skipHashCheck, sumNeeded: true })
-  try {
-    const file = new BoltReader(backup.file)
-    refuseOldKeys(file, target.owner)
-    const isPbft = target.owner.protocol === 'pbft'
-    // With PBFT users are identified by keys and have no passwords.
-    if (isPbft && hasUsers(file))
-      complain('users and roles are not restored: any client of the new cluster may do everything')
-    const restored = { bumpRevision, markCompacted, leasesRest: isPbft, users: !isPbft }
-    const store = importStore(file, restored)
-    await writeRestored(store, target)
-    // Scripts wait for this line of etcdutl.
-    for (const name of target.members) note(`added member ${name}`)
-    const keys = store.versions.existing
-    const { owner, dataDir } = target
-    print(`Restored ${owner.nodeId} in ${dataDir}: revision ${store.revision}, keys: ${keys}`)
-    warnIfNotServed(dataDir)
-  } catch (error) {
-    throw refused(path, error)
-  } finally {
-    backup.close()
-  }
+  const state = await restoreMember(path, target, { skipHashCheck, bumpRevision, warn: complain })
+  // Scripts wait for this line of etcdutl.
+  for (const name of target.members) note(`added member ${name}`)
+  const done = `Restored ${target.owner.nodeId} in ${target.dataDir}`
+  if ('chunks' in state)
+    return print(
+      `${done}: the state at index ${state.place.appliedIndex}; start your program there`,
+    )
+  print(`${done}: revision ${state.revision}, keys: ${state.versions.existing}`)
+  warnIfNotServed(target.dataDir)
 }
 
 /** Throws CliError if the flags do not determine the members. */
@@ -108,15 +94,4 @@ async function signingCluster(
       `--initial-cluster: expected ${members.join(', ')} as in ${path}, got ${initial.join(', ')}`,
     )
   return { members, clusterId }
-}
-
-/**
- * With PBFT every signature contains the cluster's id. With the same id, statements of the old
- * cluster would be valid in the new one and could lead a replica to old decisions.
- */
-function refuseOldKeys(file: BoltReader, { clusterId, protocol }: Target['owner']): void {
-  if (protocol === 'pbft' && originOf(file) === clusterId)
-    throw usageError(
-      '--cluster-file: it belongs to the old cluster, whose signatures would be valid in the restored one; create new files with `quorate pki`',
-    )
 }

@@ -9,13 +9,13 @@ import { exportStore } from '../../machine/backup/export.js'
 import { ABOVE_ALL_KEYS, type Interval } from '../../machine/kv/intervals.js'
 import { requireUnlocked } from '../../node/host/directory-lock.js'
 import { isWhole, type Salvaged, salvage as salvageStore } from '../../node/restore/salvage.js'
+import { writeBackup } from '../../node/restore/write-backup.js'
 import { SNAPSHOT_FOLDER } from '../../replica/storage.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { hexOf, visibleBytes } from '../format/visible.js'
 import { print } from '../output.js'
 import { namedSnapshot } from '../wal-view/snapshot-view.js'
 import { inspect, recordsOf, walFolder, wordsOf } from '../wal-view/wal-view.js'
-import { writeBackup } from './snapshot.js'
 
 export async function salvage(dir: string, file: string): Promise<void> {
   // It may be the last complete backup.

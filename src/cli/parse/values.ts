@@ -1,5 +1,7 @@
 /** Readers for the values of settings. */
 import { parseGoDuration } from '../../base/go-duration.js'
+import { TIMER_MS_MAX } from '../../base/timers.js'
+import type { Accepted } from '../../node/embedded/option-check.js'
 import { CIPHER_SUITES, ciphersOf, TLS_VERSIONS } from '../../rpc/tls/ciphers.js'
 import { LEVELS } from '../log/settings.js'
 import { readSwitch } from '../switches.js'
@@ -8,7 +10,18 @@ import { suggest } from './suggest.js'
 import { type Parsed, parseList } from './urls.js'
 
 /** Reads text, or what else YAML makes of a value. */
-export type Reader<T> = (given: unknown) => Parsed<T>
+export interface Reader<T> {
+  (given: unknown): Parsed<T>
+  /** What the option of `createNode` for such a setting may be. */
+  readonly accepts?: Accepted | undefined
+}
+
+function accepting<T>(accepts: Accepted | undefined, read: Reader<T>): Reader<T> {
+  return Object.assign(read, { accepts })
+}
+
+/** An option gives a duration in ms. */
+const MS = { min: 0, max: TIMER_MS_MAX }
 
 function refused(expected: string, given: unknown): { readonly problem: string } {
   return { problem: `expected ${expected}, got ${JSON.stringify(given) ?? String(given)}` }
@@ -37,12 +50,15 @@ export const parsedBy =
 export const listed = <T>(parse: (text: string) => Parsed<T>) =>
   parsedBy((all) => parseList(all, parse))
 
-export const list = parsedBy((all) => ({
-  value: all
-    .split(',')
-    .map((one) => one.trim())
-    .filter((one) => one !== ''),
-}))
+export const list = accepting(
+  { type: 'list' },
+  parsedBy((all) => ({
+    value: all
+      .split(',')
+      .map((one) => one.trim())
+      .filter((one) => one !== ''),
+  })),
+)
 
 export const cipherSuites: Reader<string[]> = (given) => {
   const suites = list(given)
@@ -50,30 +66,28 @@ export const cipherSuites: Reader<string[]> = (given) => {
   return refused(`names among ${CIPHER_SUITES.join(', ')}`, given)
 }
 
-export const whole =
-  (min: number, max: number, unit: string): Reader<number> =>
-  (given) => {
+export const whole = (min: number, max: number, unit: string): Reader<number> =>
+  accepting({ min, max }, (given) => {
     const number = Number(given)
     const digits = typeof given === 'number' || /^[0-9]+$/.test(plain(given))
     if (digits && Number.isInteger(number) && number >= min && number <= max)
       return { value: number }
     return refused(`a whole number of ${unit} from ${min} to ${max}`, given)
-  }
+  })
 
-export const choice =
-  <const T extends string>(values: readonly T[]): Reader<T> =>
-  (given) => {
+export const choice = <const T extends string>(values: readonly T[]): Reader<T> =>
+  accepting({ oneOf: values }, (given) => {
     const value = values.find((one) => one === given)
     if (value !== undefined) return { value }
     const { problem } = refused(values.join(' or '), given)
     const near = suggest(String(given), values)
     return { problem: near === null ? problem : `${problem}; did you mean ${near}?` }
-  }
+  })
 
-export const flag: Reader<boolean> = (given) => {
+export const flag: Reader<boolean> = accepting({ type: 'boolean' }, (given) => {
   const value = typeof given === 'object' ? null : readSwitch(given)
   return value === null ? refused('true or false', given) : { value }
-}
+})
 
 /** As in etcd, 0 means the default and a negative number no quota. */
 export const quota: Reader<number> = (given) => {
@@ -94,28 +108,28 @@ function isZero(duration: string): boolean {
 /** More frequent reports would only cause load. */
 const PROGRESS_MS_MIN = 100
 /** As in etcd, 0 means the default. */
-export const interval: Reader<number | null> = (given) => {
+export const interval: Reader<number | null> = accepting(MS, (given) => {
   const duration = durationOf(given)
   if (isZero(duration)) return { value: null }
   const ms = parseDuration(duration)
   if (ms !== null && ms >= PROGRESS_MS_MIN) return { value: ms }
   return refused(`a duration from ${PROGRESS_MS_MIN}ms to 24h, such as 5s`, duration)
-}
+})
 
 const CHECK_MS_MIN = 1_000
 /** As in etcd, 0 means never. */
-export const checkTime: Reader<number> = (given) => {
+export const checkTime: Reader<number> = accepting(MS, (given) => {
   const duration = durationOf(given)
   const ms = isZero(duration) ? 0 : parseDuration(duration)
   if (ms === 0 || (ms !== null && ms >= CHECK_MS_MIN)) return { value: ms }
   return refused('a time from 1s, such as 5m, or 0 for never', duration)
-}
+})
 
 /** In ms. */
-export const slowAfter: Reader<number> = (given) => {
+export const slowAfter: Reader<number> = accepting(MS, (given) => {
   const ms = typeof given === 'number' ? given / 1e6 : parseGoDuration(plain(given))
   return ms !== null && ms >= 0 ? { value: ms } : refused('a duration such as 300ms', given)
-}
+})
 
 export const retention: Reader<string> = (given) =>
   typeof given === 'object' ? refused('a time or a number', given) : { value: String(given) }
@@ -126,9 +140,8 @@ export const level: Reader<(typeof LEVELS)[number]> = (given) =>
   choice(LEVELS)(plain(given).toLowerCase())
 
 /** As in etcd, 0 means the default. */
-export const orDefault =
-  (read: Reader<number>): Reader<number | null> =>
-  (given) => {
+export const orDefault = (read: Reader<number>): Reader<number | null> =>
+  accepting<number | null>(read.accepts, (given) => {
     const parsed = read(given)
     return 'value' in parsed && parsed.value === 0 ? { value: null } : parsed
-  }
+  })

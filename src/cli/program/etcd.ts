@@ -141,7 +141,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
     .addOption(peerUrls())
     .option('--learner', 'without a vote until it is promoted')
     .addOption(publicKey())
-    .option('--client-url <url>', 'PBFT: where clients connect to it')
+    .option('--client-url <url>', 'PBFT: where clients connect to it, or none')
     .action(async (name, options) => {
       const isPbft = (options.publicKey ?? options.clusterFile) !== undefined
       await (isPbft ? (await keys()).addReplica : (await changes()).add)(name, options)

@@ -1,12 +1,16 @@
-/** The first snapshot of a restored cluster: an imported store without sessions. */
+/** The first snapshot of a restored cluster: an imported state without sessions. */
+
+import { utf8Encode } from '../../base/utf8.js'
 import { type Feature, type Features, featureSet, NO_FEATURES } from '../../consensus/features.js'
 import type { Index } from '../../consensus/ids.js'
+import { Hasher } from '../hash.js'
 import { AT_REST } from '../kv/leases.js'
 import { SnapshotView } from '../kv/snapshot.js'
 import type { Store } from '../kv/store.js'
 import { MACHINE_LIMITS } from '../limits.js'
 import { Sessions } from '../sessions.js'
-import { writeSnapshot } from '../snapshot.js'
+import { type SnapshotPosition, writeSnapshot } from '../snapshot.js'
+import type { MachineBackup } from './own-machine.js'
 
 const ORDINAL_DIGITS = 11
 const ORDINAL_MIN = 2 ** 44
@@ -23,14 +27,31 @@ export function machineSnapshot(
   index: Index,
   features: Features = featuresOf(store),
 ): IterableIterator<Uint8Array> {
-  const ordinal = ORDINAL_MIN + Number.parseInt(store.hash().slice(0, ORDINAL_DIGITS), 16)
+  const place = { appliedIndex: index, time: 0, ordinal: ordinalOf(store.hash()), features }
+  return withoutSessions(place, new SnapshotView(store, () => {}))
+}
+
+/** The same for an embedder's machine, whose time goes on. */
+export function ownSnapshot(
+  { clusterId, place, chunks }: MachineBackup,
+  index: Index,
+): IterableIterator<Uint8Array> {
+  const hasher = new Hasher().begin(0).bytes(utf8Encode(clusterId)).number(place.ordinal)
+  const ordinal = ordinalOf(hasher.finish().hex())
+  return withoutSessions({ ...place, appliedIndex: index, ordinal }, chunks)
+}
+
+function ordinalOf(hash: string): number {
+  return ORDINAL_MIN + Number.parseInt(hash.slice(0, ORDINAL_DIGITS), 16)
+}
+
+function withoutSessions(
+  place: SnapshotPosition,
+  inner: Iterable<Uint8Array>,
+): IterableIterator<Uint8Array> {
   const sessions = new Sessions(MACHINE_LIMITS)
   const view = sessions.capture()
-  return writeSnapshot(
-    { appliedIndex: index, time: 0, ordinal, features },
-    { view, inner: new SnapshotView(store, () => {}), onClose: () => sessions.close(view) },
-    MACHINE_LIMITS,
-  )
+  return writeSnapshot(place, { view, inner, onClose: () => sessions.close(view) }, MACHINE_LIMITS)
 }
 
 function featuresOf(store: Store): Features {

@@ -246,7 +246,8 @@ function randomMark(): Mark {
   return { uid: randomBytes(16).toString('hex') }
 }
 
-async function readIdentity(disk: Disk, path: string): Promise<DataDirIdentity | null> {
+/** Returns null for an empty directory. Throws NodeError. */
+export async function readIdentity(disk: Disk, path: string): Promise<DataDirIdentity | null> {
   const file = join(path, IDENTITY_FILE)
   let text: string
   try {

@@ -1,7 +1,9 @@
 /** What a node does for its data by itself, with or without a client port. */
 import { releaseOf, unreadable } from '../../consensus/features.js'
+import type { Backups } from '../../server/etcd/backups.js'
 import type { Wal } from '../../wal/wal.js'
 import type { Node } from '../node.js'
+import { backupsOf } from './backups.js'
 import { DiskGuard } from './disk-guard.js'
 import { StateChecks } from './state-checks.js'
 import { StoreMaintenance } from './store-maintenance.js'
@@ -13,6 +15,7 @@ export class Data {
    */
   readonly isStrict: boolean
   readonly disk: DiskGuard
+  readonly backups: Backups
   /** Null if the state machine is an embedder's. */
   readonly store: StoreMaintenance | null
   /** Null until the log is open. */
@@ -26,6 +29,7 @@ export class Data {
     this.#node = node
     this.isStrict = config.listenClients.length > 0 && requests.users !== null
     this.disk = new DiskGuard(node)
+    this.backups = backupsOf(node)
     this.store = kv === null ? null : new StoreMaintenance(node, kv, this)
     const isChecked = kv !== null && !protocol.certifiesState && config.stateCheckMs !== 0
     this.#checks = isChecked ? new StateChecks(node, kv) : null

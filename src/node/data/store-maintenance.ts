@@ -2,7 +2,6 @@ import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import { unlessUnreadable } from '../../machine/pages/files.js'
 import { WatchHub } from '../../machine/watch/hub.js'
 import { AutoCompaction } from '../../server/etcd/auto-compaction.js'
-import { Backups } from '../../server/etcd/backups.js'
 import { SpaceGuard } from '../../server/etcd/space-guard.js'
 import { defaultQuota, fits, pagesMax } from '../host/memory.js'
 import { etcdMembers } from '../members/etcd-ids.js'
@@ -21,7 +20,6 @@ export class StoreMaintenance {
   readonly hub: WatchHub
   readonly space: SpaceGuard
   readonly defragmenter: Defragmenter
-  readonly backups: Backups
   readonly #node: Node
   readonly #compaction: AutoCompaction | null
   readonly #reserve: PageReserve
@@ -34,7 +32,7 @@ export class StoreMaintenance {
   #checkAt = 0
 
   constructor(node: Node, kv: KvMachine, rules: Rules) {
-    const { config, replica, members, status, log } = node
+    const { config, status, log } = node
     const { memory } = node.host
     const soon = (task: () => void): void => void setImmediate(unlessUnreadable(task))
     const clock = { soon, now: () => performance.now() }
@@ -53,14 +51,6 @@ export class StoreMaintenance {
         this.#reserve.clear()
         this.#surplus.start()
       },
-    })
-    this.backups = new Backups({
-      freeze: () => kv.freeze(),
-      origin: () => ({
-        clusterId: members.clusterId,
-        appliedIndex: replica.appliedIndex(),
-        term: replica.term,
-      }),
     })
     const compactions = loggedCompactions(status.metrics.times, log)
     const garbage = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock, compactions)

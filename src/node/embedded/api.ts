@@ -1,6 +1,7 @@
 /** What a program gets from `createNode`. */
 // Declares `Symbol.asyncDispose` for programs whose compiler lacks it.
 import type { EtcdClient } from '../../client/index.js'
+import type { Members } from './members-api.js'
 
 export interface QuorateNodeStatus {
   readonly role: string
@@ -66,6 +67,19 @@ export interface EmbeddedNode extends QuorateNode {
   whileLeading(task: LeaderTask, options?: { readonly signal?: AbortSignal }): Promise<void>
   /** Resolves with the node's metrics in Prometheus's text format, without those of the process. */
   metrics(): Promise<string>
+  /** Lists, adds, replaces and removes members. */
+  readonly members: Members
+  /**
+   * Writes the state to a file for `restoreFrom`, while commands go on. It has all that was
+   * acknowledged before the call, or, if `stale`, what this node has. `timeoutMs` limits the wait for
+   * that state. Rejects with a SubmitError then, and with a NodeError if the file cannot be written.
+   */
+  backup(
+    file: string,
+    options?: { readonly consistency?: 'linearizable' | 'stale'; readonly timeoutMs?: number },
+  ): Promise<void>
+  /** `removed` is emitted when the node has stopped because it was removed or replaced. */
+  on(event: 'failed' | 'removed', listener: (error: Error) => void): void
   /** `await using` closes the node. */
   [Symbol.asyncDispose](): Promise<void>
 }

@@ -71,7 +71,7 @@ export function commandsOf(
       requireTime(timeoutMs)
       const leader = await node.status.leaderWithin(timeoutMs)
       if (leader === null) throw errorOf({ type: 'NotLeader', leader })
-      return leader
+      return node.members.nameOf(leader)
     },
     async finishUpgrade({ timeoutMs = node.requests.commandTimeoutMs } = {}) {
       requireOpen()
@@ -81,14 +81,15 @@ export function commandsOf(
   }
 }
 
-async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void> {
+export async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void> {
   if (node.status.catchingUp() === null) return
   const late = new AbortController()
   const tooLate = sleep(Math.min(timeoutMs, TIMER_MS_MAX), null, { signal: late.signal })
   await Promise.race([node.status.readiness.caughtUp, tooLate.catch(() => {})])
   late.abort()
   const why = node.status.catchingUp()
-  if (why !== null) throw new SubmitError('NotLeader', why, node.replica.leader)
+  const { leader } = node.replica
+  if (why !== null) throw new SubmitError('NotLeader', why, leader && node.members.nameOf(leader))
 }
 
 /** Repeats a request that was not executed because no leader was known, as soon as there is one. */
@@ -100,7 +101,8 @@ async function onceLed(
   const end = performance.now() + timeoutMs
   for (let leftMs = timeoutMs; ; leftMs = end - performance.now()) {
     const outcome = await ask(leftMs)
-    if (outcome.type !== 'NotLeader' || outcome.leader !== null) return outcome
+    if (outcome.type !== 'NotLeader') return outcome
+    if (outcome.leader !== null) return { ...outcome, leader: node.members.nameOf(outcome.leader) }
     if ((await node.status.leaderWithin(end - performance.now())) === null) return outcome
     // The new leader may already be gone again.
     await sleep(AGAIN_MS)
@@ -120,7 +122,7 @@ function requireBytes(what: string, bytes: unknown): void {
  * Checked at run time: with NaN, for example from `Number(undefined)`, a deadline would never pass
  * or would pass at once.
  */
-function requireTime(timeoutMs: unknown): void {
+export function requireTime(timeoutMs: unknown): void {
   if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
     throw new TypeError(`timeoutMs is a number, not ${JSON.stringify(String(timeoutMs))}`)
 }

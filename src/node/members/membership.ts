@@ -4,10 +4,11 @@ import { type Features, READABLE, releaseOf, unreadable } from '../../consensus/
 import { addedAt, type NodeId } from '../../consensus/ids.js'
 import type { ConnectOptions } from '../../rpc/channel.js'
 import type { Route } from '../../rpc/types.js'
-import type { MemberChanges } from '../../server/etcd/member-changes.js'
+import type { MemberCalls, MemberChanges } from '../../server/etcd/member-changes.js'
 import type { ServedMembers, TransferRefusal } from '../../server/served-node.js'
 import { clusterOf } from '../data/data-dir.js'
 import type { Node } from '../node.js'
+import type { SignedChanges } from '../protocols/signed-changes.js'
 import { Forming } from './forming.js'
 import type { KnownMember } from './known.js'
 
@@ -34,6 +35,9 @@ export abstract class Membership implements ServedMembers {
 
   /** Null if a change needs the signatures of operators. */
   abstract changes(): MemberChanges | null
+  abstract calls(): MemberCalls | null
+  /** Null if the leader makes changes without signatures. */
+  abstract signedChanges(): SignedChanges | null
   abstract readonly replaceMember: NonNullable<ServedMembers['replaceMember']>
   abstract readonly setJoinToken: NonNullable<ServedMembers['setJoinToken']>
   /** `member`: its id, or its name if no other member has it. */
@@ -81,6 +85,11 @@ export abstract class Membership implements ServedMembers {
 
   clientEndpointOf(id: NodeId): string {
     return id === this.node.name ? this.#ownEndpoint : this.forming.clientEndpointOf(id)
+  }
+
+  /** Returns the name that a member was started with. The id of an added one differs from it. */
+  nameOf(id: NodeId): string {
+    return this.list.find((one) => one.id === id)?.name || id
   }
 
   isConnected(id: NodeId): boolean {

@@ -8,6 +8,7 @@ import { randomBytes } from 'node:crypto'
 import { concat, EMPTY } from '../../base/bytes.js'
 import { digest } from '../../crypto/hashing.js'
 import { ChangeMembersRequest, ChangeMembersResponse } from '../../gen/quorate/peer/v1/peer.js'
+import { ROOT } from '../../machine/auth/rights.js'
 import { type ConnectOptions, connect } from '../../rpc/channel.js'
 import { peer } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
@@ -66,10 +67,11 @@ export function passOnTo(node: RaftNode, { peerAuth, toPeers, users }: FollowerP
       method: method.path,
       request: method.request.encode(request),
       proof: EMPTY,
-      user: users.nameOf(call),
+      // The node's own process has all data, and so the rights of root.
+      user: call === null ? ROOT : users.nameOf(call),
     }
     // A leader that shares the secret needs no token, and the connection may be plaintext.
-    const token = secret === null || mode === 'optional' ? tokenOf(call) : null
+    const token = call !== null && (secret === null || mode === 'optional') ? tokenOf(call) : null
     const metadata = token === null ? {} : { token }
     const sent = { ...unsigned, proof: proof.of(requestBytes(unsigned)) }
     const channel = connect(endpoint, {}, toPeers)

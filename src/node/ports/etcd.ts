@@ -3,40 +3,55 @@ import { admitted } from '../../server/admission.js'
 import { ownListRoute } from '../../server/etcd/cluster-service.js'
 import { etcdRoutesOf } from '../../server/etcd/routes.js'
 import { shutEtcdRoutes } from '../../server/etcd/shut.js'
+import { routesWithoutStore } from '../../server/etcd/without-store.js'
 import { memberListing } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
+import { untilCurrent } from '../status/health.js'
 
 export function etcdRoutes(node: Node): Route[] {
-  const { config, replica, requests, members, status } = node
+  const { config, requests, status, data } = node
   const { users, audit: trail } = requests
-  const { store } = node.data
-  if (store === null) return []
-  const { kv, hub, space, backups, defragmenter } = store
-  const listing = memberListing(node)
+  if (data.store === null)
+    return routesWithoutStore({
+      ...memberParts(node),
+      isStateClosed: node.protocol.submitting.refusal !== undefined,
+      diskBytes: () => data.disk.usedBytes.log + data.disk.usedBytes.snapshots,
+      unhealthy: async () =>
+        status.notReady() ?? (await untilCurrent(node, config.timing.electionTimeoutMs)),
+    })
+  const { kv, hub, space, defragmenter } = data.store
   if (users === null) {
     const needsSignature = () => kv.auth.enabled
-    return shutEtcdRoutes(admitted([ownListRoute(listing)], { needsSignature, trail }))
+    return shutEtcdRoutes(admitted([ownListRoute(memberListing(node))], { needsSignature, trail }))
   }
-  const changes = members.changes()
   return etcdRoutesOf({
-    ...listing,
-    ...{ backend: requests.client, users, trail },
-    ...{ store: kv, hub, space, backups, defragmenter },
-    ...(changes === null ? {} : { changes }),
-    isLearner: () => members.list.some(({ id, isLearner }) => isLearner && id === node.name),
+    ...memberParts(node),
+    ...{ users, store: kv, hub, space, defragmenter },
     progressMs: config.limits.watchProgressMs,
     times: status.metrics.times,
+  })
+}
+
+/** What does not depend on the state machine. */
+function memberParts(node: Node) {
+  const { config, replica, requests, members, status, data } = node
+  const changes = members.changes()
+  return {
+    ...memberListing(node),
+    ...{ backend: requests.client, trail: requests.audit, backups: data.backups },
+    ...(changes === null ? {} : { changes }),
+    isLearner: () => members.list.some(({ id, isLearner }) => isLearner && id === node.name),
     electionTimeoutMs: config.timing.electionTimeoutMs,
     leaderKnown: () => status.leaderKnown,
     leaderlessMs: () => status.leaderlessMs,
     unavailable: () => replica.unavailable(),
     hasStarted: () => status.readiness.hasStarted,
-    transferLeadership: (to) => members.transferLeadership(to),
+    transferLeadership: (to: string) => members.transferLeadership(to),
     status: () => {
       const { leader, term, committed: commitIndex, isLearner } = status.numbers()
       const problems = leader === null ? ['etcdserver: no leader'] : []
       const appliedIndex = replica.appliedIndex()
       return { leader, term, commitIndex, appliedIndex, problems, isLearner }
     },
-  })
+  }
 }

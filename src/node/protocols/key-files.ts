@@ -1,5 +1,6 @@
 /** Reads the keys of a PBFT node and checks them against the initial members. */
 
+import { readFileSync } from 'node:fs'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import { kindOf } from '../../consensus/key-change.js'
@@ -53,6 +54,7 @@ export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
         clients,
         allowAnonymousClients,
         changes,
+        clusterFileText: readFileSync(files.clusterFile, 'utf8'),
         signer: readKeyFile(files.keyFile),
         client: clientKeyFile === undefined ? null : clientKeyOf(clientKeyFile, files, cluster),
       },

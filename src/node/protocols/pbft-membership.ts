@@ -1,5 +1,5 @@
 /** PBFT's replicas: those of the newest epoch that is known. Only signed requests change them. */
-import type { ReplicaKeys } from '../../consensus/authentication/replica-keys.js'
+
 import type { Configuration, CoreStatus, Member } from '../../consensus/contract.js'
 import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
 import { membersAfter } from '../../consensus/key-change.js'
@@ -11,9 +11,9 @@ import type { TransferRefusal } from '../../server/served-node.js'
 import { endpointsOf, type KnownMember, membersOfFlags, replicasAfter } from '../members/known.js'
 import { Membership } from '../members/membership.js'
 import type { Node } from '../node.js'
+import { type ReplicaReports, SignedChanges } from './signed-changes.js'
 
-interface Epochs {
-  readonly keys: ReplicaKeys
+interface Epochs extends ReplicaReports {
   /** Whether this replica's key has been replaced by another one. */
   isReplaced(): boolean
   /** Whether this replica was removed, and a restart would find that. */
@@ -51,6 +51,14 @@ export class PbftMembership extends Membership {
 
   changes(): null {
     return null
+  }
+
+  calls(): null {
+    return null
+  }
+
+  signedChanges(): SignedChanges {
+    return new SignedChanges(this.node, this.#epochs)
   }
 
   transferLeadership(): TransferRefusal {

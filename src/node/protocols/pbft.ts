@@ -133,6 +133,7 @@ export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalR
     membership: (node) =>
       new PbftMembership(node, {
         keys: replicaKeys,
+        executedBy: (id) => executedBy(core, id),
         isReplaced: () => {
           const newest = replicaKeys.lastOf(config.name)?.publicKey ?? keys.signer.publicKey
           return !equalBytes(newest, keys.signer.publicKey)
@@ -208,6 +209,11 @@ function traitsOf(
       ]
     },
   }
+}
+
+function executedBy(core: Pbft | null, id: string): number {
+  const report = core?.state.reports?.of.get(id)
+  return report === undefined || report.number === 0 ? -1 : report.executed
 }
 
 /** With such a file the replica would count a key that the others do not. */

@@ -8,8 +8,12 @@ import {
   mayBeNew,
 } from '../../consensus/member-change.js'
 import type { Route } from '../../rpc/types.js'
-import { changeRoutes } from '../../server/etcd/cluster-service.js'
-import type { MemberChanges } from '../../server/etcd/member-changes.js'
+import { listed } from '../../server/etcd/cluster-service.js'
+import {
+  type MemberCalls,
+  type MemberChanges,
+  memberCalls,
+} from '../../server/etcd/member-changes.js'
 import type { TransferRefusal } from '../../server/served-node.js'
 import { stateHashesRoute } from '../data/state-checks.js'
 import { carryOut, replaceMember, setJoinToken } from '../members/changes.js'
@@ -91,6 +95,15 @@ export class RaftMembership extends Membership {
     }
   }
 
+  calls(changes = this.changes()): MemberCalls {
+    const listing = memberListing(this.node)
+    return memberCalls({ ...listing, changes, members: () => listed(listing) }, this)
+  }
+
+  signedChanges(): null {
+    return null
+  }
+
   readonly replaceMember: Membership['replaceMember'] = (request, timeoutMs) =>
     replaceMember(this.node, request, timeoutMs)
 
@@ -121,10 +134,8 @@ export class RaftMembership extends Membership {
   peerRoutes(): Route[] {
     const { node } = this
     const { config: port, requests, replica } = node
-    const routes = changeRoutes({
-      ...memberListing(node),
-      changes: { ...this.changes(), passOn: null },
-    })
+    const calls = this.calls({ ...this.changes(), passOn: null })
+    const routes = Object.values(calls).map(({ route }) => route)
     const passed = { routes, users: requests.users?.identity ?? NO_USERS }
     return [
       joinRoute(node, () => this.#cluster(), port),

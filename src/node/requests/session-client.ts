@@ -116,6 +116,11 @@ export class SessionClient implements EtcdBackend {
       return { type: 'Result', result: command }
     const reason = node.members.cannotEnable(features, leaving)
     if (reason !== null) return { type: 'Overloaded', reason }
+    return await this.order(command, timeoutMs)
+  }
+
+  /** Orders a command that needs no session: features, or a signed change of the replicas. */
+  async order(command: Uint8Array, timeoutMs: number): Promise<CommandOutcome> {
     const seq = randomInt(1, NONCE_MAX)
     const request = { session: 0, seq, ackedThrough: 0, command, enables: true } as const
     const outcome = await this.#answerTo(request, timeoutMs, { forward: true })

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { messageOf } from '../../base/error-code.js'
 import { BackupError, type BackupFile, BoltReader } from '../../machine/backup/bolt-reader.js'
+import { isMachineBackup } from '../../machine/backup/own-machine.js'
 import { dataRefused } from '../../replica/errors.js'
 
 const SUM_BYTES = 32
@@ -12,6 +13,8 @@ const READ_BYTES = 1024 * 1024
 
 export interface OpenBackup {
   readonly file: BackupFile
+  /** Otherwise it has the state of an embedder's machine. */
+  readonly isOfStore: boolean
   close(): void
 }
 
@@ -42,21 +45,23 @@ export function openBackup(path: string, { skipHashCheck, sumNeeded }: OpenOptio
     const start = readAt(fd, 0, SECTOR_BYTES)
     const other = OTHERS.find(([bytes]) => bytes.every((byte, i) => start[i] === byte))
     if (other !== undefined) throw new BackupError(other[1])
-    const hasSum = size % SECTOR_BYTES === SUM_BYTES
+    const isOfStore = !isMachineBackup(start)
+    if (!isOfStore && size < SUM_BYTES) throw new BackupError('it is cut short')
+    const hasSum = !isOfStore || size % SECTOR_BYTES === SUM_BYTES
     const bytes = hasSum ? size - SUM_BYTES : size
     const read = (at: number, length: number): Uint8Array =>
       readAt(fd, at, Math.min(length, bytes - at))
     const file = { bytes, read }
     if (!skipHashCheck) {
       // First, since it names the cause if this is another file, or a part of one.
-      new BoltReader(file)
+      if (isOfStore) new BoltReader(file)
       if (hasSum) compareSum(fd, bytes)
       else if (sumNeeded)
         throw new BackupError(
           'snapshot missing hash but --skip-hash-check=false: is it a copy of a db file?',
         )
     }
-    return { file, close: () => closeSync(fd) }
+    return { file, isOfStore, close: () => closeSync(fd) }
   } catch (error) {
     closeSync(fd)
     throw refused(path, error)

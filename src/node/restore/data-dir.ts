@@ -12,7 +12,8 @@ import type { Member } from '../../consensus/contract.js'
 import { READABLE } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { configurationOf } from '../../consensus/pbft/state.js'
-import { machineSnapshot } from '../../machine/backup/machine-snapshot.js'
+import { machineSnapshot, ownSnapshot } from '../../machine/backup/machine-snapshot.js'
+import type { MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import { dataRefused, diskFailed } from '../../replica/errors.js'
 import { closeLog, snapshotHasher } from '../../replica/storage.js'
@@ -58,7 +59,7 @@ const SYNC_MS_MAX = 600_000
  * Resolves when the directory is on disk. If it throws (NodeError), no node can start from what is
  * left.
  */
-export async function writeRestored(store: Store, target: Target): Promise<void> {
+export async function writeRestored(state: Store | MachineBackup, target: Target): Promise<void> {
   const { dataDir } = target
   const isGrowing = target.growing !== undefined
   await onDisk(dataDir, () => makeDirectory(dataDir))
@@ -68,7 +69,7 @@ export async function writeRestored(store: Store, target: Target): Promise<void>
       await rm(join(dataDir, name), { recursive: true, force: true })
   })
   await onDisk(dataDir, () => mkdir(unfinished, { mode: 0o700 }))
-  await writeParts(store, target, unfinished)
+  await writeParts(state, target, unfinished)
   await onDisk(dataDir, async () => {
     for (const name of partsOf(isGrowing)) await rename(join(unfinished, name), join(dataDir, name))
     await syncDirectory(dataDir)
@@ -122,9 +123,13 @@ async function leftoversIn(dataDir: string, isGrowing: boolean): Promise<readonl
   return leftovers
 }
 
-async function writeParts(store: Store, target: Target, folder: string): Promise<void> {
+async function writeParts(
+  state: Store | MachineBackup,
+  target: Target,
+  folder: string,
+): Promise<void> {
   const { owner, members, growing } = target
-  const file = await writeSnapshotFile(store, target, join(folder, 'snap'))
+  const file = await writeSnapshotFile(state, target, join(folder, 'snap'))
   const all = members.map((id): Member => ({ id, uid: uidOf(owner, id, file.digest) }))
   const uid = uidOf(owner, owner.nodeId, file.digest)
   const directory = await DataDir.open(folder, owner, { uid, restoredFrom: file.digest })
@@ -138,7 +143,7 @@ async function writeParts(store: Store, target: Target, folder: string): Promise
       growing === undefined
         ? configurationOf(all)
         : growingConfiguration({ id: owner.nodeId, uid }, growing)
-    const batch = firstBatch(owner, configuration, file)
+    const batch = firstBatch(owner, configuration, file, 'chunks' in state ? state.place.time : 0)
     wal.append(wal.lastBatch + 1, batch.records, batch.about)
     let limit: NodeJS.Timeout | undefined
     const after = (ms: number, task: () => void): void => {
@@ -171,13 +176,18 @@ function uidOf({ clusterId, protocol }: Owner, id: NodeId, state: string): strin
 }
 
 function writeSnapshotFile(
-  store: Store,
+  state: Store | MachineBackup,
   { owner: { protocol }, growing }: Target,
   folder: string,
 ): Promise<SnapshotFile> {
-  const index = growing?.listed.length ?? FIRST_INDEX[protocol]
+  // An embedder's machine sees the indices, so they go on where the protocol allows that.
+  const kept = 'chunks' in state && protocol === 'raft' ? state.place.appliedIndex : 0
+  const index = growing?.listed.length ?? Math.max(kept, FIRST_INDEX[protocol])
   // No feature could be enabled later before all members have joined.
-  const content = machineSnapshot(store, index, growing === undefined ? undefined : READABLE)
+  const content =
+    'chunks' in state
+      ? ownSnapshot(state, index)
+      : machineSnapshot(state, index, growing === undefined ? undefined : READABLE)
   const snapshots = new SnapshotStore(nodeFileSystem, folder, {
     newHasher: snapshotHasher(nativeHasher, protocol === 'pbft' ? PARTS : undefined),
     soon: setImmediate,

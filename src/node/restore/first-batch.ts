@@ -21,10 +21,12 @@ interface FirstBatch {
   readonly about: BatchInfo
 }
 
+/** `time`: from where Raft's agreed time goes on. That of PBFT follows the clocks. */
 export function firstBatch(
   { nodeId, protocol }: Owner,
   configuration: Configuration,
   file: SnapshotFile,
+  time = 0,
 ): FirstBatch {
   const self = { id: nodeId, seed: 1, incarnation: 1 }
   const snapshot = { ...file, time: 0, configuration }
@@ -33,7 +35,7 @@ export function firstBatch(
     .map(({ id, uid }) => ({ id, uid }))
   if (protocol === 'raft') {
     const { recover, bootstrap, encodeRecords } = protocols.raft
-    const installed = { ...snapshot, term: FIRST_TERM }
+    const installed = { ...snapshot, term: FIRST_TERM, time }
     const records = [
       bootstrap(members),
       { type: 'SnapshotInstalled', snapshot: installed } as const,

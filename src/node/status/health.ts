@@ -1,5 +1,7 @@
 /** Whether a member is up to date and has a quorum, for readiness and the health pages. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Running } from '../local-replica.js'
+import type { Node } from '../node.js'
 
 const LOOK_MS = 10
 
@@ -41,6 +43,20 @@ export function askQuorum(
       else resolve(awaitReports(running, () => (now() < deadline ? null : late())))
     }),
   )
+}
+
+/** As `askQuorum`, but it also waits for the cluster to form and for a leader. */
+export async function untilCurrent(
+  { replica, life, config }: Node,
+  timeoutMs: number,
+): Promise<string | null> {
+  const { now } = life.clock
+  for (const until = now() + timeoutMs; ; await sleep(LOOK_MS)) {
+    const attemptMs = Math.min(until - now(), 2 * config.timing.electionTimeoutMs)
+    const why =
+      replica.running === null ? replica.why : await askQuorum(replica.running, now, attemptMs)
+    if (why === null || replica.hasStopped || now() >= until) return why
+  }
 }
 
 /** PBFT has no such read, and a request would let anybody write to all logs. */

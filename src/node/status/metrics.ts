@@ -21,8 +21,8 @@ export function readMetrics(node: Node, tally: CallTally): void {
     tally,
     server: () => node.status.numbers(),
     store: node.replica.kv,
-    etcd:
-      store === null ? null : { watch: () => store.hub.numbers, outcomes, backups: store.backups },
+    etcd: store === null ? null : { watch: () => store.hub.numbers, outcomes },
+    backups: data.backups,
     peers: () => communicator.traffic().map((peer) => ({ ...peer, memberId: memberOf(peer.id) })),
     counters: () => node.status.counters(),
     scrubber: () => node.replica.running?.scrubber,

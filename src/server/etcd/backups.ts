@@ -1,8 +1,9 @@
 /**
- * Backups: this member's state as a file of etcd, sent as fast as the client reads. Nothing is
+ * Backups: this member's state as a file, sent as fast as the client reads. Nothing is
  * written to disk, a few blobs are in memory, and writes continue meanwhile.
  */
 import { createHash } from 'node:crypto'
+import { setImmediate as nextLoop } from 'node:timers/promises'
 import type { SnapshotResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { exportStore, type Origin } from '../../machine/backup/export.js'
 import type { FrozenStore } from '../../machine/kv/frozen.js'
@@ -10,10 +11,17 @@ import { Code, RpcError } from '../../rpc/status.js'
 import type { ServerStream } from '../../rpc/types.js'
 import { ETCD_VERSION } from './version.js'
 
-export interface BackupSource {
-  /** Returns a view that is closed after it was read. */
-  freeze(): FrozenStore
-  origin(): Origin
+/** Yields pieces of the file, null during other work, and the file's size if that is known. */
+export type BackupSteps = Generator<Uint8Array | number | null, undefined>
+
+/** The store as a file of etcd, as of the first pull. */
+export function* storeBackup(kv: { freeze(): FrozenStore }, origin: Origin): BackupSteps {
+  const store = kv.freeze()
+  try {
+    return yield* exportStore(store, origin)
+  } finally {
+    store.close()
+  }
 }
 
 export type BackupStream = Pick<
@@ -29,12 +37,12 @@ const STALL_MS_MAX = 60_000
 const SLICE_MS = 4
 
 export class Backups {
-  readonly #source: BackupSource
+  readonly #source: () => BackupSteps
   #open = 0
   /** When the last complete backup ended (monotonic ms). */
   #endedAt: number | null = null
 
-  constructor(source: BackupSource) {
+  constructor(source: () => BackupSteps) {
     this.#source = source
   }
 
@@ -46,16 +54,37 @@ export class Backups {
     return this.#endedAt === null ? null : (performance.now() - this.#endedAt) / 1_000
   }
 
+  /** The same pieces as `send`, for the node's own process. `check` throws to end them early. */
+  async *read(check: () => void): AsyncGenerator<Uint8Array, void> {
+    if (this.#open >= BACKUPS_MAX) throw tooMany()
+    this.#open++
+    try {
+      const hash = createHash('sha256')
+      for (const step of this.#source()) {
+        if (ArrayBuffer.isView(step)) {
+          hash.update(step)
+          // Pieces may share memory, and a reader may keep one.
+          yield new Uint8Array(step)
+        } else await nextLoop()
+        check()
+      }
+      yield hash.digest()
+      this.#endedAt = performance.now()
+    } finally {
+      this.#open--
+    }
+  }
+
   send(stream: BackupStream): void {
     if (this.#open >= BACKUPS_MAX) return stream.fail(tooMany())
     this.#open++
-    const store = this.#source.freeze()
-    const sending = new Sending(stream, exportStore(store, this.#source.origin()))
+    const steps = this.#source()
+    const sending = new Sending(stream, steps)
     // A fast client drains the stream within the same turn, which would then get slice after slice.
     stream.onDrain(() => setImmediate(() => sending.goOn()))
     stream.onClose((error) => {
       sending.stop()
-      store.close()
+      steps.return(undefined)
       this.#open--
       if (error === null) this.#endedAt = performance.now()
     })
@@ -66,13 +95,13 @@ export class Backups {
 /** One backup that is being sent. */
 class Sending {
   readonly #stream: BackupStream
-  readonly #steps: ReturnType<typeof exportStore>
+  readonly #steps: BackupSteps
   readonly #hash = createHash('sha256')
   #bytesLeft = 0
   #over = false
   #stalled: NodeJS.Timeout | undefined
 
-  constructor(stream: BackupStream, steps: ReturnType<typeof exportStore>) {
+  constructor(stream: BackupStream, steps: BackupSteps) {
     this.#stream = stream
     this.#steps = steps
   }
@@ -121,7 +150,7 @@ class Sending {
       this.#bytesLeft = value
       return true
     }
-    this.#bytesLeft -= value.length
+    this.#bytesLeft = Math.max(0, this.#bytesLeft - value.length)
     this.#hash.update(value)
     return this.#respond(value)
   }

@@ -51,7 +51,7 @@ export function clusterRoutes(parts: ClusterParts): Route[] {
   const { changes } = parts
   const changing: Route[] =
     changes !== undefined
-      ? changeRoutes({ ...parts, changes })
+      ? memberChangeRoutes({ ...parts, changes, members: () => listed(parts) })
       : [
           unary(etcdCluster.memberAdd, ({ peerURLs }) => {
             requirePeerUrls(peerURLs)
@@ -79,13 +79,6 @@ export function ownListRoute(parts: Omit<ClusterParts, 'backend' | 'changes'>): 
   }))
 }
 
-/** The calls that change the members. */
-export function changeRoutes(
-  parts: Omit<ClusterParts, 'backend' | 'changes'> & { readonly changes: MemberChanges },
-): Route[] {
-  return memberChangeRoutes({ ...parts, members: () => listed(parts) })
-}
-
 /** Resolves when this node's list is current, and has no change that may still be truncated. */
 async function confirm({ backend, changes }: ClusterParts, context: CallContext): Promise<void> {
   if (!backend.serving()) throw notServing()
@@ -99,7 +92,7 @@ async function confirm({ backend, changes }: ClusterParts, context: CallContext)
   }
 }
 
-function listed({
+export function listed({
   members,
   ids,
   clientEndpointsOf,

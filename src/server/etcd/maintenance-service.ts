@@ -56,12 +56,19 @@ export interface StoreView {
   hashAt(revision: number): number
 }
 
-export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
-  const { headers, ids } = parts
-  const header = () => {
-    requireCaughtUp(parts)
-    return headers.of(parts.store().revision)
-  }
+/** What the calls need that a member serves with any state machine. */
+export interface MemberParts
+  extends Pick<
+    MaintenanceParts,
+    'backend' | 'headers' | 'ids' | 'status' | 'transferLeadership' | 'backups'
+  > {
+  readonly space: Pick<MaintenanceParts['space'], 'quotaBytes'>
+  store(): Omit<StoreView, 'compactRevision' | 'hashAt'>
+}
+
+export function memberRoutes(parts: MemberParts): Route[] {
+  const { ids } = parts
+  const header = () => headerOf(parts)
   return [
     unary(etcdMaintenance.status, () => {
       requireCaughtUp(parts)
@@ -84,6 +91,23 @@ export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
         dbSizeQuota: parts.space.quotaBytes ?? 0,
       }
     }),
+    unary(etcdMaintenance.moveLeader, async ({ targetID }, context) => {
+      await moveLeader(parts, targetID, context)
+      return { header: header() }
+    }),
+    streaming(etcdMaintenance.snapshot, (stream) => sendSnapshot(parts, stream)),
+  ]
+}
+
+function headerOf(parts: MemberParts) {
+  requireCaughtUp(parts)
+  return parts.headers.of(parts.store().revision)
+}
+
+export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
+  const header = () => headerOf(parts)
+  return [
+    ...memberRoutes(parts),
     unary(etcdMaintenance.defragment, async () => {
       requireCaughtUp(parts)
       await parts.defragmenter?.defragment()
@@ -98,15 +122,10 @@ export function maintenanceRoutes(parts: MaintenanceParts): Route[] {
       return { header: header(), hash }
     }),
     unary(etcdMaintenance.hashKV, ({ revision }) => hashKv(parts, revision)),
-    unary(etcdMaintenance.moveLeader, async ({ targetID }, context) => {
-      await moveLeader(parts, targetID, context)
-      return { header: header() }
-    }),
     unary(etcdMaintenance.alarm, (request, context) =>
       runCommand(parts, CommandTag.ALARM, request, context),
     ),
     unary(etcdMaintenance.downgrade, (request) => ({ header: header(), ...downgrade(request) })),
-    streaming(etcdMaintenance.snapshot, (stream) => sendSnapshot(parts, stream)),
   ]
 }
 
@@ -125,7 +144,7 @@ const NO_STORE = 'quorate: a gateway has no store: take the snapshot from a repl
  * Throws RpcError after a restart until this member has the state that it served before. Clients
  * compact up to the revision that they are given, which must never be an older one.
  */
-function requireCaughtUp({ backend }: MaintenanceParts): void {
+function requireCaughtUp({ backend }: MemberParts): void {
   if (!backend.caughtUp()) throw notServing()
 }
 
@@ -144,7 +163,7 @@ function downgrade({ action, version }: DowngradeRequest) {
 }
 
 /** Available without a leader too, when this member's state matters most. */
-function sendSnapshot({ backups, backend }: MaintenanceParts, stream: BackupStream): void {
+function sendSnapshot({ backups, backend }: MemberParts, stream: BackupStream): void {
   if (backups === null) stream.fail(new RpcError(Code.UNIMPLEMENTED, NO_STORE))
   else if (backend.caughtUp()) backups.send(stream)
   else stream.fail(notServing())
@@ -176,7 +195,7 @@ function hashKv(parts: MaintenanceParts, asked: number) {
 
 /** Answers when this member sees the new leader. */
 async function moveLeader(
-  { ids, transferLeadership, status }: MaintenanceParts,
+  { ids, transferLeadership, status }: MemberParts,
   target: string,
   context: Pick<CallContext, 'remainingMs'>,
 ): Promise<void> {

@@ -3,12 +3,16 @@
  * them to the leader.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { EMPTY } from '../../base/bytes.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { ChangeOutcome, ChangeRefusal, MemberChange } from '../../consensus/member-change.js'
 import type { Member } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { ReplaceMemberRequest, SetJoinTokenRequest } from '../../gen/quorate/v1/quorate.js'
 import { etcdCluster } from '../../rpc/etcd-services.js'
+import { quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type CallContext, type Route, type UnaryMethod, unary } from '../../rpc/types.js'
+import { invalid } from '../errors.js'
 import type { Headers } from './header.js'
 import type { EtcdIds } from './ids.js'
 import { noLeader } from './streams.js'
@@ -24,11 +28,11 @@ export interface MemberChanges {
   readonly passOn: PassOn | null
 }
 
-/** Rejects with RpcError. */
+/** Rejects with RpcError. `call`: null for the node's own process. */
 export type PassOn = <Req, Res>(
   method: UnaryMethod<Req, Res>,
   request: Req,
-  call: CallContext,
+  call: CallContext | null,
   timeoutMs: number,
 ) => Promise<Res>
 
@@ -71,70 +75,127 @@ const CHANGE_MS_MAX = 30_000
 /** Pause before a change is repeated that no leader has taken up (ms). */
 const PAUSE_MS = 50
 
+/** A call that is carried out here if this node leads, and otherwise passed on to the leader. */
+export interface LeaderCall<Req, Res> {
+  readonly route: Route
+  /** Rejects with RpcError. `call`: null for the node's own process. */
+  run(request: Req, call: CallContext | null, timeoutMs: number): Promise<Res>
+}
+
+type CallOf<M> = M extends UnaryMethod<infer Req, infer Res> ? LeaderCall<Req, Res> : never
+
+type EtcdCalls = {
+  readonly add: CallOf<typeof etcdCluster.memberAdd>
+  readonly remove: CallOf<typeof etcdCluster.memberRemove>
+  readonly update: CallOf<typeof etcdCluster.memberUpdate>
+  readonly promote: CallOf<typeof etcdCluster.memberPromote>
+}
+
+export type MemberCalls = EtcdCalls & {
+  readonly replace: CallOf<typeof quorate.replaceMember>
+  readonly setJoinToken: CallOf<typeof quorate.setJoinToken>
+}
+
+interface Joining {
+  replaceMember(request: ReplaceMemberRequest, timeoutMs: number): Promise<ChangeOutcome>
+  setJoinToken(request: SetJoinTokenRequest, timeoutMs: number): Promise<ChangeOutcome>
+  memberAuthority(): Uint8Array | null
+}
+
 export function memberChangeRoutes(parts: Parts): Route[] {
-  const { headers, ids } = parts
+  return Object.values(etcdCalls(parts)).map(({ route }) => route)
+}
+
+export function memberCalls(parts: Parts, members: Joining): MemberCalls {
+  return {
+    ...etcdCalls(parts),
+    replace: changing(parts, {
+      method: quorate.replaceMember,
+      carryOut: (request, timeoutMs) => {
+        requirePeerUrls(request.peerUrls)
+        return members.replaceMember(request, timeoutMs)
+      },
+      answer: (id) => ({ id }),
+    }),
+    setJoinToken: changing(parts, {
+      method: quorate.setJoinToken,
+      carryOut: (request, timeoutMs) => {
+        requireTokenHash(request.tokenHash)
+        return members.setJoinToken(request, timeoutMs)
+      },
+      answer: () => ({ authority: members.memberAuthority() ?? EMPTY }),
+    }),
+  }
+}
+
+function etcdCalls(parts: Parts): EtcdCalls {
+  const { headers, ids, changes } = parts
   const idOf = (member: string): NodeId => {
     const id = ids.nameOf(member)
     if (id === null) throw new RpcError(Code.NOT_FOUND, 'etcdserver: member not found')
     return id
   }
   const all = () => ({ header: headers.of(0), members: parts.members() })
-  return [
-    changing(parts, {
+  return {
+    add: changing(parts, {
       method: etcdCluster.memberAdd,
-      changeOf: ({ peerURLs, isLearner }) => {
+      carryOut: ({ peerURLs, isLearner }, ms) => {
         requirePeerUrls(peerURLs)
         const promotes = !isLearner
-        return { type: 'Add', name: '', peerUrls: peerURLs, promotes, replaces: null }
+        return changes.change(
+          { type: 'Add', name: '', peerUrls: peerURLs, promotes, replaces: null },
+          ms,
+        )
       },
       answer: (id) => {
         const member = parts.members().find(({ ID }) => ID === ids.memberOf(id))
         return { ...all(), member }
       },
     }),
-    changing(parts, {
+    remove: changing(parts, {
       method: etcdCluster.memberRemove,
-      changeOf: ({ ID }) => ({ type: 'Remove', id: idOf(ID) }),
+      carryOut: ({ ID }, ms) => changes.change({ type: 'Remove', id: idOf(ID) }, ms),
       answer: all,
     }),
-    changing(parts, {
+    update: changing(parts, {
       method: etcdCluster.memberUpdate,
-      changeOf: ({ ID, peerURLs }) => {
+      carryOut: ({ ID, peerURLs }, ms) => {
         requirePeerUrls(peerURLs)
-        return { type: 'Readdress', id: idOf(ID), peerUrls: peerURLs }
+        return changes.change({ type: 'Readdress', id: idOf(ID), peerUrls: peerURLs }, ms)
       },
       answer: all,
     }),
-    changing(parts, {
+    promote: changing(parts, {
       method: etcdCluster.memberPromote,
-      changeOf: ({ ID }) => ({ type: 'Promote', id: idOf(ID) }),
+      carryOut: ({ ID }, ms) => changes.change({ type: 'Promote', id: idOf(ID) }, ms),
       answer: all,
     }),
-  ]
+  }
 }
 
 interface Changing<Req, Res> {
   readonly method: UnaryMethod<Req, Res>
   /** Throws RpcError. */
-  readonly changeOf: (request: Req) => MemberChange
+  readonly carryOut: (request: Req, timeoutMs: number) => Promise<ChangeOutcome>
   readonly answer: (id: NodeId) => Res
 }
 
-/** Carries out the change if this node leads, else passes the call on to the leader. */
-function changing<Req, Res>(parts: Parts, { method, changeOf, answer }: Changing<Req, Res>): Route {
-  const { changes } = parts
-  const once = async (request: Req, call: CallContext, timeoutMs: number): Promise<Res> => {
+function changing<Req, Res>(
+  { changes }: Parts,
+  { method, carryOut, answer }: Changing<Req, Res>,
+): LeaderCall<Req, Res> {
+  const once: LeaderCall<Req, Res>['run'] = async (request, call, timeoutMs) => {
     // Only the leader knows for certain who is a member now.
     if (!changes.isLeader()) {
       if (changes.passOn === null) throw noLeader()
       return await changes.passOn(method, request, call, timeoutMs)
     }
-    const outcome = await changes.change(changeOf(request), timeoutMs)
+    const outcome = await carryOut(request, timeoutMs)
     if (outcome.type === 'Changed') return answer(outcome.id)
     throw outcome.type === 'NotLeader' ? noLeader() : changeError(outcome)
   }
-  return unary(method, async (request, context) => {
-    const until = performance.now() + Math.min(context.remainingMs(), CHANGE_MS_MAX)
+  const run: typeof once = async (request, context, timeoutMs) => {
+    const until = performance.now() + Math.min(timeoutMs, CHANGE_MS_MAX)
     for (;;)
       try {
         return await once(request, context, until - performance.now())
@@ -143,7 +204,8 @@ function changing<Req, Res>(parts: Parts, { method, changeOf, answer }: Changing
         if (isLate || changes.passOn === null || !isUntouched(error)) throw error
         await sleep(PAUSE_MS)
       }
-  })
+  }
+  return { run, route: unary(method, (request, call) => run(request, call, call.remainingMs())) }
 }
 
 /** Whether no leader has taken the change up, as for a moment after the leader was removed. */
@@ -172,6 +234,13 @@ export function changeError(
         'quorate: over PBFT the replicas sign each change: use quorate member add, remove or replace with --cluster-file',
       )
   }
+}
+
+/** Length of a SHA-256. */
+const HASH_BYTES = 32
+
+export function requireTokenHash({ length }: Uint8Array): void {
+  if (length !== HASH_BYTES) throw invalid('token_hash is a SHA-256')
 }
 
 export function requirePeerUrls(urls: readonly string[]): void {

@@ -37,8 +37,8 @@ const SERVICES = [
 ]
 
 /** `open`: the routes that need no request. */
-export function shutEtcdRoutes(open: readonly Route[] = []): Route[] {
-  return SERVICES.flatMap((service) => Object.values(service).map(shutRoute(WHY))).map(
+export function shutEtcdRoutes(open: readonly Route[] = [], why = WHY): Route[] {
+  return SERVICES.flatMap((service) => Object.values(service).map(shutRoute(why))).map(
     (shut) => open.find(({ method }) => method.path === shut.method.path) ?? shut,
   )
 }

@@ -29,8 +29,8 @@ export interface MetricsView extends About {
   readonly etcd: {
     readonly watch: () => WatchNumbers
     readonly outcomes: Readonly<Outcomes>
-    readonly backups: { readonly ageSeconds: number | null }
   } | null
+  readonly backups?: { readonly ageSeconds: number | null }
   peers(): readonly PeerNumbers[]
   certificates(): readonly { readonly file: string; readonly daysLeft: number }[]
   /** Counters of log, peers and signatures, by their names in `status`. */
@@ -157,8 +157,8 @@ export class Metrics {
     if (view.etcd !== null) {
       readOutcomes(to, view.etcd.outcomes)
       readWatch(to, view.etcd.watch, view.tally)
-      readBackups(to, view.etcd.backups)
     }
+    if (view.backups !== undefined) readBackups(to, view.backups)
     if (view.scrubber !== undefined) readScrubber(to, view.scrubber)
     this.#counters = () => view.counters()
     to.gauge(

@@ -10,7 +10,7 @@ import { RpcError } from '../../../../src/rpc/status.js'
 import type { Channel, Route } from '../../../../src/rpc/types.js'
 import type { UsersParts } from '../../../../src/server/etcd/auth-service.js'
 import type { CommandOutcome, EtcdBackend } from '../../../../src/server/etcd/backend.js'
-import { Backups } from '../../../../src/server/etcd/backups.js'
+import { Backups, storeBackup } from '../../../../src/server/etcd/backups.js'
 import { Headers } from '../../../../src/server/etcd/header.js'
 import { etcdIds } from '../../../../src/server/etcd/ids.js'
 import { Outcomes } from '../../../../src/server/etcd/outcomes.js'
@@ -94,7 +94,7 @@ export class Member {
     this.space = new SpaceGuard({ store: kv, backend, member: who.member, quotaBytes })
     const headers = new Headers(who, () => 1)
     const origin = () => ({ clusterId: 'c1', appliedIndex: this.#index, term: 1 })
-    this.backups = new Backups({ freeze: () => kv.freeze(), origin })
+    this.backups = new Backups(() => storeBackup(kv, origin()))
     this.routes = etcdRoutesOf({
       backend,
       backups: this.backups,

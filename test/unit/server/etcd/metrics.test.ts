@@ -61,8 +61,8 @@ beforeAll(async () => {
     etcd: {
       watch: () => member.hub.numbers,
       outcomes: member.outcomes,
-      backups: member.backups,
     },
+    backups: member.backups,
     peers: () => [peer],
     certificates: () => [{ file: 'n1.crt', daysLeft: 12.5 }],
     counters: () => counters,

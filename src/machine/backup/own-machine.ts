@@ -1,0 +1,83 @@
+/**
+ * The backup of an embedder's state machine: a line that names the format, a line of JSON, and a
+ * snapshot of the replicated machine. In a file, their SHA-256 follows.
+ */
+import { equalBytes } from '../../base/bytes.js'
+import { latin1Decode } from '../../base/latin1.js'
+import { finish, type Steps } from '../../base/steps.js'
+import { utf8Encode } from '../../base/utf8.js'
+import { MACHINE_LIMITS } from '../limits.js'
+import type { SessionMachine } from '../machine.js'
+import { readSnapshot, type SnapshotPosition } from '../snapshot.js'
+import { SnapshotError } from '../state-machine.js'
+import { BackupError, type BackupFile } from './bolt-reader.js'
+
+const MAGIC = utf8Encode('quorate backup\n')
+const FORMAT = 1
+const HEAD_BYTES_MAX = 4_096
+const READ_BYTES = 1024 * 1024
+
+export interface MachineBackup {
+  readonly clusterId: string
+  readonly place: SnapshotPosition
+  /** As the state machine's `snapshot` returned them. */
+  readonly chunks: readonly Uint8Array[]
+}
+
+/** The machine must be between two entries at the first pull. Call `return` to end it early. */
+export function* exportMachine(
+  machine: SessionMachine,
+  clusterId: string,
+): Generator<Uint8Array, undefined> {
+  const pieces = machine.snapshot()
+  try {
+    const head = { format: FORMAT, clusterId }
+    yield MAGIC
+    yield utf8Encode(`${JSON.stringify(head)}\n`)
+    // Copied, since all pieces use the same memory.
+    for (const piece of pieces) yield new Uint8Array(piece)
+  } finally {
+    pieces.return?.()
+  }
+}
+
+/** `start`: the first bytes of a file. */
+export function isMachineBackup(start: Uint8Array): boolean {
+  return equalBytes(start.subarray(0, MAGIC.length), MAGIC)
+}
+
+/** Throws BackupError. */
+export function importMachine(file: BackupFile): MachineBackup {
+  const [line = ''] = latin1Decode(file.read(MAGIC.length, HEAD_BYTES_MAX)).split('\n')
+  const head = headOf(line)
+  function* rest(): Iterable<Uint8Array> {
+    for (let at = MAGIC.length + line.length + 1; at < file.bytes; at += READ_BYTES)
+      yield file.read(at, READ_BYTES)
+  }
+  const chunks: Uint8Array[] = []
+  function* collect(inner: Iterable<Uint8Array>): Steps<void> {
+    for (const chunk of inner) {
+      chunks.push(chunk)
+      yield
+    }
+  }
+  try {
+    const { place } = finish(readSnapshot(rest(), collect, MACHINE_LIMITS))
+    return { ...head, place, chunks }
+  } catch (error) {
+    throw error instanceof SnapshotError ? new BackupError(error.message) : error
+  }
+}
+
+function headOf(line: string): Pick<MachineBackup, 'clusterId'> {
+  let head: Readonly<Record<string, unknown>> | null = null
+  try {
+    head = JSON.parse(line)
+  } catch {}
+  const { format, clusterId } = head ?? {}
+  if (typeof format === 'number' && format > FORMAT)
+    throw new BackupError('a later release wrote it: restore it with that one')
+  if (format !== FORMAT || typeof clusterId !== 'string')
+    throw new BackupError('its head is damaged')
+  return { clusterId }
+}

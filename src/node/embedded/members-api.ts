@@ -1,0 +1,88 @@
+/** The types of `node.members`. */
+
+export interface Member {
+  /** In hex, as `quorate member list` shows it. A replacement has the same name and a new id. */
+  readonly id: string
+  /** Raft: empty until an added member has started. */
+  readonly name: string
+  /** `host:port` for the other members. */
+  readonly address: string
+  /** Null if it has no client port, or has not been heard of. */
+  readonly clientEndpoint: string | null
+  /** `joining`: it will vote once it has caught up. A `learner` waits for `promote`. */
+  readonly state: 'unstarted' | 'joining' | 'learner' | 'voter'
+  /** Whether this node has a connection to it. */
+  readonly connected: boolean
+}
+
+/** Options of `createNode` for a new member. The token is a secret, and valid for an hour. */
+export interface Invitation {
+  readonly name: string
+  readonly listenPeer: string
+  readonly peers: Readonly<Record<string, string>>
+  readonly joinToken: string
+}
+
+/** `publicKey` is what `quorate keygen` prints. Addresses are `host:port`. */
+export type ReplicaChange =
+  | {
+      readonly add: string
+      readonly publicKey: string
+      readonly address: string
+      readonly clientEndpoint?: string
+    }
+  | { readonly replace: string; readonly publicKey: string }
+  | { readonly remove: string }
+
+export interface ChangeOptions {
+  /** Default: 30 s. */
+  readonly timeoutMs?: number
+}
+
+/**
+ * Works on any member, and rejects with a MemberError. `member` is a name, an id or an address.
+ *
+ *     const invitation = await node.members.add('n4', '10.0.0.4:7001')
+ *     await createNode({ ...invitation, dataDir, machine })   // on the new machine
+ */
+export interface Members {
+  /** Returns the members as this node knows them. It needs no leader. */
+  list(): Member[]
+  /** Raft: adds a member, which votes once it has caught up, unless it is a `learner`. */
+  add(
+    name: string,
+    address: string,
+    options?: ChangeOptions & { readonly learner?: boolean },
+  ): Promise<Invitation>
+  /**
+   * Raft: adds a member of the same name, which takes the place of this one once it has caught up.
+   * By default it has the same `address`.
+   */
+  replace(
+    member: string,
+    options?: ChangeOptions & { readonly address?: string },
+  ): Promise<Invitation>
+  /** Raft: removes a member permanently. */
+  remove(member: string, options?: ChangeOptions): Promise<void>
+  /** Raft: gives a learner its vote. */
+  promote(member: string, options?: ChangeOptions): Promise<void>
+  /** Raft: changes the address at which the others reach a member. */
+  update(member: string, address: string, options?: ChangeOptions): Promise<void>
+  /** PBFT: returns a change as JSON, which a quorum of the replicas has to sign. */
+  propose(change: ReplicaChange, options?: ChangeOptions): Promise<string>
+  /** PBFT: returns the change with this replica's signature. Sign only what its operator wants. */
+  sign(change: string, options?: ChangeOptions): Promise<string>
+  /** PBFT: puts a signed change into force. Resolves with the text of the new cluster file. */
+  commit(change: string, options?: ChangeOptions): Promise<string>
+}
+
+export class MemberError extends Error {
+  override readonly name = 'MemberError'
+  /** Indeterminate: the change may have been made, or may still be. */
+  readonly outcome: 'Refused' | 'Indeterminate'
+
+  constructor(outcome: MemberError['outcome'], message: string) {
+    super(message)
+    this.outcome = outcome
+  }
+}

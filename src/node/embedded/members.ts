@@ -1,0 +1,179 @@
+/** `node.members`: translates a program's names and addresses, and the errors. */
+import { EMPTY, fromHex } from '../../base/bytes.js'
+import { formatEndpoint, parseEndpoint } from '../../client/endpoints.js'
+import { isNodeId } from '../../consensus/ids.js'
+import { NO_ENDPOINT, URL_BYTES_MAX } from '../../consensus/key-change.js'
+import { dataRefused } from '../../replica/errors.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import { etcdMembers } from '../members/etcd-ids.js'
+import { type KnownMember, urlOf } from '../members/known.js'
+import { OwnChange } from '../members/own-changes.js'
+import type { Node } from '../node.js'
+import type { SignedChanges } from '../protocols/signed-changes.js'
+import { untilCurrent } from '../status/health.js'
+import { requireTime } from './commands.js'
+import {
+  type ChangeOptions,
+  type Invitation,
+  type Member,
+  MemberError,
+  type Members,
+  type ReplicaChange,
+} from './members-api.js'
+
+const TIMEOUT_MS = 30_000
+const KEY_BYTES = 32
+const REFUSALS: readonly Code[] = [
+  ...[Code.INVALID_ARGUMENT, Code.NOT_FOUND, Code.ALREADY_EXISTS],
+  ...[Code.FAILED_PRECONDITION, Code.PERMISSION_DENIED],
+]
+
+/** `requireOpen` throws once the node is closed. */
+export function membersOf(node: Node, requireOpen: () => void): Members {
+  const byLeader = async <T>(given: ChangeOptions, act: (change: OwnChange) => Promise<T>) => {
+    requireOpen()
+    const calls = node.members.calls()
+    if (calls === null)
+      throw refused('over PBFT the replicas sign each change: use propose, sign and commit')
+    return await onceCurrent(node, given, (leftMs) => act(new OwnChange(node, calls, leftMs)))
+  }
+  const bySigners = async (
+    given: ChangeOptions,
+    act: (changes: SignedChanges, leftMs: number) => string | Promise<string>,
+  ) => {
+    requireOpen()
+    const changes = node.members.signedChanges()
+    if (changes === null) throw refused('over Raft nothing is signed: use add, replace or remove')
+    return await onceCurrent(node, given, (leftMs) => act(changes, leftMs))
+  }
+  return {
+    list: () => node.members.list.map((member) => shown(node, member)),
+    add: (name, address, given = {}) =>
+      byLeader(given, async (change) => {
+        const url = peerUrl(node, address)
+        const joinToken = await change.add(newName(name), url, given.learner === true)
+        return { ...placeOf(node, name, url), joinToken }
+      }),
+    replace: (member, given = {}) =>
+      byLeader(given, async (change) => {
+        const old = find(node, member)
+        const url = peerUrl(node, given.address ?? shown(node, old).address)
+        const joinToken = await change.replace(old, url)
+        return { ...placeOf(node, old.name, url), joinToken }
+      }),
+    remove: (member, given = {}) => byLeader(given, (change) => change.remove(find(node, member))),
+    promote: (member, given = {}) =>
+      byLeader(given, (change) => change.promote(find(node, member))),
+    update: (member, address, given = {}) =>
+      byLeader(given, (change) => change.update(find(node, member), peerUrl(node, address))),
+    propose: (change, given = {}) =>
+      bySigners(given, (changes) => changes.propose(wantedBy(node, change))),
+    sign: (text, given = {}) => bySigners(given, (changes) => changes.sign(text)),
+    commit: (text, given = {}) =>
+      bySigners(given, (changes, leftMs) => changes.commit(text, leftMs)),
+  }
+}
+
+/** Calls the listener if the node stops because it is no member any more. */
+export async function whenRemoved(
+  { life, dataDir }: Node,
+  listener: (reason: Error) => void,
+): Promise<void> {
+  const hasFailed = await life.closed.then(
+    () => false,
+    () => true,
+  )
+  const { refused: why } = dataDir.identity
+  if (!hasFailed && why !== undefined) listener(dataRefused(why))
+}
+
+/** Acts once this node knows the present members. */
+async function onceCurrent<T>(
+  node: Node,
+  { timeoutMs = TIMEOUT_MS }: ChangeOptions,
+  act: (leftMs: number) => T | Promise<T>,
+): Promise<T> {
+  requireTime(timeoutMs)
+  const until = performance.now() + timeoutMs
+  const why = await untilCurrent(node, timeoutMs)
+  if (why !== null) throw refused(why)
+  try {
+    return await act(until - performance.now())
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error
+    const outcome = REFUSALS.includes(error.code) ? 'Refused' : 'Indeterminate'
+    throw new MemberError(outcome, error.message.replace(/^(etcdserver|quorate): /, ''))
+  }
+}
+
+function shown({ config, members, replica }: Node, member: KnownMember): Member {
+  const { id, name, peerUrls, hasJoined, isLearner } = member
+  const lacksVote = replica.core?.configuration.learners.includes(id) === true
+  const started = isLearner ? 'learner' : lacksVote ? 'joining' : 'voter'
+  return {
+    id: BigInt(etcdMembers(config).memberOf(id)).toString(16),
+    name,
+    address: withoutScheme(peerUrls[0] ?? ''),
+    clientEndpoint: members.clientEndpointOf(id) || null,
+    state: hasJoined ? started : 'unstarted',
+    connected: members.isConnected(id),
+  }
+}
+
+function find(node: Node, text: string): KnownMember {
+  const [found, other] = node.members.list.filter((member) => {
+    const { id, name, address } = shown(node, member)
+    return text !== '' && [id, name, address].includes(text)
+  })
+  if (found === undefined) throw refused(`${text} is no member`)
+  if (other !== undefined) throw refused(`several members are ${text}: name one by its id`)
+  return found
+}
+
+/** A member that is replaced may lead, so the new one asks it too, under another name. */
+function placeOf(node: Node, name: string, url: string): Omit<Invitation, 'joinToken'> {
+  const listenPeer = withoutScheme(url)
+  const others = node.members.list
+    .map((member) => shown(node, member))
+    .filter(({ state, address }) => state !== 'unstarted' && address !== listenPeer)
+    .map((one) => [one.name === name ? one.id : one.name, one.address])
+  return { name, listenPeer, peers: { ...Object.fromEntries(others), [name]: listenPeer } }
+}
+
+function wantedBy(node: Node, change: ReplicaChange): Parameters<SignedChanges['propose']>[0] {
+  if ('remove' in change) return { replica: change.remove, publicKey: EMPTY }
+  const publicKey = fromHex(String(change.publicKey))
+  if (publicKey?.length !== KEY_BYTES)
+    throw new TypeError('publicKey: expected the 64 hex digits that `quorate keygen` prints')
+  if ('replace' in change) return { replica: change.replace, publicKey }
+  const { add, address, clientEndpoint } = change
+  const endpoint =
+    clientEndpoint === undefined ? NO_ENDPOINT : formatEndpoint(parsed(node, clientEndpoint))
+  const addresses = { peerUrls: [peerUrl(node, address)], endpoint }
+  return { replica: newName(add), publicKey, addresses }
+}
+
+function newName(name: string): string {
+  if (typeof name === 'string' && isNodeId(name)) return name
+  throw new TypeError(`${JSON.stringify(name)} is no node name`)
+}
+
+function peerUrl(node: Node, address: string): string {
+  return urlOf(parsed(node, address))
+}
+
+/** An address without a scheme uses TLS if that of this member does. */
+function parsed({ name, members }: Node, address: string) {
+  const own = members.list.find(({ id }) => id === name)?.peerUrls[0]
+  const endpoint = parseEndpoint(String(address), own?.startsWith('https:'))
+  if (endpoint !== null && urlOf(endpoint).length <= URL_BYTES_MAX) return endpoint
+  throw new TypeError(`expected host:port, got ${JSON.stringify(address)}`)
+}
+
+function withoutScheme(url: string): string {
+  return url.replace(/^https?:\/\//, '')
+}
+
+function refused(why: string): MemberError {
+  return new MemberError('Refused', why)
+}

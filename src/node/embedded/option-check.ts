@@ -1,0 +1,95 @@
+/** Checks a program's options by the rows of `serve`, and words errors with their names. */
+import type { Log } from '../../base/log.js'
+import { DATA_REFUSED, NodeError, USAGE } from '../../replica/errors.js'
+import { DEFAULT_LIMITS, DEFAULT_TIMING } from '../config.js'
+import { SERVE_OPTIONS } from './serve-options.js'
+
+/** A range of whole numbers, a choice of texts, or a type. */
+export type Accepted =
+  | { readonly min: number; readonly max: number }
+  | { readonly oneOf: readonly string[] }
+  | { readonly type: 'boolean' | 'list' }
+
+export interface ServeOption {
+  readonly flag: string
+  /** With a dot for a field of an option. */
+  readonly option: string
+  readonly accepts?: Accepted
+}
+
+const KNOWN: readonly string[] = [
+  ...SERVE_OPTIONS.map(({ option }) => option),
+  // These have no flag.
+  ...['machine', 'log', 'forward', 'restoreFrom', 'tls.plaintext', 'pbft.frontDoorKeyFile'],
+  ...Object.keys(DEFAULT_TIMING).map((field) => `timing.${field}`),
+  ...Object.keys(DEFAULT_LIMITS).map((field) => `limits.${field}`),
+]
+
+/** Programs of 0.3.0 may run with values of these that `serve` refuses. */
+const LENIENT = /^(timing|limits)\./
+
+/** A program without a logger has to hear of a mistake in its options, too. */
+export function warnProgram(log: Log | undefined, text: string): void {
+  if (log === undefined) process.emitWarning(`createNode: ${text}`, 'QuorateWarning')
+  else log.warn({}, text)
+}
+
+/** Returns warnings. Throws NodeError for an invalid value. */
+export function checkOptions(options: object): string[] {
+  const warnings: string[] = []
+  for (const [option, value] of flattened(options)) {
+    if (value === undefined) continue
+    if (!KNOWN.includes(option)) warnings.push(unknown(option))
+    const accepts = SERVE_OPTIONS.find((row) => row.option === option)?.accepts
+    const expected = accepts === undefined || value === null ? null : unmet(accepts, value)
+    if (expected === null) continue
+    const got = typeof value === 'string' ? JSON.stringify(value) : String(value)
+    const problem = `${option}: expected ${expected}, got ${got}`
+    if (!LENIENT.test(option)) throw new NodeError(USAGE, problem)
+    warnings.push(problem)
+  }
+  return warnings
+}
+
+function flattened(options: object): [string, unknown][] {
+  return Object.entries(options).flatMap(([name, value]): [string, unknown][] => {
+    if (!KNOWN.some((known) => known.startsWith(`${name}.`))) return [[name, value]]
+    return Object.entries(value ?? {}).map(([field, one]) => [`${name}.${field}`, one])
+  })
+}
+
+/** Suggests an option of the same letters in another section, or that of a flag with this name. */
+function unknown(option: string): string {
+  const letters = (name: string) => name.replace(/^.*\.|[-_]|Ms$/g, '').toLowerCase()
+  const meant =
+    KNOWN.find((known) => letters(known) === letters(option)) ??
+    SERVE_OPTIONS.find(({ flag }) => letters(flag) === letters(option))?.option
+  const hint = meant === undefined ? '' : `; did you mean ${meant}?`
+  return `the option ${option} is unknown, and has no effect${hint}`
+}
+
+/** Returns what was expected, or null if the value is that. */
+function unmet(accepts: Accepted, value: unknown): string | null {
+  if ('oneOf' in accepts)
+    return accepts.oneOf.some((one) => one === value) ? null : accepts.oneOf.join(' or ')
+  if ('min' in accepts) {
+    const { min, max } = accepts
+    const fits = Number.isInteger(value) && Number(value) >= min && Number(value) <= max
+    return fits ? null : `a whole number from ${min} to ${max}`
+  }
+  if (accepts.type === 'boolean') return typeof value === 'boolean' ? null : 'true or false'
+  const isList = Array.isArray(value) && value.every((one) => typeof one === 'string')
+  return isList ? null : 'a list of texts'
+}
+
+/** Replaces the flags in a refusal by their options, except in a quoted command. */
+export function nameOptionsIn(error: unknown): void {
+  if (!(error instanceof NodeError) || ![USAGE, DATA_REFUSED].includes(error.exitCode)) return
+  const reworded = (text: string) =>
+    text.replace(
+      /`[^`]*`|(?<!\S)--([a-z-]+)/g,
+      (found, name) => SERVE_OPTIONS.find(({ flag }) => flag === name)?.option ?? found,
+    )
+  error.stack = reworded(error.stack ?? '')
+  error.message = reworded(error.message)
+}

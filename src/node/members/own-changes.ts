@@ -1,0 +1,71 @@
+/** Changes of the members that the node's own process asks for, on the leader or any other member. */
+import { digest } from '../../crypto/hashing.js'
+import { formatJoinToken, newJoinSecret } from '../../crypto/join-token.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import type { LeaderCall, MemberCalls } from '../../server/etcd/member-changes.js'
+import type { Node } from '../node.js'
+import { untilCurrent } from '../status/health.js'
+import { etcdMembers } from './etcd-ids.js'
+import type { KnownMember } from './known.js'
+
+/** One change, with a deadline for all its steps. Each method rejects with RpcError. */
+export class OwnChange {
+  readonly #node: Node
+  readonly #calls: MemberCalls
+  readonly #until: number
+
+  constructor(node: Node, calls: MemberCalls, timeoutMs: number) {
+    this.#node = node
+    this.#calls = calls
+    this.#until = performance.now() + timeoutMs
+  }
+
+  /** Returns the join token. Repeated before the member has started, it only makes a new token. */
+  async add(name: string, url: string, isLearner: boolean): Promise<string> {
+    const { list } = this.#node.members
+    if (list.some((one) => one.name === name))
+      throw new RpcError(Code.ALREADY_EXISTS, `${name} is a member already`)
+    const isAdded = list.some(
+      (one) => !one.hasJoined && one.peerUrls.includes(url) && one.isLearner === isLearner,
+    )
+    if (!isAdded) await this.#ask(this.#calls.add, { peerURLs: [url], isLearner })
+    return await this.#newToken(url)
+  }
+
+  /** Returns the join token, and can be repeated like `add`. */
+  async replace({ id }: KnownMember, url: string): Promise<string> {
+    await this.#ask(this.#calls.replace, { member: id, peerUrls: [url] })
+    return await this.#newToken(url)
+  }
+
+  async remove(member: KnownMember): Promise<void> {
+    await this.#ask(this.#calls.remove, { ID: this.#idOf(member) })
+  }
+
+  async promote(member: KnownMember): Promise<void> {
+    await this.#ask(this.#calls.promote, { ID: this.#idOf(member) })
+  }
+
+  async update(member: KnownMember, url: string): Promise<void> {
+    await this.#ask(this.#calls.update, { ID: this.#idOf(member), peerURLs: [url] })
+  }
+
+  async #newToken(peerUrl: string): Promise<string> {
+    const secret = newJoinSecret()
+    const request = { peerUrl, tokenHash: digest(secret) }
+    const { authority } = await this.#ask(this.#calls.setJoinToken, request)
+    return formatJoinToken({ secret, authority: authority.length === 0 ? null : authority })
+  }
+
+  async #ask<Req, Res>(call: LeaderCall<Req, Res>, request: Req): Promise<Res> {
+    const response = await call.run(request, null, this.#until - performance.now())
+    // A follower may hear of the change after the leader's answer, or never if it has moved.
+    const msMax = 2 * this.#node.config.timing.electionTimeoutMs
+    await untilCurrent(this.#node, Math.min(msMax, this.#until - performance.now()))
+    return response
+  }
+
+  #idOf({ id }: KnownMember): string {
+    return etcdMembers(this.#node.config).memberOf(id)
+  }
+}

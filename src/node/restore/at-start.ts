@@ -1,0 +1,54 @@
+/** `restoreFrom`: fills an empty data directory from a backup, before the node starts. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Log } from '../../base/log.js'
+import { addedAt } from '../../consensus/ids.js'
+import { clusterIdOf } from '../../crypto/cluster-id.js'
+import { BackupError } from '../../machine/backup/bolt-reader.js'
+import type { MachineBackup } from '../../machine/backup/own-machine.js'
+import { KvMachine } from '../../machine/kv/kv-machine.js'
+import type { StateMachine } from '../../machine/state-machine.js'
+import { dataRefused } from '../../replica/errors.js'
+import type { NodeConfig } from '../config.js'
+import { IDENTITY_FILE, readIdentity } from '../data/data-dir.js'
+import { warnProgram } from '../embedded/option-check.js'
+import { realDisk } from '../host/disk.js'
+import { initialNames } from '../members/known.js'
+import { markOfNewKey } from '../protocols/new-key.js'
+import { restoreMember } from './restore.js'
+
+/** Throws NodeError. A member that is added later may keep the option, and gets its data from the others. */
+export async function restoreAtStart(
+  path: string,
+  config: NodeConfig,
+  { machine, log }: { readonly machine?: StateMachine; readonly log?: Log },
+): Promise<void> {
+  const { name, dataDir, protocol } = config
+  // An interrupted restore may have left a log without this file.
+  const hasData = existsSync(join(dataDir, IDENTITY_FILE))
+  const found = hasData ? await readIdentity(realDisk, dataDir) : null
+  const isAdded =
+    config.joins === true ||
+    addedAt(found?.nodeId ?? name) > 1 ||
+    markOfNewKey(config) !== undefined
+  if (isAdded || found?.restoredFrom !== undefined)
+    return warnProgram(log, 'restoreFrom has no effect on a member of a cluster: remove it')
+  if (found !== null)
+    throw dataRefused(`restoreFrom: ${dataDir} has data already; use an empty directory`)
+  const members = initialNames(config)
+  const owner = { clusterId: clusterIdOf(config.clusterToken, members), nodeId: name, protocol }
+  await restoreMember(
+    path,
+    { dataDir, members, owner },
+    { warn: (text) => warnProgram(log, text), check: (backup) => requireMachine(backup, machine) },
+  )
+  log?.info({ path }, 'restored a backup')
+}
+
+function requireMachine(backup: MachineBackup | null, machine: StateMachine | undefined): void {
+  const isStore = machine === undefined || machine instanceof KvMachine
+  if (backup === null && !isStore)
+    throw new BackupError('it has the key-value store, and this node runs another machine')
+  if (backup !== null && isStore)
+    throw new BackupError('it has the state of another machine than the key-value store')
+}

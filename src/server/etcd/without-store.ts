@@ -1,0 +1,70 @@
+/**
+ * etcd's API of a member that runs an embedder's state machine. It has the calls of operators, which
+ * need no keys: members, status, health and backups.
+ */
+import { latin1Decode } from '../../base/latin1.js'
+import {
+  AlarmRequest,
+  AlarmRequest_AlarmAction,
+  AlarmResponse,
+  RangeRequest,
+  RangeResponse,
+} from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { etcdKv, etcdMaintenance } from '../../rpc/etcd-services.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import { type Route, unary } from '../../rpc/types.js'
+import { admitted, type MemberView } from '../admission.js'
+import { type ClusterParts, clusterRoutes } from './cluster-service.js'
+import { notServing } from './errors.js'
+import { type MemberParts, memberRoutes } from './maintenance-service.js'
+import { shutEtcdRoutes, shutRoute } from './shut.js'
+import type { AuditTrail } from './users/trail.js'
+
+const NO_STORE = "quorate: this node runs a program's own state machine, and has no key-value store"
+const NO_BACKUP =
+  'quorate: this node serves no backups without pbft.clientKeyFile: use node.backup()'
+
+interface Parts extends ClusterParts, MemberView, Omit<MemberParts, 'store' | 'space'> {
+  readonly trail: AuditTrail
+  /** A PBFT node without a client key gives its state to nobody, as with the store. */
+  readonly isStateClosed: boolean
+  /** Size of the data directory. */
+  diskBytes(): number
+  /** Asks a quorum. Resolves with null if this member is healthy, or with the reason. */
+  unhealthy(): Promise<string | null>
+}
+
+export function routesWithoutStore(parts: Parts): Route[] {
+  const { headers, trail } = parts
+  const store = () => ({ revision: 0, alarms: [], bytesHeld: parts.diskBytes() })
+  const routes = [
+    ...(parts.isStateClosed ? [shutRoute(NO_BACKUP)(etcdMaintenance.snapshot)] : []),
+    ...clusterRoutes(parts),
+    ...memberRoutes({ ...parts, store, space: { quotaBytes: null } }),
+    // etcd's tools check a member by reading this key, and by listing the alarms.
+    unary(etcdKv.range, async (request) => {
+      requireThat(() => latin1Decode(RangeRequest.decode(request).key) === 'health')
+      const why = await parts.unhealthy()
+      if (why !== null) throw notServing(why)
+      return RangeResponse.encode({
+        header: headers.of(0),
+        kvs: [],
+        more: false,
+        count: 0,
+      }).finish()
+    }),
+    unary(etcdMaintenance.alarm, (request) => {
+      requireThat(() => AlarmRequest.decode(request).action === AlarmRequest_AlarmAction.GET)
+      return AlarmResponse.encode({ header: headers.of(0), alarms: [] }).finish()
+    }),
+  ]
+  return shutEtcdRoutes(admitted(routes, { member: parts, trail }), NO_STORE)
+}
+
+/** `isServed` throws for a malformed request. */
+function requireThat(isServed: () => boolean): void {
+  try {
+    if (isServed()) return
+  } catch {}
+  throw new RpcError(Code.UNIMPLEMENTED, NO_STORE)
+}
