@@ -112,7 +112,7 @@ export interface ChannelLimits {
   /** Delay between attempts to reconnect; it grows. */
   readonly backoffMsMin: number
   readonly backoffMsMax: number
-  /** For a connection, and for a single stream. */
+  /** Bytes that the server may send on a stream before they are read. */
   readonly windowBytes: number
   readonly streamHighWaterBytes: number
   /**

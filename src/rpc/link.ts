@@ -1,7 +1,9 @@
 /** A client's connection to one endpoint: opened when first needed, and again after it is lost. */
+
 import { randomBytes, type X509Certificate } from 'node:crypto'
 import type { ByteStream, Network } from './byte-stream.js'
 import { Http2Error } from './http2/errors.js'
+import { WINDOW_BYTES_MAX } from './http2/flow-control.js'
 import { OutputBuffers, Session } from './http2/session.js'
 import type { ChannelLimits } from './limits.js'
 import { dialSocket } from './socket-stream.js'
@@ -148,7 +150,9 @@ export class Link {
     const { windowBytes } = this.#limits
     const session: Session = new Session('client', stream, {
       settings: { streamsMax: 0, windowBytes, headerBytesMax: HEADER_BYTES_MAX },
-      windowBytes,
+      // Only the client opens streams, and each has its limit. With a limit for all of them, one
+      // that is read slowly would hold up the answers to the other calls.
+      windowBytes: WINDOW_BYTES_MAX,
       buffers: this.#buffers,
       onReady: () => {
         clearTimeout(timer)

@@ -4,7 +4,7 @@
  */
 import { Errors, Http2Error } from './errors.js'
 
-const WINDOW_BYTES_MAX = 2 ** 31 - 1
+export const WINDOW_BYTES_MAX: number = 2 ** 31 - 1
 
 /** How much the other side may send. */
 export interface ReceiveWindow {
