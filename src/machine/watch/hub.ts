@@ -111,6 +111,11 @@ export class WatchHub {
     return () => this.#onStep.delete(callback)
   }
 
+  /** Has a slice run soon, for the callbacks of `onStep`. */
+  requestStep(): void {
+    this.#schedule()
+  }
+
   add(watcher: Watcher): void {
     if (this.#inStep.size === 0) this.#skipToCurrent()
     const { compactRevision } = this.#source

@@ -13,6 +13,7 @@ import type { Version } from '../../machine/kv/version.js'
 import { eventOf, eventSize, sharedEventsOf, type WatchSource } from '../../machine/watch/events.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
 import type { Watcher, WatchSink } from '../../machine/watch/watcher.js'
+import { FRAGMENT_BYTES, Fragments } from './watch-fragments.js'
 import { encodeEvents, type LargeWatchResponse, NO_EVENTS, responseWith } from './watch-response.js'
 
 export interface WatchStreamParts {
@@ -38,8 +39,8 @@ export interface WatchQuota {
 
 /** Maximum number of watches per stream. */
 const WATCHES_MAX = 100_000
-/** Maximum size of a response to a watch that accepts fragments. Others get complete responses. */
-const FRAGMENT_BYTES = 1.5 * 1024 * 1024
+/** Maximum number of responses that wait behind fragments. With more, the stream ends. */
+const BACKLOG_MAX = 10_000
 /** Maximum size of complete revisions. Larger ones could not be queued by any stream. */
 const RESPONSE_BYTES_MAX = 48 * 1024 * 1024
 /** The id for no watch, or for all of them. */
@@ -58,6 +59,13 @@ export class WatchStream implements WatchSink {
   readonly #notified = new Set<Watcher>()
   /** Encoded events of a large revision, which waits for its last ones. */
   #large: { readonly watcher: Watcher; readonly parts: Uint8Array[]; bytes: number } | null = null
+  /**
+   * Fragments that are sent as the client reads, and what waits behind them. etcd's Go client loses
+   * events if another response comes between two fragments.
+   */
+  #backlog: (Fragments | LargeWatchResponse)[] = []
+  /** Ends the steps that send the backlog. */
+  #pacing: (() => void) | null = null
   #nextId = 0
   #writable = true
   /** Ends the wait for a requested progress report. */
@@ -70,7 +78,7 @@ export class WatchStream implements WatchSink {
   }
 
   get writable(): boolean {
-    return this.#writable
+    return this.#writable && this.#backlog.length === 0
   }
 
   take({ requestUnion }: WatchRequest): void {
@@ -91,7 +99,8 @@ export class WatchStream implements WatchSink {
 
   drained(): void {
     this.#writable = true
-    this.#parts.hub.drained(this)
+    if (this.#backlog.length > 0) this.#parts.hub.requestStep()
+    else this.#parts.hub.drained(this)
   }
 
   /**
@@ -100,7 +109,7 @@ export class WatchStream implements WatchSink {
    */
   giveSignsOfLife(): void {
     const { hub } = this.#parts
-    if (!hub.inStep(this)) return
+    if (!hub.inStep(this) || this.#backlog.length > 0) return
     for (const watcher of this.#watchers.values())
       if (watcher.progressNotify && !this.#notified.has(watcher) && this.#hasBegun(watcher))
         this.#send(watcher.id, hub.sentRevision, {})
@@ -109,6 +118,8 @@ export class WatchStream implements WatchSink {
 
   close(): void {
     this.#awaited?.()
+    this.#pacing?.()
+    this.#backlog = []
     for (const watcher of this.#watchers.values()) this.#parts.hub.remove(watcher)
     this.#quota.left += this.#watchers.size
     this.#watchers.clear()
@@ -118,7 +129,7 @@ export class WatchStream implements WatchSink {
   part(watcher: Watcher, events: readonly Version[], isFirst: boolean): void {
     if (isFirst) this.#large = { watcher, parts: [], bytes: 0 }
     const large = this.#large
-    // Refused at the end.
+    // Refused at the end, or read again in fragments.
     if (large === null || large.bytes > RESPONSE_BYTES_MAX) return
     const { compactRevision } = this.#parts.source
     const some = events.map((version) => eventOf(version, watcher.prevKv, compactRevision))
@@ -132,19 +143,19 @@ export class WatchStream implements WatchSink {
     if (large?.watcher === watcher) {
       this.part(watcher, events, false)
       this.#large = null
-      if (large.bytes > RESPONSE_BYTES_MAX) return this.#refuseLarge(revision)
+      if (large.bytes > RESPONSE_BYTES_MAX) return this.#sendPaced(watcher, events, revision)
       return this.#sendLarge(watcher, large.parts, revision)
     }
     const { compactRevision } = this.#parts.source
     const size = (version: Version) => eventSize(version, watcher.prevKv, compactRevision)
     let bytes = 0
     for (const version of events) bytes += size(version)
-    if (bytes > RESPONSE_BYTES_MAX) return this.#refuseLarge(revision)
+    if (bytes > RESPONSE_BYTES_MAX) return this.#sendPaced(watcher, events, revision)
     if (watcher.progressNotify) this.#notified.add(watcher)
     const all = sharedEventsOf(events, watcher.prevKv, compactRevision)
     if (!watcher.fragment || bytes <= FRAGMENT_BYTES) {
       const header = this.#parts.headers.of(revision)
-      this.#writable = this.#output.write(responseWith(header, watcher.id, all))
+      this.#write(responseWith(header, watcher.id, all))
       return
     }
     let from = 0
@@ -162,6 +173,49 @@ export class WatchStream implements WatchSink {
     const parts = watcher.fragment ? parted(encoded, (part) => part.length) : [encoded]
     for (const [i, encodedEvents] of parts.entries())
       this.#send(watcher.id, revision, { encodedEvents, fragment: i < parts.length - 1 })
+  }
+
+  #sendPaced(watcher: Watcher, events: readonly Version[], revision: number): void {
+    if (!watcher.fragment) return this.#refuseLarge(revision)
+    const { hub, source } = this.#parts
+    if (watcher.progressNotify) this.#notified.add(watcher)
+    this.#backlog.push(new Fragments(source, watcher, revision, events))
+    this.#pacing ??= hub.onStep(() => this.#sendBacklog())
+    hub.requestStep()
+  }
+
+  #sendBacklog(): void {
+    const [first] = this.#backlog
+    if (first === undefined || !this.#writable) return
+    const response = first instanceof Fragments ? this.#nextFragment(first) : first
+    if (response === first || response?.fragment === false) this.#backlog.shift()
+    if (response !== null) this.#writable = this.#output.write(response)
+    if (this.#backlog.length === 0) {
+      this.#pacing?.()
+      this.#pacing = null
+    }
+    if (this.#writable) this.drained()
+  }
+
+  #nextFragment(fragments: Fragments): LargeWatchResponse | null {
+    const { watcher, revision } = fragments
+    const { hub, source, headers } = this.#parts
+    const { compactRevision } = source
+    if (revision >= compactRevision && revision <= source.revision) {
+      const fields = fragments.next()
+      return fields && { ...responseWith(headers.of(revision), watcher.id, []), ...fields }
+    }
+    // The rest is compacted, or an older snapshot has replaced the store.
+    if (this.#watchers.get(watcher.id) === watcher) this.#forget(watcher)
+    hub.remove(watcher)
+    const why = revision < compactRevision ? { compactRevision } : {}
+    return { ...responseWith(headers.of(0), watcher.id, []), canceled: true, ...why }
+  }
+
+  #write(response: LargeWatchResponse): void {
+    if (this.#backlog.length === 0) this.#writable = this.#output.write(response)
+    else if (this.#backlog.length < BACKLOG_MAX) this.#backlog.push(response)
+    else this.#output.tooLarge('the reader is too slow')
   }
 
   #refuseLarge(revision: number): void {
@@ -266,7 +320,7 @@ export class WatchStream implements WatchSink {
 
   #send(watchId: number, revision: number, more: Partial<LargeWatchResponse>): void {
     const header = this.#parts.headers.of(revision)
-    this.#writable = this.#output.write({ ...NO_EVENTS, header, watchId, ...more })
+    this.#write({ ...NO_EVENTS, header, watchId, ...more })
   }
 }
 

@@ -1,0 +1,64 @@
+/** Reads a revision that is too large for the queue of a stream, one fragment at a time. */
+import type { Event } from '../../gen/etcd/api/mvccpb/kv.js'
+import type { Version } from '../../machine/kv/version.js'
+import { eventOf, eventSize, type WatchSource } from '../../machine/watch/events.js'
+import { type Watcher, wants } from '../../machine/watch/watcher.js'
+import { encodeEvents } from './watch-response.js'
+
+/** Maximum size of a response to a watch that accepts fragments, unless one event is larger. */
+export const FRAGMENT_BYTES: number = 1.5 * 1024 * 1024
+/** Changes that are checked in one step. */
+const STEP_CHANGES = 1_000
+
+export class Fragments {
+  readonly watcher: Watcher
+  readonly revision: number
+  readonly #source: WatchSource
+  readonly #changes: readonly Version[]
+  #checked = 0
+  /** Held back until it is known whether it is the last one. */
+  #held: Uint8Array[] = []
+
+  /** `changes`: all those of the watcher, which are needed if the source has no `partOf`. */
+  constructor(
+    source: WatchSource,
+    watcher: Watcher,
+    revision: number,
+    changes: readonly Version[],
+  ) {
+    this.watcher = watcher
+    this.revision = revision
+    this.#source = source
+    this.#changes = source.partOf === undefined ? changes : []
+  }
+
+  /** Returns the fields of the next response, or null if it needs another step. The source must have the revision. */
+  next(): { readonly encodedEvents: Uint8Array[]; readonly fragment: boolean } | null {
+    const [from, encodedEvents] = [this.#checked, this.#held]
+    const changes =
+      this.#source.partOf?.(this.revision, from, STEP_CHANGES) ??
+      this.#changes.slice(from, from + STEP_CHANGES)
+    if (changes.length === 0) return { encodedEvents, fragment: false }
+    const events = this.#take(changes)
+    if (events.length === 0) return null
+    this.#held = [encodeEvents(events)]
+    return encodedEvents.length === 0 ? null : { encodedEvents, fragment: true }
+  }
+
+  #take(changes: readonly Version[]): Event[] {
+    const { compactRevision } = this.#source
+    // For the hub, the watcher has received this revision already.
+    const watcher = { ...this.watcher, next: this.revision }
+    const events: Event[] = []
+    let bytes = 0
+    for (const version of changes) {
+      if (wants(watcher, version)) {
+        bytes += eventSize(version, watcher.prevKv, compactRevision)
+        if (bytes > FRAGMENT_BYTES && events.length > 0) break
+        events.push(eventOf(version, watcher.prevKv, compactRevision))
+      }
+      this.#checked++
+    }
+    return events
+  }
+}
