@@ -128,7 +128,7 @@ export async function withEtcd<T>(
  */
 export async function withSubmitter<T>(
   flags: ClientFlags,
-  work: (client: Client) => Promise<T>,
+  work: (client: Client, isPbft: boolean) => Promise<T>,
 ): Promise<T> {
   const { clusterFile, key, cert, signingKey } = flags
   const hasKey = signingKey !== undefined || (key !== undefined && cert === undefined)
@@ -138,13 +138,13 @@ export async function withSubmitter<T>(
   const withKey = (trust: PbftTrust): Promise<T> => {
     if (flags.user !== undefined)
       throw usageError('--user: over PBFT the key of a client is its user: --signing-key')
-    return withClient(flags, work, { pbft: trust })
+    return withClient(flags, (client) => work(client, true), { pbft: trust })
   }
   if (clusterFile !== undefined) return withKey(pbft)
   const onTrustOnFirstUse = (): void =>
     note('trust on first use: the keys are what the nodes say; name them with --cluster-file')
   return withClient(flags, async (client) => {
-    if (!(await speaksPbft(client, flags.dialTimeout))) return work(client)
+    if (!(await speaksPbft(client, flags.dialTimeout))) return work(client, false)
     return withKey({ onTrustOnFirstUse, ...pbft })
   })
 }

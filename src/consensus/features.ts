@@ -46,6 +46,11 @@ export const FEATURES = {
 
 export type Feature = keyof typeof FEATURES
 
+/** The names in types that programs for 0.3.0 see. With a further one they would not compile. */
+export type ExportedFeature = {
+  [Name in Feature]: (typeof FEATURES)[Name] extends '0.2.0' | '0.3.0' ? Name : never
+}[Feature]
+
 /**
  * Never modified, only replaced. Programs see this type in the state of a simulated core. It lists
  * the names of 0.2.0 only, so that programs for that release compile with every later one.

@@ -6,7 +6,7 @@
  * decide together (Raft §6). Then the leader leaves it.
  */
 import type { Configuration, CoreStatus, Member, MemberDetails } from './contract.js'
-import type { Feature } from './features.js'
+import type { ExportedFeature } from './features.js'
 import { addedAt, compareNodeIds, type NodeId } from './ids.js'
 
 export type MemberChange =
@@ -64,7 +64,7 @@ export type ChangeOutcome =
       readonly type: 'Refused'
       readonly refusal: ChangeRefusal
       /** The feature that is not enabled, if it is not the one for all changes. */
-      readonly feature?: Feature
+      readonly feature?: ExportedFeature
     }
   /** Nothing was changed. `leader` is the current one, if known. */
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }

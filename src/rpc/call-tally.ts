@@ -1,5 +1,5 @@
 /** Counts calls and messages by method and result, for metrics. */
-import { type Code, codeName } from './status.js'
+import { Code, codeName } from './status.js'
 import type { Codec, Route } from './types.js'
 
 export interface Tally {
@@ -17,9 +17,19 @@ export interface Tally {
    * last element counts those above all limits.
    */
   readonly handled: number[]
-  /** Sum over all calls that ended. */
-  seconds: number
+  readonly succeeded: Durations
+  readonly failed: Durations
 }
+
+interface Durations {
+  /** As `handled`, with the limits `DOUBLING_S`. */
+  readonly counts: number[]
+  /** Seconds. */
+  sum: number
+}
+
+/** From 1 ms on, so that the bucket is the number of bits of the milliseconds. */
+export const DOUBLING_S: readonly number[] = Array.from({ length: 14 }, (_, i) => 2 ** i / 1000)
 
 /** The buckets of etcd's histogram. */
 export const HANDLED_S = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const
@@ -37,7 +47,7 @@ export interface ClientCalls {
   calls: number
 }
 
-const ZEROS = { started: 0, received: 0, sent: 0, seconds: 0 } as const
+const ZEROS = { started: 0, received: 0, sent: 0 } as const
 
 /** Receives the requests that took longer than `ms`, except those that may wait without end. */
 export interface SlowCalls {
@@ -65,6 +75,8 @@ export class CallTally {
       this.#byPath.set(method.path, {
         ...{ service, method: name, type, ...ZEROS },
         ended: [],
+        succeeded: { counts: DOUBLING_S.map(() => 0).concat(0), sum: 0 },
+        failed: { counts: DOUBLING_S.map(() => 0).concat(0), sum: 0 },
         handled: HANDLED_S.map(() => 0).concat(0),
       })
     }
@@ -103,7 +115,10 @@ export class CallTally {
     if (this.#slow !== null && ms > this.#slow.ms && this.#timed.has(path))
       this.#slow.report(path, ms)
     const seconds = ms / 1000
-    tally.seconds += seconds
+    const durations = code === Code.OK ? tally.succeeded : tally.failed
+    const bits = Math.min(32 - Math.clz32(ms), DOUBLING_S.length)
+    durations.counts[bits] = (durations.counts[bits] ?? 0) + 1
+    durations.sum += seconds
     let place = 0
     while (seconds > (HANDLED_S[place] ?? Number.POSITIVE_INFINITY)) place++
     tally.handled[place] = (tally.handled[place] ?? 0) + 1

@@ -10,7 +10,7 @@ import {
 import { ElectionDefinition } from '../gen/etcd/api/v3electionpb/v3election.js'
 import { LockDefinition } from '../gen/etcd/api/v3lockpb/v3lock.js'
 import { methodsOf } from './methods.js'
-import type { Codec, StreamMethod, UnaryMethod } from './types.js'
+import type { Codec, UnaryMethod } from './types.js'
 
 /** Leaves messages encoded; the handler reads the fields that it needs. */
 const asEncoded: Codec<Uint8Array> = {
@@ -22,15 +22,6 @@ function encoded(method: UnaryMethod<unknown, unknown>): UnaryMethod<Uint8Array,
   return { ...method, request: asEncoded, response: asEncoded }
 }
 
-/** New in etcd 3.7, and so not in the proto. */
-const rangeStream: StreamMethod<Uint8Array, Uint8Array> = {
-  kind: 'stream',
-  path: `/${KVDefinition.fullName}/RangeStream`,
-  request: asEncoded,
-  response: asEncoded,
-  joins: false,
-}
-
 const kv = methodsOf(KVDefinition)
 export const etcdKv = {
   ...kv,
@@ -39,7 +30,7 @@ export const etcdKv = {
   deleteRange: encoded(kv.deleteRange),
   txn: encoded(kv.txn),
   compact: encoded(kv.compact),
-  rangeStream,
+  rangeStream: { ...kv.rangeStream, response: asEncoded, isEndless: false },
 } as const
 
 const lease = methodsOf(LeaseDefinition)

@@ -75,7 +75,7 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
   }),
   ...rows(etcdAuth, {
     authenticate: OPEN,
-    authStatus: RIGHTS,
+    authStatus: OPEN,
     authEnable: CHANGES_USERS,
     authDisable: CHANGES_USERS,
     userGet: RIGHTS,

@@ -27,13 +27,6 @@ function cli(target: Target, args: readonly string[], input = ''): Promise<Ran> 
 /** Commands that have subcommands. */
 const NESTED = ['lease', 'endpoint', 'member', 'alarm']
 
-/** Answers over `quorate.v1` contain only the revision. */
-function bare(text: string): string {
-  return text
-    .replace(/"(cluster_id|member_id)":#,?/g, '')
-    .replace(/^"(ClusterID|MemberID|RaftTerm)" : .*\n/gm, '')
-}
-
 /** etcdctl 3.5 has other names for the responses within a transaction. */
 function asIn34(json: string): string {
   return json.replaceAll('{"response_range":', '{"ResponseRange":')
@@ -59,7 +52,7 @@ describe('the quorate command line prints what etcdctl prints', () => {
       const what = args.join(' ')
       expect.soft(mine.code === 0, `${what}: ${mine.stderr}`).toBe(theirs.code === 0)
       if (theirs.code === 0)
-        expect.soft(bare(mine.stdout), `quorate ${what}`).toBe(bare(asIn34(theirs.stdout)))
+        expect.soft(mine.stdout, `quorate ${what}`).toBe(asIn34(theirs.stdout))
       else {
         const error = /etcdserver: .*/.exec(theirs.stderr)?.[0] ?? ''
         expect.soft(mine.stderr, `quorate ${what}`).toContain(error)
@@ -128,10 +121,10 @@ describe('the quorate command line prints what etcdctl prints', () => {
         await etcdctl(target, ['del', 'w/1'])
         const count = format === 'simple' ? 10 : 30
         const bareOf = (lines: readonly string[]) =>
-          lines
-            .slice(0, count)
-            .filter((line) => !/^"(ClusterID|MemberID|RaftTerm|Revision)"/.test(line))
+          lines.slice(0, count).filter((line) => !/^"(ClusterID|MemberID|RaftTerm|Revision)"/.test(line))
         const [seen, expected] = await Promise.all([mine.lines(count), theirs.lines(count)])
+        // With `fields` it is the id of the cluster. The member and the batches may differ.
+        expect(seen[0]).toBe(expected[0])
         const least = Math.min(bareOf(seen).length, bareOf(expected).length)
         expect(bareOf(seen).slice(0, least)).toEqual(bareOf(expected).slice(0, least))
         for (const running of [mine, theirs]) {

@@ -1,7 +1,16 @@
 /** `put`, `get`, `del` and `txn`, with etcdctl's output. */
+import { once } from 'node:events'
 import { EMPTY } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
-import type { ResponseOp, TxnResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { Client, ReadOptions } from '../../client/client.js'
+import { type Bytes, type RangeOptions, rangeRequest } from '../../client/kv.js'
+import { rangePages } from '../../client/range-pages.js'
+import type {
+  RangeResponse,
+  ResponseHeader,
+  ResponseOp,
+  TxnResponse,
+} from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { EXIT, usageError } from '../errors.js'
 import { deleteLines, putLines, rangeLines, txnLines } from '../format/etcd/fields.js'
 import { deleteFields, putFields, rangeFields, txnFields } from '../format/etcd/json.js'
@@ -11,11 +20,45 @@ import { deleteJson, putJson, rangeJson, txnJson } from '../format/pairs.js'
 import { print, printJson } from '../output.js'
 import { leaseIdOf } from '../parse/lease-id.js'
 import { parseTxn } from '../parse/txn.js'
-import { type ClientFlags, readStdin, withSubmitter } from '../session.js'
+import {
+  type ClientFlags,
+  endpointsOf,
+  readStdin,
+  withEtcd,
+  withPassword,
+  withSubmitter,
+} from '../session.js'
 
 interface JsonFlag extends ClientFlags, WriteOutFlag, HexFlag {
   /** Prints JSON with bytes as text where possible. */
   readonly json?: boolean
+}
+
+interface Response {
+  readonly header: ResponseHeader | undefined
+}
+
+function ask<T extends Response>(
+  flags: JsonFlag,
+  send: (client: Client) => Promise<T>,
+): Promise<T> {
+  return withSubmitter(flags, async (client) => withIds(await send(client), client, flags))
+}
+
+/**
+ * Adds a member's ids and term for the formats that print them. An answer has only the revision, as
+ * it is the same on all members. The command has succeeded, also if no member reports them.
+ */
+async function withIds<T extends Response>(
+  response: T,
+  client: Client,
+  flags: JsonFlag,
+): Promise<T> {
+  if ((flags.writeOut ?? 'simple') === 'simple') return response
+  const asked = endpointsOf(flags).map((one) => client.status(one))
+  const status = await Promise.any(asked).catch(() => null)
+  const { etcdClusterId: clusterId = '0', etcdMemberId: memberId = '0', term = 0 } = status ?? {}
+  return { ...response, header: { ...response.header, clusterId, memberId, raftTerm: term } }
 }
 
 interface PutFlags extends JsonFlag {
@@ -32,7 +75,7 @@ export async function put(key: string, value: string | undefined, flags: PutFlag
     throw usageError('--ignore-value: expected no value beside it, got one')
   const options = { ...lease, prevKv, ignoreValue, ignoreLease }
   const bytes = ignoreValue ? EMPTY : value === undefined ? await readStdin() : utf8Encode(value)
-  const response = await withSubmitter(flags, (client) => client.put(key, bytes, options))
+  const response = await ask(flags, (client) => client.put(key, bytes, options))
   if (flags.json === true) return printJson(putJson(response))
   writeOut(flags, {
     simple: () => {
@@ -51,6 +94,7 @@ interface GetFlags extends JsonFlag, SpanFlags {
   readonly keysOnly?: boolean
   readonly countOnly?: boolean
   readonly printValueOnly?: boolean
+  readonly stream?: boolean
   readonly order?: 'ASCEND' | 'DESCEND'
   readonly sortBy?: keyof typeof SORT_TARGETS
 }
@@ -77,7 +121,10 @@ export async function get(key: string, end: string | undefined, flags: GetFlags)
     keysOnly: flags.keysOnly ?? false,
     countOnly: countOnly ?? false,
   }
-  const response = await withSubmitter(flags, (client) => client.range(range.key, options))
+  const response =
+    flags.stream === true
+      ? await getInParts(range.key, options, await withPassword(flags))
+      : await ask(flags, (client) => client.range(range.key, options))
   if (flags.json === true) return printJson(rangeJson(response))
   writeOut(flags, {
     simple: () => {
@@ -87,6 +134,46 @@ export async function get(key: string, end: string | undefined, flags: GetFlags)
     json: () => rangeFields(response),
     fields: () => rangeLines(response),
   })
+}
+
+/** Returns what is left to print. */
+function getInParts(
+  key: Bytes,
+  options: RangeOptions & ReadOptions,
+  flags: GetFlags,
+): Promise<RangeResponse> {
+  if (flags.order === 'DESCEND' || (flags.sortBy ?? 'KEY') !== 'KEY')
+    throw usageError('--stream: only in the ascending order of the keys')
+  const { consistency = 'linearizable' } = options
+  return withSubmitter(flags, async (client, isPbft) => {
+    const serializable = consistency === 'stale'
+    if (!isPbft)
+      return withEtcd(flags, (etcd) =>
+        printParts(etcd.rangeStream(key, { ...options, serializable }), flags),
+      )
+    // A stream would be the word of a single replica.
+    const pages = rangePages(rangeRequest(key, options), (page) =>
+      client.range(page.key, { ...page, sortOrder: 'none', sortTarget: 'key', consistency }),
+    )
+    return withIds(await printParts(pages, flags), client, flags)
+  })
+}
+
+/** Formats that begin with the header have to wait for the last part. Their keys are returned. */
+async function printParts(
+  parts: AsyncIterable<RangeResponse>,
+  flags: GetFlags,
+): Promise<RangeResponse> {
+  const isSimple = flags.json !== true && (flags.writeOut ?? 'simple') === 'simple'
+  let rest: RangeResponse = { header: undefined, kvs: [], more: false, count: 0 }
+  for await (const part of parts) {
+    rest = { ...part, kvs: rest.kvs }
+    for (const kv of part.kvs)
+      if (isSimple) printPair(kv, flags)
+      else rest.kvs.push(kv)
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain')
+  }
+  return rest
 }
 
 /** Like etcdctl, sorts in ascending order if only a field is given. */
@@ -129,7 +216,7 @@ interface DelFlags extends JsonFlag, SpanFlags {
 export async function del(key: string, end: string | undefined, flags: DelFlags): Promise<void> {
   const range = span(key, end, flags)
   const options = { ...range.options, prevKv: flags.prevKv ?? false }
-  const response = await withSubmitter(flags, (client) => client.del(range.key, options))
+  const response = await ask(flags, (client) => client.del(range.key, options))
   if (flags.json === true) return printJson(deleteJson(response))
   writeOut(flags, {
     simple: () => {
@@ -152,7 +239,7 @@ const PROMPTS = 'compares:\nsuccess requests (get, put, del):\nfailure requests 
 export async function txn(flags: TxnFlags): Promise<number> {
   if (flags.interactive === true) print(PROMPTS)
   const request = parseTxn(utf8Decode(await readStdin()))
-  const response = await withSubmitter(flags, (client) => client.txn(request))
+  const response = await ask(flags, (client) => client.txn(request))
   if (flags.json === true) printJson(txnJson(response))
   else
     writeOut(flags, {

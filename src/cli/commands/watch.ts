@@ -5,6 +5,7 @@ import { createInterface } from 'node:readline'
 import { utf8Decode } from '../../base/utf8.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import type { WatchBatch, WatchEvent } from '../../client/etcd/watch.js'
+import type { ResponseHeader } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CliError, complain, EXIT, lineOf, usageError } from '../errors.js'
 import { headerLines, kvLines } from '../format/etcd/fields.js'
 import { headerFields, kvFields } from '../format/etcd/json.js'
@@ -76,14 +77,14 @@ async function follow(client: EtcdClient, ask: WatchAsk, flags: WatchFlags): Pro
   })
   for await (const batch of watching) {
     isLossReported = false
-    tell(batch, flags)
+    tell(batch, watching.header, flags)
     for (const event of batch.events)
       if (ask.command.length > 0) await run(ask.command, event, batch)
   }
 }
 
-function tell(batch: WatchBatch, flags: WatchFlags): void {
-  const header = { clusterId: '0', memberId: '0', revision: batch.revision, raftTerm: 0 }
+function tell(batch: WatchBatch, newest: ResponseHeader | undefined, flags: WatchFlags): void {
+  const header = newest && { ...newest, revision: batch.revision }
   writeOut(flags, {
     simple: () => {
       if (batch.events.length === 0) print(`progress notify: ${batch.revision}`)

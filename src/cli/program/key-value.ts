@@ -46,6 +46,7 @@ export function addKeyValue(program: Command, setExitCode: SetExitCode): void {
     .option('--rev <n>', 'read at this revision', number('--rev', 0, Number.MAX_SAFE_INTEGER))
     .option('--keys-only', 'print only keys')
     .option('--count-only', 'print only the number of keys')
+    .option('--stream', 'read a range of any size in parts, all of one revision')
     .option('--print-value-only', 'print only values')
     .addOption(new Option('--order <order>', 'sort order').choices(['ASCEND', 'DESCEND']))
     .addOption(new Option('--sort-by <target>', 'field to sort by').choices(SORT_BY))

@@ -4,7 +4,7 @@
  */
 
 import type { Repeat } from '../../consensus/client/retry.js'
-import { Code } from '../../rpc/status.js'
+import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel, StreamMethod, UnaryMethod } from '../../rpc/types.js'
 import { duration } from '../arguments.js'
 import { asRpcError } from '../attempts.js'
@@ -13,13 +13,16 @@ import type { CallTimeout } from '../client.js'
 import { publish, traced } from '../diagnostics.js'
 import { EndpointSync } from '../endpoint-sync.js'
 import { endpointOf } from '../endpoints.js'
-import { ClientError } from '../errors.js'
+
+import { ClientError, ofRead } from '../errors.js'
 import { KeyPrefix } from '../key-prefix.js'
 import { failureOf, retried } from '../retry.js'
 import { Login, type LoginMember } from './login.js'
 import { AUTHENTICATE, MEMBER_LIST } from './methods.js'
 import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type Prefixed, prefixedMethods } from './prefixed-methods.js'
+import { Responses } from './responses.js'
+
 
 /**
  * An endpoint that did not answer is used last for this time. A suspended process still accepts
@@ -95,7 +98,9 @@ export class Calls {
       throw new ClientError('Overloaded', `${this.#inflight} calls are under way, the most allowed`)
     this.#inflight++
     try {
-      return await this.#attempts(method, request, call)
+      return await this.#attempts(call, (channel, ms) =>
+        this.#attempt(channel, method, request, ms),
+      )
     } finally {
       this.#inflight--
     }
@@ -121,6 +126,42 @@ export class Calls {
         throw failureOf(error, endpoint).error
       }
     })
+  }
+
+  /**
+   * Yields the responses to a read, which is repeated until the first one arrives. The timeout
+   * applies to each of them. Throws ClientError, or the reason of `signal`.
+   */
+  async *read<Req, Res>(
+    method: StreamMethod<Req, Res>,
+    request: Req,
+    options: CallTimeout & { readonly serializable?: boolean },
+  ): AsyncGenerator<Res, void> {
+    const { timeoutMs = this.#settings.requestTimeoutMs, signal } = options
+    const silenceMs = duration('a timeout', 'ms', timeoutMs)
+    const metadata = options.serializable === true ? {} : METADATA
+    const attempt = (channel: Channel, ms: number) => {
+      const open = async () => {
+        const { endpoint, stream } = this.streamAt(channel.endpoint, method, request, metadata)
+        const responses = new Responses(stream, signal)
+        return { endpoint, responses, first: await responses.next(ms) }
+      }
+      return this.#login?.call(this.#loginAt(channel, ms), open) ?? open()
+    }
+    const begin = () => this.#attempts(callOf('read', options), attempt)
+    const { endpoint, responses, first } = await traced(method.path, signal, begin)
+    try {
+      for (let next: Res | null = first; next !== null; next = await responses.next(silenceMs)) {
+        signal?.throwIfAborted()
+        yield next
+      }
+    } catch (thrown) {
+      signal?.throwIfAborted()
+      this.#throwIfClosed()
+      throw thrown instanceof RpcError ? ofRead(failureOf(thrown, endpoint).error) : thrown
+    } finally {
+      responses.cancel()
+    }
   }
 
   /** Opens a stream to the next endpoint and sends `first`. Throws ClientError. */
@@ -181,10 +222,9 @@ export class Calls {
     this.#channels.close()
   }
 
-  #attempts<Req, Res>(
-    method: UnaryMethod<Req, Res>,
-    request: Req,
+  #attempts<Res>(
     { repeat, timeoutMs = this.#settings.requestTimeoutMs, signal }: Call,
+    attempt: (channel: Channel, timeoutMs: number) => Promise<Res>,
   ): Promise<Res> {
     const { attemptTimeoutMs } = this.#settings
     const round = this.endpoints.length
@@ -199,7 +239,7 @@ export class Calls {
       signal?.throwIfAborted()
       const channel = this.#next()
       return {
-        send: (ms) => this.#attempt(channel, method, request, ms),
+        send: (ms) => attempt(channel, ms),
         failureOf: (thrown) => {
           const error = asRpcError(thrown)
           if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)

@@ -110,6 +110,27 @@ export class EtcdClient {
     return this.#calls.unary(methods.RANGE, request, call)
   }
 
+  /**
+   * Reads a range of any size in parts, all of one revision, as fast as the caller takes them. Only
+   * the last part has `header`, `more` and `count`. The timeout applies to each part. Throws
+   * ClientError, also after some parts: if the revision is compacted, or the member fails.
+   * Needs Quorate 0.4 or etcd 3.7.
+   *
+   * @example
+   * for await (const { kvs } of client.rangeStream('users/', { prefix: true })) save(kvs)
+   */
+  async *rangeStream(
+    key: kv.Bytes,
+    options: Omit<kv.RangeOptions, `${'sort' | 'min' | 'max'}${string}`> & SerializableOption = {},
+  ): AsyncGenerator<RangeResponse, void> {
+    const request = {
+      ...kv.rangeRequest(key, options),
+      serializable: options.serializable ?? false,
+    }
+    for await (const { rangeResponse } of this.#calls.read(methods.RANGE_STREAM, request, options))
+      if (rangeResponse !== undefined) yield rangeResponse
+  }
+
   /** Not repeated if it may have been executed; it then throws `Indeterminate`. */
   async delete(
     key: kv.Bytes,

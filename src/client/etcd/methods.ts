@@ -11,6 +11,7 @@ import { streamMethod, unaryMethod } from '../../rpc/methods.js'
 
 const { methods: kv } = KVDefinition
 export const RANGE = unaryMethod(KVDefinition, kv.range)
+export const RANGE_STREAM = streamMethod(KVDefinition, kv.rangeStream)
 export const PUT = unaryMethod(KVDefinition, kv.put)
 export const DELETE_RANGE = unaryMethod(KVDefinition, kv.deleteRange)
 export const TXN = unaryMethod(KVDefinition, kv.txn)

@@ -20,6 +20,10 @@ export function prefixedMethods(prefix: KeyPrefix | null): Prefixed {
   const table = new Map([
     row(methods.PUT, { add: (r) => prefix.put(r), remove: (r) => prefix.fromPut(r) }),
     row(methods.RANGE, { add: (r) => prefix.span(r), remove: (r) => prefix.fromRange(r) }),
+    row(methods.RANGE_STREAM, {
+      add: (r) => prefix.span(r),
+      remove: (r) => ({ rangeResponse: r.rangeResponse && prefix.fromRange(r.rangeResponse) }),
+    }),
     row(methods.DELETE_RANGE, { add: (r) => prefix.span(r), remove: (r) => prefix.fromDelete(r) }),
     row(methods.TXN, { add: (r) => prefix.txn(r), remove: (r) => prefix.fromTxn(r) }),
     row(methods.LEASE_TIME_TO_LIVE, {

@@ -9,6 +9,7 @@ import {
   watchFrom,
 } from '../../consensus/client/watch-resume.js'
 import type {
+  ResponseHeader,
   WatchCreateRequest,
   WatchRequest,
   WatchResponse,
@@ -86,6 +87,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
   readonly #batches: WatchBatch[] = []
   readonly #cleanUp: (() => void)[] = []
   #place: WatchPlace
+  #header: ResponseHeader | undefined
   #stream: ClientStream<WatchResponse, WatchRequest> | null = null
   #waiting: { resolve: ResolveNext; reject: (error: Error) => void } | null = null
   #timer: NodeJS.Timeout | null = null
@@ -111,6 +113,11 @@ export class Watch implements AsyncIterable<WatchBatch> {
     this.#cleanUp.push(onAbort(signal, () => this.close()))
     this.#cleanUp.push(calls.onClose(() => this.close()))
     if (isOver) this.close()
+  }
+
+  /** The header of the newest response, with the member that sent it. */
+  get header(): ResponseHeader | undefined {
+    return this.#header
   }
 
   /** Returns the next batch, or `done` after the end. For one reader at a time. */
@@ -187,13 +194,14 @@ export class Watch implements AsyncIterable<WatchBatch> {
       filters: only === undefined ? [] : [oneOf('only', { put: NODELETE, delete: NOPUT }, only)],
       prevKv: prevKv ?? false,
       watchId: 0,
-      fragment: false,
+      fragment: true,
     }
   }
 
   #take(response: WatchResponse): void {
     const { place, heard } = readResponse(this.#place, response)
     this.#place = place
+    this.#header = response.header
     this.#act(heard)
   }
 

@@ -26,6 +26,7 @@ import type { Leases } from './leases.js'
 import { KV_LIMITS, type KvLimits } from './limits.js'
 import { plainPutsOf, runPlainPuts } from './plain-puts.js'
 import { PutFields } from './put-fields.js'
+import { type PartRequest, type RangePart, readPart } from './range-part.js'
 import { encodeError, encodePutReply } from './replies.js'
 import { restoreStore } from './restore.js'
 import { type RunContext, runCommand } from './run-command.js'
@@ -390,6 +391,11 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
    */
   browse(from: string, visit: (key: string, version: Version | null) => boolean): void {
     this.#store.versions.scan({ low: from, high: null }, this.#store.revision, visit)
+  }
+
+  /** Returns the first keys of a range. It checks no rights. */
+  readPart(request: PartRequest): RangePart | KvError {
+    return readPart(this.#store, request)
   }
 
   /** Returns the next revision that changes a key of the range, from the given one on. */

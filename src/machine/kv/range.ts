@@ -74,11 +74,7 @@ function* readKvs(
   { range, revision }: { readonly range: KeyRange; readonly revision: number },
   take: (version: Version) => boolean,
 ): Steps<void> {
-  const filtered =
-    request.minModRevision !== 0 ||
-    request.maxModRevision !== 0 ||
-    request.minCreateRevision !== 0 ||
-    request.maxCreateRevision !== 0
+  const filtered = isFiltered(request)
   const order = orderOf(request)
   if (order === null) {
     const visit = (version: Version): boolean => !passes(request, version) || take(version)
@@ -102,6 +98,15 @@ function* readKvs(
     if (!take(version)) return
     if (i % store.limits.stepKeys === store.limits.stepKeys - 1) yield
   }
+}
+
+export function isFiltered(request: RangeRequest): boolean {
+  return (
+    request.minModRevision !== 0 ||
+    request.maxModRevision !== 0 ||
+    request.minCreateRevision !== 0 ||
+    request.maxCreateRevision !== 0
+  )
 }
 
 function passes(request: RangeRequest, kv: Version): boolean {

@@ -196,6 +196,12 @@ export class KvList {
     return this.bytes <= ANSWER_BYTES_MAX
   }
 
+  encode(): Uint8Array {
+    const out = new Uint8Array(this.bytes)
+    finish(writeKvs(out, 0, this.items, { keysOnly: this.#keysOnly, tag: this.#tag }))
+    return out
+  }
+
   #pack(): void {
     const bytes = this.bytes - this.#bytesBefore
     this.#bytesBefore = this.bytes

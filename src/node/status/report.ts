@@ -1,5 +1,6 @@
 /** What a node reports about itself and its peers, for `status` and the dashboard. */
 
+import { etcdMembers } from '../members/etcd-ids.js'
 import { VERSION } from '../../base/version.js'
 import { featureSet, READABLE, releaseOf, unreadable } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
@@ -25,6 +26,7 @@ export function reportOf(node: Node): StatusResponse {
   const features = featureSet([...directory.features, ...(running?.machine.features ?? [])])
   // A PBFT replica without a client key enables nothing by itself.
   const ofNew = featuresOfNew(protocol.submitting.refusal !== undefined ? {} : directory)
+  const etcd = etcdMembers(config)
   return {
     name: config.name,
     label: labelOf(members, config.name),
@@ -52,6 +54,8 @@ export function reportOf(node: Node): StatusResponse {
     incarnation: node.self.incarnation,
     uid: directory.uid,
     clusterId,
+    etcdClusterId: etcd.cluster,
+    etcdMemberId: etcd.memberOf(config.name),
     formed: status !== null,
     configuration: configurationOf(status),
     uptimeMs: Math.floor(node.life.clock.now() - node.status.startedAt),

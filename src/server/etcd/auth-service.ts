@@ -108,7 +108,13 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
   return [
     route(etcdAuth.authEnable, CommandTag.AUTH_ENABLE),
     route(etcdAuth.authDisable, CommandTag.AUTH_DISABLE),
-    route(etcdAuth.authStatus, CommandTag.AUTH_STATUS),
+    // As from etcd 3.7 on, a client may ask whether it has to log in.
+    unary(etcdAuth.authStatus, async (_, context) => {
+      if (!parts.backend.serving() || !identity.serves) throw notServing()
+      await readAll(parts, context)
+      const header = parts.headers.of(parts.revision())
+      return { header, enabled: auth.enabled, authRevision: auth.revision }
+    }),
     unary(etcdAuth.authenticate, (request, context) => authenticate(parts, request, context)),
     route(etcdAuth.userAdd, CommandTag.USER_ADD, addUser),
     route(etcdAuth.userGet, CommandTag.USER_GET),

@@ -3,10 +3,10 @@ import { CompactionRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag } from '../../machine/kv/commands.js'
 import { etcdKv } from '../../rpc/etcd-services.js'
 import { type Route, streaming, unary } from '../../rpc/types.js'
-import { type CommandParts, runCommand, runWrite } from './commands.js'
-import { notYet } from './errors.js'
+import { runCommand, runWrite } from './commands.js'
+import { type RangeParts, serveRange } from './range-stream.js'
 
-export function kvRoutes(parts: CommandParts): Route[] {
+export function kvRoutes(parts: RangeParts): Route[] {
   const { RANGE, PUT, DELETE_RANGE, TXN, COMPACT } = CommandTag
   return [
     unary(etcdKv.range, (request, context) => runCommand(parts, RANGE, request, context)),
@@ -15,7 +15,7 @@ export function kvRoutes(parts: CommandParts): Route[] {
       runCommand(parts, DELETE_RANGE, request, context),
     ),
     unary(etcdKv.txn, (request, context) => runWrite(parts, TXN, request, context)),
-    streaming(etcdKv.rangeStream, (stream) => stream.fail(notYet('RangeStream'))),
+    streaming(etcdKv.rangeStream, (stream, context) => serveRange(parts, stream, context)),
     unary(etcdKv.compact, async (request, context) => {
       const response = await runCommand(parts, COMPACT, request, context)
       if (CompactionRequest.decode(request).physical) await parts.defragmenter?.finishCompaction()

@@ -1,5 +1,6 @@
 /** All of etcd's services for one member. */
 import type { NodeId } from '../../consensus/ids.js'
+import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import type { WatchSource } from '../../machine/watch/events.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
 import type { Route } from '../../rpc/types.js'
@@ -32,7 +33,7 @@ export interface EtcdParts extends MemberView {
   readonly headers: Headers
   readonly ids: EtcdIds
   /** The store, as far as it is known here, and its changes. */
-  readonly store: WatchSource & StoreView
+  readonly store: WatchSource & StoreView & Partial<Pick<KvMachine, 'readPart'>>
   readonly space: SpaceGuard
   readonly defragmenter?: CommandParts['defragmenter']
   /** Receives changes of the store. */
@@ -66,7 +67,7 @@ export function etcdRoutesOf(parts: EtcdParts): Route[] {
   const timed = parts.times === undefined ? {} : { times: parts.times }
   const caughtUp = () => backend.caughtUp()
   const routes = [
-    ...kvRoutes(commands),
+    ...kvRoutes({ ...commands, readPart: store.readPart?.bind(store) }),
     ...leaseRoutes({
       ...commands,
       ...timed,

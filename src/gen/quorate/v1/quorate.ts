@@ -259,7 +259,12 @@ export interface StatusResponse {
     | undefined;
   /** How long requests that clients sent to this node took in the last two seconds, microseconds; absent: there were none. */
   requestMedianUs?: number | undefined;
-  requestSlowestUs?: number | undefined;
+  requestSlowestUs?:
+    | number
+    | undefined;
+  /** The ids in the headers of etcd's API, in decimal. */
+  etcdClusterId?: string | undefined;
+  etcdMemberId?: string | undefined;
 }
 
 /**
@@ -1482,6 +1487,8 @@ function createBaseStatusResponse(): StatusResponse {
     diskSyncUs: undefined,
     requestMedianUs: undefined,
     requestSlowestUs: undefined,
+    etcdClusterId: undefined,
+    etcdMemberId: undefined,
   };
 }
 
@@ -1606,6 +1613,12 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.requestSlowestUs !== undefined) {
       writer.uint32(504).uint64(message.requestSlowestUs);
+    }
+    if (message.etcdClusterId !== undefined) {
+      writer.uint32(514).string(message.etcdClusterId);
+    }
+    if (message.etcdMemberId !== undefined) {
+      writer.uint32(522).string(message.etcdMemberId);
     }
     return writer;
   },
@@ -1941,6 +1954,22 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.requestSlowestUs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 64: {
+            if (tag !== 514) {
+              break;
+            }
+
+            message.etcdClusterId = reader.string();
+            continue;
+          }
+          case 65: {
+            if (tag !== 522) {
+              break;
+            }
+
+            message.etcdMemberId = reader.string();
             continue;
           }
         }

@@ -1,6 +1,12 @@
 /** Metrics of clients' calls and of the traffic with peers: `grpc_server_`, `etcd_network_`. */
-import { type CallTally, goCodeName, HANDLED_S, type Tally } from '../../../rpc/call-tally.js'
-import type { Register, Sample } from './register.js'
+import {
+  type CallTally,
+  DOUBLING_S,
+  goCodeName,
+  HANDLED_S,
+  type Tally,
+} from '../../../rpc/call-tally.js'
+import type { Buckets, Register, Sample } from './register.js'
 import { hex } from './server.js'
 
 /** Counters of one peer since the start. */
@@ -49,7 +55,19 @@ export function readCalls(to: Register, tally: CallTally): void {
     () =>
       [...tally.all()]
         .filter(({ started }) => started > 0)
-        .map((call) => ({ labels: labelsOf(call), counts: call.handled, sum: call.seconds })),
+        .map((call) => ({
+          labels: labelsOf(call),
+          counts: call.handled,
+          sum: call.succeeded.sum + call.failed.sum,
+        })),
+  )
+  to.histograms(
+    {
+      name: 'etcd_server_request_duration_seconds',
+      help: 'Time until each request was answered, by its type.',
+      bounds: DOUBLING_S,
+    },
+    () => [...tally.all()].flatMap(durationsOf),
   )
   to.counters(
     'etcd_server_client_requests_total',
@@ -75,6 +93,22 @@ export function readCalls(to: Register, tally: CallTally): void {
 
 function labelsOf({ service, method, type }: Tally): Record<string, string> {
   return { grpc_service: service, grpc_method: method, grpc_type: type }
+}
+
+function durationsOf(call: Tally): Buckets[] {
+  const type = requestTypeOf(call)
+  if (type === null) return []
+  return [
+    { labels: { success: 'true', type }, ...call.succeeded },
+    { labels: { success: 'false', type }, ...call.failed },
+  ].filter(({ counts }) => counts.some((count) => count > 0))
+}
+
+/** Returns etcd's name for the request, or null if etcd does not time it. */
+function requestTypeOf({ service, method }: Tally): string | null {
+  if (service === 'etcdserverpb.KV') return method === 'Compact' ? 'Compaction' : method
+  if (service === 'etcdserverpb.Auth') return method.startsWith('Auth') ? method : `Auth${method}`
+  return ['LeaseGrant', 'LeaseRevoke', 'Alarm'].includes(method) ? method : null
 }
 
 function handled(call: Tally): Sample[] {

@@ -288,6 +288,18 @@ describe('metrics of clients', () => {
     expect(by('etcd_network_client_grpc_sent_bytes_total')).toBeGreaterThan(10)
   })
 
+  test("time requests by etcd's types and their success", async () => {
+    const by = await moved(async () => {
+      await client.put('key', 'value')
+      await client.compact(1e9).catch(() => {})
+    })
+    const took = (rest: string) => by(`etcd_server_request_duration_seconds${rest}`)
+    expect(took('_count{success="false",type="Compaction"}')).toBe(1)
+    const seconds = took('_sum{success="true",type="Put"}')
+    for (let le = 0.001; le < 9; le *= 2)
+      expect(took(`_bucket{success="true",type="Put",le="${le}"}`)).toBe(Number(seconds <= le))
+  })
+
   test("group requests by the client's API version, with a limited number of versions", async () => {
     const calls = (version: string) =>
       `etcd_server_client_requests_total{type="unary",client_api_version="${version}"}`

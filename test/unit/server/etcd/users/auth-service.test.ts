@@ -143,7 +143,6 @@ test('maintenance and changes of members are for root (CVE-2026-33413)', async (
     refusal(call(etcdMaintenance.hash, {}, proof)),
     refusal(call(etcdMaintenance.hashKV, { revision: 0 }, proof)),
     refusal(call(etcdMaintenance.downgrade, { action: 2, version: '' }, proof)),
-    refusal(call(etcdAuth.authStatus, {}, proof)),
   ]
   expect(new Set(await Promise.all(forRoot({})))).toEqual(new Set([NO_USER]))
   expect(new Set(await Promise.all(forRoot(ann)))).toEqual(new Set([DENIED]))
@@ -154,6 +153,15 @@ test('maintenance and changes of members are for root (CVE-2026-33413)', async (
   expect(await refusal(call(etcdMaintenance.moveLeader, { targetID: '1' }, ann))).toBe(DENIED)
   const raise = AlarmRequest.encode({ action: 1, memberID: '1', alarm: 1 }).finish()
   expect(await refusal(call(etcdMaintenance.alarm, raise, ann))).toBe(DENIED)
+})
+
+test('anybody may ask whether users are on, and gets no stale answer', async () => {
+  const { call, enable, member } = callsOf()
+  await enable()
+  const authRevision = member.kv.auth.revision
+  expect(await call(etcdAuth.authStatus, {})).toMatchObject({ enabled: true, authRevision })
+  member.orders = false
+  expect(await refusal(call(etcdAuth.authStatus, {}))).toMatch(/^14 /)
 })
 
 test('every user sees status and members', async () => {

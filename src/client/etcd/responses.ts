@@ -1,0 +1,52 @@
+/** Reads the responses of a stream at the pace of the caller. */
+import { Code, RpcError } from '../../rpc/status.js'
+import type { ClientStream } from '../../rpc/types.js'
+
+export class Responses<Res> {
+  readonly #stream: ClientStream<Res, never>
+  readonly #received: Res[] = []
+  #ended: { readonly error: RpcError | null } | null = null
+  #wake: () => void = () => {}
+
+  /** The stream's only request must have been written. */
+  constructor(stream: ClientStream<Res, never>, signal?: AbortSignal) {
+    this.#stream = stream
+    stream.end()
+    stream.onMessage((response) => {
+      this.#received.push(response)
+      stream.pause()
+      this.#wake()
+    })
+    const cancel = () => stream.cancel()
+    signal?.addEventListener('abort', cancel)
+    stream.onClose((error) => {
+      signal?.removeEventListener('abort', cancel)
+      this.#ended ??= { error }
+      this.#wake()
+    })
+    if (signal?.aborted === true) cancel()
+  }
+
+  /** Returns null at the end. Throws RpcError, and then the stream has ended. */
+  async next(timeoutMs: number): Promise<Res | null> {
+    if (this.#received.length === 0 && this.#ended === null) {
+      const silence = setTimeout(() => {
+        this.#ended = { error: new RpcError(Code.DEADLINE_EXCEEDED, 'the member sends nothing') }
+        this.cancel()
+        this.#wake()
+      }, timeoutMs)
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+        this.#stream.resume()
+      })
+      clearTimeout(silence)
+    }
+    const response = this.#received.shift() ?? null
+    if (response === null && this.#ended?.error != null) throw this.#ended.error
+    return response
+  }
+
+  cancel(): void {
+    this.#stream.cancel()
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * Gives the parts of a RangeStream by ordinary Range requests at one revision. This is for clients of
+ * PBFT, which accept each page only from several replicas.
+ */
+import { concat } from '../base/bytes.js'
+import type { RangeRequest, RangeResponse } from '../gen/etcd/api/etcdserverpb/rpc.js'
+import type { KeyValue } from '../gen/etcd/api/mvccpb/kv.js'
+
+/** A part ends with the key that exceeds this. So it stays below the 4 MiB that gRPC clients accept. */
+export const PART_BYTES: number = 1024 * 1024
+/** Sizes are not known in advance. So many of the largest values still fit into one answer. */
+const PAGE_KEYS_MAX = 128
+
+/** Only the last part has `header`, `more` and `count`. The keys must be requested in their order. */
+export async function* rangePages(
+  request: RangeRequest,
+  range: (request: RangeRequest) => Promise<RangeResponse>,
+): AsyncGenerator<RangeResponse, void> {
+  let left = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY
+  let page = await range({ ...request, limit: 1 })
+  const { header, count } = page
+  const revision = request.revision > 0 ? request.revision : (header?.revision ?? 0)
+  for (;;) {
+    const { kvs, more } = page
+    yield* partsOf(kvs)
+    left -= kvs.length
+    const last = kvs.at(-1)
+    if (!more || left <= 0 || last === undefined) return yield { header, kvs: [], more, count }
+    const fitting = Math.ceil(
+      (kvs.length * PART_BYTES) / kvs.reduce((sum, kv) => sum + sizeOf(kv), 0),
+    )
+    const limit = Math.min(left, fitting, 4 * kvs.length, PAGE_KEYS_MAX)
+    page = await range({ ...request, key: concat([last.key, Uint8Array.of(0)]), revision, limit })
+  }
+}
+
+function* partsOf(kvs: readonly KeyValue[]): Generator<RangeResponse, void> {
+  let [from, bytes] = [0, 0]
+  for (const [i, kv] of kvs.entries()) {
+    bytes += sizeOf(kv)
+    if (bytes < PART_BYTES && i < kvs.length - 1) continue
+    yield { header: undefined, kvs: kvs.slice(from, i + 1), more: false, count: 0 }
+    from = i + 1
+    bytes = 0
+  }
+}
+
+function sizeOf({ key, value }: KeyValue): number {
+  return key.length + value.length
+}

@@ -1,0 +1,40 @@
+/** Reads a range in small parts. Nothing is held in between, so a compaction can end the reading. */
+import type { KvError } from './errors.js'
+import { checkReadRevision } from './range.js'
+import { KvList } from './replies.js'
+import type { Store } from './store.js'
+import type { Bounds } from './version.js'
+
+/** Keys that one part visits, deleted ones too. After a start, each may have to read its page. */
+const VISITS_MAX = 40
+
+export interface PartRequest extends Bounds {
+  readonly revision: number
+  readonly keysOnly: boolean
+  readonly keysMax: number
+  /** The key that exceeds it is the last one. */
+  readonly bytesMax: number
+}
+
+export interface RangePart {
+  /** An encoded RangeResponse with nothing but keys. */
+  readonly kvs: Uint8Array
+  readonly count: number
+  /** The key to go on from, or null at the end of the range. */
+  readonly next: string | null
+}
+
+export function readPart(store: Store, request: PartRequest): RangePart | KvError {
+  const { revision, keysOnly, keysMax, bytesMax } = request
+  const error = checkReadRevision(store, revision)
+  if (error !== null) return error
+  const list = new KvList(keysOnly)
+  let next: string | null = null
+  let visits = 0
+  store.versions.scan(request, revision, (key, version) => {
+    if (++visits > VISITS_MAX || list.count >= keysMax || list.bytes >= bytesMax) next = key
+    else if (version !== null) list.add(version)
+    return next === null
+  })
+  return { kvs: list.encode(), count: list.count, next }
+}

@@ -1,0 +1,139 @@
+/**
+ * KV.RangeStream. The next part is read when the client has taken the last one. The stream keeps
+ * nothing of the store, so that a slow client costs no memory: as in etcd, a compaction of its
+ * revision ends it.
+ */
+import { setImmediate as nextLoop } from 'node:timers/promises'
+import { concat } from '../../base/bytes.js'
+import { messageOf } from '../../base/error-code.js'
+import { Writer } from '../../base/varint.js'
+import { PART_BYTES, rangePages } from '../../client/range-pages.js'
+import { RangeRequest, RangeResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { CommandTag } from '../../machine/kv/commands.js'
+import type { KvMachine } from '../../machine/kv/kv-machine.js'
+import { isFiltered, keyRange } from '../../machine/kv/range.js'
+import type { PartRequest } from '../../machine/kv/range-part.js'
+import { checkCommand } from '../../machine/kv/validate.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import type { CallContext, ServerStream } from '../../rpc/types.js'
+import { type CommandParts, runCommand } from './commands.js'
+import { codeOf, notServing } from './errors.js'
+
+export interface RangeParts extends CommandParts {
+  /** Absent in a gateway, which has no store. */
+  readonly readPart: KvMachine['readPart'] | undefined
+}
+
+/** A part also ends after this time, so that other work gets its turn. */
+const SLICE_MS = 4
+const RANGE_RESPONSE_TAG = 0x0a
+const SORT_DESCEND = 2
+const BY_KEY = 0
+
+/** Encoded fields of a RangeResponse. */
+type Fields = readonly Uint8Array[]
+
+export function serveRange(
+  parts: RangeParts,
+  stream: ServerStream<RangeRequest, Uint8Array>,
+  context: CallContext,
+): void {
+  let hasBegun = false
+  let isOpen = true
+  let wake: () => void = () => {}
+  const send = async (request: RangeRequest): Promise<void> => {
+    for await (const fields of responsesTo(parts, request, context)) {
+      if (isOpen && !stream.write(messageWith(fields)))
+        await new Promise<void>((resolve) => {
+          wake = resolve
+        })
+      if (!isOpen) return
+    }
+    stream.end()
+  }
+  stream.onMessage((request) => {
+    if (hasBegun) return
+    hasBegun = true
+    send(request).catch((error: unknown) =>
+      stream.fail(
+        error instanceof RpcError ? error : new RpcError(Code.INTERNAL, messageOf(error)),
+      ),
+    )
+  })
+  stream.onEnd(() => {
+    if (!hasBegun)
+      stream.fail(new RpcError(Code.INVALID_ARGUMENT, 'quorate: the request is missing'))
+  })
+  stream.onDrain(() => wake())
+  stream.onClose(() => {
+    isOpen = false
+    wake()
+  })
+}
+
+async function* responsesTo(
+  parts: RangeParts,
+  request: RangeRequest,
+  context: CallContext,
+): AsyncGenerator<Fields, void> {
+  check(request)
+  const { readPart, identity, backend } = parts
+  const run = (one: RangeRequest) =>
+    runCommand(parts, CommandTag.RANGE, RangeRequest.encode(one).finish(), context)
+  const ask = async (one: RangeRequest) => RangeResponse.decode(await run(one))
+  if (request.countOnly || request.rangeEnd.length === 0) return yield [await run(request)]
+  if (readPart === undefined) {
+    for await (const page of rangePages(request, ask)) yield [RangeResponse.encode(page).finish()]
+    return
+  }
+  // An ordinary read checks the rights, and fixes the revision.
+  const { header, count } = await ask({ ...request, countOnly: true })
+  const revision = request.revision > 0 ? request.revision : (header?.revision ?? 0)
+  const range = keyRange(request.key, request.rangeEnd)
+  const more = request.limit > 0 && request.limit < count
+  const keysMax = more ? request.limit : count
+  const rest = { low: range.key, high: range.end, revision, keysOnly: request.keysOnly, keysMax }
+  while (rest.keysMax > 0) {
+    await nextLoop()
+    await context.yieldTurn()
+    if (!backend.serving()) throw notServing()
+    identity?.requireRead(context, range)
+    const fields = readSlice(readPart, rest)
+    if (fields.length > 0) yield fields
+  }
+  yield [RangeResponse.encode({ header, kvs: [], more, count }).finish()]
+}
+
+/** Reads the next keys, and takes them off `rest`. Throws RpcError. */
+function readSlice(
+  readPart: KvMachine['readPart'],
+  rest: Omit<PartRequest, 'low' | 'keysMax' | 'bytesMax'> & { low: string; keysMax: number },
+): Fields {
+  const fields: Uint8Array[] = []
+  const until = performance.now() + SLICE_MS
+  let bytesMax = PART_BYTES
+  do {
+    const part = readPart({ ...rest, bytesMax })
+    if ('code' in part) throw new RpcError(codeOf(part.code), part.message)
+    if (part.count > 0) fields.push(part.kvs)
+    bytesMax -= part.kvs.length
+    rest.keysMax = part.next === null ? 0 : rest.keysMax - part.count
+    rest.low = part.next ?? ''
+  } while (rest.keysMax > 0 && bytesMax > 0 && performance.now() < until)
+  return fields
+}
+
+/** Throws etcd's RpcError. */
+function check(request: RangeRequest): void {
+  const problem = checkCommand({ type: 'Range', request })
+  if (problem !== null) throw new RpcError(codeOf(problem.code), problem.message)
+  if (request.sortOrder === SORT_DESCEND || request.sortTarget !== BY_KEY)
+    throw new RpcError(Code.UNIMPLEMENTED, 'RangeStream does not support custom sort orders')
+  if (isFiltered(request))
+    throw new RpcError(Code.UNIMPLEMENTED, 'RangeStream does not support revision filters')
+}
+
+function messageWith(fields: Fields): Uint8Array {
+  const bytes = fields.reduce((sum, { length }) => sum + length, 0)
+  return concat([new Writer(16).byte(RANGE_RESPONSE_TAG).varint(bytes).finish(), ...fields])
+}
