@@ -121,7 +121,9 @@ describe('the quorate command line prints what etcdctl prints', () => {
         await etcdctl(target, ['del', 'w/1'])
         const count = format === 'simple' ? 10 : 30
         const bareOf = (lines: readonly string[]) =>
-          lines.slice(0, count).filter((line) => !/^"(ClusterID|MemberID|RaftTerm|Revision)"/.test(line))
+          lines
+            .slice(0, count)
+            .filter((line) => !/^"(ClusterID|MemberID|RaftTerm|Revision)"/.test(line))
         const [seen, expected] = await Promise.all([mine.lines(count), theirs.lines(count)])
         // With `fields` it is the id of the cluster. The member and the batches may differ.
         expect(seen[0]).toBe(expected[0])

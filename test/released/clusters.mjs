@@ -61,14 +61,14 @@ export async function changeMembers(cluster, build, version) {
     await newKey(cluster, build, 'new'),
   ])
   renameSync(pkiFile(cluster, 'new.key'), pkiFile(cluster, 'n2.key'))
-  await replaced.restart()
+  await replaced.restart({ program: programOf(build) })
   if (isBefore(version, '0.3.0')) return
   const added = cluster.add('n5')
   await signedChange(cluster, build, [
     ...['add', 'n5', '--public-key', await newKey(cluster, build, 'n5')],
     ...['--peer-urls', added.peerUrl, '--client-url', added.endpoint],
   ])
-  await added.restart()
+  await added.restart({ program: programOf(build) })
   const removed = cluster.node('n1').process
   removed.mayExit(0)
   await signedChange(cluster, build, ['remove', 'n1'])

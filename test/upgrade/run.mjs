@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { createCluster } from '../released/clusters.mjs'
 import { upgradeEmbedded } from './embedded.mjs'
+import { addAfterUpgrade } from './new-members.mjs'
 import { replaceDuringUpgrade } from './replacement.mjs'
 import { rollingUpgrade } from './rolling.mjs'
 import { upgradeWithUsers } from './users.mjs'
@@ -22,6 +23,7 @@ const BOTH = ['raft', 'pbft']
 const CASES = [
   { name: 'rolling', work: rollingUpgrade, versions: ALL, protocols: BOTH },
   { name: 'replacement', work: replaceDuringUpgrade, versions: ['0.1.0'], protocols: ['raft'] },
+  { name: 'new-members', work: addAfterUpgrade, versions: ALL.slice(2), protocols: BOTH },
   { name: 'users', work: upgradeWithUsers, versions: ALL.slice(1), protocols: BOTH },
   { name: 'embedded', work: upgradeEmbedded, versions: ALL.slice(1), protocols: BOTH },
 ]
