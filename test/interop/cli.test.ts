@@ -51,8 +51,7 @@ describe('the quorate command line prints what etcdctl prints', () => {
       const theirs = normalised(await etcdctl(etcd, args, input))
       const what = args.join(' ')
       expect.soft(mine.code === 0, `${what}: ${mine.stderr}`).toBe(theirs.code === 0)
-      if (theirs.code === 0)
-        expect.soft(mine.stdout, `quorate ${what}`).toBe(asIn34(theirs.stdout))
+      if (theirs.code === 0) expect.soft(mine.stdout, `quorate ${what}`).toBe(asIn34(theirs.stdout))
       else {
         const error = /etcdserver: .*/.exec(theirs.stderr)?.[0] ?? ''
         expect.soft(mine.stderr, `quorate ${what}`).toContain(error)

@@ -73,9 +73,15 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
   })
 
   it("stays within the client's prefix, and ends with its signal", async () => {
-    const within = new EtcdClient({ endpoints: [cluster.endpoint('n1')], keyPrefix: 'k/', ...TIMEOUTS })
+    const within = new EtcdClient({
+      endpoints: [cluster.endpoint('n1')],
+      keyPrefix: 'k/',
+      ...TIMEOUTS,
+    })
     onTestFinished(() => within.close())
-    expect(await merged(within.rangeStream('2', { prefix }))).toEqual(await within.range('2', { prefix }))
+    expect(await merged(within.rangeStream('2', { prefix }))).toEqual(
+      await within.range('2', { prefix }),
+    )
     const abort = new AbortController()
     const parts = member.rangeStream('l/', { prefix, signal: abort.signal })
     await parts.next()

@@ -23,7 +23,6 @@ import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type Prefixed, prefixedMethods } from './prefixed-methods.js'
 import { Responses } from './responses.js'
 
-
 /**
  * An endpoint that did not answer is used last for this time. A suspended process still accepts
  * connections.

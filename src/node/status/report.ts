@@ -1,11 +1,11 @@
 /** What a node reports about itself and its peers, for `status` and the dashboard. */
 
-import { etcdMembers } from '../members/etcd-ids.js'
 import { VERSION } from '../../base/version.js'
 import { featureSet, READABLE, releaseOf, unreadable } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import type { DriverStatus } from '../../replica/driver/setup.js'
+import { etcdMembers } from '../members/etcd-ids.js'
 import { endpointsOf, type KnownMember } from '../members/known.js'
 import type { Node } from '../node.js'
 import { expiryWarnings, firstEnd } from '../ports/tls.js'
