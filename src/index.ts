@@ -1,7 +1,7 @@
 /** A node inside your own process, with your own state machine. */
 
 export { VERSION } from './base/version.js'
-export type { ApplyContext, StateMachine } from './machine/state-machine.js'
+export type { ApplyContext, MachineIdentity, StateMachine } from './machine/state-machine.js'
 export { createNode } from './node/create-node.js'
 export type {
   EmbeddedNode,

@@ -1,9 +1,11 @@
 /** Sends one attempt to one node, as a separate call or on the node's stream. */
+
 import type { Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import { Consistency } from '../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../rpc/status.js'
 import type { Channels } from './channels.js'
+import { markOf } from './key-value-mark.js'
 import { QUERY, SUBMIT_COMMAND } from './methods.js'
 import { CommandStream } from './stream.js'
 import { type Verdict, verdictOfError } from './verdict.js'
@@ -31,7 +33,9 @@ export class Attempts {
       return
     }
     const { session, seq, ackedThrough, command } = request
-    const message = { command: { session, seq, ackedThrough, command, timeoutMs: 0 } }
+    const message = {
+      command: { session, seq, ackedThrough, command, timeoutMs: 0, keyValue: markOf(command) },
+    }
     const channel = this.#channels.to(to)
     this.#channels.call(channel, SUBMIT_COMMAND, message, { timeoutMs }).then(
       ({ answer }) => settle({ type: 'Answer', bytes: answer }),
@@ -41,7 +45,7 @@ export class Attempts {
 
   query(to: NodeId, query: Uint8Array, timeoutMs: number, settle: Settle): void {
     const channel = this.#channels.to(to)
-    const request = { query, consistency: Consistency.LINEARIZABLE }
+    const request = { query, consistency: Consistency.LINEARIZABLE, keyValue: markOf(query) }
     this.#channels.call(channel, QUERY, request, { timeoutMs }).then(
       ({ answer }) => settle({ type: 'Answer', bytes: answer }),
       (error: unknown) => settle(verdictOfError(asRpcError(error))),

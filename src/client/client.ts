@@ -3,6 +3,7 @@
  * the outcome is unknown. It connects only to the given endpoints, to those that nodes report as
  * the leader's, and to those that Q PBFT replicas have signed for an added one.
  */
+
 import { types } from 'node:util'
 import { concat } from '../base/bytes.js'
 import type { Operation } from '../consensus/client/state.js'
@@ -34,6 +35,7 @@ import { ClientError, ofRead } from './errors.js'
 import { Login } from './etcd/login.js'
 import { MEMBER_LIST } from './etcd/methods.js'
 import { KeyPrefix } from './key-prefix.js'
+import { markOf } from './key-value-mark.js'
 import * as kv from './kv.js'
 import {
   CAPTURE_INCIDENT,
@@ -401,7 +403,7 @@ export class Client {
     const timeoutMs = this.#timeoutOf(options)
     const first = this.#turn++ % this.endpoints.length
     const open = [...this.endpoints.slice(first), ...this.endpoints.slice(0, first)]
-    const request = { query, consistency: Consistency.STALE }
+    const request = { query, consistency: Consistency.STALE, keyValue: markOf(query) }
     const { attemptTimeoutMs } = this.#settings
     const { answer } = await retried({ repeat: 'read', timeoutMs, attemptTimeoutMs }, () => {
       options.signal?.throwIfAborted()

@@ -1,4 +1,5 @@
 /** Encodes the key-value store's commands and queries, and decodes their results. */
+
 import { types } from 'node:util'
 import { EMPTY } from '../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../base/utf8.js'
@@ -17,6 +18,7 @@ import { Code, toCode } from '../rpc/status.js'
 import { chunkLength, writeChunk } from '../rpc/wire.js'
 import { invalid, leaseId, oneOf, whole } from './arguments.js'
 import { ClientError } from './errors.js'
+import { marked } from './key-value-mark.js'
 import { REJECTIONS } from './verdict.js'
 
 /** A string stands for its UTF-8 bytes. */
@@ -156,21 +158,21 @@ function span(key: Bytes, options: { readonly rangeEnd?: Bytes; readonly prefix?
 }
 
 export function encodePut(request: PutRequest): Uint8Array {
-  return (
-    encodePlainPut(request) ?? encodeCommand(CommandTag.PUT, PutRequest.encode(request).finish())
+  return marked(
+    encodePlainPut(request) ?? encodeCommand(CommandTag.PUT, PutRequest.encode(request).finish()),
   )
 }
 
 export function encodeDelete(request: DeleteRangeRequest): Uint8Array {
-  return encodeCommand(CommandTag.DELETE_RANGE, DeleteRangeRequest.encode(request).finish())
+  return marked(encodeCommand(CommandTag.DELETE_RANGE, DeleteRangeRequest.encode(request).finish()))
 }
 
 export function encodeTxn(request: TxnRequest): Uint8Array {
-  return encodeCommand(CommandTag.TXN, TxnRequest.encode(request).finish())
+  return marked(encodeCommand(CommandTag.TXN, TxnRequest.encode(request).finish()))
 }
 
 export function encodeRange(request: RangeRequest): Uint8Array {
-  return encodeCommand(CommandTag.RANGE, RangeRequest.encode(request).finish())
+  return marked(encodeCommand(CommandTag.RANGE, RangeRequest.encode(request).finish()))
 }
 
 export const decodePut = (result: Uint8Array): PutResponse => decode(result, PutResponse)

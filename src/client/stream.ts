@@ -3,6 +3,7 @@
  * message, and each gets its own result. When the stream ends, the outcome of the commands on it is
  * unknown, and the next command opens a new one.
  */
+
 import type { Request } from '../consensus/contract.js'
 import type {
   Command,
@@ -11,6 +12,7 @@ import type {
 } from '../gen/quorate/v1/quorate.js'
 import type { RpcError } from '../rpc/status.js'
 import type { Channel, ClientStream } from '../rpc/types.js'
+import { markOf } from './key-value-mark.js'
 import { SUBMIT_COMMANDS } from './methods.js'
 import { type Verdict, verdictOfError, verdictOfResult } from './verdict.js'
 
@@ -48,7 +50,14 @@ export class CommandStream {
     ofSession.set(seq, settle)
     // The attempt was given up and sent again. The later one gets the result.
     earlier?.({ type: 'Indeterminate', reason: 'sent again', code: null })
-    this.#outgoing.push({ session, seq, ackedThrough, command, timeoutMs })
+    this.#outgoing.push({
+      session,
+      seq,
+      ackedThrough,
+      command,
+      timeoutMs,
+      keyValue: markOf(command),
+    })
     if (this.#flushing || this.#held) return
     this.#flushing = true
     setImmediate(() => {

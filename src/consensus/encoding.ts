@@ -1,10 +1,12 @@
 /** Encodes what both protocols write: names, members, configurations and snapshot metadata. */
+
 import { assert, present } from '../base/assert.js'
 import { utf8Decode } from '../base/utf8.js'
 import { Reader, type Writer } from '../base/varint.js'
 import type { Configuration, Member, MemberDetails, Request, SnapshotMeta } from './contract.js'
 import { decodeFeatures } from './features.js'
 import { decodeKeyChange } from './key-change.js'
+import { decodeVersion } from './machine-version.js'
 
 /** Maximum length of a received list. Longer ones are rejected before memory is allocated. */
 export const LIST_MAX: number = 1 << 20
@@ -185,7 +187,8 @@ export function readEnabling(r: Reader, requests: Request[]): Request[] | null {
   const marked = requests.map((request): Request => {
     const { session, command, readOnly } = request
     if (session !== 0 || command.length === 0 || readOnly === true) return request
-    known &&= decodeFeatures(command) !== null || decodeKeyChange(command) !== null
+    known &&=
+      (decodeFeatures(command) ?? decodeKeyChange(command) ?? decodeVersion(command)) !== null
     return { ...request, enables: true }
   })
   return known && marked.some((request) => request.enables === true) ? marked : null

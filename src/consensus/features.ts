@@ -42,6 +42,8 @@ export const FEATURES = {
   replicaChanges: '0.3.0',
   /** Sessions end with their user, and at a limit the client that holds the most loses its own. */
   userSessions: '0.4.0',
+  /** The command that raises the version of an embedder's machine, and that version in a snapshot. */
+  machineVersions: '0.4.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES

@@ -3,6 +3,7 @@
  * once, however often it is ordered. It applies entries in the order of the log and is identical on
  * all nodes.
  */
+
 import { assert } from '../base/assert.js'
 import { EMPTY, equalBytes } from '../base/bytes.js'
 import { finish, type Steps } from '../base/steps.js'
@@ -12,12 +13,15 @@ import {
   decodeFeatures,
   encodeFeatures,
   type Features,
+  featureSet,
   NO_FEATURES,
 } from '../consensus/features.js'
 import type { Index } from '../consensus/ids.js'
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
+import { decodeVersion, FIRST_VERSION } from '../consensus/machine-version.js'
 import { encodeAnswer, encodeOk, encodeOkInSteps } from './answers.js'
 import { Hasher } from './hash.js'
+import { identityOf, needsVersion } from './identity.js'
 import { MACHINE_LIMITS, type MachineLimits } from './limits.js'
 import type { StoredPages } from './pages/files.js'
 import { type Sender, Sessions } from './sessions.js'
@@ -26,6 +30,7 @@ import {
   type ApplyContext,
   type Checkpoint,
   demand,
+  type MachineIdentity,
   type MachineSteps,
   pagesOf,
   type StateMachine,
@@ -40,6 +45,8 @@ const UNANSWERED = Uint8Array.of(0)
 const FULL_SEED = 0x71
 
 export class SessionMachine {
+  /** Of the state machine's code. */
+  readonly identity: MachineIdentity
   readonly #inner: StateMachine
   readonly #steps: MachineSteps
   readonly #hasher = new Hasher()
@@ -48,6 +55,7 @@ export class SessionMachine {
   #features: Features = NO_FEATURES
   #appliedIndex: Index = 0
   #time = 0
+  #version: number = FIRST_VERSION
   #ordinal = 0
   /** Bytes of the answers to reads in the current entry. */
   #readBytes = 0
@@ -56,6 +64,7 @@ export class SessionMachine {
 
   constructor(inner: StateMachine, limits: MachineLimits = MACHINE_LIMITS) {
     this.#inner = inner
+    this.identity = identityOf(inner)
     this.#steps = stepsOf(inner)
     this.#limits = limits
     this.#sessions = new Sessions(limits)
@@ -89,6 +98,11 @@ export class SessionMachine {
     return this.#features
   }
 
+  /** The version of the state machine for the next entry. */
+  get version(): number {
+    return this.#version
+  }
+
   get hasPages(): boolean {
     return pagesOf(this.#inner) !== null
   }
@@ -117,7 +131,12 @@ export class SessionMachine {
     this.#time = Math.max(this.#time, entry.time)
     this.#sessions.expire(this.#time)
     this.#sessions.isFair = this.#features.has('userSessions')
-    const context = { index: entry.index, time: this.#time, features: this.#features }
+    const context = {
+      index: entry.index,
+      time: this.#time,
+      features: this.#features,
+      version: this.#version,
+    }
     const advancing = this.#steps.advanceInSteps(context)
     if (advancing !== null) yield* advancing
     this.#readBytes = 0
@@ -130,6 +149,11 @@ export class SessionMachine {
     this.#appliedIndex = entry.index
     this.#isBetweenEntries = true
     return answers
+  }
+
+  /** Throws what the state machine's `check` throws. */
+  check(command: Uint8Array, version: number): void {
+    if (typeof this.#inner.check === 'function') this.#inner.check(command, { version })
   }
 
   /** `signer`: the key whose rights the query has, if clients sign. */
@@ -186,6 +210,7 @@ export class SessionMachine {
     outer.number(this.#time).number(this.#ordinal)
     // Left out without features, so that the result is the same as in 0.1.0.
     if (this.#features.size > 0) outer.bytes(encodeFeatures(this.#features))
+    if (this.#version > FIRST_VERSION) outer.number(this.#version)
     return `${this.#inner.hash()}:${outer.finish().hex()}`
   }
 
@@ -216,6 +241,7 @@ export class SessionMachine {
       time: this.#time,
       ordinal: this.#ordinal,
       features: this.#features,
+      version: this.#version,
     }
     return writeSnapshot(place, { view, inner, onClose: () => sessions.close(view) }, this.#limits)
   }
@@ -236,12 +262,18 @@ export class SessionMachine {
       demand(paged !== null, 'a checkpoint of the key-value store, which is another state machine')
       return paged.restorePages(inner, stored)
     }
-    const { place, sessions } = yield* readSnapshot(chunks, restore, this.#limits)
+    const { place, sessions } = yield* readSnapshot(
+      chunks,
+      restore,
+      this.#limits,
+      this.identity.version,
+    )
     this.#sessions = sessions
     this.#appliedIndex = place.appliedIndex
     this.#time = place.time
     this.#ordinal = place.ordinal
     this.#features = place.features
+    this.#version = place.version ?? FIRST_VERSION
   }
 
   #applyRequest(
@@ -313,11 +345,23 @@ export class SessionMachine {
   #enable(command: Uint8Array): Uint8Array {
     // An earlier release cannot read a log with another key of a replica.
     const change = decodeKeyChange(command)
-    const features = change === null ? decodeFeatures(command) : featuresOf(change)
+    const features =
+      change === null ? (decodeFeatures(command) ?? this.#raise(command)) : featuresOf(change)
     assert(features !== null, 'a node never accepts an entry with a feature that it cannot read')
     const all = new Set([...this.#features, ...features])
     if (all.size > this.#features.size) this.#features = all
     return encodeOk(encodeFeatures(this.#features))
+  }
+
+  /** Returns the features that a higher version needs, or null if the command names none. */
+  #raise(command: Uint8Array): Features | null {
+    const version = decodeVersion(command)
+    if (version === null) return null
+    // This node went back to older code while the entry was under way.
+    if (version > this.identity.version)
+      throw new Error(needsVersion(version, this.identity.version))
+    this.#version = Math.max(this.#version, version)
+    return featureSet(['upgrade', 'machineVersions'])
   }
 
   /**

@@ -2,6 +2,7 @@
  * A snapshot of the whole machine: a head, the sessions, the state machine's chunks as it returned
  * them, and an end.
  */
+
 import { latin1Decode } from '../base/latin1.js'
 import type { Steps } from '../base/steps.js'
 import { utf8Encode } from '../base/utf8.js'
@@ -12,7 +13,14 @@ import {
   type Features,
   NO_FEATURES,
 } from '../consensus/features.js'
+import {
+  decodeVersion,
+  encodeVersion,
+  FIRST_VERSION,
+  VERSION_MAX,
+} from '../consensus/machine-version.js'
 import { FrameReader, FrameWriter } from './frames.js'
+import { needsVersion } from './identity.js'
 import type { MachineLimits } from './limits.js'
 import { SessionsReader, writeSessions } from './session-records.js'
 import { Sessions, type SessionsView } from './sessions.js'
@@ -28,6 +36,8 @@ const CHUNK = 3
  * snapshot.
  */
 const FEATURES = 4
+/** Follows them once the state machine's version has risen. */
+const VERSION = 5
 
 /** The position in the order of entries. */
 export interface SnapshotPosition {
@@ -35,6 +45,8 @@ export interface SnapshotPosition {
   readonly time: number
   readonly ordinal: number
   readonly features: Features
+  /** Of the state machine. Default: the first. */
+  readonly version?: number
 }
 
 /** What is written: captured before, and released with `onClose`. */
@@ -102,6 +114,8 @@ function* writePieces(
   const head = new Writer(64).raw(MAGIC).varint(place.appliedIndex).varint(place.time)
   yield* frames.frame(HEAD, head.varint(place.ordinal).varint(view.size).finish())
   if (place.features.size > 0) yield* frames.frame(FEATURES, encodeFeatures(place.features))
+  const { version = FIRST_VERSION } = place
+  if (version > FIRST_VERSION) yield* frames.frame(VERSION, encodeVersion(version))
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
   for (let next = first; next.done !== true; next = chunks.next()) {
     demandBytes(next.value, 'snapshot')
@@ -112,12 +126,13 @@ function* writePieces(
 
 /**
  * Reads everything into a new table, and lets the state machine restore itself last. It receives
- * the end of the chunks only after the checksum was verified.
+ * the end of the chunks only after the checksum was verified. `versionMax`: that of its code.
  */
 export function* readSnapshot(
   chunks: Iterable<Uint8Array>,
   restore: MachineSteps['restoreInSteps'],
   limits: MachineLimits,
+  versionMax: number = VERSION_MAX,
 ): Steps<{ place: SnapshotPosition; sessions: Sessions }> {
   const frames = new FrameReader(chunks)
   const head = frames.next()
@@ -126,7 +141,11 @@ export function* readSnapshot(
   let next = frames.next()
   const features = next?.kind === FEATURES ? readFeatures(next.payload) : NO_FEATURES
   if (features.size > 0) next = frames.next()
-  const place = { ...at, features }
+  const version = next?.kind === VERSION ? decodeVersion(next.payload) : FIRST_VERSION
+  demand(version !== null, 'malformed version of the state machine')
+  demand(version <= versionMax, needsVersion(version, versionMax))
+  if (version > FIRST_VERSION) next = frames.next()
+  const place = { ...at, features, version }
   const sessions = new Sessions(limits)
   const reader = new SessionsReader(sessions, place.ordinal, place.time)
   for (; next !== null && next.kind === SESSIONS; next = frames.next()) {

@@ -12,8 +12,16 @@ import type { PageWrite, StoredPages } from './pages/files.js'
 export interface ApplyContext {
   /** Position in the replicated log. */
   readonly index: number
-  /** Agreed time in ms, the only clock. It never goes back. */
+  /**
+   * Agreed time in ms, the only clock. It never goes back. Over Raft it is no date: it starts near 0
+   * and stands still without a leader. Put a date into the command if you need one.
+   */
   readonly time: number
+  /**
+   * The version of the machine whose rules apply to this entry, on every node and at every replay.
+   * A node always sets it; it is 1 until the cluster has raised it (`StateMachine.identity`).
+   */
+  readonly version?: number
   /**
    * Features that Quorate's own formats may use (consensus/features.ts), the same on every node for
    * one entry. Your state machine can ignore it.
@@ -25,7 +33,27 @@ export interface ApplyContext {
   readonly principal?: Uint8Array
 }
 
+export interface MachineIdentity {
+  /** Up to 64 letters, digits and characters of `_@./-`. Directories and peers refuse another name. */
+  readonly name: string
+  /** A whole number from 1. Raise it with each change of what a command does or returns. */
+  readonly version: number
+}
+
 export interface StateMachine {
+  /**
+   * Once all members have a higher version, `context.version` rises at one index, and older code is
+   * refused from then on.
+   *
+   *     identity = { name: 'seats', version: 2 }
+   *     apply(command, { version }) { const price = version >= 2 ? 12 : 10; ... }
+   */
+  readonly identity?: MachineIdentity
+  /**
+   * Throws to keep a command out of the log. It runs on the node that receives the command, and must
+   * neither read nor change the state. The command is applied with `context.version` or a later one.
+   */
+  check?(command: Uint8Array, context: { readonly version: number }): void
   /**
    * Called for each entry before its commands, even if it has none: time has advanced to
    * `context.time`.

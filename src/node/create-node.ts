@@ -1,5 +1,7 @@
 import { setMaxListeners } from 'node:events'
+import { types } from 'node:util'
 import type { EtcdClient } from '../client/etcd/client.js'
+import { identityOf, identityProblem } from '../machine/identity.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { NodeError } from '../replica/errors.js'
 import type { EmbeddedNode, QuorateNodeStatus } from './embedded/api.js'
@@ -74,7 +76,7 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   }
 }
 
-function statusOf({ replica, protocol, members }: Node): QuorateNodeStatus {
+function statusOf({ replica, protocol, members, status }: Node): QuorateNodeStatus {
   const { core, leader, term } = replica
   // The store keeps its hash up to date. Another machine may have to read all of its state.
   let stateHash = replica.kv === null ? undefined : (replica.stateHash() ?? '')
@@ -90,6 +92,8 @@ function statusOf({ replica, protocol, members }: Node): QuorateNodeStatus {
       return stateHash
     },
     formed: core !== undefined,
+    machineVersion: members.machines.version,
+    warnings: [...status.warnings.values()],
   }
 }
 
@@ -106,6 +110,10 @@ const METHODS = ['apply', 'query', 'snapshot', 'restore', 'hash'] as const
 function take(machine: StateMachine): void {
   const missing = METHODS.filter((name) => typeof machine[name] !== 'function')
   if (missing.length > 0) throw new NodeError(2, `machine: it has no method ${missing.join(', ')}`)
+  const problem = types.isAsyncFunction(machine.check)
+    ? 'check cannot be async: it has to throw before the command is sent'
+    : identityProblem(identityOf(machine))
+  if (problem !== null) throw new NodeError(2, `machine: ${problem}`)
   if (taken.has(machine))
     throw new NodeError(
       2,

@@ -1,12 +1,14 @@
 /** The first phase of a node: it opens its files and ports, and connects to its peers. */
 
 import type { Log } from '../base/log.js'
+import { identityOf } from '../machine/identity.js'
 import { KvMachine } from '../machine/kv/kv-machine.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { dataRefused } from '../replica/errors.js'
 import type { Storage } from '../replica/storage.js'
 import { CallTally } from '../rpc/call-tally.js'
 import type { NodeConfig } from './config.js'
+import { machineRefusal } from './data/machine-record.js'
 import { openDirectory, openFiles } from './data/storage.js'
 import type { Host } from './host/host.js'
 import { CLOSE_GRACE_MS, type Life } from './life.js'
@@ -43,6 +45,11 @@ export async function open<M extends Typed, R extends Typed>(
   const { log, life, host, machine = new KvMachine() } = parts
   const tls = openTls(given, log, life.closed)
   const dataDir = await openDirectory(given, life, host.disk)
+  const refusal = machineRefusal(dataDir, identityOf(machine))
+  if (refusal !== null) {
+    await dataDir.uncount()
+    throw refusal
+  }
   const { newCluster, restoredFrom, formed: hasFormed } = dataDir.identity
   if (newCluster?.isComplete === false)
     throw dataRefused('--force-new-cluster was interrupted: start this node with it once more')

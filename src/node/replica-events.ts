@@ -25,6 +25,7 @@ export function replicaEvents(node: Node): ReplicaEvents {
       if (replica.core !== undefined) members.follow(replica.core)
       status.tick(now)
       enableFirst(now)
+      members.machines.tick(now)
     },
     applied: (entry, answers, ms) => {
       metrics.applied(ms / 1_000)

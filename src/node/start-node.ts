@@ -7,9 +7,11 @@
 import { type Log, SILENT } from '../base/log.js'
 import { addedAt } from '../consensus/ids.js'
 import { AlarmType } from '../gen/etcd/api/etcdserverpb/rpc.js'
+import { identityOf, STORE } from '../machine/identity.js'
 import { pagesOf, type StateMachine } from '../machine/state-machine.js'
 import { Replica } from '../replica/replica.js'
 import type { NodeConfig } from './config.js'
+import { recordMachine } from './data/machine-record.js'
 import { recoverCore } from './data/storage.js'
 import { type Host, realHost } from './host/host.js'
 import { logShare } from './host/memory.js'
@@ -70,7 +72,10 @@ export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promi
   const config = await withMembers(given, log, host)
   const all = { ...parts, log, host }
   const hasPages = parts.machine === undefined || pagesOf(parts.machine) !== null
-  return withProtocol(config, { host, log, hasPages }, (protocol) => start(config, protocol, all))
+  const { version } = parts.machine === undefined ? STORE : identityOf(parts.machine)
+  return withProtocol(config, { host, log, hasPages, version }, (protocol) =>
+    start(config, protocol, all),
+  )
 }
 
 /**
@@ -167,9 +172,10 @@ async function run<M extends Typed, R extends Typed>(opened: Opened<M, R>): Prom
 
 /** Hands leadership over and lets calls in progress end before the node stops. */
 async function leave<M extends Typed, R extends Typed>(
-  { node: { config, data }, clients }: Opened<M, R>,
+  { node, clients }: Opened<M, R>,
   replica: Replica<M, R>,
 ): Promise<void> {
+  const { config, data } = node
   const callsEndAt = performance.now() + CALLS_MS_MAX
   const msMax = Math.min(config.timing.electionTimeoutMs, HAND_OVER_MS_MAX)
   await new Promise<void>((done) => replica.leave(msMax, done))
@@ -179,4 +185,5 @@ async function leave<M extends Typed, R extends Typed>(
   // Features may have been enabled since the last tick. The data directory must list them, so
   // that a release that cannot read them refuses it.
   data.recordFeatures()
+  recordMachine(node)
 }

@@ -42,7 +42,8 @@ function commandLength(command: Command): number {
     (command.auth === undefined ? 0 : chunkLength(command.auth.length)) +
     (command.readOnly === undefined ? 0 : 2) +
     (command.manifest === undefined ? 0 : chunkLength(command.manifest.length)) +
-    (command.unordered === undefined ? 0 : 2)
+    (command.unordered === undefined ? 0 : 2) +
+    (command.keyValue === undefined ? 0 : 2)
   )
 }
 
@@ -55,7 +56,8 @@ function writeCommand(out: Uint8Array, at: number, command: Command): number {
   if (command.auth !== undefined) at = writeChunk(out, at, 6, command.auth)
   if (command.readOnly !== undefined) at = writeOptional(out, at, 7, Number(command.readOnly))
   if (command.manifest !== undefined) at = writeChunk(out, at, 8, command.manifest)
-  return command.unordered === undefined ? at : writeOptional(out, at, 9, Number(command.unordered))
+  if (command.unordered !== undefined) at = writeOptional(out, at, 9, Number(command.unordered))
+  return command.keyValue === undefined ? at : writeOptional(out, at, 10, Number(command.keyValue))
 }
 
 function encodeOne(message: SubmitCommandRequest): Uint8Array {
@@ -133,6 +135,7 @@ function readCommand(r: Reader, length: number): Command | null {
   let readOnly: boolean | undefined
   let manifest: Uint8Array | undefined
   let unordered: boolean | undefined
+  let keyValue: boolean | undefined
   while (r.at < to && r.ok) {
     const field = r.byte()
     if (field === tag(1, VARINT)) session = r.varint()
@@ -144,10 +147,22 @@ function readCommand(r: Reader, length: number): Command | null {
     else if (field === tag(7, VARINT)) readOnly = r.varint() !== 0
     else if (field === tag(8, BYTES)) manifest = r.chunk()
     else if (field === tag(9, VARINT)) unordered = r.varint() !== 0
+    else if (field === tag(10, VARINT)) keyValue = r.varint() !== 0
     else return null
   }
   if (!r.ok || r.at !== to || timeoutMs > 0xffff_ffff) return null
-  return { session, seq, ackedThrough, command, timeoutMs, auth, readOnly, manifest, unordered }
+  return {
+    session,
+    seq,
+    ackedThrough,
+    command,
+    timeoutMs,
+    auth,
+    readOnly,
+    manifest,
+    unordered,
+    keyValue,
+  }
 }
 
 export const submitCommandRequestCodec: Codec<SubmitCommandRequest> = {

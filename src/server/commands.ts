@@ -24,11 +24,15 @@ export function refusal(
   if (session !== 0 && seq === 0) return 'seq starts at 1'
   if (session !== 0 && seq <= ackedThrough)
     return 'acked_through covers seq: its answer was already acknowledged'
-  if (node.requests.signed != null) return node.requests.signed.refusal(request, isUnordered)
+  const { signed } = node.requests
   // Raft's log does not store these fields, and a query would be read from it as a command.
-  if ((command.auth ?? command.readOnly ?? command.manifest) !== undefined)
+  if (signed == null && (command.auth ?? command.readOnly ?? command.manifest) !== undefined)
     return "this cluster runs Raft: auth, read_only and manifest are PBFT's"
-  return null
+  return (
+    signed?.refusal(request, isUnordered) ??
+    node.requests.machineRefusal?.(command.keyValue === true, request) ??
+    null
+  )
 }
 
 /**

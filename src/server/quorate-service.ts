@@ -123,6 +123,8 @@ function query(
   context: CallContext,
   run: (query: Uint8Array) => Promise<Uint8Array>,
 ): Promise<QueryResponse> {
+  const reason = node.requests.machineRefusal?.(request.keyValue === true) ?? null
+  if (reason !== null) throw invalid(reason)
   const ask = async () => {
     // Entries may be applied before a long query ends, which does not see them.
     const appliedIndex = node.replica.appliedIndex()

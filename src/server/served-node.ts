@@ -33,6 +33,11 @@ export interface ServedRequests {
   readonly commandBytesMax: number
   /** Null with Raft, where nothing is signed. */
   readonly signed?: SignedSubmissions | null
+  /**
+   * Returns why the state machine does not take a client's call, or null. `isKeyValue`: the client has
+   * marked it as one of the key-value store.
+   */
+  machineRefusal?(isKeyValue: boolean, request?: Request): string | null
   submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void
   read(timeoutMs: number, done: ReadDone, way?: Way): void
   /**

@@ -104,6 +104,8 @@ export const BUGS: Bugs = {
     file: 'machine/snapshot.ts',
     find: `varint(view.size).finish())
   if (place.features.size > 0) yield* frames.frame(FEATURES, encodeFeatures(place.features))
+  const { version = FIRST_VERSION } = place
+  if (version > FIRST_VERSION) yield* frames.frame(VERSION, encodeVersion(version))
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
 `,
     replace: `varint(0).finish())

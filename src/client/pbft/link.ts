@@ -2,12 +2,14 @@
  * The connection to one replica: a stream for commands and for replies to requests under this
  * client's key. It is opened when first needed, and again after it was lost.
  */
+
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Command, Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel } from '../../rpc/types.js'
 import { asRpcError } from '../attempts.js'
+import { markOf } from '../key-value-mark.js'
 import { takeMessage } from '../stream.js'
 import {
   type CommandStream,
@@ -222,6 +224,7 @@ function toCommand(request: Outgoing): Command {
     ackedThrough,
     command,
     timeoutMs: 0,
+    keyValue: markOf(command),
     ...(auth === undefined ? {} : { auth }),
     ...(readOnly === undefined ? {} : { readOnly }),
     ...(manifest === undefined ? {} : { manifest }),

@@ -1,4 +1,5 @@
 /** The replicated key-value store with etcd's rules, as a state machine. */
+
 import { latin1Decode } from '../../base/latin1.js'
 import { finish, type Steps } from '../../base/steps.js'
 import type { Features } from '../../consensus/features.js'
@@ -7,10 +8,12 @@ import type { AuthStore } from '../auth/auth-store.js'
 import { type Call, type Caller, callerOfKey, decodeCall } from '../auth/caller.js'
 import { permit, permitRange } from '../auth/permit.js'
 import { isAuthQuery } from '../auth/requests.js'
+import { STORE } from '../identity.js'
 import type { StoredPages } from '../pages/files.js'
 import type {
   ApplyContext,
   Checkpoint,
+  MachineIdentity,
   MachineSteps,
   PagedMachine,
   StateMachine,
@@ -70,6 +73,7 @@ const HASH_ENTRIES = 1_024
 const HASHES_MAX = 8
 
 export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
+  readonly identity: MachineIdentity = STORE
   #store: Store
   readonly #newVersions: (() => Versions) | undefined
   readonly #put = new PutFields()

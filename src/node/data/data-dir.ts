@@ -19,6 +19,7 @@ import {
 } from '../../consensus/features.js'
 import { addedAt } from '../../consensus/ids.js'
 import type { ProtocolName } from '../../consensus/protocols.js'
+import type { MachineIdentity } from '../../machine/state-machine.js'
 import { dataRefused, diskFailed } from '../../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../../wal/refusal.js'
 import { type Disk, type Lock, realDisk } from '../host/disk.js'
@@ -63,6 +64,8 @@ export interface DataDirIdentity extends Owner, Mark {
    * read this directory.
    */
   readonly features: Features
+  /** The state machine, with the version that the cluster has reached (machine-record.ts). */
+  readonly machine?: MachineIdentity | undefined
   /** Set by `--force-new-cluster`. `clusterId` above is then that of the cluster before. */
   readonly newCluster?: NewCluster | undefined
 }
@@ -145,6 +148,12 @@ export class DataDir {
   /** Resolves once this is on disk. */
   setFeatures(features: Features): Promise<void> {
     this.#identity = { ...this.#identity, features }
+    return this.#writeBehind()
+  }
+
+  /** Resolves once this is on disk. */
+  setMachine(machine: MachineIdentity): Promise<void> {
+    this.#identity = { ...this.#identity, machine }
     return this.#writeBehind()
   }
 
@@ -315,13 +324,22 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
   if (refused !== undefined && typeof refused !== 'string') return null
   const features = featureSet(isJson(enabled) ? Object.keys(enabled).filter(isFeature) : [])
   const newCluster = newClusterOf(value.newCluster)
-  if (newCluster === null) return null
+  const machine = machineOf(value.machine)
+  if (newCluster === null || machine === null) return null
   const isNew = value.isNew === true || undefined
   const firstIncarnation =
     typeof value.firstIncarnation === 'number' ? value.firstIncarnation : undefined
   const formedBy = Object.values(FEATURES).find((release) => release === value.formedBy)
   const of = { clusterId, nodeId, uid, firstIncarnation, restoredFrom, newCluster, isNew, formedBy }
-  return { format, ...of, protocol, formed, starts, refused, features }
+  return { format, ...of, protocol, formed, starts, refused, features, machine }
+}
+
+/** Returns undefined if there is none, or null if it is damaged. */
+function machineOf(value: unknown): MachineIdentity | undefined | null {
+  if (value === undefined) return undefined
+  if (!isJson(value)) return null
+  const { name, version } = value
+  return typeof name === 'string' && typeof version === 'number' ? { name, version } : null
 }
 
 /** Returns undefined if there is none, or null if it is damaged. */

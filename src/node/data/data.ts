@@ -1,10 +1,12 @@
 /** What a node does for its data by itself, with or without a client port. */
+
 import { releaseOf, unreadable } from '../../consensus/features.js'
 import type { Backups } from '../../server/etcd/backups.js'
 import type { Wal } from '../../wal/wal.js'
 import type { Node } from '../node.js'
 import { backupsOf } from './backups.js'
 import { DiskGuard } from './disk-guard.js'
+import { recordMachine } from './machine-record.js'
 import { StateChecks } from './state-checks.js'
 import { StoreMaintenance } from './store-maintenance.js'
 
@@ -38,6 +40,7 @@ export class Data {
   tick(now: number): void {
     const { dataDir, replica, life } = this.#node
     this.recordFeatures()
+    recordMachine(this.#node)
     if (!dataDir.identity.formed && replica.appliedIndex() > 0) dataDir.setFormed().catch(life.fail)
     this.store?.tick(now)
     this.#checks?.tick(now)

@@ -12,6 +12,10 @@ export interface QuorateNodeStatus {
   /** A machine of your own is hashed when this field is first read, as that may take long. */
   readonly stateHash: string
   readonly formed: boolean
+  /** The version of your machine with which the cluster executes commands. */
+  readonly machineVersion?: number
+  /** What an operator should put right, a sentence each, such as states that differ. */
+  readonly warnings?: readonly string[]
 }
 
 export interface QuorateNode {
@@ -25,7 +29,8 @@ export interface QuorateNode {
   /**
    * Replicates a command, executes it exactly once and resolves with the machine's result once this
    * node has applied it. Waits for a leader if none is known; `timeoutMs` limits the total time.
-   * Rejects with a SubmitError, whose `outcome` tells whether the command may have been executed.
+   * Rejects with a SubmitError, whose `outcome` tells whether the command may have been executed,
+   * or with what the machine's `check` throws.
    */
   submit(command: Uint8Array, options?: { readonly timeoutMs?: number }): Promise<Uint8Array>
   /**

@@ -32,8 +32,15 @@ export function commandsOf(
       // Copied because the command can still be in use after a timeout, when the caller may
       // reuse its buffer.
       const copy = new Uint8Array(command)
-      const send = (leftMs: number) => client.submit(node.requests.ownCommand(copy), leftMs)
-      return resultOf(await inTurn(copy.length, timeoutMs, send))
+      const send = (leftMs: number) => {
+        node.requests.check(copy)
+        return client.submit(node.requests.ownCommand(copy), leftMs)
+      }
+      return resultOf(
+        await inTurn(copy.length, timeoutMs, (leftMs) =>
+          node.members.machines.holdsFirstCommand ? onceRaised(node, leftMs, send) : send(leftMs),
+        ),
+      )
     },
     async query(
       query,
@@ -90,6 +97,22 @@ export async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void
   const why = node.status.catchingUp()
   const { leader } = node.replica
   if (why !== null) throw new SubmitError('NotLeader', why, leader && node.members.nameOf(leader))
+}
+
+/** The first command of a cluster is checked with the version that will apply it. */
+async function onceRaised(
+  node: Node,
+  timeoutMs: number,
+  send: (leftMs: number) => Promise<CommandOutcome>,
+): Promise<CommandOutcome> {
+  const notSent = { type: 'NotLeader', leader: null } as const
+  if (node.replica.leader === null) return notSent
+  const end = performance.now() + timeoutMs
+  const late = new AbortController()
+  const tooLate = sleep(Math.min(timeoutMs, TIMER_MS_MAX), notSent, { signal: late.signal })
+  const refusal = await Promise.race([node.members.machines.raise(), tooLate])
+  late.abort()
+  return refusal ?? send(end - performance.now())
 }
 
 /** Repeats a request that was not executed because no leader was known, as soon as there is one. */

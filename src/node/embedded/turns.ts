@@ -13,7 +13,7 @@ export class Turns {
   readonly #waiting = new Set<() => void>()
   #waitingBytes = 0
 
-  /** `send` gets the time that is left, and never rejects. */
+  /** `send` gets the time that is left. */
   run(
     bytes: number,
     timeoutMs: number,
@@ -52,14 +52,13 @@ export class Turns {
   #count(bytes: number, sent: Promise<CommandOutcome>): Promise<CommandOutcome> {
     this.#running.count++
     this.#running.bytes += bytes
-    return sent.then((outcome) => {
+    return sent.finally(() => {
       this.#running.count--
       this.#running.bytes -= bytes
       for (const begin of this.#waiting) {
         if (!this.#hasRoom) break
         begin()
       }
-      return outcome
     })
   }
 }

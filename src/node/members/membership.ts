@@ -1,4 +1,5 @@
 /** The members of the cluster as a node knows them. How they change depends on the protocol. */
+
 import type { Configuration, CoreStatus, Member } from '../../consensus/contract.js'
 import { type Features, READABLE, releaseOf, unreadable } from '../../consensus/features.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
@@ -11,15 +12,18 @@ import type { Node } from '../node.js'
 import type { SignedChanges } from '../protocols/signed-changes.js'
 import { Forming } from './forming.js'
 import type { KnownMember } from './known.js'
+import { Machines } from './machines.js'
 
 export abstract class Membership implements ServedMembers {
   readonly forming: Forming
+  readonly machines: Machines
   protected readonly node: Node
   #ownEndpoint = ''
 
   constructor(node: Node) {
     const { life, dataDir, replica } = node
     this.node = node
+    this.machines = new Machines(node)
     this.forming = new Forming(node.protocol, {
       announce: (bytes) => node.communicator.setBootstrap(bytes),
       waits: (why) => {

@@ -45,6 +45,7 @@ export function communicatorOf(node: Node, seed: number): Communicator {
       groupId: 0,
     },
     peers,
+    machines: members.machines,
     network: node.host.network,
     ...(node.tls.toPeers === null ? {} : { tls: node.tls.toPeers }),
     clusterToken: config.clusterToken,

@@ -4,15 +4,24 @@ import type { NodeConfig } from '../config.js'
 import type { Host } from '../host/host.js'
 import type { NodeProtocol, Typed } from './protocol.js'
 
-/** `hasPages`: whether the state machine writes checkpoints. Throws NodeError. */
+interface Given {
+  readonly host: Host
+  readonly log: Log
+  /** Whether the state machine writes checkpoints. */
+  readonly hasPages: boolean
+  /** Of the state machine's code. */
+  readonly version: number
+}
+
+/** Throws NodeError. */
 export async function withProtocol<T>(
   config: NodeConfig,
-  { host, log, hasPages }: { readonly host: Host; readonly log: Log; readonly hasPages: boolean },
+  { host, log, hasPages, version }: Given,
   use: <M extends Typed, R extends Typed>(protocol: NodeProtocol<M, R>) => Promise<T>,
 ): Promise<T> {
   if (config.protocol === 'pbft') {
     const { pbftOf } = await host.outside(() => import('./pbft.js'))
-    return use(pbftOf(config, log))
+    return use(pbftOf(config, log, version))
   }
   const { raftOf } = await host.outside(() => import('./raft.js'))
   return use(raftOf(config, host.memory.maxBytes, hasPages))

@@ -8,6 +8,7 @@ import { admitMessage } from '../../consensus/authentication/admit-message.js'
 import { CommitMacs, readMaced } from '../../consensus/authentication/commit-macs.js'
 import type { Evidence } from '../../consensus/authentication/evidence.js'
 import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
+import { raisesAbove } from '../../consensus/machine-version.js'
 import type { Commit, Message } from '../../consensus/pbft/messages.js'
 import type { State } from '../../consensus/pbft/state.js'
 import { protocols } from '../../consensus/protocols.js'
@@ -22,6 +23,8 @@ interface CodecSetup {
   readonly signing: Signing
   readonly evidence: Evidence
   readonly log: Log
+  /** The highest that this replica's state machine has. */
+  readonly machineVersion: number
   /**
    * Whether fault injection makes this replica Byzantine. It then also sends messages that prove
    * nothing.
@@ -40,7 +43,14 @@ interface PbftCodec {
   decode(bytes: Uint8Array, state: State | null): Message | null | 'unneeded'
 }
 
-export function pbftCodec({ name, signing, evidence, log, isByzantine }: CodecSetup): PbftCodec {
+export function pbftCodec({
+  name,
+  signing,
+  evidence,
+  log,
+  isByzantine,
+  machineVersion,
+}: CodecSetup): PbftCodec {
   const { keyring, replicaKeys, voice } = signing
   const newMacs = () =>
     new CommitMacs(
@@ -71,9 +81,19 @@ export function pbftCodec({ name, signing, evidence, log, isByzantine }: CodecSe
       const maced = readMaced(bytes)
       const message = maced === null ? null : protocols.pbft.decodeMessage(maced.bytes)
       if (maced === null || message === null) return null
+      if (needsLaterMachine(message, machineVersion)) return 'unneeded'
       if (state === null) return keyring.admit(message)
       const isVouchedFor = (commit: Commit) => macs.isVouchedFor(commit, maced)
       return admitMessage(state, message, { keyring, evidence, isVouchedFor })
     },
   }
+}
+
+/**
+ * A replica neither proposes nor prepares a version that it lacks. Otherwise one faulty replica could
+ * have a version ordered that nobody has, and all would stop at that entry.
+ */
+function needsLaterMachine(message: Message, version: number): boolean {
+  if (message.type === 'Forward') return raisesAbove(version, message.requests)
+  return message.type === 'PrePrepare' && raisesAbove(version, message.batch?.requests ?? [])
 }

@@ -23,6 +23,7 @@ import {
   type KeyChange,
   membersBefore,
 } from '../../consensus/key-change.js'
+import { FIRST_VERSION } from '../../consensus/machine-version.js'
 import { encodeEpochProof } from '../../consensus/pbft/codec.js'
 import { isEpochDurable } from '../../consensus/pbft/epochs.js'
 import {
@@ -72,7 +73,11 @@ const TRIAL_FACTOR = 30
 const TENURE_FACTOR = 600
 
 /** Throws NodeError if keys are missing, invalid or do not belong to this node. */
-export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalRecord> {
+export function pbftOf(
+  config: NodeConfig,
+  log: Log,
+  machineVersion: number = FIRST_VERSION,
+): NodeProtocol<Message, WalRecord> {
   const { pbft: keys } = config
   if (keys === null) throw new NodeError(USAGE, 'PBFT needs keys: a cluster file and a key file')
   const clusterId = clusterIdOf(config.clusterToken, initialNames(config))
@@ -90,7 +95,7 @@ export function pbftOf(config: NodeConfig, log: Log): NodeProtocol<Message, WalR
   )
   log.info({ library: fastest.library }, 'chose the library for signatures')
   const codec = pbftCodec({
-    ...{ name: config.name, signing, evidence, log },
+    ...{ name: config.name, signing, evidence, log, machineVersion },
     isByzantine: () => byzantine?.areOn === true,
   })
   const epochs = new PeerEpochs({ name: config.name, keys: replicaKeys, proofs, log })

@@ -1,5 +1,7 @@
 /** Takes commands, reads and queries to the replica, whichever way they have come into the node. */
+import { messageOf } from '../../base/error-code.js'
 import type { Request } from '../../consensus/contract.js'
+import { machineCalled } from '../../machine/identity.js'
 import type { ReadDone, SubmitDone } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
 import type { UsersParts } from '../../server/etcd/auth-service.js'
@@ -15,6 +17,8 @@ import { usersOf } from './users.js'
 
 /** Number of sessions that share the commands, as each keeps a limited number of answers. */
 const SESSIONS = 4
+/** Of a machine's reason for a refusal, which may quote the command and has to fit into a header. */
+const REASON_CHARS_MAX = 500
 
 export class Requests implements ServedRequests {
   readonly commandTimeoutMs: number
@@ -61,7 +65,40 @@ export class Requests implements ServedRequests {
     return kv === null || this.signed !== null ? command : ownCommand(command, kv.auth)
   }
 
+  /** Throws what the state machine throws for a command that must not enter the log. */
+  check(command: Uint8Array): void {
+    const { replica, members } = this.#node
+    replica.machine.check(command, members.machines.version)
+  }
+
+  machineRefusal(isKeyValue: boolean, request?: Request): string | null {
+    const { kv, machine } = this.#node.replica
+    if (kv !== null) return null
+    if (isKeyValue)
+      return `this cluster runs ${machineCalled(machine.identity.name)}, not the key-value store`
+    if (request === undefined || request.session === 0 || request.readOnly === true) return null
+    try {
+      this.check(request.command)
+      return null
+    } catch (error) {
+      return `the state machine refuses the command: ${messageOf(error).slice(0, REASON_CHARS_MAX)}`
+    }
+  }
+
   submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {
+    const { members, life } = this.#node
+    const opensSession = request.session === 0 && request.enables !== true
+    if (!opensSession || !members.machines.holdsFirstCommand)
+      return this.#submit(request, timeoutMs, done, way)
+    members.machines
+      .raise()
+      .then((refusal) =>
+        refusal === null ? this.#submit(request, timeoutMs, done, way) : done(refusal),
+      )
+      .catch(life.fail)
+  }
+
+  #submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {
     const { replica, status, data } = this.#node
     if (replica.running === null) return done({ type: 'NotLeader', leader: null })
     const reason = data.disk.refusal(request)

@@ -74,6 +74,7 @@ export function reportOf(node: Node): StatusResponse {
       ...expiryWarnings(tls.expiries()),
       ...node.status.warnings.values(),
     ],
+    machine: replica.kv === null ? node.members.machines.own() : undefined,
     upgrade: {
       writes: releaseOf(features),
       reads: releaseOf(READABLE),

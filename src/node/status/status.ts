@@ -12,6 +12,8 @@ import { Notices } from './notices.js'
 import { CatchUp, Readiness } from './readiness.js'
 import { reportOf } from './report.js'
 
+type Subject = 'formation' | 'quota' | 'divergence' | 'machine'
+
 export class Status {
   readonly readiness: Readiness = new Readiness()
   readonly recent: Recent = new Recent()
@@ -19,7 +21,7 @@ export class Status {
   readonly notices: Notices
   readonly incidents: Incidents
   /** Problems that an operator should solve, by their subject. */
-  readonly warnings: Map<'formation' | 'quota' | 'divergence', string> = new Map()
+  readonly warnings: Map<Subject, string> = new Map()
   /** Called at each tick. */
   readonly listeners: Set<() => void> = new Set()
   readonly startedAt: number
@@ -36,6 +38,13 @@ export class Status {
     this.notices = new Notices(config, { log, memberOf, now: life.clock.now })
     this.incidents = new Incidents({ config, log, life, kv: replica.kv, host })
     life.atEnd('replica', () => this.readiness.endWaits(null))
+  }
+
+  /** Sets a warning, or with null ends it. It is logged when it begins. */
+  warn(subject: Subject, warning: string | null): void {
+    if (warning !== null && !this.warnings.has(subject)) this.#node.log.warn({}, warning)
+    if (warning === null) this.warnings.delete(subject)
+    else this.warnings.set(subject, warning)
   }
 
   /** Returns why the node does not serve stale reads and watches from its own state yet, or null. */

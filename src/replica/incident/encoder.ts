@@ -9,6 +9,7 @@
  *
  * decoder.ts reads it.
  */
+
 import { assert } from '../../base/assert.js'
 import { equalBytes } from '../../base/bytes.js'
 import { crc32c } from '../../base/crc32c.js'
@@ -18,6 +19,7 @@ import type { Request } from '../../consensus/contract.js'
 import { decodeFeatures } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { decodeKeyChange, encodeKeyChange, type KeyChange } from '../../consensus/key-change.js'
+import { decodeVersion } from '../../consensus/machine-version.js'
 import type { Commit, Prepare, Proposed } from '../../consensus/pbft/messages.js'
 import { Output } from './output.js'
 
@@ -227,7 +229,8 @@ function fieldsOf(request: Request, before: Request | undefined): number {
   if (manifest !== undefined) has |= HAS.manifest
   if (readOnly === true) has |= HAS.readOnly
   if (enables !== true) return has
-  const isPublic = decodeFeatures(command) !== null || decodeKeyChange(command) !== null
+  const isPublic =
+    (decodeFeatures(command) ?? decodeKeyChange(command) ?? decodeVersion(command)) !== null
   return has | HAS.enables | (isPublic ? HAS.command : 0)
 }
 

@@ -64,6 +64,7 @@ export class Communicator implements CommunicatorPort {
         wasRemoved: (id) => options.wasRemoved?.(id) === true,
         uidOf: (id) => this.#uidOf(id),
         features: () => this.#features,
+        machines: options.machines,
       },
       counters: new Counters(),
       linkFaults: new LinkFaults(random, (id) => this.#healed(id)),

@@ -16,7 +16,7 @@ import {
   type Refusal,
   RefusalCode,
 } from '../../gen/quorate/peer/v1/peer.js'
-import type { BootstrapFor, Identity, ShownEpochs } from './types.js'
+import type { BootstrapFor, Identity, MachineHandshake, ShownEpochs } from './types.js'
 
 /** Version of the streams between peers. Others are refused. */
 const PROTOCOL_VERSION = 1
@@ -35,6 +35,7 @@ export interface Members {
   wasRemoved(id: NodeId): boolean
   /** The features that the cluster has enabled. A member that cannot read them is refused. */
   features(): Features
+  readonly machines?: MachineHandshake | undefined
 }
 
 /** `proves`: this node can answer a challenge. */
@@ -182,8 +183,14 @@ export function judgeReply(members: Members, hello: Hello, reply: HelloReply): R
   return { type: 'welcome' }
 }
 
-/** Returns null if the member can read all enabled features. */
-function tooOld(members: Members, said: Pick<Hello, 'features'>, id: NodeId): Refusal | null {
+/** Returns null if the member can read all enabled features, and has the right state machine. */
+function tooOld(
+  members: Members,
+  said: Pick<Hello, 'features' | 'machine'>,
+  id: NodeId,
+): Refusal | null {
+  const problem = (said.machine && members.machines?.problem(id, said.machine)) ?? null
+  if (problem !== null) return refuse(RefusalCode.VERSION, problem)
   const missing = unreadable(members.features(), readableBy(said))
   if (missing.size === 0) return null
   const release = releaseOf(missing)

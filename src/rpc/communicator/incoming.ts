@@ -91,10 +91,12 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
     }
   }
   const refusal = missing ?? judged ?? objectionTo(host, hello, proof.isGiven)
-  if (refusal === null || refusal.code === RefusalCode.VERSION)
-    host.readable.set(hello.nodeId, readableBy(hello))
+  const isMember = refusal === null || refusal.code === RefusalCode.VERSION
+  if (isMember) host.readable.set(hello.nodeId, readableBy(hello))
   if (refusal === null && isNew) host.admit(hello.nodeId, hello)
-  const reply = makeReply(identity, hello, host.bootstrap, refusal)
+  if (isMember && members.has(hello.nodeId)) members.machines?.heard(hello.nodeId, hello.machine)
+  const machine = isMember ? members.machines?.own() : undefined
+  const reply = { ...makeReply(identity, hello, host.bootstrap, refusal), machine }
   const peer = members.has(hello.nodeId) ? hello.nodeId : '?'
   if (refusal === null) {
     log.welcomed(peer)

@@ -202,8 +202,10 @@ export class PeerLink {
       })
       return
     }
-    if (reply.nodeId === this.#id && connection.proof.isEnough)
+    if (reply.nodeId === this.#id && connection.proof.isEnough) {
       this.#host.readable.set(this.#id, readableBy(reply))
+      options.machines?.heard(this.#id, reply.machine)
+    }
     const heard = { nodeId: this.#id, uid: reply.uid, bootstrap: reply.bootstrap }
     if (verdict.type === 'refused') {
       const { refusal } = verdict

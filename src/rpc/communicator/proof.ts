@@ -38,6 +38,7 @@ export function helloTo(host: Host, id: NodeId): Hello {
     gmac: proof?.hashing.gmac !== undefined,
     ...(proof?.epochs && { configurationEpoch: proof.epochs.known }),
     leaderPriority: host.leaderPriority,
+    machine: host.members.machines?.own(),
     ...host.options.introduction?.(),
   }
 }

@@ -4,6 +4,7 @@ import type { SealHashing } from '../../consensus/authentication/peer-session.js
 import type { SnapshotMeta } from '../../consensus/contract.js'
 import type { Features } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
+import type { PeerMachine } from '../../gen/quorate/peer/v1/peer.js'
 import type { SkippingSender, SnapshotSink } from '../../replica/snapshot-sink.js'
 import type { SnapshotSource } from '../../replica/snapshots.js'
 import type { Network } from '../byte-stream.js'
@@ -66,6 +67,15 @@ export interface PartsHost {
   answered(from: NodeId, part: Uint8Array, data: Uint8Array | null): void
 }
 
+/** What handshakes say about state machines. */
+export interface MachineHandshake {
+  own(): PeerMachine
+  /** Returns why a member with this machine cannot work with this node, or null. */
+  problem(id: NodeId, machine: PeerMachine): string | null
+  /** A member has named its machine, or none if it runs a release up to 0.3.0. */
+  heard(id: NodeId, machine: PeerMachine | undefined): void
+}
+
 /** How members prove their identity to each other. */
 export interface MemberProof {
   readonly hashing: SealHashing
@@ -98,6 +108,7 @@ export interface HandshakeEpochs {
 export type BootstrapFor = (peer: NodeId) => Uint8Array
 
 export interface CommunicatorOptions {
+  readonly machines?: MachineHandshake
   readonly identity: Identity
   /** The endpoints of all other members: `host:port` or `https://host:port`. */
   readonly peers: ReadonlyMap<NodeId, string>

@@ -25,6 +25,7 @@ function codecOf(n: number, lies = false) {
       (statement) => keyring.verifyStatement(statement),
     ),
     log: SILENT,
+    machineVersion: 2,
     isByzantine: () => lies,
   })
 }

@@ -44,6 +44,7 @@ const command = fc.record({
   readOnly: fc.option(fc.boolean(), { nil: undefined }),
   manifest: fc.option(bytes, { nil: undefined }),
   unordered: fc.option(fc.boolean(), { nil: undefined }),
+  keyValue: fc.option(fc.boolean(), { nil: undefined }),
 })
 const voucher = fc.record({
   replica: fc.oneof(fc.constant(''), fc.constant('n1'), fc.string({ unit: 'grapheme' })),

@@ -59,7 +59,11 @@ export interface Command {
    * PBFT, in a stream, with `read_only`: answer from the replica's own state, or with `overloaded` if the query has to be
    * ordered. Not signed. Replicas that do not know the field order the query.
    */
-  unordered?: boolean | undefined;
+  unordered?:
+    | boolean
+    | undefined;
+  /** The command is one of the key-value store: a node with another state machine refuses it. Not signed. */
+  keyValue?: boolean | undefined;
 }
 
 /** A PBFT replica's own word on answers. f+1 that agree on one, from distinct replicas, are one honest one's. */
@@ -164,6 +168,8 @@ export interface Invalid {
 export interface QueryRequest {
   query: Uint8Array;
   consistency: Consistency;
+  /** As in Command. */
+  keyValue?: boolean | undefined;
 }
 
 export interface QueryResponse {
@@ -264,7 +270,20 @@ export interface StatusResponse {
     | undefined;
   /** The ids in the headers of etcd's API, in decimal. */
   etcdClusterId?: string | undefined;
-  etcdMemberId?: string | undefined;
+  etcdMemberId?:
+    | string
+    | undefined;
+  /** Absent: the key-value store, or an older release. */
+  machine?: MachineStatus | undefined;
+}
+
+/** The state machine of a program that embeds the node. */
+export interface MachineStatus {
+  name: string;
+  /** The highest that this node's code has. */
+  version: number;
+  /** The one with which the cluster executes commands. */
+  clusterVersion: number;
 }
 
 /**
@@ -411,6 +430,7 @@ function createBaseCommand(): Command {
     readOnly: undefined,
     manifest: undefined,
     unordered: undefined,
+    keyValue: undefined,
   };
 }
 
@@ -442,6 +462,9 @@ export const Command: MessageFns<Command> = {
     }
     if (message.unordered !== undefined) {
       writer.uint32(72).bool(message.unordered);
+    }
+    if (message.keyValue !== undefined) {
+      writer.uint32(80).bool(message.keyValue);
     }
     return writer;
   },
@@ -529,6 +552,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.unordered = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.keyValue = reader.bool();
             continue;
           }
         }
@@ -1297,7 +1328,7 @@ export const Invalid: MessageFns<Invalid> = {
 };
 
 function createBaseQueryRequest(): QueryRequest {
-  return { query: new Uint8Array(0), consistency: 0 };
+  return { query: new Uint8Array(0), consistency: 0, keyValue: undefined };
 }
 
 export const QueryRequest: MessageFns<QueryRequest> = {
@@ -1307,6 +1338,9 @@ export const QueryRequest: MessageFns<QueryRequest> = {
     }
     if (message.consistency !== 0) {
       writer.uint32(16).int32(message.consistency);
+    }
+    if (message.keyValue !== undefined) {
+      writer.uint32(24).bool(message.keyValue);
     }
     return writer;
   },
@@ -1338,6 +1372,14 @@ export const QueryRequest: MessageFns<QueryRequest> = {
             }
 
             message.consistency = reader.int32() as any;
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keyValue = reader.bool();
             continue;
           }
         }
@@ -1489,6 +1531,7 @@ function createBaseStatusResponse(): StatusResponse {
     requestSlowestUs: undefined,
     etcdClusterId: undefined,
     etcdMemberId: undefined,
+    machine: undefined,
   };
 }
 
@@ -1619,6 +1662,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.etcdMemberId !== undefined) {
       writer.uint32(522).string(message.etcdMemberId);
+    }
+    if (message.machine !== undefined) {
+      MachineStatus.encode(message.machine, writer.uint32(642).fork()).join();
     }
     return writer;
   },
@@ -1970,6 +2016,82 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.etcdMemberId = reader.string();
+            continue;
+          }
+          case 80: {
+            if (tag !== 642) {
+              break;
+            }
+
+            message.machine = MachineStatus.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMachineStatus(): MachineStatus {
+  return { name: "", version: 0, clusterVersion: 0 };
+}
+
+export const MachineStatus: MessageFns<MachineStatus> = {
+  encode(message: MachineStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.version !== 0) {
+      writer.uint32(16).uint32(message.version);
+    }
+    if (message.clusterVersion !== 0) {
+      writer.uint32(24).uint32(message.clusterVersion);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MachineStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMachineStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.version = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.clusterVersion = reader.uint32();
             continue;
           }
         }

@@ -169,7 +169,20 @@ export interface Hello {
   /** The sender can seal long messages with GMAC. 0.2.0 cannot. */
   gmac: boolean;
   /** Raft: the sender is healthy and offers to lead, with this priority. 0.3.0 makes no offer and ignores it. */
-  leaderPriority?: number | undefined;
+  leaderPriority?:
+    | number
+    | undefined;
+  /** Releases up to 0.3.0 send none. */
+  machine?: PeerMachine | undefined;
+}
+
+/** The sender's state machine. */
+export interface PeerMachine {
+  name: string;
+  /** The highest that its code has. */
+  version: number;
+  /** The one that the cluster runs, as far as the sender knows. */
+  clusterVersion: number;
 }
 
 export interface HelloReply {
@@ -195,6 +208,8 @@ export interface HelloReply {
   gmac: boolean;
   /** With `key_changes`: the proofs of the first epochs after the caller's, as many as fit. */
   epochProofs: Uint8Array[];
+  /** As in Hello. Only with a welcome, or a refusal of the version. */
+  machine?: PeerMachine | undefined;
 }
 
 export interface Refusal {
@@ -1006,6 +1021,7 @@ function createBaseHello(): Hello {
     label: "",
     gmac: false,
     leaderPriority: undefined,
+    machine: undefined,
   };
 }
 
@@ -1061,6 +1077,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.leaderPriority !== undefined) {
       writer.uint32(160).uint32(message.leaderPriority);
+    }
+    if (message.machine !== undefined) {
+      PeerMachine.encode(message.machine, writer.uint32(170).fork()).join();
     }
     return writer;
   },
@@ -1214,6 +1233,82 @@ export const Hello: MessageFns<Hello> = {
             message.leaderPriority = reader.uint32();
             continue;
           }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.machine = PeerMachine.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePeerMachine(): PeerMachine {
+  return { name: "", version: 0, clusterVersion: 0 };
+}
+
+export const PeerMachine: MessageFns<PeerMachine> = {
+  encode(message: PeerMachine, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.version !== 0) {
+      writer.uint32(16).uint32(message.version);
+    }
+    if (message.clusterVersion !== 0) {
+      writer.uint32(24).uint32(message.clusterVersion);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PeerMachine {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePeerMachine();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.version = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.clusterVersion = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1240,6 +1335,7 @@ function createBaseHelloReply(): HelloReply {
     keyChanges: [],
     gmac: false,
     epochProofs: [],
+    machine: undefined,
   };
 }
 
@@ -1277,6 +1373,9 @@ export const HelloReply: MessageFns<HelloReply> = {
     }
     for (const v of message.epochProofs) {
       writer.uint32(90).bytes(v!);
+    }
+    if (message.machine !== undefined) {
+      PeerMachine.encode(message.machine, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -1380,6 +1479,14 @@ export const HelloReply: MessageFns<HelloReply> = {
             }
 
             message.epochProofs.push(reader.bytes());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.machine = PeerMachine.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -1,0 +1,25 @@
+/** The command that raises the version of an embedder's state machine. Like features, it needs no session. */
+import { Reader, Writer } from '../base/varint.js'
+import type { Request } from './contract.js'
+
+/** The version of every cluster until an entry raises it, and of a machine that names none. */
+export const FIRST_VERSION = 1
+export const VERSION_MAX = 0xffff_ffff
+
+/** It begins with two zeros. No list of features is empty, and no change of keys begins epoch 0. */
+export function encodeVersion(version: number): Uint8Array {
+  return new Writer(8).byte(0).byte(0).varint(version).finish()
+}
+
+/** Returns null if the bytes are another command. */
+export function decodeVersion(bytes: Uint8Array): number | null {
+  if (bytes[0] !== 0 || bytes[1] !== 0) return null
+  const r = new Reader(bytes, 2)
+  const version = r.varint()
+  return r.ok && r.left === 0 && version > FIRST_VERSION && version <= VERSION_MAX ? version : null
+}
+
+/** Whether one of the requests raises the version above this one. */
+export function raisesAbove(version: number, requests: readonly Request[]): boolean {
+  return requests.some((one) => one.enables === true && (decodeVersion(one.command) ?? 0) > version)
+}

@@ -1,0 +1,42 @@
+/** Which state machines may share a data directory or a cluster. */
+import { FIRST_VERSION, VERSION_MAX } from '../consensus/machine-version.js'
+import type { MachineIdentity, StateMachine } from './state-machine.js'
+
+/** No embedder's machine can have these names. */
+export const STORE: MachineIdentity = { name: '(key-value store)', version: FIRST_VERSION }
+export const UNNAMED: MachineIdentity = { name: '(unnamed)', version: FIRST_VERSION }
+
+const NAME = /^[\w@./-]{1,64}$/
+
+/** A machine for an earlier release may use the field for something else. */
+export function identityOf({ identity }: StateMachine): MachineIdentity {
+  if (identity?.name === undefined && identity?.version === undefined) return UNNAMED
+  return identity
+}
+
+/** Returns what is wrong with the identity that a program has given, or null. */
+export function identityProblem(identity: MachineIdentity): string | null {
+  if (identity === UNNAMED || identity === STORE) return null
+  const { name, version } = identity
+  if (typeof name !== 'string' || !NAME.test(name))
+    return 'identity.name has 1 to 64 letters, digits or characters of _@./-'
+  if (!Number.isInteger(version) || version < FIRST_VERSION || version > VERSION_MAX)
+    return `identity.version is a whole number from ${FIRST_VERSION} to ${VERSION_MAX}`
+  return null
+}
+
+/** An unnamed machine passes for any but the store, so that a rolling deploy can add a name or be undone. */
+export function maySharePast(a: string, b: string): boolean {
+  return a === b || ([a, b].includes(UNNAMED.name) && ![a, b].includes(STORE.name))
+}
+
+/** For messages. The name may come from a peer. */
+export function machineCalled(name: string): string {
+  if (name === STORE.name) return 'the key-value store'
+  if (name === UNNAMED.name) return "a program's state machine"
+  return `the state machine ${JSON.stringify(name.slice(0, 64))}`
+}
+
+export function needsVersion(needed: number, has: number, who = 'this node'): string {
+  return `the cluster runs version ${needed} of its state machine, and ${who} has version ${has}: start it with version ${needed} or later`
+}

@@ -1,0 +1,37 @@
+/** The data directory records its state machine, and the version that the cluster has reached. */
+import { machineCalled, maySharePast, needsVersion, UNNAMED } from '../../machine/identity.js'
+import type { MachineIdentity } from '../../machine/state-machine.js'
+import { dataRefused, type NodeError } from '../../replica/errors.js'
+import type { Node } from '../node.js'
+import { type DataDir, IDENTITY_FILE } from './data-dir.js'
+
+/** Returns null if this machine may use the directory. */
+export function machineRefusal(dataDir: DataDir, own: MachineIdentity): NodeError | null {
+  const { name, version } = dataDir.identity.machine ?? own
+  if (!maySharePast(name, own.name))
+    return dataRefused(
+      `${dataDir.path} belongs to ${machineCalled(name)}, not to ${machineCalled(own.name)}: check the machine and the directory. ` +
+        `If the machine was only renamed, remove "machine" from ${IDENTITY_FILE}`,
+    )
+  return version > own.version
+    ? dataRefused(`${dataDir.path}: ${needsVersion(version, own.version)}`)
+    : null
+}
+
+/**
+ * A directory adopts a name only when the cluster has accepted the node. Otherwise one start with the
+ * wrong machine would lock the right one out.
+ */
+export function recordMachine({ dataDir, replica, members, status, log, life }: Node): void {
+  const { machine } = replica
+  const known = dataDir.identity.machine
+  const { name } = known === undefined || known.name === UNNAMED.name ? machine.identity : known
+  const version = members.machines.version
+  if (name === known?.name && version === known.version) return
+  const connected = members.list.filter(({ id }) => members.isConnected(id))
+  const isAccepted = connected.length > 1 || status.notReady() === null
+  if (name !== known?.name && !isAccepted) return
+  if (version > (known ?? UNNAMED).version)
+    log.info({ machine: name, version }, 'the version of the state machine has risen')
+  dataDir.setMachine({ name, version }).catch(life.fail)
+}
