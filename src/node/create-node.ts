@@ -7,10 +7,11 @@ import { NodeError } from '../replica/errors.js'
 import type { EmbeddedNode, QuorateNodeStatus } from './embedded/api.js'
 import { backupOf } from './embedded/backup.js'
 import { commandsOf } from './embedded/commands.js'
+import { reportFailure, withFailure } from './embedded/failure.js'
 import { whileLeading } from './embedded/leading.js'
 import { localClient } from './embedded/local-client.js'
 import { membersOf, whenRemoved } from './embedded/members.js'
-import { nameOptionsIn } from './embedded/option-check.js'
+import { nameOptionsIn, warnProgram } from './embedded/option-check.js'
 import type { Node } from './node.js'
 import { type NodeOptions, toConfig } from './node-options.js'
 import { startNode } from './start-node.js'
@@ -35,12 +36,19 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
     throw error
   })
   node.closed.catch(nameOptionsIn)
+  node.status.notices.isEmbedded = true
+  let isHeard = log !== undefined
+  node.closed.catch((error: Error) => isHeard || reportFailure(node, error))
+  if (log === undefined) {
+    node.status.onWarning = (warning) => warnProgram(log, `${options.name}: ${warning}`)
+    for (const warning of node.status.warnings.values()) node.status.onWarning(warning)
+  }
   const closing = new AbortController()
   setMaxListeners(0, closing.signal)
   const end = (): void => closing.abort()
   node.closed.then(end, end)
   const requireOpen = (): void => {
-    if (closing.signal.aborted) throw new NodeError(2, 'this node is closed')
+    if (closing.signal.aborted) throw withFailure(node, new NodeError(2, 'this node is closed'))
   }
   const close = (): Promise<void> => {
     end()
@@ -69,7 +77,10 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
     metrics: () => node.status.metrics.ofNode(),
     on(event, listener) {
       if (event === 'removed') void whenRemoved(node, listener)
-      else node.closed.catch(listener)
+      else {
+        isHeard = true
+        node.closed.catch(listener)
+      }
     },
     close,
     [Symbol.asyncDispose]: close,

@@ -22,6 +22,8 @@ export class Life {
   /** Resolves after `close`. Rejects with a NodeError if the node had to stop. */
   readonly closed: Promise<void>
   readonly clock: Clock
+  /** Why the node had to stop. It is known before `closed` rejects. */
+  failure: NodeError | null = null
   readonly #log: Log
   readonly #filesMsMax: number
   readonly #tasks: { readonly stage: Stage; readonly task: () => unknown }[] = []
@@ -95,6 +97,7 @@ export class Life {
    */
   readonly fail = (error: NodeError, noted: Promise<void> = Promise.resolve()): void => {
     if (this.#hasEnded) return
+    this.failure = error
     const ended = this.#end()
     this.#log.error({ exitCode: error.exitCode }, error.message)
     const written = noted.catch((why: unknown) =>

@@ -83,7 +83,8 @@ export async function open<M extends Typed, R extends Typed>(
     consensus,
     synced: (seconds) => {
       status.metrics.synced(seconds)
-      status.notices.synced(seconds * 1_000)
+      const blockedMs = replica.running?.delays.loopMsInSync(life.clock.now()) ?? 0
+      status.notices.synced(seconds * 1_000, blockedMs)
     },
     graceMs: () => (replica.hasRun ? CLOSE_GRACE_MS : 0),
   })

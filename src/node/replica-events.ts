@@ -18,6 +18,8 @@ export function replicaEvents(node: Node): ReplicaEvents {
     note: (note: Note) => {
       if (LOGGED_NOTES.has(note.event))
         log.info({ ...note, memberId: notices.idOf() }, note.event.replaceAll('-', ' '))
+      // The replica may have fetched the right state by the next tick.
+      if (note.event === 'state-diverged') data.reportCheckpoints()
       if (note.event === 'new-view-refused') status.newViewsRefused++
     },
     ticked: (now) => {
@@ -31,6 +33,7 @@ export function replicaEvents(node: Node): ReplicaEvents {
       metrics.applied(ms / 1_000)
       notices.applied(entry.index, ms)
       status.incidents.applied(entry.index, ms)
+      data.checks?.applied(entry.index, answers)
       requests.signed?.applied(entry, answers)
     },
     snapshotSaved: (ms) => metrics.times.snapshotSaved(ms / 1_000),

@@ -16,6 +16,7 @@ export class Delays {
   #loopMsTotal = 0
   /** When the running sync began, on a clock that stands still while the event loop is delayed. */
   #syncSince = Number.POSITIVE_INFINITY
+  #loopMsAtSync = 0
   #loopMsMax = 0
   #diskMsMax = 0
 
@@ -37,7 +38,13 @@ export class Delays {
   }
 
   syncBegan(now: number): void {
+    this.#loopMsAtSync = this.loopMsTotal(now)
     this.#syncSince = now - this.loopMsTotal(now)
+  }
+
+  /** Returns the event loop's delay since the last sync began. */
+  loopMsInSync(now: number): number {
+    return this.loopMsTotal(now) - this.#loopMsAtSync
   }
 
   syncEnded(now: number): void {

@@ -71,8 +71,9 @@ export function wiped(path: string): NodeError {
   )
 }
 
-/** The error for a state machine that threw or returned an invalid answer. */
-export function machineFailed(cause: unknown): NodeError {
+/** The error for a state machine that threw or returned an invalid answer. `index`: of the entry that it was applying. */
+export function machineFailed(cause: unknown, index: number | null): NodeError {
   const why = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
-  return Object.assign(new NodeError(1, `the state machine failed: ${why}`), { cause })
+  const where = index === null ? '' : ` at index ${index}`
+  return Object.assign(new NodeError(1, `the state machine failed${where}: ${why}`), { cause })
 }

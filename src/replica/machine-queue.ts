@@ -217,7 +217,7 @@ export class MachineQueue implements MachinePort {
       }
       this.#isBusy = false
     } catch (error) {
-      this.#fail(error)
+      this.#fail(error, this.#machine.isBetweenEntries ? null : this.#machine.appliedIndex + 1)
     }
   }
 
@@ -229,11 +229,11 @@ export class MachineQueue implements MachinePort {
   }
 
   /** An error of the machine would otherwise end the process and everything else that runs in it. */
-  #fail(error: unknown): void {
+  #fail(error: unknown, index: number | null = null): void {
     this.#hasFailed = true
     this.stop()
     // The reader of the pages reports why.
-    if (!(error instanceof PageError)) this.#events.failed(machineFailed(error))
+    if (!(error instanceof PageError)) this.#events.failed(machineFailed(error, index))
   }
 
   /**

@@ -62,6 +62,7 @@ export function statusJson(seen: readonly Seen[]): StatusRow[] {
       uptimeMs: status.uptimeMs,
       faultInjection: status.faultInjection,
       warnings: status.warnings,
+      ...(status.machine && { machine: status.machine }),
       counters: Object.fromEntries(status.counters.map(({ name, value }) => [name, value])),
     }
   })

@@ -22,8 +22,9 @@ export class Data {
   readonly store: StoreMaintenance | null
   /** Null until the log is open. */
   wal: Pick<Wal, 'counters'> | null = null
+  /** Null if the protocol compares the states. */
+  readonly checks: StateChecks | null
   readonly #node: Node
-  readonly #checks: StateChecks | null
 
   constructor(node: Node) {
     const { config, protocol, requests } = node
@@ -33,8 +34,7 @@ export class Data {
     this.disk = new DiskGuard(node)
     this.backups = backupsOf(node)
     this.store = kv === null ? null : new StoreMaintenance(node, kv, this)
-    const isChecked = kv !== null && !protocol.certifiesState && config.stateCheckMs !== 0
-    this.#checks = isChecked ? new StateChecks(node, kv) : null
+    this.checks = protocol.certifiesState ? null : new StateChecks(node)
   }
 
   tick(now: number): void {
@@ -43,7 +43,14 @@ export class Data {
     recordMachine(this.#node)
     if (!dataDir.identity.formed && replica.appliedIndex() > 0) dataDir.setFormed().catch(life.fail)
     this.store?.tick(now)
-    this.#checks?.tick(now)
+    this.checks?.tick(now)
+    this.reportCheckpoints()
+  }
+
+  /** Reports what the protocol's own comparison of the states has found. */
+  reportCheckpoints(): void {
+    const { protocol, status } = this.#node
+    if (protocol.divergence !== undefined) status.setDivergence(protocol.divergence())
   }
 
   /**

@@ -1,8 +1,8 @@
 /**
  * Compares the states of the members. All apply the same log, so two states after the same entry
  * can only differ if a member has not executed what the log says, through an error in the program
- * or the machine. Then the alarm CORRUPT is raised, and no member accepts writes until an operator
- * has replaced the member and cleared the alarm.
+ * or the machine. That is reported. Where etcd's API is served, the alarm CORRUPT is raised as well,
+ * and no member accepts writes until an operator has replaced the member and cleared the alarm.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -20,7 +20,6 @@ import {
   StateHashesResponse,
 } from '../../gen/quorate/peer/v1/peer.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
-import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import { connect } from '../../rpc/channel.js'
 import { peer } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
@@ -30,8 +29,12 @@ import { CallProof, type PeerPort, standingOf } from '../members/call-proof.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import { endpointsOf } from '../members/known.js'
 import type { Node } from '../node.js'
+import { findDivergence, hasEnded } from './divergence.js'
+import { MachineHashes } from './machine-hashes.js'
 
 const TIMEOUT_MS = 5_000
+/** While states differ, so that a repair is seen soon. */
+const AGAIN_MS = 10_000
 const NONCE_BYTES = 16
 const PURPOSE = 'quorate: hashes of the state'
 /** The id in an alarm if the faulty member is unknown. */
@@ -39,51 +42,39 @@ const UNKNOWN_MEMBER = '0'
 
 type Hashes = readonly StateHash[]
 
-/**
- * Returns the members whose state differs from that of the majority. Empty: the states differ and
- * no majority agrees. Null: no difference is known.
- */
-export function findCorrupt(
-  known: ReadonlyMap<NodeId, Hashes>,
-  membersCount: number,
-): NodeId[] | null {
-  const indices = new Set([...known.values()].flat().map(({ index }) => index))
-  for (const index of indices) {
-    const byHash = new Map<string, NodeId[]>()
-    for (const [id, hashes] of known) {
-      const hash = hashes.find((one) => one.index === index)?.hash
-      if (hash !== undefined) byHash.set(hash, [...(byHash.get(hash) ?? []), id])
-    }
-    if (byHash.size < 2) continue
-    const groups = [...byHash.values()]
-    const good = groups.find((ids) => 2 * ids.length > membersCount)
-    return good === undefined ? [] : groups.filter((ids) => ids !== good).flat()
-  }
-  return null
-}
-
 export class StateChecks {
   readonly #node: Node
-  readonly #kv: KvMachine
+  /** Null for the store, which keeps its own hashes, and if checks are off. */
+  readonly #hashes: MachineHashes | null
+  readonly #everyMs: number
   readonly #proof: CallProof
   /** The first check comes as soon as this node serves. */
-  #nextAt = 0
+  #checkedAt: number = Number.NEGATIVE_INFINITY
   #isChecking = false
 
-  constructor(node: Node, kv: KvMachine) {
+  constructor(node: Node) {
     this.#node = node
-    this.#kv = kv
+    this.#everyMs = node.config.stateCheckMs ?? STATE_CHECK_MS
+    const { kv, machine } = node.replica
+    this.#hashes =
+      kv === null && this.#everyMs > 0
+        ? new MachineHashes(machine, node.log, node.life.clock.now)
+        : null
     this.#proof = new CallProof(node.config.peerAuth.secret, PURPOSE)
   }
 
   /** `now`: monotonic time in milliseconds. */
   tick(now: number): void {
     const node = this.#node
-    const isFirst = this.#nextAt === 0
-    if (this.#isChecking || now < this.#nextAt || !node.status.leaderKnown) return
+    const isFirst = this.#checkedAt === Number.NEGATIVE_INFINITY
+    const differs = node.status.divergence !== null
+    const everyMs = differs ? Math.min(AGAIN_MS, this.#everyMs) : this.#everyMs
+    if (everyMs === 0 || now < this.#checkedAt + everyMs) return
+    if (this.#isChecking || !node.status.leaderKnown) return
     if (node.status.catchingUp() !== null) return
-    this.#nextAt = now + (node.config.stateCheckMs ?? STATE_CHECK_MS)
-    if (!isFirst && !node.replica.leads) return
+    this.#checkedAt = now
+    // Without an alarm in the log, each member has to find out for itself.
+    if (node.data.isStrict && !isFirst && !differs && !node.replica.leads) return
     this.#isChecking = true
     this.check()
       .catch((error: unknown) => node.log.warn({ err: error }, 'states were not compared'))
@@ -92,22 +83,42 @@ export class StateChecks {
       })
   }
 
+  applied(index: number, answers: readonly Uint8Array[]): void {
+    if (this.#hashes !== null && this.#node.members.list.length > 1)
+      this.#hashes.applied(index, answers)
+  }
+
+  /** Returns the hash at the last index, which idle members have in common, and regular ones for busy members. */
+  hashes(): Hashes {
+    const { replica, status } = this.#node
+    if (status.catchingUp() !== null) return []
+    if (replica.kv === null) return this.#hashes?.all() ?? []
+    const hash = replica.stateHash()
+    const last = hash === null ? [] : [{ index: replica.appliedIndex(), hash }]
+    return [...replica.kv.recentHashes, ...last]
+  }
+
   async check(): Promise<void> {
     const node = this.#node
+    if (node.members.list.length === 1) return node.status.setDivergence(null)
     const peers = [...endpointsOf(node.members.list, node.name)].filter(([id]) =>
       node.members.isOfSameRelease(id),
     )
     const answers = await Promise.all(
       peers.map(async ([id, endpoint]) => [id, await this.#ask(endpoint)] as const),
     )
-    const known = new Map<NodeId, Hashes>([[node.name, hashesOf(this.#kv, node)]])
+    const known = new Map<NodeId, Hashes>([[node.name, this.hashes()]])
     for (const [id, hashes] of answers) if (hashes !== null) known.set(id, hashes)
-    const corrupt = findCorrupt(known, node.members.list.length)
-    if (corrupt === null) return
-    node.log.error({ corrupt }, 'the states of the members differ')
-    if (!node.data.isStrict)
-      node.status.warnings.set('divergence', 'the states of the members differ')
-    else
+    const members = node.members.list.map(({ id }) => id)
+    const found = findDivergence(known, members.length)
+    const before = node.status.divergence
+    if (found === null) {
+      if (before !== null && hasEnded(before, known, members)) node.status.setDivergence(null)
+      return
+    }
+    node.status.setDivergence(found)
+    const corrupt = found.members
+    if (node.data.isStrict)
       await this.#raise(
         corrupt.length === 0 ? [UNKNOWN_MEMBER] : corrupt.map(etcdMembers(node.config).memberOf),
       )
@@ -140,11 +151,11 @@ export class StateChecks {
   }
 
   async #raise(members: readonly string[]): Promise<void> {
-    const kv = this.#kv
+    const { kv } = this.#node.replica
     const backend = this.#node.requests.ownClient
     const { CORRUPT } = AlarmType
     for (const memberID of members) {
-      if (kv.alarms.some((one) => one.memberID === memberID && one.alarm === CORRUPT)) continue
+      if (kv?.alarms.some((one) => one.memberID === memberID && one.alarm === CORRUPT)) continue
       const action = AlarmRequest_AlarmAction.ACTIVATE
       const request = AlarmRequest.encode({ action, memberID, alarm: CORRUPT }).finish()
       await backend.submit(encodeCommand(CommandTag.ALARM, request), backend.commandTimeoutMs)
@@ -153,27 +164,17 @@ export class StateChecks {
 }
 
 /** Returns the route with which members request each other's hashes. */
-export function stateHashesRoute(node: Node, kv: KvMachine, port: PeerPort): Route {
+export function stateHashesRoute(node: Node, port: PeerPort): Route {
   const proof = new CallProof(port.peerAuth.secret, PURPOSE)
   return unary(peer.stateHashes, (request, { certificate }) => {
     const isSealed = proof.isGood(requestBytes(request), request.proof)
     const standing = standingOf({ certificate, isSealed }, port, node.members.list)
     if (standing === 'stranger' || request.clusterId !== node.members.clusterId)
       throw new RpcError(Code.PERMISSION_DENIED, 'only for members of this cluster')
-    const hashes = node.status.catchingUp() === null ? [...hashesOf(kv, node)] : []
+    const hashes = [...(node.data.checks?.hashes() ?? [])]
     const response = { hashes, proof: EMPTY }
     return { ...response, proof: proof.of(responseBytes(request, response)) }
   })
-}
-
-/**
- * Returns the hash at the last index, which idle members have in common, and the machine's regular
- * ones for busy members.
- */
-function hashesOf(kv: KvMachine, node: Node): Hashes {
-  const hash = node.replica.stateHash()
-  const last = hash === null ? [] : [{ index: node.replica.appliedIndex(), hash }]
-  return [...kv.recentHashes, ...last]
 }
 
 function requestBytes(request: StateHashesRequest): Uint8Array {

@@ -88,14 +88,13 @@ export class StoreMaintenance {
   }
 
   #reportSize(): void {
-    const { status, log } = this.#node
     const quotaBytes = this.#reportedBytes
-    if (this.kv.bytesInUse <= quotaBytes) status.warnings.delete('quota')
-    else if (!status.warnings.has('quota')) {
-      const warning = `the store exceeds the ${Math.round(quotaBytes / 1e6)} MB that fit into the memory, and no quota stops it: delete and compact, or set a quota`
-      status.warnings.set('quota', warning)
-      log.warn({ quotaBytes }, warning)
-    }
+    this.#node.status.warn(
+      'quota',
+      this.kv.bytesInUse <= quotaBytes
+        ? null
+        : `the store exceeds the ${Math.round(quotaBytes / 1e6)} MB that fit into the memory, and no quota stops it: delete and compact, or set a quota`,
+    )
   }
 }
 

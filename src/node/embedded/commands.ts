@@ -1,4 +1,5 @@
 /** A program's commands and queries: checks them, waits for a leader, and turns outcomes into errors. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { READABLE } from '../../consensus/features.js'
@@ -6,6 +7,7 @@ import type { CommandOutcome } from '../../server/etcd/backend.js'
 import type { Node } from '../node.js'
 import { SessionClient } from '../requests/session-client.js'
 import { type QuorateNode, SubmitError } from './api.js'
+import { withFailure } from './failure.js'
 import { Turns } from './turns.js'
 
 /** Pause between learning of a new leader and the next attempt. */
@@ -37,6 +39,7 @@ export function commandsOf(
         return client.submit(node.requests.ownCommand(copy), leftMs)
       }
       return resultOf(
+        node,
         await inTurn(copy.length, timeoutMs, (leftMs) =>
           node.members.machines.holdsFirstCommand ? onceRaised(node, leftMs, send) : send(leftMs),
         ),
@@ -57,7 +60,7 @@ export function commandsOf(
         // A single replica is not trusted, so the query is ordered like a command.
         const copy = new Uint8Array(query)
         const ask = (leftMs: number) => client.submit(copy, leftMs, true)
-        return resultOf(await inTurn(copy.length, timeoutMs, ask))
+        return resultOf(node, await inTurn(copy.length, timeoutMs, ask))
       }
       const ask = async (leftMs: number): Promise<CommandOutcome> => {
         const read = await client.read(leftMs)
@@ -70,20 +73,20 @@ export function commandsOf(
         }
       }
       const outcome = await onceLed(node, timeoutMs, ask)
-      if (outcome.type !== 'Result') throw errorOf(outcome)
+      if (outcome.type !== 'Result') throw withFailure(node, errorOf(outcome))
       return outcome.result
     },
     async leaderKnown({ timeoutMs = Number.POSITIVE_INFINITY } = {}) {
       requireOpen()
       requireTime(timeoutMs)
       const leader = await node.status.leaderWithin(timeoutMs)
-      if (leader === null) throw errorOf({ type: 'NotLeader', leader })
+      if (leader === null) throw withFailure(node, errorOf({ type: 'NotLeader', leader }))
       return node.members.nameOf(leader)
     },
     async finishUpgrade({ timeoutMs = node.requests.commandTimeoutMs } = {}) {
       requireOpen()
       requireTime(timeoutMs)
-      resultOf(await onceLed(node, timeoutMs, (leftMs) => client.enable(READABLE, leftMs)))
+      resultOf(node, await onceLed(node, timeoutMs, (leftMs) => client.enable(READABLE, leftMs)))
     },
   }
 }
@@ -151,10 +154,10 @@ export function requireTime(timeoutMs: unknown): void {
 }
 
 /** Returns the result for the caller, who may change it. Throws SubmitError. */
-export function resultOf(submitted: CommandOutcome): Uint8Array {
+function resultOf(node: Node, submitted: CommandOutcome): Uint8Array {
   // Copied because the session keeps these bytes for repeated requests and for snapshots.
   if (submitted.type === 'Result') return new Uint8Array(submitted.result)
-  throw errorOf(submitted)
+  throw withFailure(node, errorOf(submitted))
 }
 
 function errorOf(outcome: Exclude<CommandOutcome, { type: 'Result' }>): SubmitError {

@@ -17,7 +17,9 @@ export function etcdRoutes(node: Node): Route[] {
       isStateClosed: node.protocol.submitting.refusal !== undefined,
       diskBytes: () => data.disk.usedBytes.log + data.disk.usedBytes.snapshots,
       unhealthy: async () =>
-        status.notReady() ?? (await untilCurrent(node, config.timing.electionTimeoutMs)),
+        status.suspect() ??
+        status.notReady() ??
+        (await untilCurrent(node, config.timing.electionTimeoutMs)),
     })
   const { kv, hub, space, defragmenter } = data.store
   if (users === null) {

@@ -70,6 +70,7 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
       node.replica.running === null
         ? node.replica.unavailable()
         : askQuorum(node.replica.running, node.life.clock.now, 2 * config.timing.electionTimeoutMs),
+    suspect: () => node.status.suspect(),
     notServing: () => node.status.catchingUp(),
     alarms: () => (kv?.alarms ?? []).map(({ alarm }) => alarmName(alarm)),
     alive: () => !node.replica.hasStopped,

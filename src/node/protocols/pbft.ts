@@ -53,6 +53,7 @@ import { prefixed } from '../status/status.js'
 import { Byzantine } from './byzantine.js'
 import { BYZANTINE_KINDS, ByzantineReplica } from './byzantine-replica.js'
 import { pbftCodec } from './pbft-codec.js'
+import { divergenceOf } from './pbft-divergence.js'
 import { PbftMembership } from './pbft-membership.js'
 import { PeerEpochs } from './peer-epochs.js'
 import type { NodeProtocol, Signing } from './protocol.js'
@@ -134,6 +135,7 @@ export function pbftOf(
     weakQuorum: weakQuorum(keys.replicas.length),
     ...traitsOf(signing, byzantine),
     memberProof: () => memberProofOf(config, replicaKeys, epochs),
+    divergence: () => (core === null ? null : divergenceOf(core.state)),
     advice: () => epochs.advice,
     membership: (node) =>
       new PbftMembership(node, {

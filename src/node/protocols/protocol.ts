@@ -9,6 +9,7 @@ import type { Recordable } from '../../replica/incident/recordable.js'
 import type { Consensus } from '../../replica/surroundings.js'
 import type { MemberProof } from '../../rpc/communicator/types.js'
 import type { SignedReplies } from '../../server/signed-replies.js'
+import type { Divergence } from '../data/divergence.js'
 import type { Membership } from '../members/membership.js'
 import type { Node } from '../node.js'
 import type { SessionClientOptions } from '../requests/session-client.js'
@@ -32,6 +33,8 @@ export interface ProtocolTraits {
   readonly electsLeader: boolean
   /** Whether the members vote on their states and snapshots, which they take at the same indices. */
   readonly certifiesState: boolean
+  /** If they do: returns how the votes differ from the state of this member, or null. */
+  divergence?(): Divergence | null
   /** The role before the replica runs. */
   readonly firstRole: string
   /** A member that lacks more committed entries is not ready. */

@@ -133,14 +133,14 @@ export class RaftMembership extends Membership {
 
   peerRoutes(): Route[] {
     const { node } = this
-    const { config: port, requests, replica } = node
+    const { config: port, requests } = node
     const calls = this.calls({ ...this.changes(), passOn: null })
     const routes = Object.values(calls).map(({ route }) => route)
     const passed = { routes, users: requests.users?.identity ?? NO_USERS }
     return [
       joinRoute(node, () => this.#cluster(), port),
       passedChangesRoute(node, passed, { port, trail: requests.audit }),
-      ...(replica.kv === null ? [] : [stateHashesRoute(node, replica.kv, port)]),
+      stateHashesRoute(node, port),
     ]
   }
 

@@ -12,9 +12,12 @@ import { DEFAULT_SLOW, type NodeConfig, type SlowWork } from '../config.js'
 const SLOW_SYNC_MS = 1_000
 /** Of each message about slow work. More would slow an overloaded node down further. */
 const LINES_PER_SECOND_MAX = 10
+/** A disk delays no heartbeat here, but operators of servers match etcd's whole line. */
+const ETCD_GUESS = 'took too long, leader is overloaded likely from slow disk'
 
 export class Notices {
   readonly slow: SlowWork
+  isEmbedded = false
   readonly #config: Pick<NodeConfig, 'name' | 'timing'>
   readonly #log: Log
   readonly #memberOf: (id: NodeId) => string
@@ -40,8 +43,9 @@ export class Notices {
     return hex(this.#memberOf(id))
   }
 
-  synced(ms: number): void {
-    if (ms > SLOW_SYNC_MS) this.#warn(took(ms, SLOW_SYNC_MS), 'slow fdatasync')
+  /** `blockedMs`: for so long the event loop could not have seen the end of the sync. */
+  synced(ms: number, blockedMs: number): void {
+    if (ms - blockedMs > SLOW_SYNC_MS) this.#warn(took(ms, SLOW_SYNC_MS), 'slow fdatasync')
   }
 
   /** The requests are not logged: their keys and values may be secret. */
@@ -56,6 +60,16 @@ export class Notices {
     this.#warn({ ...fields, 'response type': path }, 'request stats')
   }
 
+  /** The event loop was late by so much. */
+  blocked(ms: number): void {
+    const limitMs = this.#config.timing.electionTimeoutMs / 2
+    if (ms > limitMs)
+      this.#warn(
+        took(ms, limitMs),
+        'the event loop was blocked: code in this process ran without a pause, or the process got no CPU',
+      )
+  }
+
   /** This leader sent no heartbeat for so long. */
   heartbeatLate(ms: number): void {
     const { heartbeatMs } = this.#config.timing
@@ -65,7 +79,7 @@ export class Notices {
         'expected-duration': goDuration(2 * heartbeatMs),
         'exceeded-duration': goDuration(ms - 2 * heartbeatMs),
       },
-      'leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk',
+      `leader failed to send out heartbeat on time; ${this.isEmbedded ? 'its event loop was blocked' : ETCD_GUESS}`,
     )
   }
 

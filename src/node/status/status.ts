@@ -1,9 +1,11 @@
 /** Whether a node serves, why not, and what it tells about itself: metrics, log lines and incidents. */
+
 import type { NodeId } from '../../consensus/ids.js'
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { Recent } from '../../server/dashboard/recent.js'
 import { Metrics } from '../../server/http/metrics/metrics.js'
 import type { ServerView } from '../../server/http/metrics/server.js'
+import { type Divergence, divergenceText } from '../data/divergence.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
 import { entriesBehind, whyBehind } from './health.js'
@@ -27,8 +29,13 @@ export class Status {
   readonly startedAt: number
   /** Counted instead of logged, because a faulty member decides how often this happens. */
   newViewsRefused = 0
+  /** Called when a warning begins. */
+  onWarning: (warning: string) => void = () => {}
+  #divergence: Divergence | null = null
   readonly #node: Node
   readonly #catchUp = new CatchUp()
+  /** As of the last tick. */
+  #loopMsTotal = 0
 
   constructor(node: Node) {
     const { config, log, life, host, replica } = node
@@ -42,9 +49,49 @@ export class Status {
 
   /** Sets a warning, or with null ends it. It is logged when it begins. */
   warn(subject: Subject, warning: string | null): void {
-    if (warning !== null && !this.warnings.has(subject)) this.#node.log.warn({}, warning)
+    if (warning !== null && !this.warnings.has(subject)) {
+      this.#node.log.warn({}, warning)
+      this.onWarning(warning)
+    }
     if (warning === null) this.warnings.delete(subject)
     else this.warnings.set(subject, warning)
+  }
+
+  get divergence(): Divergence | null {
+    return this.#divergence
+  }
+
+  /** Null ends the report. The first finding about a member is kept, as it is nearest to the cause. */
+  setDivergence(found: Divergence | null): void {
+    const { log, members } = this.#node
+    const before = this.#divergence
+    if (found === before || (before && found?.members.every((id) => before.members.includes(id))))
+      return
+    this.#divergence = found
+    if (found === null) {
+      this.warnings.delete('divergence')
+      log.info({}, 'the states of the members are equal again')
+      return
+    }
+    const corrupt = found.members.map((id) => members.nameOf(id))
+    const warning = divergenceText({ ...found, members: corrupt })
+    const { equalAt, differsAt } = found
+    this.warnings.set('divergence', warning)
+    log.error({ corrupt, equalAt, differsAt }, 'the states of the members differ')
+    this.onWarning(warning)
+  }
+
+  /** Returns why this member's state may be wrong, or null. */
+  suspect(): string | null {
+    const members = this.#divergence?.members
+    const isSuspect = members?.length === 0 || members?.includes(this.#node.name) === true
+    return isSuspect ? (this.warnings.get('divergence') ?? null) : null
+  }
+
+  /** Without a majority Raft goes on, and probes must not take all members out of service. */
+  #wrongState(): string | null {
+    const goesOn = this.#divergence?.members.length === 0 && !this.#node.protocol.certifiesState
+    return goesOn ? null : this.suspect()
   }
 
   /** Returns why the node does not serve stale reads and watches from its own state yet, or null. */
@@ -61,7 +108,12 @@ export class Status {
   /** Returns why the node cannot serve every request now, or null. */
   notReady(): string | null {
     const { data, protocol } = this.#node
-    const why = this.catchingUp() ?? data.disk.problem ?? this.cannotOrder() ?? this.behind()
+    const why =
+      this.#wrongState() ??
+      this.catchingUp() ??
+      data.disk.problem ??
+      this.cannotOrder() ??
+      this.behind()
     const advice = protocol.advice()
     return why === null || advice === null ? why : `${why}; ${advice}`
   }
@@ -120,6 +172,10 @@ export class Status {
       2 * config.timing.heartbeatMs,
       () => replica.leads,
     )
+    const blockedMs = running.delays.loopMsTotal(now) - this.#loopMsTotal
+    this.#loopMsTotal += blockedMs
+    // The delays of a start say nothing about the program.
+    if (this.readiness.hasStarted) this.notices.blocked(blockedMs)
     if (!protocol.electsLeader) return
     this.notices.follows(leader, replica.term)
     if (lateMs !== null && members.list.length > 1) this.notices.heartbeatLate(lateMs)

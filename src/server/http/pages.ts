@@ -15,6 +15,8 @@ export interface PageParts {
   noQuorum?(): Promise<string | null>
   /** Returns why not even stale reads are served, or null. */
   notServing(): string | null
+  /** Returns why this member's state may be wrong, or null. */
+  suspect?(): string | null
   /** The active alarms by etcd's names. */
   alarms(): readonly string[]
   /** False if the process has failed or is about to end. */
@@ -49,7 +51,9 @@ export function createPages(parts: PageParts): Pages {
       async (response, asked) => {
         const isLocal = asked.get('serializable') === 'true'
         const problem =
-          alarmed(parts.alarms(), asked) ?? (isLocal ? parts.notServing() : await linearizable())
+          alarmed(parts.alarms(), asked) ??
+          (asked.getAll('exclude').includes('CORRUPT') ? null : parts.suspect?.()) ??
+          (isLocal ? parts.notServing() : await linearizable())
         parts.probed?.(problem === null)
         sendHealth(response, problem)
       },

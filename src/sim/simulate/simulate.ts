@@ -2,6 +2,7 @@
  * Runs a user's state machine, replicated by Raft, with all kinds of faults. Machine, consensus,
  * log and client are the production code. Only clock, network and disks are simulated.
  */
+import { identityOf } from '../../machine/identity.js'
 import type { StateMachine } from '../../machine/state-machine.js'
 import type { Application } from '../application.js'
 import { Violation } from '../checkers/violation.js'
@@ -76,11 +77,13 @@ function applicationOf<T extends StateMachine>(options: SimulateOptions<T>): App
     newMachine: () => {
       const one = machine()
       const seen = { one, found: null as ReturnType<typeof broken> }
+      // As in a new cluster.
+      const { version } = identityOf(one)
       const watched: StateMachine = {
-        advance: (context) => one.advance?.(context),
+        advance: (context) => one.advance?.({ ...context, version }),
         // An entry has many commands, and a later one could hide a violation.
         apply: (command, context) => {
-          const result = one.apply(command, context)
+          const result = one.apply(command, { ...context, version })
           seen.found ??= broken(one)
           return result
         },

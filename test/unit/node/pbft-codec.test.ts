@@ -1,11 +1,14 @@
 /** The votes that a replica's host sends as proof, and those that another accepts. */
+
 import { expect, it } from 'vitest'
 import { SILENT } from '../../../src/base/log.js'
 import { Evidence } from '../../../src/consensus/authentication/evidence.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { ReplicaKeys } from '../../../src/consensus/authentication/replica-keys.js'
+import { encodeVersion } from '../../../src/consensus/machine-version.js'
 import { signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Commit, CommittedBatch } from '../../../src/consensus/pbft/messages.js'
+import { protocols } from '../../../src/consensus/protocols.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { pbftCodec } from '../../../src/node/protocols/pbft-codec.js'
 import { CLUSTER, named, signerOf, voice } from '../../support/keys.js'
@@ -48,3 +51,20 @@ it('a replica rejects votes that another one has forged', () => {
   const honest = codecOf(4).encode(shown(false))!
   expect(codecOf(1).decode(honest, null)).toEqual(shown(false))
 })
+
+it.each(['Forward', 'PrePrepare'] as const)(
+  'a replica ignores a %s with a version of the machine that it lacks',
+  (type) => {
+    const decoded = (version: number) => {
+      const command = encodeVersion(version)
+      const requests = [{ session: 0, seq: 1, ackedThrough: 0, command, enables: true } as const]
+      const proposed = { ...shown(false).commits[0]!, type: 'Proposed' } as const
+      const message =
+        type === 'Forward' ? { type, requests } : { type, proposed, batch: { time: 0, requests } }
+      return codecOf(1).decode(protocols.pbft.encodeMessage(message)!, null)
+    }
+    expect(decoded(3)).toBe('unneeded')
+    // It gets as far as its signatures.
+    expect(decoded(2)).not.toBe('unneeded')
+  },
+)

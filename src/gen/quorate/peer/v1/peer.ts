@@ -100,6 +100,8 @@ export interface StateHashesResponse {
 export interface StateHash {
   index: number;
   hash: string;
+  /** Set: the hash is of the results of so many entries up to this index instead. Only for an embedder's machine. */
+  results?: number | undefined;
 }
 
 export interface JoinRequest {
@@ -616,7 +618,7 @@ export const StateHashesResponse: MessageFns<StateHashesResponse> = {
 };
 
 function createBaseStateHash(): StateHash {
-  return { index: 0, hash: "" };
+  return { index: 0, hash: "", results: undefined };
 }
 
 export const StateHash: MessageFns<StateHash> = {
@@ -626,6 +628,9 @@ export const StateHash: MessageFns<StateHash> = {
     }
     if (message.hash !== "") {
       writer.uint32(18).string(message.hash);
+    }
+    if (message.results !== undefined) {
+      writer.uint32(24).uint32(message.results);
     }
     return writer;
   },
@@ -657,6 +662,14 @@ export const StateHash: MessageFns<StateHash> = {
             }
 
             message.hash = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.results = reader.uint32();
             continue;
           }
         }

@@ -1,0 +1,119 @@
+/**
+ * The hashes by which members compare an embedder's machines. Its `hash()` may read the whole state,
+ * so that is called rarely, at indices on which members agree without a message. The results of all
+ * commands are hashed besides, which costs little and often shows the very entry.
+ */
+import { toHex } from '../../base/bytes.js'
+import { messageOf } from '../../base/error-code.js'
+import type { Log } from '../../base/log.js'
+import { utf8Encode } from '../../base/utf8.js'
+import type { Index } from '../../consensus/ids.js'
+import { digest } from '../../crypto/hashing.js'
+import type { StateHash } from '../../gen/quorate/peer/v1/peer.js'
+import { Hasher } from '../../machine/hash.js'
+import type { SessionMachine } from '../../machine/machine.js'
+
+/** The same on all members. */
+const SPAN_ENTRIES = 1_024
+/** Of each kind of hash, at least so many are kept and at most twice as many. */
+const KEPT = 256
+/** The time between two regular calls of `hash()` is at least so many times that of one. */
+const REST_FACTOR = 200
+/** Calls in a row that each block a heartbeat may take so long in all. Then there are no more. */
+const SLOW_MS = 100
+const SLOW_MS_MAX = 500
+
+type Hashed = Pick<SessionMachine, 'hash' | 'appliedIndex' | 'isBetweenEntries'>
+
+export class MachineHashes {
+  readonly #machine: Hashed
+  readonly #log: Log
+  readonly #now: () => number
+  readonly #entry = new Hasher()
+  /** Null if this node has not applied the whole of the current span. */
+  #span: Hasher | null = null
+  #kept = noHashes()
+  #index: Index = 0
+  /** A power of two of spans, so that a slow member's indices are among those of a fast one. */
+  #stride = SPAN_ENTRIES
+  #strideBeganAt: number
+  #slowMs = 0
+  #hashesState = true
+
+  /** `now`: monotonic ms. */
+  constructor(machine: Hashed, log: Log, now: () => number) {
+    this.#machine = machine
+    this.#log = log
+    this.#now = now
+    this.#strideBeganAt = now()
+  }
+
+  applied(index: Index, answers: readonly Uint8Array[]): void {
+    if (index <= this.#index) return
+    this.#follow(index - 1)
+    this.#index = index
+    const entry = this.#entry.begin(0)
+    for (const answer of answers) entry.bytes(answer)
+    keep(this.#kept.entries, { index, results: 1, hash: entry.finish().hex() })
+    if (index % SPAN_ENTRIES === 1) this.#span = new Hasher().begin(0)
+    this.#span?.pair(entry.a, entry.b)
+    if (index % SPAN_ENTRIES === 0 && this.#span !== null)
+      keep(this.#kept.spans, { index, results: SPAN_ENTRIES, hash: this.#span.finish().hex() })
+    if (index % this.#stride !== 0) return
+    const restedMs = this.#now() - this.#strideBeganAt
+    const neededMs = REST_FACTOR * this.#hashState()
+    if (restedMs < neededMs) this.#stride *= 2
+    else if (restedMs > 4 * neededMs) this.#stride = Math.max(SPAN_ENTRIES, this.#stride / 2)
+    this.#strideBeganAt = this.#now()
+  }
+
+  /** Includes the present state, which idle members have in common. */
+  all(): StateHash[] {
+    this.#follow(this.#machine.appliedIndex)
+    if (this.#machine.isBetweenEntries) this.#hashState()
+    return Object.values(this.#kept).flat()
+  }
+
+  /** After a snapshot from another member, the hashes are of a state that no longer exists. */
+  #follow(index: Index): void {
+    if (index === this.#index) return
+    this.#index = index
+    this.#span = null
+    this.#kept = noHashes()
+  }
+
+  /** Returns how long it took (ms). */
+  #hashState(): number {
+    const { states } = this.#kept
+    if (!this.#hashesState || states.at(-1)?.index === this.#index) return 0
+    const beganAt = this.#now()
+    try {
+      // A machine's hash may be its whole state as text.
+      const hash = toHex(digest(utf8Encode(String(this.#machine.hash()))).subarray(0, 8))
+      keep(states, { index: this.#index, hash })
+    } catch (error) {
+      this.#giveUp(`has thrown (${messageOf(error)})`)
+    }
+    const ms = this.#now() - beganAt
+    this.#slowMs = ms < SLOW_MS ? 0 : this.#slowMs + ms
+    if (this.#slowMs >= SLOW_MS_MAX) this.#giveUp(`takes ${Math.round(ms)} ms`)
+    return ms
+  }
+
+  #giveUp(why: string): void {
+    this.#hashesState = false
+    this.#kept.states.length = 0
+    this.#log.warn(
+      {},
+      `hash() of the state machine ${why}: only the results of commands are compared from now on`,
+    )
+  }
+}
+
+function noHashes(): Record<'entries' | 'spans' | 'states', StateHash[]> {
+  return { entries: [], spans: [], states: [] }
+}
+
+function keep(hashes: StateHash[], hash: StateHash): void {
+  if (hashes.push(hash) > 2 * KEPT) hashes.splice(0, KEPT)
+}

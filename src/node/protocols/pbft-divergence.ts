@@ -1,0 +1,22 @@
+/** Reads from the signed checkpoints whether the states of correct replicas differ. */
+import { faultsMax } from '../../consensus/pbft/quorum.js'
+import type { State } from '../../consensus/pbft/state.js'
+import type { Divergence } from '../data/divergence.js'
+
+type Checkpoints = Pick<
+  State,
+  'id' | 'replicas' | 'stable' | 'ownDigests' | 'checkpoints' | 'diverged'
+>
+
+/** More than f others must contradict this replica, so that faulty ones cannot cause a report. */
+export function divergenceOf(s: Checkpoints): Divergence | null {
+  for (const [index, own] of s.ownDigests) {
+    const others = [...(s.checkpoints.get(index)?.values() ?? [])].filter(
+      ({ sender, digest }) => sender !== s.id && digest !== own,
+    )
+    if (others.length <= faultsMax(s.replicas.length)) continue
+    return { members: s.diverged ? [s.id] : [], equalAt: s.stable.index, differsAt: index }
+  }
+  // A snapshot was restored, and has not led to the certified state.
+  return s.diverged ? { members: [s.id], equalAt: 0, differsAt: s.stable.index } : null
+}
