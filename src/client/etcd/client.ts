@@ -399,8 +399,11 @@ export class EtcdClient {
    * others. Not linearizable: it contains what this member has applied. Throws ClientError if it is
    * incomplete.
    */
-  snapshot(endpoint: string): AsyncGenerator<Uint8Array, void> {
-    return readSnapshot(this.#calls, endpoint)
+  snapshot(
+    endpoint: string,
+    options: Pick<CallTimeout, 'signal'> = {},
+  ): AsyncGenerator<Uint8Array, void> {
+    return readSnapshot(this.#calls, endpoint, options.signal)
   }
 
   /** Makes a linearizable read. It succeeds if the member is healthy. */

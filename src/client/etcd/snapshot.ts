@@ -1,5 +1,6 @@
 /** Reads a member's snapshot at the pace of the caller. */
 import { RpcError } from '../../rpc/status.js'
+import { abortable } from '../abort.js'
 import { endpointOf } from '../endpoints.js'
 import { failureOf } from '../retry.js'
 import type { Calls } from './calls.js'
@@ -12,19 +13,22 @@ const SILENCE_MS_MAX = 60_000
 export async function* readSnapshot(
   calls: Calls,
   endpoint: string,
+  signal?: AbortSignal,
 ): AsyncGenerator<Uint8Array, void> {
   const member = endpointOf(endpoint)
-  await calls.loggedIn(member)
+  await abortable(signal, () => calls.loggedIn(member))
   // Also from a member that has lost its leader.
   const { stream } = calls.streamAt(member, SNAPSHOT, {}, {})
-  const responses = new Responses(stream)
+  const responses = new Responses(stream, signal)
   try {
     for (;;) {
       const next = await responses.next(SILENCE_MS_MAX)
+      signal?.throwIfAborted()
       if (next === null) return
       yield next.blob
     }
   } catch (thrown) {
+    signal?.throwIfAborted()
     throw thrown instanceof RpcError ? failureOf(thrown, endpoint).error : thrown
   } finally {
     responses.cancel()

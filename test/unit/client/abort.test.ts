@@ -74,6 +74,8 @@ it('a signal ends each kind of call to a member that does not answer', async () 
     raft.get('k', { consistency: 'stale', ...options }),
     raft.transferLeadership('n2', options),
     etcd.txn(options).commit(),
+    etcd.rangeStream('k', options).next(),
+    etcd.snapshot(endpoint, options).next(),
     etcd.lease(5, options),
     etcd.tryLock('m', options),
     etcd.memberList(options),
@@ -87,6 +89,7 @@ it('a signal ends each kind of call to a member that does not answer', async () 
     leadership.resign(options),
   ]
   const observed = election.observe(options).next()
+  await new Promise(setImmediate)
   stop.abort(reason)
   await Promise.all(calls.map((call) => expect(call).rejects.toBe(reason)))
   expect((await observed).done).toBe(true)
