@@ -420,7 +420,7 @@ export const SETTINGS = {
     key: 'timing.heartbeatMs',
   },
   'leader-priority': {
-    read: whole(0, LEADER_PRIORITY_MAX, 'a priority'),
+    read: whole(0, LEADER_PRIORITY_MAX, 'points'),
     argument: 'n',
     option: 'leaderPriority',
     help: 'Raft: a leader hands over to a healthy voter with a higher one, 0 to 1000',
