@@ -36,6 +36,8 @@ export interface Call {
   readonly signal?: AbortSignal | undefined
   /** `signal` only prevents further attempts, as the caller has to undo the one under way. */
   readonly finishesAttempt?: boolean
+  /** A member without a leader may answer. */
+  readonly serializable?: boolean
 }
 
 export function callOf(repeat: Repeat, { timeoutMs, signal }: CallTimeout): Call {
@@ -98,7 +100,7 @@ export class Calls {
     this.#inflight++
     try {
       return await this.#attempts(call, (channel, ms) =>
-        this.#attempt(channel, method, request, ms),
+        this.#attempt(channel, method, request, ms, call.serializable === true ? {} : METADATA),
       )
     } finally {
       this.#inflight--
@@ -254,11 +256,12 @@ export class Calls {
     method: UnaryMethod<Req, Res>,
     request: Req,
     timeoutMs: number,
+    withoutToken = METADATA,
   ): Promise<Res> {
-    const options = { timeoutMs, metadata: METADATA }
+    const options = { timeoutMs, metadata: withoutToken }
     if (this.#login === null) return this.#channels.call(channel, method, request, options)
     return this.#login.call(this.#loginAt(channel, timeoutMs), (token) => {
-      const metadata = withToken(METADATA, token)
+      const metadata = withToken(withoutToken, token)
       return this.#channels.call(channel, method, request, { timeoutMs, metadata })
     })
   }

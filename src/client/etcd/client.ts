@@ -59,7 +59,7 @@ import { type HoldOptions, hold, Lock, tryHold } from './lock.js'
 import * as methods from './methods.js'
 import { type EtcdClientOptions, etcdSettings } from './options.js'
 import { readSnapshot } from './snapshot.js'
-import { repeatOf, Txn } from './txn.js'
+import { isSerializable, repeatOf, Txn } from './txn.js'
 import { Watch, type WatchOptions } from './watch.js'
 
 export interface SerializableOption extends CallTimeout {
@@ -106,7 +106,7 @@ export class EtcdClient {
   ): Promise<RangeResponse> {
     const serializable = options.serializable ?? false
     const request = { ...kv.rangeRequest(key, options), serializable }
-    const call = callOf('read', options)
+    const call = { ...callOf('read', options), serializable }
     return this.#calls.unary(methods.RANGE, request, call)
   }
 
@@ -144,7 +144,7 @@ export class EtcdClient {
   txn(options: CallTimeout = {}): Txn {
     return new Txn(async (request): Promise<TxnResponse> => {
       kv.checkTxn(request)
-      const call = callOf(repeatOf(request), options)
+      const call = { ...callOf(repeatOf(request), options), serializable: isSerializable(request) }
       return this.#calls.unary(methods.TXN, request, call)
     })
   }

@@ -114,3 +114,11 @@ export function repeatOf(request: TxnRequest): Repeat {
   })
   return reads ? 'read' : 'write'
 }
+
+/** Returns whether the transaction has only serializable reads, which need no leader. */
+export function isSerializable({ success, failure }: TxnRequest): boolean {
+  const all = [...success, ...failure].map(({ request }) => request)
+  return (
+    all.length > 0 && all.every((one) => one?.$case === 'requestRange' && one.value.serializable)
+  )
+}
