@@ -9,6 +9,7 @@ const dist = resolve(import.meta.dirname, '../dist')
 const input = {
   index: join(dist, 'index.js'),
   client: join(dist, 'client/index.js'),
+  tables: join(dist, 'tables/index.js'),
   check: join(dist, 'check/index.js'),
   sim: join(dist, 'sim/index.js'),
 }

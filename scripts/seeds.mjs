@@ -16,10 +16,12 @@ const COUNTS = {
   'raft-etcd-small': [10, 300],
   'raft-nodes': [50, 300],
   'raft-first-start': [10, 60],
+  'raft-tables': [5, 400],
   pbft: [150, 2_000],
   'pbft-small': [10, 200],
   'pbft-etcd': [10, 60],
   'pbft-nodes': [10, 40],
+  'pbft-tables': [1, 100],
 }
 const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')
 
@@ -52,12 +54,13 @@ function passes(name) {
   return status === 0 && (values.sample || !/^checks rarely applied:/m.test(stdout))
 }
 
-function flagsOf({ protocol, forMs, machine, faults, smallLimits, wholeNodes }) {
+function flagsOf({ protocol, forMs, machine, faults, smallLimits, wholeNodes, tables }) {
   return [
     ...['--protocol', protocol, '--for', `${forMs / 1000}s`],
     ...(machine === 'ledger' ? [] : ['--machine', machine]),
     ...(faults === null ? [] : ['--faults', faults.join()]),
     ...(smallLimits ? ['--small-limits'] : []),
     ...(wholeNodes ? ['--whole-nodes'] : []),
+    ...(tables ? ['--tables'] : []),
   ]
 }

@@ -14,14 +14,15 @@ import { membersOf, whenRemoved } from './embedded/members.js'
 import { nameOptionsIn, warnProgram } from './embedded/option-check.js'
 import type { Node } from './node.js'
 import { type NodeOptions, toConfig } from './node-options.js'
+import { isSole, type SoleNodeOptions, soleConfig } from './sole-node.js'
 import { startNode } from './start-node.js'
 
 /**
  * Starts a node. Resolves once it listens; commands wait until the cluster has formed. Throws
  * NodeError.
  */
-export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
-  const config = toConfig(options)
+export async function createNode(options: NodeOptions | SoleNodeOptions): Promise<EmbeddedNode> {
+  const config = isSole(options) ? soleConfig(options) : toConfig(options)
   const { machine, log } = options
   if (machine !== undefined) take(machine)
   const parts = {

@@ -9,8 +9,9 @@ import { addedAt } from '../consensus/ids.js'
 import { AlarmType } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { identityOf, STORE } from '../machine/identity.js'
 import { pagesOf, type StateMachine } from '../machine/state-machine.js'
+import { NodeError } from '../replica/errors.js'
 import { Replica } from '../replica/replica.js'
-import type { NodeConfig } from './config.js'
+import { isAlone, type NodeConfig } from './config.js'
 import { recordMachine } from './data/machine-record.js'
 import { recoverCore } from './data/storage.js'
 import { type Host, realHost } from './host/host.js'
@@ -70,6 +71,8 @@ export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promi
   }
   await makeOwnCertificates(given, log)
   const config = await withMembers(given, log, host)
+  if (config.listenPeers.length === 0 && !isAlone(config))
+    throw new NodeError(2, `listenPeer: ${config.dataDir} belongs to a cluster of several members`)
   const all = { ...parts, log, host }
   const hasPages = parts.machine === undefined || pagesOf(parts.machine) !== null
   const { version } = parts.machine === undefined ? STORE : identityOf(parts.machine)

@@ -33,6 +33,8 @@ export interface Job {
   readonly memberChanges?: boolean
   /** Whole nodes and their clients run, which `src/node/sim` does and a browser cannot. */
   readonly wholeNodes?: boolean
+  /** With `wholeNodes`: the clients use `quorate/tables`. */
+  readonly tables?: boolean
 }
 
 /** For a single run, as the state machine's checks keep data of it. */

@@ -21,11 +21,13 @@ const TABLE = {
     ...RAFT_NODES,
     faults: ['first-start', 'kill', 'power-loss', 'partition', 'one-way-cut'],
   },
+  'raft-tables': { ...RAFT_NODES, tables: true, forMs: 10_000 },
   pbft: PBFT,
   'pbft-small': { ...PBFT, smallLimits: true },
   'pbft-members': { ...PBFT, memberChanges: true },
   'pbft-etcd': { ...PBFT, machine: 'etcd', forMs: 5_000 },
   'pbft-nodes': { ...PBFT, wholeNodes: true, forMs: 8_000 },
+  'pbft-tables': { ...PBFT, wholeNodes: true, tables: true, forMs: 5_000 },
 } satisfies Record<string, Mode>
 
 export type ModeName = keyof typeof TABLE

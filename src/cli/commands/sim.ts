@@ -5,7 +5,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { PBFT_NODE_MARKS, RAFT_NODE_MARKS } from '../../node/sim/marks.js'
+import { PBFT_NODE_MARKS, RAFT_NODE_MARKS, TABLES_MARKS } from '../../node/sim/marks.js'
 import { FIRST_START, NODE_FAULTS } from '../../node/sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
@@ -51,6 +51,7 @@ export interface SimFlags {
   readonly smallLimits?: boolean
   readonly memberChanges?: boolean
   readonly wholeNodes?: boolean
+  readonly tables?: boolean
   readonly jobs?: number
   readonly trace?: boolean
   readonly open?: boolean
@@ -77,11 +78,13 @@ interface Plan {
 export async function sim(flags: SimFlags): Promise<number> {
   const isWhole = flags.wholeNodes === true
   if (isWhole) requireFlagsOfWholeNodes(flags)
+  else if (flags.tables === true) throw usageError('--tables: needs --whole-nodes')
   if (flags.shrink === true || flags.recipe !== undefined || flags.diagram !== undefined)
     return (await import('../sim/small.js')).small(flags)
   const plan = planned(flags)
   if (flags.open === true) return (await import('../sim/open.js')).openJob(plan.job(plan.first))
-  const marks = plan.protocol === 'raft' ? RAFT_NODE_MARKS : PBFT_NODE_MARKS
+  const ofNodes = plan.protocol === 'raft' ? RAFT_NODE_MARKS : PBFT_NODE_MARKS
+  const marks = flags.tables === true ? TABLES_MARKS : ofNodes
   const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
   const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
   const summary = newSummary(plan.protocol, isWhole ? marks : others)
@@ -199,6 +202,7 @@ function planned(flags: SimFlags): Plan {
       smallLimits: flags.smallLimits === true,
       memberChanges: flags.memberChanges === true,
       ...(wholeNodes ? { wholeNodes } : {}),
+      ...(flags.tables === true ? { tables: true } : {}),
     }),
   }
 }
@@ -293,7 +297,8 @@ function seedLine({ seed }: SeedReport, flags: SimFlags): string {
   const limits = flags.smallLimits === true ? ' --small-limits' : ''
   const members = flags.memberChanges === true ? ' --member-changes' : ''
   const whole = flags.wholeNodes === true ? ' --whole-nodes' : ''
-  return `quorate sim --protocol ${flags.protocol}${whole}${machine} --seed ${seed}${nodes}${forMs}${faults}${liars}${limits}${members}`
+  const tables = flags.tables === true ? ' --tables' : ''
+  return `quorate sim --protocol ${flags.protocol}${whole}${tables}${machine} --seed ${seed}${nodes}${forMs}${faults}${liars}${limits}${members}`
 }
 
 function* jobs({ first, last, job }: Plan): Generator<Job> {

@@ -91,6 +91,7 @@ function addSim(program: Command, setExitCode: SetExitCode): void {
     .option('--small-limits', 'reduce internal limits, so that runs reach them')
     .option('--member-changes', 'change members, or keys with pbft, in every seed')
     .option('--whole-nodes', 'run whole nodes, with their ports and the real clients')
+    .option('--tables', 'with --whole-nodes: the clients use quorate/tables')
     .option('--jobs <n>', 'number of processes (default: one per core)', number('--jobs', 1, 256))
     .option('--trace', 'print all events')
     .option('--open', 'serve one seed, or --recipe, as a page to step through')

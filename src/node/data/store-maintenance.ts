@@ -1,3 +1,4 @@
+import { asksForCompaction, DEFAULT_RETENTION } from '../../machine/kv/default-compaction.js'
 import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import { unlessUnreadable } from '../../machine/pages/files.js'
 import { WatchHub } from '../../machine/watch/hub.js'
@@ -21,7 +22,7 @@ export class StoreMaintenance {
   readonly space: SpaceGuard
   readonly defragmenter: Defragmenter
   readonly #node: Node
-  readonly #compaction: AutoCompaction | null
+  readonly #compaction: AutoCompaction
   readonly #reserve: PageReserve
   /** Frees what no compaction is at work on. */
   readonly #surplus: RevisionCollector
@@ -84,7 +85,7 @@ export class StoreMaintenance {
     if (protocol.submitting.refusal !== undefined) return
     this.space.look()
     this.defragmenter.tick(now)
-    this.#compaction?.tick(now)
+    this.#compaction.tick(now)
   }
 
   #reportSize(): void {
@@ -101,12 +102,18 @@ export class StoreMaintenance {
 function autoCompactionOf(
   { config, replica, requests, log }: Node,
   store: KvMachine,
-): AutoCompaction | null {
-  const { autoCompaction } = config.limits
-  if (autoCompaction === null) return null
+): AutoCompaction {
+  const autoCompaction = config.limits.autoCompaction ?? DEFAULT_RETENTION
+  const isWanted = () => config.limits.autoCompaction !== null || asksForCompaction(store)
   const compacted = (revision: number): void =>
     log.info({ revision }, `completed auto ${autoCompaction.mode} compaction`)
-  const compactor = { backend: requests.ownClient, store, leads: () => replica.leads, compacted }
+  const compactor = {
+    backend: requests.ownClient,
+    store,
+    leads: () => replica.leads,
+    compacted,
+    isWanted,
+  }
   return new AutoCompaction(compactor, autoCompaction, performance.now())
 }
 

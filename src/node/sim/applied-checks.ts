@@ -9,6 +9,8 @@ export function appliedChecks(
 ): { readonly [check: string]: boolean } {
   const saw = (...some: NodeMark[]): boolean => some.some((mark) => marks.has(mark))
   if (load === 'bulk') return { 'keeps-writing': saw('slowed-down') }
+  if (load === 'tables')
+    return { 'finished-once': saw('claim-lost'), 'stays-expired': saw('row-expired') }
   if (load === 'quota') return { 'no-space': saw('no-space') }
   if (load === 'emptied') return { 'space-back': saw('store-emptied', 'disk-emptied') }
   const hasUsers = tokens !== null

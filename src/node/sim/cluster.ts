@@ -159,7 +159,7 @@ export class Cluster {
 
   /** A client of etcd's API with all endpoints, as root where there are users. */
   etcd(machine: string, user: User | null = ROOT): EtcdClient {
-    return new EtcdClient(this.#clientOptions(machine, user))
+    return new EtcdClient(this.clientOptions(machine, user))
   }
 
   /** A client of `quorate.v1`. */
@@ -168,7 +168,7 @@ export class Cluster {
     // It learns those of added replicas.
     const endpoints = cluster.replicas.map((_, at) => `${this.machineOf(at + 1)}:${CLIENT_PORT}`)
     return new Client({
-      ...this.#clientOptions(machine, ROOT),
+      ...this.clientOptions(machine, ROOT),
       transport: this.one('unary', 'stream'),
       ...(this.plan.protocol === 'pbft'
         ? { pbft: { cluster, ...(keyring && { keyring }) }, endpoints }
@@ -186,7 +186,7 @@ export class Cluster {
     return client
   }
 
-  #clientOptions(machine: string, user: User | null) {
+  clientOptions(machine: string, user: User | null = ROOT) {
     const { members, changesMembers, tokens } = this.plan
     const count = members + (changesMembers ? SPARE_MACHINES : 0)
     const first = this.world.int(0, count - 1)

@@ -44,4 +44,17 @@ export const RAFT_NODE_MARKS = {
   'lost-end-refused': 'a member whose log had lost its end was refused',
 } as const
 
-export type NodeMark = keyof typeof RAFT_NODE_MARKS | keyof typeof PBFT_NODE_MARKS
+export const TABLES_MARKS = {
+  compacted: NODE_MARKS.compacted,
+  embedded: 'an instance ran in the process of a member',
+  'answer-lost': 'the answer to a commit was lost',
+  'write-repeated': 'an indeterminate write was repeated with its id',
+  'row-expired': 'an instance saw that a row had expired',
+  'claim-lost': 'a worker tried to finish a job that it no longer had',
+  'dead-job-retried': 'a job used up its attempts, and got new ones',
+} as const
+
+export type NodeMark =
+  | keyof typeof TABLES_MARKS
+  | keyof typeof RAFT_NODE_MARKS
+  | keyof typeof PBFT_NODE_MARKS

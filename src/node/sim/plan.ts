@@ -29,7 +29,7 @@ export interface Plan {
    * `quota`: a client fills the store. `emptied`: it also gets the space back. `bulk`: clients
    * write large values while snapshots are slow, and nothing else goes wrong.
    */
-  readonly load: 'mixed' | 'quota' | 'emptied' | 'bulk'
+  readonly load: 'mixed' | 'quota' | 'emptied' | 'bulk' | 'tables'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -55,6 +55,8 @@ export interface Wishes {
   readonly nodes: number | null
   /** Null: as drawn. */
   readonly faults: readonly string[] | null
+  /** No seed draws this load. */
+  readonly tables?: boolean
 }
 
 export function drawPlan(random: RandomState, wishes: Wishes): Plan {
@@ -62,7 +64,9 @@ export function drawPlan(random: RandomState, wishes: Wishes): Plan {
   const one = <T>(...items: T[]): T => pick(random, items)
   const isRaft = protocol === 'raft'
   const kind = nextInt(random, 1, 40)
-  const load = kind > 36 ? 'emptied' : !isRaft || kind > 4 ? 'mixed' : kind === 1 ? 'bulk' : 'quota'
+  const usual =
+    kind > 36 ? 'emptied' : !isRaft || kind > 4 ? 'mixed' : kind === 1 ? 'bulk' : 'quota'
+  const load = wishes.tables ? 'tables' : usual
   const members = isRaft ? one(1, 3, 3, 3, 3, 5) : 4
   const drawn = NODE_FAULTS.filter(() => chance(random, 0.5))
   const faults = NODE_FAULTS.filter((kind) => (wishes.faults ?? drawn).includes(kind))

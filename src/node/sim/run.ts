@@ -27,6 +27,7 @@ import { Operator } from './operator.js'
 import { drawPlan, FIRST_START } from './plan.js'
 import { ReplicaOperator } from './replica-operator.js'
 import { Runtime } from './runtime.js'
+import { useTables } from './tables/instances.js'
 
 /** Keeps the plan and the nodes' entropy apart from the draws of the world. */
 const PLAN_STREAM = 0x706c_616e
@@ -41,6 +42,8 @@ export interface NodesOptions {
   readonly nodes?: number | null
   /** The kinds of faults. Default: as drawn. */
   readonly faults?: readonly string[] | null
+  /** The clients are instances of a service on `quorate/tables`. */
+  readonly tables?: boolean
   /** Receives the nodes' logs, the faults and the writes. */
   readonly trace?: (line: string) => void
 }
@@ -49,7 +52,7 @@ export interface NodesOptions {
 export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   const { seed, protocol, forMs, nodes = null, faults = null, trace = null } = options
   const world = new World(seed, trace)
-  const drawn = drawPlan(seededRandom(seed ^ PLAN_STREAM), { protocol, nodes, faults })
+  const drawn = drawPlan(seededRandom(seed ^ PLAN_STREAM), { ...options, nodes, faults })
   const isFirstStart = faults?.includes(FIRST_START) === true
   const plan = isFirstStart ? withFirstStart(drawn) : drawn
   const kinds = isFirstStart ? [...plan.faults, ...FIRST_START_FAULTS] : plan.faults
@@ -112,6 +115,7 @@ async function direct(cluster: Cluster, { forMs, struck, firstStart }: Direction
 function clientsOf(cluster: Cluster): Promise<void>[] {
   const { plan, world } = cluster
   if (plan.load === 'bulk') return [writeInBulk(cluster)]
+  if (plan.load === 'tables') return [useTables(cluster)]
   const probes = cluster.members.map((member) => probe(cluster, member))
   const keys = [
     ...['c1', 'c2'].map((machine) => useKeys(cluster, cluster.etcd(machine))),

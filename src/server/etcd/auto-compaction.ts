@@ -23,6 +23,8 @@ export interface CompactionParts {
   readonly backend: EtcdBackend
   readonly store: { readonly revision: number; readonly compactRevision: number }
   leads(): boolean
+  /** Asked before each compaction. */
+  isWanted?(): boolean
   /** Called after each compaction. */
   compacted?(revision: number): void
 }
@@ -65,7 +67,7 @@ export class AutoCompaction {
     const { backend, store } = this.#parts
     if (this.#asking || !this.#parts.leads() || !backend.serving()) return
     this.#last = now
-    if (revision <= Math.max(1, store.compactRevision)) return
+    if (revision <= Math.max(1, store.compactRevision) || this.#parts.isWanted?.() === false) return
     const request = CompactionRequest.encode({ revision, physical: false }).finish()
     this.#asking = true
     // If it fails, the next compaction covers it.

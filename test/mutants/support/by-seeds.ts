@@ -50,6 +50,7 @@ function replayCommand(job: Job): string {
     `quorate sim --protocol ${job.protocol} --for ${job.forMs}ms --seed ${job.seed}`,
     job.machine === 'etcd' && '--machine etcd',
     job.wholeNodes && '--whole-nodes',
+    job.tables && '--tables',
     job.smallLimits && '--small-limits',
     job.memberChanges && '--member-changes',
     job.faults && `--faults ${job.faults.join()}`,

@@ -1,0 +1,26 @@
+/** A first program needs only a data directory. */
+import type { NodeConfig } from './config.js'
+import { type NodeOptions, toConfig } from './node-options.js'
+
+/**
+ * A cluster of one member, which opens no peer port. To let it grow, start it with its name, a
+ * `listenPeer`, and itself in `peers`.
+ */
+export interface SoleNodeOptions extends Omit<NodeOptions, 'name' | 'listenPeer' | 'peers'> {
+  /** Default: n1. */
+  readonly name?: string
+  readonly listenPeer?: undefined
+  readonly peers?: undefined
+}
+
+/** A member has an address, even if nobody connects to it. */
+const ADDRESS = '127.0.0.1:2380'
+
+export function isSole(options: NodeOptions | SoleNodeOptions): options is SoleNodeOptions {
+  return options.peers === undefined && options.listenPeer === undefined
+}
+
+export function soleConfig({ name = 'n1', ...options }: SoleNodeOptions): NodeConfig {
+  const config = toConfig({ ...options, name, listenPeer: ADDRESS, peers: { [name]: ADDRESS } })
+  return { ...config, listenPeers: [] }
+}

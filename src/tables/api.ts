@@ -1,0 +1,215 @@
+/** The types that a program sees. */
+
+/** Any text, a safe integer, or a tuple of them. Rows are ordered by it. */
+export type Key = string | number | readonly (string | number)[]
+
+/** `T`, with `never` in place of what JSON would change. */
+export type Json<T> = unknown extends T
+  ? T
+  : T extends string | number | boolean | null | undefined
+    ? T
+    : T extends bigint | symbol | ((...values: never[]) => unknown)
+      ? never
+      : { [K in keyof T]: Json<T[K]> }
+
+/** A Standard Schema, as zod, valibot and arktype have it. It must be synchronous. */
+export interface Schema<T> {
+  readonly '~standard': {
+    readonly validate: (value: unknown) => Validated<T> | Promise<Validated<T>>
+  }
+}
+
+type Validated<T> =
+  | { readonly value: T; readonly issues?: undefined }
+  | { readonly issues: readonly SchemaIssue[] }
+
+interface SchemaIssue {
+  readonly message: string
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
+}
+
+export interface Table<Row, K extends Key = string> {
+  readonly kind: 'table'
+  readonly schema: Schema<Row> | undefined
+  /** Only for the compiler. */
+  readonly key?: K
+}
+
+export interface Queue<Data> {
+  readonly kind: 'queue'
+  readonly schema: Schema<Data> | undefined
+}
+
+/** Tables and queues by name. A name has up to 64 letters, digits, `_` and `-`. */
+export type Layout = Readonly<Record<string, Table<unknown, Key> | Queue<unknown>>>
+
+export interface ListOptions<K> {
+  /** A text: keys that begin with it. A tuple: keys whose first parts equal it. */
+  readonly prefix?: Key | undefined
+  /** The last key of the previous page. */
+  readonly after?: K | undefined
+  /** Default: all rows. */
+  readonly limit?: number | undefined
+  readonly reverse?: boolean | undefined
+}
+
+export interface Rows<Row, K> {
+  /** Returns a copy of the row. */
+  get(key: K): Promise<Row | undefined>
+  /** Returns keys and rows in the order of the keys. */
+  list(options?: ListOptions<K>): Promise<[K, Row][]>
+}
+
+export interface WritableRows<Row, K> extends Rows<Row, K> {
+  /** Replaces the row and its expiry. Without `ttlMs` it does not expire. */
+  set(key: K, row: Json<Row>, options?: { readonly ttlMs?: number | undefined }): void
+  delete(key: K): void
+}
+
+export interface DeadJob {
+  readonly id: string
+  /** As stored, since it may be what the schema has rejected. */
+  readonly data: unknown
+  readonly attempts: number
+  /** Why the last attempt failed. */
+  readonly error: string
+}
+
+export interface Jobs {
+  /** Returns whether a job with this id waits or runs. */
+  has(id: string): Promise<boolean>
+  /** Returns the jobs that have used up their attempts, in the order of their ids. */
+  dead(options?: ListOptions<string>): Promise<DeadJob[]>
+}
+
+export interface AddOptions {
+  /** A job that waits or runs with this id is replaced. Default: a new UUID. */
+  readonly id?: string | undefined
+  /** When the job is due. Default: now. */
+  readonly at?: Date | undefined
+}
+
+export interface WritableJobs<Data> extends Jobs {
+  /** Returns the id of the job. */
+  add(data: Json<Data>, options?: AddOptions): string
+  /** Removes a job that waits, runs or is dead. One that runs can no longer `finish`. */
+  cancel(id: string): void
+  /** Gives a dead job new attempts. Returns false if there is none with this id. */
+  retry(id: string): Promise<boolean>
+}
+
+/** What the function of a `read` or `watch` receives. */
+export type View<L> = {
+  readonly [N in keyof L]: L[N] extends Table<infer Row, infer K> ? Rows<Row, K> : Jobs
+}
+
+/** What the function of a `write` receives. */
+export type Tx<L> = {
+  readonly [N in keyof L]: L[N] extends Table<infer Row, infer K>
+    ? WritableRows<Row, K>
+    : WritableJobs<DataOf<L[N]>>
+}
+
+export type DataOf<Q> = Q extends Queue<infer Data> ? Data : never
+export type QueueName<L> = { [N in keyof L]: L[N] extends Queue<unknown> ? N : never }[keyof L] &
+  string
+
+export interface CallOptions {
+  /** Rejects the call with its reason, or as `Indeterminate` if the commit is under way. */
+  readonly signal?: AbortSignal | undefined
+  /** Over all attempts. Default 15,000. */
+  readonly timeoutMs?: number | undefined
+}
+
+export interface WriteOptions extends CallOptions {
+  /**
+   * The id of a request. For a day after it has committed, a write with the same id returns the
+   * first result and changes nothing. The result must be JSON or undefined.
+   */
+  readonly once?: string | undefined
+}
+
+export interface ReadOptions extends CallOptions {
+  /** `stale` reads what one member has applied so far. Default: `linearizable`. */
+  readonly consistency?: 'linearizable' | 'stale' | undefined
+}
+
+export interface WorkOptions {
+  /** Jobs that this worker runs at a time. Default 1. */
+  readonly concurrency?: number | undefined
+  /** A job is dead after so many. The pauses double from a second to an hour. Default 20. */
+  readonly attempts?: number | undefined
+  /** Another worker takes a job over after this one has been silent so long. Default 15,000. */
+  readonly claimMs?: number | undefined
+}
+
+export interface Job<L> {
+  /** The same in each attempt. Pass it to the receiver as an idempotency key. */
+  readonly id: string
+  /** Counts from 1. */
+  readonly attempt: number
+  /** Aborted when this worker may no longer have the job. */
+  readonly signal: AbortSignal
+  /**
+   * Ends the job and commits these changes in one transaction, so they happen exactly once. Rejects
+   * as `ClaimLost` if this worker no longer has the job.
+   */
+  finish(change: (tx: Tx<L>) => unknown): Promise<void>
+}
+
+export interface Worker extends AsyncDisposable {
+  /** Claims no more jobs. Those that run get five seconds, and then their signals are aborted. */
+  close(): Promise<void>
+}
+
+export interface TablesOptions {
+  /** All keys begin with it. It ends with a slash. Default `/tables/`. */
+  readonly prefix?: string | undefined
+  /** Receives the errors that have no caller, such as those of jobs. Default: `console.error`. */
+  readonly onError?: ((error: Error) => void) | undefined
+}
+
+/**
+ * A function that is passed to `write`, `read` or `watch` may run more than once. So it awaits only
+ * the tables, and touches nothing else. A call rejects with what its function threw, or with a
+ * TablesError.
+ */
+export interface Tables<L> extends AsyncDisposable {
+  /**
+   * Runs a strictly serializable transaction. If the function throws, nothing is changed.
+   *
+   *     await db.write(async ({ visits }) => visits.set('/', ((await visits.get('/')) ?? 0) + 1))
+   */
+  write<R>(change: (tx: Tx<L>) => R | Promise<R>, options?: WriteOptions): Promise<R>
+  /** Reads at one revision. */
+  read<R>(query: (view: View<L>) => R | Promise<R>, options?: ReadOptions): Promise<R>
+  /**
+   * Yields the result now, and again when what the function read has changed. A slow reader gets
+   * the newest result. It waits through outages, and ends with the signal or with `close`.
+   *
+   *     for await (const rows of db.watch(({ seats }) => seats.list())) show(rows)
+   */
+  watch<R>(
+    query: (view: View<L>) => R | Promise<R>,
+    options?: Pick<CallOptions, 'signal'>,
+  ): AsyncGenerator<R, void>
+  /**
+   * Runs the jobs of a queue, each at least once. A job ends when the handler resolves.
+   *
+   *     db.work('mail', (mail, job) => send(mail, { idempotencyKey: job.id }))
+   */
+  work<N extends QueueName<L>>(
+    queue: N,
+    handler: (data: DataOf<L[N]>, job: Job<L>) => unknown,
+    options?: WorkOptions,
+  ): Worker
+  /** The time by which rows expire and jobs are due: `Date.now()`, unless a test has advanced it. */
+  now(): number
+  /** Ends workers and live queries, and waits for open calls. The node or client stays open. */
+  close(): Promise<void>
+}
+
+export interface TestTables<L> extends Tables<L> {
+  /** Moves the time on. Resolves when all rows and jobs that are due until then are dealt with. */
+  advance(ms: number): Promise<void>
+}

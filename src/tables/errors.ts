@@ -1,0 +1,66 @@
+import { inspect } from 'node:util'
+import type { Key } from './api.js'
+
+/** Only after `Indeterminate` may the call have changed something. */
+export type TablesErrorKind =
+  /** A key, row or option is invalid, or a function has broken the rule. */
+  | 'Invalid'
+  /** A key, row or transaction is over a limit. */
+  | 'TooLarge'
+  /** The call did not succeed in time, or too many wait. It can be repeated. */
+  | 'Unavailable'
+  /** The write may have committed, or may still commit. With `once` it can be repeated. */
+  | 'Indeterminate'
+  /** The store is full, the user lacks a permission, or the tables have a newer format. */
+  | 'Refused'
+  /** The job was finished, cancelled, replaced or taken over. */
+  | 'ClaimLost'
+  /** For `onError`: an attempt has failed, and another follows. */
+  | 'JobFailed'
+  /** For `onError`: the last attempt has failed. */
+  | 'JobDead'
+  | 'Closed'
+
+/** The row or job that an error is about. */
+export interface Place {
+  readonly table?: string
+  readonly key?: Key | undefined
+}
+
+const SHOWN_KEY_LENGTH_MAX = 100
+
+export class TablesError extends Error {
+  override readonly name = 'TablesError'
+  readonly kind: TablesErrorKind
+  readonly table: string | undefined
+  readonly key: Key | undefined
+
+  constructor(kind: TablesErrorKind, message: string, about: Place & { cause?: unknown } = {}) {
+    const { table, key, cause } = about
+    const shown = key === undefined ? '' : ` ${JSON.stringify(key).slice(0, SHOWN_KEY_LENGTH_MAX)}`
+    const place = table === undefined ? '' : `${table}${shown}: `
+    super(place + message, cause === undefined ? {} : { cause })
+    this.kind = kind
+    this.table = table
+    this.key = key
+  }
+}
+
+export function hasKind(error: unknown, ...kinds: TablesErrorKind[]): boolean {
+  return error instanceof TablesError && kinds.includes(error.kind)
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : inspect(error)
+}
+
+export function requirePositive(name: string, value: number, place: Place = {}): void {
+  if (typeof value !== 'number' || !(value > 0))
+    throw new TablesError('Invalid', `${name} must be above 0, and is ${inspect(value)}`, place)
+}
+
+export function requireCount(name: string, value: number, least: number, place: Place): void {
+  if (value === Number.POSITIVE_INFINITY || (Number.isSafeInteger(value) && value >= least)) return
+  const message = `${name} must be an integer from ${least} on, and is ${inspect(value)}`
+  throw new TablesError('Invalid', message, place)
+}

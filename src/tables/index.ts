@@ -1,0 +1,6 @@
+/** Typed tables and queues that the instances of a service share. See docs/tables.md. */
+export type * from './api.js'
+export { openTables } from './database.js'
+export { TablesError, type TablesErrorKind } from './errors.js'
+export { queue, table } from './layout.js'
+export { testTables } from './testing.js'

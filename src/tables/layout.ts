@@ -1,0 +1,141 @@
+/** Tables and queues: how they are declared, and what a function can do with them. */
+import { randomUUID } from 'node:crypto'
+import { types } from 'node:util'
+import type {
+  Key,
+  Layout,
+  ListOptions,
+  Queue,
+  Schema,
+  Table,
+  Tx,
+  WritableJobs,
+  WritableRows,
+} from './api.js'
+import { requireCount, requirePositive, TablesError } from './errors.js'
+import { deadOf, pathOf, placeOf, spanOf } from './paths.js'
+import { dateOf } from './timers.js'
+import type { Transaction } from './transaction.js'
+import { decode, encode, membersOf } from './values.js'
+
+/**
+ * Declares a table. A schema checks each row that is written, and runs again at each read, so its
+ * defaults upgrade old rows.
+ *
+ *     const layout = { users: table(User), visits: table<number, [page: string, day: number]>() }
+ */
+export function table<Row, K extends Key = string>(schema?: Schema<Row>): Table<Row, K> {
+  return { kind: 'table', schema }
+}
+
+/**
+ * Declares a queue of jobs. A schema checks their data when they are added and when they run.
+ *
+ *     const layout = { mail: queue<{ to: string; text: string }>() }
+ */
+export function queue<Data>(schema?: Schema<Data>): Queue<Data> {
+  return { kind: 'queue', schema }
+}
+
+export function checkLayout(layout: Layout): void {
+  for (const [name, part] of Object.entries(layout)) {
+    const invalid = (message: string) => new TablesError('Invalid', message, { table: name })
+    if (!/^[\w-]{1,64}$/.test(name)) throw invalid('a name has 1 to 64 letters, digits, _ and -')
+    if (part?.kind !== 'table' && part?.kind !== 'queue')
+      throw invalid('expected table() or queue()')
+    if (part.schema !== undefined && typeof part.schema?.['~standard']?.validate !== 'function')
+      throw invalid('expected a Standard Schema')
+  }
+}
+
+export interface Scope {
+  readonly transaction: Transaction
+  readonly now: () => number
+}
+
+export function txOf<L extends Layout>(layout: L, scope: Scope): Tx<L> {
+  const tx: Record<string, unknown> = {}
+  for (const [name, { kind, schema }] of Object.entries(layout))
+    tx[name] = (kind === 'table' ? rowsOf : jobsOf)(scope, name, schema)
+  return tx as Tx<L>
+}
+
+export function rowsOf(
+  { transaction, now }: Scope,
+  table: string,
+  schema?: Schema<unknown>,
+): WritableRows<unknown, Key> {
+  return {
+    async get(key) {
+      const text = await transaction.get(pathOf(table, key))
+      return text === undefined ? undefined : decode(text, 'row', schema, { table, key })
+    },
+    async list(options) {
+      const rows = await list(transaction, table, options)
+      return rows.map(([key, text]) => [key, decode(text, 'row', schema, { table, key })])
+    },
+    set(key, row, { ttlMs } = {}) {
+      const path = pathOf(table, key)
+      if (ttlMs !== undefined) requirePositive('ttlMs', ttlMs, { table, key })
+      const expires = ttlMs === undefined ? '' : `"expires":"${dateOf(now() + ttlMs)}",`
+      transaction.set(path, `{${expires}"row":${encode(row, schema, { table, key })}}`)
+    },
+    delete: (key) => transaction.set(pathOf(table, key), undefined),
+  }
+}
+
+function jobsOf(
+  { transaction, now }: Scope,
+  queue: string,
+  schema?: Schema<unknown>,
+): WritableJobs<unknown> {
+  return {
+    add(data, { id, at = new Date(now()) } = {}) {
+      const key = id ?? randomUUID()
+      if (typeof key !== 'string')
+        throw new TablesError('Invalid', 'the id of a job is a text', { table: queue })
+      const place = { table: queue, key: id }
+      if (!types.isDate(at) || Number.isNaN(at.getTime()))
+        throw new TablesError('Invalid', '`at` must be a valid Date', place)
+      const text = `{"due":"${dateOf(at.getTime())}","data":${encode(data, schema, place)}}`
+      transaction.set(pathOf(queue, key), text, key !== id)
+      return key
+    },
+    cancel(id) {
+      transaction.set(pathOf(queue, id), undefined)
+      transaction.set(pathOf(deadOf(queue), id), undefined)
+    },
+    has: async (id) => (await transaction.get(pathOf(queue, id))) !== undefined,
+    async dead(options) {
+      return (await list(transaction, deadOf(queue), options)).map(([id, text]) => {
+        const { data, attempts, error } = membersOf(text)
+        return { id: String(id), data, attempts: Number(attempts), error: String(error) }
+      })
+    },
+    async retry(id) {
+      const text = await transaction.get(pathOf(deadOf(queue), id))
+      if (text === undefined) return false
+      const job = { due: dateOf(now()), data: membersOf(text).data }
+      transaction.set(pathOf(deadOf(queue), id), undefined)
+      transaction.set(pathOf(queue, id), JSON.stringify(job))
+      return true
+    },
+  }
+}
+
+async function list(
+  transaction: Transaction,
+  table: string,
+  options: ListOptions<Key> = {},
+): Promise<[Key, string][]> {
+  const { limit = Number.POSITIVE_INFINITY, reverse } = options
+  requireCount('limit', limit, 0, { table })
+  const rows = await transaction.list(spanOf(table, options), { limit, reverse: Boolean(reverse) })
+  return rows.map(([path, text]) => {
+    const { key } = placeOf(path)
+    // No `get` or `delete` would find it.
+    if (pathOf(table, key) !== path)
+      throw new TablesError('Invalid', 'another tool has stored this key unescaped', { table, key })
+    return [key, text]
+  })
+}

@@ -1,0 +1,101 @@
+/**
+ * The keys of the stored format (docs/tables-format.md). A path is a key of the store without the
+ * prefix: a folder, a slash and an encoded key. It has one character for each byte, so JavaScript
+ * orders paths as the store does.
+ */
+import { inspect } from 'node:util'
+import type { Key, ListOptions } from './api.js'
+import { type Place, TablesError } from './errors.js'
+
+export const FORMAT = { path: '~format', version: '1' } as const
+export const EXPIRY = '~expiry'
+export const ONCE = '~once'
+export const TURNS = '~turns'
+export const WRITERS = '~writers'
+export const dueOf = (queue: string): string => `${queue}~due`
+export const deadOf = (queue: string): string => `${queue}~dead`
+/** Each deletion puts it, since a comparison of a range sees only the keys that exist. */
+export const deletionMarkOf = (folder: string): string => `${folder}~deleted`
+export const folderOf = (path: string): string => path.slice(0, path.indexOf('/'))
+
+const KEY_BYTES_MAX = 2_048
+const DIGITS = 16
+const COMPLEMENT = 10n ** BigInt(DIGITS)
+
+/** The paths from `from` on and before `to`, all of one folder. */
+export interface Span {
+  readonly from: string
+  readonly to: string
+}
+
+export const contains = ({ from, to }: Span, path: string): boolean => from <= path && path < to
+export const successorOf = (path: string): string => `${path}\0`
+/** UTF-8 has no byte 0xff. */
+export const startingWith = (from: string): Span => ({ from, to: `${from}\xff` })
+
+export function pathOf(table: string, key: Key): string {
+  const parts: readonly unknown[] = Array.isArray(key) ? [...key] : [key]
+  if (parts.length === 0 || !parts.every(isPart)) {
+    const message = `a key is a text, a safe integer or a tuple of them, not ${inspect(key)}`
+    throw new TablesError('Invalid', message, { table })
+  }
+  const encoded = parts.map(encodePart).join('#')
+  if (encoded.length > KEY_BYTES_MAX) {
+    const message = `the key has ${encoded.length} bytes, and the limit is ${KEY_BYTES_MAX}`
+    throw new TablesError('TooLarge', message, { table, key })
+  }
+  return `${table}/${encoded}${Array.isArray(key) && parts.length === 1 ? '!' : ''}`
+}
+
+/** Decodes any path, also one that `pathOf` would not return. */
+export function placeOf(path: string): Place & { readonly key: Key } {
+  const table = folderOf(path)
+  const text = Buffer.from(path.slice(table.length + 1), 'latin1').toString()
+  const isTuple = /#|!$/.test(text)
+  const key = isTuple ? text.replace(/!$/, '').split('#').map(decodePart) : decodePart(text)
+  return { table, key }
+}
+
+export function spanOf(table: string, { prefix = '', after, reverse }: ListOptions<Key>): Span {
+  const { from, to } = spanOfPrefix(table, prefix)
+  if (after === undefined) return { from, to }
+  const last = pathOf(table, after)
+  if (reverse) return { from, to: last < to ? last : to }
+  return { from: last < from ? from : successorOf(last), to }
+}
+
+function spanOfPrefix(table: string, prefix: Key): Span {
+  if (!Array.isArray(prefix)) return startingWith(pathOf(table, prefix))
+  if (prefix.length === 0) return startingWith(`${table}/`)
+  const from = pathOf(table, prefix).replace(/!$/, '')
+  return { from, to: `${from}$` }
+}
+
+function isPart(part: unknown): part is string | number {
+  return typeof part === 'string' || Number.isSafeInteger(part)
+}
+
+/**
+ * All characters up to `%` are escaped. That keeps their order, and leaves `!`, `#` and `$` to sort
+ * before any text. So are lone surrogates, which UTF-8 would turn into one and the same character.
+ */
+function encodePart(part: string | number): string {
+  if (typeof part === 'number')
+    return part < 0 ? `$-${padded(COMPLEMENT + BigInt(part))}` : `$${padded(part)}`
+  if (/^[&-~]*$/.test(part)) return part
+  const escaped = part.replace(/[\0-%\p{Surrogate}]/gu, (one) => {
+    const hex = one.charCodeAt(0).toString(16).toUpperCase()
+    return hex.length > 2 ? `%u${hex}` : `%${hex.padStart(2, '0')}`
+  })
+  return Buffer.from(escaped).toString('latin1')
+}
+
+function decodePart(text: string): string | number {
+  if (/^\$\d+$/.test(text)) return Number(text.slice(1))
+  if (/^\$-\d+$/.test(text)) return Number(BigInt(text.slice(2)) - COMPLEMENT)
+  return text.replace(/%u([\dA-F]{4})|%([\dA-F]{2})/g, (_all, long, short) =>
+    String.fromCharCode(Number.parseInt(long ?? short, 16)),
+  )
+}
+
+const padded = (number: number | bigint): string => String(number).padStart(DIGITS, '0')

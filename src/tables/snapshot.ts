@@ -1,0 +1,83 @@
+/**
+ * The store at one revision, which its first request determines. The reads of one turn of the event
+ * loop share a request, and none is sent twice.
+ */
+import type { RequestOp } from '../gen/etcd/api/etcdserverpb/rpc.js'
+import { hasKind } from './errors.js'
+import { FORMAT, type Span } from './paths.js'
+import { type Entry, requireFormat, type Store } from './store.js'
+
+const READS_PER_REQUEST_MAX = 120
+
+interface Read {
+  readonly op: RequestOp
+  resolve(entries: readonly Entry[]): void
+  reject(error: unknown): void
+}
+
+export class Snapshot {
+  /** 0 until the first answer. */
+  revision = 0
+  /** From then on it may miss what was committed before a new call. */
+  hasBegun = false
+  readonly #store: Store
+  readonly #isStale: boolean
+  readonly #known = new Map<string, Promise<readonly Entry[]>>()
+  readonly #waiting: Read[] = []
+  #isFetching = false
+
+  constructor(store: Store, isStale = false) {
+    this.#store = store
+    this.#isStale = isStale
+  }
+
+  get(path: string): Promise<readonly Entry[]> {
+    return this.#known.get(path) ?? this.#read(path, this.#store.get(path))
+  }
+
+  list(span: Span, limit: number, reverse = false): Promise<readonly Entry[]> {
+    const name = JSON.stringify([span.from, span.to, limit, reverse])
+    const sortOrder = reverse ? 'descend' : 'none'
+    const options = { limit: Number.isSafeInteger(limit) ? limit : 0, sortOrder } as const
+    return this.#known.get(name) ?? this.#read(name, this.#store.get(span, options))
+  }
+
+  #read(name: string, op: RequestOp): Promise<readonly Entry[]> {
+    const entries = new Promise<readonly Entry[]>((resolve, reject) => {
+      this.#waiting.push({ op, resolve, reject })
+    })
+    this.#known.set(name, entries)
+    if (!this.#isFetching) setImmediate(() => this.#fetchAll())
+    this.#isFetching = true
+    return entries
+  }
+
+  async #fetchAll(): Promise<void> {
+    this.hasBegun = true
+    while (this.#waiting.length > 0)
+      await this.#fetch(this.#waiting.splice(0, READS_PER_REQUEST_MAX))
+    this.#isFetching = false
+  }
+
+  /** Any member can answer for a known revision by itself, unless it is behind. */
+  async #fetch(reads: Read[], serializable = this.#isStale || this.revision > 0): Promise<void> {
+    const store = this.#store
+    const { revision } = this
+    const success = reads.map(({ op }) => op)
+    if (revision === 0) success.push(store.get(FORMAT.path))
+    for (const { request } of success)
+      Object.assign(request?.value ?? {}, { revision, serializable })
+    try {
+      const answer = await store.txn({ success })
+      if (revision === 0) requireFormat(store.entriesOf(answer.responses.at(-1)))
+      this.revision ||= answer.revision
+      for (const [at, read] of reads.entries()) read.resolve(store.entriesOf(answer.responses[at]))
+    } catch (error) {
+      if (hasKind(error, 'Unavailable') && serializable && revision > 0)
+        await this.#fetch(reads, false)
+      else if (hasKind(error, 'Refused') && reads.length > 1)
+        for (const read of reads) await this.#fetch([read])
+      else for (const read of reads) read.reject(error)
+    }
+  }
+}

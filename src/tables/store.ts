@@ -1,0 +1,114 @@
+/** All that tables need of a cluster, in terms of paths. Its requests reject with a TablesError. */
+import type { EtcdClient } from '../client/etcd/client.js'
+import { op } from '../client/etcd/txn.js'
+import type { Watch } from '../client/etcd/watch.js'
+import type { RangeOptions } from '../client/kv.js'
+import type {
+  RequestOp,
+  ResponseOp,
+  TxnRequest,
+  TxnResponse,
+} from '../gen/etcd/api/etcdserverpb/rpc.js'
+import { KV_ERRORS } from '../machine/kv/errors.js'
+import { messageOf, TablesError, type TablesErrorKind } from './errors.js'
+import { FORMAT, type Span } from './paths.js'
+
+/** The part of an EtcdClient that is used. */
+export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
+  watch(
+    key: Uint8Array,
+    options: { readonly prefix: true; readonly signal: AbortSignal },
+  ): Pick<Watch, 'created' | typeof Symbol.asyncIterator>
+}
+
+export interface Entry {
+  readonly path: string
+  readonly text: string
+  /** The revision that wrote it. */
+  readonly revision: number
+}
+
+export class Store {
+  readonly source: Source
+  readonly #prefix: string
+
+  constructor(source: Source, prefix: string) {
+    this.source = source
+    this.#prefix = Buffer.from(prefix).toString('latin1')
+  }
+
+  keyOf(path: string): Uint8Array {
+    return Buffer.from(this.#prefix + path, 'latin1')
+  }
+
+  pathOf(key: Uint8Array): string {
+    return bufferOf(key).toString('latin1', this.#prefix.length)
+  }
+
+  get(what: string | Span, options: RangeOptions = {}): RequestOp {
+    if (typeof what === 'string') return op.get(this.keyOf(what), options)
+    return op.get(this.keyOf(what.from), { ...options, rangeEnd: this.keyOf(what.to) })
+  }
+
+  /** Undefined deletes. */
+  set(path: string, text: string | undefined, lease = '0'): RequestOp {
+    const key = this.keyOf(path)
+    return text === undefined ? op.delete(key) : op.put(key, Buffer.from(text), { lease })
+  }
+
+  entriesOf(answer: ResponseOp | undefined): Entry[] {
+    if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no answer')
+    return answer.response.value.kvs.map(({ key, value, modRevision }) => ({
+      path: this.pathOf(key),
+      text: bufferOf(value).toString(),
+      revision: modRevision,
+    }))
+  }
+
+  async txn(
+    { compare = [], success = [], failure = [] }: Partial<TxnRequest>,
+    options: { readonly timeoutMs?: number } = {},
+  ): Promise<TxnResponse & { readonly revision: number }> {
+    const txn = this.source.txn(options).if(...compare)
+    const branched = txn.success(...success).failure(...failure)
+    const response = await branched.commit().catch(translate)
+    return { ...response, revision: response.header?.revision ?? 0 }
+  }
+
+  async grant(seconds: number): Promise<string> {
+    return (await this.source.grant(seconds).catch(translate)).ID
+  }
+}
+
+export function requireFormat([stored]: readonly Entry[]): void {
+  if (stored === undefined || stored.text === FORMAT.version) return
+  const message = `the tables have format ${stored.text}, and this release knows ${FORMAT.version}`
+  throw new TablesError('Refused', message)
+}
+
+export const isFull = (error: unknown): boolean =>
+  messageOf(error).endsWith(KV_ERRORS.noSpace.message)
+
+/** By the kind of a ClientError. Any other is `Refused`. */
+const KINDS: Readonly<Record<string, TablesErrorKind>> = {
+  NoLeader: 'Unavailable',
+  Unavailable: 'Unavailable',
+  Overloaded: 'Unavailable',
+  Compacted: 'Unavailable',
+  Indeterminate: 'Indeterminate',
+  Closed: 'Closed',
+}
+/** Another attempt has another revision or lease. */
+const PASSING = [KV_ERRORS.futureRevision, KV_ERRORS.leaseNotFound]
+
+/** Does not ask for the class: a program may `require` its client and `import` the tables. */
+function translate(cause: Error & { readonly kind?: string }): never {
+  let kind = KINDS[cause.kind ?? 'Indeterminate'] ?? 'Refused'
+  if (kind === 'Unavailable' && isFull(cause)) kind = 'Refused'
+  if (kind === 'Refused' && PASSING.some(({ message }) => cause.message.endsWith(message)))
+    kind = 'Unavailable'
+  throw new TablesError(kind, cause.message, { cause })
+}
+
+const bufferOf = (bytes: Uint8Array): Buffer =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)

@@ -1,0 +1,62 @@
+/** Tables for a program's unit tests. */
+import type { Layout, TablesOptions, TestTables, Tx } from './api.js'
+import { Database } from './database.js'
+import { TablesError } from './errors.js'
+import { MemorySource } from './memory-source.js'
+import type { Change } from './transaction.js'
+import { nextTurn } from './waiting.js'
+
+/**
+ * Opens tables on an empty store in memory. Each function runs twice, so that side effects show.
+ *
+ *     await using db = testTables(layout)
+ *     await db.write(({ seats }) => seats.set('A1', { email }, { ttlMs: 600_000 }))
+ *     await db.advance(600_000)
+ */
+export function testTables<L extends Layout>(
+  layout: L,
+  options: TablesOptions = {},
+): TestTables<L> {
+  return new TestDatabase(layout, options)
+}
+
+class TestDatabase<L extends Layout> extends Database<L> {
+  readonly #clock: { aheadMs: number }
+
+  constructor(layout: L, options: TablesOptions) {
+    const clock = { aheadMs: 0 }
+    super(new MemorySource(), layout, options, () => Date.now() + clock.aheadMs)
+    this.#clock = clock
+  }
+
+  /** Stops at each timer on the way, as a job may add another that is due before the end. */
+  async advance(ms: number): Promise<void> {
+    if (!Number.isFinite(ms) || ms < 0)
+      throw new TablesError('Invalid', `the time cannot advance by ${ms} ms`)
+    await this.#settle()
+    for (let leftMs = Math.ceil(ms); leftMs > 0; await this.#settle()) {
+      const nextAt = Math.min(...this.#schedules.map(({ nextAt }) => nextAt))
+      const stepMs = Math.min(leftMs, Math.max(1, nextAt - this.now()))
+      this.#clock.aheadMs += stepMs
+      leftMs -= stepMs
+    }
+  }
+
+  protected override bind<R>(change: (tx: Tx<L>) => R | Promise<R>): Change<R> {
+    const bound = super.bind(change)
+    return async (transaction) => {
+      await transaction.run.rehearse(async () => bound(transaction))
+      return bound(transaction)
+    }
+  }
+
+  get #schedules() {
+    return [this.expiry, ...Array.from(this.workers, ({ schedule }) => schedule)]
+  }
+
+  async #settle(): Promise<void> {
+    for (const { sleeper } of this.#schedules) sleeper.wake()
+    do await nextTurn()
+    while (this.engine.openCalls > 0 || [...this.workers].some(({ running }) => running.size > 0))
+  }
+}

@@ -1,0 +1,31 @@
+/**
+ * Times in the stored format. The value of a row that expires, or of a job, begins with its time.
+ * A timer is an empty key `FOLDER/TIME/PATH` by which it is found when that time has come.
+ */
+import { dueOf, EXPIRY, folderOf } from './paths.js'
+
+/** Later dates have more digits, and would sort first. */
+const TIME_MAX = 253_402_300_799_999
+const DATE_LENGTH = '1970-01-01T00:00:00.000Z'.length
+const TIMED = /^\{"(expires|due)":"([\d:.TZ-]{24})"/
+
+export function dateOf(time: number): string {
+  return new Date(Math.min(Math.max(0, Math.ceil(time)), TIME_MAX)).toISOString()
+}
+
+export function isOverdue(text: string | undefined, now: number): boolean {
+  const [, field, date = ''] = TIMED.exec(text ?? '') ?? []
+  return field === 'expires' && Date.parse(date) <= now
+}
+
+/** Returns the timer that belongs to a value, if it has a time. */
+export function timerOf(path: string, text: string | undefined): string | undefined {
+  const [, field, date] = TIMED.exec(text ?? '') ?? []
+  if (field === undefined) return undefined
+  return `${field === 'due' ? dueOf(folderOf(path)) : EXPIRY}/${date}/${path}`
+}
+
+export function parseTimer(timer: string): { readonly time: number; readonly path: string } {
+  const rest = timer.slice(timer.indexOf('/') + 1)
+  return { time: Date.parse(rest.slice(0, DATE_LENGTH)), path: rest.slice(DATE_LENGTH + 1) }
+}

@@ -1,0 +1,35 @@
+import { backoffMs } from '../consensus/client/retry.js'
+
+const PAUSE_MS_MIN = 10
+const PAUSE_MS_MAX = 500
+
+export function nextTurn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve))
+}
+
+/** Waits before another attempt. */
+export function pause(failures: number): Promise<void> {
+  const ms = backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, failures)
+  return new Promise((resolve) => setTimeout(resolve, ms))
+}
+
+/** Lets one loop sleep until its condition may have changed. */
+export class Sleeper {
+  #wake: (() => void) | null = null
+
+  /** Resolves with true if it is woken, and with false after `ms`. */
+  sleep(ms?: number, { ref = true } = {}): Promise<boolean> {
+    return new Promise((resolve) => {
+      const end = (isWoken: boolean): void => {
+        this.#wake = null
+        clearTimeout(timer)
+        resolve(isWoken)
+      }
+      const timer = ms === undefined ? undefined : setTimeout(end, ms, false)
+      if (!ref) timer?.unref()
+      this.#wake = () => end(true)
+    })
+  }
+
+  readonly wake = (): void => this.#wake?.()
+}
