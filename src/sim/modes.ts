@@ -8,6 +8,17 @@ const RAFT: Mode = { ...AS_DRAWN, protocol: 'raft', forMs: 30_000 }
 const PBFT: Mode = { ...AS_DRAWN, protocol: 'pbft', forMs: 10_000 }
 const RAFT_ETCD: Mode = { ...RAFT, machine: 'etcd', forMs: 10_000 }
 const RAFT_NODES: Mode = { ...RAFT, wholeNodes: true, forMs: 15_000 }
+const DEPLOYS = [
+  'deploy',
+  'kill',
+  'power-loss',
+  'restart-all',
+  'suspend',
+  'partition',
+  'one-way-cut',
+  'reset',
+  'slow-disk',
+]
 
 const TABLE = {
   raft: RAFT,
@@ -22,12 +33,14 @@ const TABLE = {
     faults: ['first-start', 'kill', 'power-loss', 'partition', 'one-way-cut'],
   },
   'raft-tables': { ...RAFT_NODES, tables: true, forMs: 10_000 },
+  'raft-deploys': { ...RAFT_NODES, faults: DEPLOYS },
   pbft: PBFT,
   'pbft-small': { ...PBFT, smallLimits: true },
   'pbft-members': { ...PBFT, memberChanges: true },
   'pbft-etcd': { ...PBFT, machine: 'etcd', forMs: 5_000 },
   'pbft-nodes': { ...PBFT, wholeNodes: true, forMs: 8_000 },
   'pbft-tables': { ...PBFT, wholeNodes: true, tables: true, forMs: 5_000 },
+  'pbft-deploys': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: DEPLOYS },
 } satisfies Record<string, Mode>
 
 export type ModeName = keyof typeof TABLE

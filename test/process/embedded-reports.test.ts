@@ -1,4 +1,5 @@
 /** What an embedded node reports: states that differ, a large store, its failure, a blocked event loop. */
+
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { SILENT } from '../../src/base/log.js'
@@ -9,6 +10,7 @@ import { realHost } from '../../src/node/host/host.js'
 import { MemoryWatch } from '../../src/node/host/memory.js'
 import { toConfig } from '../../src/node/node-options.js'
 import { startNode } from '../../src/node/start-node.js'
+import { Delays } from '../../src/replica/delays.js'
 import { embedded, Notes, POLL, read, write } from './support/embedded-nodes.js'
 
 const SLOW = { tags: ['slow'] }
@@ -142,14 +144,19 @@ it('a blocked event loop is not logged as a slow disk', SLOW, async () => {
   const log = { ...SILENT, warn: (_: object, line: string) => void lines.push(line) }
   const nodes = await Promise.all(THREE.map((name) => start(name, { log })))
   await write(nodes[0]!, 'a')
-  let isOver = false
-  const writes = [...nodes, ...nodes].map(async (node) => {
-    while (!isOver) await write(node, 'b')
+  // Each has had a tick since its start.
+  for (const node of nodes)
+    await expect.poll(() => node.metrics(), POLL).toMatch(/leader_changes_seen_total [1-9]/)
+  const { syncBegan } = Delays.prototype
+  const spy = vi.spyOn(Delays.prototype, 'syncBegan').mockImplementation(function (
+    this: Delays,
+    now,
+  ) {
+    spy.mockRestore()
+    syncBegan.call(this, now)
+    queueMicrotask(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200))
   })
-  await expect.poll(() => nodes[0]!.status().appliedIndex, POLL).toBeGreaterThan(100)
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200)
-  isOver = true
-  await Promise.allSettled(writes)
+  await write(nodes[0]!, 'b')
   await expect.poll(() => lines.join(), POLL).toMatch('the event loop was blocked')
   expect(lines.join()).not.toMatch(/disk|fdatasync/)
 })

@@ -24,6 +24,10 @@ export function commandsOf(
   const turns = new Turns()
   const inTurn: Turns['run'] = (bytes, timeoutMs, send) =>
     turns.run(bytes, timeoutMs, (leftMs) => onceLed(node, leftMs, send))
+  const settled = (outcome: CommandOutcome): Uint8Array => {
+    if (outcome.type !== 'Result') throw withFailure(node, errorOf(outcome))
+    return resultOf(outcome)
+  }
   return {
     async submit(command, { timeoutMs = node.requests.commandTimeoutMs } = {}) {
       requireOpen()
@@ -38,8 +42,7 @@ export function commandsOf(
         node.requests.check(copy)
         return client.submit(node.requests.ownCommand(copy), leftMs)
       }
-      return resultOf(
-        node,
+      return settled(
         await inTurn(copy.length, timeoutMs, (leftMs) =>
           node.members.machines.holdsFirstCommand ? onceRaised(node, leftMs, send) : send(leftMs),
         ),
@@ -60,7 +63,7 @@ export function commandsOf(
         // A single replica is not trusted, so the query is ordered like a command.
         const copy = new Uint8Array(query)
         const ask = (leftMs: number) => client.submit(copy, leftMs, true)
-        return resultOf(node, await inTurn(copy.length, timeoutMs, ask))
+        return settled(await inTurn(copy.length, timeoutMs, ask))
       }
       const ask = async (leftMs: number): Promise<CommandOutcome> => {
         const read = await client.read(leftMs)
@@ -86,7 +89,7 @@ export function commandsOf(
     async finishUpgrade({ timeoutMs = node.requests.commandTimeoutMs } = {}) {
       requireOpen()
       requireTime(timeoutMs)
-      resultOf(node, await onceLed(node, timeoutMs, (leftMs) => client.enable(READABLE, leftMs)))
+      settled(await onceLed(node, timeoutMs, (leftMs) => client.enable(READABLE, leftMs)))
     },
   }
 }
@@ -154,10 +157,10 @@ export function requireTime(timeoutMs: unknown): void {
 }
 
 /** Returns the result for the caller, who may change it. Throws SubmitError. */
-function resultOf(node: Node, submitted: CommandOutcome): Uint8Array {
+export function resultOf(submitted: CommandOutcome): Uint8Array {
   // Copied because the session keeps these bytes for repeated requests and for snapshots.
   if (submitted.type === 'Result') return new Uint8Array(submitted.result)
-  throw withFailure(node, errorOf(submitted))
+  throw errorOf(submitted)
 }
 
 function errorOf(outcome: Exclude<CommandOutcome, { type: 'Result' }>): SubmitError {

@@ -13,6 +13,13 @@ export function appliedChecks(
     return { 'finished-once': saw('claim-lost'), 'stays-expired': saw('row-expired') }
   if (load === 'quota') return { 'no-space': saw('no-space') }
   if (load === 'emptied') return { 'space-back': saw('store-emptied', 'disk-emptied') }
+  if (load === 'journal')
+    return {
+      'one-version': saw('version-raised'),
+      'same-past': saw('past-replayed'),
+      checked: saw('command-refused'),
+      'own-machine': saw('other-code-refused'),
+    }
   const hasUsers = tokens !== null
   return {
     ready: saw('ready-compared'),

@@ -1,4 +1,5 @@
 /** The members of a run with their settings and keys, and what its clients and faults share. */
+
 import { createSecretKey, randomBytes } from 'node:crypto'
 import { pick } from '../../base/random.js'
 import { Client } from '../../client/client.js'
@@ -10,10 +11,14 @@ import type { Keyring } from '../../consensus/authentication/keyring.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { nodeSuite } from '../../crypto/node.js'
+import { KvMachine } from '../../machine/kv/kv-machine.js'
+import { KV_LIMITS } from '../../machine/kv/limits.js'
+import type { StateMachine } from '../../machine/state-machine.js'
 import type { Network } from '../../rpc/byte-stream.js'
 import { connect } from '../../rpc/channel.js'
 import { RpcError } from '../../rpc/status.js'
 import { Violation } from '../../sim/checkers/violation.js'
+import { SMALL_PAGES } from '../../sim/limits.js'
 import type { World } from '../../sim/world.js'
 import {
   DEFAULT_HTTP,
@@ -52,6 +57,9 @@ export class Cluster {
   readonly clientMachines: Set<string> = new Set()
   /** When the faults ended. Clients finish what they have begun. */
   healedAt: number | null = null
+  /** For each start of a member. */
+  newMachine: (member: Member) => StateMachine = () =>
+    new KvMachine({ ...KV_LIMITS, ...(this.plan.load === 'mixed' ? SMALL_PAGES : {}) })
   readonly #secret: Uint8Array | null
   readonly #users: UsersConfig
   /** PBFT: the replicas' keys by name. */
@@ -138,7 +146,7 @@ export class Cluster {
       config,
       syncMs: plan.syncMs,
       onStart: (member) => void checkReadiness(this, member),
-      hasSmallPages: plan.load === 'mixed',
+      newMachine: (member) => this.newMachine(member),
     })
   }
 

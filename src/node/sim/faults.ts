@@ -70,7 +70,7 @@ export async function strikeUntilHealed(
 }
 
 /** Ends the process, and starts another some time after its end. */
-function down({ cluster, member, ms }: Strike, end: () => void): void {
+export function down({ cluster, member, ms }: Strike, end: () => void): void {
   const { process } = member
   if (process === null) return
   end()

@@ -54,7 +54,18 @@ export const TABLES_MARKS = {
   'dead-job-retried': 'a job used up its attempts, and got new ones',
 } as const
 
+export const DEPLOY_MARKS = {
+  'version-raised': 'the version of the machine has risen',
+  'past-replayed': 'newer code applied an entry of a former version',
+  'deploy-undone': 'a member got newer code, and went back',
+  'command-refused': "the machine's check kept a command out of the log",
+  'other-code-refused': 'a member with another machine or an older version was refused',
+  'member-added': 'a member has joined',
+  'member-replaced': 'a member took the place of another',
+} as const
+
 export type NodeMark =
+  | keyof typeof DEPLOY_MARKS
   | keyof typeof TABLES_MARKS
   | keyof typeof RAFT_NODE_MARKS
   | keyof typeof PBFT_NODE_MARKS

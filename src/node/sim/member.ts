@@ -1,13 +1,12 @@
 /** A machine that runs one node: the production code from `startNode` on, with a simulated host. */
+
 import type { Log } from '../../base/log.js'
 import { utf8Encode } from '../../base/utf8.js'
 import { digest } from '../../crypto/hashing.js'
-import { KvMachine } from '../../machine/kv/kv-machine.js'
-import { KV_LIMITS } from '../../machine/kv/limits.js'
+import type { StateMachine } from '../../machine/state-machine.js'
 import { NodeError } from '../../replica/errors.js'
 import type { Bcrypt } from '../../server/etcd/users/passwords.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
-import { SMALL_PAGES } from '../../sim/limits.js'
 import type { NodeConfig } from '../config.js'
 import type { Host } from '../host/host.js'
 import { MemoryWatch } from '../host/memory.js'
@@ -34,7 +33,7 @@ export interface MemberSetup {
   readonly machine: string
   readonly config: NodeConfig
   readonly syncMs: number
-  readonly hasSmallPages: boolean
+  readonly newMachine: (member: Member) => StateMachine
   /** Called for each new process. */
   readonly onStart: (member: Member) => void
 }
@@ -58,13 +57,13 @@ export class Member {
   error: NodeError | null = null
   readonly #runtime: Runtime
   readonly #network: SimNetwork
-  readonly #hasSmallPages: boolean
+  readonly #newMachine: MemberSetup['newMachine']
   readonly #onStart: MemberSetup['onStart']
 
   constructor(setup: MemberSetup) {
-    const { runtime, network, label, machine, config, syncMs, hasSmallPages } = setup
+    const { runtime, network, label, machine, config, syncMs } = setup
     this.#onStart = setup.onStart
-    this.#hasSmallPages = hasSmallPages
+    this.#newMachine = setup.newMachine
     this.#runtime = runtime
     this.#network = network
     this.label = label
@@ -128,9 +127,8 @@ export class Member {
 
   async #live(process: SimProcess): Promise<void> {
     try {
-      const pages = this.#hasSmallPages ? SMALL_PAGES : {}
       this.node = await startNode(this.config, {
-        machine: new KvMachine({ ...KV_LIMITS, ...pages }),
+        machine: this.#newMachine(this),
         log: this.#log(),
         host: this.#host(process),
       })
@@ -172,6 +170,8 @@ export class Member {
       warn: tell,
       error: (fields, message) => {
         tell(fields, message)
+        if ('differsAt' in fields)
+          fail(new Violation('same-store', `${this.label}: ${message} ${JSON.stringify(fields)}`))
         // A handler has thrown something else than a status.
         if ('err' in fields && 'path' in fields) fail(fields.err)
       },

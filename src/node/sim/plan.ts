@@ -21,15 +21,18 @@ export type NodeFault = (typeof NODE_FAULTS)[number]
 
 /** Among the faults, it asks for first-start.ts. No seed draws it. */
 export const FIRST_START = 'first-start'
+/** The same for deploys.ts. */
+export const DEPLOY = 'deploy'
 
 export interface Plan {
   readonly protocol: ProtocolName
   readonly members: number
   /**
    * `quota`: a client fills the store. `emptied`: it also gets the space back. `bulk`: clients
-   * write large values while snapshots are slow, and nothing else goes wrong.
+   * write large values while snapshots are slow, and nothing else goes wrong. `journal`: a program's
+   * machine instead of the store.
    */
-  readonly load: 'mixed' | 'quota' | 'emptied' | 'bulk' | 'tables'
+  readonly load: 'mixed' | 'quota' | 'emptied' | 'bulk' | 'tables' | 'journal'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -66,7 +69,8 @@ export function drawPlan(random: RandomState, wishes: Wishes): Plan {
   const kind = nextInt(random, 1, 40)
   const usual =
     kind > 36 ? 'emptied' : !isRaft || kind > 4 ? 'mixed' : kind === 1 ? 'bulk' : 'quota'
-  const load = wishes.tables ? 'tables' : usual
+  const isOwn = wishes.faults?.includes(DEPLOY) === true
+  const load = isOwn ? 'journal' : wishes.tables ? 'tables' : usual
   const members = isRaft ? one(1, 3, 3, 3, 3, 5) : 4
   const drawn = NODE_FAULTS.filter(() => chance(random, 0.5))
   const faults = NODE_FAULTS.filter((kind) => (wishes.faults ?? drawn).includes(kind))
@@ -75,10 +79,10 @@ export function drawPlan(random: RandomState, wishes: Wishes): Plan {
     protocol,
     members: nodes ?? (isBulk ? 3 : members),
     load,
-    tokens: isRaft && !isBulk ? one(null, 'simple', 'jwt') : null,
+    tokens: isRaft && !isBulk && !isOwn ? one(null, 'simple', 'jwt') : null,
     hasSecret: isRaft && chance(random, 0.6),
     nameLength: one(0, 0, 57, 253),
-    changesMembers: load === 'mixed' && chance(random, 0.5),
+    changesMembers: isOwn || (load === 'mixed' && chance(random, 0.5)),
     lateMsMax: isBulk ? 0 : one(0, 500, 4_000),
     faults: isBulk ? [] : faults,
     faultMs: one(700, 2_000, 4_000),

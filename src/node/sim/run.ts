@@ -2,7 +2,9 @@
  * One seed with whole nodes: they form a cluster, the project's own clients use it under faults,
  * and afterwards every member has to serve the same store.
  */
+
 import { seededRandom } from '../../base/random.js'
+import { Deploys } from './deploys.js'
 // Loaded before a run: time stands still while a module loads, but its code must not draw from the seed.
 import '../../client/pbft/engine.js'
 import '../protocols/pbft.js'
@@ -24,7 +26,7 @@ import { strikeUntilHealed } from './faults.js'
 import { FIRST_START_FAULTS, FirstStart, withFirstStart } from './first-start.js'
 import { replaceGlobals } from './globals.js'
 import { Operator } from './operator.js'
-import { drawPlan, FIRST_START } from './plan.js'
+import { DEPLOY, drawPlan, FIRST_START } from './plan.js'
 import { ReplicaOperator } from './replica-operator.js'
 import { Runtime } from './runtime.js'
 import { useTables } from './tables/instances.js'
@@ -55,7 +57,11 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   const drawn = drawPlan(seededRandom(seed ^ PLAN_STREAM), { ...options, nodes, faults })
   const isFirstStart = faults?.includes(FIRST_START) === true
   const plan = isFirstStart ? withFirstStart(drawn) : drawn
-  const kinds = isFirstStart ? [...plan.faults, ...FIRST_START_FAULTS] : plan.faults
+  const kinds = [
+    ...plan.faults,
+    ...(isFirstStart ? FIRST_START_FAULTS : []),
+    ...(plan.load === 'journal' ? [DEPLOY] : []),
+  ]
   world.tell(() => JSON.stringify(plan))
   const runtime = new Runtime(world)
   const struck = new Map<string, number>()
@@ -90,12 +96,13 @@ interface Direction {
 
 async function direct(cluster: Cluster, { forMs, struck, firstStart }: Direction): Promise<void> {
   const { world, plan, members, network, runtime } = cluster
+  const deploys = plan.load === 'journal' ? new Deploys(cluster, struck) : null
   for (const member of firstStart === null ? members : []) {
     const start = () => member.isSupervised && member.start()
     void cluster.sleep(world.int(0, plan.lateMsMax)).then(start)
   }
-  void observe(cluster, cluster.etcd('observer'))
-  const clients = Promise.all([firstStart?.run(), ...clientsOf(cluster)])
+  if (deploys === null) void observe(cluster, cluster.etcd('observer'))
+  const clients = Promise.all([firstStart?.run(), deploys?.work(), ...clientsOf(cluster)])
   clients.catch(runtime.fail)
   void strikeUntilHealed(cluster, struck)
   await cluster.sleep(forMs)
@@ -103,7 +110,7 @@ async function direct(cluster: Cluster, { forMs, struck, firstStart }: Direction
   cluster.healedAt = world.now
   network.heal()
   await clients
-  await compareMembers(cluster, cluster.etcd('judge'))
+  await (deploys?.judge() ?? compareMembers(cluster, cluster.etcd('judge')))
   for (const member of members) {
     // A fault may still be about to start it again.
     member.isSupervised = false
@@ -117,6 +124,8 @@ function clientsOf(cluster: Cluster): Promise<void>[] {
   if (plan.load === 'bulk') return [writeInBulk(cluster)]
   if (plan.load === 'tables') return [useTables(cluster)]
   const probes = cluster.members.map((member) => probe(cluster, member))
+  const operate = () => new (plan.protocol === 'raft' ? Operator : ReplicaOperator)(cluster).work()
+  if (plan.load === 'journal') return [...probes, operate()]
   const keys = [
     ...['c1', 'c2'].map((machine) => useKeys(cluster, cluster.etcd(machine))),
     useOwnApi(cluster),
@@ -140,9 +149,7 @@ function clientsOf(cluster: Cluster): Promise<void>[] {
     ...(hasUsers ? some(() => changePasswords(cluster, root)) : []),
     // Without a secret or users, whoever reaches the peer port may change the members.
     ...(hasUsers || plan.hasSecret ? [poseAsMember(cluster)] : []),
-    ...(plan.changesMembers
-      ? [new (plan.protocol === 'raft' ? Operator : ReplicaOperator)(cluster).work()]
-      : []),
+    ...(plan.changesMembers ? [operate()] : []),
   ]
 }
 
