@@ -18,6 +18,9 @@ export type Answer =
    */
   | { readonly type: 'Overloaded' }
 
+/** Begins the reason for a command that `check` has refused. Unlike other reasons, it may not hold on all members. */
+export const REFUSED_BY_CHECK = 'the state machine refuses the command'
+
 export const ANSWER_TAG = { Ok: 1, SessionOpened: 2, SessionExpired: 3, Overloaded: 4 } as const
 
 export function encodeOk(result: Uint8Array): Uint8Array {

@@ -58,6 +58,13 @@ export const BUGS: Bugs = {
     why: 'Another state machine, or older code, applies the log of a directory.',
     caughtBy: { mode: 'raft-deploys' },
   },
+  'machine-refusal-sent-again': {
+    file: 'client/pbft/engine.ts',
+    find: "    this.#runner.feed({ type: 'Abort', id: operation.id })\n",
+    replace: '',
+    why: 'A client repeats a command that it has reported as refused, and the next version executes it.',
+    caughtBy: { mode: 'pbft-deploys' },
+  },
   'machine-version-lost-in-a-snapshot': {
     file: 'machine/machine.ts',
     find: '    this.#version = place.version ?? FIRST_VERSION\n',

@@ -94,7 +94,9 @@ describe.each([
         ])
           await expect(call()).rejects.toMatchObject(refused('"notes", not the key-value store'))
         await expect(client.submit(Buffer.from('new'))).rejects.toMatchObject(refused('not yet'))
+        await nodes.at(-1)!.close()
         await client.submit(Buffer.from('b'))
+        await expect(client.submit(Buffer.from('new'))).rejects.toMatchObject(refused('not yet'))
       } finally {
         client.close()
       }

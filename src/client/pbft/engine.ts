@@ -24,6 +24,7 @@ import type { NodeId, RequestId } from '../../consensus/ids.js'
 import { epochOf } from '../../consensus/pbft/quorum.js'
 import { nodeSuite } from '../../crypto/node.js'
 import type { Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
+import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { onAbort } from '../abort.js'
 import type { Channels } from '../channels.js'
 import { publish } from '../diagnostics.js'
@@ -238,9 +239,9 @@ export class PbftEngine {
     // An unsigned answer does not count.
     if (entry === undefined || outcome?.$case === 'answer') return
     if (outcome?.$case === 'invalid') {
-      entry.invalid.set(link.endpoint, outcome.value.reason)
-      // More than f cannot all be faulty, and other replicas would reject it as well.
-      if (entry.invalid.size > this.#faultyMax) this.#refuse(entry)
+      const copies = 1 + (entry.invalid.get(link.endpoint)?.copies ?? 0)
+      entry.invalid.set(link.endpoint, { reason: outcome.value.reason, copies })
+      this.#refuseIfInvalid(entry)
     }
     this.#refusedBy(link, { session, seq }, true)
   }
@@ -276,6 +277,7 @@ export class PbftEngine {
       const left = (entry.copies.get(link) ?? 0) - 1
       if (left > 0) entry.copies.set(link, left)
       else entry.copies.delete(link)
+      this.#refuseIfInvalid(entry)
       this.#refusedBy(link, { session, seq }, entry.copies.size > 0)
     }
     for (const { signed, copies } of this.#inFlight?.all() ?? [])
@@ -291,9 +293,21 @@ export class PbftEngine {
     this.#rejectAll(new ClientError('Unavailable', `no endpoint answers (${reasons.join('; ')})`))
   }
 
-  #refuse({ signed, invalid }: InFlightRequest): void {
-    const [reason] = invalid.values()
-    const error = new ClientError('InvalidRequest', reason ?? 'refused')
+  /**
+   * More than f cannot all be faulty, and other replicas would reject it as well. But a machine's
+   * check has to refuse every copy:
+   * 1. The primary has applied the entry that raises the version, and accepts a new kind of command.
+   * 2. Two backups have not, and refuse it.
+   * 3. It is executed, although its caller would have been told otherwise.
+   */
+  #refuseIfInvalid({ signed, invalid, copies }: InFlightRequest): void {
+    if (invalid.size <= this.#faultyMax) return
+    const reasons = [...invalid.values()].map(({ reason }) => reason)
+    const isOpen = [...copies].some(
+      ([link, sent]) => sent > (invalid.get(link.endpoint)?.copies ?? 0),
+    )
+    if (isOpen && reasons.some((one) => one.startsWith(REFUSED_BY_CHECK))) return
+    const error = new ClientError('InvalidRequest', reasons[0] ?? 'refused')
     if (signed.session === 0) {
       this.#rejectAll(error)
       return
@@ -303,6 +317,8 @@ export class PbftEngine {
     if (operation === undefined || call === undefined) return
     this.#calls.delete(operation.id)
     call.reject(error)
+    // Otherwise it is sent again until its deadline, and may be accepted by then.
+    this.#runner.feed({ type: 'Abort', id: operation.id })
   }
 
   /** Rejects all calls: with this error if they were certainly not executed, otherwise as indeterminate. */

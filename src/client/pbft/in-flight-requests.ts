@@ -28,8 +28,8 @@ export interface InFlightRequest {
   readonly copies: Map<ReplicaLink, number>
   /** The replies so far. */
   readonly answers: { readonly link: ReplicaLink; readonly answer: Uint8Array }[]
-  /** Endpoints that reject it as invalid, and why. */
-  readonly invalid: Map<string, string>
+  /** Endpoints that reject it as invalid, why, and how many of its copies. */
+  readonly invalid: Map<string, { readonly reason: string; readonly copies: number }>
 }
 
 export class InFlightRequests implements SigningClient {

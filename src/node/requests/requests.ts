@@ -1,6 +1,8 @@
 /** Takes commands, reads and queries to the replica, whichever way they have come into the node. */
+
 import { messageOf } from '../../base/error-code.js'
 import type { Request } from '../../consensus/contract.js'
+import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { machineCalled } from '../../machine/identity.js'
 import type { ReadDone, SubmitDone } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
@@ -81,7 +83,7 @@ export class Requests implements ServedRequests {
       this.check(request.command)
       return null
     } catch (error) {
-      return `the state machine refuses the command: ${messageOf(error).slice(0, REASON_CHARS_MAX)}`
+      return `${REFUSED_BY_CHECK}: ${messageOf(error).slice(0, REASON_CHARS_MAX)}`
     }
   }
 

@@ -44,7 +44,8 @@ export class ReplicaOperator {
     const member = await this.#giveKey(client, n, members[n - 1])
     if (world.chance(0.3)) return
     await wipe(cluster, member)
-    if (!cluster.isOver) await this.#giveKey(client, n)
+    // A lost replica would hold the version of the machine back.
+    if (!cluster.isOver || plan.load === 'journal') await this.#giveKey(client, n)
   }
 
   #initialKeyring() {

@@ -162,7 +162,9 @@ export class Status {
     this.recent.tick(now, { executed: machine.ordinal, timeMs: machine.time })
     this.readiness.note(now, {
       isCaughtUp: this.catchingUp() === null,
-      orders: this.cannotOrder() === null && (this.readiness.hasStarted || this.behind() === null),
+      orders:
+        this.cannotOrder() === null &&
+        (this.readiness.hasStarted || (leader !== null && this.behind() === null)),
       leader,
     })
     this.incidents.tick(now)
