@@ -6,8 +6,9 @@ import { expect, it } from 'vitest'
 import { Counter } from '../../examples/counter/counter.js'
 import { CLUSTER_FILE, writeCluster } from '../../src/cli/dev/folder.js'
 import { keyFileOf, nodeClientOf, withKeys } from '../../src/cli/dev/keys.js'
-import { createNode, type QuorateNode } from '../../src/index.js'
+import { type ApplyContext, createNode, type QuorateNode } from '../../src/index.js'
 import { freePorts } from '../support/ports.js'
+import { embedded, Notes, POLL } from './support/embedded-nodes.js'
 import { submitOnce } from './support/submit.js'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4'] as const
@@ -55,4 +56,18 @@ it('every embedded replica with a client key executes commands and queries, and 
     for (const node of nodes) await node.close()
     await rm(root, { recursive: true, force: true })
   }
+})
+
+it('a request that reaches the primary before its first timer gets the time of its clock', async () => {
+  const { start } = await embedded(4, 'pbft')
+  const times: number[] = []
+  const machine = Object.assign(new Notes(), {
+    advance: ({ time }: ApplyContext) => void times.push(time),
+  })
+  const timing = { tickMs: 4_000, heartbeatMs: 4_000, electionTimeoutMs: 20_000 }
+  const n1 = await start('n1', { machine, timing })
+  await Promise.all(NAMES.slice(1).map((name) => start(name)))
+  await expect.poll(() => n1.status().formed, POLL).toBe(true)
+  await submitOnce(n1, Uint8Array.of(1))
+  expect(times[0]).toBeGreaterThan(0)
 })

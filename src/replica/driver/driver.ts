@@ -353,6 +353,9 @@ export class Driver<M extends { readonly type: string }, R> {
   #runTicks(): boolean {
     const { readClocks } = this.#setup
     if (this.#isQuiet && readClocks !== undefined) this.#ticks.advance(...readClocks())
+    // Before its first tick a PBFT primary has the time 0, and a session of then would expire at once.
+    const isEarly = !this.#ticks.hasBegun && (this.#hasHeard || this.#pending.size > 0)
+    if (isEarly && readClocks !== undefined) this.#ticks.advance(...readClocks())
     // A message that is read after the closing would look like a sign of life.
     const disconnected =
       this.#disconnected.size > 0

@@ -17,6 +17,10 @@ export class Ticks {
     this.#catchUpMax = catchUpTicksMax
   }
 
+  get hasBegun(): boolean {
+    return this.#nextAt !== null
+  }
+
   /** False when no tick is due yet. */
   advance(now: number, time: number): boolean {
     assert(now >= this.now, 'the clock is monotonic')

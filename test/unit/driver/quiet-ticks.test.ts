@@ -7,6 +7,7 @@ it('an idle leader reads its clock before it proposes a request', () => {
   h.core.leader = 'n1'
   h.driver.receive('n2', bytes('acknowledged'))
   h.run()
+  now = 20
   h.driver.tick(now)
   h.run()
   expect(h.driver.nextTickAt).toBeGreaterThan(90)
