@@ -48,7 +48,8 @@ export async function addToPki(flags: AddFlags): Promise<void> {
   const isPbft = existsSync(join(dir, CLUSTER_FILE))
   checkNames(machines, isPbft ? 'pbft' : 'raft')
   const files = await certificatesOf(machines, authority, cluster, days)
-  const listed = isPbft ? listing(dir, machines) : null
+  const clients = machines.filter(({ role }) => role === 'client')
+  const listed = isPbft && clients.length > 0 ? listing(dir, clients) : null
   files.push(...(listed?.keys ?? []))
   asUsage(() => writeAll(dir, files))
   if (listed !== null) replaceFileSync(join(dir, CLUSTER_FILE), listed.text, CLUSTER_FILE_MODE)
@@ -57,8 +58,10 @@ export async function addToPki(flags: AddFlags): Promise<void> {
   for (const file of written) print(file)
   const isMember = machines.some(({ role }) => role === 'member')
   print(
-    `Bring each to its machine, with ${CA_CERTIFICATE}${isMember ? `, and ${SECRET_FILE} to a member's` : ''}.`,
+    `Bring each to its machine, with ${CA_CERTIFICATE}${isMember && !isPbft ? `, and ${SECRET_FILE} to a member's` : ''}.`,
   )
+  if (isMember && isPbft)
+    print('A replica also needs a key of `quorate keygen`, and then `quorate member add`.')
   if (listed !== null)
     print(
       `Bring ${CLUSTER_FILE} to every node, and restart one after the other, before they connect.`,
@@ -67,11 +70,6 @@ export async function addToPki(flags: AddFlags): Promise<void> {
 
 /** Returns the cluster file with these clients, and their keys. */
 function listing(dir: string, machines: readonly Machine[]) {
-  const node = machines.find(({ role }) => role === 'member')
-  if (node !== undefined)
-    throw usageError(
-      `--nodes: ${node.name} cannot be added: the replicas of a PBFT cluster are fixed`,
-    )
   const path = join(dir, CLUSTER_FILE)
   const { replicas, clients } = clusterOf(path)
   const known = [...replicas, ...clients].map(({ name }) => name)

@@ -129,7 +129,8 @@ describe('quorate pki add', () => {
     ])
     expect(endpoints.get('n1')).toBe('db1:2379')
     expect((await add('--clients', 'n1')).stderr).toContain('n1 is in')
-    expect((await add('--nodes', 'n5')).stderr).toContain('n5 cannot be added')
+    expect((await add('--nodes', 'n5')).stdout).toContain('n5.crt')
+    expect(readClusterFile(file).clients).toEqual(clients)
   })
 })
 
