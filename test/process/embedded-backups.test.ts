@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { quorate } from './support/cluster.js'
-import { embedded, PATIENT, POLL, read, write } from './support/embedded-nodes.js'
+import { embedded, Notes, PATIENT, POLL, read, write } from './support/embedded-nodes.js'
 
 it('a restored machine keeps its chunks, index and time, restarts and grows', async () => {
   const old = await embedded(1)
@@ -37,7 +37,7 @@ it('the commands save and restore a machine, and a wrong file or directory is re
   await node.close()
   await expect(old.start('n1', { restoreFrom })).rejects.toThrow('has data already')
   const store = await embedded(1, 'raft', true)
-  await expect(store.start('n1', { restoreFrom })).rejects.toThrow('another machine')
+  await expect(store.start('n1', { restoreFrom })).rejects.toThrow('runs the key-value store')
   const { start, root } = await embedded(1)
   const whole = readFileSync(restoreFrom)
   const bad = join(root, 'bad')
@@ -51,13 +51,37 @@ it('the commands save and restore a machine, and a wrong file or directory is re
   expect(await read(await start('n1'))).toBe('a')
 })
 
+it('a backup and the directory restored from it refuse another machine and older code', async () => {
+  const named = (name: string, version: number) => ({
+    machine: Object.assign(new Notes(), { identity: { name, version } }),
+  })
+  const old = await embedded(1)
+  const node = await old.start('n1', named('notes', 2))
+  await write(node, 'a')
+  const restoreFrom = join(old.root, 'backup')
+  await node.backup(restoreFrom)
+  const { start, root } = await embedded(1)
+  const refuses = async (more: object) => {
+    await expect(start('n1', { ...more, ...named('other', 2) })).rejects.toThrow('"notes"')
+    await expect(start('n1', { ...more, ...named('notes', 1) })).rejects.toThrow(
+      'version 2 or later',
+    )
+  }
+  await refuses({ restoreFrom })
+  await quorate(['snapshot', 'restore', restoreFrom, '--name=n1', '--data-dir', join(root, 'n1')])
+  await refuses({})
+  expect(await read(await start('n1', named('notes', 3)))).toBe('a')
+})
+
 it('the store is saved and restored without a client port', async () => {
   const old = await embedded(1, 'raft', true)
   const node = await old.start('n1')
   await node.client.put('key', 'value')
   const restoreFrom = join(old.root, 'backup')
   await node.backup(restoreFrom)
-  await expect((await embedded(1)).start('n1', { restoreFrom })).rejects.toThrow('another machine')
+  await expect((await embedded(1)).start('n1', { restoreFrom })).rejects.toThrow(
+    'backup of the key-value store',
+  )
   const restored = await (await embedded(1, 'raft', true)).start('n1', { restoreFrom })
   expect((await restored.client.range('key')).kvs).toEqual((await node.client.range('key')).kvs)
 })

@@ -63,12 +63,12 @@ export function status(path: string, flags: WriteOutFlag): void {
 }
 
 function machineStatus(file: BackupFile, flags: WriteOutFlag): void {
-  const { place } = importMachine(file)
-  const [machine, version] = ['', 0]
+  const { place, machine: identity } = importMachine(file)
+  const { name: machine, version } = identity
   const { appliedIndex: index } = place
-  const [name, size] = [machine || 'without a name', bytesText(file.bytes)]
+  const size = bytesText(file.bytes)
   writeOut(flags, {
-    simple: () => print(`machine ${name}, version ${version}, index ${index}, ${size}`),
+    simple: () => print(`machine ${machine}, version ${version}, index ${index}, ${size}`),
     json: () => ({ machine, version, index, totalSize: file.bytes }),
     fields: () => [
       ['Machine', JSON.stringify(machine)],
@@ -78,7 +78,7 @@ function machineStatus(file: BackupFile, flags: WriteOutFlag): void {
     ],
     table: () => ({
       head: ['MACHINE', 'VERSION', 'INDEX', 'TOTAL SIZE'],
-      rows: [[name, String(version), String(index), size]],
+      rows: [[machine, String(version), String(index), size]],
     }),
   })
 }

@@ -6,10 +6,11 @@ import { equalBytes } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { finish, type Steps } from '../../base/steps.js'
 import { utf8Encode } from '../../base/utf8.js'
+import { FIRST_VERSION } from '../../consensus/machine-version.js'
 import { MACHINE_LIMITS } from '../limits.js'
 import type { SessionMachine } from '../machine.js'
 import { readSnapshot, type SnapshotPosition } from '../snapshot.js'
-import { SnapshotError } from '../state-machine.js'
+import { type MachineIdentity, SnapshotError } from '../state-machine.js'
 import { BackupError, type BackupFile } from './bolt-reader.js'
 
 const MAGIC = utf8Encode('quorate backup\n')
@@ -19,6 +20,8 @@ const READ_BYTES = 1024 * 1024
 
 export interface MachineBackup {
   readonly clusterId: string
+  /** With the version that the cluster had reached. */
+  readonly machine: MachineIdentity
   readonly place: SnapshotPosition
   /** As the state machine's `snapshot` returned them. */
   readonly chunks: readonly Uint8Array[]
@@ -31,7 +34,7 @@ export function* exportMachine(
 ): Generator<Uint8Array, undefined> {
   const pieces = machine.snapshot()
   try {
-    const head = { format: FORMAT, clusterId }
+    const head = { format: FORMAT, clusterId, name: machine.identity.name }
     yield MAGIC
     yield utf8Encode(`${JSON.stringify(head)}\n`)
     // Copied, since all pieces use the same memory.
@@ -49,7 +52,7 @@ export function isMachineBackup(start: Uint8Array): boolean {
 /** Throws BackupError. */
 export function importMachine(file: BackupFile): MachineBackup {
   const [line = ''] = latin1Decode(file.read(MAGIC.length, HEAD_BYTES_MAX)).split('\n')
-  const head = headOf(line)
+  const { clusterId, name } = headOf(line)
   function* rest(): Iterable<Uint8Array> {
     for (let at = MAGIC.length + line.length + 1; at < file.bytes; at += READ_BYTES)
       yield file.read(at, READ_BYTES)
@@ -63,21 +66,21 @@ export function importMachine(file: BackupFile): MachineBackup {
   }
   try {
     const { place } = finish(readSnapshot(rest(), collect, MACHINE_LIMITS))
-    return { ...head, place, chunks }
+    return { clusterId, machine: { name, version: place.version ?? FIRST_VERSION }, place, chunks }
   } catch (error) {
     throw error instanceof SnapshotError ? new BackupError(error.message) : error
   }
 }
 
-function headOf(line: string): Pick<MachineBackup, 'clusterId'> {
+function headOf(line: string): { readonly clusterId: string; readonly name: string } {
   let head: Readonly<Record<string, unknown>> | null = null
   try {
     head = JSON.parse(line)
   } catch {}
-  const { format, clusterId } = head ?? {}
+  const { format, clusterId, name } = head ?? {}
   if (typeof format === 'number' && format > FORMAT)
     throw new BackupError('a later release wrote it: restore it with that one')
-  if (format !== FORMAT || typeof clusterId !== 'string')
+  if (format !== FORMAT || typeof clusterId !== 'string' || typeof name !== 'string')
     throw new BackupError('its head is damaged')
-  return { clusterId }
+  return { clusterId, name }
 }

@@ -5,9 +5,8 @@ import type { Log } from '../../base/log.js'
 import { addedAt } from '../../consensus/ids.js'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { BackupError } from '../../machine/backup/bolt-reader.js'
-import type { MachineBackup } from '../../machine/backup/own-machine.js'
-import { KvMachine } from '../../machine/kv/kv-machine.js'
-import type { StateMachine } from '../../machine/state-machine.js'
+import { identityOf, machineCalled, maySharePast, STORE } from '../../machine/identity.js'
+import type { MachineIdentity, StateMachine } from '../../machine/state-machine.js'
 import { dataRefused } from '../../replica/errors.js'
 import type { NodeConfig } from '../config.js'
 import { IDENTITY_FILE, readIdentity } from '../data/data-dir.js'
@@ -40,15 +39,19 @@ export async function restoreAtStart(
   await restoreMember(
     path,
     { dataDir, members, owner },
-    { warn: (text) => warnProgram(log, text), check: (backup) => requireMachine(backup, machine) },
+    { warn: (text) => warnProgram(log, text), check: (saved) => requireMachine(saved, machine) },
   )
   log?.info({ path }, 'restored a backup')
 }
 
-function requireMachine(backup: MachineBackup | null, machine: StateMachine | undefined): void {
-  const isStore = machine === undefined || machine instanceof KvMachine
-  if (backup === null && !isStore)
-    throw new BackupError('it has the key-value store, and this node runs another machine')
-  if (backup !== null && isStore)
-    throw new BackupError('it has the state of another machine than the key-value store')
+function requireMachine({ name, version }: MachineIdentity, machine?: StateMachine): void {
+  const own = machine === undefined ? STORE : identityOf(machine)
+  if (!maySharePast(name, own.name))
+    throw new BackupError(
+      `it is a backup of ${machineCalled(name)}, and this node runs ${machineCalled(own.name)}`,
+    )
+  if (version > own.version)
+    throw new BackupError(
+      `it needs version ${version} or later of the state machine, and this node has ${own.version}`,
+    )
 }

@@ -159,6 +159,10 @@ async function writeParts(
         throw diskFailed(`${folder}: no space left on the disk`)
       await directory.setFeatures(READABLE)
     }
+    if ('chunks' in state) {
+      await directory.setFeatures(state.place.features)
+      await directory.setMachine(state.machine)
+    }
     await directory.setFormed()
   } finally {
     await directory.close()

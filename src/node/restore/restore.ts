@@ -2,7 +2,9 @@
 import { BoltReader } from '../../machine/backup/bolt-reader.js'
 import { hasUsers, importStore, originOf } from '../../machine/backup/import.js'
 import { importMachine, type MachineBackup } from '../../machine/backup/own-machine.js'
+import { STORE } from '../../machine/identity.js'
 import type { Store } from '../../machine/kv/store.js'
+import type { MachineIdentity } from '../../machine/state-machine.js'
 import { NodeError, USAGE } from '../../replica/errors.js'
 import { type OpenBackup, openBackup, refused } from './backup-file.js'
 import { type Target, writeRestored } from './data-dir.js'
@@ -12,8 +14,8 @@ interface RestoreOptions {
   /** The store's revision is raised by this, and its history is dropped. */
   readonly bumpRevision?: number
   warn(text: string): void
-  /** Throws BackupError to refuse the file, before anything is written. Null: it has a store. */
-  check?(backup: MachineBackup | null): void
+  /** Throws BackupError to refuse the file, before anything is written. */
+  check?(saved: MachineIdentity): void
 }
 
 /** Returns what was restored. Throws NodeError. */
@@ -43,7 +45,7 @@ function stateIn(
   { bumpRevision = 0, warn, check }: RestoreOptions,
 ): Store | MachineBackup {
   const own = backup.isOfStore ? null : importMachine(backup.file)
-  check?.(own)
+  check?.(own?.machine ?? STORE)
   if (own !== null) {
     if (bumpRevision > 0)
       throw new NodeError(USAGE, '--bump-revision: only the key-value store has revisions')
