@@ -41,12 +41,15 @@ export class Past {
     if (etcd.voters.length > 2 && chance(random, 0.6))
       await this.#event('stale', () => pick(random, etcd.voters).node.stop('SIGTERM'))
     await this.#requests()
-    if (this.#hasUsers && chance(random, 0.6)) {
-      // The user lacks the right, which neither etcd 3.4.23 nor 3.5.16 notices.
-      const success = [{ request_txn: { success: [{ request_put: { key: b64('c') } }] } }]
-      await this.#event('disputed', () => etcd.call('kv/txn', { success }, 'alice'))
-    }
+    if (this.#hasUsers && chance(random, 0.6)) await this.dispute()
     if (chance(random, 0.3)) await this.#event('last-alarm', () => this.#alarm(chance(random, 0.5)))
+  }
+
+  /** A user writes without the right, which neither etcd 3.4.23 nor 3.5.16 notices. */
+  async dispute(): Promise<void> {
+    if (!this.#hasUsers) await this.#enableUsers()
+    const success = [{ request_txn: { success: [{ request_put: { key: b64('c') } }] } }]
+    await this.#event('disputed', () => this.#etcd.call('kv/txn', { success }, 'alice'))
   }
 
   async #event(name: string, act: () => Promise<unknown>): Promise<void> {

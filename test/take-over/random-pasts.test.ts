@@ -26,6 +26,15 @@ async function choose({
 }
 
 it.each(SEEDS)('seed %d keeps members, keys, revisions, leases and rights', async (seed) => {
+  await takeOverAfter(seed, false)
+})
+
+it('a disputed request that only the log has is refused, and the advice works', async () => {
+  expect(await takeOverAfter(present(SEEDS[0]), true)).toContain('refused')
+})
+
+/** Returns what has happened. `endsInDispute` forces an end that few seeds reach. */
+async function takeOverAfter(seed: number, endsInDispute: boolean): Promise<string[]> {
   const random = seededRandom(seed)
   const etcd = new EtcdCluster(await stoppedCluster({ nodes: 13 }), [
     ...['--bcrypt-cost=4', '--strict-reconfig-check=false', '--initial-cluster-token=past'],
@@ -33,11 +42,13 @@ it.each(SEEDS)('seed %d keeps members, keys, revisions, leases and rights', asyn
     `--snapshot-count=${pick(random, [10, 40, 100_000])}`,
     // After a kill, much is then only in the log.
     ...(chance(random, 0.6) ? ['--backend-batch-interval=1h'] : []),
+    ...(endsInDispute ? ['--backend-batch-interval=1h', '--snapshot-count=100000'] : []),
   ])
-  const signal = pick(random, ['SIGTERM', 'SIGKILL'] as const)
+  const signal = endsInDispute ? 'SIGKILL' : pick(random, ['SIGTERM', 'SIGKILL'] as const)
   const past = new Past(etcd, random)
   onTestFinished(() => console.log(`seed ${seed}: ${past.events.join(' ')}`))
   await past.play()
+  if (endsInDispute) await past.dispute()
   let facts = await etcd.facts()
   await etcd.stop(signal)
   past.events.push(signal)
@@ -85,4 +96,5 @@ it.each(SEEDS)('seed %d keeps members, keys, revisions, leases and rights', asyn
   const { dataDir } = pick(random, etcd.members).node
   expect((await takeOver(dataDir, '--undo')).code).toBe(0)
   expect(readdirSync(dataDir).sort()).toEqual(['member', expect.stringMatching(/^quorate-undone-/)])
-})
+  return past.events
+}
