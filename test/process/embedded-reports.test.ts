@@ -154,7 +154,10 @@ it('a blocked event loop is not logged as a slow disk', SLOW, async () => {
   ) {
     spy.mockRestore()
     syncBegan.call(this, now)
-    queueMicrotask(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200))
+    // After the write has ended and the sync has begun.
+    queueMicrotask(() =>
+      process.nextTick(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200)),
+    )
   })
   await write(nodes[0]!, 'b')
   await expect.poll(() => lines.join(), POLL).toMatch('the event loop was blocked')

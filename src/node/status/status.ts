@@ -160,11 +160,10 @@ export class Status {
     const snapshotBytes = running.snapshots.bytesMissing
     this.#catchUp.note(now, { entries: entriesBehind(running), snapshotBytes })
     this.recent.tick(now, { executed: machine.ordinal, timeMs: machine.time })
+    const mayStart = this.readiness.hasStarted || (leader !== null && this.behind() === null)
     this.readiness.note(now, {
       isCaughtUp: this.catchingUp() === null,
-      orders:
-        this.cannotOrder() === null &&
-        (this.readiness.hasStarted || (leader !== null && this.behind() === null)),
+      orders: this.cannotOrder() === null && mayStart,
       leader,
     })
     this.incidents.tick(now)
