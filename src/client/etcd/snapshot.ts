@@ -15,7 +15,7 @@ export async function* readSnapshot(
   endpoint: string,
   signal?: AbortSignal,
 ): AsyncGenerator<Uint8Array, void> {
-  const member = endpointOf(endpoint)
+  const member = endpointOf(endpoint, calls.settings.secure)
   await abortable(signal, () => calls.loggedIn(member))
   // Also from a member that has lost its leader.
   const { stream } = calls.streamAt(member, SNAPSHOT, {}, {})
