@@ -52,6 +52,7 @@ const loaded = beside(`killed, ${WRITERS} writers`, { writers: WRITERS })
 const rows = [...idle, ...loaded]
 // Each cluster cleans up at the exit.
 process.setMaxListeners(2 * rows.length)
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
 
 try {
   for (const row of rows) await start(row)
