@@ -1,5 +1,6 @@
 import { testTables } from 'quorate/tables'
 import { expect, it } from 'vitest'
+import * as cron from '../../../examples/cron/cron.js'
 import * as limit from '../../../examples/rate-limit/rate-limit.js'
 import { buy, Declined, hold, layout } from '../../../examples/seats/seats.js'
 
@@ -18,6 +19,17 @@ it('seats: a hold expires, and a sale stays and is mailed', async () => {
   await db.advance(HOUR)
   await expect(db.write((tx) => hold(tx, 'A1', 'ada'))).rejects.toThrow(Declined)
   expect(sent).toEqual([{ to: 'bob', text }])
+})
+
+it('cron: three instances run the task once an hour', async () => {
+  const db = testTables(cron.layout)
+  await db.advance(1.5 * HOUR - (db.now() % HOUR))
+  const hour = Math.floor(db.now() / HOUR)
+  const ran: number[] = []
+  const task = (planned: string) => ran.push(Date.parse(planned) / HOUR - hour)
+  await Promise.all([1, 2, 3].map(() => cron.runCron(db, '0 * * * *', task)))
+  await db.advance(4 * HOUR)
+  expect(ran).toEqual([1, 2, 3, 4])
 })
 
 it('rate limit: admits a burst, then one call for each refill, and forgets idle callers', async () => {
