@@ -133,6 +133,8 @@ export interface NodeTlsFiles {
 /** Throws NodeError for options that no node could run with, and warns of unknown ones. */
 export function toConfig(options: NodeOptions): NodeConfig {
   for (const warning of checkOptions(options)) warnProgram(options.log, warning)
+  for (const option of ['dataDir', 'listenPeer', 'peers'] as const)
+    if (options[option] === undefined) throw usage(`${option}: it is missing`)
   const names = Object.keys(options.peers)
   for (const name of names)
     if (!isNodeId(name)) throw usage(`${JSON.stringify(name)} is no node name`)

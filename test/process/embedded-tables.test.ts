@@ -92,6 +92,13 @@ it('grows from a data directory to three members, which go on without the first'
   await expect(createNode({ dataDir })).rejects.toThrow('belongs to a cluster of several members')
 })
 
+it.each([
+  ['{}', 'dataDir: it is missing'],
+  ['{ "dataDir": "unused", "listenPeer": "127.0.0.1:7001" }', 'peers: it is missing'],
+])('rejects the options %s', (json, message) =>
+  expect(createNode(JSON.parse(json))).rejects.toThrow(message),
+)
+
 it('compacts only a store that begins with tables and has no retention of its own', async () => {
   const limits = { autoCompaction: { mode: 'revision', revisions: 1_000 } } as const
   const fresh = await start({ dataDir: newFolder() })
