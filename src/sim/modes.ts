@@ -39,7 +39,7 @@ const TABLE = {
   'pbft-members': { ...PBFT, memberChanges: true },
   'pbft-etcd': { ...PBFT, machine: 'etcd', forMs: 5_000 },
   'pbft-nodes': { ...PBFT, wholeNodes: true, forMs: 8_000 },
-  'pbft-tables': { ...PBFT, wholeNodes: true, tables: true, forMs: 5_000 },
+  'pbft-tables': { ...PBFT, wholeNodes: true, tables: true, forMs: 10_000 },
   'pbft-deploys': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: DEPLOYS },
 } satisfies Record<string, Mode>
 
