@@ -54,7 +54,11 @@ export function* healRottenFiles<M extends { readonly type: string }, R, O, C ex
 
   const lost = (): number => nodes.reduce((sum, { disk }) => sum + disk.lostSnapshots, 0)
   const before = lost()
+  const applied = (): number[] => nodes.map(({ machine }) => machine?.appliedIndex ?? 0)
+  const last = Math.max(...applied())
   for (const node of nodes) node.kill('power')
   yield until(healMs, () => cluster.isUp(sound), 'liveness: all start again')
   check(lost() === before, 'rot', () => 'a node has lost a snapshot that it had written again')
+  // The commit mark may lag, so the last entries wait for a leader.
+  yield until(healMs, () => Math.min(...applied()) >= last, 'liveness: all apply their logs again')
 }
