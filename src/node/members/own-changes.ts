@@ -1,12 +1,16 @@
 /** Changes of the members that the node's own process asks for, on the leader or any other member. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
 import { digest } from '../../crypto/hashing.js'
 import { formatJoinToken, newJoinSecret } from '../../crypto/join-token.js'
 import { Code, RpcError } from '../../rpc/status.js'
-import type { LeaderCall, MemberCalls } from '../../server/etcd/member-changes.js'
+import { changeError, type LeaderCall, type MemberCalls } from '../../server/etcd/member-changes.js'
 import type { Node } from '../node.js'
 import { untilCurrent } from '../status/health.js'
 import { etcdMembers } from './etcd-ids.js'
 import type { KnownMember } from './known.js'
+
+const AGAIN_MS = 200
 
 /** One change, with a deadline for all its steps. Each method rejects with RpcError. */
 export class OwnChange {
@@ -42,8 +46,17 @@ export class OwnChange {
     await this.#ask(this.#calls.remove, { ID: this.#idOf(member) })
   }
 
+  /** Waits until the learner has caught up. */
   async promote(member: KnownMember): Promise<void> {
-    await this.#ask(this.#calls.promote, { ID: this.#idOf(member) })
+    const { message: behind } = changeError({ type: 'Refused', refusal: 'behind' })
+    for (; ; await sleep(AGAIN_MS))
+      try {
+        await this.#ask(this.#calls.promote, { ID: this.#idOf(member) })
+        return
+      } catch (error) {
+        const isBehind = error instanceof RpcError && error.message === behind
+        if (!isBehind || performance.now() + 2 * AGAIN_MS >= this.#until) throw error
+      }
   }
 
   async update(member: KnownMember, url: string): Promise<void> {
