@@ -295,7 +295,7 @@ export const BUGS: Bugs = {
   },
   'port-opens-without-a-quorum': {
     file: 'node/status/status.ts',
-    find: 'orders: this.cannotOrder() === null',
+    find: 'orders: this.cannotOrder() === null && mayStart',
     replace: 'orders: this.leaderKnown',
     why: 'A PBFT replica accepts clients because it knows the primary of its view, although it reaches no other replica.',
     caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of pbft' } },
