@@ -3,8 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { EtcdClient } from '../../src/client/index.js'
+import { Client, EtcdClient } from '../../src/client/index.js'
 import { createNode } from '../../src/index.js'
+import { StoreSpace } from '../../src/machine/kv/store-space.js'
 import { realDisk } from '../../src/node/host/disk.js'
 import { freePorts } from '../support/ports.js'
 import { testCluster } from './support/cluster.js'
@@ -106,4 +107,15 @@ it('a node with a full disk lists an alarm, and accepts the commands that make r
   await etcd.defragment(endpoint)
   await expect.poll(alarms, PATIENT).toEqual([])
   await etcd.put('a', 'b')
+})
+
+it('a deletion for which the memory does not suffice is refused to both clients', async () => {
+  const { etcd, endpoint } = await embedded()
+  const client = new Client({ endpoints: [endpoint] })
+  onTestFinished(() => client.close())
+  vi.spyOn(StoreSpace.prototype, 'emptyingBytes', 'get').mockReturnValue(1e15)
+  vi.spyOn(StoreSpace.prototype, 'deletionBytes').mockReturnValue(1e15)
+  await expect(etcd.delete('k/', { prefix: true })).rejects.toThrow('delete smaller ranges')
+  await expect(client.del('k/', { prefix: true })).rejects.toThrow('delete smaller ranges')
+  expect(await etcd.get('k/0')).not.toBeNull()
 })

@@ -4,6 +4,7 @@ import { messageOf } from '../../base/error-code.js'
 import type { Request } from '../../consensus/contract.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { machineCalled } from '../../machine/identity.js'
+import { CommandTag, decodeCommand } from '../../machine/kv/commands.js'
 import type { ReadDone, SubmitDone } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
 import type { UsersParts } from '../../server/etcd/auth-service.js'
@@ -75,7 +76,7 @@ export class Requests implements ServedRequests {
 
   machineRefusal(isKeyValue: boolean, request?: Request): string | null {
     const { kv, machine } = this.#node.replica
-    if (kv !== null) return null
+    if (kv !== null) return request === undefined ? null : this.#deletionRefusal(request)
     if (isKeyValue)
       return `this cluster runs ${machineCalled(machine.identity.name)}, not the key-value store`
     if (request === undefined || request.session === 0 || request.readOnly === true) return null
@@ -85,6 +86,12 @@ export class Requests implements ServedRequests {
     } catch (error) {
       return `${REFUSED_BY_CHECK}: ${messageOf(error).slice(0, REASON_CHARS_MAX)}`
     }
+  }
+
+  #deletionRefusal({ command }: Request): string | null {
+    if (command[0] !== CommandTag.DELETE_RANGE && command[0] !== CommandTag.TXN) return null
+    const why = this.#node.data.store?.space.deletionRefusal(() => decodeCommand(command)) ?? null
+    return why === null ? null : `${REFUSED_BY_CHECK}: ${why}`
   }
 
   submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {

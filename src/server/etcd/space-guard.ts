@@ -176,21 +176,26 @@ export class SpaceGuard {
     return disk?.isFull() === true && (disk.isAlone() || this.#looksLeading >= LOOKS_LEADING)
   }
 
-  /** A store may be too large to be deleted at once if it was filled with more memory, or by 0.3.0. */
   #admitDeletions(command: Command): void {
-    const { store, pages } = this.#parts
-    if (pages === undefined || store.space === undefined) return
     if (command.type !== 'DeleteRange' && command.type !== 'Txn') return
-    if (store.space.emptyingBytes <= GROWTH_MIN * pages.bytesMax) return
-    const bytes = store.space.deletionBytes(command)
-    if (bytes <= SMALL_DELETION_BYTES) return
+    const why = this.deletionRefusal(() => command)
+    if (why !== null) throw notExecuted(Code.FAILED_PRECONDITION, `quorate: ${why}`)
+  }
+
+  /**
+   * A store may be too large to be deleted at once if it was filled with more memory, or by 0.3.0.
+   * Only then is the command decoded.
+   */
+  deletionRefusal(decode: () => Command): string | null {
+    const { store, pages } = this.#parts
+    if (pages === undefined || store.space === undefined) return null
+    if (store.space.emptyingBytes <= GROWTH_MIN * pages.bytesMax) return null
+    const bytes = store.space.deletionBytes(decode())
+    if (bytes <= SMALL_DELETION_BYTES) return null
     const free = Math.max(0, pages.freeBytes())
-    if (bytes + SMALL_DELETION_BYTES <= free) return
+    if (bytes + SMALL_DELETION_BYTES <= free) return null
     const [needed, left] = [bytes, free].map((one) => Math.round(one / 1e6))
-    throw notExecuted(
-      Code.FAILED_PRECONDITION,
-      `quorate: deleting these keys needs ${needed} MB of memory, and ${left} MB are free: delete smaller ranges, and compact after each`,
-    )
+    return `deleting these keys needs ${needed} MB of memory, and ${left} MB are free: delete smaller ranges, and compact after each`
   }
 
   /**
