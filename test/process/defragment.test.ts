@@ -115,7 +115,11 @@ it('a deletion for which the memory does not suffice is refused to both clients'
   onTestFinished(() => client.close())
   vi.spyOn(StoreSpace.prototype, 'emptyingBytes', 'get').mockReturnValue(1e15)
   vi.spyOn(StoreSpace.prototype, 'deletionBytes').mockReturnValue(1e15)
-  await expect(etcd.delete('k/', { prefix: true })).rejects.toThrow('delete smaller ranges')
-  await expect(client.del('k/', { prefix: true })).rejects.toThrow('delete smaller ranges')
+  const refusal = {
+    kind: 'InvalidRequest',
+    message: expect.stringContaining('delete smaller ranges'),
+  }
+  await expect(etcd.delete('k/', { prefix: true })).rejects.toMatchObject(refusal)
+  await expect(client.del('k/', { prefix: true })).rejects.toMatchObject(refusal)
   expect(await etcd.get('k/0')).not.toBeNull()
 })

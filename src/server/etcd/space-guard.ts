@@ -12,8 +12,7 @@ import {
 import { type Alarm, needsSpace } from '../../machine/kv/alarms.js'
 import { type Command, CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import type { StoreSpace } from '../../machine/kv/store-space.js'
-import { Code } from '../../rpc/status.js'
-import { notExecuted } from '../errors.js'
+import { Code, RpcError } from '../../rpc/status.js'
 import type { EtcdBackend } from './backend.js'
 import { noSpace } from './errors.js'
 
@@ -179,7 +178,7 @@ export class SpaceGuard {
   #admitDeletions(command: Command): void {
     if (command.type !== 'DeleteRange' && command.type !== 'Txn') return
     const why = this.deletionRefusal(() => command)
-    if (why !== null) throw notExecuted(Code.FAILED_PRECONDITION, `quorate: ${why}`)
+    if (why !== null) throw new RpcError(Code.INVALID_ARGUMENT, `quorate: ${why}`)
   }
 
   /**
