@@ -60,6 +60,7 @@ it.each(['unix', 'unixs'])('a cluster runs on %s:// URLs, also after a crash', a
 
   const twin = cluster.spawn(BIN_ETCD, [
     '--name=twin',
+    '--data-dir=twin-data',
     '--listen-client-urls=unix://localhost:2',
     '--listen-peer-urls=unix://twin',
   ])
