@@ -64,7 +64,7 @@ describe('an incident of a real cluster', () => {
     ['raft', 'slow disk', 'slow disk of OLD', "because OLD's disk (took|had not finished)"],
     ['raft', 'cut link', 'cut links from OLD', 'because the links from OLD to .* were cut'],
     ['raft', 'killed leader', 'OLD was killed', 'ceased to follow OLD, because OLD was killed'],
-    ['pbft', 'killed leader', 'OLD was killed', 'heard nothing from OLD .* because OLD was killed'],
+    ['pbft', 'killed leader', 'OLD was killed', 'ceased to follow OLD, because OLD was killed'],
   ])(
     '%s, %s: is replayed to the same states, and names its cause',
     async (protocol, fault, cause, words) => {
