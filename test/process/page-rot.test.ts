@@ -43,7 +43,6 @@ it('a running node writes a damaged file again, and counts it', async () => {
     const metrics = await (await fetch(`${node.clientUrl}/metrics`)).text()
     return /^quorate_scrub_repaired_files_total 1$/m.test(metrics) || null
   })
-  await cluster.client.put('last', 'in the log')
   await node.stop('SIGTERM')
   expect(await runHere(['wal', 'verify', node.dataDir])).toMatchObject({ code: 0 })
 })
@@ -51,7 +50,12 @@ it('a running node writes a damaged file again, and counts it', async () => {
 it('the keys of a node that cannot start are salvaged, and the lost one is named', async () => {
   const { cluster } = shared
   const node = cluster.node('n1')
-  if (node.alive) await node.stop('SIGTERM')
+  await node.restart()
+  // The older checkpoint may have the value in a file of its own, which would take one more start.
+  const defrag = ['defrag', '--endpoints', node.endpoint, '--command-timeout', '60s']
+  expect(await runHere(defrag)).toMatchObject({ code: 0 })
+  await cluster.client.put('last', 'in the log')
+  await node.stop('SIGTERM')
   damage(node.dataDir, 5)
   const verified = await runHere(['wal', 'verify', node.dataDir])
   expect(verified).toMatchObject({ code: 7, stdout: expect.stringMatching(/damaged: pages-/) })
