@@ -61,7 +61,7 @@ const IGNORED: Readonly<Record<string, string>> = {
   'enable-lease-checkpoint': "leases expire by the log's time: there is nothing to checkpoint",
   'enable-lease-checkpoint-persist':
     "leases expire by the log's time: there is nothing to checkpoint",
-  'stop-grpc-service-on-defrag': 'there is nothing to defragment',
+  'stop-grpc-service-on-defrag': 'a member serves while it is defragmented',
   'txn-mode-write-with-shared-buffer': STORE,
   'enable-v2v3': 'there is no v2 API',
   'unsafe-no-fsync': 'the log is always synced before a write is acknowledged',

@@ -20,7 +20,7 @@ export function logStart(log: Log, config: NodeConfig, flags: readonly string[])
         '--v2-deprecation is deprecated and scheduled for removal in v3.8. The default value is enforced, ignoring user input.',
       )
     if (flag.endsWith('bootstrap-defrag-threshold-megabytes'))
-      log.info({ reason: 'there is nothing to defragment' }, 'Skipping defragmentation')
+      log.info({ reason: 'a member defragments itself' }, 'Skipping defragmentation')
   }
   const { name, dataDir, timing, limits } = config
   log.info(
