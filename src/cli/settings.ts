@@ -447,7 +447,7 @@ export const SETTINGS = {
     option: 'limits.quotaBytes',
     help: 'writes are rejected when the store is larger; negative: unlimited',
     shown: 'depends on the memory, at most 2 GiB',
-    page: 'operating.md#memory',
+    page: 'sizing.md#memory',
   },
   'max-client-connections': {
     read: whole(1, 1_000_000, 'connections'),

@@ -1,4 +1,4 @@
-// The steps of docs/operating.md while clients write: upgrade, go back, upgrade again, and finish.
+// The steps of docs/upgrades.md while clients write: upgrade, go back, upgrade again, and finish.
 import { equal, ok } from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'

@@ -205,7 +205,7 @@ function problemsOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
     ]
   const found: Problem[] = status.warnings.map((warning) => ({
     ...{ tone: 'warn', text: `${name}: ${warning}.` },
-    advice: 'docs/operating.md says how to renew certificates and to require proof of members.',
+    advice: 'docs/tls.md says how to renew certificates and to require proof of members.',
   }))
   const trails = trailsOf(node, cluster)
   if (trails !== null && trails > TRAILS_MAX)

@@ -22,10 +22,10 @@ export interface ChildOptions {
 }
 
 /**
- * Most objects of a node are short-lived, so a larger young generation helps (docs/operating.md).
+ * Most objects of a node are short-lived, so a larger young generation helps (docs/sizing.md).
  */
 export const EXEC_ARGV = ['--max-semi-space-size=32', '--min-semi-space-size=4']
-/** Requests memory in pages of 2 MiB, where Linux supports that (docs/operating.md). */
+/** Requests memory in pages of 2 MiB, where Linux supports that (docs/sizing.md). */
 export const TUNABLES = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' }
 
 export class Child {
