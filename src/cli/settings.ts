@@ -572,7 +572,7 @@ export const SETTINGS = {
     read: flag,
     option: 'enableFaultInjection',
     help: 'let clients inject faults, for tests only',
-    page: 'your-own-system.md#fault-injection',
+    page: 'faults.md',
   },
   insecure: { read: flag, help: 'accept other machines without client certificates' },
 } as const satisfies Record<string, Setting>

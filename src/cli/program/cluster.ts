@@ -85,7 +85,7 @@ function addFaults(program: Command): void {
     .argument('<name>', 'name of the replica')
     .argument(
       '[kinds...]',
-      'behaviours, such as equivocate (docs/your-own-system.md); clear: none; default: show them',
+      'behaviours, such as equivocate (docs/faults.md); clear: none; default: show them',
     )
     .action(async (name, kinds, options) => {
       await (await import('../commands/fault.js')).faultByzantine(name, kinds, options)

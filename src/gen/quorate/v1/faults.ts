@@ -42,7 +42,7 @@ export interface GetFaultsResponse {
 }
 
 export interface SetByzantineRequest {
-  /** Such as `equivocate`, `silent`, `wrong-replies` or `wrong-parts` (docs/your-own-system.md). Empty: it is honest. */
+  /** Such as `equivocate`, `silent`, `wrong-replies` or `wrong-parts` (docs/faults.md). Empty: it is honest. */
   kinds: string[];
 }
 
