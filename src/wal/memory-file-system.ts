@@ -219,6 +219,27 @@ export class MemoryFileSystem implements FileSystem {
     this.#syncedNames.delete(path)
   }
 
+  /** Renames a file or a folder durably. What was not synced in it stays so. False if there is none. */
+  move(from: string, to: string): boolean {
+    const isMoved = (path: string): boolean => path === from || path.startsWith(`${from}/`)
+    const moved = (path: string): string => (isMoved(path) ? to + path.slice(from.length) : path)
+    if (![...this.#names.keys(), ...this.#directories].some(isMoved)) return false
+    const file = this.#names.get(from)
+    if (file !== undefined) this.#syncedNames.set(from, file)
+    this.#newDirectories.delete(from)
+    for (const names of [this.#names, this.#syncedNames])
+      for (const [path, node] of [...names].filter(([path]) => isMoved(path))) {
+        names.delete(path)
+        names.set(moved(path), node)
+      }
+    for (const directories of [this.#directories, this.#newDirectories])
+      for (const path of [...directories].filter(isMoved)) {
+        directories.delete(path)
+        directories.add(moved(path))
+      }
+    return true
+  }
+
   paths(): string[] {
     return [...this.#names.keys()].sort()
   }

@@ -2,10 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { mkdir, readdir, readFile, stat, statfs, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
 import { systemCode } from '../../base/error-code.js'
 import type { FileSystem } from '../../wal/file-system.js'
 import { DirectoryLock } from './directory-lock.js'
-import { logFileSystem, nodeFileSystem } from './file-system.js'
+import { logFileSystem, nodeFileSystem, renameOnceFree } from './file-system.js'
 import { replaceFile, replaceFileSync, syncDirectory } from './small-file.js'
 
 export interface Disk {
@@ -19,6 +20,8 @@ export interface Disk {
   replace(file: string, text: string): Promise<void>
   replaceNow(file: string, text: string): void
   remove(file: string): Promise<void>
+  /** Moves a file or a folder to a name that is free, and resolves once that is on disk. */
+  rename(from: string, to: string): Promise<void>
   exists(path: string): Promise<boolean>
   list(directory: string): Promise<string[]>
   /** Creates the directory and its missing parents, and resolves once they are on disk. */
@@ -43,6 +46,7 @@ export const realDisk: Disk = {
   replace: replaceFile,
   replaceNow: replaceFileSync,
   remove: (file) => unlink(file),
+  rename,
   exists: (path) =>
     stat(path).then(
       () => true,
@@ -56,6 +60,12 @@ export const realDisk: Disk = {
       .then((space) => (space === null ? null : space.bavail * space.bsize)),
   usedBytes,
   lock: (directory) => DirectoryLock.take(directory),
+}
+
+async function rename(from: string, to: string): Promise<void> {
+  await promisify(renameOnceFree)(from, to)
+  // The new name first, so that a power loss in between cannot leave the data without any name.
+  for (const parent of new Set([dirname(to), dirname(from)])) await syncDirectory(parent)
 }
 
 async function usedBytes(directory: string): Promise<number> {

@@ -75,13 +75,22 @@ export class MachineDisk implements Disk {
     this.files.remove(file)
   }
 
+  async rename(from: string, to: string): Promise<void> {
+    await this.#takes('rename')
+    if (!this.files.move(from, to)) throw systemError('ENOENT')
+    await this.#takes('syncDirectory')
+  }
+
   async exists(path: string): Promise<boolean> {
     await this.#takes('list')
     return this.files.paths().some((one) => one === path || one.startsWith(`${path}/`))
   }
 
-  list(directory: string): Promise<string[]> {
-    return new Promise((resolve) => this.files.list(directory, (_, names) => resolve(names ?? [])))
+  /** A folder is listed once it holds a file. */
+  async list(directory: string): Promise<string[]> {
+    await this.#takes('list')
+    const below = this.files.paths().filter((path) => path.startsWith(`${directory}/`))
+    return [...new Set(below.map((path) => path.slice(directory.length + 1).replace(/\/.*/, '')))]
   }
 
   makeDirectory(): Promise<void> {
