@@ -82,7 +82,7 @@ export function readPrivateFile(path: string, hint: string): string {
     if (!stat.isFile()) throw new KeyFileError(`${path} is no file`)
     if (isOpenToOthers(stat, process.geteuid?.()))
       throw new KeyFileError(
-        `${path} may be read by others (mode ${(stat.mode & 0o777).toString(8)}): chmod 600 ${path}, and make a new key if others could have read it`,
+        `${path} may be read by others (mode ${(stat.mode & 0o777).toString(8)}): chmod 600 ${path}, and make a new key if others could have read it. Mount a secret with the mode 0440, in Kubernetes with an fsGroup`,
       )
     if (stat.size > KEY_FILE_BYTES_MAX) throw new KeyFileError(`${path} is too large for a key`)
     return readFileSync(fd, 'utf8')
@@ -93,12 +93,13 @@ export function readPrivateFile(path: string, hint: string): string {
 
 /**
  * Whether other users can read the file. `user` is undefined on Windows, which has access lists,
- * and the same mode for every file. A file of another owner is read through its group, as
- * Kubernetes mounts secrets.
+ * and the same mode for every file. Kubernetes mounts a secret read-only, owned by root, and for
+ * the pod's group, even if the container runs as root. Any file of another owner needs its group.
  */
 export function isOpenToOthers(
   { mode, uid }: { readonly mode: number; readonly uid: number },
   user: number | undefined,
 ): boolean {
-  return user !== undefined && (mode & (uid === user ? 0o077 : 0o007)) !== 0
+  const isMounted = uid === 0 && (mode & 0o777) === 0o440
+  return user !== undefined && (mode & (uid === user && !isMounted ? 0o077 : 0o007)) !== 0
 }

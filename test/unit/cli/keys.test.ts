@@ -10,6 +10,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -104,6 +105,18 @@ describe('a key file', () => {
     const open = (mode: number, uid: number) => isOpenToOthers({ mode: 0o100000 | mode, uid }, 1000)
     expect([open(0o600, 1000), open(0o440, 0), open(0o400, 0)]).toEqual([false, false, false])
     expect([open(0o440, 1000), open(0o444, 0), open(0o604, 1000)]).toEqual([true, true, true])
+  })
+
+  it('is accepted as a mounted secret in a container that runs as root', () => {
+    const open = (mode: number) => isOpenToOthers({ mode: 0o100000 | mode, uid: 0 }, 0)
+    expect([0o440, 0o444, 0o640, 0o644].map(open)).toEqual([false, true, true, true])
+  })
+
+  it('is judged by the file that a symbolic link names', () => {
+    symlinkSync(file('linked.key', pem('ed25519'), 0o400), at('good-link.key'))
+    symlinkSync(file('linked-open.key', pem('ed25519'), 0o444), at('bad-link.key'))
+    expect(readKeyFile(at('good-link.key')).publicKey).toHaveLength(32)
+    expect(() => readKeyFile(at('bad-link.key'))).toThrow('mode 444')
   })
 
   it('is rejected if it is of another kind', () => {
