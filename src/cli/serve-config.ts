@@ -21,6 +21,7 @@ import {
   tickOf,
   type UsersConfig,
 } from '../node/config.js'
+import { hasMemberData } from '../node/data/data-dir.js'
 import { VOTE_FILE } from '../node/members/first-start.js'
 import type { ReadKeys, readKeys as readKeysOf } from '../node/protocols/key-files.js'
 import { readPeerAuth } from '../node/protocols/stream-proof.js'
@@ -119,6 +120,11 @@ function compose(
   if (initialCluster.length > 1 && listenPeers.some((one) => 'port' in one && one.port === 0))
     throw usageError(`${where('listen-peer-urls')}: expected a port that the others know, got 0`)
   const protocol = settingOf(values, 'protocol')
+  const mismatch = ownEntryProblem(values, name, where)
+  if (mismatch !== null) {
+    if (protocol === 'pbft' || !hasMemberData(dataDir)) throw usageError(mismatch)
+    warnings.push(`only a member with data can start with this: ${mismatch}`)
+  }
   const pbft = protocol === 'pbft' ? pbftOf(values, initialCluster, where, read) : null
   if (protocol === 'raft') refuseKeys(values, where)
   else if (values['first-start'] === 'majority')
@@ -362,18 +368,25 @@ function membersOf(
       throw usageError(`${where('listen-peer-urls')}: expected an http://host:port for the peers`)
     return [{ name, address, ...(others.length === 0 ? {} : { others }) }]
   }
+  return cluster
+}
+
+/** Returns how the list of initial members disagrees with this node's name or URLs, or null. */
+function ownEntryProblem(
+  values: Values,
+  name: string,
+  where: (name: string) => string,
+): string | null {
+  const advertise = values['initial-advertise-peer-urls']
+  const cluster = values['initial-cluster']
+  if (cluster === undefined) return null
   const own = cluster.find((member) => member.name === name)
   if (own === undefined)
-    throw usageError(
-      `${where('initial-cluster')}: expected this node's name ${name} among ${cluster.map((member) => member.name).join(', ')}: is --name right?`,
-    )
+    return `${where('initial-cluster')}: expected this node's name ${name} among ${cluster.map((member) => member.name).join(', ')}: is --name right?`
   const known = addressesOf(own)
   const foreign = advertise?.find((address) => !known.some((one) => isSame(one, address)))
-  if (foreign !== undefined)
-    throw usageError(
-      `${where('initial-advertise-peer-urls')}: expected ${known.map(hostPort).join(',')} as in --initial-cluster, got ${hostPort(foreign)}`,
-    )
-  return cluster
+  if (foreign === undefined) return null
+  return `${where('initial-advertise-peer-urls')}: expected ${known.map(hostPort).join(',')} as in --initial-cluster, got ${hostPort(foreign)}`
 }
 
 /** Returns this node's addresses for peers. One that accepts both is used with TLS. */

@@ -119,6 +119,8 @@ export interface NodeConfig {
   readonly restoredFrom?: string | undefined
   /** From the data directory as well: whether the cluster formed before this start. */
   readonly hasFormed?: boolean
+  /** From the data directory as well: the cluster's id in etcd's API. Default: from the members. */
+  readonly etcdClusterId?: string | undefined
   readonly enableFaultInjection: boolean
   /**
    * Interval between two comparisons of the members' states; 0 for none. Default: STATE_CHECK_MS.

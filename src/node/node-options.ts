@@ -24,7 +24,7 @@ import {
   type Timing,
   tickOf,
 } from './config.js'
-import { IDENTITY_FILE } from './data/data-dir.js'
+import { hasMemberData, IDENTITY_FILE } from './data/data-dir.js'
 import { checkOptions, warnProgram } from './embedded/option-check.js'
 import { VOTE_FILE } from './members/first-start.js'
 import { endpointOf } from './ports/addresses.js'
@@ -138,7 +138,8 @@ export function toConfig(options: NodeOptions): NodeConfig {
   const names = Object.keys(options.peers)
   for (const name of names)
     if (!isNodeId(name)) throw usage(`${JSON.stringify(name)} is no node name`)
-  if (!names.includes(options.name))
+  const isMember = options.pbft === undefined && hasMemberData(options.dataDir)
+  if (!names.includes(options.name) && !(isMember && typeof options.name === 'string'))
     throw usage(`name: expected a key of peers (${names.join(', ')}), got ${options.name}`)
   const { tls } = options
   const listenPeer = parse(options.listenPeer, 'listenPeer')

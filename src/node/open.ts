@@ -12,6 +12,7 @@ import { machineRefusal } from './data/machine-record.js'
 import { openDirectory, openFiles } from './data/storage.js'
 import type { Host } from './host/host.js'
 import { CLOSE_GRACE_MS, type Life } from './life.js'
+import { recordInitialCluster } from './members/initial-cluster.js'
 import { StartsFile } from './members/starts-file.js'
 import { Node } from './node.js'
 import { type Listening, listenToClients, listenToPeers } from './ports/listen.js'
@@ -78,6 +79,7 @@ export async function open<M extends Typed, R extends Typed>(
   if (clients === null) readMetrics(node, new CallTally([]))
   else life.atEnd('ports', () => clients.close(CLOSE_GRACE_MS))
 
+  await recordInitialCluster(config, dataDir)
   const storage = await openFiles({
     ...node,
     consensus,

@@ -19,6 +19,7 @@ import { logShare } from './host/memory.js'
 import { Life } from './life.js'
 import { form } from './members/first-start.js'
 import { forceNewCluster } from './members/force-new-cluster.js'
+import { withInitialCluster } from './members/initial-cluster.js'
 import { joinCluster } from './members/joining.js'
 import { readMembers, withRemembered } from './members/known.js'
 import type { Node } from './node.js'
@@ -85,7 +86,8 @@ export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promi
  * Returns the configuration with the members that the data directory or the cluster names, which
  * may have changed since the flags were written. Throws NodeError.
  */
-async function withMembers(given: NodeConfig, log: Log, host: Host): Promise<NodeConfig> {
+async function withMembers(flags: NodeConfig, log: Log, host: Host): Promise<NodeConfig> {
+  const given = await withInitialCluster(flags, log, host.disk)
   const { dataDir, joins, forcesNewCluster } = given
   let known = await readMembers(dataDir, host.disk)
   if (forcesNewCluster === true)

@@ -12,6 +12,8 @@ import { type Log, SILENT } from '../../base/log.js'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import type { ListenAddress, NodeConfig } from '../../node/config.js'
 import { checkIdentity } from '../../node/data/data-dir.js'
+import { realDisk } from '../../node/host/disk.js'
+import { withInitialCluster } from '../../node/members/initial-cluster.js'
 import { initialNames, readMembers, withRemembered } from '../../node/members/known.js'
 import { portTaken } from '../../node/ports/addresses.js'
 import { expiryWarnings, openTls } from '../../node/ports/tls.js'
@@ -92,9 +94,10 @@ async function checkAddress(address: ListenAddress): Promise<void> {
   }
 }
 
-async function checkDirectory(given: NodeConfig): Promise<void> {
-  const { dataDir, protocol } = given
+async function checkDirectory(flags: NodeConfig): Promise<void> {
+  const { dataDir, protocol } = flags
   requireWritable('--data-dir', folderFor(dataDir), EXIT.dataRefused)
+  const given = await withInitialCluster(flags, LOG, realDisk)
   const known = await readMembers(dataDir)
   const config = known === null ? given : withRemembered(given, known)
   const clusterId = known?.clusterId ?? clusterIdOf(config.clusterToken, initialNames(config))

@@ -1,4 +1,5 @@
 import { clusterIdOf } from '../../crypto/cluster-id.js'
+import { listedAs } from '../../node/members/known.js'
 import type { Target } from '../../node/restore/data-dir.js'
 import { restoreMember } from '../../node/restore/restore.js'
 import { complain, usageError } from '../errors.js'
@@ -65,7 +66,11 @@ async function targetOf(values: Values): Promise<Target> {
       : clusterOf(values, initial ?? [name])
   if (!members.includes(name))
     throw usageError(`--name: expected one of ${members.join(', ')}, got ${name}`)
-  return { dataDir, members, owner: { clusterId, nodeId: name, protocol } }
+  const target = { dataDir, members, owner: { clusterId, nodeId: name, protocol } }
+  if (protocol === 'pbft') return target
+  const token = settingOf(values, 'initial-cluster-token')
+  const listed = values['initial-cluster']?.map(listedAs) ?? [{ name, peerUrls: [] }]
+  return { ...target, initial: { token, members: listed } }
 }
 
 interface Cluster {

@@ -7,6 +7,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import {
   FEATURES,
@@ -68,6 +69,16 @@ export interface DataDirIdentity extends Owner, Mark {
   readonly machine?: MachineIdentity | undefined
   /** Set by `--force-new-cluster`. `clusterId` above is then that of the cluster before. */
   readonly newCluster?: NewCluster | undefined
+  /** Raft. Releases up to 0.3.0 drop it when they start (members/initial-cluster.ts). */
+  readonly initial?: InitialCluster | undefined
+}
+
+/** The settings that the cluster formed with, and its members' latest URLs. */
+export interface InitialCluster {
+  readonly token: string
+  readonly members: readonly { readonly name: string; readonly peerUrls: readonly string[] }[]
+  /** Absent until a node has started on the directory. */
+  readonly etcdClusterId?: string | undefined
 }
 
 export interface NewCluster {
@@ -157,6 +168,13 @@ export class DataDir {
     return this.#writeBehind()
   }
 
+  /** Resolves once this is on disk. */
+  async setInitial(initial: InitialCluster): Promise<void> {
+    if (isDeepStrictEqual(initial, this.#identity.initial)) return
+    this.#identity = { ...this.#identity, initial }
+    await this.#writeBehind()
+  }
+
   /** Records that the cluster may be older than this directory. Resolves once this is on disk. */
   clearFormedBy(): Promise<void> {
     this.#identity = { ...this.#identity, formedBy: undefined }
@@ -233,6 +251,19 @@ export async function checkIdentity(path: string, owner: Owner): Promise<void> {
   if (found?.refused !== undefined) throw dataRefused(found.refused)
 }
 
+/**
+ * Whether a member has run on this directory, and not only a first start that failed. A damaged
+ * one counts, and is reported when it is opened.
+ */
+export function hasMemberData(path: string, disk: Disk = realDisk): boolean {
+  try {
+    const found = parse(jsonOf(disk.readNow(join(path, IDENTITY_FILE))))
+    return found === null || found.formed || addedAt(found.nodeId) > 1
+  } catch (error) {
+    return systemCode(error) !== 'ENOENT' && systemCode(error) !== 'ENOTDIR'
+  }
+}
+
 /** Whether a node has used this directory before. */
 export async function isDataDir(path: string, disk: Disk = realDisk): Promise<boolean> {
   return (await disk.exists(join(path, IDENTITY_FILE))) || (await disk.exists(join(path, 'wal')))
@@ -262,7 +293,7 @@ export async function readIdentity(disk: Disk, path: string): Promise<DataDirIde
   try {
     text = await disk.read(file)
   } catch (error) {
-    if (systemCode(error) !== 'ENOENT')
+    if (systemCode(error) !== 'ENOENT' && systemCode(error) !== 'ENOTDIR')
       throw diskFailed(`${file} cannot be read: ${messageOf(error)}`)
     if (await disk.exists(join(path, 'wal')))
       throw dataRefused(`${path} has a log but no ${IDENTITY_FILE}. ${REPLACE_OR_RESTORE}`)
@@ -326,12 +357,23 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
   const newCluster = newClusterOf(value.newCluster)
   const machine = machineOf(value.machine)
   if (newCluster === null || machine === null) return null
+  const { initial } = value
+  if (initial !== undefined && !isInitialCluster(initial)) return null
   const isNew = value.isNew === true || undefined
   const firstIncarnation =
     typeof value.firstIncarnation === 'number' ? value.firstIncarnation : undefined
   const formedBy = Object.values(FEATURES).find((release) => release === value.formedBy)
   const of = { clusterId, nodeId, uid, firstIncarnation, restoredFrom, newCluster, isNew, formedBy }
-  return { format, ...of, protocol, formed, starts, refused, features, machine }
+  return { format, ...of, protocol, formed, starts, refused, features, machine, initial }
+}
+
+function isInitialCluster(value: unknown): value is InitialCluster {
+  if (!isJson(value) || !Array.isArray(value.members)) return false
+  const ofMembers = value.members.flatMap((one: unknown) =>
+    isJson(one) && Array.isArray(one.peerUrls) ? [one.name, ...one.peerUrls] : null,
+  )
+  const texts = [value.token, value.etcdClusterId ?? '', ...ofMembers]
+  return texts.every((one) => typeof one === 'string')
 }
 
 /** Returns undefined if there is none, or null if it is damaged. */

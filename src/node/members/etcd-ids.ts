@@ -19,7 +19,7 @@ export function etcdMembers(config: NodeConfig) {
   const plain = initialCluster
     .filter(({ name }) => names.includes(name))
     .map(({ name, address }) => ({ name, address: hostPort(address) }))
-  const cluster = remembered?.etcdClusterId ?? etcdIds(token, plain).cluster
+  const cluster = remembered?.etcdClusterId ?? config.etcdClusterId ?? etcdIds(token, plain).cluster
   return { token, cluster, memberOf: (id: NodeId) => etcdMemberId(token, id) }
 }
 

@@ -92,10 +92,7 @@ export function withRemembered(config: NodeConfig, found: Remembered): NodeConfi
     throw dataRefused(
       `${config.dataDir} belongs to node ${nodeId}, not ${config.name}; check --name and --data-dir`,
     )
-  const initialCluster = members.flatMap(({ id, peerUrls }): InitialMember[] => {
-    const [address, ...others] = peerUrls.flatMap((url) => addressOf(url) ?? [])
-    return address === undefined ? [] : [{ name: id, address, others }]
-  })
+  const initialCluster = members.flatMap(({ id, peerUrls }) => initialMemberAt(id, peerUrls) ?? [])
   const { initialToken: clusterToken = config.clusterToken } = found
   return { ...config, name: nodeId, initialCluster, clusterToken, remembered: found }
 }
@@ -185,6 +182,16 @@ export function addressOf(url: string): ListenAddress | null {
   if (scheme === undefined) return null
   const address = { host: host.replace(/^\[|\]$/g, ''), port: Number(port) }
   return scheme === 'https' ? { ...address, secure: true } : address
+}
+
+/** Returns null if none of the URLs is an address. */
+export function initialMemberAt(name: string, peerUrls: readonly string[]): InitialMember | null {
+  const [address, ...others] = peerUrls.flatMap((url) => addressOf(url) ?? [])
+  return address === undefined ? null : { name, address, others }
+}
+
+export function listedAs(member: InitialMember): Pick<KnownMember, 'name' | 'peerUrls'> {
+  return { name: member.name, peerUrls: urlsOf(member) }
 }
 
 export function urlsOf({ address, others = [] }: InitialMember): string[] {

@@ -21,7 +21,7 @@ import { openWal } from '../../wal/open.js'
 import { type SnapshotFile, SnapshotStore } from '../../wal/snapshot-store.js'
 import type { Wal } from '../../wal/wal.js'
 import { DEFAULT_LIMITS } from '../config.js'
-import { DataDir, IDENTITY_FILE, type Owner } from '../data/data-dir.js'
+import { DataDir, IDENTITY_FILE, type InitialCluster, type Owner } from '../data/data-dir.js'
 import { nativeHasher, PARTS } from '../data/storage.js'
 import { makeDirectory, realDisk } from '../host/disk.js'
 import { logFileSystem, nodeFileSystem } from '../host/file-system.js'
@@ -36,6 +36,8 @@ export interface Target {
   readonly owner: Owner
   /** All members, including this one. */
   readonly members: readonly NodeId[]
+  /** Raft: with it, the first start needs no `--initial-` flags. */
+  readonly initial?: InitialCluster
   /** Set if this member is the only one with data, which is from etcd. */
   readonly growing?: Growing
 }
@@ -163,6 +165,7 @@ async function writeParts(
       await directory.setFeatures(state.place.features)
       await directory.setMachine(state.machine)
     }
+    if (target.initial !== undefined) await directory.setInitial(target.initial)
     await directory.setFormed()
   } finally {
     await directory.close()
