@@ -53,7 +53,7 @@ export async function checkSettings(settled: Settled): Promise<void> {
   await checkDirectory(node)
   if (node.forcesNewCluster === true) {
     if (!hasStore && !isOfEtcd)
-      throw new CliError(EXIT.dataRefused, `--force-new-cluster: ${dataDir} has no data`)
+      throw usageError(`--force-new-cluster: ${dataDir} has no data of a member; check --data-dir`)
     complain('--force-new-cluster: the node would continue without the other members')
   }
   print(`The configuration of ${node.name} is valid.`)

@@ -30,7 +30,7 @@ it.each([
   ['--log-outputs DIR/logs/a.log', 2, '--log-outputs'],
   ['--cert-file DIR/a.pem --key-file DIR/a.pem', 2, 'a.pem'],
   ['--listen-client-urls unix://DIR/none/socket', 2, 'cannot be written'],
-  ['--force-new-cluster', 7, 'no data'],
+  ['--force-new-cluster', 2, 'no data'],
 ])('%s ends with %i, and writes nothing', async (flags, expected, text) => {
   const { code, stdout, stderr } = await check(flags)
   expect([code, stdout + stderr]).toEqual([expected, expect.stringContaining(text)])
