@@ -574,5 +574,8 @@ export const SETTINGS = {
     help: 'let clients inject faults, for tests only',
     page: 'faults.md',
   },
-  insecure: { read: flag, help: 'let other machines use the client and peer ports without authentication' },
+  insecure: {
+    read: flag,
+    help: 'let other machines use the client and peer ports without authentication',
+  },
 } as const satisfies Record<string, Setting>
