@@ -1,12 +1,33 @@
-# kubectl apply --filename deploy/kubernetes.yaml
-# Three members behind the service `quorate`. It uses no TLS: let only those pods reach it that may read and write all keys.
-# Not tested in Kubernetes; a test starts the same members without it.
+# Written by `node scripts/chart.mjs` from deploy/helm/quorate.
+# Three members behind the Service `quorate`, without TLS: every pod that reaches it can read and write all keys.
 #
-# A member that has lost its volume, such as quorate-2, is refused by the others and restarts. Replace it:
-#   kubectl exec quorate-0 -- quorate member replace quorate-2 --peer-urls http://quorate-2.quorate-peers:2380
-# and meanwhile, with the join token that this prints:
-#   kubectl create secret generic quorate-join --from-literal=token=TOKEN
-# Its next start joins with it. Delete the secret afterwards.
+#   kubectl create secret generic quorate-cluster --from-literal=secret="$(openssl rand -hex 32)"
+#   kubectl create configmap quorate-setup --from-literal=QUORATE_BOOTSTRAP=true
+#   kubectl apply --filename deploy/kubernetes.yaml
+#   kubectl rollout status statefulset quorate
+#   kubectl delete configmap quorate-setup
+#
+# A cluster that runs from the manifest of 0.3.0 takes other steps: see docs/helm.md.
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: quorate
+  labels: { app.kubernetes.io/name: quorate, app.kubernetes.io/instance: "quorate" }
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: quorate }
+---
+# A container reads this at each start. So scaling restarts no pod, and no member starts with an outdated list.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: quorate-members
+  labels: { app.kubernetes.io/name: quorate, app.kubernetes.io/instance: "quorate" }
+data:
+  QUORATE_INITIAL_CLUSTER: quorate-0=http://quorate-0.quorate-peers:2380,quorate-1=http://quorate-1.quorate-peers:2380,quorate-2=http://quorate-2.quorate-peers:2380
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -31,24 +52,17 @@ spec:
     - { name: client, port: 2379 }
     - { name: peer, port: 2380 }
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: quorate
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app: quorate }
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: quorate
+  labels: { app.kubernetes.io/name: quorate, app.kubernetes.io/instance: "quorate" }
 spec:
   serviceName: quorate-peers
   replicas: 3
-  # The first start needs every member at once.
+  # No member is ready without a majority, so they have to start together.
   podManagementPolicy: Parallel
+  minReadySeconds: 5
   selector:
     matchLabels: { app: quorate }
   template:
@@ -56,38 +70,85 @@ spec:
       labels: { app: quorate }
     spec:
       terminationGracePeriodSeconds: 15
-      securityContext: { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector: { matchLabels: { app: quorate } }
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app: quorate } }
       containers:
         - name: quorate
-          image: quorate
+          image: quorate:0.4.0
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          args: [serve]
+          envFrom:
+            - configMapRef: { name: quorate-members }
+            # This one exists only during the installation.
+            - configMapRef: { name: quorate-setup, optional: true }
           env:
             - name: QUORATE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # Change the directory here: this variable takes precedence over ETCD_DATA_DIR and a file.
-            - { name: QUORATE_DATA_DIR, value: /data/quorate }
-            - { name: QUORATE_LISTEN_CLIENT_URLS, value: 'http://0.0.0.0:2379' }
-            - { name: QUORATE_LISTEN_PEER_URLS, value: 'http://0.0.0.0:2380' }
-            - { name: QUORATE_ADVERTISE_CLIENT_URLS, value: 'http://$(QUORATE_NAME).quorate-peers:2379' }
-            - name: QUORATE_INITIAL_CLUSTER
-              value: quorate-0=http://quorate-0.quorate-peers:2380,quorate-1=http://quorate-1.quorate-peers:2380,quorate-2=http://quorate-2.quorate-peers:2380
-            - { name: QUORATE_INSECURE, value: 'true' }
-            - name: QUORATE_JOIN_TOKEN
-              valueFrom: { secretKeyRef: { name: quorate-join, key: token, optional: true } }
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - { name: QUORATE_ADVERTISE_CLIENT_URLS, value: "http://$(QUORATE_NAME).quorate-peers.$(NAMESPACE).svc:2379" }
+            - { name: QUORATE_AUTO_COMPACTION_MODE, value: "periodic" }
+            - { name: QUORATE_AUTO_COMPACTION_RETENTION, value: "1h" }
+            - { name: QUORATE_AUTO_JOIN, value: "true" }
+            - { name: QUORATE_CLUSTER_SECRET_FILE, value: "/etc/quorate/cluster/secret" }
+            - { name: QUORATE_DATA_DIR, value: "/data/quorate" }
+            - { name: QUORATE_HOST_WHITELIST, value: "quorate,quorate.$(NAMESPACE),quorate.$(NAMESPACE).svc,quorate.$(NAMESPACE).svc.cluster.local,quorate-peers,quorate-peers.$(NAMESPACE),quorate-peers.$(NAMESPACE).svc,quorate-peers.$(NAMESPACE).svc.cluster.local,$(QUORATE_NAME).quorate-peers,$(QUORATE_NAME).quorate-peers.$(NAMESPACE),$(QUORATE_NAME).quorate-peers.$(NAMESPACE).svc,$(QUORATE_NAME).quorate-peers.$(NAMESPACE).svc.cluster.local" }
+            - { name: QUORATE_INSECURE, value: "true" }
+            - { name: QUORATE_LISTEN_CLIENT_URLS, value: "http://0.0.0.0:2379" }
+            - { name: QUORATE_LISTEN_METRICS_URLS, value: "http://0.0.0.0:2381" }
+            - { name: QUORATE_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380" }
+            # For commands in `kubectl exec`.
+            - { name: QUORATE_ENDPOINTS, value: "$(QUORATE_NAME).quorate-peers:2379" }
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
+            - { name: metrics, containerPort: 2381 }
           readinessProbe:
-            httpGet: { path: /readyz, port: client }
+            httpGet: { path: /readyz, port: metrics }
             periodSeconds: 5
+            timeoutSeconds: 3
           livenessProbe:
-            httpGet: { path: /livez, port: client }
+            httpGet: { path: /livez, port: metrics }
             periodSeconds: 10
+            timeoutSeconds: 5
             failureThreshold: 6
           resources:
-            requests: { cpu: 250m, memory: 1Gi }
-            limits: { memory: 1Gi }
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 250m
+              memory: 1Gi
           volumeMounts:
             - { name: data, mountPath: /data }
+            - { name: cluster, mountPath: /etc/quorate/cluster, readOnly: true }
+      volumes:
+        - name: cluster
+          secret: { secretName: "quorate-cluster", defaultMode: 288 }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

@@ -1,0 +1,34 @@
+{{- if .Values.monitoring.enabled }}
+{{- $name := include "quorate.name" . }}
+{{- $labels := merge (include "quorate.labels" . | fromYaml) (.Values.monitoring.labels | default dict) }}
+{{- $job := print .Release.Namespace "/" $name -}}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $name }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  selector:
+    matchLabels: { app: {{ $name }} }
+  podMetricsEndpoints:
+    - port: metrics
+      relabelings:
+        - { action: replace, targetLabel: job, replacement: {{ $job }} }
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  groups:
+    - name: quorate
+      rules:
+        {{- range (first (.Files.Get "alerts.yaml" | fromYaml).groups).rules }}
+        {{- if or $.Values.backup.schedule (ne .alert "QuorateNoBackup") }}
+        {{- /* Other releases, and the etcd of Kubernetes itself, have metrics of the same names. */}}
+        {{- $expr := regexReplaceAll `\b(etcd|quorate)_\w+` .expr `${0}{job="quorate"}` | replace `"quorate"` (quote $job) }}
+        {{- list (merge (dict "expr" $expr "labels" (dict "job" $job "namespace" $.Release.Namespace)) .) | toYaml | nindent 8 }}
+        {{- end }}
+        {{- end }}
+{{- end }}

@@ -1,0 +1,155 @@
+{{- $name := include "quorate.name" . }}
+{{- $tls := include "quorate.tlsSecret" . }}
+{{- $scheme := include "quorate.scheme" . }}
+{{- $hosts := list }}
+{{- range list $name (print $name "-peers") (print "$(QUORATE_NAME)." $name "-peers") }}
+{{- $long := print . ".$(NAMESPACE).svc" }}
+{{- $hosts = concat $hosts (list . (print . ".$(NAMESPACE)") $long (print $long "." $.Values.clusterDomain)) }}
+{{- end }}
+{{- $retention := .Values.compaction.retention }}
+{{- $env := dict
+  "QUORATE_DATA_DIR" "/data/quorate"
+  "QUORATE_AUTO_JOIN" "true"
+  "QUORATE_CLUSTER_SECRET_FILE" "/etc/quorate/cluster/secret"
+  "QUORATE_LISTEN_CLIENT_URLS" (print $scheme "://0.0.0.0:2379")
+  "QUORATE_LISTEN_PEER_URLS" (print $scheme "://0.0.0.0:2380")
+  "QUORATE_LISTEN_METRICS_URLS" "http://0.0.0.0:2381"
+  "QUORATE_ADVERTISE_CLIENT_URLS" (print $scheme "://$(QUORATE_NAME)." $name "-peers.$(NAMESPACE).svc:2379")
+  "QUORATE_HOST_WHITELIST" (join "," $hosts)
+  "QUORATE_AUTO_COMPACTION_MODE" .Values.compaction.mode
+  "QUORATE_AUTO_COMPACTION_RETENTION" (kindIs "string" $retention | ternary $retention (int64 $retention))
+}}
+{{- if $tls }}
+{{- /* DNS learns a new pod's address late, so the cluster's secret proves a member instead of that address. */}}
+{{- $env = merge $env (dict
+  "QUORATE_CERT_FILE" "/etc/quorate/tls/tls.crt"
+  "QUORATE_KEY_FILE" "/etc/quorate/tls/tls.key"
+  "QUORATE_PEER_CERT_FILE" "/etc/quorate/tls/tls.crt"
+  "QUORATE_PEER_KEY_FILE" "/etc/quorate/tls/tls.key"
+  "QUORATE_PEER_TRUSTED_CA_FILE" "/etc/quorate/tls/ca.crt"
+  "QUORATE_PEER_SKIP_CLIENT_SAN_VERIFICATION" "true"
+) }}
+{{- if .Values.tls.clientAuth }}
+{{- $env = set $env "QUORATE_TRUSTED_CA_FILE" "/etc/quorate/tls/ca.crt" }}
+{{- end }}
+{{- end }}
+{{- if not (and $tls (or .Values.tls.clientAuth .Values.rootPasswordSecret)) }}
+{{- $env = set $env "QUORATE_INSECURE" "true" }}
+{{- end }}
+{{- if .Values.rootPasswordSecret }}
+{{- $env = set $env "QUORATE_INITIAL_ROOT_PASSWORD_FILE" "/etc/quorate/root/password" }}
+{{- end }}
+{{- if eq .Values.peerAuth "optional" }}
+{{- $env = set $env "QUORATE_PEER_AUTH" "optional" }}
+{{- end }}
+{{- $secrets := dict
+  "cluster" (.Values.clusterSecret | default (print $name "-cluster"))
+  "tls" $tls
+  "root" .Values.rootPasswordSecret
+-}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{ include "quorate.labels" . }}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ .Values.replicas }}
+  # No member is ready without a majority, so they have to start together.
+  podManagementPolicy: Parallel
+  minReadySeconds: 5
+  selector:
+    matchLabels: { app: {{ $name }} }
+  template:
+    metadata:
+      labels: { app: {{ $name }} }
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      terminationGracePeriodSeconds: 15
+      {{- include "quorate.pod" . | nindent 6 }}
+      {{- if ne .Values.spread.nodes "none" }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.spread.nodes "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: { matchLabels: { app: {{ $name }} } }
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector: { matchLabels: { app: {{ $name }} } }
+          {{- end }}
+      {{- end }}
+      {{- if ne .Values.spread.zones "none" }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+          labelSelector: { matchLabels: { app: {{ $name }} } }
+      {{- end }}
+      containers:
+        - name: quorate
+          {{- include "quorate.container" . | nindent 10 }}
+          args: [serve]
+          envFrom:
+            - configMapRef: { name: {{ $name }}-members }
+            # This one exists only during the installation.
+            - configMapRef: { name: {{ $name }}-setup, optional: true }
+          env:
+            - name: QUORATE_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            {{- range $key, $value := mergeOverwrite $env (.Values.env | default dict) }}
+            - { name: {{ $key }}, value: {{ quote $value }} }
+            {{- end }}
+            # For commands in `kubectl exec`.
+            {{- include "quorate.clientEnv" (list . (print "$(QUORATE_NAME)." (include "quorate.domain" .) ":2379")) | nindent 12 }}
+          ports:
+            - { name: client, containerPort: 2379 }
+            - { name: peer, containerPort: 2380 }
+            - { name: metrics, containerPort: 2381 }
+          readinessProbe:
+            httpGet: { path: /readyz, port: metrics }
+            periodSeconds: 5
+            timeoutSeconds: 3
+          {{- /* Restoring a large backup keeps a member busy for a while. */}}
+          livenessProbe:
+            httpGet: { path: /livez, port: metrics }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: {{ if .Values.restore.from }}90{{ else }}6{{ end }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            {{- range $volume, $secret := $secrets }}
+            {{- if $secret }}
+            - { name: {{ $volume }}, mountPath: /etc/quorate/{{ $volume }}, readOnly: true }
+            {{- end }}
+            {{- end }}
+            {{- if .Values.restore.from }}
+            - { name: backups, mountPath: /backups, readOnly: true }
+            {{- end }}
+      volumes:
+        {{- range $volume, $secret := $secrets }}
+        {{- if $secret }}
+        - name: {{ $volume }}
+          {{ include "quorate.secretVolume" $secret }}
+        {{- end }}
+        {{- end }}
+        {{- with .Values.restore.from }}
+        - name: backups
+          persistentVolumeClaim: { claimName: {{ splitList "/" . | first | quote }} }
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: {{ .Values.storage.size }} } }
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}

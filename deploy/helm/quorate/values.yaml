@@ -1,0 +1,90 @@
+# docs/helm.md explains these values.
+
+# The name of the StatefulSet and the Service. Default: the name of the release.
+fullnameOverride: ''
+replicas: 3
+
+image:
+  repository: quorate
+  # Default: the chart's appVersion.
+  tag: ''
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The volume of each member. Kubernetes does not let an upgrade change these.
+storage:
+  size: 10Gi
+  className: ''
+
+# The memory limit also sets the store's quota.
+resources:
+  requests: { cpu: 250m, memory: 1Gi }
+  limits: { memory: 1Gi }
+
+compaction:
+  # periodic or revision
+  mode: periodic
+  # The history to keep: a duration, or a number of revisions. 0 keeps all of it.
+  retention: 1h
+
+# A Secret whose key `secret` the members share. Default: the chart generates one.
+clusterSecret: ''
+# `optional` takes over a running cluster that has no secret yet.
+peerAuth: required
+# A Secret with the key `password`. It turns users on.
+rootPasswordSecret: ''
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt.
+  secret: ''
+  # Or an issuer of cert-manager, such as { name: my-ca, kind: ClusterIssuer }.
+  issuerRef: {}
+  # Whether clients need a certificate of the same authority.
+  clientAuth: true
+
+backup:
+  # In the format of cron, such as '0 3 * * *'. Default: no backups.
+  schedule: ''
+  keep: 7
+  # Default: the chart creates the claim NAME-backups, and never deletes it.
+  existingClaim: ''
+  size: 20Gi
+  className: ''
+  accessMode: ReadWriteMany
+
+restore:
+  # A new cluster starts from the newest backup in CLAIM, or from CLAIM/FILE.
+  from: ''
+  # Raises the revision, so that clients see none twice. 0 keeps the revision and the history.
+  bumpRevision: 1000000000
+
+# Whether members run on different nodes and evenly over zones: required, preferred or none.
+spread:
+  nodes: preferred
+  zones: preferred
+disruptionBudget: true
+
+# A PodMonitor and a PrometheusRule for the Prometheus Operator, with the labels by which it selects them.
+monitoring:
+  enabled: false
+  labels: {}
+
+# Further variables of `quorate serve`, such as QUORATE_LOG_FORMAT: json.
+env: {}
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ''
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+clusterDomain: cluster.local
+
+# Set it to false if you apply the output of `helm template`.
+hooks: true
+# Only without hooks: lets empty members form or restore a cluster. Take it away once the cluster runs.
+bootstrap: false

@@ -1,0 +1,43 @@
+// `node scripts/chart.mjs [--check]`: writes the chart's alerts from docs/metrics.md, and the plain manifest from the
+// chart. With `--check` it writes nothing, and fails if one of them is outdated. It needs helm.
+import { execFileSync } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { onPath } from './on-path.mjs'
+
+const CHART = 'deploy/helm/quorate'
+const HEADER = `# Written by \`node scripts/chart.mjs\` from ${CHART}.
+# Three members behind the Service \`quorate\`, without TLS: every pod that reaches it can read and write all keys.
+#
+#   kubectl create secret generic quorate-cluster --from-literal=secret="$(openssl rand -hex 32)"
+#   kubectl create configmap quorate-setup --from-literal=QUORATE_BOOTSTRAP=true
+#   kubectl apply --filename deploy/kubernetes.yaml
+#   kubectl rollout status statefulset quorate
+#   kubectl delete configmap quorate-setup
+#
+# A cluster that runs from the manifest of 0.3.0 takes other steps: see docs/helm.md.
+`
+
+function alerts() {
+  const [, rules] = /^```yaml\n(groups:.*?)^```/ms.exec(readFileSync('docs/metrics.md', 'utf8'))
+  return `# Written by \`node scripts/chart.mjs\` from docs/metrics.md.\n${rules}`
+}
+
+function manifest() {
+  const args = ['template', 'quorate', CHART, '--set', 'hooks=false,clusterSecret=quorate-cluster']
+  // Versions of helm differ in their empty lines.
+  return HEADER + execFileSync('helm', args, { encoding: 'utf8' }).replace(/^(# Source.*)?\n/gm, '')
+}
+
+function write(path, text) {
+  if (!process.argv.includes('--check')) return writeFileSync(path, text)
+  if (readFileSync(path, 'utf8') === text) return
+  console.error(`${path} is outdated: run node scripts/chart.mjs`)
+  process.exitCode = 1
+}
+
+if (onPath('helm') === undefined) {
+  console.error('helm is not installed: https://helm.sh/docs/intro/install')
+  process.exit(1)
+}
+write(`${CHART}/alerts.yaml`, alerts())
+write('deploy/kubernetes.yaml', manifest())
