@@ -1,7 +1,9 @@
 // Checks the pages: links and anchors lead somewhere, also in the npm package, lines of prose fit 120 columns, and nothing
-// tells the project's history. Also checks that pages which source files cite exist.
+// tells the project's history. The files, flags and commands that they name exist, and the index lists each page.
+// Also checks the pages and headings that source files cite. Needs `tsc -b`.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, relative, resolve } from 'node:path'
+import { dirname, join, relative, resolve, sep } from 'node:path'
+import { unknownNames } from './page-names.mjs'
 
 const COLUMNS_MAX = 120
 const HISTORY = /\bat commit [0-9a-f]{7}|\buntil now\b|\bfound by\b|\bno longer\b.*\bused to\b/i
@@ -22,8 +24,20 @@ const pages = [
   'test/mutants/README.md',
 ]
 for (const page of pages) checkPage(page)
-for (const folder of ['src', 'test', 'scripts', 'bench', 'examples', 'scenarios', 'proto'])
-  for (const file of below(folder, /\.(ts|mjs|js|proto|txt)$/)) checkCitations(file)
+for (const folder of [
+  'src',
+  'web',
+  'deploy',
+  'test',
+  'scripts',
+  'bench',
+  'examples',
+  'scenarios',
+  'proto',
+])
+  for (const file of below(folder, /\.(tsx?|mjs|js|proto|txt|yaml|tpl|service|conf)$/))
+    checkCitations(file)
+if (existsSync(join(root, 'docs/README.md'))) checkIndex()
 
 if (problems.length > 0) {
   console.log(problems.join('\n'))
@@ -33,6 +47,9 @@ if (problems.length > 0) {
 function checkPage(page) {
   const text = readFileSync(join(root, page), 'utf8')
   const generated = page.startsWith('test/')
+  // The changelog also names what was removed.
+  if (page !== 'CHANGELOG.md')
+    for (const problem of new Set(unknownNames(text))) problems.push(`${page}: ${problem}`)
   let inCode = false
   text.split('\n').forEach((line, at) => {
     const where = `${page}:${at + 1}`
@@ -64,21 +81,39 @@ function isPackaged(file) {
   return packaged.some((entry) => path === entry || path.startsWith(`${entry}/`))
 }
 
-/** As GitHub derives them from headings. */
 function anchorsOf(file) {
   const headings = readFileSync(file, 'utf8').matchAll(/^#+ (.+)$/gm)
-  return new Set(
-    [...headings].map(([, heading]) =>
-      heading
-        .toLowerCase()
-        .replace(/[^\p{L}\p{N} _-]/gu, '')
-        .replaceAll(' ', '-'),
-    ),
-  )
+  return new Set([...headings].map(([, heading]) => anchorOf(heading)))
+}
+
+/** As GitHub derives it. */
+function anchorOf(heading) {
+  return heading
+    .toLowerCase()
+    .replace(/[^\p{L}\p{N} _-]/gu, '')
+    .replaceAll(' ', '-')
 }
 
 function checkCitations(file) {
   const text = readFileSync(join(root, file), 'utf8')
-  for (const [cited] of text.matchAll(/\bdocs\/[a-z0-9/-]+\.md\b/g))
-    if (!existsSync(join(root, cited))) problems.push(`${relative('.', file)}: no page ${cited}`)
+  // A heading is cited by its anchor, or by its words in quotes.
+  const citations = text.matchAll(
+    /(?<!\w\/)\b(docs\/[a-z0-9/-]+\.md)\b(?:#([\w-]+)|, "([^"\n]+)")?/g,
+  )
+  for (const [cited, page, anchor, heading] of citations) {
+    const wanted = heading === undefined ? anchor : anchorOf(heading)
+    if (!existsSync(join(root, page))) problems.push(`${file}: no page ${page}`)
+    else if (wanted !== undefined && !anchorsOf(join(root, page)).has(wanted))
+      problems.push(`${file}: no such heading: ${cited}`)
+  }
+}
+
+/** A folder of pages, such as that of the decisions, needs only one link. */
+function checkIndex() {
+  const index = readFileSync(join(root, 'docs/README.md'), 'utf8')
+  const listed = [...index.matchAll(/\]\(([^)#/]+)/g)].map(([, name]) => name)
+  const names = new Set(below('docs', /\.md$/).map((page) => page.split(sep)[1]))
+  for (const name of names)
+    if (name !== 'README.md' && !listed.includes(name))
+      problems.push(`docs/README.md: does not list ${name}`)
 }
