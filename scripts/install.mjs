@@ -5,12 +5,14 @@ import { onPath } from './on-path.mjs'
 
 /** A program or file that shows that a package is installed, where it differs from the package's name. */
 const PROOFS = {
+  bubblewrap: 'bwrap',
   'etcd-client': 'etcdctl',
   'etcd-server': 'etcd',
   'fiu-utils': 'fiu-run',
   'golang-etcd-server-dev': '/usr/share/gocode/src/go.etcd.io/etcd/tests/e2e',
   'golang-go': 'go',
   iproute2: 'ip',
+  nftables: 'nft',
   postgresql: 'pg_ctlcluster',
   'python3-etcd': '/usr/lib/python3/dist-packages/etcd/__init__.py',
   systemd: 'systemctl',

@@ -34,8 +34,25 @@ export class Api {
     return this.#call('PATCH', path, changes)
   }
 
-  delete(path) {
-    return this.#call('DELETE', path)
+  delete(path, options) {
+    return this.#call('DELETE', path, options)
+  }
+
+  /**
+   * Calls `handle(object, type)` for each object at `path` and each change, until the process ends. After an error it
+   * lists all objects again, as an informer does.
+   */
+  async follow(path, handle) {
+    for (;;) {
+      try {
+        const { items, metadata } = await this.get(path)
+        for (const object of items) await handle(object, 'ADDED')
+        for await (const { type, object } of this.watch(path, metadata.resourceVersion))
+          await handle(object, type)
+      } catch {
+        await sleep(1000)
+      }
+    }
   }
 
   /**

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs a command beside three machines, cp1 to cp3: network namespaces that a switch connects. Started by run.mjs in
+# Runs a command beside three machines, cp1 to cp3: network namespaces that a switch connects. Started by launch.mjs in
 # namespaces of its own, with which everything here ends.
 set -e
 # `ip netns` keeps its files there.

@@ -1,10 +1,9 @@
 // A container of one of kubeadm's manifests, run as a process.
 import { spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
-import http from 'node:http'
-import https from 'node:https'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { answerTo } from './http.mjs'
 import { until } from './until.mjs'
 
 const QUORATE = resolve(import.meta.dirname, '../../bin/etcd')
@@ -70,18 +69,4 @@ export class StaticPod {
     const [{ containerPort: port }] = this.#container.ports
     return (await answerTo({ host, port, path, scheme: 'HTTP' })).text
   }
-}
-
-/** Like a kubelet it does not check the certificate. */
-function answerTo({ scheme, host, port, path }) {
-  const { get } = scheme === 'HTTPS' ? https : http
-  return new Promise((done, failed) => {
-    const request = { host, port, path, rejectUnauthorized: false, timeout: 15_000 }
-    const sent = get(request, async (answer) => {
-      const text = (await answer.toArray()).join('')
-      done({ status: answer.statusCode, text })
-    })
-    sent.on('timeout', () => sent.destroy(new Error('no answer')))
-    sent.on('error', failed)
-  })
 }

@@ -1,23 +1,18 @@
 // `npm run test:upgrade -- [--protocol raft|pbft] [--only NAME] [--from VERSION [--built FOLDER]]`: replaces the nodes of
 // each earlier release one by one by this build, goes back, and upgrades again.
 // `--built`: a checkout of that release that is already built.
-import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { createCluster } from '../released/clusters.mjs'
 import { upgradeEmbedded } from './embedded.mjs'
 import { addAfterUpgrade } from './new-members.mjs'
+import { buildRelease, COMMITS } from './releases.mjs'
 import { replaceDuringUpgrade } from './replacement.mjs'
 import { rollingUpgrade } from './rolling.mjs'
 import { upgradeWithUsers } from './users.mjs'
 
-const COMMITS = {
-  '0.1.0': '7e933eec8527ac7537c01e7f243ae33eec7936ed',
-  '0.2.0': 'd861d744cdb781110c85a2d51baefd070e2c74e8',
-  '0.3.0': '93c17779fa9eedcd9a0b92dab6415472d2c5de45',
-}
 const ALL = Object.keys(COMMITS)
 const BOTH = ['raft', 'pbft']
 const CASES = [
@@ -50,7 +45,7 @@ const checkouts = mkdtempSync(join(tmpdir(), 'quorate-releases-'))
 let failed = 0
 try {
   for (const { version, name, protocol, work } of runs) {
-    if (!built.has(version)) built.set(version, buildRelease(version))
+    if (!built.has(version)) built.set(version, buildRelease(version, checkouts))
     const before = built.get(version)
     const began = performance.now()
     const root = mkdtempSync(join(tmpdir(), 'quorate-upgrade-'))
@@ -74,18 +69,3 @@ try {
 }
 console.log(`upgrade: ${runs.length - failed} passed, ${failed} failed, 0 skipped`)
 process.exit(failed === 0 ? 0 : 1)
-
-/** Returns the folder. Throws if the repository has no history. */
-function buildRelease(version) {
-  console.log(`building ${version}`)
-  const [commit, folder] = [COMMITS[version], join(checkouts, version)]
-  mkdirSync(folder)
-  const archive = spawnSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 2 ** 30 })
-  if (archive.status !== 0) throw new Error(`git does not have ${commit}: ${archive.stderr}`)
-  execFileSync('tar', ['-x', '-C', folder], { input: archive.stdout })
-  // The `prepare` script builds it.
-  const install = spawnSync('npm', ['ci', '--prefer-offline'], { cwd: folder, encoding: 'utf8' })
-  if (install.status !== 0)
-    throw new Error(`npm ci of ${version}: ${install.stdout}${install.stderr}`)
-  return folder
-}
