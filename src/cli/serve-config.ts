@@ -21,7 +21,7 @@ import {
   tickOf,
   type UsersConfig,
 } from '../node/config.js'
-import { hasMemberData } from '../node/data/data-dir.js'
+import { hasMemberData, IDENTITY_FILE } from '../node/data/data-dir.js'
 import { VOTE_FILE } from '../node/members/first-start.js'
 import type { ReadKeys, readKeys as readKeysOf } from '../node/protocols/key-files.js'
 import { readPeerAuth } from '../node/protocols/stream-proof.js'
@@ -407,10 +407,11 @@ function joins(
   }: Pick<NodeConfig, 'protocol' | 'dataDir' | 'initialCluster'>,
   where: string,
 ): boolean {
-  if (existsSync(join(dataDir, 'node.json'))) return false
+  if (protocol === 'pbft' ? existsSync(join(dataDir, IDENTITY_FILE)) : hasMemberData(dataDir))
+    return false
   if (protocol === 'pbft')
     throw usageError(
-      `${where}: existing, but there is no data in ${dataDir}, and new replicas cannot join a PBFT cluster`,
+      `${where}: existing, but there is no data in ${dataDir}, and a new PBFT replica starts without this flag`,
     )
   // The only member may be replaced by one with its name.
   if (initialCluster.flatMap(addressesOf).length === 1)

@@ -24,7 +24,7 @@ import {
   type Timing,
   tickOf,
 } from './config.js'
-import { hasMemberData, IDENTITY_FILE } from './data/data-dir.js'
+import { hasMemberData } from './data/data-dir.js'
 import { checkOptions, warnProgram } from './embedded/option-check.js'
 import { VOTE_FILE } from './members/first-start.js'
 import { endpointOf } from './ports/addresses.js'
@@ -217,7 +217,7 @@ function joiningOf(
   // As with `serve`, a node that is told of an existing cluster helps to form no second one.
   const mayVote = firstStart === 'majority' && (!isExisting || has(VOTE_FILE))
   const start = { forcesNewCluster: forceNewCluster, ...(mayVote ? { firstStart } : {}) }
-  if (has(IDENTITY_FILE)) return start
+  if (hasMemberData(dataDir)) return start
   if (text === '') return { ...start, joins: isExisting }
   const joinToken = parseJoinToken(String(text))
   if (joinToken !== null) return { ...start, joins: true, joinToken }

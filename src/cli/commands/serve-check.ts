@@ -9,12 +9,12 @@ import { createServer } from 'node:net'
 import { dirname, resolve } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
 import { type Log, SILENT } from '../../base/log.js'
-import { clusterIdOf } from '../../crypto/cluster-id.js'
 import type { ListenAddress, NodeConfig } from '../../node/config.js'
-import { checkIdentity } from '../../node/data/data-dir.js'
+import { checkIdentity, IDENTITY_FILE } from '../../node/data/data-dir.js'
 import { realDisk } from '../../node/host/disk.js'
+import { replacesFailedStart } from '../../node/members/first-start.js'
 import { withInitialCluster } from '../../node/members/initial-cluster.js'
-import { initialNames, readMembers, withRemembered } from '../../node/members/known.js'
+import { ownerOf, readMembers, withRemembered } from '../../node/members/known.js'
 import { portTaken } from '../../node/ports/addresses.js'
 import { expiryWarnings, openTls } from '../../node/ports/tls.js'
 import { readKeys } from '../../node/protocols/key-files.js'
@@ -95,13 +95,14 @@ async function checkAddress(address: ListenAddress): Promise<void> {
 }
 
 async function checkDirectory(flags: NodeConfig): Promise<void> {
-  const { dataDir, protocol } = flags
+  const { dataDir } = flags
   requireWritable('--data-dir', folderFor(dataDir), EXIT.dataRefused)
   const given = await withInitialCluster(flags, LOG, realDisk)
   const known = await readMembers(dataDir)
   const config = known === null ? given : withRemembered(given, known)
-  const clusterId = known?.clusterId ?? clusterIdOf(config.clusterToken, initialNames(config))
-  await checkIdentity(dataDir, { clusterId, nodeId: config.name, protocol })
+  // What a failed first start has left would be moved aside.
+  if (config.joins === true && existsSync(resolve(dataDir, IDENTITY_FILE))) return
+  if (!(await replacesFailedStart(config, realDisk))) await checkIdentity(dataDir, ownerOf(config))
 }
 
 /** Returns the part of the path that exists. With the slash, access fails unless it is a folder. */

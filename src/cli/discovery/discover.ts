@@ -5,8 +5,9 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
-import { IDENTITY_FILE } from '../../node/data/data-dir.js'
+import { hasMemberData, IDENTITY_FILE } from '../../node/data/data-dir.js'
 import { onDisk, replaceFile } from '../../node/host/small-file.js'
+import { VOTE_FILE } from '../../node/members/first-start.js'
 import { MEMBERS_FILE, urlOf } from '../../node/members/known.js'
 import { usageError } from '../errors.js'
 import { dataDirOf, settingOf, type Values } from '../serve-values.js'
@@ -53,7 +54,10 @@ export async function discover(
       .set('name', { value: name, from })
       .set('initial-cluster', { value: cluster, from })
       .set('data-dir', { value: dataDir, from: '--data-dir' })
-  if (has(IDENTITY_FILE) && has(FILE)) {
+  // After a failed first start, the records may have been corrected.
+  const isSettled =
+    values['discovery-srv'] === undefined || hasMemberData(dataDir) || has(VOTE_FILE)
+  if (has(IDENTITY_FILE) && has(FILE) && isSettled) {
     const [name = '', cluster = ''] = readFileSync(file, 'utf8').split('\n')
     return { written: withFound({ name, cluster }, file), keep: keptAlready }
   }

@@ -293,7 +293,7 @@ export async function readIdentity(disk: Disk, path: string): Promise<DataDirIde
   try {
     text = await disk.read(file)
   } catch (error) {
-    if (systemCode(error) !== 'ENOENT' && systemCode(error) !== 'ENOTDIR')
+    if (systemCode(error) !== 'ENOENT')
       throw diskFailed(`${file} cannot be read: ${messageOf(error)}`)
     if (await disk.exists(join(path, 'wal')))
       throw dataRefused(`${path} has a log but no ${IDENTITY_FILE}. ${REPLACE_OR_RESTORE}`)

@@ -5,7 +5,6 @@ import { normalize } from 'node:path'
 import type { Log } from '../../base/log.js'
 import type { Hasher } from '../../base/sha256.js'
 import { addedAt } from '../../consensus/ids.js'
-import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { dataRefused, diskFailed, wiped } from '../../replica/errors.js'
 import { type Recovered, type RecoverySetup, recover } from '../../replica/recovery.js'
 import { CUTTING } from '../../replica/state-transfer/cutter.js'
@@ -17,7 +16,7 @@ import { isAlone, type NodeConfig } from '../config.js'
 import type { Disk } from '../host/disk.js'
 import type { Life } from '../life.js'
 import { uidOf } from '../members/joining.js'
-import { initialNames } from '../members/known.js'
+import { ownerOf } from '../members/known.js'
 import { markOfNewKey } from '../protocols/new-key.js'
 import type { NodeProtocol } from '../protocols/protocol.js'
 import { DataDir } from './data-dir.js'
@@ -33,9 +32,7 @@ export const PARTS: Hashing = { newHasher: nativeHasher, cutting: CUTTING }
 /** It stays locked until the end of `life`. Throws NodeError. */
 export async function openDirectory(config: NodeConfig, life: Life, disk: Disk): Promise<DataDir> {
   await requireNoEtcdData(config, disk)
-  const clusterId =
-    config.remembered?.clusterId ?? clusterIdOf(config.clusterToken, initialNames(config))
-  const owner = { clusterId, nodeId: config.name, protocol: config.protocol }
+  const owner = ownerOf(config)
   const isAdded = addedAt(config.name) > 1
   const uid = isAdded ? await uidOf(config.dataDir, disk) : null
   const dataDir = await DataDir.open(

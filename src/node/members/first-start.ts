@@ -3,6 +3,7 @@
  * record of its log. Also warns while a cluster that a majority has formed lacks a member.
  */
 
+import { join } from 'node:path'
 import { fromHex, toHex } from '../../base/bytes.js'
 import { systemCode } from '../../base/error-code.js'
 import {
@@ -14,7 +15,10 @@ import {
 import { addedAt } from '../../consensus/ids.js'
 import { dataRefused, diskFailed } from '../../replica/errors.js'
 import { formLog } from '../../replica/storage.js'
+import type { NodeConfig } from '../config.js'
 import { clusterOf } from '../data/data-dir.js'
+import { failedStartOf } from '../data/set-aside.js'
+import type { Disk } from '../host/disk.js'
 import type { Node } from '../node.js'
 import type { Opened } from '../open.js'
 import type { Typed } from '../protocols/protocol.js'
@@ -28,6 +32,15 @@ export const VOTE_FILE = 'forming'
 const WAIT_MS_MIN = 1_000
 const LOOK_MS = 2_000
 const WARNING_MS = 60_000
+
+/**
+ * Whether this start takes the place of a failed one. A node that has voted on the first list of
+ * members has to keep to its vote, unless the cluster has admitted it as a new member since.
+ */
+export async function replacesFailedStart(config: NodeConfig, disk: Disk): Promise<boolean> {
+  if ((await failedStartOf(config, disk)) !== 'other') return false
+  return addedAt(config.name) > 1 || !(await disk.exists(join(config.dataDir, VOTE_FILE)))
+}
 
 /** Never resolves if the node ends before. Throws NodeError. */
 export async function form<M extends Typed, R extends Typed>(opened: Opened<M, R>): Promise<void> {

@@ -9,6 +9,7 @@ import { DEFAULT_CLUSTER_TOKEN, type NodeConfig } from '../config.js'
 import {
   type DataDir,
   type DataDirIdentity,
+  hasMemberData,
   type InitialCluster,
   readIdentity,
 } from '../data/data-dir.js'
@@ -36,6 +37,7 @@ export async function withInitialCluster(
     for (const warning of ignoredBeside(given, known)) log.warn({}, warning)
     return given
   }
+  if (!hasMemberData(given.dataDir, disk)) return given
   const identity = await readIdentity(disk, given.dataDir)
   // The directory of another node is refused when it is opened.
   if (!identity?.formed || identity.nodeId !== given.name || identity.protocol !== 'raft')

@@ -23,6 +23,7 @@ import { type Route, unary } from '../../rpc/types.js'
 import { GO_ON_WITHOUT } from '../../wal/refusal.js'
 import type { NodeConfig } from '../config.js'
 import { adviceForEtcdData } from '../data/etcd-directory.js'
+import { failedStartOf } from '../data/set-aside.js'
 import type { Disk } from '../host/disk.js'
 import type { Host } from '../host/host.js'
 import { onDisk } from '../host/small-file.js'
@@ -52,7 +53,7 @@ const IS_INITIAL = 'this is an initial member that has not started yet'
 
 /**
  * Resolves once this node is a member with its data directory, or with null if it is an initial
- * member that the cluster has formed without (`joinLate`). Throws NodeError.
+ * member that the cluster has formed without (`joinLate`) or is still forming with. Throws NodeError.
  */
 export async function joinCluster(
   config: NodeConfig,
@@ -74,6 +75,8 @@ export async function joinCluster(
     token: joinToken?.secret ?? EMPTY,
     clusterId: '',
   })
+  // The others may be waiting for this very directory, or have formed with it.
+  const mayBeInitial = (await failedStartOf(config, disk)) === 'same'
   let problem = 'no other member is named in --initial-cluster'
   for (let round = 0; round < ROUNDS_MAX && endpoints.length > 0; round++) {
     for (const endpoint of endpoints) {
@@ -92,9 +95,14 @@ export async function joinCluster(
         return null
       }
       problem = `${endpoint}: ${answer.message}`
+      if (answer.code === Code.NOT_FOUND && mayBeInitial) {
+        log.warn({ problem }, 'this node cannot join, and goes on with its first start')
+        return null
+      }
       if (answer.code === Code.FAILED_PRECONDITION || answer.code === Code.NOT_FOUND)
         throw new NodeError(USAGE, problem)
     }
+    if (mayBeInitial && joinToken === undefined) return null
     log.info({ problem }, 'waiting for a member of the cluster to join')
     await sleep(PAUSE_MS)
   }

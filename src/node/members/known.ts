@@ -9,9 +9,11 @@ import { systemCode } from '../../base/error-code.js'
 import type { Configuration } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { type KeyChange, kindOf, replicasBefore } from '../../consensus/key-change.js'
+import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { DISK_FULL, dataRefused, diskFailed } from '../../replica/errors.js'
 import { REPLACE_OR_RESTORE } from '../../wal/refusal.js'
 import type { InitialMember, ListenAddress, NodeConfig } from '../config.js'
+import type { Owner } from '../data/data-dir.js'
 import { type Disk, realDisk } from '../host/disk.js'
 import { endpointOf, hostPort } from '../ports/addresses.js'
 
@@ -114,6 +116,12 @@ export function membersOfFlags(config: NodeConfig): readonly KnownMember[] {
 export function initialNames({ initialCluster, pbft }: NodeConfig): NodeId[] {
   const names = (pbft?.replicas ?? initialCluster).map(({ name }) => name)
   return pbft === null ? names : replicasBefore(names, pbft.changes ?? [])
+}
+
+export function ownerOf(config: NodeConfig): Owner {
+  const clusterId =
+    config.remembered?.clusterId ?? clusterIdOf(config.clusterToken, initialNames(config))
+  return { clusterId, nodeId: config.name, protocol: config.protocol }
 }
 
 /** Returns PBFT's replicas after the changes. An added one is at the addresses that Q have signed. */

@@ -10,6 +10,7 @@ import type { MachineIdentity, StateMachine } from '../../machine/state-machine.
 import { dataRefused } from '../../replica/errors.js'
 import type { NodeConfig } from '../config.js'
 import { IDENTITY_FILE, readIdentity } from '../data/data-dir.js'
+import { isOfFailedStart } from '../data/set-aside.js'
 import { warnProgram } from '../embedded/option-check.js'
 import { realDisk } from '../host/disk.js'
 import { initialNames } from '../members/known.js'
@@ -32,7 +33,7 @@ export async function restoreAtStart(
     markOfNewKey(config) !== undefined
   if (isAdded || found?.restoredFrom !== undefined)
     return warnProgram(log, 'restoreFrom has no effect on a member of a cluster: remove it')
-  if (found !== null)
+  if (found !== null && !isOfFailedStart(found))
     throw dataRefused(`restoreFrom: ${dataDir} has data already; use an empty directory`)
   const members = initialNames(config)
   const owner = { clusterId: clusterIdOf(config.clusterToken, members), nodeId: name, protocol }

@@ -21,7 +21,14 @@ import { openWal } from '../../wal/open.js'
 import { type SnapshotFile, SnapshotStore } from '../../wal/snapshot-store.js'
 import type { Wal } from '../../wal/wal.js'
 import { DEFAULT_LIMITS } from '../config.js'
-import { DataDir, IDENTITY_FILE, type InitialCluster, type Owner } from '../data/data-dir.js'
+import {
+  DataDir,
+  hasMemberData,
+  IDENTITY_FILE,
+  type InitialCluster,
+  type Owner,
+} from '../data/data-dir.js'
+import { FORMER_FOLDER, setFailedStartAside } from '../data/set-aside.js'
 import { nativeHasher, PARTS } from '../data/storage.js'
 import { makeDirectory, realDisk } from '../host/disk.js'
 import { logFileSystem, nodeFileSystem } from '../host/file-system.js'
@@ -29,7 +36,7 @@ import { onDisk, syncDirectory } from '../host/small-file.js'
 import { MEMBERS_FILE, writeMembers } from '../members/known.js'
 import { firstBatch } from './first-batch.js'
 import { type Growing, growingConfiguration, rememberedOf } from './growing.js'
-import { hasEtcdLog, isOwnName, requireNoCollision } from './own-files.js'
+import { HARMLESS, hasEtcdLog, isOwnName, requireNoCollision } from './own-files.js'
 
 export interface Target {
   readonly dataDir: string
@@ -65,6 +72,8 @@ export async function writeRestored(state: Store | MachineBackup, target: Target
   const { dataDir } = target
   const isGrowing = target.growing !== undefined
   await onDisk(dataDir, () => makeDirectory(dataDir))
+  if (!isGrowing && existsSync(join(dataDir, IDENTITY_FILE)) && !hasMemberData(dataDir))
+    await setFailedStartAside(dataDir, realDisk)
   const unfinished = join(dataDir, UNFINISHED)
   await onDisk(dataDir, async () => {
     for (const name of await leftoversIn(dataDir, isGrowing))
@@ -120,7 +129,7 @@ async function leftoversIn(dataDir: string, isGrowing: boolean): Promise<readonl
   ].filter((name) => !hasEtcdLog(join(dataDir, name)))
   const others = names.filter((name) => name !== LOST_AND_FOUND && !leftovers.includes(name))
   if (isGrowing) requireNoCollision(dataDir, others)
-  else if (others.length > 0)
+  else if (others.some((name) => !HARMLESS.includes(name) && !FORMER_FOLDER.test(name)))
     throw dataRefused(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`)
   return leftovers
 }

@@ -8,8 +8,8 @@ import { ETCD_LOG_FILE } from '../data/etcd-directory.js'
 import { requireUnlocked } from '../host/directory-lock.js'
 import { onDisk, syncDirectory } from '../host/small-file.js'
 
-/** A node that has failed to join leaves these. They do not disturb a take-over. */
-const HARMLESS: readonly string[] = ['joining', 'node.lock']
+/** A node that has failed to join leaves these. They do not disturb a restore or a take-over. */
+export const HARMLESS: readonly string[] = ['joining', 'node.lock']
 
 /** All that a node on Raft or a restore creates in a data directory. */
 const OWN: readonly string[] = [

@@ -1,0 +1,77 @@
+/** Moves a node's files to a folder `former-UID` of its data directory, so that it can begin anew. */
+import { join } from 'node:path'
+import { addedAt } from '../../consensus/ids.js'
+import type { NodeConfig } from '../config.js'
+import type { Disk } from '../host/disk.js'
+import { onDisk } from '../host/small-file.js'
+import { ownerOf } from '../members/known.js'
+import { type DataDirIdentity, IDENTITY_FILE, readIdentity } from './data-dir.js'
+
+export const FORMER_FOLDER: RegExp = /^former-/
+
+/** `node.json` is the last, so that the next start repeats a move that was interrupted. */
+const OF_FIRST_START = [
+  ...['wal', 'snap', 'committed', 'incidents', 'peers.json', 'forming'],
+  IDENTITY_FILE,
+]
+
+/**
+ * Whether the directory has only what a first start left that was refused or never ended. Such a
+ * node has neither voted for a leader nor stored an entry. A PBFT replica has used its key by then.
+ */
+export function isOfFailedStart({ protocol, formed, nodeId }: DataDirIdentity): boolean {
+  return protocol === 'raft' && !formed && addedAt(nodeId) === 1
+}
+
+/** Returns whether a failed first start had the same settings, or null if there was none. Throws NodeError. */
+export async function failedStartOf(
+  config: NodeConfig,
+  disk: Disk,
+): Promise<'same' | 'other' | null> {
+  // Without this file, a folder `wal` may be etcd's.
+  if (!(await disk.exists(join(config.dataDir, IDENTITY_FILE)))) return null
+  const found = await readIdentity(disk, config.dataDir)
+  if (found === null || !isOfFailedStart(found)) return null
+  const { clusterId, nodeId, protocol } = ownerOf(config)
+  const isSame =
+    found.clusterId === clusterId && found.nodeId === nodeId && found.protocol === protocol
+  return isSame ? 'same' : 'other'
+}
+
+/**
+ * Moves the files of a failed first start, and returns their folder, or null if there are none. They
+ * are not deleted, since an operator may have put parts of the lost directory back. Throws NodeError.
+ */
+export async function setFailedStartAside(dataDir: string, disk: Disk): Promise<string | null> {
+  const lock = await disk.lock(dataDir)
+  try {
+    const found = await readIdentity(disk, dataDir)
+    if (found === null || !isOfFailedStart(found)) return null
+    return await setAside(dataDir, found.uid, OF_FIRST_START, disk)
+  } finally {
+    await lock.release()
+  }
+}
+
+/** Moves those names that exist, in their order. The caller holds the lock. Throws NodeError. */
+function setAside(
+  dataDir: string,
+  uid: string,
+  names: readonly string[],
+  disk: Disk,
+): Promise<string> {
+  return onDisk(dataDir, async () => {
+    const present = await disk.list(dataDir)
+    let folder = join(dataDir, `former-${uid.slice(0, 8)}`)
+    // A move may have been interrupted, or a copy of the same directory was moved before.
+    while (await disk.exists(folder)) {
+      const moved = await disk.list(folder)
+      if (!moved.some((name) => present.includes(name))) break
+      folder += '-copy'
+    }
+    await disk.makeDirectory(folder)
+    for (const name of names.filter((one) => present.includes(one)))
+      await disk.rename(join(dataDir, name), join(folder, name))
+    return folder
+  })
+}
