@@ -1,5 +1,7 @@
 /** `serve`: runs a node until it is stopped or fails. */
+import { isIP } from 'node:net'
 import type { ListenAddress, NodeConfig } from '../../node/config.js'
+import { callersOf } from '../../node/ports/http.js'
 import { ETCD_VERSION } from '../../server/etcd/version.js'
 import { complain, EXIT, exitCodeOf, lineOf } from '../errors.js'
 import { logServing, logStart } from '../log/etcd-start.js'
@@ -31,6 +33,7 @@ export async function serve(
   const { node, log: settings, ...read } = toServeConfig(written, keys?.readKeys)
   const config = options.etcdDefaults === true ? withDualStack(node) : node
   const warnings = [...settled.warnings, ...read.warnings]
+  if (options.etcdDefaults === true) warnings.push(...namesAnswered(config))
   const log = found?.log ?? openLog({ node: config.name }, settings)
   const onStarted = found?.keep ?? (() => Promise.resolve())
   if (settings.format === 'quorate') {
@@ -46,6 +49,17 @@ export async function serve(
     if (!settings.outputs.some((one) => one === 'stderr' || one === JOURNAL)) throw error
     process.exit(exitCodeOf(error))
   })
+}
+
+/** etcd answers under any name, so the 403 for that of a Service or load balancer would surprise. */
+function namesAnswered(config: NodeConfig): string[] {
+  const { hosts } = callersOf(config)
+  const isOpen = (one: ListenAddress) => 'host' in one && isWildcard(one.host) && !one.secure
+  if (hosts.has('*') || ![...config.listenClients, ...config.listenMetrics].some(isOpen)) return []
+  const names = [...new Set(['localhost', ...hosts])].filter((name) => isIP(name) === 0)
+  return [
+    `without TLS, JSON, /health and /metrics answer only under IP addresses and the names ${names.join(', ')}: add others with --host-whitelist`,
+  ]
 }
 
 /** Go listens on IPv4 and IPv6 for either wildcard. A port that has an IPv6 address of its own keeps it. */

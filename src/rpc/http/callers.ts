@@ -54,5 +54,7 @@ function isOurs(host: string, hosts: ReadonlySet<string>): boolean {
   const bracketed = /^\[([^\]]*)\](?::\d*)?$/.exec(host)?.[1]
   if (bracketed !== undefined) return isIP(bracketed) === 6
   const name = host.replace(/:\d*$/, '').toLowerCase()
-  return isIP(name) === 4 || name === 'localhost' || hosts.has(name)
+  // With a dot at its end, a full name is not looked up in the domains of the search list.
+  const isListed = hosts.has(name) || hosts.has(name.replace(/\.$/, ''))
+  return isIP(name) === 4 || name === 'localhost' || isListed
 }
