@@ -1,4 +1,4 @@
-# docker build --tag quorate --file deploy/Dockerfile .
+# docker build --tag quorate:0.4.0 --file deploy/Dockerfile .
 # Not tested with Docker; its steps were run by hand.
 FROM node:24-slim AS build
 WORKDIR /quorate
@@ -15,7 +15,8 @@ RUN ln -s /opt/quorate/bin/quorate.js /usr/local/bin/quorate \
   && ln -s /opt/quorate/bin/etcd /usr/local/bin/etcd \
   && install --directory --owner=node --group=node --mode=0700 /data
 ENV NODE_OPTIONS=--max-semi-space-size=32 QUORATE_DEFAULT_DATA_DIR=/data
-USER node
+# The user node. Kubernetes can check runAsNonRoot only for a number.
+USER 1000:1000
 VOLUME /data
 EXPOSE 2379 2380
 ENTRYPOINT ["quorate"]

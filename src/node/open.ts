@@ -73,7 +73,7 @@ export async function open<M extends Typed, R extends Typed>(
     forming.stop()
     communicator.close()
   })
-  // A port that cannot be opened: no peer has seen this start, so it does not count.
+  // A port or file that cannot be opened: no peer has seen this start, so it does not count.
   const uncount = async (error: unknown): Promise<never> => {
     await dataDir.uncount().catch(() => {})
     throw error
@@ -85,7 +85,7 @@ export async function open<M extends Typed, R extends Typed>(
   if (clients === null) readMetrics(node, new CallTally([]))
   else life.atEnd('ports', () => clients.close(CLOSE_GRACE_MS))
 
-  await recordInitialCluster(config, dataDir)
+  await recordInitialCluster(config, dataDir).catch(uncount)
   const storage = await openFiles({
     ...node,
     consensus,
@@ -95,7 +95,7 @@ export async function open<M extends Typed, R extends Typed>(
       status.notices.synced(seconds * 1_000, blockedMs)
     },
     graceMs: () => (replica.hasRun ? CLOSE_GRACE_MS : 0),
-  })
+  }).catch(uncount)
   node.data.wal = storage.wal
   consensus.readKeys?.(storage.records)
   const members = new Set(node.members.list.map(({ id }) => id))

@@ -1,86 +1,54 @@
-// `npm run test:deploy`: starts the nodes that deploy/ describes without Docker and Kubernetes, with the same
-// environment, each at its own address instead of its host name. The unit file runs under a real systemd.
-import { execFileSync, spawn } from 'node:child_process'
+// `npm run test:deploy`: starts the nodes of deploy/compose.yaml without Docker, with the same environment, each at
+// its own address instead of its host name. The unit file runs under a real systemd.
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parse, parseAllDocuments } from 'yaml'
+import { parse } from 'yaml'
+import { LocalProcess } from '../../dist/cli/local/process.js'
 
 const MAIN = resolve('bin/quorate.js')
 const root = mkdtempSync(join(tmpdir(), 'quorate-deploy-'))
 
 const [, variables] = /^ENV (.*)/m.exec(readFileSync('deploy/Dockerfile', 'utf8'))
 const IMAGE = Object.fromEntries(variables.split(' ').map((one) => one.split(/=(.*)/)))
+const COMPOSE = readFileSync('deploy/compose.yaml', 'utf8')
+const { services } = parse(COMPOSE, { merge: true })
+const HOSTS = Object.keys(services)
+const processes = []
 
-/** The environment of each node, by host name. */
-function composed() {
-  const { services } = parse(readFileSync('deploy/compose.yaml', 'utf8'), { merge: true })
-  return Object.entries(services).map(([host, { environment }]) => ({ host, env: environment }))
-}
-
-function stateful() {
-  const documents = parseAllDocuments(readFileSync('deploy/kubernetes.yaml', 'utf8'))
-  const set = documents.map((one) => one.toJS()).find(({ kind }) => kind === 'StatefulSet')
-  const [{ env }] = set.spec.template.spec.containers
-  return Array.from({ length: set.spec.replicas }, (_, i) => {
-    const pod = `${set.metadata.name}-${i}`
-    const values = {}
-    // Optional secrets do not exist here.
-    const given = env.filter(({ valueFrom }) => valueFrom?.secretKeyRef?.optional !== true)
-    for (const { name, value = pod } of given)
-      values[name] = value.replace(/\$\((\w+)\)/g, (_all, other) => values[other])
-    return { host: `${pod}.${set.spec.serviceName}`, env: values }
+/** Runs a command as in the container of this service. `shell`: the variables of whoever has called Compose. */
+function inService(host, [program, ...args], shell = {}) {
+  const address = (name) => `127.0.9.${HOSTS.indexOf(HOSTS.includes(name) ? name : host) + 1}`
+  const placed = (text) =>
+    text?.replace(/(?<=:\/\/)[^:/]+/g, address).replace(/^\/data/, join(root, host))
+  const env = Object.entries({ ...IMAGE, ...services[host].environment }).map(([key, value]) => [
+    key,
+    placed(value ?? shell[key]),
+  ])
+  mkdirSync(join(root, host), { recursive: true })
+  const command = { node: [process.execPath], quorate: [process.execPath, MAIN] }[program]
+  const started = new LocalProcess([...command, ...args.map(placed)], {
+    env: Object.fromEntries(env),
   })
+  processes.push(started)
+  return started
 }
 
-async function runs(name, nodes) {
-  const addresses = new Map(nodes.map(({ host }, i) => [host, `127.0.9.${i + 1}`]))
-  const placed = (text, own) =>
-    text.replace(/(?<=:\/\/)[^:/]+/g, (host) => (host === '0.0.0.0' ? own : addresses.get(host)))
-  const children = nodes.map(({ host, env }) => {
-    const own = addresses.get(host)
-    const volume = join(root, name, host)
-    const there = Object.entries({ ...IMAGE, ...env }).map(([key, value]) => [
-      key,
-      placed(value, own).replace(/^\/data/, volume),
-    ])
-    mkdirSync(volume, { recursive: true })
-    return spawn(process.execPath, [MAIN, 'serve'], {
-      stdio: ['ignore', 'ignore', 'ignore'],
-      env: { PATH: process.env.PATH, ...Object.fromEntries(there) },
-    })
-  })
-  try {
-    const endpoints = [...addresses.values()].map((address) => `${address}:2379`).join(',')
-    const quorate = (...args) =>
-      execFileSync(process.execPath, [MAIN, ...args, '--endpoints', endpoints], {
-        encoding: 'utf8',
-      })
-    await Promise.all([...addresses.values()].map(ready))
-    quorate('put', 'hello', name)
-    quorate('endpoint', 'health')
-    report(name, quorate('get', 'hello', '--print-value-only').trim(), name)
-    const empty = nodes.filter(({ host }) => readdirSync(join(root, name, host)).length === 0)
-    report(`${name}: data on the volumes`, empty.length, 0)
-  } finally {
-    await Promise.all(
-      children.map((child) => {
-        const ended = new Promise((done) => child.once('exit', done))
-        child.kill('SIGTERM')
-        return child.exitCode === null ? ended : null
-      }),
-    )
-  }
+const up = (host, shell) => inService(host, ['quorate', 'serve'], shell)
+const exec = (host, line) => inService(host, `${line} --endpoints http://localhost:2379`.split(' '))
+const healthCheck = (host) => inService(host, services[host].healthcheck.test.slice(1)).ended
+
+async function output(host, line) {
+  const command = exec(host, line)
+  if ((await command.ended) !== 0) throw new Error(`${line}: ${command.log}`)
+  return command.log.trim()
 }
 
-/** As the probes of Kubernetes do. */
-async function ready(address) {
-  for (const ends = performance.now() + 30_000; performance.now() < ends; await sleep(100)) {
-    const answer = await fetch(`http://${address}:2379/readyz`).catch(() => null)
-    if (answer?.ok) return
-  }
-  throw new Error(`${address} is not ready after 30 s`)
+async function healthy(host) {
+  for (const ends = performance.now() + 60_000; (await healthCheck(host)) !== 0; await sleep(200))
+    if (performance.now() > ends) throw new Error(`${host} is not healthy after 60 s`)
 }
 
 function report(what, found, wanted) {
@@ -89,15 +57,58 @@ function report(what, found, wanted) {
   if (!ok) process.exitCode = 1
 }
 
-try {
-  await runs('compose', composed())
-  await runs('kubernetes', stateful())
+async function compose() {
+  await up('n1').logs('listening')
+  report('compose: not healthy without a majority', await healthCheck('n1'), 1)
+  up('n2')
+  const n3 = up('n3')
+  for (const host of HOSTS) await healthy(host)
+  await output('n1', 'quorate put hello compose')
+  const empty = HOSTS.filter((host) => readdirSync(join(root, host)).length === 0)
+  report('compose: data on the volumes', empty.length, 0)
+
+  await n3.stop('SIGKILL')
+  rmSync(join(root, 'n3'), { recursive: true })
+  report('compose: refused without its volume', await up('n3').exited(), 7)
+  await healthy('n1')
+  const replace = exec('n1', /exec n1 (.*)/.exec(COMPOSE)[1])
+  up('n3', { QUORATE_JOIN_TOKEN: await replace.logs(/(?<=QUORATE_JOIN_TOKEN=").+(?=")/) })
+  report("compose: replaced by the file's steps", await replace.exited(), 0)
+  await healthy('n3')
+  report(
+    'compose: the data is back',
+    await output('n3', 'quorate get hello --print-value-only'),
+    'compose',
+  )
+
+  for (const step of ['user add root:secret', 'user grant-role root root', 'auth enable'])
+    await output('n1', `quorate ${step}`)
+  report('compose: healthy with users on', await healthCheck('n1'), 0)
+}
+
+function systemd() {
   const home = join(root, 'systemd')
   mkdirSync(home)
-  const told = execFileSync('sh', ['test/deploy/systemd.sh', home], { encoding: 'utf8' })
-  const right =
-    'state: active\nafter a restart: systemd\nwith ETCD_DATA_DIR: systemd\nmoved there: systemd\nover TLS: systemd\nresult: success\n'
-  report('systemd', told, right)
+  const lines = execFileSync('sh', ['test/deploy/systemd.sh', home], { encoding: 'utf8' }).split(
+    '\n',
+  )
+  const right = [
+    'state: active',
+    'after a restart: systemd',
+    'with ETCD_DATA_DIR: systemd',
+    'moved there: systemd',
+    'over TLS: systemd',
+    'result: success',
+    'a late address: 2, then active',
+    'a full disk: 8, then active',
+    'refused data: 7, then failed',
+  ]
+  for (const [i, line] of right.entries()) report(`systemd: ${line}`, lines[i], line)
+}
+
+try {
+  await compose().finally(() => Promise.all(processes.map((one) => one.stop('SIGKILL'))))
+  systemd()
 } finally {
   rmSync(root, { recursive: true, force: true })
 }

@@ -55,4 +55,30 @@ sh -c '[ ! -d "$1" ] || echo $$ > "$1/cgroup.procs"; shift; exec "$@"' sh "$own"
   echo "over TLS: $(quorate get hello --print-value-only --endpoints 127.0.0.1:2379)"
   systemctl --user stop quorate
   echo "result: $(systemctl --user show --property=Result --value quorate)"
+
+  unset QUORATE_CACERT QUORATE_CERT QUORATE_KEY
+  rm "$units/quorate.service.d/tls.conf"
+  show() { systemctl --user show --property="$1" --value quorate; }
+  # Starts with a further variable, and prints the exit code of the first attempt.
+  fails_with() {
+    systemctl --user stop quorate
+    echo "Environment=$1" >> "$units/quorate.service.d/test.conf"
+    systemctl --user daemon-reload
+    systemctl --user start quorate 2> /dev/null || true
+    show ExecMainStatus
+  }
+  settled() {
+    for _ in $(seq 600); do case $(show ActiveState) in active | failed) break ;; *) sleep 0.1 ;; esac; done
+    show ActiveState
+  }
+  code=$(fails_with "QUORATE_LISTEN_CLIENT_URLS=http://192.0.2.1:2379 QUORATE_INSECURE=true")
+  ip address add 192.0.2.1/32 dev lo
+  echo "a late address: $code, then $(settled)"
+  mkdir "$HOME/small"
+  mount -t tmpfs -o size=4k small "$HOME/small"
+  echo full > "$HOME/small/other"
+  code=$(fails_with "ETCD_DATA_DIR=$HOME/small")
+  mount -o remount,size=256m "$HOME/small"
+  echo "a full disk: $code, then $(settled)"
+  echo "refused data: $(fails_with QUORATE_NAME=other), then $(settled)"
 ' sh "$1"

@@ -62,8 +62,12 @@ export function hostPort(address: ListenAddress): string {
 }
 
 export function portTaken(what: string, where: string, why: string): NodeError {
-  const next = /EADDRNOTAVAIL|ENOTFOUND/.test(why)
+  return new NodeError(USAGE, `${what} cannot listen on ${where}: ${why}; ${remedyFor(why)}`)
+}
+
+function remedyFor(why: string): string {
+  if (why.includes('EAI_AGAIN')) return 'start again once the DNS server answers'
+  return /EADDRNOTAVAIL|ENOTFOUND/.test(why)
     ? 'use an address of this machine'
     : 'choose another port'
-  return new NodeError(USAGE, `${what} cannot listen on ${where}: ${why}; ${next}`)
 }

@@ -81,6 +81,14 @@ it('a start whose peer port is taken is not counted, as no peer can know of it',
   await new Promise((done) => holder.close(done))
 })
 
+it('a start whose files cannot be opened is not counted either', async () => {
+  const dataDir = folder()
+  await (await DataDir.open(dataDir, { ...OWNER, clusterId: clusterIdOf('c1', ['n1']) })).close()
+  mkdirSync(join(dataDir, 'committed'))
+  await expect(createNode({ dataDir, clusterToken: 'c1' })).rejects.toMatchObject({ exitCode: 8 })
+  expect(JSON.parse(readFileSync(join(dataDir, 'node.json'), 'utf8'))).toMatchObject({ starts: 1 })
+})
+
 /** 1. Another program has the client port. 2. The user chooses another port, and a name. */
 it('a first start whose client port is taken leaves the directory free for another name', async () => {
   const dataDir = folder()

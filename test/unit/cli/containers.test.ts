@@ -1,0 +1,33 @@
+/** What can be checked of the image and of deploy/compose.yaml without running them (test/deploy). */
+import { readFileSync } from 'node:fs'
+import { expect, it } from 'vitest'
+import { parse } from 'yaml'
+import { toServeConfig } from '../../../src/cli/serve-config.js'
+import { merge, sourcesOf } from '../../../src/cli/serve-written.js'
+import { callersOf } from '../../../src/node/ports/http.js'
+
+interface Service {
+  readonly build?: object
+  readonly environment: Readonly<Record<string, string | null>>
+}
+
+const read = (file: string) => readFileSync(file, 'utf8')
+const image = `quorate:${JSON.parse(read('package.json')).version}`
+const services = Object.entries<Service>(
+  parse(read('deploy/compose.yaml'), { merge: true }).services,
+)
+
+it('builds the image once, with the version of the package, and never pulls it', () => {
+  expect(read('deploy/Dockerfile')).toContain(`--tag ${image} `)
+  expect(services.filter(([, { build }]) => build !== undefined)).toHaveLength(1)
+  for (const [, service] of services) expect(service).toMatchObject({ image, pull_policy: 'never' })
+})
+
+it.each(services)('%s answers under its name, and compacts', (name, { environment }) => {
+  const env = Object.entries(environment).filter(([, value]) => value !== null)
+  const { node } = toServeConfig(
+    merge(sourcesOf({}, String, Object.fromEntries(env) as NodeJS.ProcessEnv)),
+  )
+  expect(callersOf(node).hosts).toContain(name)
+  expect(node.limits.autoCompaction).not.toBeNull()
+})
