@@ -8,6 +8,7 @@ import { present } from '../base/assert.js'
 import { messageOf } from '../base/error-code.js'
 import { parseGoDuration } from '../base/go-duration.js'
 import { parseJoinToken } from '../crypto/join-token.js'
+import { withAutoJoin } from '../node/auto-join/settings.js'
 import {
   checkConfig,
   DEFAULT_LIMITS,
@@ -68,7 +69,13 @@ export function toServeConfig(
   const where = (name: string): string => written.get(name)?.from ?? `--${name}`
   const config = compose(values, where, read)
   checkConfig(config.node, (key) => where(settingWith(key)))
-  return { ...config, warnings: [...warnings, ...config.warnings] }
+  const node = withAutoJoin(config.node, {
+    autoJoin: values['auto-join'],
+    bootstrap: values.bootstrap,
+    restoreFrom: values['restore-from'],
+    restoreBumpRevision: values['restore-bump-revision'],
+  })
+  return { ...config, node, warnings: [...warnings, ...config.warnings] }
 }
 
 function compose(

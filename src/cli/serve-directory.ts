@@ -117,7 +117,8 @@ function checkOthers(sources: Sources, written: Source): string[] {
   const dataDir = dataDirOf(values)
   const store = storeIn(dataDir)
   const isEmpty = !hasData(dataDir)
-  if (store === null && !isJoining(values) && namesIn(dataDir).includes('restoring'))
+  const resumes = isJoining(values) || values['restore-from'] !== undefined
+  if (store === null && !resumes && namesIn(dataDir).includes('restoring'))
     throw new CliError(EXIT.dataRefused, `a restore into ${dataDir} has not finished: run it again`)
   const { flags, own, etcd, file, packaged } = sources
   const named = [flags, own, etcd, file, packaged]
@@ -158,7 +159,9 @@ interface Place {
 function around(dataDir: string): Place[] {
   return [
     { dir: dirname(dataDir), from: 'the folder above' },
-    ...namesIn(dataDir).map((name) => ({ dir: join(dataDir, name), from: 'a folder in it' })),
+    ...namesIn(dataDir)
+      .filter((name) => !name.startsWith('former-'))
+      .map((name) => ({ dir: join(dataDir, name), from: 'a folder in it' })),
   ]
 }
 
@@ -175,6 +178,7 @@ function defaults(values: Values): Place[] {
 /** Such a node gets its data from the other members, or does not start. */
 function isJoining(values: Values): boolean {
   const token = values['join-token'] ?? values['join-token-file']
+  if (values['auto-join'] === true && values.bootstrap !== true) return true
   return values['initial-cluster-state'] === 'existing' || token !== undefined
 }
 

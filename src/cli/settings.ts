@@ -162,6 +162,33 @@ export const SETTINGS = {
     help: 'continue alone with the data of this node, if the majority is lost permanently',
     page: 'members.md#the-majority-is-lost-for-good',
   },
+  'auto-join': {
+    read: flag,
+    option: 'autoJoin',
+    help: 'without data, ask the nodes in --initial-cluster and join them as a new member',
+    page: 'auto-join.md',
+  },
+  bootstrap: {
+    read: flag,
+    option: 'bootstrap',
+    help: 'with --auto-join, for the first installation: form a cluster if no peer knows one',
+    page: 'auto-join.md#the-first-installation',
+  },
+  'restore-from': {
+    read: text('a file or a folder'),
+    argument: 'path',
+    option: 'restoreFrom',
+    help: 'backup with which a new cluster begins, or a folder for its newest backup',
+    page: 'auto-join.md#a-cluster-from-a-backup',
+  },
+  'restore-bump-revision': {
+    read: whole(0, 2 ** 50, 'revisions'),
+    argument: 'number',
+    option: 'restoreBumpRevision',
+    help: 'continue so many revisions after that backup, and drop its history',
+    default: 0,
+    page: 'backups.md#restore',
+  },
   'discovery-srv': {
     heading: 'Discovery, in place of --initial-cluster:',
     read: text('a domain'),

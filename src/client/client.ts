@@ -44,12 +44,14 @@ import {
   QUERY,
   READ_INCIDENT,
   REPLACE_MEMBER,
+  SCALE,
   SET_BYZANTINE,
   SET_FAULTS,
   SET_JOIN_TOKEN,
   SET_PARTITION,
   STATUS,
   SUBMIT_COMMAND,
+  scaleRequest,
   TRANSFER_LEADERSHIP,
 } from './methods.js'
 import { type ClientOptions, type Dial, type Settings, settingsOf } from './options.js'
@@ -336,6 +338,17 @@ export class Client {
     options: CallTimeout = {},
   ): Promise<Uint8Array> {
     return (await this.#askLeader(SET_JOIN_TOKEN, { peerUrl, tokenHash }, options)).authority
+  }
+
+  /**
+   * Sets the wanted members of a cluster whose nodes join by themselves, by their number or their names. Resolves
+   * once all others are removed. `missing` are those that have yet to join.
+   */
+  async scale(
+    wanted: number | readonly string[],
+    options: CallTimeout = {},
+  ): Promise<{ wanted: string[]; missing: string[] }> {
+    return await this.#askLeader(SCALE, scaleRequest(wanted), options)
   }
 
   /** For requests that may be repeated. Asks each node once, and the leader that one names next. */

@@ -21,6 +21,7 @@ export const STATUS = unaryMethod(QuorateDefinition, methods.status)
 export const TRANSFER_LEADERSHIP = unaryMethod(QuorateDefinition, methods.transferLeadership)
 export const REPLACE_MEMBER = unaryMethod(QuorateDefinition, methods.replaceMember)
 export const SET_JOIN_TOKEN = unaryMethod(QuorateDefinition, methods.setJoinToken)
+export const SCALE = unaryMethod(QuorateDefinition, methods.scale)
 export const SET_PARTITION = unaryMethod(
   FaultInjectionDefinition,
   FaultInjectionDefinition.methods.setPartition,
@@ -42,3 +43,15 @@ const { listIncidents, captureIncident, readIncident } = IncidentsDefinition.met
 export const LIST_INCIDENTS = unaryMethod(IncidentsDefinition, listIncidents)
 export const CAPTURE_INCIDENT = unaryMethod(IncidentsDefinition, captureIncident)
 export const READ_INCIDENT = unaryMethod(IncidentsDefinition, readIncident)
+
+/** Throws TypeError. The cluster checks the range and the names. */
+export function scaleRequest(wanted: number | readonly string[]): {
+  size: number
+  names: string[]
+} {
+  if (Array.isArray(wanted)) return { size: 0, names: wanted.map(String) }
+  if (typeof wanted === 'number' && wanted === wanted >>> 0) return { size: wanted, names: [] }
+  throw new TypeError(
+    `expected a number of members or a list of names, got ${JSON.stringify(wanted)}`,
+  )
+}

@@ -7,7 +7,7 @@
 import type { Writer } from '../base/varint.js'
 import type { Features } from './features.js'
 import type { Index, NodeId, ReadId, RequestId } from './ids.js'
-import type { EndedChange, MemberChange } from './member-change.js'
+import type { AnyChange, EndedChange } from './member-change.js'
 
 /** A client's command. `command` is opaque to consensus and travels as the client encoded it. */
 export interface Request extends RequestId {
@@ -65,6 +65,8 @@ export interface MemberDetails {
   readonly promotes: boolean
   /** The member that is removed when this learner becomes a voter; null if none is. */
   readonly replaces: NodeId | null
+  /** The learner has joined by itself, and is dropped if the member that it replaces comes back. */
+  readonly onlyIfLost?: true
   /**
    * The token that a node must present to join as this member. Absent: none is required, or the
    * member has joined.
@@ -95,6 +97,8 @@ export interface Configuration {
   readonly learners: readonly NodeId[]
   readonly learnersNext: readonly NodeId[]
   readonly autoLeave: boolean
+  /** The names of the nodes that may join by themselves. Absent: any. */
+  readonly wanted?: readonly string[]
 }
 
 /** What a snapshot covers. `term` is PBFT's view. */
@@ -202,7 +206,7 @@ export type Input<M> =
       readonly type: 'ChangeMembers'
       /** Chosen by the host, to match the outcome. */
       readonly number: number
-      readonly change: MemberChange
+      readonly change: AnyChange
       /** The initial members' peer URLs, from the flags. The first change puts them into the log. */
       readonly initialUrls: ReadonlyMap<NodeId, readonly string[]>
     }

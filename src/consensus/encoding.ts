@@ -76,12 +76,16 @@ export function readMembers(r: Reader): Member[] {
 const AUTO_LEAVE = 1
 /** The members' details follow. Written once the members have changed, which is a feature. */
 const HAS_DETAILS = 2
+/** The wanted names come before the details (the feature `autoJoin`). */
+const HAS_WANTED = 4
 
 export function writeConfiguration(w: Writer, c: Configuration): void {
   writeMembers(w, c.members)
   for (const ids of [c.voters, c.votersOutgoing, c.learners, c.learnersNext]) writeTexts(w, ids)
   const details = c.members.flatMap((member) => member.details ?? [])
-  w.byte((c.autoLeave ? AUTO_LEAVE : 0) | (details.length > 0 ? HAS_DETAILS : 0))
+  const flags = (c.autoLeave ? AUTO_LEAVE : 0) | (details.length > 0 ? HAS_DETAILS : 0)
+  if (c.wanted === undefined) w.byte(flags)
+  else writeTexts(w.byte(flags | HAS_WANTED), c.wanted)
   if (details.length === 0) return
   assert(details.length === c.members.length, 'all members have details or none has')
   for (const one of details) writeDetails(w, one)
@@ -92,24 +96,38 @@ export function readConfiguration(r: Reader): Configuration {
   const [voters, votersOutgoing] = [readTexts(r), readTexts(r)]
   const [learners, learnersNext] = [readTexts(r), readTexts(r)]
   const flags = r.byte()
-  if (flags > (AUTO_LEAVE | HAS_DETAILS)) r.fail()
+  if (flags > (AUTO_LEAVE | HAS_DETAILS | HAS_WANTED)) r.fail()
+  const wanted = (flags & HAS_WANTED) === 0 ? {} : { wanted: readTexts(r) }
   const autoLeave = (flags & AUTO_LEAVE) !== 0
   const described =
     (flags & HAS_DETAILS) === 0
       ? members
       : members.map((member) => ({ ...member, details: readDetails(r) }))
-  return { members: described, voters, votersOutgoing, learners, learnersNext, autoLeave }
+  return {
+    members: described,
+    voters,
+    votersOutgoing,
+    learners,
+    learnersNext,
+    autoLeave,
+    ...wanted,
+  }
 }
 
 /** Flags of a member's details. */
 const PROMOTES = 1
 const HAS_TOKEN = 2
+const ONLY_IF_LOST = 4
 
 function writeDetails(w: Writer, details: MemberDetails): void {
   const { joinToken } = details
   writeText(w, details.name)
   writeTexts(w, details.peerUrls)
-  w.byte((details.promotes ? PROMOTES : 0) | (joinToken === undefined ? 0 : HAS_TOKEN))
+  w.byte(
+    (details.promotes ? PROMOTES : 0) |
+      (joinToken === undefined ? 0 : HAS_TOKEN) |
+      (details.onlyIfLost ? ONLY_IF_LOST : 0),
+  )
   writeText(w, details.replaces ?? '')
   if (joinToken === undefined) return
   writeText(w, joinToken.hash)
@@ -120,13 +138,14 @@ function readDetails(r: Reader): MemberDetails {
   const name = readText(r)
   const peerUrls = readTexts(r)
   const flags = r.byte()
-  if (flags > (PROMOTES | HAS_TOKEN)) r.fail()
+  if (flags > (PROMOTES | HAS_TOKEN | ONLY_IF_LOST)) r.fail()
   const replaces = readText(r)
   const details = {
     name,
     peerUrls,
     promotes: (flags & PROMOTES) !== 0,
     replaces: replaces === '' ? null : replaces,
+    ...((flags & ONLY_IF_LOST) === 0 ? {} : { onlyIfLost: true as const }),
   }
   if ((flags & HAS_TOKEN) === 0) return details
   return { ...details, joinToken: { hash: readText(r), expiresAt: r.varint() } }

@@ -44,6 +44,8 @@ export const FEATURES = {
   userSessions: '0.4.0',
   /** The command that raises the version of an embedder's machine, and that version in a snapshot. */
   machineVersions: '0.4.0',
+  /** Configurations with the wanted members, or with a learner that has joined by itself. */
+  autoJoin: '0.4.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES

@@ -8,6 +8,13 @@
 import type { Configuration, CoreStatus, Member, MemberDetails } from './contract.js'
 import type { ExportedFeature } from './features.js'
 import { addedAt, compareNodeIds, type NodeId } from './ids.js'
+import {
+  type Applicant,
+  isWanted,
+  nameOf,
+  predecessorsOf,
+  wantedWithout,
+} from './wanted-members.js'
 
 export type MemberChange =
   /** Adds a learner. It gets a new id. */
@@ -34,6 +41,21 @@ export type MemberChange =
   | { readonly type: 'Promote'; readonly id: NodeId }
   | { readonly type: 'Remove'; readonly id: NodeId }
   | { readonly type: 'Readdress'; readonly id: NodeId; readonly peerUrls: readonly string[] }
+
+/** The changes of the feature `autoJoin`. */
+export type AutoJoinChange =
+  /** Adds a learner that is bound to its directory, in place of the lost members of its name. */
+  | ({ readonly type: 'Admit' } & Applicant)
+  /** Sets the wanted names, and removes the members that have none of them. */
+  | { readonly type: 'Scale'; readonly wanted: readonly string[] }
+  /** Removes a member, and its name from the wanted ones. */
+  | { readonly type: 'Dismiss'; readonly id: NodeId }
+
+export type AnyChange = MemberChange | AutoJoinChange
+
+export function needsAutoJoin(change: AnyChange): change is AutoJoinChange {
+  return change.type === 'Admit' || change.type === 'Scale' || change.type === 'Dismiss'
+}
 
 /** Why a change is rejected. Nothing has changed then. */
 export type ChangeRefusal =
@@ -95,10 +117,12 @@ export interface ChangeContext {
  */
 export function changed(
   c: Configuration,
-  change: MemberChange,
+  change: AnyChange,
   context: ChangeContext,
 ): Configuration | ChangeRefusal {
   if (change.type === 'Add') return added(c, change, context)
+  if (change.type === 'Admit') return admitted(c, change, context)
+  if (change.type === 'Scale') return scaled(c, change.wanted)
   const member = c.members.find(({ id }) => id === change.id)
   if (member === undefined) return 'not-found'
   switch (change.type) {
@@ -125,8 +149,13 @@ export function changed(
       if (!c.learners.includes(member.id)) return 'not-a-learner'
       const replaces = member.details?.replaces ?? null
       const voters = [...c.voters.filter((id) => id !== replaces), member.id]
-      const promoted = described(member, { promotes: false, replaces: null })
+      const { onlyIfLost: _, ...details } = detailsOf(member)
+      const promoted = { ...member, details: { ...details, promotes: false, replaces: null } }
       return withVoters(withMember(c, promoted), voters)
+    }
+    case 'Dismiss': {
+      const wanted = wantedWithout(c, member)
+      return changed({ ...c, wanted }, { type: 'Remove', id: member.id }, context)
     }
     case 'Remove': {
       if (c.voters.includes(member.id))
@@ -155,6 +184,36 @@ function added(
   if (!promotes && staying.length >= learnersMax) return 'too-many-learners'
   const member = { id: newId, uid: '', details: { name, peerUrls, promotes, replaces } }
   return withMember({ ...c, learners: sorted([...c.learners, newId]) }, member)
+}
+
+/** A lost voter stays until the new member has caught up. A lost learner passes its part on at once. */
+function admitted(
+  c: Configuration,
+  applicant: Applicant,
+  { newId }: ChangeContext,
+): Configuration | ChangeRefusal {
+  const { name, peerUrls, uid } = applicant
+  if (!isWanted(c, applicant)) return 'not-found'
+  if (c.members.some((member) => member.uid === uid)) return 'joined-before'
+  const before = predecessorsOf(c, applicant)
+  const ids = before.map(({ id }) => id)
+  const learner = before.find(({ id }) => c.learners.includes(id))?.details
+  const replaces = c.voters.find((id) => ids.includes(id)) ?? learner?.replaces ?? null
+  if (isTaken(c, peerUrls, [...ids, replaces ?? ''])) return 'address-taken'
+  const promotes = learner?.promotes ?? true
+  const details = { name, peerUrls, promotes, replaces, onlyIfLost: true } as const
+  const learners = sorted([...c.learners.filter((id) => !ids.includes(id)), newId])
+  return withoutFormerMembers(withMember({ ...c, learners }, { id: newId, uid, details }))
+}
+
+/** All unwanted voters leave in one joint configuration, so the change is made wholly or not at all. */
+function scaled(c: Configuration, wanted: readonly string[]): Configuration | ChangeRefusal {
+  const stays = (id: NodeId) =>
+    c.members.some((one) => one.id === id && wanted.includes(nameOf(one)))
+  const voters = c.voters.filter(stays)
+  if (voters.length === 0) return 'no-quorum'
+  const next = withoutFormerMembers({ ...c, wanted, learners: c.learners.filter(stays) })
+  return voters.length === c.voters.length ? next : withVoters(next, voters)
 }
 
 /** Returns the configuration after a joint one: the new voters decide alone. */

@@ -95,6 +95,10 @@ export interface NodeConfig {
   readonly firstStart?: 'all' | 'majority'
   /** With an empty data directory: join a cluster that has added this node. */
   readonly joins?: boolean
+  /** Set if the node joins by itself. */
+  readonly autoJoin?: AutoJoin | undefined
+  /** The backup with which a new cluster begins. */
+  readonly restore?: Restore | undefined
   /** The token that the new member must present. */
   readonly joinToken?: JoinToken
   /**
@@ -143,6 +147,18 @@ export interface NodeConfig {
   readonly users?: UsersConfig
   /** Default: DEFAULT_SLOW. */
   readonly slow?: SlowWork
+}
+
+export interface AutoJoin {
+  /** The nodes to ask, including this one. Unlike the members, they always come from the settings. */
+  readonly peers: readonly InitialMember[]
+  /** Whether this is the first installation, which may begin a cluster. */
+  readonly bootstraps: boolean
+}
+
+export interface Restore {
+  readonly path: string
+  readonly bumpRevision: number
 }
 
 /** Work that takes longer is logged. */

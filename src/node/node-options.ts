@@ -7,6 +7,7 @@ import type { ProtocolName } from '../consensus/protocols.js'
 import { parseJoinToken } from '../crypto/join-token.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { NodeError } from '../replica/errors.js'
+import { withAutoJoin } from './auto-join/settings.js'
 import {
   type Address,
   checkConfig,
@@ -25,7 +26,7 @@ import {
   tickOf,
 } from './config.js'
 import { hasMemberData } from './data/data-dir.js'
-import { checkOptions, warnProgram } from './embedded/option-check.js'
+import { checkOptions, nameOptionsIn, warnProgram } from './embedded/option-check.js'
 import { VOTE_FILE } from './members/first-start.js'
 import { endpointOf } from './ports/addresses.js'
 import { type PbftFiles, readKeys } from './protocols/key-files.js'
@@ -74,9 +75,20 @@ export interface NodeOptions {
   readonly forceNewCluster?: boolean
   /**
    * A backup with which a new cluster begins. Each initial member needs the same file, and an empty
-   * directory. Later starts ignore it.
+   * directory. Later starts ignore it. With `autoJoin`, only the first member by name reads it.
    */
   readonly restoreFrom?: string | undefined
+  /** The restored store continues so many revisions later, without its history. Default: 0. */
+  readonly restoreBumpRevision?: number
+  /**
+   * Raft: a node without data asks `peers`, and joins as a new member, in place of a lost one of its
+   * name. `createNode` waits until it is admitted. It needs `clusterSecretFile` or `tls`.
+   */
+  readonly autoJoin?: boolean
+  /** With `autoJoin`, for the first installation: forms or restores a cluster if no peer knows one. */
+  readonly bootstrap?: boolean
+  /** Ends the wait of `autoJoin`: `createNode` rejects with its reason. It does not close a node. */
+  readonly signal?: AbortSignal
   /** Time between two comparisons of the members' states; 0: never. Default: a minute. */
   readonly stateCheckMs?: number
   /** What the web page at the client port permits. Default: read. */
@@ -183,7 +195,12 @@ export function toConfig(options: NodeOptions): NodeConfig {
     limits: withDefaults(DEFAULT_LIMITS, options.limits),
   }
   checkConfig(config)
-  return config
+  try {
+    return withAutoJoin(config, options)
+  } catch (error) {
+    nameOptionsIn(error)
+    throw error
+  }
 }
 
 function clientPortsOf(

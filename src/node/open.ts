@@ -114,6 +114,7 @@ export async function open<M extends Typed, R extends Typed>(
   life.atEnd('ports', () => peers.close(CLOSE_GRACE_MS))
   storage.commitFile.begin()
   communicator.start()
+  node.members.opened()
   await node.data.disk.start()
   return { node, consensus, storage, clients, peerEndpoint: peers.endpoint }
 }

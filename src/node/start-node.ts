@@ -47,8 +47,10 @@ export interface NodeParts {
    * Runs a quick garbage collection. Only for a process that does nothing else than run this node.
    */
   readonly collect?: () => void
-  /** A backup that fills an empty data directory. */
-  readonly restoreFrom?: string | undefined
+  /** Ends the wait of a node that joins by itself. */
+  readonly signal?: AbortSignal | undefined
+  /** Called once a minute while such a node waits. */
+  readonly onWaiting?: (why: string) => void
   /** Default: the machine of this process. */
   readonly host?: Host
 }
@@ -66,11 +68,16 @@ export interface RunningNode extends Node {
 export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promise<RunningNode> {
   const log = parts.log ?? SILENT
   const host = parts.host ?? realHost(parts.collect)
-  if (parts.restoreFrom !== undefined) {
+  if (given.restore !== undefined && given.autoJoin === undefined) {
     const { restoreAtStart } = await import('./restore/at-start.js')
-    await restoreAtStart(parts.restoreFrom, given, parts)
+    await restoreAtStart(given.restore, given, parts)
   }
   await makeOwnCertificates(given, log)
+  // A node with a join token asks for the place that an operator has made.
+  if (given.autoJoin !== undefined && given.joinToken === undefined) {
+    const { findCluster } = await import('./auto-join/find-cluster.js')
+    await findCluster(given, { ...parts, log, host })
+  }
   const config = await withMembers(given, log, host)
   if (config.listenPeers.length === 0 && !isAlone(config))
     throw new NodeError(2, `listenPeer: ${config.dataDir} belongs to a cluster of several members`)

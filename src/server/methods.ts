@@ -110,6 +110,7 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     transferLeadership: ROOT,
     replaceMember: CHANGES_MEMBERS,
     setJoinToken: ROOT,
+    scale: CHANGES_MEMBERS,
   }),
   ...rows(incidents, { listIncidents: ROOT, captureIncident: ROOT, readIncident: ROOT }),
   ...rows(faultInjection, {

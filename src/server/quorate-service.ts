@@ -69,6 +69,12 @@ export function quorateRoutes(
     unary(quorate.transferLeadership, (request) => transferLeadership(node, request)),
     unary(quorate.replaceMember, (request, context) => replaceMember(node, request, context)),
     unary(quorate.setJoinToken, (request, context) => setJoinToken(node, request, context)),
+    unary(quorate.scale, (request, context) => {
+      requireServing(node)
+      const calls = node.members.calls?.() ?? null
+      if (calls === null) throw changeError({ type: 'Unsupported' })
+      return calls.scale.run(request, context, context.remainingMs())
+    }),
   ]
 }
 

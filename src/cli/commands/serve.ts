@@ -2,6 +2,7 @@
 import { isIP } from 'node:net'
 import type { ListenAddress, NodeConfig } from '../../node/config.js'
 import { callersOf } from '../../node/ports/http.js'
+import type { RunningNode } from '../../node/start-node.js'
 import { ETCD_VERSION } from '../../server/etcd/version.js'
 import { complain, EXIT, exitCodeOf, lineOf } from '../errors.js'
 import { logServing, logStart } from '../log/etcd-start.js'
@@ -90,26 +91,58 @@ async function discovered(given: ReadonlyMap<string, Written>) {
 }
 
 async function run(
-  config: NodeConfig,
+  given: NodeConfig,
   log: ProcessLog,
-  { onStarted, onReady }: { onStarted(): Promise<void>; onReady(): void },
+  hooks: { onStarted(): Promise<void>; onReady(): void },
 ): Promise<void> {
   const stop = stopper(log)
   const { startNode } = await import('../../node/start-node.js')
   tuneGarbageCollector()
-  const node = await startNode(config, { log, collect: collectGarbage })
+  const stopping = new AbortController()
+  const { signal } = stopping
+  let config = given
+  let current: RunningNode | null = null
+  process.once('exit', (code) => code === EXIT.generic && current?.status.incidents.writeAtExit())
+  stop.whenAsked(async () => {
+    stopping.abort()
+    await current?.close()
+  })
+  const onReady = () => {
+    hooks.onReady()
+    stop.ready()
+  }
+  // Where nodes join by themselves, a removed member starts again, and waits until it is wanted.
+  const joinsAnew = () =>
+    config.autoJoin !== undefined && current?.dataDir.identity.refused !== undefined
+  do {
+    current = null
+    try {
+      current = await startNode(config, { log, collect: collectGarbage, signal })
+      announce(current, config.name, log, onReady)
+      await hooks.onStarted()
+      if (signal.aborted) await current.close()
+      await current.closed
+    } catch (error) {
+      if (error !== signal.reason && !(joinsAnew() && exitCodeOf(error) === EXIT.dataRefused))
+        throw error
+    }
+    config = afterFirstStart(config)
+  } while (joinsAnew() && !signal.aborted)
+  log.info({}, 'stopped')
+}
+
+/** A join token and `--force-new-cluster` were meant for the member that has ended. */
+function afterFirstStart({ joinToken: _, ...config }: NodeConfig): NodeConfig {
+  return { ...config, joins: false, forcesNewCluster: false }
+}
+
+function announce(node: RunningNode, name: string, log: ProcessLog, onReady: () => void): void {
   log.info({ client: node.clientEndpoint, peer: node.peerEndpoint }, 'listening')
   // Lines that scripts wait for, in etcd's words.
   node.status.readiness.started.then(() => {
-    log.info({ name: config.name }, 'published local member to cluster')
+    log.info({ name }, 'published local member to cluster')
     log.info({ 'cluster-version': API_VERSION }, `enabled capabilities for version ${API_VERSION}`)
     log.info({ client: node.clientEndpoint }, 'ready to serve client requests')
     onReady()
-    stop.ready()
   })
-  process.once('exit', (code) => code === EXIT.generic && node.status.incidents.writeAtExit())
-  stop.whenAsked(() => node.close())
-  await onStarted()
-  await node.closed
-  log.info({}, 'stopped')
 }

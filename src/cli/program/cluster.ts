@@ -31,6 +31,11 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
     .action(async (names, options) => {
       await (await import('../commands/partition.js')).heal(names, options)
     })
+  client('scale', 'set the wanted members, where nodes join by themselves')
+    .argument('<members...>', 'their number, or their names; all others are removed')
+    .action(async (members, options) => {
+      await (await import('../commands/scale.js')).scale(members, options)
+    })
   client('transfer-leader', 'transfer leadership to another node')
     .argument('<name>')
     .action(async (name, options) => {

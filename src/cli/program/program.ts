@@ -33,7 +33,7 @@ const GROUPS: readonly Group[] = [
   { add: addUsers, names: ['auth', 'user', 'role'] },
   {
     add: addCluster,
-    names: ['status', 'partition', 'heal', 'transfer-leader', 'upgrade', 'fault'],
+    names: ['status', 'partition', 'heal', 'scale', 'transfer-leader', 'upgrade', 'fault'],
   },
   { add: addIncident, names: ['incident'] },
   { add: addTools, names: ['wal', 'bench', 'sim', 'check', 'explore'] },
@@ -78,8 +78,8 @@ export function buildProgram(setExitCode: SetExitCode, args: readonly string[] =
 const ORDER: readonly string[] = [
   ...['dev', 'serve', 'gateway', 'pki', 'keygen'],
   ...['put', 'get', 'del', 'txn', 'watch', 'lease', 'lock', 'elect', 'submit'],
-  ...['status', 'endpoint', 'member', 'transfer-leader', 'move-leader', 'snapshot', 'upgrade'],
-  ...['alarm', 'compaction', 'defrag', 'wal', 'incident'],
+  ...['status', 'endpoint', 'member', 'scale', 'transfer-leader', 'move-leader', 'snapshot'],
+  ...['upgrade', 'alarm', 'compaction', 'defrag', 'wal', 'incident'],
   ...['partition', 'heal', 'fault', 'sim', 'check', 'explore', 'bench'],
 ]
 

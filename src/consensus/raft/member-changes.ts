@@ -7,14 +7,16 @@
 import type { Configuration } from '../contract.js'
 import { addedId, type Index, type NodeId } from '../ids.js'
 import {
+  type AnyChange,
   afterJoint,
   type ChangeRefusal,
   changed,
   type EndedChange,
-  type MemberChange,
+  needsAutoJoin,
   withDetails,
 } from '../member-change.js'
 import { isVoter, replicaIds, voteResult } from '../quorum.js'
+import { predecessorsOf } from '../wanted-members.js'
 import { becomeFollower } from './election.js'
 import { appendOwn, broadcastAppend, sendHeartbeat } from './leader-replication.js'
 import * as Log from './log.js'
@@ -42,7 +44,7 @@ export function onChangeMembers(
     initialUrls,
   }: {
     readonly number: number
-    readonly change: MemberChange
+    readonly change: AnyChange
     readonly initialUrls: InitialUrls
   },
   out: RaftOut,
@@ -58,7 +60,7 @@ export function onChangeMembers(
         : { refusal: why }
     return endChange(s, { number, outcome: { type: 'Refused', ...refused } })
   }
-  const id = change.type === 'Add' ? addedId(Log.lastEntry(s.log)) : change.id
+  const id = 'id' in change ? change.id : addedId(Log.lastEntry(s.log))
   s.role.change = { number, id }
 }
 
@@ -73,19 +75,23 @@ function endChange(s: State, ended: EndedChange): void {
 function beginChange(
   s: State,
   leader: Leader,
-  { change, initialUrls }: { readonly change: MemberChange; readonly initialUrls: InitialUrls },
+  { change, initialUrls }: { readonly change: AnyChange; readonly initialUrls: InitialUrls },
   out: RaftOut,
 ): ChangeRefusal | 'longMemberLists' | null {
   if (!s.features.has('memberChanges')) return 'not-enabled'
+  if (needsAutoJoin(change) && !s.features.has('autoJoin')) return 'not-enabled'
   const current = configurationOf(s)
   if (!mayAppendConfiguration(s, leader) || current.votersOutgoing.length > 0) return 'busy'
+  const before = change.type === 'Admit' ? predecessorsOf(current, change) : []
+  if (before.some(({ id }) => isThere(s, leader, id))) return 'joined-before'
   const newId = addedId({ index: Log.lastIndex(s.log) + 1, term: s.term })
   const { learnersMax } = s.options
   const now = leaderTime(s, leader)
   const next = changed(withDetails(current, initialUrls), change, { newId, learnersMax, now })
   if (typeof next === 'string') return next
   // Includes what may follow, so that a new member can join and be promoted, and any be removed.
-  const bytes = change.type === 'Remove' ? configurationBytes(next) : reachableBytes(next)
+  const removes = change.type === 'Remove' || change.type === 'Dismiss'
+  const bytes = removes ? configurationBytes(next) : reachableBytes(next)
   if (bytes > CONFIGURATION_BYTES_MAX) return 'too-long'
   if (bytes > CONFIGURATION_BYTES_BEFORE && !s.features.has('longMemberLists'))
     return 'longMemberLists'
@@ -124,11 +130,12 @@ function hasCaughtUp(s: State, leader: Leader, id: NodeId): boolean {
 
 /** Whether the nodes that are connected now suffice for a quorum of this configuration. */
 function canCommit(s: State, leader: Leader, next: Configuration): boolean {
-  const isThere = (id: NodeId) => {
-    const p = leader.progress.get(id)
-    return id === s.id || (p !== undefined && isActive(p))
-  }
-  return voteResult(next, isThere) === 'won'
+  return voteResult(next, (id) => isThere(s, leader, id)) === 'won'
+}
+
+function isThere(s: State, leader: Leader, id: NodeId): boolean {
+  const p = leader.progress.get(id)
+  return id === s.id || (p !== undefined && isActive(p))
 }
 
 function appendConfiguration(
@@ -181,11 +188,20 @@ function dropRemoved(s: State, leader: Leader, out: RaftOut): void {
   }
 }
 
-/** Makes a learner a voter if that was asked for when it was added, and it has caught up. */
+/**
+ * Makes a learner a voter if that was asked for when it was added, and it has caught up. One that has
+ * taken a member for lost gives way if that member answers again.
+ */
 function promoteNext(s: State, leader: Leader, out: RaftOut): void {
   const { members } = configurationOf(s)
-  const due = members.find(({ id, details }) => details?.promotes && hasCaughtUp(s, leader, id))
-  if (due === undefined) return
-  const change = { type: 'Promote', id: due.id } as const
-  beginChange(s, leader, { change, initialUrls: new Map() }, out)
+  for (const { id, details } of members) {
+    if (details?.promotes !== true) continue
+    const lost = details.onlyIfLost === true ? details.replaces : null
+    const isBack = lost !== null && isThere(s, leader, lost)
+    // A new leader knows who is lost only after its first check of the quorum.
+    const isKnown = lost === null || leader.progress.get(id)?.wasActive === true
+    if (!isBack && !(isKnown && hasCaughtUp(s, leader, id))) continue
+    const change = { type: isBack ? 'Remove' : 'Promote', id } as const
+    if (beginChange(s, leader, { change, initialUrls: new Map() }, out) === null) return
+  }
 }

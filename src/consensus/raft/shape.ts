@@ -155,6 +155,7 @@ export function reachableBytes(configuration: Configuration): number {
   const ids = configuration.members.map(({ id }) => id)
   const lists = { voters: ids, votersOutgoing: ids, learners: [], learnersNext: [] }
   return configurationBytes({
+    ...configuration,
     members: configuration.members.map(largest),
     ...lists,
     autoLeave: true,

@@ -54,7 +54,7 @@ export async function setFailedStartAside(dataDir: string, disk: Disk): Promise<
 }
 
 /** Moves those names that exist, in their order. The caller holds the lock. Throws NodeError. */
-function setAside(
+export function setAside(
   dataDir: string,
   uid: string,
   names: readonly string[],

@@ -64,6 +64,11 @@ export interface Members {
   ): Promise<Invitation>
   /** Raft: removes a member permanently. */
   remove(member: string, options?: ChangeOptions): Promise<void>
+  /**
+   * With `autoJoin`: sets the wanted members, and resolves once all others are removed. A number means
+   * the first so many of names such as `web-0`, `web-1`.
+   */
+  scale(wanted: number | readonly string[], options?: ChangeOptions): Promise<void>
   /** Raft: gives a learner its vote. */
   promote(member: string, options?: ChangeOptions): Promise<void>
   /** Raft: changes the address at which the others reach a member. */

@@ -1,6 +1,7 @@
 /** `node.members`: translates a program's names and addresses, and the errors. */
 import { EMPTY, fromHex } from '../../base/bytes.js'
 import { formatEndpoint, parseEndpoint } from '../../client/endpoints.js'
+import { scaleRequest } from '../../client/methods.js'
 import { isNodeId } from '../../consensus/ids.js'
 import { NO_ENDPOINT, URL_BYTES_MAX } from '../../consensus/key-change.js'
 import { dataRefused } from '../../replica/errors.js'
@@ -62,6 +63,7 @@ export function membersOf(node: Node, requireOpen: () => void): Members {
         return { ...placeOf(node, old.name, url), joinToken }
       }),
     remove: (member, given = {}) => byLeader(given, (change) => change.remove(find(node, member))),
+    scale: (wanted, given = {}) => byLeader(given, (change) => change.scale(scaleRequest(wanted))),
     promote: (member, given = {}) =>
       byLeader(given, (change) => change.promote(find(node, member))),
     update: (member, address, given = {}) =>

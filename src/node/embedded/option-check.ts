@@ -20,7 +20,7 @@ export interface ServeOption {
 const KNOWN: readonly string[] = [
   ...SERVE_OPTIONS.map(({ option }) => option),
   // These have no flag.
-  ...['machine', 'log', 'forward', 'restoreFrom', 'tls.plaintext', 'pbft.frontDoorKeyFile'],
+  ...['machine', 'log', 'forward', 'signal', 'tls.plaintext', 'pbft.frontDoorKeyFile'],
   ...Object.keys(DEFAULT_TIMING).map((field) => `timing.${field}`),
   ...Object.keys(DEFAULT_LIMITS).map((field) => `limits.${field}`),
 ]
@@ -85,11 +85,13 @@ function unmet(accepts: Accepted, value: unknown): string | null {
 /** Replaces the flags in a refusal by their options, except in a quoted command. */
 export function nameOptionsIn(error: unknown): void {
   if (!(error instanceof NodeError) || ![USAGE, DATA_REFUSED].includes(error.exitCode)) return
-  const reworded = (text: string) =>
-    text.replace(
-      /`[^`]*`|(?<!\S)--([a-z-]+)/g,
-      (found, name) => SERVE_OPTIONS.find(({ flag }) => flag === name)?.option ?? found,
-    )
-  error.stack = reworded(error.stack ?? '')
-  error.message = reworded(error.message)
+  error.stack = withOptionNames(error.stack ?? '')
+  error.message = withOptionNames(error.message)
+}
+
+export function withOptionNames(text: string): string {
+  return text.replace(
+    /`[^`]*`|(?<!\S)--([a-z-]+)/g,
+    (found, name) => SERVE_OPTIONS.find(({ flag }) => flag === name)?.option ?? found,
+  )
 }

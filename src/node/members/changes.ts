@@ -1,19 +1,20 @@
 /** Changes the members of the cluster for a caller, if this node leads. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { toHex } from '../../base/bytes.js'
-import { featureSet } from '../../consensus/features.js'
+import { encodeFeatures, featureSet } from '../../consensus/features.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
-import type { ChangeOutcome, MemberChange } from '../../consensus/member-change.js'
+import { type AnyChange, type ChangeOutcome, needsAutoJoin } from '../../consensus/member-change.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
 import { findMember, type KnownMember } from './known.js'
 
 const CHANGES = featureSet(['memberChanges'])
+const AUTO_JOIN = featureSet(['memberChanges', 'longMemberLists', 'autoJoin'])
 const BUSY_PAUSE_MS = 50
 
 /** Ends when the change is complete. It waits while another change is under way. */
 export async function carryOut(
   node: RaftNode,
-  change: MemberChange,
+  change: AnyChange,
   timeoutMs: number,
 ): Promise<ChangeOutcome> {
   const until = performance.now() + timeoutMs
@@ -23,6 +24,8 @@ export async function carryOut(
   const leaving = leavingBy(change)
   const lost = leaving === undefined || node.members.isConnected(leaving) ? undefined : leaving
   const { client } = node.requests
+  if (needsAutoJoin(change) && !(await enableAutoJoin(node, timeoutMs)))
+    return { type: 'Refused', refusal: 'not-enabled' }
   const enabled = await client.enable(CHANGES, timeoutMs, lost)
   if (enabled.type !== 'Result') return { type: 'Refused', refusal: 'not-enabled' }
   for (;;) {
@@ -36,6 +39,16 @@ export async function carryOut(
     // The core hears of a feature at its next tick.
     await sleep(BUSY_PAUSE_MS)
   }
+}
+
+/** Members that are down do not count: several may be lost, and none could be replaced without this. */
+async function enableAutoJoin(node: RaftNode, timeoutMs: number): Promise<boolean> {
+  const { replica, members, communicator, requests } = node
+  if (replica.features.has('autoJoin')) return true
+  const isOlder = ({ id }: KnownMember) =>
+    communicator.connected(id) && communicator.readableBy(id)?.has('autoJoin') !== true
+  if (members.list.some(isOlder)) return false
+  return (await requests.client.order(encodeFeatures(AUTO_JOIN), timeoutMs)).type === 'Result'
 }
 
 /**
@@ -58,7 +71,7 @@ function unchanged({ replica: { core } }: RaftNode, id: NodeId): ChangeOutcome |
 }
 
 /** Returns the member that the change is to remove. If it is down, the release that it runs does not matter. */
-function leavingBy(change: MemberChange): NodeId | undefined {
+function leavingBy(change: AnyChange): NodeId | undefined {
   if (change.type === 'Remove') return change.id
   return change.type === 'Add' ? (change.replaces ?? undefined) : undefined
 }

@@ -119,7 +119,7 @@ function ignored(given: NodeConfig, cluster: InitialCluster): string[] {
 
 function hasOtherMembers(given: NodeConfig, { members }: InitialCluster): boolean {
   // Such a node lists the peers that it may ask, which need not be members.
-  if ('autoJoin' in given && given.autoJoin !== undefined) return false
+  if (given.autoJoin !== undefined) return false
   const listed = namesOf(given.initialCluster).join()
   return listed !== given.name && listed !== namesOf(members).join()
 }

@@ -40,8 +40,8 @@ import {
   writeMembers,
 } from './known.js'
 
-const UID_FILE = 'joining'
-const UID = /^[0-9a-f]{32}$/
+export const UID_FILE = 'joining'
+export const UID: RegExp = /^[0-9a-f]{32}$/
 const TIMEOUT_MS = 5_000
 const PAUSE_MS = 500
 /** Rounds through all members, while they have no leader or cannot be reached. */

@@ -3,6 +3,7 @@
 import type { Configuration, CoreStatus, Member } from '../../consensus/contract.js'
 import { type Features, READABLE, releaseOf, unreadable } from '../../consensus/features.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
+import { DATA_REFUSED } from '../../replica/errors.js'
 import type { ConnectOptions } from '../../rpc/channel.js'
 import type { Route } from '../../rpc/types.js'
 import type { MemberCalls, MemberChanges } from '../../server/etcd/member-changes.js'
@@ -29,7 +30,13 @@ export abstract class Membership implements ServedMembers {
       waits: (why) => {
         replica.why = why
       },
-      refused: life.fail,
+      // A directory that the cluster has formed without is marked, so that the node joins anew.
+      refused: (error) =>
+        node.config.autoJoin !== undefined &&
+        error.exitCode === DATA_REFUSED &&
+        !dataDir.identity.formed
+          ? life.fail(error, dataDir.refuse(error.message))
+          : life.fail(error),
       outdated: (error) => life.fail(error, dataDir.refuse(error.message)),
     })
   }
@@ -60,6 +67,14 @@ export abstract class Membership implements ServedMembers {
   abstract mayBeNew(id: NodeId): boolean
   /** A peer says that this node was removed. */
   abstract heardRemoved(by: NodeId): void
+
+  /** The node listens, and calls its peers. */
+  opened(): void {}
+
+  /** Returns why clients have to wait for further members, or null. */
+  tooFewVoters(): string | null {
+    return null
+  }
 
   /** The replica has begun to run with these members. */
   begin(directories: readonly Member[]): void {
@@ -128,9 +143,9 @@ export abstract class Membership implements ServedMembers {
 
   /** Returns false if the node is ending already. The text is etcd's: operators search their logs for it. */
   protected endRemoved(text = 'the member has been permanently removed from the cluster'): boolean {
-    const { dataDir, log, life } = this.node
+    const { config, dataDir, log, life } = this.node
     if (dataDir.identity.refused !== undefined) return false
-    const advice = `${text}: move ${dataDir.path} away`
+    const advice = config.autoJoin === undefined ? `${text}: move ${dataDir.path} away` : text
     log.warn({}, advice)
     dataDir
       .refuse(advice)

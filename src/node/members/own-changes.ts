@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { digest } from '../../crypto/hashing.js'
 import { formatJoinToken, newJoinSecret } from '../../crypto/join-token.js'
+import type { ScaleRequest } from '../../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { changeError, type LeaderCall, type MemberCalls } from '../../server/etcd/member-changes.js'
 import type { Node } from '../node.js'
@@ -44,6 +45,10 @@ export class OwnChange {
 
   async remove(member: KnownMember): Promise<void> {
     await this.#ask(this.#calls.remove, { ID: this.#idOf(member) })
+  }
+
+  async scale(request: ScaleRequest): Promise<void> {
+    await this.#ask(this.#calls.scale, request)
   }
 
   /** Waits until the learner has caught up. */

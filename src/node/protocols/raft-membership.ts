@@ -2,11 +2,12 @@
 import type { Configuration, CoreStatus, Member } from '../../consensus/contract.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
 import {
+  type AnyChange,
   type ChangeOutcome,
   hasRemoved,
-  type MemberChange,
   mayBeNew,
 } from '../../consensus/member-change.js'
+import type { ScaleRequest } from '../../gen/quorate/v1/quorate.js'
 import type { Route } from '../../rpc/types.js'
 import { listed } from '../../server/etcd/cluster-service.js'
 import {
@@ -15,6 +16,9 @@ import {
   memberCalls,
 } from '../../server/etcd/member-changes.js'
 import type { TransferRefusal } from '../../server/served-node.js'
+import { admissionRoute } from '../auto-join/admission.js'
+import { watchForRemoval } from '../auto-join/left-behind.js'
+import { scale } from '../auto-join/scale.js'
 import { stateHashesRoute } from '../data/state-checks.js'
 import { carryOut, replaceMember, setJoinToken } from '../members/changes.js'
 import { etcdMembers, memberListing } from '../members/etcd-ids.js'
@@ -85,12 +89,16 @@ export class RaftMembership extends Membership {
 
   changes(): MemberChanges {
     const { node } = this
-    const { peerAuth } = node.config
+    const { peerAuth, autoJoin } = node.config
     const users = node.requests.users?.identity ?? NO_USERS
     return {
       isLeader: () => node.replica.leads,
       isChanging: () => this.isChanging,
-      change: (change, timeoutMs) => carryOut(node, change, timeoutMs),
+      change: (change, timeoutMs) =>
+        // The removed node would otherwise join again at once.
+        change.type === 'Remove' && autoJoin !== undefined
+          ? carryOut(node, { type: 'Dismiss', id: change.id }, timeoutMs)
+          : carryOut(node, change, timeoutMs),
       passOn: passOnTo(node, { peerAuth, toPeers: this.toPeers, users }),
     }
   }
@@ -110,8 +118,12 @@ export class RaftMembership extends Membership {
   readonly setJoinToken: Membership['setJoinToken'] = (request, timeoutMs) =>
     setJoinToken(this.node, request, timeoutMs)
 
+  scale(request: ScaleRequest, timeoutMs: number): Promise<ChangeOutcome> {
+    return scale(this.node, request, timeoutMs)
+  }
+
   /** Proposes one change, on the leader only. */
-  changeMembers(change: MemberChange): Promise<ChangeOutcome> {
+  changeMembers(change: AnyChange): Promise<ChangeOutcome> {
     const { running } = this.node.replica
     if (running === null) return Promise.resolve({ type: 'NotLeader', leader: null })
     const initialUrls = new Map(this.#atStart.map(({ id, peerUrls }) => [id, peerUrls]))
@@ -138,10 +150,26 @@ export class RaftMembership extends Membership {
     const routes = Object.values(calls).map(({ route }) => route)
     const passed = { routes, users: requests.users?.identity ?? NO_USERS }
     return [
-      joinRoute(node, () => this.#cluster(), port),
+      joinRoute(node, () => this.cluster(), port),
       passedChangesRoute(node, passed, { port, trail: requests.audit }),
       stateHashesRoute(node, port),
+      ...(port.autoJoin === undefined ? [] : [admissionRoute(node)]),
     ]
+  }
+
+  override opened(): void {
+    if (this.node.config.autoJoin !== undefined) watchForRemoval(this.node)
+  }
+
+  /** A restored cluster begins with one member, whose disk must not be the only one with a write. */
+  override tooFewVoters(): string | null {
+    const { autoJoin, restore } = this.node.config
+    if (autoJoin?.bootstraps !== true || restore === undefined) return null
+    const { voters = [], wanted } = this.node.replica.core?.configuration ?? {}
+    if (wanted !== undefined) return null
+    const { length } = autoJoin.peers
+    const needed = Math.max(Math.min(length, 3), Math.floor(length / 2) + 1)
+    return voters.length < needed ? `the restored cluster waits for ${needed} members` : null
   }
 
   override begin(directories: readonly Member[]): void {
@@ -175,14 +203,14 @@ export class RaftMembership extends Membership {
   }
 
   heardRemoved(): void {
-    const { replica, dataDir, log } = this.node
+    const { config, replica, dataDir, log } = this.node
     // A leader steps down first, and the client that removed it gets its answer.
-    if (replica.core?.role !== 'leader' && this.endRemoved())
+    if (replica.core?.role !== 'leader' && this.endRemoved() && config.autoJoin === undefined)
       log.warn({ dataDir: dataDir.path }, 'data-dir used by this member must be removed')
   }
 
   /** Returns the values that stay the same for the life of the cluster, whichever members it has. */
-  #cluster(): Required<Omit<Remembered, 'nodeId' | 'members'>> {
+  cluster(): Required<Omit<Remembered, 'nodeId' | 'members'>> {
     const { config } = this.node
     const { token, cluster } = etcdMembers(config)
     const initialToken = config.clusterToken
@@ -203,7 +231,7 @@ export class RaftMembership extends Membership {
     this.#hasUncommittedPeers = !isCommitted
     if (!isCommitted || members === this.#committed) return
     this.#committed = members
-    const content = { ...this.#cluster(), nodeId: name, members: [...members] }
+    const content = { ...this.cluster(), nodeId: name, members: [...members] }
     this.#writing = this.#writing
       .then(async () => {
         // If it fails, the next start finds its peers by the previous list, and the rest in the log.

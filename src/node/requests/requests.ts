@@ -22,6 +22,7 @@ import { usersOf } from './users.js'
 const SESSIONS = 4
 /** Of a machine's reason for a refusal, which may quote the command and has to fit into a header. */
 const REASON_CHARS_MAX = 500
+const HELD_MS = 200
 
 export class Requests implements ServedRequests {
   readonly commandTimeoutMs: number
@@ -97,6 +98,14 @@ export class Requests implements ServedRequests {
   submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {
     const { members, life } = this.#node
     const opensSession = request.session === 0 && request.enables !== true
+    // No command gets past this without a session. The answer is late, as callers try again at once.
+    const reason = opensSession ? members.tooFewVoters() : null
+    if (reason !== null)
+      return void setTimeout(done, Math.min(timeoutMs, HELD_MS), {
+        type: 'Overloaded',
+        reason,
+        timedOut: true,
+      })
     if (!opensSession || !members.machines.holdsFirstCommand)
       return this.#submit(request, timeoutMs, done, way)
     members.machines

@@ -1,4 +1,5 @@
 /** `restoreFrom`: fills an empty data directory from a backup, before the node starts. */
+import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
@@ -8,18 +9,18 @@ import { BackupError } from '../../machine/backup/bolt-reader.js'
 import { identityOf, machineCalled, maySharePast, STORE } from '../../machine/identity.js'
 import type { MachineIdentity, StateMachine } from '../../machine/state-machine.js'
 import { dataRefused } from '../../replica/errors.js'
-import type { NodeConfig } from '../config.js'
+import type { NodeConfig, Restore } from '../config.js'
 import { IDENTITY_FILE, readIdentity } from '../data/data-dir.js'
 import { isOfFailedStart } from '../data/set-aside.js'
 import { warnProgram } from '../embedded/option-check.js'
 import { realDisk } from '../host/disk.js'
-import { initialNames } from '../members/known.js'
+import { initialNames, membersOfFlags } from '../members/known.js'
 import { markOfNewKey } from '../protocols/new-key.js'
 import { restoreMember } from './restore.js'
 
 /** Throws NodeError. A member that is added later may keep the option, and gets its data from the others. */
 export async function restoreAtStart(
-  path: string,
+  { path, bumpRevision }: Restore,
   config: NodeConfig,
   { machine, log }: { readonly machine?: StateMachine; readonly log?: Log },
 ): Promise<void> {
@@ -34,15 +35,50 @@ export async function restoreAtStart(
   if (isAdded || found?.restoredFrom !== undefined)
     return warnProgram(log, 'restoreFrom has no effect on a member of a cluster: remove it')
   if (found !== null && !isOfFailedStart(found))
-    throw dataRefused(`restoreFrom: ${dataDir} has data already; use an empty directory`)
+    throw dataRefused(`--restore-from: ${dataDir} has data already; use an empty directory`)
   const members = initialNames(config)
   const owner = { clusterId: clusterIdOf(config.clusterToken, members), nodeId: name, protocol }
   await restoreMember(
     path,
     { dataDir, members, owner },
-    { warn: (text) => warnProgram(log, text), check: (saved) => requireMachine(saved, machine) },
+    {
+      bumpRevision,
+      warn: (text) => warnProgram(log, text),
+      check: (saved) => requireMachine(saved, machine),
+    },
   )
   log?.info({ path }, 'restored a backup')
+}
+
+/**
+ * Restores a cluster of this member alone, which the others join by themselves. Its id is random, so
+ * that no directory of an earlier cluster can take part. Throws NodeError.
+ */
+export async function restoreFirstMember(
+  { path, bumpRevision }: Restore,
+  config: NodeConfig,
+  { machine, log }: { readonly machine?: StateMachine; readonly log: Log },
+): Promise<void> {
+  const { name, dataDir, protocol } = config
+  const clusterId = randomBytes(8).toString('hex')
+  const listed = membersOfFlags(config).filter(({ id }) => id === name)
+  const growing = { token: clusterId, listed }
+  await restoreMember(
+    path,
+    {
+      dataDir,
+      members: [name],
+      owner: { clusterId, nodeId: name, protocol },
+      growing,
+      isLocked: true,
+    },
+    {
+      bumpRevision,
+      warn: (text) => log.warn({}, text),
+      check: (saved) => requireMachine(saved, machine),
+    },
+  )
+  log.info({ path }, 'restored a backup')
 }
 
 function requireMachine({ name, version }: MachineIdentity, machine?: StateMachine): void {

@@ -36,7 +36,7 @@ import { onDisk, syncDirectory } from '../host/small-file.js'
 import { MEMBERS_FILE, writeMembers } from '../members/known.js'
 import { firstBatch } from './first-batch.js'
 import { type Growing, growingConfiguration, rememberedOf } from './growing.js'
-import { HARMLESS, hasEtcdLog, isOwnName, requireNoCollision } from './own-files.js'
+import { HARMLESS, hasEtcdLog, isOwnName, LOCKS, requireNoCollision } from './own-files.js'
 
 export interface Target {
   readonly dataDir: string
@@ -45,8 +45,10 @@ export interface Target {
   readonly members: readonly NodeId[]
   /** Raft: with it, the first start needs no `--initial-` flags. */
   readonly initial?: InitialCluster
-  /** Set if this member is the only one with data, which is from etcd. */
+  /** Set if this member is the only one with data. */
   readonly growing?: Growing
+  /** Whether the caller holds the lock of the directory. */
+  readonly isLocked?: boolean
 }
 
 /**
@@ -76,7 +78,7 @@ export async function writeRestored(state: Store | MachineBackup, target: Target
     await setFailedStartAside(dataDir, realDisk)
   const unfinished = join(dataDir, UNFINISHED)
   await onDisk(dataDir, async () => {
-    for (const name of await leftoversIn(dataDir, isGrowing))
+    for (const name of await leftoversIn(dataDir, isGrowing, target.isLocked))
       await rm(join(dataDir, name), { recursive: true, force: true })
   })
   await onDisk(dataDir, () => mkdir(unfinished, { mode: 0o700 }))
@@ -117,8 +119,12 @@ function partsOf(isGrowing: boolean): readonly string[] {
  * Returns what an interrupted restore has left. Throws NodeError if there is anything else, or in a
  * take-over, anything else with a name that Quorate uses.
  */
-async function leftoversIn(dataDir: string, isGrowing: boolean): Promise<readonly string[]> {
-  const names = await readdir(dataDir)
+async function leftoversIn(
+  dataDir: string,
+  isGrowing: boolean,
+  isLocked = false,
+): Promise<readonly string[]> {
+  const names = (await readdir(dataDir)).filter((name) => !(isLocked && LOCKS.includes(name)))
   const inside = await readdir(join(dataDir, UNFINISHED)).catch(() => null)
   // `node.json` is moved last. While it is in the folder, the parts beside it belong to the same
   // restore.
@@ -198,7 +204,7 @@ function writeSnapshotFile(
 ): Promise<SnapshotFile> {
   // An embedder's machine sees the indices, so they go on where the protocol allows that.
   const kept = 'chunks' in state && protocol === 'raft' ? state.place.appliedIndex : 0
-  const index = growing?.listed.length ?? Math.max(kept, FIRST_INDEX[protocol])
+  const index = Math.max(kept, growing?.listed.length ?? FIRST_INDEX[protocol])
   // No feature could be enabled later before all members have joined.
   const content =
     'chunks' in state

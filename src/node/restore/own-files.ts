@@ -11,6 +11,8 @@ import { onDisk, syncDirectory } from '../host/small-file.js'
 /** A node that has failed to join leaves these. They do not disturb a restore or a take-over. */
 export const HARMLESS: readonly string[] = ['joining', 'node.lock']
 
+export const LOCKS: readonly string[] = ['lock', 'node.lock']
+
 /** All that a node on Raft or a restore creates in a data directory. */
 const OWN: readonly string[] = [
   ...['wal', 'snap', 'committed', 'incidents', 'restoring', 'forming', 'lock'],

@@ -14,7 +14,7 @@ import { Notices } from './notices.js'
 import { CatchUp, Readiness } from './readiness.js'
 import { reportOf } from './report.js'
 
-type Subject = 'formation' | 'quota' | 'divergence' | 'machine'
+type Subject = 'formation' | 'cluster' | 'quota' | 'divergence' | 'machine'
 
 export class Status {
   readonly readiness: Readiness = new Readiness()
@@ -96,11 +96,12 @@ export class Status {
 
   /** Returns why the node does not serve stale reads and watches from its own state yet, or null. */
   catchingUp(): string | null {
-    const { replica, requests } = this.#node
+    const { replica, requests, members } = this.#node
     if (replica.running === null) return replica.why
     const lacksUsers = requests.users?.identity.serves === false
     return (
       replica.running.driver.whyNotServing() ??
+      members.tooFewVoters() ??
       (lacksUsers ? 'the first users are being created' : null)
     )
   }

@@ -26,7 +26,7 @@ import type {
 } from '../../consensus/contract.js'
 import { NO_FEATURES } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { ChangeOutcome, MemberChange } from '../../consensus/member-change.js'
+import type { AnyChange, ChangeOutcome } from '../../consensus/member-change.js'
 import { Effects } from './effects.js'
 import { FailoverWaits } from './failover-waits.js'
 import { type FencedReadDone, FencedReads } from './fenced-reads.js'
@@ -246,7 +246,7 @@ export class Driver<M extends { readonly type: string }, R> {
    * this node ceases to lead.
    */
   changeMembers(
-    change: MemberChange,
+    change: AnyChange,
     initialUrls: ReadonlyMap<NodeId, readonly string[]>,
     done: (outcome: ChangeOutcome) => void,
   ): void {

@@ -4,10 +4,16 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EMPTY } from '../../base/bytes.js'
+import type { Configuration } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { ChangeOutcome, ChangeRefusal, MemberChange } from '../../consensus/member-change.js'
+import { nameOf } from '../../consensus/wanted-members.js'
 import type { Member } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import type { ReplaceMemberRequest, SetJoinTokenRequest } from '../../gen/quorate/v1/quorate.js'
+import type {
+  ReplaceMemberRequest,
+  ScaleRequest,
+  SetJoinTokenRequest,
+} from '../../gen/quorate/v1/quorate.js'
 import { etcdCluster } from '../../rpc/etcd-services.js'
 import { quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
@@ -94,11 +100,13 @@ type EtcdCalls = {
 export type MemberCalls = EtcdCalls & {
   readonly replace: CallOf<typeof quorate.replaceMember>
   readonly setJoinToken: CallOf<typeof quorate.setJoinToken>
+  readonly scale: CallOf<typeof quorate.scale>
 }
 
 interface Joining {
   replaceMember(request: ReplaceMemberRequest, timeoutMs: number): Promise<ChangeOutcome>
   setJoinToken(request: SetJoinTokenRequest, timeoutMs: number): Promise<ChangeOutcome>
+  scale(request: ScaleRequest, timeoutMs: number): Promise<ChangeOutcome>
   memberAuthority(): Uint8Array | null
 }
 
@@ -124,6 +132,14 @@ export function memberCalls(parts: Parts, members: Joining): MemberCalls {
         return members.setJoinToken(request, timeoutMs)
       },
       answer: () => ({ authority: members.memberAuthority() ?? EMPTY }),
+    }),
+    scale: changing(parts, {
+      method: quorate.scale,
+      carryOut: (request, timeoutMs) => members.scale(request, timeoutMs),
+      answer: (_, { wanted = [], members: present }) => ({
+        wanted: [...wanted],
+        missing: wanted.filter((name) => !present.map(nameOf).includes(name)),
+      }),
     }),
   }
 }
@@ -177,7 +193,7 @@ interface Changing<Req, Res> {
   readonly method: UnaryMethod<Req, Res>
   /** Throws RpcError. */
   readonly carryOut: (request: Req, timeoutMs: number) => Promise<ChangeOutcome>
-  readonly answer: (id: NodeId) => Res
+  readonly answer: (id: NodeId, configuration: Configuration) => Res
 }
 
 function changing<Req, Res>(
@@ -191,7 +207,7 @@ function changing<Req, Res>(
       return await changes.passOn(method, request, call, timeoutMs)
     }
     const outcome = await carryOut(request, timeoutMs)
-    if (outcome.type === 'Changed') return answer(outcome.id)
+    if (outcome.type === 'Changed') return answer(outcome.id, outcome.configuration)
     throw outcome.type === 'NotLeader' ? noLeader() : changeError(outcome)
   }
   const run: typeof once = async (request, context, timeoutMs) => {

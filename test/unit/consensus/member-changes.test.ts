@@ -1,8 +1,11 @@
 /** Members are added, promoted, replaced and removed, with real cores and a network that the test controls. */
 import { describe, expect, it } from 'vitest'
-import { NO_FEATURES, READABLE } from '../../../src/consensus/features.js'
+import { Reader, Writer } from '../../../src/base/varint.js'
+import { readConfiguration, writeConfiguration } from '../../../src/consensus/encoding.js'
+import { featuresUpTo, NO_FEATURES, READABLE } from '../../../src/consensus/features.js'
 import { addedAt, type NodeId } from '../../../src/consensus/ids.js'
 import {
+  type AnyChange,
   type ChangeOutcome,
   hasRemoved,
   type MemberChange,
@@ -31,13 +34,13 @@ function pass(c: RaftCluster, ticks: number): void {
   }
 }
 
-function ask(node: RaftNode, change: MemberChange): void {
+function ask(node: RaftNode, change: AnyChange): void {
   const number = node.changes.length
   node.step({ type: 'ChangeMembers', number, change, initialUrls: URLS })
 }
 
 /** Sends the change to the leader and returns its outcome. */
-function change(c: RaftCluster, one: MemberChange): ChangeOutcome {
+function change(c: RaftCluster, one: AnyChange): ChangeOutcome {
   const leader = c.leader()
   if (leader === null) throw new Error('nobody leads')
   leader.changes.length = 0
@@ -346,5 +349,69 @@ describe('names and hosts of 253 characters', () => {
       ...refused('not-enabled'),
       feature: 'longMemberLists',
     })
+  })
+})
+
+describe('a node that joins by itself', () => {
+  const admit = (name: string, uid = 'new'): AnyChange => ({
+    type: 'Admit',
+    name,
+    uid,
+    peerUrls: [`http://${name}:2380`],
+  })
+  const idOf = (outcome: ChangeOutcome) => (outcome.type === 'Changed' ? outcome.id : 'none')
+  const withLostN3 = () => {
+    const c = clusterOf(['n1', 'n2', 'n3'])
+    c.partition(['n1', 'n2'], ['n3'])
+    pass(c, 40)
+    return c
+  }
+
+  it('is refused while the member of its name answers, and without the feature', () => {
+    const c = clusterOf(['n1', 'n2', 'n3'])
+    for (const name of ['n1', 'n3'])
+      expect(change(c, admit(name))).toEqual(refused('joined-before'))
+    c.node('n1').features = featuresUpTo('0.3.0')
+    pass(c, 1)
+    expect(change(c, admit('n4'))).toEqual(refused('not-enabled'))
+  })
+
+  it('is dropped if the lost member comes back first', () => {
+    const c = withLostN3()
+    const id = idOf(change(c, admit('n3')))
+    expect(voters(c.node('n1'))).toBe(`n1,n2,n3//${id}`)
+    c.heal()
+    pass(c, 10)
+    expect(voters(c.node('n1'))).toBe('n1,n2,n3//')
+  })
+
+  it('takes over from a learner that was lost in turn', () => {
+    const c = withLostN3()
+    change(c, admit('n3', 'first'))
+    const id = idOf(change(c, admit('n3', 'second')))
+    expect(voters(c.node('n1'))).toBe(`n1,n2,n3//${id}`)
+    c.join(id).features = READABLE
+    pass(c, 40)
+    expect(voters(c.node('n1'))).toBe(`${id},n1,n2//`)
+  })
+
+  it('stays out after its dismissal, until it is wanted again', () => {
+    const c = withLostN3()
+    change(c, { type: 'Dismiss', id: 'n3' })
+    expect(change(c, admit('n3'))).toEqual(refused('not-found'))
+    change(c, { type: 'Scale', wanted: ['n1', 'n2', 'n3'] })
+    expect(change(c, admit('n3')).type).toBe('Changed')
+    const { configuration } = c.node('n1').core.status()
+    const w = new Writer(64)
+    writeConfiguration(w, configuration)
+    expect(readConfiguration(new Reader(w.finish()))).toEqual(configuration)
+  })
+
+  it('is scaled away wholly or not at all', () => {
+    const c = withLostN3()
+    expect(change(c, { type: 'Scale', wanted: ['n1', 'n3'] })).toEqual(refused('no-quorum'))
+    expect(c.node('n1').core.status().configuration.wanted).toBeUndefined()
+    expect(change(c, { type: 'Scale', wanted: ['n2'] }).type).toBe('Changed')
+    expect(voters(c.node('n2'))).toBe('n2//')
   })
 })

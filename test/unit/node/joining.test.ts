@@ -1,6 +1,6 @@
 import { createHash, type X509Certificate } from 'node:crypto'
 import { expect, it } from 'vitest'
-import type { ChangeRefusal, MemberChange } from '../../../src/consensus/member-change.js'
+import type { AnyChange, ChangeRefusal } from '../../../src/consensus/member-change.js'
 import { type Role, uriOf } from '../../../src/crypto/certificate-names.js'
 import type { NodeConfig } from '../../../src/node/config.js'
 import { joinRoute } from '../../../src/node/members/joining.js'
@@ -20,7 +20,7 @@ function joining({
   secret = null as Uint8Array | null,
   refusal = 'busy' as ChangeRefusal,
 } = {}) {
-  const asked: MemberChange[] = []
+  const asked: AnyChange[] = []
   const replica: RaftParts = {
     name: 'n1',
     leads: leader === 'n1',

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { Configuration } from '../../../src/consensus/contract.js'
-import type { ChangeOutcome, MemberChange } from '../../../src/consensus/member-change.js'
+import type { AnyChange, ChangeOutcome } from '../../../src/consensus/member-change.js'
 import { replaceMember, setJoinToken } from '../../../src/node/members/changes.js'
 import { nodeOf, type RaftParts } from '../../support/fake-node.js'
 
@@ -11,7 +11,7 @@ const configuration: Configuration = {
 
 /** The leader n1 of a cluster in which n2 has this id and the URL `http://n2:1`. */
 function leader(id: string, given: { connected: boolean; successor?: string }) {
-  const asked: MemberChange[] = []
+  const asked: AnyChange[] = []
   const ended = (one: string): ChangeOutcome => ({ type: 'Changed', id: one, configuration })
   const known = { isLearner: false, hasJoined: true }
   const successors =

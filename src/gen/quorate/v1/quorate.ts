@@ -404,6 +404,18 @@ export interface ReplaceMemberResponse {
   id: string;
 }
 
+export interface ScaleRequest {
+  /** Without names: the first so many of members that are numbered, such as n1, n2, n3. */
+  size: number;
+  names: string[];
+}
+
+export interface ScaleResponse {
+  wanted: string[];
+  /** The wanted names that no member has yet. */
+  missing: string[];
+}
+
 export interface SetJoinTokenRequest {
   /** One of the new member's. */
   peerUrl: string;
@@ -3057,6 +3069,120 @@ export const ReplaceMemberResponse: MessageFns<ReplaceMemberResponse> = {
   },
 };
 
+function createBaseScaleRequest(): ScaleRequest {
+  return { size: 0, names: [] };
+}
+
+export const ScaleRequest: MessageFns<ScaleRequest> = {
+  encode(message: ScaleRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.size !== 0) {
+      writer.uint32(8).uint32(message.size);
+    }
+    for (const v of message.names) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScaleRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScaleRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.size = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.names.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseScaleResponse(): ScaleResponse {
+  return { wanted: [], missing: [] };
+}
+
+export const ScaleResponse: MessageFns<ScaleResponse> = {
+  encode(message: ScaleResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.wanted) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.missing) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScaleResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScaleResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.wanted.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.missing.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseSetJoinTokenRequest(): SetJoinTokenRequest {
   return { peerUrl: "", tokenHash: new Uint8Array(0) };
 }
@@ -3230,6 +3356,15 @@ export const QuorateDefinition = {
       requestType: SetJoinTokenRequest as typeof SetJoinTokenRequest,
       requestStream: false,
       responseType: SetJoinTokenResponse as typeof SetJoinTokenResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Where nodes join by themselves: sets the wanted members, and removes all others. Any member accepts it. */
+    scale: {
+      name: "Scale",
+      requestType: ScaleRequest as typeof ScaleRequest,
+      requestStream: false,
+      responseType: ScaleResponse as typeof ScaleResponse,
       responseStream: false,
       options: {},
     },

@@ -53,7 +53,18 @@ export class AuditTrail {
 }
 
 /** Fields of requests that name a user, role or member. */
-const NAMES = ['name', 'user', 'role', 'ID', 'member', 'peerURLs', 'peerUrls', 'isLearner'] as const
+const NAMES = [
+  'name',
+  'user',
+  'role',
+  'ID',
+  'member',
+  'peerURLs',
+  'peerUrls',
+  'isLearner',
+  'size',
+  'names',
+] as const
 
 export function namesIn(request: unknown): Record<string, unknown> {
   const fields = new Map(Object.entries(request ?? {}))

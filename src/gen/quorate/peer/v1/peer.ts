@@ -56,6 +56,43 @@ export namespace RefusalCode {
   export type REMOVED = typeof RefusalCode.REMOVED;
 }
 
+export interface InquireRequest {
+  name: string;
+  peerUrls: string[];
+  /** Of the caller's data directory; with `applies`, of the one that it will create. */
+  uid: string;
+  /** Empty unless the caller runs as a member. */
+  nodeId: string;
+  /** The leader is to add the caller as a new member. */
+  applies: boolean;
+  /** Random. The answer is for this request only. */
+  nonce: Uint8Array;
+  /** Where members share a secret: a MAC over the rest of this message. */
+  proof: Uint8Array;
+}
+
+export interface InquireResponse {
+  /** Of the node that answers. */
+  name: string;
+  /** Empty: it knows no cluster. */
+  clusterId: string;
+  /** The new cluster that its settings allow. All nodes need the same to begin it. Empty: none. */
+  plan: string;
+  /** The peer port of the leader. Empty: none is known. */
+  leaderEndpoint: string;
+  /** It has a connection to a member of the caller's name. */
+  isNameConnected: boolean;
+  /** The cluster has formed with the caller's directory, and its members have not changed since. */
+  isInitialDirectory: boolean;
+  /** The cluster has removed `node_id`. */
+  wasRemoved: boolean;
+  admitted:
+    | JoinResponse
+    | undefined;
+  /** Where members share a secret: a MAC over the nonce of the request and the rest of this message. */
+  proof: Uint8Array;
+}
+
 export interface ChangeMembersRequest {
   clusterId: string;
   /** What the follower has applied. If the members have changed since, the message or a copy of it is refused. */
@@ -314,6 +351,270 @@ export interface PartResponse {
   /** What the hash is of; absent: it is not here. */
   data?: Uint8Array | undefined;
 }
+
+function createBaseInquireRequest(): InquireRequest {
+  return {
+    name: "",
+    peerUrls: [],
+    uid: "",
+    nodeId: "",
+    applies: false,
+    nonce: new Uint8Array(0),
+    proof: new Uint8Array(0),
+  };
+}
+
+export const InquireRequest: MessageFns<InquireRequest> = {
+  encode(message: InquireRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    for (const v of message.peerUrls) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.uid !== "") {
+      writer.uint32(26).string(message.uid);
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(34).string(message.nodeId);
+    }
+    if (message.applies !== false) {
+      writer.uint32(40).bool(message.applies);
+    }
+    if (message.nonce.length !== 0) {
+      writer.uint32(50).bytes(message.nonce);
+    }
+    if (message.proof.length !== 0) {
+      writer.uint32(58).bytes(message.proof);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): InquireRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseInquireRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.peerUrls.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.uid = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.applies = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.nonce = reader.bytes();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.proof = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseInquireResponse(): InquireResponse {
+  return {
+    name: "",
+    clusterId: "",
+    plan: "",
+    leaderEndpoint: "",
+    isNameConnected: false,
+    isInitialDirectory: false,
+    wasRemoved: false,
+    admitted: undefined,
+    proof: new Uint8Array(0),
+  };
+}
+
+export const InquireResponse: MessageFns<InquireResponse> = {
+  encode(message: InquireResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.clusterId !== "") {
+      writer.uint32(18).string(message.clusterId);
+    }
+    if (message.plan !== "") {
+      writer.uint32(26).string(message.plan);
+    }
+    if (message.leaderEndpoint !== "") {
+      writer.uint32(34).string(message.leaderEndpoint);
+    }
+    if (message.isNameConnected !== false) {
+      writer.uint32(40).bool(message.isNameConnected);
+    }
+    if (message.isInitialDirectory !== false) {
+      writer.uint32(48).bool(message.isInitialDirectory);
+    }
+    if (message.wasRemoved !== false) {
+      writer.uint32(56).bool(message.wasRemoved);
+    }
+    if (message.admitted !== undefined) {
+      JoinResponse.encode(message.admitted, writer.uint32(66).fork()).join();
+    }
+    if (message.proof.length !== 0) {
+      writer.uint32(74).bytes(message.proof);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): InquireResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseInquireResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.plan = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.leaderEndpoint = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.isNameConnected = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.isInitialDirectory = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.wasRemoved = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.admitted = JoinResponse.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.proof = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
 
 function createBaseChangeMembersRequest(): ChangeMembersRequest {
   return {
@@ -2526,6 +2827,15 @@ export const PeerDefinition = {
       requestType: ChangeMembersRequest as typeof ChangeMembersRequest,
       requestStream: false,
       responseType: ChangeMembersResponse as typeof ChangeMembersResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** A node that joins by itself asks for the cluster, or to be admitted. Nodes that wait answer, too. */
+    inquire: {
+      name: "Inquire",
+      requestType: InquireRequest as typeof InquireRequest,
+      requestStream: false,
+      responseType: InquireResponse as typeof InquireResponse,
       responseStream: false,
       options: {},
     },

@@ -1,0 +1,40 @@
+/** `scale`: tells a cluster whose nodes join by themselves which members it should have. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Client } from '../../client/client.js'
+import { ClientError } from '../../client/errors.js'
+import { usageError } from '../errors.js'
+import { note, print } from '../output.js'
+import { type ClientFlags, withClient } from '../session.js'
+
+const PAUSE_MS = 500
+const PASSING: readonly ClientError['kind'][] = ['NoLeader', 'Unavailable', 'Indeterminate']
+
+export async function scale(given: readonly string[], flags: ClientFlags): Promise<void> {
+  const names = given.flatMap((one) => one.split(',')).flatMap((one) => one.trim() || [])
+  const text = names.join()
+  const isSize = /^[\d.+-]*$/.test(text)
+  if (isSize && !/^[1-9]\d{0,8}$/.test(text))
+    throw usageError(`expected a number of members from 1, or their names, got "${text}"`)
+  const { wanted, missing } = await withClient(flags, (client) =>
+    untilDone(client, isSize ? Number(text) : names, flags.commandTimeout),
+  )
+  print(`Wanted members: ${wanted.join(', ')}`)
+  if (missing.length > 0) print(`These join as soon as they run: ${missing.join(', ')}`)
+  if (wanted.length % 2 === 0)
+    note(`${wanted.length} members survive no more failures than ${wanted.length - 1}`)
+}
+
+/** A job may run this while the nodes still start. Repeating it does no harm. */
+async function untilDone(
+  client: Client,
+  wanted: number | readonly string[],
+  timeoutMs: number,
+): ReturnType<Client['scale']> {
+  for (const until = performance.now() + timeoutMs; ; await sleep(PAUSE_MS))
+    try {
+      return await client.scale(wanted, { timeoutMs: Math.max(1, until - performance.now()) })
+    } catch (error) {
+      const mayPass = error instanceof ClientError && PASSING.includes(error.kind)
+      if (!mayPass || performance.now() + 2 * PAUSE_MS >= until) throw error
+    }
+}

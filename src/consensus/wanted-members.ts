@@ -1,0 +1,35 @@
+/**
+ * The changes of a cluster whose nodes join by themselves (the feature `autoJoin`). Such a node has
+ * only its name, so the configuration lists the names that are wanted.
+ */
+import type { Configuration, Member } from './contract.js'
+
+/** A node without data that asks to become a member. */
+export interface Applicant {
+  readonly name: string
+  readonly peerUrls: readonly string[]
+  /** Of its new data directory. */
+  readonly uid: string
+}
+
+export function nameOf({ id, details }: Member): string {
+  return details?.name ?? id
+}
+
+/** Returns the members of the applicant's name, and one that an operator has added for its address. */
+export function predecessorsOf(c: Configuration, { name, peerUrls }: Applicant): Member[] {
+  const isReserved = ({ uid, details }: Member) =>
+    uid === '' && details?.name === '' && details.peerUrls.some((url) => peerUrls.includes(url))
+  return c.members.filter((member) => nameOf(member) === name || isReserved(member))
+}
+
+export function isWanted(c: Configuration, applicant: Applicant): boolean {
+  return (c.wanted?.includes(applicant.name) ?? true) || predecessorsOf(c, applicant).length > 0
+}
+
+/** Returns the wanted names once this member is removed. It may leave a successor or a predecessor. */
+export function wantedWithout(c: Configuration, removed: Member): string[] {
+  const listed = (c.wanted ?? []).filter((name) => name !== nameOf(removed))
+  const staying = c.members.filter(({ id }) => id !== removed.id).map(nameOf)
+  return [...new Set([...listed, ...staying])].filter((name) => name !== '').sort()
+}

@@ -1,0 +1,95 @@
+/** A member's answers to nodes that join by themselves. The leader admits them. */
+import { EMPTY } from '../../base/bytes.js'
+import type { Configuration } from '../../consensus/contract.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { ChangeRefusal } from '../../consensus/member-change.js'
+import { type Applicant, isWanted, predecessorsOf } from '../../consensus/wanted-members.js'
+import type { InquireRequest } from '../../gen/quorate/peer/v1/peer.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import type { Route } from '../../rpc/types.js'
+import { requirePeerUrls } from '../../server/etcd/member-changes.js'
+import { carryOut } from '../members/changes.js'
+import { UID } from '../members/joining.js'
+import { endpointsOf } from '../members/known.js'
+import type { RaftNode } from '../protocols/raft-membership.js'
+import { ADMISSION_MS_MAX, type Answer, inquiryRoute, NO_CLUSTER, planOf } from './inquiry.js'
+
+/** Time for an admitted node to connect. Two processes of one name would otherwise oust each other. */
+const ARRIVAL_MS = 5_000
+
+const BUSY = 'the members cannot be changed now'
+const IS_THERE = 'another member of this name has answered a moment ago'
+const UNWANTED = 'the cluster does not want a member of this name. `quorate scale` changes that'
+const WHY: { readonly [K in ChangeRefusal]?: string } = {
+  'joined-before': IS_THERE,
+  'not-found': UNWANTED,
+  'not-enabled': 'every member has to run 0.4.0 or later',
+  'address-taken': 'a member of another name has this address. Remove it, or use another address',
+  'no-quorum': 'it does not reach a majority of the members',
+  'too-long': 'the names and addresses of the members are too long together',
+}
+
+export function admissionRoute(node: RaftNode): Route {
+  const arriving = new Set<NodeId>()
+  const { config, members, dataDir } = node
+  return inquiryRoute(config, members.nameOf(node.name), async (request) => {
+    const isForming = !dataDir.identity.formed && config.remembered === undefined
+    if (isForming) return { ...NO_CLUSTER, plan: planOf(config) }
+    const known = { ...NO_CLUSTER, clusterId: members.clusterId }
+    const configuration = node.replica.core?.configuration
+    if (configuration === undefined) return known
+    if (!request.applies || !node.replica.leads)
+      return { ...known, ...factsAbout(request, node, configuration) }
+    const nodeId = await admit(request, node, configuration, arriving)
+    const admitted = { ...members.cluster(), nodeId, members: [...members.list], proof: EMPTY }
+    return { ...known, admitted }
+  })
+}
+
+function factsAbout(
+  request: InquireRequest,
+  { members, replica }: RaftNode,
+  configuration: Configuration,
+): Partial<Answer> {
+  const { name, uid, nodeId } = request
+  return {
+    leaderEndpoint: endpointsOf(members.list, '').get(replica.leader ?? '') ?? '',
+    isNameConnected: members.list.some((one) => one.name === name && members.isConnected(one.id)),
+    isInitialDirectory: configuration.members.some(
+      (one) => one.id === name && one.uid === uid && one.details === undefined,
+    ),
+    wasRemoved: nodeId !== '' && members.wasRemoved(nodeId),
+  }
+}
+
+/** Resolves with the id of the new member once a majority has it. Throws RpcError. */
+async function admit(
+  { name, peerUrls, uid }: Applicant,
+  node: RaftNode,
+  configuration: Configuration,
+  arriving: Set<NodeId>,
+): Promise<NodeId> {
+  const { members, life, log } = node
+  const applicant = { name, peerUrls, uid }
+  requirePeerUrls(peerUrls)
+  if (!UID.test(uid)) throw new RpcError(Code.INVALID_ARGUMENT, 'the uid is malformed')
+  if (members.isChanging) throw refused(BUSY)
+  const before = predecessorsOf(configuration, applicant)
+  // The answer to its last request was lost.
+  const own = before.find((one) => one.uid === uid && configuration.learners.includes(one.id))
+  if (own !== undefined) return own.id
+  if (!isWanted(configuration, applicant)) throw refused(UNWANTED)
+  if (before.some(({ id }) => members.isConnected(id) || arriving.has(id))) throw refused(IS_THERE)
+  const outcome = await carryOut(node, { type: 'Admit', ...applicant }, ADMISSION_MS_MAX)
+  if (outcome.type !== 'Changed')
+    throw refused((outcome.type === 'Refused' && WHY[outcome.refusal]) || BUSY)
+  const { id } = outcome
+  arriving.add(id)
+  life.clock.after(ARRIVAL_MS, () => arriving.delete(id))
+  log.info({ name, id, replaces: before.map((one) => one.id) }, 'admitted a node as a new member')
+  return id
+}
+
+function refused(why: string): RpcError {
+  return new RpcError(Code.FAILED_PRECONDITION, why)
+}

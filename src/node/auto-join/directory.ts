@@ -1,0 +1,63 @@
+/** The data directory of a node that joins by itself. Nothing in it is ever deleted. */
+import { join } from 'node:path'
+import type { Log } from '../../base/log.js'
+import { addedAt } from '../../consensus/ids.js'
+import type { JoinResponse } from '../../gen/quorate/peer/v1/peer.js'
+import { diskFailed } from '../../replica/errors.js'
+import { type DataDirIdentity, IDENTITY_FILE, readIdentity } from '../data/data-dir.js'
+import { setAside } from '../data/set-aside.js'
+import type { Disk } from '../host/disk.js'
+import { onDisk } from '../host/small-file.js'
+import { UID_FILE } from '../members/joining.js'
+import { readMembers, writeMembers } from '../members/known.js'
+import { isOwnName, LOCKS } from '../restore/own-files.js'
+
+const RESTORING = 'restoring'
+
+export type Contents =
+  /** The node starts as usual. */
+  | { readonly type: 'Member' }
+  | { readonly type: 'Empty' }
+  /** Its first start was interrupted before it could vote. */
+  | { readonly type: 'Unformed'; readonly identity: DataDirIdentity }
+  /** Its member was removed, or it is an outdated copy. */
+  | { readonly type: 'Former'; readonly identity: DataDirIdentity }
+
+/** Throws NodeError if the directory is damaged. */
+export async function contentsOf(dataDir: string, disk: Disk): Promise<Contents> {
+  const has = (name: string) => disk.exists(join(dataDir, name))
+  if ((await has(RESTORING)) && !(await has(IDENTITY_FILE))) return { type: 'Empty' }
+  const identity = await readIdentity(disk, dataDir)
+  if (identity?.refused !== undefined) return { type: 'Former', identity }
+  const id = identity?.nodeId ?? (await readMembers(dataDir, disk))?.nodeId
+  if (identity?.formed === true || (id !== undefined && addedAt(id) > 1)) return { type: 'Member' }
+  return identity === null ? { type: 'Empty' } : { type: 'Unformed', identity }
+}
+
+/**
+ * Moves a node's files into `former-UID`. The directory itself stays, as it may be a mount point. The
+ * files that say what the others are move last, so an interrupted move is taken up again.
+ */
+export function moveAside(dataDir: string, uid: string, disk: Disk, log: Log): Promise<void> {
+  return onDisk(dataDir, async () => {
+    const rank = (name: string) => [RESTORING, IDENTITY_FILE].indexOf(name)
+    const names = (await disk.list(dataDir))
+      .filter((name) => isOwnName(name) && !LOCKS.includes(name))
+      .sort((a, b) => rank(a) - rank(b))
+    if (names.length === 0) return
+    const folder = await setAside(dataDir, uid, names, disk)
+    log.warn({ folder }, 'moved the files of a former member aside: delete them to free the space')
+  })
+}
+
+/** From the second write on, the directory is that of the new member. Throws NodeError. */
+export async function bindTo(
+  dataDir: string,
+  uid: string,
+  { proof: _, ...admitted }: JoinResponse,
+  disk: Disk,
+): Promise<void> {
+  await onDisk(dataDir, () => disk.replace(join(dataDir, UID_FILE), uid))
+  if (!(await writeMembers(dataDir, admitted, disk)))
+    throw diskFailed(`${dataDir}: no space left on the disk`)
+}

@@ -1,0 +1,172 @@
+/**
+ * The start of a node that joins by itself (docs/auto-join.md). Unless it has a member's data, it asks
+ * its peers until a leader admits it or all of them agree to begin a cluster. Afterwards it starts
+ * like any other node.
+ */
+import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Log } from '../../base/log.js'
+import type { JoinResponse } from '../../gen/quorate/peer/v1/peer.js'
+import type { StateMachine } from '../../machine/state-machine.js'
+import { dataRefused } from '../../replica/errors.js'
+import { COMMUNICATOR_LIMITS } from '../../rpc/communicator/types.js'
+import type { NodeConfig } from '../config.js'
+import { clusterOf } from '../data/data-dir.js'
+import { requireNoEtcdData } from '../data/etcd-directory.js'
+import type { Host } from '../host/host.js'
+import { onDisk } from '../host/small-file.js'
+import { openTls } from '../ports/tls.js'
+import { bindTo, type Contents, contentsOf, moveAside } from './directory.js'
+import { configuredPeers, Inquirer, plannedClusterId, planOf } from './inquiry.js'
+import { nextStep } from './next-step.js'
+import { type Evidence, WaitingRoom } from './waiting-room.js'
+
+const PAUSE_MS = 500
+/** Within this time each member of a cluster calls an address that it cannot reach. */
+const LISTEN_MS = COMMUNICATOR_LIMITS.backoffMsMax + 1_000
+/** A shorter wait is usual: for the other nodes to start, or for an election. */
+const FIRST_WARNING_MS = 10_000
+const WARNING_MS = 60_000
+
+interface Parts {
+  readonly host: Host
+  readonly log: Log
+  readonly machine?: StateMachine
+  readonly signal?: AbortSignal | undefined
+  readonly onWaiting?: (why: string) => void
+}
+
+/** Resolves when the node can start from its directory. Throws NodeError, or the reason of the signal. */
+export async function findCluster(config: NodeConfig, parts: Parts): Promise<void> {
+  const { dataDir } = config
+  const { disk } = parts.host
+  await onDisk(dataDir, () => disk.makeDirectory(dataDir))
+  const lock = await disk.lock(dataDir)
+  try {
+    const contents = await contentsOf(dataDir, disk)
+    if (contents.type === 'Member') return
+    if (config.forcesNewCluster === true)
+      throw dataRefused(`--force-new-cluster: ${dataDir} does not have the data of a member`)
+    await new Search(config, contents, parts).run()
+  } finally {
+    await lock.release()
+  }
+}
+
+class Search {
+  readonly #config: NodeConfig
+  readonly #contents: Contents
+  readonly #parts: Parts
+  readonly #room: WaitingRoom
+  /** It is on no disk before the admission, so no member can have voted with it. */
+  readonly #uid = randomBytes(16).toString('hex')
+  #warnAt = performance.now() + FIRST_WARNING_MS
+
+  constructor(config: NodeConfig, contents: Contents, parts: Parts) {
+    this.#config = config
+    this.#contents = contents
+    this.#parts = parts
+    this.#room = new WaitingRoom(config, evidenceIn(contents))
+  }
+
+  async run(): Promise<void> {
+    const { host, log, signal } = this.#parts
+    const tls = openTls(this.#config, log)
+    const way = { network: host.network, ...(tls.toPeers === null ? {} : { tls: tls.toPeers }) }
+    const peers = new Inquirer(this.#config, this.#config.name, way)
+    try {
+      await this.#room.open(tls, host, log)
+      for (const listensUntil = performance.now() + LISTEN_MS; ; await sleep(PAUSE_MS)) {
+        signal?.throwIfAborted()
+        const why = await this.#attempt(peers, performance.now() >= listensUntil)
+        if (why === null) return
+        this.#report(`waiting to join: ${why}`)
+      }
+    } finally {
+      await this.#room.close()
+    }
+  }
+
+  /** The directory of an interrupted first start, if the settings still describe that cluster. */
+  get #forming(): { readonly clusterId: string; readonly uid: string } | null {
+    if (this.#contents.type !== 'Unformed' || this.#config.restore !== undefined) return null
+    const { identity } = this.#contents
+    return identity.clusterId === plannedClusterId(this.#config) ? identity : null
+  }
+
+  /** Resolves with why the node has to wait, or with null if it can start. */
+  async #attempt(peers: Inquirer, hasListened: boolean): Promise<string | null> {
+    const survey = await peers.survey({ uid: this.#forming?.uid ?? '' })
+    this.#parts.signal?.throwIfAborted()
+    const own = {
+      name: this.#config.name,
+      plan: planOf(this.#config),
+      evidence: this.#room.evidence?.text ?? null,
+      forming: this.#forming?.clusterId ?? null,
+    }
+    const step = nextStep(own, survey)
+    switch (step.type) {
+      case 'Wait':
+        return step.why
+      case 'Resume':
+        return null
+      case 'Bootstrap':
+        return hasListened ? await this.#bootstrap() : 'listening for members of an earlier cluster'
+      case 'Apply': {
+        const answer = await peers.ask(step.leader, { uid: this.#uid, applies: true })
+        if (typeof answer === 'string') return `the leader at ${step.leader}: ${answer}`
+        if (answer.admitted === undefined) return `${answer.name} does not lead any more`
+        await this.#join(answer.admitted)
+        return null
+      }
+    }
+  }
+
+  async #join(admitted: JoinResponse): Promise<void> {
+    const { host, log } = this.#parts
+    await this.#moveAside()
+    await bindTo(this.#config.dataDir, this.#uid, admitted, host.disk)
+    log.info({ id: admitted.nodeId }, 'admitted as a new member')
+  }
+
+  /**
+   * Only one member restores, and the others join it. If each did, a member that lost its disk could
+   * restore the same directory once more, and vote twice.
+   */
+  async #bootstrap(): Promise<string | null> {
+    const config = this.#config
+    const { restore } = config
+    const [first] = configuredPeers(config)
+      .map(({ name }) => name)
+      .sort()
+    if (restore !== undefined && first !== config.name) return `${first} restores the backup`
+    await requireNoEtcdData(config, this.#parts.host.disk)
+    if (this.#contents.type === 'Unformed' && this.#forming === null) await this.#moveAside()
+    if (restore === undefined) return null
+    this.#report(`restoring ${restore.path}`)
+    const { restoreFirstMember } = await import('../restore/at-start.js')
+    await restoreFirstMember(restore, config, this.#parts)
+    return null
+  }
+
+  #moveAside(): Promise<void> {
+    const uid = 'identity' in this.#contents ? this.#contents.identity.uid : this.#uid
+    return moveAside(this.#config.dataDir, uid, this.#parts.host.disk, this.#parts.log)
+  }
+
+  #report(why: string): void {
+    const { log, onWaiting } = this.#parts
+    const isDue = performance.now() >= this.#warnAt
+    if (isDue) {
+      this.#warnAt = performance.now() + WARNING_MS
+      log.warn({}, why)
+      onWaiting?.(why)
+    } else if (why !== this.#room.why) log.info({}, why)
+    this.#room.why = why
+  }
+}
+
+function evidenceIn(contents: Contents): Evidence | null {
+  if (contents.type !== 'Former') return null
+  return { clusterId: clusterOf(contents.identity), text: 'this node was a member of a cluster' }
+}

@@ -1,0 +1,153 @@
+/** Both ends of the call with which a node asks its peers for their cluster, and to be admitted. */
+import { randomBytes } from 'node:crypto'
+import { concat, EMPTY } from '../../base/bytes.js'
+import { isNodeId } from '../../consensus/ids.js'
+import { claimOf } from '../../crypto/certificate-names.js'
+import { clusterIdOf } from '../../crypto/cluster-id.js'
+import { digest } from '../../crypto/hashing.js'
+import { InquireRequest, InquireResponse } from '../../gen/quorate/peer/v1/peer.js'
+import { type ConnectOptions, connect } from '../../rpc/channel.js'
+import { peer } from '../../rpc/services.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import { type CallContext, type Route, unary } from '../../rpc/types.js'
+import type { NodeConfig } from '../config.js'
+import { CallProof, standingOf } from '../members/call-proof.js'
+import { endpointsOf, type KnownMember, urlsOf } from '../members/known.js'
+
+const PURPOSE = 'quorate: a node joins by itself'
+const NONCE_BYTES = 16
+const INQUIRY_MS_MAX = 2_000
+export const ADMISSION_MS_MAX = 5_000
+
+export type Question = Partial<Pick<InquireRequest, 'uid' | 'nodeId' | 'applies'>>
+export type Answer = Omit<InquireResponse, 'name' | 'proof'>
+
+/** One round of questions to the configured peers. */
+export interface Survey {
+  readonly answers: readonly InquireResponse[]
+  /** A text for each peer that gave no valid answer. */
+  readonly problems: readonly string[]
+}
+
+export const NO_CLUSTER: Answer = {
+  clusterId: '',
+  plan: '',
+  leaderEndpoint: '',
+  isNameConnected: false,
+  isInitialDirectory: false,
+  wasRemoved: false,
+  admitted: undefined,
+}
+
+/** The nodes that this one is configured with, including itself. */
+export function configuredPeers({ autoJoin }: NodeConfig): KnownMember[] {
+  return (autoJoin?.peers ?? []).map((one) => ({
+    id: one.name,
+    name: one.name,
+    peerUrls: urlsOf(one),
+    isLearner: false,
+    hasJoined: true,
+  }))
+}
+
+/** The id of the cluster that the configured peers would form. */
+export function plannedClusterId(config: NodeConfig): string {
+  const names = configuredPeers(config).map(({ name }) => name)
+  return clusterIdOf(config.clusterToken, names)
+}
+
+/** Names the new cluster that this node may begin. Empty if it may begin none. */
+export function planOf(config: NodeConfig): string {
+  if (config.autoJoin?.bootstraps !== true) return ''
+  return `${config.restore === undefined ? 'form' : 'restore'} ${plannedClusterId(config)}`
+}
+
+export class Inquirer {
+  readonly #config: NodeConfig
+  readonly #name: string
+  readonly #way: ConnectOptions
+  readonly #proof: CallProof
+
+  constructor(config: NodeConfig, name: string, way: ConnectOptions) {
+    this.#config = config
+    this.#name = name
+    this.#way = way
+    this.#proof = new CallProof(config.peerAuth.secret, PURPOSE)
+  }
+
+  async survey(question: Question): Promise<Survey> {
+    const others = endpointsOf(configuredPeers(this.#config), this.#name)
+    const results = await Promise.all(
+      [...others].map(async ([name, endpoint]) => {
+        const answer = await this.ask(endpoint, question)
+        if (typeof answer === 'string') return `${name}: ${answer}`
+        // An outdated DNS record must not let one node speak for another.
+        return answer.name === name ? answer : `${name}: ${answer.name} answers at its address`
+      }),
+    )
+    return {
+      answers: results.filter((one) => typeof one !== 'string'),
+      problems: results.filter((one) => typeof one === 'string'),
+    }
+  }
+
+  /** Resolves with the answer, or with why there is none. */
+  async ask(endpoint: string, question: Question): Promise<InquireResponse | string> {
+    const { uid = '', nodeId = '', applies = false } = question
+    const name = this.#name
+    const peerUrls = configuredPeers(this.#config).find((one) => one.name === name)?.peerUrls ?? []
+    const nonce = randomBytes(NONCE_BYTES)
+    const said = { name, peerUrls, uid, nodeId, applies, nonce, proof: EMPTY }
+    const request = { ...said, proof: this.#proof.of(requestBytes(said)) }
+    const timeoutMs = INQUIRY_MS_MAX + (applies ? ADMISSION_MS_MAX : 0)
+    const channel = connect(endpoint, {}, this.#way)
+    try {
+      const answer = await channel.unary(peer.inquire, request, { timeoutMs })
+      const isGood = this.#proof.isGood(responseBytes(request, answer), answer.proof)
+      return isGood ? answer : 'it has another --cluster-secret-file'
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error
+      return error.code === Code.UNIMPLEMENTED ? 'it runs without --auto-join' : error.message
+    } finally {
+      channel.close()
+    }
+  }
+}
+
+/** `answer` gets only the requests of callers that could be members. It may throw RpcError. */
+export function inquiryRoute(
+  config: NodeConfig,
+  name: string,
+  answer: (request: InquireRequest) => Answer | Promise<Answer>,
+): Route {
+  const proof = new CallProof(config.peerAuth.secret, PURPOSE)
+  return unary(peer.inquire, async (request, call) => {
+    if (!proof.isGood(requestBytes(request), request.proof))
+      throw new RpcError(Code.PERMISSION_DENIED, 'it has another --cluster-secret-file')
+    if (!isNodeId(request.name)) throw new RpcError(Code.INVALID_ARGUMENT, 'the name is invalid')
+    if (!isCertified(config, request.name, call))
+      throw new RpcError(
+        Code.PERMISSION_DENIED,
+        `it does not accept this certificate for a member ${request.name}`,
+      )
+    const response = { ...(await answer(request)), name, proof: EMPTY }
+    return { ...response, proof: proof.of(responseBytes(request, response)) }
+  })
+}
+
+/** Without a secret the certificate is the only proof, and the same authority may sign for clients. */
+function isCertified(config: NodeConfig, name: string, { certificate }: CallContext): boolean {
+  const holder = { role: 'member', cluster: config.clusterToken, name } as const
+  if (claimOf(certificate?.subjectAltName, holder) === 'foreign') return false
+  const named = { id: name, name, peerUrls: [], isLearner: false, hasJoined: false }
+  const members = [...configuredPeers(config), named]
+  return standingOf({ certificate, isSealed: true }, config, members) === 'member'
+}
+
+function requestBytes(request: InquireRequest): Uint8Array {
+  return InquireRequest.encode({ ...request, proof: EMPTY }).finish()
+}
+
+function responseBytes({ nonce }: InquireRequest, response: InquireResponse): Uint8Array {
+  return concat([digest(nonce), InquireResponse.encode({ ...response, proof: EMPTY }).finish()])
+}

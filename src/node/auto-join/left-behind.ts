@@ -1,0 +1,42 @@
+/**
+ * A node without a leader asks its configured peers whether the cluster has gone on without it. Its
+ * own connections may never tell:
+ * 1. E is down when the cluster shrinks to A, B and C. Later each of these loses its disk in turn.
+ * 2. E starts. It calls three ids that no longer exist, and nobody calls E.
+ */
+import type { InquireResponse } from '../../gen/quorate/peer/v1/peer.js'
+import type { RaftNode } from '../protocols/raft-membership.js'
+import { Inquirer } from './inquiry.js'
+
+const LOOK_MS = 3_000
+
+export function watchForRemoval(node: RaftNode): void {
+  const { config, dataDir, members, replica, status, life } = node
+  const name = members.nameOf(node.name)
+  const peers = new Inquirer(config, name, members.toPeers)
+  const judge = (answers: readonly InquireResponse[]): void => {
+    const isOwn = ({ clusterId }: InquireResponse) => clusterId === members.clusterId
+    const led = answers.filter(({ leaderEndpoint }) => leaderEndpoint !== '')
+    const isForming = !dataDir.identity.formed && config.remembered === undefined
+    const isOut = isForming
+      ? led.some(({ isInitialDirectory }) => !isInitialDirectory)
+      : answers.some((one) => isOwn(one) && one.wasRemoved)
+    if (isOut) return members.heardRemoved()
+    const other = led.find((one) => !isOwn(one))
+    status.warn('cluster', other === undefined ? null : ofAnotherCluster(other.name, dataDir.path))
+  }
+  const look = async (): Promise<void> => {
+    if (life.hasEnded) return
+    const question = { nodeId: node.name, uid: dataDir.identity.uid }
+    const survey = replica.leader === null ? await peers.survey(question) : null
+    if (life.hasEnded) return
+    judge(survey?.answers ?? [])
+    lookLater()
+  }
+  const lookLater = (): void => life.clock.after(LOOK_MS, () => void look().catch(life.fail))
+  lookLater()
+}
+
+function ofAnotherCluster(peer: string, dataDir: string): string {
+  return `${peer} belongs to another cluster, as after a restore. ${dataDir} may have writes that it lacks: to join it, stop this node and move the directory away`
+}

@@ -1,0 +1,63 @@
+/** What a node without a member's data does with the answers of its peers. */
+import type { Survey } from './inquiry.js'
+
+export type Step =
+  /** Ask this leader to be admitted. */
+  | { readonly type: 'Apply'; readonly leader: string }
+  /** Begin a new cluster. */
+  | { readonly type: 'Bootstrap' }
+  /** The cluster has just formed with this directory: finish the first start. */
+  | { readonly type: 'Resume' }
+  | { readonly type: 'Wait'; readonly why: string }
+
+export interface Own {
+  readonly name: string
+  /** As `planOf` returns it. */
+  readonly plan: string
+  /** Why this node itself knows that there is a cluster, or null. */
+  readonly evidence: string | null
+  /** The cluster that this directory was about to form, or null. */
+  readonly forming: string | null
+}
+
+const IF_LOST =
+  'Bring the missing members back with their data. If a majority is lost for good, restore a backup, or start one survivor with --force-new-cluster (docs/auto-join.md#without-a-majority)'
+
+export function nextStep(own: Own, survey: Survey): Step {
+  const knowing = survey.answers.filter(({ clusterId }) => clusterId !== '')
+  if (knowing.length === 0) return withoutCluster(own, survey)
+  if (knowing.some((one) => one.isInitialDirectory && one.clusterId === own.forming))
+    return { type: 'Resume' }
+  const witness = knowing.find(({ isNameConnected }) => isNameConnected)
+  if (witness !== undefined)
+    return wait(
+      `another member named ${own.name} is connected to ${witness.name}. Stop that process, or give this one another --name`,
+    )
+  const leader = knowing.find(({ leaderEndpoint }) => leaderEndpoint !== '')?.leaderEndpoint
+  if (leader !== undefined) return { type: 'Apply', leader }
+  const names = knowing.map(({ name }) => name).join(', ')
+  return wait(`the cluster of ${names} has no leader. ${IF_LOST}`)
+}
+
+/**
+ * A majority of the peers is not enough for a new cluster:
+ * 1. A, B and C hold the data. A and B lose their disks, and C restarts.
+ * 2. A and B know no cluster. If they formed one, clients would find their keys deleted.
+ */
+function withoutCluster({ plan, evidence }: Own, { answers, problems }: Survey): Step {
+  if (evidence !== null) return wait(`${evidence}, but no configured peer reports it. ${IF_LOST}`)
+  if (problems.length > 0) return wait(`not every peer answers (${problems.join('; ')})`)
+  if (plan === '')
+    return wait(
+      'no peer knows a cluster. For a first installation, or to restore a backup, start all of them with --bootstrap',
+    )
+  const others = answers.filter((one) => one.plan !== plan).map(({ name }) => name)
+  if (others.length === 0) return { type: 'Bootstrap' }
+  return wait(
+    `a new cluster needs the same --bootstrap, --restore-from, --initial-cluster and --initial-cluster-token on ${others.join(', ')}`,
+  )
+}
+
+function wait(why: string): Step {
+  return { type: 'Wait', why }
+}

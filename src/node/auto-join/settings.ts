@@ -1,0 +1,36 @@
+/** The settings of a node that joins by itself, for `serve` and `createNode`. */
+import { resolve } from 'node:path'
+import { NodeError, USAGE } from '../../replica/errors.js'
+import type { NodeConfig } from '../config.js'
+
+interface Given {
+  readonly autoJoin?: boolean | undefined
+  readonly bootstrap?: boolean | undefined
+  readonly restoreFrom?: string | undefined
+  readonly restoreBumpRevision?: number | undefined
+}
+
+/** Throws NodeError. */
+export function withAutoJoin(plain: NodeConfig, given: Given): NodeConfig {
+  const { autoJoin, bootstrap, restoreFrom, restoreBumpRevision: bumpRevision = 0 } = given
+  const restore = restoreFrom ? { restore: { path: resolve(restoreFrom), bumpRevision } } : {}
+  const config = { ...plain, ...restore }
+  if (autoJoin !== true) {
+    if (bootstrap === true) throw new NodeError(USAGE, '--bootstrap: it needs --auto-join')
+    return config
+  }
+  if (config.protocol !== 'raft')
+    throw new NodeError(USAGE, '--auto-join: only for Raft; PBFT replicas sign for each new one')
+  if (config.peerAuth.secret === null && !verifiesPeers(config))
+    throw new NodeError(
+      USAGE,
+      '--auto-join: anybody could become a member; add --cluster-secret-file, or TLS between the members with --peer-trusted-ca-file',
+    )
+  const own = { peers: config.initialCluster, bootstraps: bootstrap === true }
+  return { ...config, autoJoin: own, firstStart: 'all', joins: config.joinToken !== undefined }
+}
+
+function verifiesPeers({ peerTls, initialCluster }: NodeConfig): boolean {
+  if (peerTls?.clientAuth !== true || peerTls.skipVerify) return false
+  return initialCluster.every(({ address }) => address.secure === true)
+}
