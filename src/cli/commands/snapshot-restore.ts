@@ -42,7 +42,12 @@ export async function restore(
   const { values, warnings } = valuesOf(new Map(used))
   for (const warning of warnings) complain(warning)
   const target = await targetOf(values)
-  const state = await restoreMember(path, target, { skipHashCheck, bumpRevision, warn: complain })
+  const state = await restoreMember(path, target, {
+    skipHashCheck,
+    bumpRevision,
+    warn: complain,
+    chosen: (file) => note(`the newest backup is ${file}`),
+  })
   // Scripts wait for this line of etcdutl.
   for (const name of target.members) note(`added member ${name}`)
   const done = `Restored ${target.owner.nodeId} in ${target.dataDir}`

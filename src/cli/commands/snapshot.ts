@@ -1,40 +1,16 @@
-/** `snapshot save` and `status`: backups of Quorate with any machine, or of etcd. */
-
-import { resolve } from 'node:path'
+/** `snapshot status`: verifies a backup of Quorate with any machine, or of etcd. */
 import { type BackupFile, BoltReader } from '../../machine/backup/bolt-reader.js'
 import { importMachine } from '../../machine/backup/own-machine.js'
 import { summaryOf } from '../../machine/backup/summary.js'
 import { openBackup, refused } from '../../node/restore/backup-file.js'
-import { writeBackup } from '../../node/restore/write-backup.js'
-import { complain, lineOf } from '../errors.js'
+import { backupAt } from '../../node/restore/backup-folder.js'
 import { bytesText } from '../format/bytes.js'
 import { type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
-import { print } from '../output.js'
-import { type ClientFlags, endpointsOf, withEtcd } from '../session.js'
+import { note, print } from '../output.js'
 
-/** Uses the first endpoint that answers. */
-export async function save(file: string, flags: ClientFlags): Promise<void> {
-  const path = resolve(file)
-  await withEtcd(flags, async (client) => {
-    const endpoints = endpointsOf(flags)
-    for (const [i, endpoint] of endpoints.entries()) {
-      try {
-        await writeBackup(path, endpoint, client.snapshot(endpoint))
-        print(`Snapshot saved at ${file}`)
-        return
-      } catch (error) {
-        if (i === endpoints.length - 1 || !isClientError(error)) throw error
-        complain(`${lineOf(error)}; asking ${endpoints[i + 1]}`)
-      }
-    }
-  })
-}
-
-function isClientError(error: unknown): boolean {
-  return error instanceof Error && error.name === 'ClientError'
-}
-
-export function status(path: string, flags: WriteOutFlag): void {
+export function status(given: string, flags: WriteOutFlag): void {
+  const path = backupAt(given)
+  if (path !== given) note(`the newest backup is ${path}`)
   const backup = openBackup(path, { skipHashCheck: false, sumNeeded: false })
   try {
     if (!backup.isOfStore) return machineStatus(backup.file, flags)

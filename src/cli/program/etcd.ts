@@ -238,12 +238,19 @@ function addSnapshot(program: Command): void {
     .command('snapshot')
     .description("save, check and restore backups in etcd's format")
   nodesOptions(snapshot.command('save').description("save a member's state to a file"))
-    .argument('<file>')
-    .action(async (file, options) => (await import('../commands/snapshot.js')).save(file, options))
+    .argument('<file>', 'a file, a folder for a dated and verified backup, or - for stdout')
+    .option(
+      '--keep <n>',
+      'in a folder: afterwards delete all but the newest n backups',
+      number('--keep', 1, 100_000),
+    )
+    .action(async (file, options) =>
+      (await import('../commands/snapshot-save.js')).save(file, options),
+    )
   snapshot
     .command('status')
     .description('check a backup and show its contents')
-    .argument('<file>')
+    .argument('<file>', 'a backup, or a folder for its newest one')
     .addOption(writeOutOption())
     .action(async (file, options) =>
       (await import('../commands/snapshot.js')).status(file, options),
@@ -251,7 +258,7 @@ function addSnapshot(program: Command): void {
   const restore = snapshot
     .command('restore')
     .description("create a member's data directory from a backup, also of etcd")
-    .argument('<file>')
+    .argument('<file>', 'a backup, or a folder for its newest one')
   for (const flag of RESTORE_FLAGS) {
     const shown = shownDefault(flag)
     const text = shown === '' ? flag.help : `${flag.help} (default: ${shown})`

@@ -16,6 +16,7 @@ import { warnProgram } from '../embedded/option-check.js'
 import { realDisk } from '../host/disk.js'
 import { initialNames, membersOfFlags } from '../members/known.js'
 import { markOfNewKey } from '../protocols/new-key.js'
+import { backupAt } from './backup-folder.js'
 import { restoreMember } from './restore.js'
 
 /** Throws NodeError. A member that is added later may keep the option, and gets its data from the others. */
@@ -38,8 +39,9 @@ export async function restoreAtStart(
     throw dataRefused(`--restore-from: ${dataDir} has data already; use an empty directory`)
   const members = initialNames(config)
   const owner = { clusterId: clusterIdOf(config.clusterToken, members), nodeId: name, protocol }
+  const file = backupAt(path)
   await restoreMember(
-    path,
+    file,
     { dataDir, members, owner },
     {
       bumpRevision,
@@ -47,7 +49,7 @@ export async function restoreAtStart(
       check: (saved) => requireMachine(saved, machine),
     },
   )
-  log?.info({ path }, 'restored a backup')
+  log?.info({ path: file }, 'restored a backup')
 }
 
 /**

@@ -7,6 +7,7 @@ import type { Store } from '../../machine/kv/store.js'
 import type { MachineIdentity } from '../../machine/state-machine.js'
 import { NodeError, USAGE } from '../../replica/errors.js'
 import { type OpenBackup, openBackup, refused } from './backup-file.js'
+import { backupAt } from './backup-folder.js'
 import { type Target, writeRestored } from './data-dir.js'
 
 interface RestoreOptions {
@@ -14,16 +15,20 @@ interface RestoreOptions {
   /** The store's revision is raised by this, and its history is dropped. */
   readonly bumpRevision?: number
   warn(text: string): void
+  /** Gets the newest backup, if a folder was named. */
+  chosen?(file: string): void
   /** Throws BackupError to refuse the file, before anything is written. */
   check?(saved: MachineIdentity): void
 }
 
-/** Returns what was restored. Throws NodeError. */
+/** `from` is a file, or a folder for its newest backup. Returns what was restored. Throws NodeError. */
 export async function restoreMember(
-  path: string,
+  from: string,
   target: Target,
   options: RestoreOptions,
 ): Promise<Store | MachineBackup> {
+  const path = backupAt(from)
+  if (path !== from) options.chosen?.(path)
   const backup = openBackup(path, {
     skipHashCheck: options.skipHashCheck ?? false,
     sumNeeded: true,

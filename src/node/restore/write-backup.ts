@@ -1,6 +1,6 @@
 /** Writes a backup to a file, and verifies its checksum meanwhile. */
 import { createHash } from 'node:crypto'
-import { type FileHandle, open, rename, rm } from 'node:fs/promises'
+import { open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { dataRefused, diskFailed, NodeError, USAGE } from '../../replica/errors.js'
@@ -8,26 +8,33 @@ import { syncDirectory, syncFile } from '../host/small-file.js'
 
 const SUM_BYTES = 32
 
-type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 
 /**
  * The file gets its final name when it is complete and on disk. An older one is kept until then.
+ * `verify` gets the complete file before that, and throws to refuse it.
  */
-export async function writeBackup(path: string, source: string, pieces: Pieces): Promise<void> {
+export async function writeBackup(
+  path: string,
+  source: string,
+  pieces: Pieces,
+  verify?: (part: string) => void,
+): Promise<void> {
   // Two writers would mix their bytes in one file.
   if (writing.has(path)) throw new NodeError(USAGE, `${path} is being written already`)
   writing.add(path)
-  await write(path, source, pieces).finally(() => writing.delete(path))
+  await write(path, checked(pieces, source), verify).finally(() => writing.delete(path))
 }
 
 const writing = new Set<string>()
 
-async function write(path: string, source: string, pieces: Pieces): Promise<void> {
+async function write(path: string, pieces: Pieces, verify?: (part: string) => void): Promise<void> {
   const part = `${path}.part`
   const file = await onFile(path, () => open(part, 'w', 0o600))
   try {
-    await receive(pieces, { file, path, endpoint: source })
+    for await (const piece of pieces) await onFile(path, () => file.appendFile(piece))
     await onFile(path, () => syncFile(file))
+    verify?.(part)
   } catch (error) {
     await file.close()
     await rm(part, { force: true })
@@ -38,24 +45,17 @@ async function write(path: string, source: string, pieces: Pieces): Promise<void
   await onFile(path, () => syncDirectory(dirname(path)))
 }
 
-/** The last piece is the checksum of the others. */
-async function receive(
-  pieces: Pieces,
-  {
-    file,
-    path,
-    endpoint,
-  }: { readonly file: FileHandle; readonly path: string; readonly endpoint: string },
-): Promise<void> {
+/** Yields the pieces, and throws NodeError unless the last is the checksum of the others. */
+export async function* checked(pieces: Pieces, source: string): AsyncGenerator<Uint8Array> {
   const hash = createHash('sha256')
   let last: Uint8Array = new Uint8Array(0)
   for await (const piece of pieces) {
     hash.update(last)
     last = piece
-    await onFile(path, () => file.appendFile(piece))
+    yield piece
   }
   if (last.length !== SUM_BYTES || Buffer.compare(hash.digest(), last) !== 0)
-    throw dataRefused(`${endpoint}: what arrived is not the whole snapshot`)
+    throw dataRefused(`${source}: what arrived is not the whole snapshot`)
 }
 
 /** Converts errors of the file into NodeError. */

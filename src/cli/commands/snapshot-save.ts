@@ -1,0 +1,93 @@
+/** `snapshot save`: writes a backup to a file, into a folder, or to stdout. */
+import { resolve, sep } from 'node:path'
+import type { ClientError } from '../../client/errors.js'
+import type { EtcdClient } from '../../client/etcd/client.js'
+import { isFolder, saveInFolder } from '../../node/restore/backup-folder.js'
+import { checked, writeBackup } from '../../node/restore/write-backup.js'
+import { CliError, complain, EXIT, exitCodeOf, lineOf, usageError } from '../errors.js'
+import { print } from '../output.js'
+import { type ClientFlags, endpointsOf, withEtcd } from '../session.js'
+
+/** Throws ClientError if the next endpoint may be asked. */
+type Save = (client: EtcdClient, endpoint: string) => Promise<void>
+
+export async function save(
+  path: string,
+  flags: ClientFlags & { readonly keep?: number },
+): Promise<void> {
+  const saveFrom = saverFor(path, flags.keep)
+  await withEtcd(flags, async (client) => {
+    const endpoints = endpointsOf(flags)
+    for (const [i, endpoint] of endpoints.entries()) {
+      try {
+        return await saveFrom(client, endpoint)
+      } catch (error) {
+        if (i === endpoints.length - 1 || !isClientError(error)) throw error
+        complain(`${lineOf(error)}; asking ${endpoints[i + 1]}`)
+      }
+    }
+  })
+}
+
+function saverFor(path: string, keep: number | undefined): Save {
+  if (path !== '-' && isFolder(path)) return toFolder(path, keep)
+  if (keep !== undefined) throw usageError(`--keep needs a folder, and there is none at ${path}`)
+  if (path.endsWith('/') || path.endsWith(sep)) throw usageError(`there is no folder ${path}`)
+  if (path !== '-') return toFile(path)
+  if (process.stdout.isTTY) throw usageError('stdout is a terminal: redirect it, or name a file')
+  return toStdout
+}
+
+function toFolder(folder: string, keep: number | undefined): Save {
+  return async (client, endpoint) => {
+    // After a linearizable read the member has every acknowledged write. One that is cut off would
+    // give the same old state night after night.
+    await client.ping(endpoint).catch((error: unknown) => {
+      complain(`${endpoint} has not confirmed that its state is current`)
+      throw error
+    })
+    const options = { keep, warn: complain }
+    const file = await saveInFolder(folder, endpoint, client.snapshot(endpoint), options)
+    print(`Snapshot saved at ${file}`)
+  }
+}
+
+function toFile(file: string): Save {
+  return async (client, endpoint) => {
+    await writeBackup(resolve(file), endpoint, client.snapshot(endpoint))
+    await warnWithoutLeader(client, endpoint)
+    print(`Snapshot saved at ${file}`)
+  }
+}
+
+async function toStdout(client: EtcdClient, endpoint: string): Promise<void> {
+  // Other commands end with 0 when their reader leaves. Here a failed write has to be an error.
+  process.stdout.removeAllListeners('error').on('error', () => {
+    process.exitCode = EXIT.disk
+  })
+  let hasBegun = false
+  try {
+    for await (const piece of checked(client.snapshot(endpoint), endpoint)) {
+      hasBegun = true
+      const failure = await new Promise((done) => process.stdout.write(piece, done))
+      if (failure) throw new CliError(EXIT.disk, `stdout cannot be written: ${lineOf(failure)}`)
+    }
+  } catch (error) {
+    if (!hasBegun) throw error
+    // Another member's bytes must not follow these.
+    throw new CliError(exitCodeOf(error), `the backup is incomplete: ${lineOf(error)}`)
+  }
+  await warnWithoutLeader(client, endpoint)
+}
+
+async function warnWithoutLeader(client: EtcdClient, endpoint: string): Promise<void> {
+  const hasNone = await client.status(endpoint).then(
+    ({ leader }) => leader === '0',
+    (error: unknown) => isClientError(error) && error.kind === 'NoLeader',
+  )
+  if (hasNone) complain(`${endpoint} has no leader, so the backup may lack acknowledged writes`)
+}
+
+function isClientError(error: unknown): error is ClientError {
+  return error instanceof Error && error.name === 'ClientError'
+}

@@ -1,0 +1,130 @@
+/** A folder of backups that are named by their time. Other files in it are never read or deleted. */
+import { readdirSync, rmSync, statSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { messageOf } from '../../base/error-code.js'
+import { BoltReader } from '../../machine/backup/bolt-reader.js'
+import { importMachine } from '../../machine/backup/own-machine.js'
+import { summaryOf } from '../../machine/backup/summary.js'
+import { dataRefused, diskFailed } from '../../replica/errors.js'
+import { openBackup, refused } from './backup-file.js'
+import { type Pieces, writeBackup } from './write-backup.js'
+
+const NAME = /^quorate-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)\.db$/
+/** A partial file that has not grown for so long has no writer any more. */
+const ABANDONED_MS = 3_600_000
+
+interface SaveOptions {
+  /** The number of backups that stay, the new one among them. Default: all. */
+  readonly keep?: number | undefined
+  warn(text: string): void
+}
+
+export function isFolder(path: string): boolean {
+  try {
+    return statSync(path).isDirectory()
+  } catch {
+    // Opening it as a file reports the cause.
+    return false
+  }
+}
+
+/** Returns a file's path as it is, and for a folder its newest backup. Throws NodeError. */
+export function backupAt(path: string): string {
+  if (!isFolder(path)) return path
+  const newest = backupsIn(path).at(-1)
+  if (newest === undefined)
+    throw dataRefused(
+      `${path} is a folder without a backup named quorate-TIME.db, as \`quorate snapshot save FOLDER\` writes them: name a file`,
+    )
+  return join(path, newest)
+}
+
+/** Returns the new file. Older backups are deleted only after it has been read back. Throws NodeError. */
+export async function saveInFolder(
+  folder: string,
+  source: string,
+  pieces: Pieces,
+  { keep = Number.POSITIVE_INFINITY, warn }: SaveOptions,
+): Promise<string> {
+  removeAbandoned(folder)
+  const older = backupsIn(folder)
+  const path = join(folder, nameAfter(older.at(-1), warn))
+  let position = 0
+  await writeBackup(resolve(path), source, pieces, (part) => {
+    position = verifiedPosition(part)
+  })
+  for (const name of older.toReversed().slice(keep - 1)) {
+    const file = join(folder, name)
+    // A cluster that was set up empty by mistake must not push out the backups of the lost one.
+    const reason = reasonToKeep(file, position)
+    if (reason === null) inFolder(folder, () => rmSync(file, { force: true }))
+    else warn(`${reason}; it stays until you delete it`)
+  }
+  return path
+}
+
+function reasonToKeep(file: string, newPosition: number): string | null {
+  try {
+    if (verifiedPosition(file) <= newPosition) return null
+    return `${file} has a later state than the new backup, so it may be of another cluster`
+  } catch (error) {
+    return messageOf(error)
+  }
+}
+
+/** Reads all of a backup. Returns the store's revision, or the index of another machine. */
+function verifiedPosition(path: string): number {
+  const { file, isOfStore, close } = openBackup(path, { skipHashCheck: false, sumNeeded: true })
+  try {
+    return isOfStore
+      ? summaryOf(new BoltReader(file)).revision
+      : importMachine(file).place.appliedIndex
+  } catch (error) {
+    throw refused(path, error)
+  } finally {
+    close()
+  }
+}
+
+/** The new name comes last even if a clock is wrong, since a restore takes the last one. */
+function nameAfter(newest: string | undefined, warn: SaveOptions['warn']): string {
+  const now = Date.now()
+  const last = newest === undefined ? 0 : timeOf(newest)
+  if (last > now)
+    warn(`${newest} is dated in the future, and so is the new backup: check the clock`)
+  return `quorate-${new Date(Math.max(now, last + 1)).toISOString().replaceAll(':', '')}.db`
+}
+
+/** NaN for the name of another file. */
+function timeOf(name: string): number {
+  return NAME.test(name) ? Date.parse(name.replace(NAME, '$1:$2:$3')) : Number.NaN
+}
+
+function isBackup(name: string): boolean {
+  return !Number.isNaN(timeOf(name))
+}
+
+/** The oldest comes first. */
+function backupsIn(folder: string): string[] {
+  return inFolder(folder, () => readdirSync(folder).filter(isBackup).sort())
+}
+
+/** Each killed run leaves a file of another name, and they would fill the disk. */
+function removeAbandoned(folder: string): void {
+  inFolder(folder, () => {
+    for (const name of readdirSync(folder)) {
+      if (!name.endsWith('.part') || !isBackup(name.slice(0, -'.part'.length))) continue
+      const path = join(folder, name)
+      const stat = statSync(path, { throwIfNoEntry: false })
+      if (stat?.isFile() && Date.now() - stat.mtimeMs > ABANDONED_MS) rmSync(path, { force: true })
+    }
+  })
+}
+
+function inFolder<T>(folder: string, act: () => T): T {
+  try {
+    return act()
+  } catch (error) {
+    throw diskFailed(`${folder} cannot be used for backups: ${messageOf(error)}`)
+  }
+}
