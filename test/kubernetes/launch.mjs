@@ -59,7 +59,7 @@ export function launch(suite, { script, folder, args, packages = {}, commands = 
 }
 
 /** Returns the folder with the programs. */
-function install(needed, prefix) {
+export function install(needed, prefix) {
   const packages = Object.keys(needed)
   const programs = Object.values(needed).flat()
   if (onPath('micromamba') === undefined)
