@@ -29,7 +29,7 @@ groups:
       - alert: QuoratePeerUnreachable
         expr: etcd_network_active_peers == 0
         for: 5m
-      - alert: QuorateNoBackup                # no member gave one in 25 hours
+      - alert: QuorateNoBackup                # none was saved for 26 hours
         expr: absent_over_time((0 < quorate_last_backup_age_seconds < 3600)[25h:5m])
       - alert: QuorateCertificateEnds
         expr: quorate_certificate_days_left < 30

@@ -2,15 +2,37 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '../../client/client.js'
 import { ClientError } from '../../client/errors.js'
-import { usageError } from '../errors.js'
+import { complain, lineOf, usageError } from '../errors.js'
 import { note, print } from '../output.js'
 import { type ClientFlags, withClient } from '../session.js'
 
 const PAUSE_MS = 500
 const PASSING: readonly ClientError['kind'][] = ['NoLeader', 'Unavailable', 'Indeterminate']
 
-export async function scale(given: readonly string[], flags: ClientFlags): Promise<void> {
-  const names = given.flatMap((one) => one.split(',')).flatMap((one) => one.trim() || [])
+export async function scale(
+  given: readonly string[],
+  flags: ClientFlags & { readonly from?: string },
+): Promise<void> {
+  const names = namesIn(given)
+  const isUnchanged =
+    namesIn([flags.from ?? ''])
+      .sort()
+      .join() === names.toSorted().join()
+  try {
+    await scaleTo(names, flags)
+  } catch (error) {
+    // A deployment that keeps the members may be the repair of a cluster that is down.
+    if (!isUnchanged || !(error instanceof ClientError)) throw error
+    complain(lineOf(error))
+    note('The members stay the same, so this does not count as a failure.')
+  }
+}
+
+function namesIn(lists: readonly string[]): string[] {
+  return lists.flatMap((one) => one.split(',')).flatMap((one) => one.trim() || [])
+}
+
+async function scaleTo(names: readonly string[], flags: ClientFlags): Promise<void> {
   const text = names.join()
   const isSize = /^[\d.+-]*$/.test(text)
   if (isSize && !/^[1-9]\d{0,8}$/.test(text))

@@ -1,5 +1,5 @@
 /** Commands that look at a running cluster, change it, or inject faults into it. */
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import {
   clientOptions,
   duration,
@@ -33,6 +33,12 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
     })
   client('scale', 'set the wanted members, where nodes join by themselves')
     .argument('<members...>', 'their number, or their names; all others are removed')
+    .addOption(
+      new Option(
+        '--from <members>',
+        'the present ones; if they stay, a failure is only a warning',
+      ).env('QUORATE_SCALE_FROM'),
+    )
     .action(async (members, options) => {
       await (await import('../commands/scale.js')).scale(members, options)
     })

@@ -76,6 +76,7 @@ export async function restoreFirstMember(
     },
     {
       bumpRevision,
+      chosen: (file) => log.info({ file }, 'restoring the newest backup'),
       warn: (text) => log.warn({}, text),
       check: (saved) => requireMachine(saved, machine),
     },
