@@ -4,6 +4,7 @@
  */
 import { dirname, join, resolve } from 'node:path'
 import { clusterIdOf } from '../crypto/cluster-id.js'
+import { FORMER_FOLDER } from '../node/data/set-aside.js'
 import { hasData, hasEtcdData, namesIn, storeIn } from './directory-contents.js'
 import { CliError, complain, EXIT } from './errors.js'
 import { withNearestValues } from './etcd-values.js'
@@ -160,7 +161,7 @@ function around(dataDir: string): Place[] {
   return [
     { dir: dirname(dataDir), from: 'the folder above' },
     ...namesIn(dataDir)
-      .filter((name) => !name.startsWith('former-'))
+      .filter((name) => !FORMER_FOLDER.test(name))
       .map((name) => ({ dir: join(dataDir, name), from: 'a folder in it' })),
   ]
 }
