@@ -9,7 +9,10 @@ RUN npm prune --omit=dev --ignore-scripts
 FROM node:24-slim
 COPY --from=build /quorate/package.json /quorate/LICENSE /opt/quorate/
 COPY --from=build /quorate/bin /opt/quorate/bin
-COPY --from=build /quorate/dist /opt/quorate/dist
+COPY --from=build /quorate/dist/modules /opt/quorate/dist/modules
+COPY --from=build /quorate/dist/program /opt/quorate/dist/program
+COPY --from=build /quorate/dist/types /opt/quorate/dist/types
+COPY --from=build /quorate/dist/web /opt/quorate/dist/web
 COPY --from=build /quorate/node_modules /opt/quorate/node_modules
 RUN ln -s /opt/quorate/bin/quorate.js /usr/local/bin/quorate \
   && ln -s /opt/quorate/bin/etcd /usr/local/bin/etcd \

@@ -8,18 +8,19 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { rolldown } from 'rolldown'
 
-/** Compiled addons stay outside. */
-const EXTERNAL = ['sodium-native', '@node-rs/bcrypt', '@node-rs/crc32']
+const ADDONS = ['sodium-native', '@node-rs/bcrypt', '@node-rs/crc32']
+/** These would be a sixth of the library's bundle, and are loaded only to create certificates. */
+const RARELY_LOADED = ['@peculiar/x509', 'reflect-metadata']
 
 /** Returns files, by default CommonJS. `names` are options of rolldown. */
 export async function bundle(input, names) {
   const bundled = await rolldown({
     input,
     platform: 'node',
-    external: EXTERNAL,
+    external: [...ADDONS, ...RARELY_LOADED],
     // Some modules are loaded late by one entry and at once by another.
     checks: { ineffectiveDynamicImport: false },
   })
@@ -36,13 +37,13 @@ export async function bundle(input, names) {
   return output
 }
 
-/** Writes a bundle, to which `complete` may add. A program that starts meanwhile finds either build. */
-export function replaceFolder(folder, output, complete = () => {}) {
+/** Writes pairs of a path and a text. A program that starts meanwhile finds either build. */
+export function replaceFolder(folder, files) {
   const dir = `${folder}.${process.pid}`
-  mkdirSync(dir, { recursive: true })
-  for (const { fileName, code } of output) writeFileSync(join(dir, fileName), code)
-  writeFileSync(join(dir, 'LICENSES.txt'), licensesOf(output.flatMap((chunk) => chunk.moduleIds)))
-  complete(dir)
+  for (const [path, text] of files) {
+    mkdirSync(dirname(join(dir, path)), { recursive: true })
+    writeFileSync(join(dir, path), text)
+  }
   const last = `${dir}.last`
   if (existsSync(folder)) renameSync(folder, last)
   renameSync(dir, folder)

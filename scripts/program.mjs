@@ -1,5 +1,5 @@
-// A step of `npm run build`: the command line in few files (dist/program), since a start reads 700 otherwise, and the code that V8
-// compiles of them. The packages that they hold are named beside them, with their licenses.
+// A step of `npm run build`: bundles the command line and the library for `require` (dist/program), which share their
+// files. It adds V8's code cache, and the licenses of the bundled packages.
 import { spawnSync } from 'node:child_process'
 import {
   existsSync,
@@ -14,7 +14,9 @@ import {
 } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { bundle, licensesOf } from './bundles.mjs'
+import { splitByStart } from './chunks.mjs'
 import { withConstants } from './constants.mjs'
+import { LIBRARY } from './entry-points.mjs'
 
 /** What runs may yet read files of the build that it was started from. */
 const OLD_MS = 24 * 60 * 60 * 1000
@@ -31,7 +33,7 @@ const program = {
   etcd: join(root, 'dist/cli/etcd.js'),
   worker: join(root, 'dist/cli/sim/worker.js'),
 }
-const chunks = await bundle(program, NAMES)
+const chunks = await bundle({ ...program, ...LIBRARY }, { ...NAMES, codeSplitting: splitByStart() })
 const [loader] = await bundle({ load: join(root, 'dist/cli/load.js') }, NAMES)
 const entries = chunks.filter((chunk) => chunk.isEntry)
 
@@ -42,7 +44,9 @@ const texts = new Map([
   // Last, so that whoever starts meanwhile finds what they load.
   ...entries.map(({ name, fileName }) => [
     `${name}.cjs`,
-    `require('./load.cjs').start(require.resolve('./${fileName}'))\n`,
+    name in program
+      ? `require('./load.cjs').start(require.resolve('./${fileName}'))\n`
+      : `module.exports = require('./${fileName}')\n`,
   ]),
   ['LICENSES.txt', licensesOf(chunks.flatMap((chunk) => chunk.moduleIds))],
 ])

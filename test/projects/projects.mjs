@@ -36,6 +36,23 @@ const COMMONJS = `${REQUIRE}${untyped(USE_CLIENT + USE_NODE)}`
 
 /** Does this with its node before it prints. */
 const withStep = (step) => TYPESCRIPT.replace('  console.log', `${step}\n  console.log`)
+/** Uses the other entry points. Each expected error shows that its types were found. */
+const ALL_ENTRY_POINTS = `import { checkLinearizable, register } from 'quorate/check'
+import { raftSim, runSeed } from 'quorate/sim'
+import { openTables, table } from 'quorate/tables'
+${withStep(`
+  const db = await openTables(node, { visits: table<number>() })
+  await db.write(async ({ visits }) => visits.set('home', 1))
+  const count: number | undefined = await db.read(({ visits }) => visits.get('home'))
+  await db.close()
+  if (count !== 1) throw new Error('tables: ' + count)
+  if (!(node.client instanceof EtcdClient)) throw new Error('two copies of EtcdClient')
+  if (checkLinearizable([], register()).verdict !== 'ok') throw new Error('check')
+  if (runSeed({ sim: raftSim, seed: 1, forMs: 100 }).failure !== null) throw new Error('sim')`)}
+export function wrong(): void {
+${['createNode', 'new EtcdClient', 'openTables', 'checkLinearizable', 'runSeed'].map((name) => `  // @ts-expect-error\n  ${name}(1)`).join('\n')}
+}
+`
 const USING = `
   {
     await using client = new EtcdClient({ endpoints: [listenClient] })
@@ -62,6 +79,7 @@ const SAVE_BACKUP = `
   const { exec } = await import('node:child_process')
   const { promisify } = await import('node:util')
   await promisify(exec)('quorate snapshot save backup.db --endpoints ' + listenClient)
+  await promisify(exec)('quorate pki --nodes n1,n2,n3 --dir pki')
   await promisify(exec)('quorate snapshot restore backup.db --data-dir restored')`
 /** Loads the code that a client of Raft does without. */
 const LOAD_PBFT = `
@@ -117,6 +135,13 @@ export const PROJECTS = {
     },
     steps: [esbuild('client.ts', 'cjs', 'client.cjs'), ['node', 'main.mjs']],
   },
+  'esbuild, a client by require': {
+    files: {
+      'client.js': `const { EtcdClient } = require('quorate/client')${untyped(USE_CLIENT)}exports.ask = ask\n`,
+      'main.mjs': `${IMPORT_NODE}import { ask } from './client.cjs'\n${untyped(USE_NODE)}main()\n`,
+    },
+    steps: [esbuild('client.js', 'cjs', 'client.cjs'), ['node', 'main.mjs']],
+  },
   Bun: { files: { 'main.ts': TYPESCRIPT }, steps: [['bun', 'main.ts']] },
   Deno: {
     files: { 'main.ts': withStep(LARGE_JSON), 'send.mjs': SEND_JSON },
@@ -132,7 +157,7 @@ export const PROJECTS = {
 function typescript(module, type, ...more) {
   const flags = ['--strict', '--target', 'es2022', '--types', 'node', '--module', module, ...more]
   return {
-    files: { 'main.ts': TYPESCRIPT, 'package.json': JSON.stringify({ private: true, type }) },
+    files: { 'main.ts': ALL_ENTRY_POINTS, 'package.json': JSON.stringify({ private: true, type }) },
     steps: [
       ['tsc', ...flags, 'main.ts'],
       ['node', 'main.js'],

@@ -8,7 +8,9 @@ import { dirname, join } from 'node:path'
  */
 export function declarations(root) {
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  const entries = Object.values(exports).flatMap(({ types }) => types?.replace('./dist/', '') ?? [])
+  const entries = Object.keys(exports)
+    .filter((path) => exports[path].types !== undefined)
+    .map((path) => join(path, 'index.d.ts'))
   const files = {}
   const follow = (file) => {
     if (files[file] !== undefined) return
