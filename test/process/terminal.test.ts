@@ -9,9 +9,8 @@ import { freePorts } from '../support/ports.js'
 import { MAIN } from '../unit/cli/run.js'
 
 const README = readFileSync(join(import.meta.dirname, '../../README.md'), 'utf8')
-const FIRST_STEPS = README.slice(0, README.indexOf('\n## '))
-const COMMANDS = FIRST_STEPS.match(/(?<=^ {4}npx quorate ).*?(?= *(#|$))/gm) ?? []
-const PBFT_COMMANDS = FIRST_STEPS.match(/(?<=`npx quorate )[^`]+/g) ?? []
+const COMMANDS = README.match(/(?<=^ {4}npx quorate ).*?(?= *(#|$))/gm) ?? []
+const PBFT_COMMANDS = README.match(/(?<=`npx quorate )[^`]+/g) ?? []
 
 /** The `script` of macOS has other flags, and Windows has none. */
 const HAS_SCRIPT = String(spawnSync('script', ['--version']).stdout).includes('util-linux')

@@ -1,0 +1,29 @@
+// Reads from a page what its reader is told to do.
+
+/**
+ * Returns the steps in order. A block after "Save this as `NAME`:" is a `{ file, text }`. Each `$` line of a `console`
+ * block is a `{ command, output }`. Any other fenced block throws, so that none goes untested.
+ */
+export function stepsOf(page) {
+  return [...page.matchAll(/^```(\w*)\n(.*?)^```$/gms)].flatMap(({ 1: kind, 2: text, index }) => {
+    if (kind === 'console' && text.startsWith('$ ')) return commandsOf(text)
+    const file = /Save\sthis\sas\s`([^`]+)`:\s+$/.exec(page.slice(0, index))?.[1]
+    if (file === undefined) throw new Error(`this block is neither a file nor commands:\n${text}`)
+    return [{ file, text }]
+  })
+}
+
+function commandsOf(block) {
+  const [, ...parts] = block.split(/^\$ /m)
+  return parts.map((part) => {
+    const [command, ...lines] = part.split('\n')
+    return { command, output: lines.join('\n') }
+  })
+}
+
+/** `...` stands for any output if the page shows nothing else, and otherwise for a part of one line. */
+export function matches(shown, printed) {
+  if (shown === '...\n') return true
+  const literals = shown.split('...').map((text) => text.replace(/[^\w\s]/g, '\\$&'))
+  return new RegExp(`^${literals.join('.*')}$`).test(printed)
+}
