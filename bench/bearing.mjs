@@ -1,34 +1,38 @@
-// What bearing lies costs: a cluster of Raft's and one of PBFT's side by side, under the same load in turns.
-// `node bench/bearing.mjs [loads] [pairs] [seconds of warm-up]`: loads as in `quorate bench --protocol pbft --only`, without the protocol. Linux.
+// What Byzantine fault tolerance costs: a Raft cluster and a PBFT cluster take each load in turns. Linux.
+//
+//   npm run build && node bench/bearing.mjs [LOADS] [TURNS] [WARM-UP-SECONDS] [VALUE-BYTES]
+//
+// LOADS are those of `quorate bench --protocol pbft --only`, without the protocol. VALUE-BYTES replaces their size.
 import { fileURLToPath } from 'node:url'
-import { percentile } from '../dist/cli/bench/load.js'
+import { BenchCluster } from '../dist/cli/bench/cluster.js'
 import { PBFT_SCENARIOS } from '../dist/cli/bench/scenarios.js'
+import { median, report } from './support/report.mjs'
 import { openSide, takeTurns } from './support/side.mjs'
 
 const all = PBFT_SCENARIOS.flatMap(({ name }) => (name.startsWith('pbft-') ? name.slice(5) : []))
-const [loads = all.join(), pairs = '8', warmUp = '20'] = process.argv.slice(2)
+const [loads = all.join(), turns = '5', warmUp = '4', bytes] = process.argv.slice(2)
 const dir = fileURLToPath(new URL('..', import.meta.url))
+const changes = bytes === undefined ? {} : { valueBytes: Number(bytes) }
 
-function median(values) {
-  const sorted = values.toSorted((a, b) => a - b)
-  return percentile(sorted, 0.5)
+// The loads share the clusters, since a lone client takes minutes to get a node's code compiled.
+const clusters = [await BenchCluster.start('raft', null), await BenchCluster.start('pbft', null)]
+const sides = []
+for (const load of loads.split(','))
+  for (const cluster of clusters) {
+    const name = cluster.protocol
+    sides.push({ load, name, ...(await openSide(dir, `${name}-${load}`, { cluster, changes })) })
+  }
+await takeTurns(sides, { turns: Number(turns), warmUpSeconds: Number(warmUp) })
+// Throws if a node has failed meanwhile.
+for (const cluster of clusters) await cluster.status()
+for (const { load, name, turns } of sides) {
+  const rate = median(turns.map((turn) => turn.rate))
+  const p50Ms = median(turns.flatMap(({ latenciesMs }) => [...latenciesMs]))
+  const errors = turns.reduce((sum, turn) => sum + turn.errors, 0)
+  console.log(
+    `${load.padEnd(16)} ${name} ${rate.toFixed(0).padStart(6)} a second, p50 ${p50Ms?.toFixed(1)} ms, ${errors} errors`,
+  )
+  report({ load, name, rate, p50Ms, errors })
 }
-
-function columnsOf({ turns }) {
-  const rate = Math.round(median(turns.map((turn) => turn.rate)))
-  const p50 = median(turns.flatMap(({ latenciesMs }) => [...latenciesMs]))
-  return rate.toLocaleString('en').padStart(10) + p50.toFixed(1).padStart(8)
-}
-
-console.log('                 Raft ops/s  p50 ms   PBFT ops/s  p50 ms   PBFT of Raft')
-for (const load of loads.split(',')) {
-  const raft = await openSide(dir, `raft-${load}`)
-  const pbft = await openSide(dir, `pbft-${load}`)
-  await takeTurns([raft, pbft], { turns: Number(pairs), warmUpSeconds: Number(warmUp) })
-  const ratio = median(pbft.turns.map(({ rate }, i) => rate / raft.turns[i].rate))
-  const share = ratio.toFixed(2).padStart(15)
-  console.log(`${load.padEnd(17)}${columnsOf(raft)}   ${columnsOf(pbft)}${share}`)
-  await raft.close()
-  await pbft.close()
-}
+for (const side of sides) await side.close()
 process.exit(0)

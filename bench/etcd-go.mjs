@@ -1,21 +1,24 @@
-// `npm run build && node bench/etcd-go.mjs [ROUNDS] [LOADS] [OTHER]`: requests through etcd's own Go client, on a three-node
-// etcd and on Quorate in turns. LOADS: numbers of clients that Put (`100,500`), or names from the table below. Gives the CPU
-// of all three nodes for each request, and its ratio to etcd's. OTHER: another checkout, built, that takes its turns too; or `tls`, for both with
-// TLS. What comes first does not count, for Node has not compiled yet what is hot. Linux; needs Debian's golang-go,
-// golang-etcd-server-dev, etcd-server.
+// Requests through etcd's own Go client, on three nodes of etcd and of Quorate in turns: their rate, and the CPU of all
+// three nodes for each. Linux; needs Debian's golang-go, golang-etcd-server-dev and etcd-server.
+//
+//   npm run build && node bench/etcd-go.mjs [ROUNDS] [LOADS] [OTHER] [--tls] [--seconds 3] [--warm-up PUTS]
+//
+// LOADS: numbers of clients that Put (`100,500`), or names from the table below. OTHER: another built checkout, which
+// takes its turns too. The warm-up and the first round of each load do not count, as Node is still compiling.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { TUNABLES } from '../dist/cli/dev/child.js'
+import { parseArgs } from 'node:util'
+import { EXEC_ARGV, TUNABLES } from '../dist/cli/dev/child.js'
 import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { connect } from '../dist/rpc/channel.js'
 import { etcdMaintenance } from '../dist/rpc/etcd-services.js'
 import { cpuOf } from './support/cpu.mjs'
 import { buildGoClient, runGoClient } from './support/go-client.mjs'
+import { median, report } from './support/report.mjs'
 
-/** On each side. A busy machine takes longer. */
-const WARM_UP_PUTS = 40_000
 const LOADS = {
+  'range-1': { op: 'range', clients: 1 },
   range: { op: 'range', clients: 100 },
   /** A Put, and its event for 1,000 watchers on ten connections. */
   watch: { op: 'watch', clients: 10 },
@@ -23,46 +26,48 @@ const LOADS = {
   txn: { op: 'txn', clients: 10 },
   '1mb': { op: 'overwrite', clients: 3, valueBytes: 1_000_000 },
 }
-const [rounds = '5', loads = '100,500', other] = process.argv.slice(2)
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    tls: { type: 'boolean' },
+    seconds: { type: 'string', default: '3' },
+    'warm-up': { type: 'string', default: '40000' },
+  },
+})
+const [rounds = '5', loads = '100,500', other] = positionals
 const dir = mkdtempSync(join(tmpdir(), 'quorate-go-'))
 const program = buildGoClient(dir)
 
 async function openBuild(path) {
+  // With the settings that BenchCluster has.
+  if (values.tls)
+    return open({ program: resolve(path, 'bin/quorate.js'), execArgv: EXEC_ARGV, env: TUNABLES })
   const { BenchCluster } = await import(resolve(path, 'dist/cli/bench/cluster.js'))
   const cluster = await BenchCluster.start('raft', null, resolve(path, 'bin/quorate.js'))
   const pids = (await cluster.status()).map(({ pid }) => pid)
   return { endpoints: cluster.endpoints, pids, close: () => cluster.stop() }
 }
 
-async function openWithTls(server) {
-  // As `quorate dev` and the bench's other nodes have it.
-  const env = { ...TUNABLES, NODE_OPTIONS: '--max-semi-space-size=32' }
-  const cluster = await LocalCluster.start({ program: server, tls: true, env })
-  const { caFile, certFile, keyFile } = cluster.tls
+async function open(options) {
+  const cluster = await LocalCluster.start({ ...options, tls: values.tls })
+  const { tls } = cluster
   return {
-    endpoints: cluster.nodes.map(({ clientUrl }) => clientUrl),
+    endpoints: tls ? cluster.nodes.map(({ clientUrl }) => clientUrl) : cluster.endpoints,
     pids: cluster.pids,
-    tls: ['-cacert', caFile, '-cert', certFile, '-key', keyFile],
+    tls: tls ? ['-cacert', tls.caFile, '-cert', tls.certFile, '-key', tls.keyFile] : undefined,
     close: () => cluster.close(),
   }
 }
 
-const etcd = await LocalCluster.start({ program: 'etcd', flags: ['--logger', 'zap'] })
 const sides = [
-  ['etcd', { endpoints: etcd.endpoints, pids: etcd.pids, close: () => etcd.close() }],
+  ['etcd', await open({ program: 'etcd', flags: ['--logger', 'zap'] })],
   ['quorate', await openBuild(join(import.meta.dirname, '..'))],
 ]
-if (other === 'tls') {
-  sides.push(['etcd-tls', await openWithTls('etcd')])
-  sides.push(['quorate-tls', await openWithTls(join(import.meta.dirname, '../bin/etcd'))])
-} else if (other !== undefined) sides.push(['other', await openBuild(other)])
+if (other !== undefined) sides.push(['other', await openBuild(other)])
 
-function median(numbers) {
-  const sorted = numbers.toSorted((a, b) => a - b)
-  return sorted[Math.floor(sorted.length / 2)]
-}
-
-const meanUs = (all) => all.reduce((sum, { us }) => sum + us, 0) / all.length
+const sum = (all, key) => all.reduce((total, one) => total + one[key], 0)
+/** Unlike the median it includes rare work, such as snapshots. */
+const meanUs = (all) => sum(all, 'cpuUs') / sum(all, 'done')
 
 /** A lone client uses the first endpoint, and a follower would cost it more. So the leader is first on each side. */
 async function leaderFirst(endpoints) {
@@ -79,32 +84,38 @@ async function leaderFirst(endpoints) {
   return endpoints
 }
 
-async function measure({ endpoints: all, pids, tls }, load) {
+async function measure({ endpoints: all, pids, tls }, load, seconds) {
   const endpoints = tls === undefined ? await leaderFirst(all) : all
   const cpu = []
   const onWindow = () => cpu.push(cpuOf(pids))
-  const seen = await runGoClient(program, endpoints, { ...load, seconds: 3, tls, onWindow })
-  return { ...seen, us: (cpu[1] - cpu[0]) / seen.done }
+  const seen = await runGoClient(program, endpoints, { ...load, seconds, tls, onWindow })
+  const cpuUs = cpu[1] - cpu[0]
+  return { ...seen, cpuUs, us: cpuUs / seen.done }
 }
 
 try {
   for (const [, side] of sides)
-    for (let done = 0; done < WARM_UP_PUTS; ) done += (await measure(side, { clients: 100 })).done
+    for (let done = 0; done < Number(values['warm-up']); )
+      done += (await measure(side, { clients: 100 }, 2)).done
   for (const load of loads.split(',')) {
     const results = new Map(sides.map(([name]) => [name, []]))
     for (let round = 0; round <= Number(rounds); round++)
       for (const [name, side] of sides) {
-        const seen = await measure(side, LOADS[load] ?? { clients: Number(load) })
-        // The first is the first with this load.
+        const seen = await measure(
+          side,
+          LOADS[load] ?? { clients: Number(load) },
+          round > 0 ? values.seconds : 1,
+        )
         if (round > 0) results.get(name).push(seen)
       }
     console.log(load in LOADS ? load : `put-${load}`)
     for (const [name, all] of results) {
       const of = (key) => median(all.map((one) => one[key]))
       const ratio = median(all.map(({ us }, i) => us / results.get('etcd')[i].us))
-      // Unlike the median it includes rare work, such as snapshots.
       const mean = meanUs(all) / meanUs(results.get('etcd'))
-      const errors = all.reduce((sum, one) => sum + one.errors, 0)
+      const errors = sum(all, 'errors')
+      const rate = sum(all, 'done') / all.length / values.seconds
+      report({ load, name, rate, us: meanUs(all), p50Ms: of('p50Ms'), p99Ms: of('p99Ms'), errors })
       console.log(
         `  ${name.padEnd(11)} ${of('us').toFixed(0).padStart(5)} µs of CPU a request, ${ratio.toFixed(2)} of etcd's ` +
           `(mean ${mean.toFixed(2)}); ${of('opsPerSecond')} a second, p50 ${of('p50Ms').toFixed(1)} ms, ${errors} errors`,

@@ -21,6 +21,7 @@ import { Client, EtcdClient } from '../dist/client/index.js'
 import { connect } from '../dist/rpc/channel.js'
 import { etcdMaintenance } from '../dist/rpc/etcd-services.js'
 import { buildGoClient } from './support/go-client.mjs'
+import { report } from './support/report.mjs'
 
 const ANOTHER_PUT_MS = 50
 const WRITERS = 50
@@ -89,6 +90,11 @@ for (const row of rows) {
   )
   const ratio = (at(row, 0, 0.5) / at(etcd, 0, 0.5)).toFixed(2)
   console.log(`| ${[row.failure, row.name, ...cells, ratio].join(' | ')} |`)
+  const clients = row.times[0].map((_, i) => ({
+    medianMs: at(row, i, 0.5),
+    longestMs: at(row, i, 1),
+  }))
+  report({ failure: row.failure, name: row.name, clients })
 }
 const isInTime = (row) => at(row, 0, 0.95) <= 2 * T && at(row, 0, 1) <= 4 * T
 process.exit([idle[0], loaded[0]].every(isInTime) ? 0 : 1)

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { cpuOf } from './support/cpu.mjs'
+import { median, report } from './support/report.mjs'
 
 /** V8 shrinks the heap of a new process within this time. */
 const SETTLE_MS = 30_000
@@ -44,8 +45,10 @@ try {
     const [ms, wakeUps] = usageOf(pids).map(
       (n, i) => (n - before.get(name)[i]) / seconds / pids.length,
     )
+    const bytes = median(pids.map(residentBytes))
+    report({ name, ms, bytes })
     console.log(
-      `${name.padEnd(12)} ${ms.toFixed(1)} ms of CPU and ${wakeUps.toFixed(0)} wake-ups a second on each node`,
+      `${name.padEnd(12)} ${ms.toFixed(1)} ms of CPU and ${wakeUps.toFixed(0)} wake-ups a second on each node, ${(bytes / 1e6).toFixed(0)} MB`,
     )
   }
   if (profiled !== null) {
@@ -59,6 +62,10 @@ process.exit()
 
 function profiles() {
   return join(clusters.get('quorate').root, 'profiles')
+}
+
+function residentBytes(pid) {
+  return 1024 * Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1])
 }
 
 /** CPU (ms), and how often a thread has waited. */

@@ -11,6 +11,7 @@ import * as rpc from '../dist/gen/etcd/api/etcdserverpb/rpc.js'
 import { connect } from '../dist/rpc/channel.js'
 import { etcdKv, etcdMaintenance } from '../dist/rpc/etcd-services.js'
 import { cpuOf } from './support/cpu.mjs'
+import { report } from './support/report.mjs'
 
 const [keys, size] = [Number(process.argv[2] ?? 1_000_000), Number(process.argv[3] ?? 1)]
 const systems = process.argv[4] === undefined ? ['quorate', 'etcd'] : [process.argv[4]]
@@ -30,7 +31,8 @@ const OPTIONS = {
   etcd: { program: 'etcd' },
 }
 
-/** The nodes of the system that is measured, each with a channel. */
+/** The system that is measured, and its nodes, each with a channel. */
+let system
 let members = []
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
 
@@ -104,6 +106,7 @@ async function phase(what, task) {
   })
   const seen = await Promise.all(turns)
   const most = (name) => Math.max(...seen.map((one) => one[name])).toFixed(0)
+  report({ name: system, what, ms, turnMs: Number(most('withCollectorMs')) })
   const turn =
     seen.length === 0
       ? ''
@@ -123,6 +126,7 @@ function sizes() {
     (sum, name) => sum + sizeOf(name),
     0,
   )
+  report({ name: system, what: 'sizes', keys, nodes: size, memory: bytes('VmRSS'), disk })
   const mb = (count) => `${(count / 1e6).toFixed(0)} MB`
   const each = (bytes('VmRSS') / keys).toFixed(0)
   console.log(
@@ -145,7 +149,7 @@ async function counted(member) {
   if (count !== keys) throw new Error(`${count} keys instead of ${keys}`)
 }
 
-for (const system of systems) {
+for (system of systems) {
   console.log(`${system}, ${keys} keys, ${size} ${size === 1 ? 'member' : 'members'}`)
   const flags = ['--quota-backend-bytes', String(8 * 2 ** 30)]
   const cluster = await LocalCluster.create({ ...OPTIONS[system], nodes: size, flags })
@@ -182,8 +186,8 @@ for (const system of systems) {
     }
   })
   await phase('backup', () => backup(first))
-  // A checkpoint is at most this old, unless little was written since.
-  await phase('the next half minute', () => sleep(30_000))
+  // A checkpoint is at most this old, unless little was written since. etcd has none to wait for.
+  if (system === 'quorate') await phase('the next half minute', () => sleep(30_000))
   await kill(last)
   await phase('restart after SIGKILL', () => start(last))
   await phase('count', () => counted(last))

@@ -12,7 +12,9 @@ import {
   LeaseLeasesRequest,
   LeaseLeasesResponse,
 } from '../dist/gen/etcd/api/etcdserverpb/rpc.js'
+import { cpuOf } from './support/cpu.mjs'
 import { open, stream, unary } from './support/grpc.mjs'
+import { report } from './support/report.mjs'
 
 const leases = Number(process.argv[2] ?? 100_000)
 const connections = Number(process.argv[3] ?? 1_000)
@@ -99,10 +101,10 @@ try {
   sent = 0
   failed = 0
   const from = performance.now()
-  const cpuFrom = await cpuOf(cluster.pids)
+  const cpuFrom = cpuOf(cluster.pids)
   await new Promise((done) => setTimeout(done, seconds * 1000))
   const ranMs = performance.now() - from
-  const cpu = (await cpuOf(cluster.pids)) - cpuFrom
+  const cpu = (cpuOf(cluster.pids) - cpuFrom) / 1000
   clearInterval(keepAll)
   closing = true
   while (waiting.size > 0 && performance.now() - from < seconds * 1000 + LATE_MS)
@@ -119,19 +121,10 @@ try {
   console.log(
     `${held} leases in the end; ${lost} lost, ${waiting.size} unanswered, ${failed} streams ended`,
   )
+  const rate = (latencies.length * 1000) / ranMs
+  report({ leases, connections, rate, p99Ms: at(0.99), cores: cpu / ranMs, errors: waiting.size })
   process.exitCode = lost === 0 && held === leases ? 0 : 1
 } finally {
   await cluster.close()
 }
 process.exit()
-
-/** Of all these processes, in ms. */
-async function cpuOf(pids) {
-  const { readFile } = await import('node:fs/promises')
-  let ticks = 0
-  for (const pid of pids) {
-    const fields = (await readFile(`/proc/${pid}/stat`, 'utf8')).split(') ')[1].split(' ')
-    ticks += Number(fields[11]) + Number(fields[12])
-  }
-  return ticks * 10
-}

@@ -2,6 +2,7 @@
 // `require`. Medians of new processes, in turns.
 import { execFileSync } from 'node:child_process'
 import { resolve } from 'node:path'
+import { report } from './support/report.mjs'
 
 const [rounds = 9, cwd = resolve(import.meta.dirname, '..')] = process.argv.slice(2)
 
@@ -21,6 +22,7 @@ for (const entry of ['quorate', 'quorate/client']) {
   const [imported, required] = [0, 1].map(
     (i) => turns.map((turn) => turn[i]).sort((a, b) => a - b)[turns.length >> 1],
   )
+  report({ entry, imported, required })
   console.log(
     `${entry.padEnd(15)} import ${imported.toFixed(0)} ms, require ${required.toFixed(0)} ms: ${(imported / required).toFixed(2)}`,
   )

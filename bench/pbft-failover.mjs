@@ -6,6 +6,7 @@
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { LocalCluster } from '../dist/cli/local/cluster.js'
+import { report } from './support/report.mjs'
 
 /** After so many indices the timeouts are back at their defaults. */
 const WRITES_BETWEEN = 20
@@ -33,6 +34,7 @@ for (const { root, times } of builds) {
   times.sort((a, b) => a - b)
   const at = (share) => Math.round(times[Math.ceil(share * times.length) - 1])
   console.log(`${root}: median ${at(0.5)} ms, slowest ${at(1)} ms of ${times.length} kills`)
+  report({ medianMs: at(0.5), longestMs: at(1) })
 }
 
 async function failOver(cluster) {

@@ -1,7 +1,8 @@
-// `node bench/tables.mjs [rates] [sizes] [--seconds 3] [--turns 3] [--callers 32]`, after a build. Linux, with etcd.
+// `node bench/tables.mjs [rates] [sizes] [--seconds 3] [--turns 3] [--callers 32] [--rows 1000000]`, after a build.
+// Linux, with etcd.
 //
 // rates: three processes increment counters on three members, with tables and with the STM of npm etcd3.
-// sizes: the CPU of a commit and of a job on one embedded node, with 100,000 and 1,000,000 rows and waiting jobs.
+// sizes: the CPU of a commit and of a job on one embedded node, with so many rows and waiting jobs, and with a tenth.
 // The sides take turns, so that a busy machine slows all of them.
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
@@ -13,10 +14,16 @@ import { parseArgs } from 'node:util'
 import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { reservePorts } from '../dist/cli/local/ports.js'
 import { cpuOf } from './support/cpu.mjs'
+import { report } from './support/report.mjs'
 
 const option = (value) => ({ type: 'string', default: value })
 const { values, positionals } = parseArgs({
-  options: { seconds: option('3'), turns: option('3'), callers: option('32') },
+  options: {
+    seconds: option('3'),
+    turns: option('3'),
+    callers: option('32'),
+    rows: option('1000000'),
+  },
   allowPositionals: true,
 })
 const [ms, turns, callers] = [1_000 * values.seconds, Number(values.turns), Number(values.callers)]
@@ -58,7 +65,7 @@ async function rates() {
 
 async function sizes() {
   const sides = []
-  for (const keys of [100_000, 1_000_000]) {
+  for (const keys of [values.rows / 10, Number(values.rows)]) {
     const side = await sideOf(keys.toLocaleString('en'), [
       { node: { dataDir: join(root, `${keys}`) } },
     ])
@@ -66,7 +73,8 @@ async function sizes() {
     sides.push({ ...side, keys })
   }
   await compare('commits, by rows', sides, ({ keys }) => ['increment', { keys, ms, callers }])
-  const jobs = Math.ceil(20_000 / (turns + 1))
+  // All turns together finish a fifth of the smaller side's jobs.
+  const jobs = Math.ceil(sides[0].keys / 5 / (turns + 1))
   await compare('jobs claimed and finished, by waiting jobs', sides, () => [
     'work',
     { jobs, callers },
@@ -94,6 +102,7 @@ async function compare(title, sides, requestOf) {
     'times the first': Number((rate / rows[0].rate).toPrecision(3)),
     'CPU of each, µs': Math.round(us),
   })
+  report({ sides: sides.map(({ name }, at) => ({ name, ...rows[at] })) })
   console.log(title)
   console.table(Object.fromEntries(sides.map(({ name }, at) => [name, cells(rows[at])])))
   return sums.map(({ all }) => all)

@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { cpuOf } from './support/cpu.mjs'
+import { report } from './support/report.mjs'
 
 const CALLS = 100_000
 const rounds = Number(process.argv[2] ?? 5)
@@ -68,6 +69,7 @@ async function measure() {
   for (const [i, name] of names.entries()) {
     const sorted = results[i].sort((a, b) => a - b)
     const median = sorted[Math.floor(sorted.length / 2)]
+    report({ name, us: median })
     console.log(`${name.padEnd(12)}${median.toFixed(1)} µs a call (lowest ${sorted[0].toFixed(1)})`)
   }
 }

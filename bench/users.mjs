@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { EtcdClient } from '../dist/client/index.js'
 import { cpuOf } from './support/cpu.mjs'
+import { report } from './support/report.mjs'
 
 const CLIENTS = 100
 const READWRITE = 2
@@ -36,6 +37,7 @@ const ratios = costs.on.map((on, turn) => on / costs.off[turn])
 const quantile = (all, part) => all.toSorted((a, b) => a - b)[Math.floor(part * all.length)]
 const [off, on] = [costs.off, costs.on].map((all) => quantile(all, 0.5).toFixed(0))
 const [low, middle, high] = [0.25, 0.5, 0.75].map((part) => quantile(ratios, part).toFixed(2))
+report({ ratio: quantile(ratios, 0.5) })
 console.log(
   `users off: ${off} µs a Put, on: ${on} µs; ratio ${middle}, quartiles ${low} to ${high}`,
 )

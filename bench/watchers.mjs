@@ -1,21 +1,23 @@
 // Watchers of distinct keys on one node, each on the streams of few connections, and what they are told a second:
 //
-//   npm run build && node bench/watchers.mjs [watchers] [seconds] [events a second]
+//   npm run build && node bench/watchers.mjs [watchers] [seconds] [events a second] [etcd]
 //
 // Writers put the watched keys on the same node of a cluster of one. Fails if an event is missing.
 
 import { LocalCluster } from '../dist/cli/local/cluster.js'
 import { WatchRequest, WatchResponse } from '../dist/gen/etcd/api/etcdserverpb/rpc.js'
 import { open, stream, unary } from './support/grpc.mjs'
+import { report } from './support/report.mjs'
 
 const watchers = Number(process.argv[2] ?? 10_000)
 const seconds = Number(process.argv[3] ?? 10)
 const rate = Number(process.argv[4] ?? 20_000)
+const program = process.argv[5]
 const STREAMS = 20
 const WRITERS = 8
 const KEYS_PER_TXN = 100
 
-const cluster = await LocalCluster.start({ nodes: 1 })
+const cluster = await LocalCluster.start({ nodes: 1, program })
 try {
   const put = (key) => ({
     key: Buffer.from(key),
@@ -87,6 +89,7 @@ try {
       `${((told * 1000) / toldMs).toFixed(0)}/s (written ${((written * 1000) / ranMs).toFixed(0)}/s), ` +
       `after the write was begun p50 ${at(0.5).toFixed(1)} ms, p99 ${at(0.99).toFixed(1)} ms`,
   )
+  report({ watchers, offered: rate, rate: (told * 1000) / toldMs, p50Ms: at(0.5), p99Ms: at(0.99) })
   process.exitCode = told === written ? 0 : 1
 } finally {
   await cluster.close()

@@ -13,6 +13,7 @@ const PROOFS = {
   'golang-go': 'go',
   iproute2: 'ip',
   nftables: 'nft',
+  'nghttp2-client': 'h2load',
   postgresql: 'pg_ctlcluster',
   'python3-etcd': '/usr/lib/python3/dist-packages/etcd/__init__.py',
   systemd: 'systemctl',

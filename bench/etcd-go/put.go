@@ -69,7 +69,7 @@ func operation(kind string, all []*clientv3.Client, value string) func(client *c
 func main() {
 	endpoints := flag.String("endpoints", "", "host:port, commas between")
 	clients := flag.Int("clients", 100, "")
-	warmUp := flag.Duration("warm-up", time.Second, "")
+	warmUp := flag.Duration("warm-up", time.Second/2, "")
 	measure := flag.Duration("for", 5*time.Second, "")
 	size := flag.Int("value-bytes", 256, "")
 	kind := flag.String("op", "put", "put, overwrite, range, txn or watch")

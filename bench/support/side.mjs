@@ -3,8 +3,11 @@ import { cpuOf } from './cpu.mjs'
 
 const TURN_MS = 1_500
 
-/** A cluster of the build in `dir`, with the clients of one load of `quorate bench --protocol pbft`. */
-export async function openSide(dir, name) {
+/**
+ * The clients of one load of `quorate bench --protocol pbft`, with `changes` to its scenario. Unless a cluster is
+ * given, it starts one of the build in `dir`.
+ */
+export async function openSide(dir, name, { cluster: given, changes } = {}) {
   const bench = `${dir}/dist/cli/bench`
   const { BenchCluster } = await import(`${bench}/cluster.js`)
   const { runLoad } = await import(`${bench}/load.js`)
@@ -15,8 +18,8 @@ export async function openSide(dir, name) {
     console.error(`no scenario ${name}; there are ${names}`)
     process.exit(2)
   }
-  const cluster = await BenchCluster.start(scenario.protocol, null)
-  const load = openLoad(scenario, cluster.clientOptions)
+  const cluster = given ?? (await BenchCluster.start(scenario.protocol, null))
+  const load = openLoad({ ...scenario, ...changes }, cluster.clientOptions)
   await load.open()
   const pids = (await cluster.status()).map(({ pid }) => pid)
   const { concurrency } = scenario
@@ -41,8 +44,9 @@ export async function takeTurns(sides, { turns, warmUpSeconds }) {
 async function turn({ pids, run }) {
   const nodes = cpuOf(pids)
   const client = process.cpuUsage()
-  const { latenciesMs, elapsedMs, acknowledged } = await run(TURN_MS)
+  const { latenciesMs, elapsedMs, acknowledged, errors: byKind } = await run(TURN_MS)
   const { user, system } = process.cpuUsage(client)
   const us = (cpuOf(pids) - nodes + user + system) / acknowledged
-  return { rate: (latenciesMs.length / elapsedMs) * 1_000, us, latenciesMs }
+  const errors = [...byKind.values()].reduce((sum, count) => sum + count, 0)
+  return { rate: (latenciesMs.length / elapsedMs) * 1_000, us, latenciesMs, errors }
 }

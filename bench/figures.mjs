@@ -1,0 +1,82 @@
+// `npm run figures -- [SECTION...] [--trial]`: runs the benches, and writes the tables of docs/performance.md and the
+// headline figures of the README. A section that fails keeps its old figures. Linux.
+//
+// `--trial` only shows that everything works: it uses tiny sizes, and writes to copies of the pages.
+import { copyFileSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { blocksOf, paragraph, withBlock } from './figures/markdown.mjs'
+import { runBench } from './figures/run.mjs'
+import { SECTIONS } from './figures/sections.mjs'
+import { describeMachine, installTools, newestEtcd, ROOT } from './figures/setup.mjs'
+
+const words = process.argv.slice(2)
+const isTrial = words.includes('--trial')
+const named = words.filter((word) => word !== '--trial')
+const known = Object.keys(SECTIONS)
+const names = named.length > 0 ? named : known.filter((name) => !SECTIONS[name].isOnlyByName)
+const [page, readme] = pagesToWrite()
+for (const name of names) {
+  if (!known.includes(name)) refuse(`no section ${name}; there are ${known.join(', ')}`)
+  for (const file of SECTIONS[name].hasHeadline ? [page, readme] : [page])
+    if (!blocksOf(readFileSync(file, 'utf8')).includes(name))
+      refuse(`${file} has no block from "<!-- figures: ${name} -->" to "<!-- figures: end -->"`)
+}
+// The handlers of `exit` then end the bench that runs.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1))
+
+installTools()
+const etcd = newestEtcd()
+const machine = await describeMachine()
+console.log(`etcd ${etcd.version}, ${machine}`)
+const outcomes = []
+for (const name of names) {
+  console.log(`\n== ${name}`)
+  const from = performance.now()
+  let outcome = 'written'
+  try {
+    await measure(name)
+  } catch (error) {
+    console.error(error)
+    outcome = `failed: ${error.message}`
+    process.exitCode = 1
+  }
+  const seconds = ((performance.now() - from) / 1_000).toFixed(0)
+  outcomes.push(`${name.padEnd(12)} ${seconds.padStart(5)} s  ${outcome}`)
+}
+console.log(['', ...outcomes, '', page, readme].join('\n'))
+
+async function measure(name) {
+  const { benches, render, hasHeadline, isWithoutEtcd, minutesMax } = SECTIONS[name]
+  const commands = benches.map(({ full, trial }) => (isTrial ? trial : full))
+  const results = []
+  for (const command of commands) results.push(await runBench(command, etcd.folder, minutesMax))
+  const { body, headline } = render(results, `etcd ${etcd.version}`)
+  const failed = results.flat().reduce((sum, { errors = 0 }) => sum + errors, 0)
+  const method = paragraph(`
+    Measured with ${isWithoutEtcd ? '' : `etcd ${etcd.version},`} ${machine}.
+    ${failed > 0 ? `${failed} requests failed and are not counted.` : ''}`)
+  const listing = commands.map((command) => `    node bench/${command}`).join('\n')
+  write(page, name, [...body, method, listing].join('\n\n'))
+  if (hasHeadline) write(readme, name, paragraph(headline))
+}
+
+function write(file, name, text) {
+  writeFileSync(file, withBlock(readFileSync(file, 'utf8'), name, text))
+}
+
+function pagesToWrite() {
+  const files = [join(ROOT, 'docs/performance.md'), join(ROOT, 'README.md')]
+  if (!isTrial) return files
+  const folder = mkdtempSync(join(tmpdir(), 'quorate-figures-'))
+  return files.map((file) => {
+    const copy = join(folder, basename(file))
+    copyFileSync(file, copy)
+    return copy
+  })
+}
+
+function refuse(message) {
+  console.error(`figures: ${message}`)
+  process.exit(2)
+}

@@ -1,0 +1,294 @@
+// The sections of docs/performance.md: the benches of each, and how the rows that they report become its tables.
+import { availableParallelism } from 'node:os'
+import { duration, number, paragraph, table } from './markdown.mjs'
+
+const REQUESTS = {
+  1: 'Put, one client',
+  100: 'Put, 100 clients',
+  500: 'Put, 500 clients',
+  'range-1': 'linearizable Range, one client',
+  range: 'linearizable Range, 100 clients',
+  watch: 'Put with 1,000 watchers, one client',
+  txn: 'transaction of 100 Puts, 10 clients',
+  '1mb': 'Put of 1 MB, three clients',
+}
+const PBFT_LOADS = {
+  '1-1kb': 'one client writes',
+  '1-read': 'one client reads',
+  'program-100-1kb': '100 clients write over shared connections',
+  '100-1kb': '100 clients write, each over its own connections',
+}
+const PHASES = {
+  load: 'loading, 100 keys in a transaction',
+  'page of 500 keys': 'page of 500 keys',
+  count: 'count of all keys',
+  compaction: 'compaction',
+  backup: 'backup',
+  'that member catches up': 'a member far behind catches up',
+  'restart after SIGKILL': 'restart after `kill -9`',
+  'restart after SIGKILL at once': 'the same right after loading',
+}
+const BESIDE_ETCD = ['etcd', 'Quorate', 'ratio']
+
+/** A bench with its arguments, and with those of `--trial`. */
+const bench = (name, full, trial) => ({
+  full: `${name}.mjs ${full}`,
+  trial: `${name}.mjs ${trial}`,
+})
+const [requestLoads, pbftLoads] = [REQUESTS, PBFT_LOADS].map((loads) => Object.keys(loads).join())
+
+/** `render` gets the rows of each bench. It returns the parts of the `body`, and the README's `headline`. */
+export const SECTIONS = {
+  requests: {
+    benches: [
+      bench(
+        'etcd-go',
+        `3 ${requestLoads} --seconds 2`,
+        `1 ${requestLoads} --seconds 1 --warm-up 0`,
+      ),
+      bench('etcd-go', '3 100 --seconds 2 --tls', '1 100 --seconds 1 --warm-up 0 --tls'),
+      bench('users', '7 1', '1 0.5'),
+    ],
+    render: requests,
+    hasHeadline: true,
+  },
+  footprint: {
+    benches: [bench('start', '5', '1'), bench('idle', '15', '3'), bench('load', '5', '1')],
+    render: footprint,
+    hasHeadline: true,
+  },
+  failover: {
+    benches: [bench('failover', '7', '1'), bench('pbft-failover', '7', '1')],
+    render: failover,
+    hasHeadline: true,
+  },
+  pbft: {
+    benches: [
+      bench('bearing', `${pbftLoads} 3 4`, `${pbftLoads} 2 0`),
+      bench('bearing', '1-1kb 3 2 1000000', '1-1kb 2 0 1000000'),
+    ],
+    render: pbft,
+    hasHeadline: true,
+    isWithoutEtcd: true,
+  },
+  watches: {
+    benches: [
+      bench('watchers', '10000 5 20000 etcd', '200 1 1000 etcd'),
+      bench('watchers', '10000 5 20000', '200 1 1000'),
+      bench('leases', '100000 1000 20', '200 10 21'),
+    ],
+    render: watches,
+  },
+  keys: { benches: [bench('keys', '500000 3', '2000 3')], render: keys },
+  'ten-million': {
+    benches: [bench('keys', '10000000 1', '2000 1')],
+    render: keys,
+    isOnlyByName: true,
+    minutesMax: 60,
+  },
+  tables: {
+    benches: [
+      bench(
+        'tables',
+        '--seconds 1 --rows 300000',
+        '--seconds 0.5 --turns 1 --callers 2 --rows 4000',
+      ),
+    ],
+    render: tables,
+  },
+  transport: { benches: [bench('transport', '3', '1')], render: transport, isWithoutEtcd: true },
+}
+
+const microseconds = (us) => duration(us / 1_000)
+const megabytes = (bytes) => `${number(bytes / 1e6)} MB`
+
+/** Returns the first row with these fields. */
+function rowOf(rows, fields) {
+  const row = rows.find((one) => Object.keys(fields).every((key) => one[key] === fields[key]))
+  if (row === undefined) throw new Error(`no bench has reported ${JSON.stringify(fields)}`)
+  return row
+}
+
+function pairOf(rows, fields = {}, names = ['etcd', 'quorate']) {
+  return names.map((name) => rowOf(rows, { ...fields, name }))
+}
+
+/** Three cells: the figure of each side, and the ratio of the second to the first. */
+function beside([first, second], key, format) {
+  // Linux counts CPU in steps of 10 ms, so a short measurement may give zero.
+  const ratio = first[key] === 0 ? '' : number(second[key] / first[key])
+  return [format(first[key]), format(second[key]), ratio]
+}
+
+function requests([plain, tls, [users]], etcd) {
+  const loads = Object.entries(REQUESTS).map(([load, label]) => [label, pairOf(plain, { load })])
+  loads.push(['Put over TLS with client certificates, 100 clients', pairOf(tls)])
+  const latencies = ({ p50Ms, p99Ms }) => `${number(p50Ms)}; ${number(p99Ms)} ms`
+  const [put, range, large] = ['100', 'range', '1mb'].map((load) => pairOf(plain, { load }))
+  const ratio = (pair, key) => number(pair[1][key] / pair[0][key])
+  return {
+    body: [
+      table(
+        ['requests a second', ...BESIDE_ETCD, 'etcd, p50; p99', 'Quorate, p50; p99'],
+        loads.map(([label, pair]) => [
+          label,
+          ...beside(pair, 'rate', number),
+          ...pair.map(latencies),
+        ]),
+      ),
+      table(
+        ['CPU of three nodes for a request', ...BESIDE_ETCD],
+        loads.map(([label, pair]) => [label, ...beside(pair, 'us', microseconds)]),
+      ),
+      `With [users](users.md), a Put takes Quorate ${users.ratio.toFixed(2)} times the CPU that it takes without.`,
+    ],
+    headline: `On ${availableParallelism()} cores that three nodes and 100 clients share, Quorate serves
+      ${number(put[1].rate)} writes or ${number(range[1].rate)} linearizable reads a second. That is
+      ${ratio(put, 'rate')} and ${ratio(range, 'rate')} times what ${etcd} does there. A small write takes
+      ${ratio(put, 'us')} times etcd's CPU, and one of 1 MB ${ratio(large, 'us')} times.`,
+  }
+}
+
+function footprint([start, idle, library]) {
+  const cpu = beside(pairOf(idle), 'ms', duration)
+  const memory = beside(pairOf(idle), 'bytes', megabytes)
+  return {
+    body: [
+      table(
+        ['one node without keys', ...BESIDE_ETCD],
+        [
+          ['time of a restart', ...beside(pairOf(start), 'ms', duration)],
+          ['CPU of a restart', ...beside(pairOf(start), 'cpuMs', duration)],
+          ['CPU in each idle second', ...cpu],
+          ['resident memory when idle', ...memory],
+        ],
+      ),
+      table(
+        ['CPU to load the library', '`import`', '`require`'],
+        library.map((row) => [`\`${row.entry}\``, duration(row.imported), duration(row.required)]),
+      ),
+    ],
+    headline: `An idle node takes ${memory[1]} of memory and ${cpu[1]} of CPU a second, where etcd takes
+      ${memory[0]} and ${cpu[0]}.`,
+  }
+}
+
+function failover([raft, [primary]]) {
+  const cell = (times) =>
+    times ? `${duration(times.medianMs)} (${duration(times.longestMs)})` : ''
+  const [killed, frozen] = ['killed, idle', 'frozen, idle'].map((failure) =>
+    pairOf(raft, { failure }, ['etcd', 'Quorate']).map(({ clients }) =>
+      duration(clients[0].medianMs),
+    ),
+  )
+  const rows = raft.map(({ failure, name, clients: [go, etcdClient, client] }) => [
+    `${failure}: ${name}`,
+    ...[go, etcdClient, client].map(cell),
+  ])
+  rows.push(['killed, idle: Quorate over PBFT', '', '', cell(primary)])
+  return {
+    body: [table(['leader', "etcd's Go client", '`EtcdClient`', '`Client`'], rows)],
+    headline: `When the leader is killed, writes go on after ${killed[1]}; with etcd they wait ${killed[0]}.
+      A frozen leader or a lost machine takes the election timeout: ${frozen[1]}, and ${frozen[0]} with etcd.`,
+  }
+}
+
+function pbft([small, large]) {
+  const cells = (rows, load) => {
+    const pair = pairOf(rows, { load }, ['raft', 'pbft'])
+    return [...beside(pair, 'rate', number), ...pair.map(({ p50Ms }) => duration(p50Ms))]
+  }
+  const rows = Object.entries(PBFT_LOADS).map(([load, label]) => [label, ...cells(small, load)])
+  rows.push(['one client writes values of 1 MB', ...cells(large, '1-1kb')])
+  const [shared, alone] = ['program-100-1kb', '1-1kb'].map((load) => cells(small, load)[2])
+  return {
+    body: [table(['requests a second', 'Raft', 'PBFT', 'ratio', 'Raft, p50', 'PBFT, p50'], rows)],
+    headline: `PBFT reaches ${shared} times Raft's writes with 100 clients that share connections, and ${alone} times
+      with one client.`,
+  }
+}
+
+function watches([[etcd], [quorate], [leases]]) {
+  const pair = [etcd, quorate]
+  return {
+    body: [
+      table(
+        [`${number(quorate.watchers)} watchers on one node`, ...BESIDE_ETCD],
+        [
+          [
+            `events a second, of ${number(quorate.offered)} offered`,
+            ...beside(pair, 'rate', number),
+          ],
+          ['from a write to its event, p50', ...beside(pair, 'p50Ms', duration)],
+          ['the same, p99', ...beside(pair, 'p99Ms', duration)],
+        ],
+      ),
+      paragraph(`Three Quorate nodes need ${number(leases.cores)} cores to keep ${number(leases.leases)} leases alive for
+        ${number(leases.connections)} connections. They answer ${number(leases.rate)} keep-alives a second, 99 % of them
+        within ${duration(leases.p99Ms)}. This load is not run on etcd.`),
+    ],
+  }
+}
+
+function keys([rows]) {
+  const sizes = pairOf(rows, { what: 'sizes' })
+  const [{ keys, nodes }] = sizes
+  const bytes = (count) => `${number(count / keys)} B`
+  const phases = Object.entries(PHASES)
+    .filter(([what]) => nodes > 1 || what !== 'that member catches up')
+    .map(([what, label]) => {
+      const pair = pairOf(rows, { what })
+      // support/turn-times.mjs keeps no shorter turns.
+      return [
+        label,
+        ...beside(pair, 'ms', duration),
+        pair[1].turnMs === 0 ? 'under 2 ms' : duration(pair[1].turnMs),
+      ]
+    })
+  const title = `${number(keys)} keys, ${nodes === 1 ? 'one node' : `${nodes} nodes`}`
+  return {
+    body: [
+      table(
+        [title, ...BESIDE_ETCD, 'longest turn'],
+        [
+          ["a node's memory, for each key", ...beside(sizes, 'memory', bytes), ''],
+          ["a node's files, for each key", ...beside(sizes, 'disk', bytes), ''],
+          ...phases,
+        ],
+      ),
+    ],
+  }
+}
+
+function tables([[scattered, counter, commits, jobs]]) {
+  const cells = ({ sides }, at) => [number(sides[at].rate), number(sides[at].rate / sides[0].rate)]
+  return {
+    body: [
+      table(
+        ['commits a second', 'scattered keys', 'ratio', 'one counter', 'ratio'],
+        scattered.sides.map(({ name }, at) => [
+          name,
+          ...cells(scattered, at),
+          ...cells(counter, at),
+        ]),
+      ),
+      table(
+        [
+          'CPU of one embedded node',
+          ...commits.sides.map(({ name }) => `${name} rows and jobs`),
+          'ratio',
+        ],
+        [
+          ['a commit', ...beside(commits.sides, 'us', microseconds)],
+          ['claiming and finishing a job', ...beside(jobs.sides, 'us', microseconds)],
+        ],
+      ),
+    ],
+  }
+}
+
+function transport([rows]) {
+  const cells = beside(pairOf(rows, {}, ['node:http2', 'ours']), 'us', microseconds)
+  const head = ['CPU of the server', "Node's `http2`", 'Quorate', 'ratio']
+  return { body: [table(head, [['a unary call', ...cells]])] }
+}
