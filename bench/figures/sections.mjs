@@ -35,7 +35,9 @@ const bench = (name, full, trial) => ({
   full: `${name}.mjs ${full}`,
   trial: `${name}.mjs ${trial}`,
 })
-const [requestLoads, pbftLoads] = [REQUESTS, PBFT_LOADS].map((loads) => Object.keys(loads).join())
+/** Many clients come before one, which alone would take long to get a node's code compiled. */
+const requestLoads = '100,500,1,range,range-1,watch,txn,1mb'
+const pbftLoads = Object.keys(PBFT_LOADS).join()
 
 /** `render` gets the rows of each bench. It returns the parts of the `body`, and the README's `headline`. */
 export const SECTIONS = {

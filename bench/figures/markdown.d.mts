@@ -1,0 +1,3 @@
+export function blocksOf(page: string): string[]
+export function withBlock(page: string, name: string, text: string): string
+export function duration(ms: number | null): string

@@ -1,0 +1,32 @@
+import { readFileSync } from 'node:fs'
+import { expect, it } from 'vitest'
+import { blocksOf, duration, withBlock } from '../../bench/figures/markdown.mjs'
+
+const pageOf = (a: string, b: string) =>
+  `before\n<!-- figures: a -->\n${a}\n\n<!-- figures: b -->\n${b}\n\n<!-- figures: end -->\nafter\n`
+
+it('replaces one block of figures, and leaves the rest of the page', () => {
+  expect(withBlock(pageOf('1\n\n2', '3'), 'a', '$&')).toBe(pageOf('$&', '3'))
+  expect(withBlock(pageOf('1', '3'), 'b', '4')).toBe(pageOf('1', '4'))
+})
+
+it('refuses a block without an end', () => {
+  expect(() => withBlock('<!-- figures: a -->\nprose\n', 'a', '1')).toThrow('no block a')
+})
+
+it('finds the blocks of the headline figures in the README', () => {
+  const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8')
+  expect(blocksOf(readme).sort()).toEqual(['failover', 'footprint', 'pbft', 'requests'])
+})
+
+it.each([
+  [0.1644, '164 µs'],
+  [25.4, '25 ms'],
+  [1_155, '1.2 s'],
+])('writes %d ms as %s', (ms, text) => {
+  expect(duration(ms)).toBe(text)
+})
+
+it.each([Number.NaN, Number.POSITIVE_INFINITY, null])('refuses %s as a figure', (ms) => {
+  expect(() => duration(ms)).toThrow('a figure is missing')
+})
