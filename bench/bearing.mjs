@@ -27,7 +27,7 @@ await takeTurns(sides, { turns: Number(turns), warmUpSeconds: Number(warmUp) })
 for (const cluster of clusters) await cluster.status()
 for (const { load, name, turns } of sides) {
   const rate = median(turns.map((turn) => turn.rate))
-  const p50Ms = median(turns.flatMap(({ latenciesMs }) => [...latenciesMs]))
+  const p50Ms = median(turns.flatMap(({ latenciesMs }) => latenciesMs))
   const errors = turns.reduce((sum, turn) => sum + turn.errors, 0)
   console.log(
     `${load.padEnd(16)} ${name} ${rate.toFixed(0).padStart(6)} a second, p50 ${p50Ms?.toFixed(1)} ms, ${errors} errors`,

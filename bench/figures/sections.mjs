@@ -66,8 +66,8 @@ export const SECTIONS = {
   },
   pbft: {
     benches: [
-      bench('bearing', `${pbftLoads} 3 4`, `${pbftLoads} 2 0`),
-      bench('bearing', '1-1kb 3 2 1000000', '1-1kb 2 0 1000000'),
+      bench('bearing', `${pbftLoads} 3 4`, `${pbftLoads} 1 0`),
+      bench('bearing', '1-1kb 3 2 1000000', '1-1kb 1 0 1000000'),
     ],
     render: pbft,
     hasHeadline: true,
@@ -92,7 +92,7 @@ export const SECTIONS = {
     benches: [
       bench(
         'tables',
-        '--seconds 1 --rows 300000',
+        '--seconds 2 --turns 2 --rows 300000',
         '--seconds 0.5 --turns 1 --callers 2 --rows 4000',
       ),
     ],

@@ -23,8 +23,19 @@ export async function openSide(dir, name, { cluster: given, changes } = {}) {
   await load.open()
   const pids = (await cluster.status()).map(({ pid }) => pid)
   const { concurrency } = scenario
-  const run = (measureMs) =>
-    runLoad({ concurrency, warmUpMs: 100, measureMs, operation: load.operation })
+  // Every request is timed, also one that ends after the turn. Otherwise slow loads would look slower still.
+  const run = async (measureMs) => {
+    const latenciesMs = []
+    const operation = async (n) => {
+      const from = performance.now()
+      const revision = await load.operation(n)
+      latenciesMs.push(performance.now() - from)
+      return revision
+    }
+    const from = performance.now()
+    const result = await runLoad({ concurrency, warmUpMs: 0, measureMs, operation })
+    return { ...result, latenciesMs, elapsedMs: performance.now() - from }
+  }
   const close = () => {
     load.close()
     return cluster.stop()
