@@ -37,7 +37,7 @@ for (const folder of [
 ])
   for (const file of below(folder, /\.(tsx?|mjs|js|proto|txt|yaml|tpl|service|conf)$/))
     checkCitations(file)
-if (existsSync(join(root, 'docs/README.md'))) checkIndex()
+checkIndex()
 
 if (problems.length > 0) {
   console.log(problems.join('\n'))
