@@ -1,6 +1,6 @@
 /** `transfer-leader`: requests the transfer and waits until it has happened. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { leaderOf, lookAround, MemberNames } from '../cluster-view.js'
+import { answered, lookAround, MemberNames, type Seen } from '../cluster-view.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { print } from '../output.js'
 import { type ClientFlags, withClient } from '../session.js'
@@ -18,9 +18,9 @@ export async function transfer(name: string, flags: ClientFlags): Promise<void> 
       throw usageError(
         `${name} is not a member of this cluster; members: ${members.all.join(', ')}`,
       )
-    if (leaderOf(before)?.status.name !== id) {
+    if (reportedLeader(before) !== id) {
       await client.transferLeadership(id ?? name)
-      while (leaderOf(await lookAround(client, flags))?.status.name !== (id ?? name)) {
+      while (reportedLeader(await lookAround(client, flags)) !== (id ?? name)) {
         if (performance.now() > end)
           throw new CliError(
             EXIT.unknown,
@@ -31,4 +31,10 @@ export async function transfer(name: string, flags: ClientFlags): Promise<void> 
     }
     print(`${name} leads`)
   })
+}
+
+/** The leader itself need not be among the endpoints, as behind a load balancer. */
+function reportedLeader(seen: readonly Seen[]): string | undefined {
+  const statuses = answered(seen).map(({ status }) => status)
+  return statuses.filter(({ leader }) => leader !== '').sort((a, b) => b.term - a.term)[0]?.leader
 }

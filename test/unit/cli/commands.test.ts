@@ -286,4 +286,12 @@ describe('leadership', () => {
     expect(cluster.leader).toBe('n3')
     expect(await quorate(['transfer-leader', 'n9'])).toMatchObject({ code: 2 })
   })
+
+  it('is transferred to a member that is not among the endpoints', async () => {
+    const others = cluster.endpoints.slice(0, 2).join()
+    expect(await runHere(['transfer-leader', 'n3', '--endpoints', others])).toMatchObject({
+      code: 0,
+      stdout: 'n3 leads\n',
+    })
+  })
 })
