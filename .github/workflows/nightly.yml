@@ -37,7 +37,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 20
-      - if: matrix.suite == 'kubernetes'
+      - if: contains(fromJSON('["kubernetes", "chart", "helm"]'), matrix.suite)
         uses: mamba-org/setup-micromamba@v2
       # The runner has no mirror of Debian, from which these suites would take etcd 3.5.
       - if: contains(fromJSON('["interop", "differential", "take-over"]'), matrix.suite)
