@@ -51,6 +51,13 @@ export function* healRottenFiles<M extends { readonly type: string }, R, O, C ex
   yield until(2 * healMs, () => workload.idle, 'liveness: all requests are answered')
   yield healed
   yield pause(SETTLE_MS)
+  // A new file counts once the log names it, and a slow disk may take seconds for that.
+  for (const node of nodes)
+    yield until(
+      healMs,
+      () => node.driver?.status().unsyncedBatches === 0,
+      'liveness: logs are synced',
+    )
 
   const lost = (): number => nodes.reduce((sum, { disk }) => sum + disk.lostSnapshots, 0)
   const before = lost()
