@@ -11,7 +11,7 @@ import { reportFailure, withFailure } from './embedded/failure.js'
 import { whileLeading } from './embedded/leading.js'
 import { localClient } from './embedded/local-client.js'
 import { membersOf, whenRemoved } from './embedded/members.js'
-import { nameOptionsIn, warnProgram, withOptionNames } from './embedded/option-check.js'
+import { nameOptionsIn, warnProgram } from './embedded/option-check.js'
 import type { Node } from './node.js'
 import { type NodeOptions, toConfig } from './node-options.js'
 import { isSole, type SoleNodeOptions, soleConfig } from './sole-node.js'
@@ -28,7 +28,7 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
   const parts = {
     signal: options.signal,
     onWaiting: (why: string) => {
-      if (log === undefined) warnProgram(log, `${config.name}: ${withOptionNames(why)}`)
+      if (log === undefined) warnProgram(log, `${config.name}: ${why}`)
     },
     ...(machine === undefined ? {} : { machine }),
     ...(log === undefined ? {} : { log }),

@@ -13,6 +13,7 @@ import { COMMUNICATOR_LIMITS } from '../../rpc/communicator/types.js'
 import type { NodeConfig } from '../config.js'
 import { clusterOf } from '../data/data-dir.js'
 import { requireNoEtcdData } from '../data/etcd-directory.js'
+import { withOptionNames } from '../embedded/option-check.js'
 import type { Host } from '../host/host.js'
 import { onDisk } from '../host/small-file.js'
 import { openTls } from '../ports/tls.js'
@@ -33,6 +34,7 @@ interface Parts {
   readonly log: Log
   readonly machine?: StateMachine
   readonly signal?: AbortSignal | undefined
+  /** Set by a program, which knows options instead of flags. */
   readonly onWaiting?: (why: string) => void
 }
 
@@ -61,6 +63,8 @@ class Search {
   /** It is on no disk before the admission, so no member can have voted with it. */
   readonly #uid = randomBytes(16).toString('hex')
   #warnAt = performance.now() + FIRST_WARNING_MS
+  /** Since when the cluster has seemed to lack its majority. */
+  #lastsSince: number | null = null
 
   constructor(config: NodeConfig, contents: Contents, parts: Parts) {
     this.#config = config
@@ -105,9 +109,13 @@ class Search {
       forming: this.#forming?.clusterId ?? null,
     }
     const step = nextStep(own, survey)
+    const now = performance.now()
+    this.#lastsSince = 'ifLasting' in step ? (this.#lastsSince ?? now) : null
     switch (step.type) {
       case 'Wait':
-        return step.why
+        return this.#lastsSince !== null && now - this.#lastsSince >= FIRST_WARNING_MS
+          ? `${step.why}. ${step.ifLasting}`
+          : step.why
       case 'Resume':
         return null
       case 'Bootstrap':
@@ -154,8 +162,9 @@ class Search {
     return moveAside(this.#config.dataDir, uid, this.#parts.host.disk, this.#parts.log)
   }
 
-  #report(why: string): void {
+  #report(text: string): void {
     const { log, onWaiting } = this.#parts
+    const why = onWaiting === undefined ? text : withOptionNames(text)
     const isDue = performance.now() >= this.#warnAt
     if (isDue) {
       this.#warnAt = performance.now() + WARNING_MS

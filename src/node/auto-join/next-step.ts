@@ -8,7 +8,8 @@ export type Step =
   | { readonly type: 'Bootstrap' }
   /** The cluster has just formed with this directory: finish the first start. */
   | { readonly type: 'Resume' }
-  | { readonly type: 'Wait'; readonly why: string }
+  /** `ifLasting`: advice that would do harm during an election or a start. */
+  | { readonly type: 'Wait'; readonly why: string; readonly ifLasting?: string }
 
 export interface Own {
   readonly name: string
@@ -36,7 +37,7 @@ export function nextStep(own: Own, survey: Survey): Step {
   const leader = knowing.find(({ leaderEndpoint }) => leaderEndpoint !== '')?.leaderEndpoint
   if (leader !== undefined) return { type: 'Apply', leader }
   const names = knowing.map(({ name }) => name).join(', ')
-  return wait(`the cluster of ${names} has no leader. ${IF_LOST}`)
+  return { type: 'Wait', why: `the cluster of ${names} has no leader`, ifLasting: IF_LOST }
 }
 
 /**
@@ -45,7 +46,12 @@ export function nextStep(own: Own, survey: Survey): Step {
  * 2. A and B know no cluster. If they formed one, clients would find their keys deleted.
  */
 function withoutCluster({ plan, evidence }: Own, { answers, problems }: Survey): Step {
-  if (evidence !== null) return wait(`${evidence}, but no configured peer reports it. ${IF_LOST}`)
+  if (evidence !== null)
+    return {
+      type: 'Wait',
+      why: `${evidence}, but no configured peer reports it`,
+      ifLasting: IF_LOST,
+    }
   if (problems.length > 0) return wait(`not every peer answers (${problems.join('; ')})`)
   if (plan === '')
     return wait(

@@ -62,7 +62,9 @@ export class Data {
     const { features } = replica.machine
     // After a restart the log is replayed from the last snapshot, and enables fewer at first.
     if (unreadable(features, dataDir.identity.features).size === 0) return
-    log.info({ features: [...features] }, `the cluster was upgraded to ${releaseOf(features)}`)
+    const { starts, features: before } = dataDir.identity
+    const has = starts === 1 && before.size === 0 ? 'uses the features of' : 'was upgraded to'
+    log.info({ features: [...features] }, `the cluster ${has} ${releaseOf(features)}`)
     communicator.setFeatures(features)
     dataDir.setFeatures(features).catch(life.fail)
   }

@@ -81,7 +81,10 @@ export function communicatorOf(node: Node, seed: number): Communicator {
     parts: partsHost(node),
     onRoundTrip: (id, seconds) => node.status.metrics.roundTrip(memberOf(id), seconds),
     log: (event) =>
-      log.info({ ...event, peerId: hex(memberOf(event.peer)) }, EVENT_TEXTS[event.type]),
+      log.info(
+        { ...event, peerId: hex(memberOf(event.peer)), peerName: members.nameOf(event.peer) },
+        EVENT_TEXTS[event.type],
+      ),
   })
 }
 

@@ -231,6 +231,10 @@ export class RaftMembership extends Membership {
     this.#hasUncommittedPeers = !isCommitted
     if (!isCommitted || members === this.#committed) return
     this.#committed = members
+    const { voters, votersOutgoing, learners } = status.configuration
+    const named = (ids: readonly NodeId[]) => ids.map((id) => this.nameOf(id))
+    if (votersOutgoing.length === 0)
+      log.info({ voters: named(voters), learners: named(learners) }, 'the present members')
     const content = { ...this.cluster(), nodeId: name, members: [...members] }
     this.#writing = this.#writing
       .then(async () => {

@@ -84,14 +84,16 @@ export class Notices {
   }
 
   /** To be called at each tick. */
-  follows(leader: NodeId | null, term: number): void {
+  follows(leader: NodeId | null, term: number, nameOf?: (id: NodeId) => string): void {
     const before = this.#leader
     if (leader === before) return
     this.#leader = leader
     const fields = {
       ...{ memberId: this.idOf(), term },
       ...(before === null ? {} : { before, beforeId: this.idOf(before) }),
-      ...(leader === null ? {} : { leader, leaderId: this.idOf(leader) }),
+      ...(leader === null
+        ? {}
+        : { leader, leaderId: this.idOf(leader), leaderName: nameOf?.(leader) }),
     }
     if (leader === null) this.#log.info(fields, 'lost the leader')
     else this.#log.info(fields, before === null ? 'found a leader' : 'the leader has changed')

@@ -179,7 +179,7 @@ export class Status {
     // The delays of a start say nothing about the program.
     if (this.readiness.hasStarted) this.notices.blocked(blockedMs)
     if (!protocol.electsLeader) return
-    this.notices.follows(leader, replica.term)
+    this.notices.follows(leader, replica.term, (id) => members.nameOf(id))
     if (lateMs !== null && members.list.length > 1) this.notices.heartbeatLate(lateMs)
   }
 
