@@ -64,6 +64,15 @@ const named = Object.entries(SUITES).filter(([name]) =>
 export default defineConfig({
   test: {
     reporters: ['default', new CountReporter(named[0]?.[0])],
+    coverage: {
+      provider: 'custom',
+      customProviderModule: 'test/support/coverage.mjs',
+      // The report has the files of src, to which the source maps of these lead.
+      include: ['dist/**/*.js'],
+      exclude: ['dist/{gen,modules,web}/**'],
+      reporter: ['text-summary', 'html', 'lcovonly'],
+      reportOnFailure: true,
+    },
     globalSetup: 'test/support/compiled.ts',
     projects: [PROJECTS, ...named.map(([, projects]) => projects)]
       .flatMap((projects) => Object.entries(projects))

@@ -11,6 +11,7 @@ const steps = [
   ['simulated share', process.execPath, ['scripts/simulated.mjs'], 'prints'],
   ['pages', process.execPath, ['scripts/pages.mjs']],
   ['page of flags', process.execPath, ['scripts/flags.mjs', '--check']],
+  ['references', process.execPath, ['scripts/references.mjs', '--check']],
   ['generated code', process.execPath, ['scripts/gen.mjs', '--check']],
   ['dead code', 'knip', []],
   ['package', 'publint', ['--strict']],

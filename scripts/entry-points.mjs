@@ -1,6 +1,6 @@
 // The entry points of the library, as package.json lists them. `quorate/client` is src/client/index.ts.
 import { readFileSync } from 'node:fs'
-import { join, posix, resolve } from 'node:path'
+import { dirname, join, posix, resolve } from 'node:path'
 
 const root = resolve(import.meta.dirname, '..')
 const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -18,3 +18,17 @@ export const ENTRY_POINTS = Object.keys(exports)
 export const LIBRARY = Object.fromEntries(
   ENTRY_POINTS.map(({ name, module }) => [name, join(root, 'dist', `${module}.js`)]),
 )
+
+const IMPORT = /(?:from |import\(|import )['"](\.[^'"]+)\.js['"]/g
+
+/** Returns the text of each declaration file that they lead to, by its path in dist. */
+export function readDeclarations() {
+  const files = new Map()
+  const paths = new Set(ENTRY_POINTS.map(({ module }) => `${module}.d.ts`))
+  for (const path of paths) {
+    const text = readFileSync(join(root, 'dist', path), 'utf8')
+    files.set(path, text)
+    for (const [, module] of text.matchAll(IMPORT)) paths.add(join(dirname(path), `${module}.d.ts`))
+  }
+  return files
+}

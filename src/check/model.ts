@@ -71,8 +71,9 @@ export interface Space {
   observes(op: number): boolean
   /** Returns the state after the operation, or IMPOSSIBLE. */
   step(state: number, op: number): number
-  /** Called for each operation that the search places; `giveBack` for each that it takes back. */
+  /** Called for each operation that the search places. */
   take(op: number): void
+  /** Called for each operation that the search takes back. */
   giveBack(op: number): void
   /**
    * Whether the search can give up this branch after `op` led from one state to another: a

@@ -17,6 +17,7 @@ export interface PictureOptions {
   readonly subtitle: string
 }
 
+/** Returns an HTML page with the timeline of a counterexample. */
 export function pictureOf(counterexample: Counterexample, options: PictureOptions): string {
   const { operations, longest, next } = counterexample
   const marks = {

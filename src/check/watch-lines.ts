@@ -41,7 +41,7 @@ export type WatchLine =
   /** Events that are known to have happened from the answers to writers. */
   | { readonly type: 'write'; readonly line: number; readonly events: readonly WatchEvent[] }
 
-/** Throws a HistoryError that names the line. */
+/** Reads the events for `checkWatches`. Throws a HistoryError that names the line. */
 export function readWatchHistory(text: string): WatchLine[] {
   const started = new Set<string>()
   return recordsOf(text.replace(/^\uFEFF/gm, ''), 'json').map(({ fields, line }) => {

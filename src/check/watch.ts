@@ -63,6 +63,9 @@ interface Watch {
   covered: number
 }
 
+/**
+ * Checks that watchers received each event of their ranges once, in order and in whole revisions.
+ */
 export function checkWatches(lines: readonly WatchLine[]): WatchResult {
   const watches = gather(lines)
   const violations: WatchViolation[] = []

@@ -1,8 +1,4 @@
-/**
- * A client of a Quorate cluster. It finds the leader, executes each command once, and reports if
- * the outcome is unknown. It connects only to the given endpoints, to those that nodes report as
- * the leader's, and to those that Q PBFT replicas have signed for an added one.
- */
+/** The client of Quorate's own API, `quorate.v1`. */
 
 import { types } from 'node:util'
 import { concat } from '../base/bytes.js'
@@ -90,6 +86,11 @@ export interface ReadOptions extends CallTimeout {
   readonly consistency?: 'linearizable' | 'stale'
 }
 
+/**
+ * A client of a Quorate cluster. It finds the leader, executes each command once, and reports if
+ * the outcome is unknown. It connects only to the given endpoints, to those that nodes report as
+ * the leader's, and to those that Q PBFT replicas have signed for an added one.
+ */
 export class Client {
   readonly #settings: Settings
   readonly #channels: Channels
@@ -156,6 +157,7 @@ export class Client {
     return this.#signs ? asked.then(resultOf) : asked
   }
 
+  /** Sets the value of a key. Like each command, it is executed once even if it is sent again. */
   async put(
     key: kv.Bytes,
     value: kv.Bytes,
@@ -172,6 +174,7 @@ export class Client {
     return (await this.range(key, options)).kvs[0] ?? null
   }
 
+  /** Reads a key, or with `prefix` or `rangeEnd` a range of keys. */
   async range(key: kv.Bytes, options: kv.RangeOptions & ReadOptions = {}): Promise<RangeResponse> {
     const request = kv.rangeRequest(key, options)
     const query = kv.encodeRange(this.#prefix?.span(request) ?? request)
@@ -179,6 +182,7 @@ export class Client {
     return this.#prefix?.fromRange(response) ?? response
   }
 
+  /** Deletes a key or a range of keys. */
   async del(
     key: kv.Bytes,
     options: kv.DeleteOptions & CallTimeout = {},
@@ -191,6 +195,7 @@ export class Client {
     return this.#prefix?.fromDelete(response) ?? response
   }
 
+  /** Executes a transaction. `compare` and `op` build its parts. */
   async txn(request: TxnRequest, options: CallTimeout = {}): Promise<TxnResponse> {
     kv.checkTxn(request)
     const command = kv.encodeTxn(this.#prefix?.txn(request) ?? request)
@@ -396,6 +401,7 @@ export class Client {
     this.close()
   }
 
+  /** `await using` closes it. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.close()
   }

@@ -26,6 +26,7 @@ export function parseEndpoint(text: string, secure = false): Endpoint | null {
   return { host, port, ...(isSecure ? { secure: true } : {}) }
 }
 
+/** Returns the text that `parseEndpoint` reads. */
 export function formatEndpoint(endpoint: Endpoint): string {
   const host = endpoint.host.includes(':') ? `[${endpoint.host}]` : endpoint.host
   return `${endpoint.secure === true ? SECURE : ''}${host}:${endpoint.port}`

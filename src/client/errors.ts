@@ -20,6 +20,7 @@ export type ClientErrorKind =
   | 'LeaseLost'
   | 'Closed'
 
+/** The error of a call. Its `kind` says whether the request may have been executed. */
 export class ClientError extends Error {
   override readonly name = 'ClientError'
   readonly kind: ClientErrorKind

@@ -58,6 +58,7 @@ export interface NodeOptions {
   readonly advertiseClient?: string
   /** `host:port` with only metrics and health checks. It needs `listenClient`. */
   readonly listenMetrics?: string
+  /** Tells clusters with the same members apart. All initial members need the same one. */
   readonly clusterToken?: string
   /**
    * Raft: a node with an empty directory joins as the member that this token was made for. Later
@@ -93,8 +94,11 @@ export interface NodeOptions {
   readonly stateCheckMs?: number
   /** What the web page at the client port permits. Default: read. */
   readonly dashboard?: 'off' | 'read' | 'write'
+  /** The host names and origins from which HTTP requests are accepted. */
   readonly http?: Partial<HttpCallers>
+  /** The durations from which work is logged as slow. */
   readonly slow?: Partial<SlowWork>
+  /** The cost of hashing a password. */
   readonly users?: { readonly bcryptCost?: number }
   /** Lets clients inject faults. For tests only. */
   readonly enableFaultInjection?: boolean
@@ -118,8 +122,11 @@ export interface NodeOptions {
   readonly leaderPriority?: number
   /** Whether `submit` works on any member. By default Raft's followers reject it with `NotLeader`. */
   readonly forward?: boolean
+  /** Heartbeats and timeouts. docs/flags.md has the defaults. */
   readonly timing?: Partial<Timing>
+  /** Sizes, quota and compaction. docs/flags.md has the defaults. */
   readonly limits?: Partial<NodeLimits>
+  /** Receives the node's log lines. Default: no log. */
   readonly log?: Log
 }
 

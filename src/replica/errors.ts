@@ -5,6 +5,7 @@
 import type { FileError } from '../wal/file-system.js'
 import { endLostBefore, GO_ON_WITHOUT, REPLACE_MEMBER } from '../wal/refusal.js'
 
+/** Why a node cannot start or has to stop, with the exit code that `quorate serve` has then. */
 export class NodeError extends Error {
   override readonly name = 'NodeError'
   readonly exitCode: number

@@ -13,7 +13,7 @@ export { diagramText } from './diagram/text.js'
 export { type EtcdSimOptions, etcdApplication } from './etcd/load.js'
 export {
   behaviourOf,
-  /** @deprecated Use behaviourOf. */
+  /** @deprecated Use `behaviourOf`. */
   behaviourOf as liarKindOf,
   FAULT_GROUPS,
   FAULT_KINDS,
@@ -22,25 +22,43 @@ export {
 } from './faults.js'
 export { withSmallLimits } from './limits.js'
 export type { ExecutedStrike, Strike } from './nemesis/strike.js'
-export { pbftSim } from './pbft.js'
-export type { SimProtocol } from './protocol.js'
+export {
+  /** @deprecated It exposes the inner state of a core. Use `simProtocols.pbft`. */
+  pbftSim,
+} from './pbft.js'
+export type {
+  /** @deprecated It exposes the inner state of a core. Use `Simulated`. */
+  SimProtocol,
+} from './protocol.js'
 export {
   isSimProtocol,
   type SimProtocolName,
   type Simulated,
   simProtocols,
 } from './protocols.js'
-export { raftSim } from './raft.js'
+export {
+  /** @deprecated It exposes the inner state of a core. Use `simProtocols.raft`. */
+  raftSim,
+} from './raft.js'
 export {
   FAULTY_MS,
   HEAL_MS,
   type RunOptions,
   type SeedFailure,
+  /** @deprecated It exposes the inner state of a core. Use `RunOptions`. */
   type SeedOptions,
   type SeedReport,
 } from './run/options.js'
-export { runSeed } from './run/run.js'
-export { type Attempt, attempt, eventsOf } from './shrink/attempt.js'
+export {
+  /** @deprecated It takes a `SimProtocol`. Use `simulate` or `simProtocols[name].runSeed`. */
+  runSeed,
+} from './run/run.js'
+export {
+  type Attempt,
+  /** @deprecated It takes a `SimProtocol`. Use `simProtocols[name].attempt`. */
+  attempt,
+  eventsOf,
+} from './shrink/attempt.js'
 export { parseRecipe, printRecipe, type Recipe, RecipeError, wholeRun } from './shrink/recipe.js'
 export { type Progress, type Shrunk, shrink } from './shrink/shrink.js'
 export type {

@@ -19,10 +19,13 @@ export interface Simulated {
   readonly forMs: number
   /** The situations that a long run must reach. */
   readonly marks: { readonly [mark: string]: string }
+  /** Runs one seed, as `quorate sim --seed` does. */
   runSeed(options: RunOptions): SeedReport
+  /** Runs a recipe: a seed with a part of its events. */
   attempt(recipe: Recipe, trace?: (line: string) => void): Attempt
 }
 
+/** Quorate's own protocols, to run their seeds from a program. */
 export const simProtocols = {
   raft: simulated(raftSim, FAULTY_MS),
   pbft: simulated(pbftSim, PBFT_FAULTY_MS),

@@ -63,6 +63,7 @@ export interface Rows<Row, K> {
 export interface WritableRows<Row, K> extends Rows<Row, K> {
   /** Replaces the row and its expiry. Without `ttlMs` it does not expire. */
   set(key: K, row: Json<Row>, options?: { readonly ttlMs?: number | undefined }): void
+  /** Removes the row, if there is one. */
   delete(key: K): void
 }
 

@@ -29,6 +29,7 @@ export interface Place {
 
 const SHOWN_KEY_LENGTH_MAX = 100
 
+/** The error of a call. `table` and `key` name the row or job, if it is about one. */
 export class TablesError extends Error {
   override readonly name = 'TablesError'
   readonly kind: TablesErrorKind

@@ -41,7 +41,7 @@ const ALL_ENTRY_POINTS = `import { checkLinearizable, register } from 'quorate/c
 import { raftSim, runSeed } from 'quorate/sim'
 import { openTables, table } from 'quorate/tables'
 ${withStep(`
-  const db = await openTables(node, { visits: table<number>() })
+  const db = openTables(node, { visits: table<number>() })
   await db.write(async ({ visits }) => visits.set('home', 1))
   const count: number | undefined = await db.read(({ visits }) => visits.get('home'))
   await db.close()

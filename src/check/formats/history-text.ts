@@ -34,6 +34,7 @@ export function readHistory(text: string, options: ReadOptions = {}): HistoryEve
   return (options.keyed ?? looksKeyed(events)) ? events.map(splitKey) : events
 }
 
+/** Detects the format of a history. Throws HistoryError if it has none of them. */
 export function formatOf(text: string): Format {
   const start = text.slice(skipEdn(text.slice(0, 1 << 16), 0)).replace(/^[[(\s,]+/, '')
   if (/^\{\s*"/.test(start)) return 'json'

@@ -19,6 +19,7 @@ export interface MvccOptions {
   readonly revision?: number
 }
 
+/** The model of a store with revisions, such as etcd. */
 export function multiVersion(options: MvccOptions = {}): Model {
   return {
     name: 'mvcc',

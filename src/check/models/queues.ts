@@ -18,7 +18,7 @@ export function queue(): Model {
   return decidedModel('queue', (operations) => contradictionOfQueue(operations, false))
 }
 
-/** The same, but a message comes out after all that were put in before it. */
+/** Like `queue`, but a message comes out after all that were put in before it. */
 export function fifoQueue(): Model {
   return decidedModel('fifo-queue', (operations) => contradictionOfQueue(operations, true))
 }

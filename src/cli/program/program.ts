@@ -93,7 +93,7 @@ function inOrder(command: Command): Command[] {
 }
 
 /** Shown at the end of a command's help. */
-const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
+export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   serve: [
     'quorate serve --name n1 --data-dir /var/lib/quorate \\',
     '  --initial-cluster n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2390,n3=http://127.0.0.1:2400',

@@ -1,11 +1,4 @@
-/**
- * A client of etcd's v3 API, for Quorate clusters (Raft or PBFT) and for etcd itself. It uses the
- * given endpoints in turn, repeats requests where that is certainly harmless, and reports if the
- * outcome of a request is unknown.
- *
- * It trusts the member that answers. If single members must not be trusted, use `Client` with
- * `pbft`.
- */
+/** The client of etcd's API. */
 
 import type { Permission } from '../../gen/etcd/api/authpb/auth.js'
 import type {
@@ -69,6 +62,14 @@ export interface SerializableOption extends CallTimeout {
   readonly serializable?: boolean
 }
 
+/**
+ * A client of etcd's v3 API, for Quorate clusters (Raft or PBFT) and for etcd itself. It uses the
+ * given endpoints in turn, repeats requests where that is certainly harmless, and reports if the
+ * outcome of a request is unknown.
+ *
+ * It trusts the member that answers. If single members must not be trusted, use `Client` with
+ * `pbft`.
+ */
 export class EtcdClient {
   readonly #calls: Calls
 
@@ -78,11 +79,15 @@ export class EtcdClient {
     this.#calls = new Calls(endpoints, etcdSettings(options), options)
   }
 
+  /** The endpoints that the client uses now. */
   get endpoints(): readonly string[] {
     return this.#calls.endpoints
   }
 
-  /** Not repeated if it may have been executed; it then throws `Indeterminate`. */
+  /**
+   * Sets the value of a key. Not repeated if it may have been executed; it then throws
+   * `Indeterminate`.
+   */
   async put(
     key: kv.Bytes,
     value: kv.Bytes,
@@ -100,6 +105,7 @@ export class EtcdClient {
     return (await this.range(key, options)).kvs[0] ?? null
   }
 
+  /** Reads a key, or with `prefix` or `rangeEnd` a range of keys, in one response. */
   async range(
     key: kv.Bytes,
     options: kv.RangeOptions & SerializableOption = {},
@@ -131,7 +137,10 @@ export class EtcdClient {
       if (rangeResponse !== undefined) yield rangeResponse
   }
 
-  /** Not repeated if it may have been executed; it then throws `Indeterminate`. */
+  /**
+   * Deletes a key or a range of keys. Not repeated if it may have been executed; it then throws
+   * `Indeterminate`.
+   */
   async delete(
     key: kv.Bytes,
     options: kv.DeleteOptions & CallTimeout = {},
@@ -140,7 +149,7 @@ export class EtcdClient {
     return this.#calls.unary(methods.DELETE_RANGE, kv.deleteRequest(key, options), call)
   }
 
-  /** Repeated like a read if it only reads. */
+  /** Starts a transaction, which `commit` sends. It is repeated like a read if it only reads. */
   txn(options: CallTimeout = {}): Txn {
     return new Txn(async (request): Promise<TxnResponse> => {
       kv.checkTxn(request)
@@ -149,6 +158,7 @@ export class EtcdClient {
     })
   }
 
+  /** Reports the changes of a key or a range of keys, in order and across failures of members. */
   watch(key: kv.Bytes, options: WatchOptions = {}): Watch {
     return new Watch(this.#calls, key, options)
   }
@@ -175,6 +185,7 @@ export class EtcdClient {
     return held === null ? null : new Lock(held)
   }
 
+  /** Returns the election of this name, to campaign in it or observe it. Sends nothing yet. */
   election(name: string): Election {
     return new Election(this.#calls, name)
   }
@@ -191,6 +202,9 @@ export class EtcdClient {
 
   // Leases of any client, by id.
 
+  /**
+   * Grants a lease of `ttl` seconds and does not renew it. By default the cluster chooses the id.
+   */
   async grant(ttl: number, id = '0', options: CallTimeout = {}): Promise<LeaseGrantResponse> {
     return this.#calls.unary(
       methods.LEASE_GRANT,
@@ -199,15 +213,17 @@ export class EtcdClient {
     )
   }
 
+  /** Ends a lease and deletes its keys. */
   async revoke(id: string, options: CallTimeout = {}): Promise<LeaseRevokeResponse> {
     return this.#calls.unary(methods.LEASE_REVOKE, { ID: leaseId(id) }, callOf('write', options))
   }
 
-  /** The answer's TTL is 0 if the cluster does not know the lease. */
+  /** Renews a lease once. The answer's TTL is 0 if the cluster does not know the lease. */
   async keepAliveOnce(id: string, options: CallTimeout = {}): Promise<LeaseKeepAliveResponse> {
     return (await askKeepAlive(this.#calls, leaseId(id), options)).response
   }
 
+  /** Returns a lease's remaining seconds (-1 if it is unknown) and, with `keys`, its keys. */
   async timeToLive(
     id: string,
     keys = false,
@@ -220,12 +236,14 @@ export class EtcdClient {
     )
   }
 
+  /** Lists the ids of all leases. */
   leases(options: CallTimeout = {}): Promise<LeaseLeasesResponse> {
     return this.#calls.unary(methods.LEASE_LEASES, {}, callOf('read', options))
   }
 
   // Members.
 
+  /** Lists the members. With `linearizable: false` it works without a leader. */
   memberList(
     options: { readonly linearizable?: boolean } & CallTimeout = {},
   ): Promise<MemberListResponse> {
@@ -244,10 +262,12 @@ export class EtcdClient {
     return this.#calls.unary(methods.MEMBER_ADD, member, callOf('write', options))
   }
 
+  /** Removes a member. `id` is decimal, as `memberList` returns it. */
   memberRemove(id: string, options: CallTimeout = {}): Promise<MemberRemoveResponse> {
     return this.#calls.unary(methods.MEMBER_REMOVE, { ID: id }, callOf('write', options))
   }
 
+  /** Changes the URLs at which the other members reach a member. */
   memberUpdate(
     id: string,
     peerURLs: string[],
@@ -256,10 +276,12 @@ export class EtcdClient {
     return this.#calls.unary(methods.MEMBER_UPDATE, { ID: id, peerURLs }, callOf('write', options))
   }
 
+  /** Gives a learner a vote. Fails until it has caught up with the leader. */
   memberPromote(id: string, options: CallTimeout = {}): Promise<MemberPromoteResponse> {
     return this.#calls.unary(methods.MEMBER_PROMOTE, { ID: id }, callOf('write', options))
   }
 
+  /** Lists the active alarms, such as NOSPACE. */
   alarms(options: CallTimeout = {}): Promise<AlarmResponse> {
     return this.#calls.unary(
       methods.ALARM,
@@ -281,19 +303,22 @@ export class EtcdClient {
 
   // Users and roles.
 
+  /** Turns authentication on. A user with the role `root` has to exist: see docs/users.md. */
   authEnable(options: CallTimeout = {}): Promise<AuthEnableResponse> {
     return this.#calls.unary(methods.AUTH_ENABLE, {}, callOf('write', options))
   }
 
+  /** Turns authentication off. Users and roles are kept. */
   authDisable(options: CallTimeout = {}): Promise<AuthDisableResponse> {
     return this.#calls.unary(methods.AUTH_DISABLE, {}, callOf('write', options))
   }
 
+  /** Reports whether authentication is on. */
   authStatus(options: CallTimeout = {}): Promise<AuthStatusResponse> {
     return this.#calls.unary(methods.AUTH_STATUS, {}, callOf('read', options))
   }
 
-  /** Without a password it is known by its certificate alone. */
+  /** Adds a user. Without a password it is known by its certificate alone. */
   userAdd(
     name: string,
     password: string | null,
@@ -304,18 +329,22 @@ export class EtcdClient {
     return this.#calls.unary(methods.USER_ADD, request, callOf('write', options))
   }
 
+  /** Returns the roles of a user. */
   userGet(name: string, options: CallTimeout = {}): Promise<AuthUserGetResponse> {
     return this.#calls.unary(methods.USER_GET, { name }, callOf('read', options))
   }
 
+  /** Lists the names of all users. */
   userList(options: CallTimeout = {}): Promise<AuthUserListResponse> {
     return this.#calls.unary(methods.USER_LIST, {}, callOf('read', options))
   }
 
+  /** Deletes a user. */
   userDelete(name: string, options: CallTimeout = {}): Promise<AuthUserDeleteResponse> {
     return this.#calls.unary(methods.USER_DELETE, { name }, callOf('write', options))
   }
 
+  /** Gives a user a new password. */
   userChangePassword(
     name: string,
     password: string,
@@ -325,6 +354,7 @@ export class EtcdClient {
     return this.#calls.unary(methods.USER_CHANGE_PASSWORD, request, callOf('write', options))
   }
 
+  /** Gives a role to a user. */
   userGrantRole(
     user: string,
     role: string,
@@ -333,6 +363,7 @@ export class EtcdClient {
     return this.#calls.unary(methods.USER_GRANT_ROLE, { user, role }, callOf('write', options))
   }
 
+  /** Takes a role away from a user. */
   userRevokeRole(
     name: string,
     role: string,
@@ -341,22 +372,27 @@ export class EtcdClient {
     return this.#calls.unary(methods.USER_REVOKE_ROLE, { name, role }, callOf('write', options))
   }
 
+  /** Adds a role without permissions. */
   roleAdd(name: string, options: CallTimeout = {}): Promise<AuthRoleAddResponse> {
     return this.#calls.unary(methods.ROLE_ADD, { name }, callOf('write', options))
   }
 
+  /** Returns the permissions of a role. */
   roleGet(role: string, options: CallTimeout = {}): Promise<AuthRoleGetResponse> {
     return this.#calls.unary(methods.ROLE_GET, { role }, callOf('read', options))
   }
 
+  /** Lists the names of all roles. */
   roleList(options: CallTimeout = {}): Promise<AuthRoleListResponse> {
     return this.#calls.unary(methods.ROLE_LIST, {}, callOf('read', options))
   }
 
+  /** Deletes a role, and takes it away from its users. */
   roleDelete(role: string, options: CallTimeout = {}): Promise<AuthRoleDeleteResponse> {
     return this.#calls.unary(methods.ROLE_DELETE, { role }, callOf('write', options))
   }
 
+  /** Lets a role read (`permType` 0), write (1) or do both (2) with a key or a range of keys. */
   roleGrantPermission(
     name: string,
     perm: Permission,
@@ -369,6 +405,7 @@ export class EtcdClient {
     )
   }
 
+  /** Takes away a role's permission for exactly this key or range. */
   roleRevokePermission(
     role: string,
     range: Pick<Permission, 'key' | 'rangeEnd'>,
@@ -381,6 +418,7 @@ export class EtcdClient {
 
   // Requests to the member at `endpoint`.
 
+  /** Returns one member's version, leader, term, indices and size of the store. */
   status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
     return this.#ask(endpoint, methods.STATUS, {}, options)
   }
@@ -390,6 +428,10 @@ export class EtcdClient {
     await this.#calls.at(endpoint, methods.DEFRAGMENT, {}, options.timeoutMs, options.signal)
   }
 
+  /**
+   * Returns one member's hash of its keys and their history up to `revision`, by default the
+   * newest.
+   */
   hashKv(endpoint: string, revision = 0, options: CallTimeout = {}): Promise<HashKVResponse> {
     return this.#ask(endpoint, methods.HASH_KV, { revision }, options)
   }
@@ -449,6 +491,7 @@ export class EtcdClient {
     this.close()
   }
 
+  /** `await using` closes it. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.close()
   }

@@ -14,6 +14,7 @@ import { giveBackUntil, type Held, type HoldOptions, hold } from './lock.js'
 import { RANGE } from './methods.js'
 import { Watch } from './watch.js'
 
+/** What the winner of an election holds until it resigns or loses its lease. */
 export class Leadership {
   readonly #calls: Calls
   readonly #held: Held
@@ -54,6 +55,7 @@ export class Leadership {
   }
 }
 
+/** An election, in which one client leads at a time. `EtcdClient.election` returns it. */
 export class Election {
   readonly name: string
   readonly #calls: Calls

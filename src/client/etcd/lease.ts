@@ -1,4 +1,4 @@
-/** A lease that is kept alive until it is revoked, released or lost. */
+/** Grants and renews leases. */
 
 import {
   answered,
@@ -55,6 +55,7 @@ export async function grantLease(
   })
 }
 
+/** A lease that is kept alive until it is revoked, released or lost. */
 export class Lease {
   readonly id: string
   /** Seconds granted by the cluster, which may be more than requested. */

@@ -1,7 +1,4 @@
-/**
- * A lock with a fencing token. It excludes other holders of the same name, including those of
- * etcdctl's `lock`.
- */
+/** Takes and releases locks. */
 
 import { abortable, throwIfAborted } from '../abort.js'
 import { invalid } from '../arguments.js'
@@ -118,6 +115,10 @@ export function giveBackUntil(held: Held, signal: AbortSignal | undefined): Prom
   return abortable(signal, () => given)
 }
 
+/**
+ * A lock with a fencing token. It excludes other holders of the same name, including those of
+ * etcdctl's `lock`.
+ */
 export class Lock {
   readonly #held: Held
 

@@ -51,7 +51,7 @@ function made(
   return { result: oneOf('a comparator', RESULTS, is), target, key: from, targetUnion, rangeEnd }
 }
 
-/** Operations. */
+/** The operations of a transaction. */
 export const op = {
   put: (key: kv.Bytes, value: kv.Bytes, options?: kv.PutOptions): RequestOp => ({
     request: { $case: 'requestPut', value: kv.putRequest(key, value, options) },
@@ -97,6 +97,7 @@ export class Txn {
     return this.#with({ failure: [...this.request.failure, ...operations] })
   }
 
+  /** Sends the transaction. `succeeded` in the response says whether the comparisons held. */
   commit(): Promise<TxnResponse> {
     return this.#run(this.request)
   }

@@ -133,6 +133,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     })
   }
 
+  /** `for await` yields its batches. */
   [Symbol.asyncIterator](): AsyncIterator<WatchBatch, undefined> {
     return {
       next: () => this.next(),
@@ -153,6 +154,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     this.close()
   }
 
+  /** `await using` closes it. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.close()
   }

@@ -12,7 +12,7 @@ export interface PbftTrustFiles {
 }
 
 /**
- * Reads them for `ClientOptions.pbft`:
+ * Reads a cluster file and a client's key for `ClientOptions.pbft`:
  *
  *     const pbft = await readPbftTrust({ clusterFile: 'pki/cluster.json', keyFile: 'pki/alice.key' })
  *     const client = new Client({ endpoints, pbft })

@@ -42,6 +42,7 @@ export interface QuorateNode {
     query: Uint8Array,
     options?: { readonly consistency?: 'linearizable' | 'stale'; readonly timeoutMs?: number },
   ): Promise<Uint8Array>
+  /** Returns what this node knows now, without asking the others. */
   status(): QuorateNodeStatus
   /**
    * Enables all features of this release, once every member runs it. Afterwards no member can
@@ -51,13 +52,17 @@ export interface QuorateNode {
   finishUpgrade(options?: { readonly timeoutMs?: number }): Promise<void>
   /** `failed` is emitted when the node had to stop because of an error. */
   on(event: 'failed', listener: (error: Error) => void): void
+  /** Stops the node, and frees its ports and its data directory. */
   close(): Promise<void>
 }
 
 /** `signal` aborts when the node stops leading. `term` is higher for each later leader. */
 export type LeaderTask = (signal: AbortSignal, tenure: { readonly term: number }) => unknown
 
-/** A type of its own, so that programs which implement `QuorateNode` keep compiling. */
+/**
+ * The node that `createNode` returns. It is a type of its own, so that programs which implement
+ * `QuorateNode` keep compiling.
+ */
 export interface EmbeddedNode extends QuorateNode {
   /**
    * Keys, watches, leases, locks and elections of the key-value store, without a port or a login. It

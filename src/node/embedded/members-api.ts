@@ -1,5 +1,6 @@
 /** The types of `node.members`. */
 
+/** A member of the cluster, as this node sees it. */
 export interface Member {
   /** In hex, as `quorate member list` shows it. A replacement has the same name and a new id. */
   readonly id: string
@@ -81,6 +82,7 @@ export interface Members {
   commit(change: string, options?: ChangeOptions): Promise<string>
 }
 
+/** A change of the members was refused, or its outcome is unknown. */
 export class MemberError extends Error {
   override readonly name = 'MemberError'
   /** Indeterminate: the change may have been made, or may still be. */

@@ -19,6 +19,7 @@ export interface Draw {
   int(min: number, max: number): number
   /** Returns true with this probability. */
   chance(share: number): boolean
+  /** Returns one of the given values. */
   pick<T>(some: readonly T[]): T
 }
 

@@ -22,7 +22,10 @@ const NODES_MAX = 9
 /** What must happen in a run before its result counts. */
 const DEMANDS = { ...NO_DEMANDS, operations: 50, progress: 10 }
 
-/** Throws a TypeError for invalid options. Errors of the machine are reported in the result. */
+/**
+ * Runs your state machine in simulated clusters with faults, one for each seed. Throws a TypeError
+ * for invalid options. Errors of the machine are reported in the result.
+ */
 export function simulate<T extends StateMachine>(options: SimulateOptions<T>): SimulateReport {
   const duration = options.duration ?? DURATION_MS
   demand(inRange(duration, 1, DURATION_MS_MAX), 'duration: expected 1 to 3,600,000 ms')

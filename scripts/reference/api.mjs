@@ -1,0 +1,160 @@
+// The reference of the API: one page for each entry point. API Extractor's own documenter writes one for each member.
+import { INNER_TYPES, PAGES } from './audience.mjs'
+import { code, fenced, oneLine, page, paragraph, table } from './markdown.mjs'
+import { readEntryPoints, writtenComment } from './model.mjs'
+
+/** API Extractor does not read comments in a list of exports. */
+const DEPRECATED_EXPORT = /\/\*\* @deprecated (.*?) \*\/\s*(?:type |\w+ as )?(\w+)/g
+const NEEDS_COMMENT = ['Class', 'Function', 'Method', 'MethodSignature']
+
+const isType = ({ kind }) => kind === 'Interface' || kind === 'TypeAlias'
+const isUsable = (item) => !item.excerptTokens.some(({ text }) => INNER_TYPES.includes(text))
+/** API Extractor numbers the types of one name. */
+const nameOf = ({ name }) => name.replace(/_\d$/, '')
+const namesOf = (items) => [...new Set(items.map(nameOf))]
+
+/** Returns pairs of a path and a text. Throws if a class, function or method for programs has no comment. */
+export function apiPages(declarations) {
+  const entries = readEntryPoints()
+  const exported = entries.flatMap(({ items }) => items.filter((item) => item.isExported))
+  return entries.map(({ name, specifier, module, items }) => {
+    const { file, about, first, isForTools } = PAGES[name]
+    const marked = declarations.get(`${module}.d.ts`).matchAll(DEPRECATED_EXPORT)
+    const deprecated = new Map(Array.from(marked, ([, advice, old]) => [old, advice]))
+    const current = items.filter(
+      (item) => item.isExported && isUsable(item) && !deprecated.has(item.name),
+    )
+    const place = (item) => [...first, item.name].indexOf(item.name)
+    const forPrograms = current
+      .filter((item) => !isForTools(item))
+      .sort((a, b) => place(a) - place(b))
+    requireComments(forPrograms)
+    const sections = Object.entries({
+      'Functions, classes and constants': forPrograms.filter((item) => !isType(item)),
+      Types: forPrograms.filter(isType),
+      'Types without an export': referredTo(forPrograms, items).filter(
+        (item) => !namesOf(exported).includes(item.name),
+      ),
+    })
+    const text = page(
+      `# ${code(specifier)}`,
+      '<!-- Written by `npm run gen` from the declarations and their comments. -->',
+      paragraph(`${about} [The API](../api.md) says how to read this page.`),
+      contentsOf(sections),
+      sections.map(([title, some]) =>
+        section(
+          title,
+          namesOf(some).map((one) => describe(one, some)),
+        ),
+      ),
+      section('For tools', paragraph(namesOf(current.filter(isForTools)).map(code).join(', '))),
+      section(
+        'Deprecated',
+        table(
+          ['export', 'advice'],
+          Array.from(deprecated, ([old, advice]) => [code(old), advice]),
+        ),
+      ),
+    )
+    return [`docs/api/${file}`, text]
+  })
+}
+
+function section(title, content) {
+  return content.length === 0 ? '' : [`## ${title}`, content]
+}
+
+function contentsOf(sections) {
+  const link = (item) => `[${nameOf(item)}](#${headingOf(item).toLowerCase().replace(' ', '-')})`
+  const rows = sections.map(([title, items]) => [title, [...new Set(items.map(link))].join(', ')])
+  return table(
+    ['for programs', 'names'],
+    rows.filter(([, links]) => links !== ''),
+  )
+}
+
+/** With its kind, since `table` and `Table` would have the same anchor. */
+function headingOf(item) {
+  const { kind } = item
+  return `${{ TypeAlias: 'type', Variable: 'const' }[kind] ?? kind.toLowerCase()} ${nameOf(item)}`
+}
+
+/** The types that these items name, apart from protobuf's messages. */
+function referredTo(users, items) {
+  const tokens = withMembers(users).flatMap((item) => item.excerptTokens)
+  const named = new Set(tokens.map((token) => String(token.canonicalReference)))
+  return items.filter(
+    (item) =>
+      isType(item) &&
+      named.has(String(item.canonicalReference)) &&
+      !item.fileUrlPath.includes('/gen/'),
+  )
+}
+
+function withMembers(items) {
+  return items.flatMap((item) => [item, ...item.members.filter(isUsable)])
+}
+
+function requireComments(items) {
+  const missing = withMembers(items)
+    .filter((item) => NEEDS_COMMENT.includes(item.kind) && !(item.overloadIndex > 1))
+    .filter((item) => item.tsdocComment === undefined)
+    .map((item) => item.getScopedNameWithinPackage())
+  if (missing.length > 0) throw new Error(`these exports need a doc comment: ${missing.join(', ')}`)
+}
+
+function describe(name, items) {
+  const overloads = items.filter((item) => nameOf(item) === name)
+  return [`### ${headingOf(overloads[0])}`, overloads.map(describeItem)]
+}
+
+function describeItem(item) {
+  const signature = signatureOf(item)
+  const members = item.members.filter(isUsable).sort((a, b) => rank(a) - rank(b))
+  const rows = members.map((member) => [
+    code(oneLine(signatureOf(member).replace(/\/\*\*.*?\*\//gs, '')).replaceAll('; }', ' }')),
+    commentOf(member).prose.join(' '),
+  ])
+  return [
+    signature === headingOf(item) ? '' : fenced('ts', signature),
+    commentOf(item).prose.map(paragraph),
+    commentOf(item).examples,
+    table(['member', 'description'], rows),
+    members.map((member) => commentOf(member).examples),
+  ]
+}
+
+/** The constructor and what is required come first, and symbols last. */
+function rank({ kind, displayName, isOptional }) {
+  if (kind === 'Constructor') return 0
+  if (displayName.startsWith('[')) return 3
+  return isOptional ? 2 : 1
+}
+
+/** Leaves out modifiers, and the names under which the sources import whole modules. */
+function signatureOf(item) {
+  return item.excerpt.text
+    .replace(/\b(export|declare) |\breadonly (?=[\w$]+(\??:| =))|\b(kv|api)\.| +$/gm, '')
+    .replace(/;$/, '')
+}
+
+/** Splits a doc comment into paragraphs and blocks of code. */
+function commentOf(item) {
+  const text = writtenComment(item)
+    .replace(/^\/\*\*|\s*\*\/\s*$/g, '')
+    .replace(/^ *\* ?/gm, '')
+    .replace('@deprecated', '**Deprecated.**')
+  const [summary, ...tagged] = text.split('@example')
+  const blocks = summary.split(/\n\n+/)
+  const isCode = (block) => block.startsWith('    ')
+  const examples = [
+    ...blocks.filter(isCode).map((block) => block.replace(/^ {4}/gm, '')),
+    ...tagged,
+  ]
+  return {
+    prose: blocks
+      .filter((block) => !isCode(block))
+      .map((block) => block.replace(/\bdocs\/([\w/-]+\.md)/g, '[$1](../$1)')),
+    examples: examples.map((example) => fenced('ts', example.replace(/^```\w*$/gm, '').trim())),
+  }
+}

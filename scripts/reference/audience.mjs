@@ -1,0 +1,53 @@
+// Which exports are meant for programs (docs/api.md). The others serve Quorate's own commands, pages and tests.
+
+const among = (names) => (item) => names.split(/\s+/).includes(item.name)
+const isAboutSeeds = among(
+  'FaultGroup FaultKind RunOptions SeedFailure SeedReport simProtocols Simulated',
+)
+
+/** By entry point: its page, the exports that the page begins with, and those that are for tools. */
+export const PAGES = {
+  index: {
+    file: 'node.md',
+    about: 'A node inside your process. The guide is [Embedding](../embedding.md).',
+    first: ['createNode'],
+    isForTools: () => false,
+  },
+  client: {
+    file: 'client.md',
+    about: 'The clients. The guide is [The TypeScript client](../client.md).',
+    first: ['EtcdClient', 'Client'],
+    isForTools: among('Endpoint formatEndpoint parseEndpoint parseEndpoints speaksPbft'),
+  },
+  tables: {
+    file: 'tables.md',
+    about: 'Typed tables and queues. The guide is [Tables](../tables.md).',
+    first: ['openTables', 'table', 'queue'],
+    isForTools: () => false,
+  },
+  check: {
+    file: 'check.md',
+    about: 'The checker of histories. The guide is [The checker](../checker.md).',
+    first: ['checkLinearizable', 'readHistory'],
+    isForTools:
+      among(`AnyModelName counterexampleRows detectAnyModel detectModel FORMATS hasOnlyTransactions
+      counterexampleWords MODEL_NAMES MODEL_OPERATIONS ModelName wordsOf`),
+  },
+  sim: {
+    file: 'sim.md',
+    about: 'The simulator. The guide is [Your own system](../your-own-system.md).',
+    first: ['simulate'],
+    isForTools: (item) => !item.fileUrlPath.includes('/simulate/') && !isAboutSeeds(item),
+  },
+}
+
+/** A member with one of these types connects the library's own classes. No program can supply or use it. */
+export const INNER_TYPES = [
+  'Calls',
+  'Channel',
+  'Held',
+  'Keyring',
+  'LockQueues',
+  'MessageFns',
+  'Signing',
+]
