@@ -24,6 +24,8 @@ export class Life {
   readonly clock: Clock
   /** Why the node had to stop. It is known before `closed` rejects. */
   failure: NodeError | null = null
+  /** After `closed`: resolves once the directory is unlocked, which a slow disk delays. */
+  released: Promise<unknown> = Promise.resolve()
   readonly #log: Log
   readonly #filesMsMax: number
   readonly #tasks: { readonly stage: Stage; readonly task: () => unknown }[] = []
@@ -118,8 +120,8 @@ export class Life {
     await this.#run('replica')
     await this.#opening
     await Promise.all([this.#run('replica'), this.#run('ports')])
-    const released = this.#run('files').then(() => this.#run('lock'))
-    await Promise.race([released, sleep(this.#filesMsMax, null, { ref: false })])
+    this.released = this.#run('files').then(() => this.#run('lock'))
+    await Promise.race([this.released, sleep(this.#filesMsMax, null, { ref: false })])
     for (const timer of this.#timers) clearTimeout(timer)
   }
 

@@ -75,7 +75,7 @@ export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promi
   await makeOwnCertificates(given, log)
   // A node with a join token asks for the place that an operator has made.
   if (given.autoJoin !== undefined && given.joinToken === undefined) {
-    const { findCluster } = await import('./auto-join/find-cluster.js')
+    const { findCluster } = await host.outside(() => import('./auto-join/find-cluster.js'))
     await findCluster(given, { ...parts, log, host })
   }
   const config = await withMembers(given, log, host)
@@ -116,14 +116,12 @@ async function start<M extends Typed, R extends Typed>(
   const life = new Life(parts.log)
   try {
     const opened = await life.opens(open(config, consensus, { ...parts, life }))
-    // A peer may have rejected this node meanwhile, or its disk may have failed.
-    if (life.hasEnded) await life.closed
-    else if (await isMember(opened)) await run(opened)
-    else
-      form(opened)
-        .then(() => run(opened))
-        .catch(life.fail)
     const { clients, peerEndpoint, node } = opened
+    await takePart(opened).catch((error: unknown) => {
+      // A peer may say that this member is out while its files are still being read. That is no failed
+      // start: the caller gets a node that ends, as it would a moment later, and lets it join anew.
+      if (config.autoJoin === undefined || node.dataDir.identity.refused === undefined) throw error
+    })
     return {
       ...node,
       clientEndpoint: clients?.endpoint ?? null,
@@ -137,6 +135,18 @@ async function start<M extends Typed, R extends Typed>(
     await life.closed
     throw error
   }
+}
+
+/** Resolves once the replica runs, or the node waits for its cluster to form. Throws NodeError. */
+async function takePart<M extends Typed, R extends Typed>(opened: Opened<M, R>): Promise<void> {
+  const { life } = opened.node
+  // A peer may have rejected this node meanwhile, or its disk may have failed.
+  if (life.hasEnded) await life.closed
+  else if (await isMember(opened)) await run(opened)
+  else
+    form(opened)
+      .then(() => run(opened))
+      .catch(life.fail)
 }
 
 /** Whether the cluster has formed before. A member that was added receives the log from the others. */

@@ -115,6 +115,7 @@ async function run(
   const joinsAnew = () =>
     config.autoJoin !== undefined && current?.dataDir.identity.refused !== undefined
   do {
+    await current?.life.released
     current = null
     try {
       current = await startNode(config, { log, collect: collectGarbage, signal })

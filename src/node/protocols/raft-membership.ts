@@ -235,6 +235,8 @@ export class RaftMembership extends Membership {
     const named = (ids: readonly NodeId[]) => ids.map((id) => this.nameOf(id))
     if (votersOutgoing.length === 0)
       log.info({ voters: named(voters), learners: named(learners) }, 'the present members')
+    // After a crash, a list with only another member of its name would keep this node from starting.
+    if (!members.some(({ id }) => id === name)) return
     const content = { ...this.cluster(), nodeId: name, members: [...members] }
     this.#writing = this.#writing
       .then(async () => {
