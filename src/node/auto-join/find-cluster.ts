@@ -9,7 +9,7 @@ import type { Log } from '../../base/log.js'
 import type { JoinResponse } from '../../gen/quorate/peer/v1/peer.js'
 import type { StateMachine } from '../../machine/state-machine.js'
 import { dataRefused } from '../../replica/errors.js'
-import { COMMUNICATOR_LIMITS } from '../../rpc/communicator/types.js'
+import { PEER_CHANNEL } from '../../rpc/communicator/link.js'
 import type { NodeConfig } from '../config.js'
 import { clusterOf } from '../data/data-dir.js'
 import { requireNoEtcdData } from '../data/etcd-directory.js'
@@ -23,8 +23,11 @@ import { nextStep } from './next-step.js'
 import { type Evidence, WaitingRoom } from './waiting-room.js'
 
 const PAUSE_MS = 500
-/** Within this time each member of a cluster calls an address that it cannot reach. */
-const LISTEN_MS = COMMUNICATOR_LIMITS.backoffMsMax + 1_000
+/**
+ * Within this time each member of a cluster calls the address of one that is lost. That takes longest
+ * after a power loss, as the old connection then ends only with an unanswered ping.
+ */
+const LISTEN_MS = PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs + 1_000
 /** A shorter wait is usual: for the other nodes to start, or for an election. */
 const FIRST_WARNING_MS = 10_000
 const WARNING_MS = 60_000
