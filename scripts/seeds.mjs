@@ -16,6 +16,7 @@ const COUNTS = {
   'raft-etcd-small': [10, 300],
   'raft-nodes': [50, 300],
   'raft-first-start': [10, 60],
+  'raft-auto-join': [20, 300],
   'raft-tables': [5, 400],
   'raft-deploys': [10, 100],
   pbft: [150, 2_000],

@@ -6,12 +6,13 @@
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import {
+  AUTO_JOIN_MARKS,
   DEPLOY_MARKS,
   PBFT_NODE_MARKS,
   RAFT_NODE_MARKS,
   TABLES_MARKS,
 } from '../../node/sim/marks.js'
-import { DEPLOY, FIRST_START, NODE_FAULTS } from '../../node/sim/plan.js'
+import { AUTO_JOIN, DEPLOY, FIRST_START, NODE_FAULTS } from '../../node/sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
 import { CHECKPOINT_MARKS } from '../../sim/marks/raft-table.js'
@@ -84,15 +85,19 @@ export async function sim(flags: SimFlags): Promise<number> {
   const isWhole = flags.wholeNodes === true
   if (isWhole) requireFlagsOfWholeNodes(flags)
   else if (flags.tables === true) throw usageError('--tables: needs --whole-nodes')
-  if (flags.tables === true && flags.faults?.includes(DEPLOY))
-    throw usageError(`--tables: not together with the fault ${DEPLOY}`)
+  const ownLoad = ([DEPLOY, AUTO_JOIN] as const).find((kind) => flags.faults?.includes(kind))
+  if (flags.tables === true && ownLoad !== undefined)
+    throw usageError(`--tables: not together with the fault ${ownLoad}`)
   if (flags.shrink === true || flags.recipe !== undefined || flags.diagram !== undefined)
     return (await import('../sim/small.js')).small(flags)
   const plan = planned(flags)
   if (flags.open === true) return (await import('../sim/open.js')).openJob(plan.job(plan.first))
   const ofNodes = plan.protocol === 'raft' ? RAFT_NODE_MARKS : PBFT_NODE_MARKS
   const ofStore = flags.tables === true ? TABLES_MARKS : ofNodes
-  const marks = flags.faults?.includes(DEPLOY) === true ? DEPLOY_MARKS : ofStore
+  const marks =
+    ownLoad === undefined
+      ? ofStore
+      : { [DEPLOY]: DEPLOY_MARKS, [AUTO_JOIN]: AUTO_JOIN_MARKS }[ownLoad]
   const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
   const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
   const summary = newSummary(plan.protocol, isWhole ? marks : others)
@@ -163,11 +168,11 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
   const known: readonly string[] = [
     ...NODE_FAULTS,
     DEPLOY,
-    ...(protocol === 'raft' ? [FIRST_START] : []),
+    ...(protocol === 'raft' ? [FIRST_START, AUTO_JOIN] : []),
   ]
   const kinds = text === 'none' ? [] : text.split(',').map((kind) => kind.trim())
-  if (kinds.includes(DEPLOY) && kinds.includes(FIRST_START))
-    throw usageError(`--faults: ${DEPLOY} not together with ${FIRST_START}`)
+  const [one, another] = [DEPLOY, FIRST_START, AUTO_JOIN].filter((kind) => kinds.includes(kind))
+  if (another !== undefined) throw usageError(`--faults: ${one} not together with ${another}`)
   const unknown = kinds.find((kind) => !known.includes(kind))
   if (unknown === undefined) return kinds
   throw usageError(

@@ -20,6 +20,14 @@ export function appliedChecks(
       checked: saw('command-refused'),
       'own-machine': saw('other-code-refused'),
     }
+  if (load === 'light')
+    return {
+      'one-cluster': saw('majority-lost'),
+      'one-directory': saw('member-replaced'),
+      'connected-stays': saw('double-waited'),
+      'stays-out': saw('unwanted-waited'),
+      'nothing-deleted': saw('moved-aside'),
+    }
   const hasUsers = tokens !== null
   return {
     ready: saw('ready-compared'),

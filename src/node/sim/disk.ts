@@ -1,5 +1,6 @@
 /** A machine's disk in memory. A power loss tears what was not synced; small files are replaced whole. */
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
+import { dataRefused } from '../../replica/errors.js'
 import type { World } from '../../sim/world.js'
 import { MemoryFileSystem, type Operation } from '../../wal/memory-file-system.js'
 import { snapshotIndex } from '../../wal/snapshot-file.js'
@@ -23,6 +24,9 @@ export class MachineDisk implements Disk {
   snapshotBytesPerMs: number = Number.POSITIVE_INFINITY
   /** What the free space is reckoned from. Null: the disk is large. */
   capacityBytes: number | null = null
+  /** When it last renamed something (ms). */
+  renamedAt: number | null = null
+  #lockedBy: SimProcess | null = null
   readonly #world: World
 
   constructor(world: World, syncMs: number) {
@@ -78,6 +82,7 @@ export class MachineDisk implements Disk {
   async rename(from: string, to: string): Promise<void> {
     await this.#takes('rename')
     if (!this.files.move(from, to)) throw systemError('ENOENT')
+    this.renamedAt = this.#world.now
     await this.#takes('syncDirectory')
   }
 
@@ -113,10 +118,17 @@ export class MachineDisk implements Disk {
     return paths.reduce((sum, path) => sum + (this.files.content(path)?.length ?? 0), 0)
   }
 
-  /** A machine runs one process at a time. */
-  async lock(): ReturnType<Disk['lock']> {
+  /** A machine runs one process at a time, but that may start one node after another. */
+  async lock(directory: string): ReturnType<Disk['lock']> {
     await this.#takes('open')
-    return { release: () => this.#takes('close') }
+    if (this.#lockedBy === this.process) throw dataRefused(`${directory} is in use`)
+    this.#lockedBy = this.process
+    return {
+      release: () => {
+        this.#lockedBy = null
+        return this.#takes('close')
+      },
+    }
   }
 
   #takes(operation: Operation): Promise<void> {

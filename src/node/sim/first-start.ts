@@ -121,7 +121,10 @@ function hasFormed({ disk }: Member): boolean {
   return identityOf(disk).formed === true
 }
 
-function identityOf(disk: Member['disk']): { readonly formed?: boolean; readonly uid?: string } {
+export function identityOf(disk: Member['disk']): {
+  readonly formed?: boolean
+  readonly uid?: string
+} {
   const file = `${DATA_DIR}/node.json`
   return disk.files.content(file) === null ? {} : JSON.parse(disk.readNow(file))
 }

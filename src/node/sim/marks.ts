@@ -64,7 +64,18 @@ export const DEPLOY_MARKS = {
   'member-replaced': 'a member took the place of another',
 } as const
 
+export const AUTO_JOIN_MARKS = {
+  'member-replaced': RAFT_NODE_MARKS['member-replaced'],
+  'successor-dropped': 'a node was admitted in the place of a member, and removed before it voted',
+  'double-waited': 'a second process of a name was kept waiting',
+  'double-admitted': 'a second process of a name became a member',
+  'majority-lost': 'empty nodes waited for seconds beside a cluster without a majority',
+  'unwanted-waited': 'a node that was removed on purpose ran on until the end',
+  'moved-aside': 'a node moved its files aside and joined anew',
+} as const
+
 export type NodeMark =
+  | keyof typeof AUTO_JOIN_MARKS
   | keyof typeof DEPLOY_MARKS
   | keyof typeof TABLES_MARKS
   | keyof typeof RAFT_NODE_MARKS

@@ -4,7 +4,7 @@ import type { Log } from '../../base/log.js'
 import { utf8Encode } from '../../base/utf8.js'
 import { digest } from '../../crypto/hashing.js'
 import type { StateMachine } from '../../machine/state-machine.js'
-import { NodeError } from '../../replica/errors.js'
+import { DATA_REFUSED, NodeError } from '../../replica/errors.js'
 import type { Bcrypt } from '../../server/etcd/users/passwords.js'
 import { check, Violation } from '../../sim/checkers/violation.js'
 import type { NodeConfig } from '../config.js'
@@ -41,7 +41,8 @@ export interface MemberSetup {
 export class Member {
   readonly label: string
   readonly machine: string
-  readonly config: NodeConfig
+  /** For its next process. */
+  config: NodeConfig
   readonly disk: MachineDisk
   /** Null while it is down. */
   process: SimProcess | null = null
@@ -55,6 +56,7 @@ export class Member {
   powerLosses = 0
   /** Why its last process ended by itself. */
   error: NodeError | null = null
+  #stopping = new AbortController()
   readonly #runtime: Runtime
   readonly #network: SimNetwork
   readonly #newMachine: MemberSetup['newMachine']
@@ -89,6 +91,7 @@ export class Member {
     this.process = process
     this.disk.process = process
     this.error = null
+    this.#stopping = new AbortController()
     this.#network.off.delete(this.machine)
     world.tell(() => `${this.label} starts`)
     this.#onStart(this)
@@ -115,10 +118,12 @@ export class Member {
   /** SIGTERM. */
   stop(): void {
     const { process, node } = this
-    if (process === null || node === null) return this.kill('process')
+    const mayWait = this.config.autoJoin !== undefined
+    if (process === null || (node === null && !mayWait)) return this.kill('process')
     this.isStopping = true
     process.after(0, () => {
-      void node.close()
+      this.#stopping.abort()
+      void this.node?.close()
       process.after(STOP_MS_MAX, () =>
         check(false, 'stops', () => `${this.label} runs ${STOP_MS_MAX} ms after SIGTERM`),
       )
@@ -126,22 +131,42 @@ export class Member {
   }
 
   async #live(process: SimProcess): Promise<void> {
-    try {
-      this.node = await startNode(this.config, {
-        machine: this.#newMachine(this),
-        log: this.#log(),
-        host: this.#host(process),
-      })
-      await this.node.closed
-    } catch (error) {
-      if (!(error instanceof NodeError)) throw error
-      this.error = error
-    }
+    const { config } = this
+    do this.error = await this.#runNode(config, process)
+    while (this.#joinsAnew())
     const why = this.error?.message ?? 'no error'
     this.#runtime.world.tell(() => `${this.label} ends: ${why}`)
     if (!this.mayEnd && (this.error !== null || !this.isStopping))
       throw new Violation('keeps-running', `${this.label} has ended: ${why}`)
     this.kill('process')
+  }
+
+  /** Resolves with the error that has ended the node, or null. */
+  async #runNode(config: NodeConfig, process: SimProcess): Promise<NodeError | null> {
+    const { signal } = this.#stopping
+    await this.node?.life.released
+    this.node = null
+    try {
+      this.node = await startNode(config, {
+        machine: this.#newMachine(this),
+        log: this.#log(),
+        host: this.#host(process),
+        signal,
+      })
+      if (signal.aborted) await this.node.close()
+      await this.node.closed
+    } catch (error) {
+      if (error instanceof NodeError) return error
+      if (error !== signal.reason) throw error
+    }
+    return null
+  }
+
+  /** As in `serve`, the process of a node that joins by itself outlives its member. */
+  #joinsAnew(): boolean {
+    const isOut = this.node?.dataDir.identity.refused !== undefined
+    const hasFailed = this.error !== null && this.error.exitCode !== DATA_REFUSED
+    return this.config.autoJoin !== undefined && isOut && !hasFailed && !this.isStopping
   }
 
   #host(process: SimProcess): Host {

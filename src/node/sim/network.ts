@@ -30,6 +30,8 @@ export class SimNetwork implements Links {
   readonly off: Set<string> = new Set()
   /** By machine: how many bytes its processes read in a millisecond, if they are slow. */
   readonly slow: Map<string, number> = new Map()
+  /** Host names that lead new connections to another machine than the one of that name. */
+  readonly hosts: Map<string, string> = new Map()
   /** By `machine:port`. */
   readonly #ports = new Map<string, SimPort>()
   /** Pairs of sender and receiver. */
@@ -87,12 +89,13 @@ export class SimNetwork implements Links {
 
   #connect(stream: SimStream, onOpen: () => void): void {
     const { machine, process } = stream.owner
-    const to = stream.remote.slice(0, stream.remote.lastIndexOf(':'))
+    const host = stream.remote.slice(0, stream.remote.lastIndexOf(':'))
+    const to = this.hosts.get(host) ?? host
     this.world.after(2 * this.latencyMs(), () => {
       if (stream.isClosed) return
       if (!this.carries(machine, to) || !this.carries(to, machine))
         return this.world.after(SYN_MS, () => this.#connect(stream, onOpen))
-      const port = this.#ports.get(stream.remote)
+      const port = this.#ports.get(to + stream.remote.slice(host.length))
       if (port === undefined) return stream.destroy(systemError('ECONNREFUSED'))
       const accepted = new SimStream(this, port.owner, `${machine}:${this.#ownPort++}`)
       stream.connectTo(accepted)

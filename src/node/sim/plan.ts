@@ -23,6 +23,10 @@ export type NodeFault = (typeof NODE_FAULTS)[number]
 export const FIRST_START = 'first-start'
 /** The same for deploys.ts. */
 export const DEPLOY = 'deploy'
+/** The same for the folder auto-join. */
+export const AUTO_JOIN = 'auto-join'
+/** The size up to which a cluster of nodes that join by themselves is scaled. */
+export const JOINING_MACHINES = 5
 
 export interface Plan {
   readonly protocol: ProtocolName
@@ -30,9 +34,9 @@ export interface Plan {
   /**
    * `quota`: a client fills the store. `emptied`: it also gets the space back. `bulk`: clients
    * write large values while snapshots are slow, and nothing else goes wrong. `journal`: a program's
-   * machine instead of the store.
+   * machine instead of the store. `light`: one client, while nodes join by themselves.
    */
-  readonly load: 'mixed' | 'quota' | 'emptied' | 'bulk' | 'tables' | 'journal'
+  readonly load: 'mixed' | 'quota' | 'emptied' | 'bulk' | 'tables' | 'journal' | 'light'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -100,5 +104,24 @@ export function drawPlan(random: RandomState, wishes: Wishes): Plan {
       splitRate: one(0, 0, 0.1),
     },
     hasPriorities: isRaft && chance(random, 0.3),
+  }
+}
+
+export function withAutoJoin(plan: Plan, wished: readonly string[]): Plan {
+  const faults = NODE_FAULTS.filter((kind) => wished.includes(kind))
+  // The cluster needs calm moments to admit a node.
+  const faultMs = 2 * plan.faultMs
+  // Short ticks and small buffers only cost time here.
+  const timing = { ...plan.timing, tickMs: 50 }
+  const network = { ...plan.network, bufferBytes: 256 * 1024, splitRate: 0 }
+  return {
+    ...plan,
+    timing,
+    network,
+    load: 'light',
+    hasSecret: true,
+    changesMembers: false,
+    faults,
+    faultMs,
   }
 }

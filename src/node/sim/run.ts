@@ -7,6 +7,7 @@ import { seededRandom } from '../../base/random.js'
 import { Deploys } from './deploys.js'
 // Loaded before a run: time stands still while a module loads, but its code must not draw from the seed.
 import '../../client/pbft/engine.js'
+import '../auto-join/find-cluster.js'
 import '../protocols/pbft.js'
 import '../protocols/raft.js'
 import 'jose'
@@ -16,6 +17,7 @@ import { check, Violation } from '../../sim/checkers/violation.js'
 import type { SeedFailure, SeedReport } from '../../sim/run/options.js'
 import { World } from '../../sim/world.js'
 import { appliedChecks } from './applied-checks.js'
+import { AUTO_JOIN_FAULTS, AutoJoin } from './auto-join/auto-join.js'
 import { Contest, holdLeases } from './clients/holders.js'
 import { maintain, observe, useKeys, watchKey, write } from './clients/keys.js'
 import { probe } from './clients/probes.js'
@@ -26,7 +28,7 @@ import { strikeUntilHealed } from './faults.js'
 import { FIRST_START_FAULTS, FirstStart, withFirstStart } from './first-start.js'
 import { replaceGlobals } from './globals.js'
 import { Operator } from './operator.js'
-import { DEPLOY, drawPlan, FIRST_START } from './plan.js'
+import { AUTO_JOIN, DEPLOY, drawPlan, FIRST_START, withAutoJoin } from './plan.js'
 import { ReplicaOperator } from './replica-operator.js'
 import { Runtime } from './runtime.js'
 import { useTables } from './tables/instances.js'
@@ -56,10 +58,13 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   const world = new World(seed, trace)
   const drawn = drawPlan(seededRandom(seed ^ PLAN_STREAM), { ...options, nodes, faults })
   const isFirstStart = faults?.includes(FIRST_START) === true
-  const plan = isFirstStart ? withFirstStart(drawn) : drawn
+  const isAutoJoin = faults?.includes(AUTO_JOIN) === true
+  const usual = isFirstStart ? withFirstStart(drawn) : drawn
+  const plan = isAutoJoin ? withAutoJoin(drawn, faults) : usual
   const kinds = [
     ...plan.faults,
     ...(isFirstStart ? FIRST_START_FAULTS : []),
+    ...(isAutoJoin ? AUTO_JOIN_FAULTS : []),
     ...(plan.load === 'journal' ? [DEPLOY] : []),
   ]
   world.tell(() => JSON.stringify(plan))
@@ -69,7 +74,8 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   try {
     const cluster = new Cluster(runtime, plan)
     const firstStart = isFirstStart ? new FirstStart(cluster, struck) : null
-    await runtime.run(() => direct(cluster, { forMs, struck, firstStart }))
+    const starter = isAutoJoin ? new AutoJoin(cluster, struck) : firstStart
+    await runtime.run(() => direct(cluster, { forMs, struck, starter }))
     const failure = runtime.failure === null ? null : failureOf(runtime.failure.error, world)
     return {
       ...{ seed, protocol, failure, verdict: failure === null ? 'ok' : 'failed' },
@@ -91,18 +97,18 @@ interface Direction {
   readonly forMs: number
   readonly struck: Map<string, number>
   /** If set, it starts the members. */
-  readonly firstStart: FirstStart | null
+  readonly starter: FirstStart | AutoJoin | null
 }
 
-async function direct(cluster: Cluster, { forMs, struck, firstStart }: Direction): Promise<void> {
+async function direct(cluster: Cluster, { forMs, struck, starter }: Direction): Promise<void> {
   const { world, plan, members, network, runtime } = cluster
   const deploys = plan.load === 'journal' ? new Deploys(cluster, struck) : null
-  for (const member of firstStart === null ? members : []) {
+  for (const member of starter === null ? members : []) {
     const start = () => member.isSupervised && member.start()
     void cluster.sleep(world.int(0, plan.lateMsMax)).then(start)
   }
   if (deploys === null) void observe(cluster, cluster.etcd('observer'))
-  const clients = Promise.all([firstStart?.run(), deploys?.work(), ...clientsOf(cluster)])
+  const clients = Promise.all([starter?.run(), deploys?.work(), ...clientsOf(cluster)])
   clients.catch(runtime.fail)
   void strikeUntilHealed(cluster, struck)
   await cluster.sleep(forMs)
@@ -123,6 +129,7 @@ function clientsOf(cluster: Cluster): Promise<void>[] {
   const { plan, world } = cluster
   if (plan.load === 'bulk') return [writeInBulk(cluster)]
   if (plan.load === 'tables') return [useTables(cluster)]
+  if (plan.load === 'light') return [useKeys(cluster, cluster.etcd('c1'))]
   const probes = cluster.members.map((member) => probe(cluster, member))
   const operate = () => new (plan.protocol === 'raft' ? Operator : ReplicaOperator)(cluster).work()
   if (plan.load === 'journal') return [...probes, operate()]

@@ -1,31 +1,15 @@
 /** A whole node restarts while the other members are down, in simulated time. */
 import { expect, it } from 'vitest'
-import { seededRandom } from '../../../src/base/random.js'
 import { RANGE } from '../../../src/client/etcd/methods.js'
 import { rangeRequest } from '../../../src/client/kv.js'
-import type { ProtocolName } from '../../../src/consensus/protocols.js'
 import { acceptsGoClient } from '../../../src/node/sim/clients/probes.js'
-import { Cluster } from '../../../src/node/sim/cluster.js'
-import { replaceGlobals } from '../../../src/node/sim/globals.js'
-import { drawPlan } from '../../../src/node/sim/plan.js'
-// Loads the protocols before time is simulated.
-import '../../../src/node/sim/run.js'
-import { Runtime } from '../../../src/node/sim/runtime.js'
-import { World } from '../../../src/sim/world.js'
-
-async function simulated(protocol: ProtocolName, script: (cluster: Cluster) => Promise<void>) {
-  const plan = drawPlan(seededRandom(1), { protocol, nodes: 4, faults: [] })
-  const runtime = new Runtime(new World(1))
-  const restore = replaceGlobals(runtime, seededRandom(1))
-  await runtime.run(() => script(new Cluster(runtime, { ...plan, tokens: null }))).finally(restore)
-  if (runtime.failure !== null) throw runtime.failure.error
-}
+import { simulated } from './simulated.js'
 
 it.each(['raft', 'pbft'] as const)(
   'a lone member of %s that restarts twice accepts clients 5 s after it has read its log',
   { tags: ['slow'] },
   (protocol) =>
-    simulated(protocol, async (cluster) => {
+    simulated({ protocol, members: 4 }, async (cluster) => {
       const { members, world } = cluster
       for (const member of members) member.start()
       await cluster.sleep(10_000)

@@ -20,6 +20,7 @@ test.each(['raft', 'pbft'])(
 test.each([
   [['--machine', 'etcd'], 'not together with --machine'],
   [['--small-limits'], 'not together with --small-limits'],
+  [['--faults', 'auto-join,deploy'], 'deploy not together with auto-join'],
   [['--faults', 'bit-rot'], '"bit-rot" does not strike whole nodes'],
 ])('rejects %j', async (flags, message) => {
   await expect(sim(...flags)).rejects.toMatchObject({

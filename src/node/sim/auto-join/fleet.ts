@@ -1,0 +1,155 @@
+/**
+ * The machines of nodes that join by themselves, with their settings and volumes. A volume that is
+ * taken away is kept, and returns only if the cluster has no majority without it. So every run can
+ * end with a cluster that serves, and has to show all its writes.
+ */
+import type { Configuration } from '../../../consensus/contract.js'
+import { voteResult } from '../../../consensus/quorum.js'
+import type { DiskImage } from '../../../wal/memory-file-system.js'
+import type { NodeConfig } from '../../config.js'
+import type { Cluster } from '../cluster.js'
+import { identityOf } from '../first-start.js'
+import { type Member, PEER_PORT } from '../member.js'
+import { JOINING_MACHINES } from '../plan.js'
+import type { JoinChecks } from './checks.js'
+
+/** So long the empty nodes are left with a cluster that has lost its majority. */
+const LOST_MS = [3_000, 15_000] as const
+
+export interface Volume {
+  readonly uid: string | undefined
+  readonly from: Member
+  readonly image: DiskImage
+}
+
+export class Fleet {
+  /** One for each name. */
+  readonly machines: readonly Member[]
+  /** The first so many are the configured peers. */
+  size: number
+  bootstraps = true
+  readonly #cluster: Cluster
+  readonly #checks: JoinChecks
+  readonly #taken = new Set<Volume>()
+  #doubles = 0
+
+  /** Replaces the members of the cluster, none of which has started. */
+  constructor(cluster: Cluster, checks: JoinChecks) {
+    this.#cluster = cluster
+    this.#checks = checks
+    this.size = cluster.plan.members
+    const length = Math.max(this.size, JOINING_MACHINES)
+    this.machines = Array.from({ length }, (_, at) => cluster.newMember(at + 1, []))
+    cluster.members.splice(0, this.size, ...this.machines)
+    for (const member of this.machines) member.isSupervised = false
+    this.configure()
+  }
+
+  get peers(): Member[] {
+    return this.machines.slice(0, this.size)
+  }
+
+  /** Each peer gets the settings at its next start. The others keep those that they had. */
+  configure(): void {
+    for (const member of this.peers) member.config = { ...member.config, ...this.#settings() }
+  }
+
+  #settings(hostOf = ({ machine }: Member): string => machine): Partial<NodeConfig> {
+    const peers = this.peers.map((peer) => ({
+      name: peer.config.name,
+      address: { host: hostOf(peer), port: PEER_PORT },
+    }))
+    return { initialCluster: peers, autoJoin: { peers, bootstraps: this.bootstraps } }
+  }
+
+  /** Returns a node of the same name on a new machine. */
+  newDouble(of: Member, hasOwnAddress: boolean): Member {
+    const cluster = this.#cluster
+    const n = this.machines.length + ++this.#doubles
+    const settings = this.#settings((peer) =>
+      peer === of && hasOwnAddress ? cluster.machineOf(n) : peer.machine,
+    )
+    return cluster.newMember(n, [], { name: of.config.name, ...settings })
+  }
+
+  /**
+   * Whether empty nodes may take the place of these. With `bootstrap` left on, peers that are all
+   * empty cannot be told from a first installation, so one of them has to keep a member's directory.
+   */
+  mayLose(lost: readonly Member[]): boolean {
+    this.#checks.look()
+    const { committed } = this.#checks
+    if (!this.bootstraps || committed === null) return true
+    return this.peers.some((peer) => {
+      const { uid, formed } = identityOf(peer.disk)
+      const isMember = committed.members.some((one) => one.uid === uid)
+      return !lost.includes(peer) && isMember && formed === true
+    })
+  }
+
+  /** Ends the process, and leaves its machine with an empty disk. */
+  takeVolume(from: Member): Volume {
+    this.#checks.look()
+    from.kill(this.#cluster.one('process', 'process', 'power'))
+    this.#checks.requireNothingDeleted(from)
+    const volume = { uid: identityOf(from.disk).uid, from, image: from.disk.files.snapshotImage() }
+    this.#taken.add(volume)
+    from.disk.files.wipe()
+    return volume
+  }
+
+  /** Starts the machine of the volume's name with it, unless it has returned already. */
+  putBack(volume: Volume): void {
+    const { from, image, uid } = volume
+    const member = this.machines.find(({ config }) => config.name === from.config.name)
+    if (member === undefined || !this.#taken.delete(volume)) return
+    this.#cluster.world.tell(() => `${member.label} gets the directory ${uid} back`)
+    this.takeVolume(member)
+    member.disk.files.restoreImage(image)
+    // The cluster may know a double's directory under the double's address.
+    if (from !== member) this.#cluster.network.hosts.set(from.machine, member.machine)
+    member.start()
+  }
+
+  /** Runs until the run ends. */
+  async restoreMajorities(): Promise<void> {
+    const cluster = this.#cluster
+    for (; ; await cluster.sleep(200)) {
+      if (this.#missed() === undefined) continue
+      await cluster.sleep(cluster.world.int(...LOST_MS))
+      const volume = this.#missed()
+      if (volume === undefined) continue
+      cluster.mark('majority-lost')
+      this.putBack(volume)
+    }
+  }
+
+  /** Returns the volume of a voter, if those on the machines are no majority. */
+  #missed(): Volume | undefined {
+    const { members } = this.#cluster
+    const present = new Set(members.map(({ disk }) => identityOf(disk).uid))
+    for (const configuration of this.#deciding()) {
+      const uidOf = (id: string) => configuration.members.find((one) => one.id === id)?.uid ?? ''
+      if (voteResult(configuration, (id) => present.has(uidOf(id))) === 'won') continue
+      const needed = [...configuration.voters, ...configuration.votersOutgoing].map(uidOf)
+      // A member and its successor cannot both have the machine.
+      const names = members
+        .filter(({ disk }) => needed.includes(identityOf(disk).uid ?? '-'))
+        .map(({ config }) => config.name)
+      return [...this.#taken].find(
+        ({ uid = '-', from }) => needed.includes(uid) && !names.includes(from.config.name),
+      )
+    }
+    return undefined
+  }
+
+  /** The committed configuration and those after it, each of which an election may need. */
+  #deciding(): Configuration[] {
+    const { committed, committedAt } = this.#checks
+    const later = this.#cluster.members
+      .flatMap(({ node }) => node?.replica.core ?? [])
+      .filter(({ configuredAt = 0 }) => configuredAt > committedAt)
+      .map(({ configuration }) => configuration)
+    return committed === null ? later : [committed, ...later]
+  }
+}

@@ -1,0 +1,82 @@
+/** Bugs in nodes that join by themselves. */
+import type { Bugs, CaughtBy } from './support/mutant.js'
+
+const BY_SEEDS: CaughtBy = { mode: 'raft-auto-join' }
+const byTest = (title: string): CaughtBy => ({
+  test: { file: 'node-sim/auto-join.test.ts', title },
+})
+
+export const BUGS: Bugs = {
+  'auto-join-wants-everybody': {
+    file: 'consensus/wanted-members.ts',
+    find: '(c.wanted?.includes(applicant.name) ?? true)',
+    replace: 'true',
+    why: 'A node that was removed on purpose joins again at once.',
+    caughtBy: BY_SEEDS,
+  },
+  'auto-join-keeps-the-lost-voter': {
+    file: 'consensus/member-change.ts',
+    find: '{ name, peerUrls, promotes, replaces, onlyIfLost: true }',
+    replace: '{ name, peerUrls, promotes, replaces: null, onlyIfLost: true }',
+    why: 'Each lost disk leaves a voter behind, until the living ones are no majority.',
+    caughtBy: BY_SEEDS,
+  },
+  'auto-join-replaces-any-voter': {
+    file: 'consensus/member-change.ts',
+    find: 'c.voters.find((id) => ids.includes(id))',
+    replace: 'c.voters[0]',
+    why: 'A new node is admitted in the place of a member that is connected.',
+    caughtBy: BY_SEEDS,
+  },
+  'auto-join-takes-the-old-id': {
+    file: 'node/auto-join/admission.ts',
+    find: 'before.find((one) => one.uid === uid && configuration.learners.includes(one.id))',
+    replace: "before.find((one) => one.id.includes('@'))",
+    why: 'A node that loses its disk a second time gets the id whose votes it has forgotten.',
+    caughtBy: BY_SEEDS,
+  },
+  'auto-join-deletes-former-files': {
+    file: 'node/data/set-aside.ts',
+    find: 'await disk.rename(join(dataDir, name), join(folder, name))',
+    replace:
+      'await (name === IDENTITY_FILE ? disk.remove(join(dataDir, name)) : disk.rename(join(dataDir, name), join(folder, name)))',
+    why: 'The directory of a former member can never be started again.',
+    caughtBy: BY_SEEDS,
+  },
+  'auto-join-ends-when-removed-at-start': {
+    file: 'node/start-node.ts',
+    find: 'config.autoJoin === undefined || node.dataDir.identity.refused === undefined',
+    replace: 'true',
+    why: 'A replaced member that returns ends with a disk error instead of joining anew.',
+    caughtBy: byTest('while it reads its snapshot'),
+  },
+  'auto-join-restarts-before-the-unlock': {
+    file: 'node/life.ts',
+    find: 'this.released =',
+    replace: 'const released =',
+    also: [{ find: '[this.released,', replace: '[released,' }],
+    why: 'A removed member with a slow disk finds its own lock, and its process ends.',
+    caughtBy: byTest('slow to release'),
+  },
+  'auto-join-saves-a-list-without-itself': {
+    file: 'node/protocols/raft-membership.ts',
+    find: '    if (!members.some(({ id }) => id === name)) return\n',
+    replace: '',
+    why: "A dropped node that crashes takes its directory for another member's at each start.",
+    caughtBy: byTest('saves no list'),
+  },
+  'auto-join-listens-too-briefly': {
+    file: 'node/auto-join/find-cluster.ts',
+    find: ' + PEER_CHANNEL.keepaliveTimeoutMs',
+    replace: '',
+    why: 'The wiped first node begins an empty cluster before the others have noticed its loss.',
+    caughtBy: byTest('after a loss of the power'),
+  },
+  'auto-join-begins-without-bootstrap': {
+    file: 'node/auto-join/inquiry.ts',
+    find: "  if (config.autoJoin?.bootstraps !== true) return ''\n",
+    replace: '',
+    why: 'Nodes that have all lost their disks begin an empty cluster.',
+    caughtBy: { ...BY_SEEDS, rare: true, ...byTest('every disk is lost') },
+  },
+}

@@ -1,0 +1,105 @@
+/** Schedules of nodes that join by themselves which few seeds draw. A process that ends fails the test. */
+import { describe, expect, it } from 'vitest'
+import { JoinChecks } from '../../../src/node/sim/auto-join/checks.js'
+import { Fleet } from '../../../src/node/sim/auto-join/fleet.js'
+import { type Cluster, DATA_DIR } from '../../../src/node/sim/cluster.js'
+import type { Member } from '../../../src/node/sim/member.js'
+import { simulated } from './simulated.js'
+
+interface Scene {
+  readonly cluster: Cluster
+  readonly fleet: Fleet
+  readonly n: (number: number) => Member
+  /** Resolves when the leader counts the node among the voters. */
+  readonly votes: (member: Member) => Promise<unknown>
+}
+
+const PLAN = { protocol: 'raft', load: 'light', hasSecret: true, nameLength: 0 } as const
+
+function started(members: number, script: (scene: Scene) => Promise<void>): Promise<void> {
+  return simulated({ ...PLAN, members, snapshotEntries: 32 }, async (cluster) => {
+    const checks = new JoinChecks(cluster)
+    const fleet = new Fleet(cluster, checks)
+    // Gives each wait a limit.
+    cluster.healedAt = 0
+    void checks.watch()
+    for (const member of fleet.peers) member.start()
+    const votes = (member: Member) =>
+      cluster.until(`${member.label} votes`, () => {
+        const { voters = [], votersOutgoing = [] } = checks.committed ?? {}
+        return voters.includes(member.node?.name ?? '') && votersOutgoing.length === 0
+      })
+    await script({ cluster, fleet, votes, n: (number) => fleet.machines[number - 1]! })
+  })
+}
+
+describe('a node that joins by itself', { tags: ['slow'] }, () => {
+  it('joins anew if it hears of its replacement while it reads its snapshot', () =>
+    started(3, async ({ cluster, fleet, n, votes }) => {
+      await votes(n(3))
+      const client = cluster.etcd('client')
+      while (n(3).disk.snapshotIndex === 0) await client.put('key', 'value')
+      await cluster.sleep(1_000)
+      const volume = fleet.takeVolume(n(3))
+      n(3).start()
+      await votes(n(3))
+      fleet.putBack(volume)
+      await votes(n(3))
+    }))
+
+  it('outlives its removal on a disk that is slow to release the directory', () =>
+    started(3, async ({ cluster, n, votes }) => {
+      await votes(n(3))
+      const client = cluster.quorate('operator')
+      for (let round = 0; round < 4; round++) {
+        n(3).disk.syncMs = 2_000
+        await cluster.until('it is removed', () => client.scale(2))
+        await cluster.until('it waits', () => n(3).node === null)
+        n(3).disk.syncMs = 1
+        await cluster.until('it is wanted', () => client.scale(3))
+        await votes(n(3))
+      }
+    }))
+
+  it('saves no list of members without itself, which could keep it from starting', () =>
+    started(3, async ({ cluster, fleet, n, votes }) => {
+      await votes(n(3))
+      const client = cluster.quorate('operator')
+      await cluster.until('the list is saved', () => client.scale(3))
+      const leader = fleet.peers.find(({ node }) => node?.replica.leads)!
+      await client.scale(fleet.peers.filter((one) => one !== leader).map(({ label }) => label))
+      await cluster.until('it waits', () => leader.node === null)
+      const { members } = JSON.parse(leader.disk.readNow(`${DATA_DIR}/members.json`))
+      expect(members).toContainEqual(expect.objectContaining({ id: leader.label }))
+    }))
+
+  it('waits without bootstrap if every disk is lost', () =>
+    started(3, async ({ cluster, fleet, n, votes }) => {
+      await votes(n(3))
+      fleet.bootstraps = false
+      fleet.configure()
+      for (const member of fleet.peers) fleet.takeVolume(member)
+      for (const member of fleet.peers) member.start()
+      await cluster.sleep(20_000)
+      expect(fleet.peers.flatMap(({ disk }) => disk.files.paths())).toEqual([])
+    }))
+
+  it.each(['process', 'power'] as const)(
+    'begins no empty cluster with its list of one, on a new machine after a loss of the %s',
+    (how) =>
+      started(1, async ({ cluster, fleet, n, votes }) => {
+        await votes(n(1))
+        const empty = fleet.newDouble(n(1), false)
+        fleet.size = 3
+        fleet.configure()
+        for (const member of fleet.peers) member.start()
+        for (const member of fleet.peers) await votes(member)
+        await cluster.sleep(1_000)
+        n(1).kill(how)
+        cluster.network.hosts.set(n(1).machine, empty.machine)
+        empty.start()
+        await cluster.sleep(20_000)
+        expect(empty.node?.name).toBeUndefined()
+      }),
+  )
+})

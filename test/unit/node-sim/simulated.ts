@@ -1,0 +1,22 @@
+/** Runs a script with whole nodes in simulated time, without faults or users. */
+import { seededRandom } from '../../../src/base/random.js'
+import { Cluster } from '../../../src/node/sim/cluster.js'
+import { replaceGlobals } from '../../../src/node/sim/globals.js'
+import { drawPlan, type Plan } from '../../../src/node/sim/plan.js'
+// Loads the protocols before time is simulated.
+import '../../../src/node/sim/run.js'
+import { Runtime } from '../../../src/node/sim/runtime.js'
+import { World } from '../../../src/sim/world.js'
+
+export async function simulated(
+  given: Pick<Plan, 'protocol' | 'members'> & Partial<Plan>,
+  script: (cluster: Cluster) => Promise<void>,
+): Promise<void> {
+  const { protocol, members: nodes } = given
+  const drawn = drawPlan(seededRandom(1), { protocol, nodes, faults: [] })
+  const plan = { ...drawn, tokens: null, ...given }
+  const runtime = new Runtime(new World(1))
+  const restore = replaceGlobals(runtime, seededRandom(1))
+  await runtime.run(() => script(new Cluster(runtime, plan))).finally(restore)
+  if (runtime.failure !== null) throw runtime.failure.error
+}
