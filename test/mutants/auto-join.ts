@@ -65,6 +65,13 @@ export const BUGS: Bugs = {
     why: "A dropped node that crashes takes its directory for another member's at each start.",
     caughtBy: byTest('saves no list'),
   },
+  'auto-join-asks-only-its-settings': {
+    file: 'node/auto-join/inquiry.ts',
+    find: '[...named, ...configuredPeers(this.#config)]',
+    replace: 'configuredPeers(this.#config)',
+    why: 'The first node of a cluster that has grown never returns after its removal.',
+    caughtBy: byTest('list only itself'),
+  },
   'auto-join-listens-too-briefly': {
     file: 'node/auto-join/find-cluster.ts',
     find: ' + PEER_CHANNEL.keepaliveTimeoutMs',

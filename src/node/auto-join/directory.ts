@@ -9,7 +9,7 @@ import { setAside } from '../data/set-aside.js'
 import type { Disk } from '../host/disk.js'
 import { onDisk } from '../host/small-file.js'
 import { UID_FILE } from '../members/joining.js'
-import { readMembers, writeMembers } from '../members/known.js'
+import { type KnownMember, readMembers, writeMembers } from '../members/known.js'
 import { isOwnName, LOCKS } from '../restore/own-files.js'
 
 const RESTORING = 'restoring'
@@ -21,14 +21,22 @@ export type Contents =
   /** Its first start was interrupted before it could vote. */
   | { readonly type: 'Unformed'; readonly identity: DataDirIdentity }
   /** Its member was removed, or it is an outdated copy. */
-  | { readonly type: 'Former'; readonly identity: DataDirIdentity }
+  | {
+      readonly type: 'Former'
+      readonly identity: DataDirIdentity
+      readonly members: readonly KnownMember[]
+    }
 
 /** Throws NodeError if the directory is damaged. */
 export async function contentsOf(dataDir: string, disk: Disk): Promise<Contents> {
   const has = (name: string) => disk.exists(join(dataDir, name))
   if ((await has(RESTORING)) && !(await has(IDENTITY_FILE))) return { type: 'Empty' }
   const identity = await readIdentity(disk, dataDir)
-  if (identity?.refused !== undefined) return { type: 'Former', identity }
+  if (identity?.refused !== undefined) {
+    // These are only further peers to ask, so the node can do without them.
+    const known = await readMembers(dataDir, disk).catch(() => null)
+    return { type: 'Former', identity, members: known?.members ?? [] }
+  }
   const id = identity?.nodeId ?? (await readMembers(dataDir, disk))?.nodeId
   if (identity?.formed === true || (id !== undefined && addedAt(id) > 1)) return { type: 'Member' }
   return identity === null ? { type: 'Empty' } : { type: 'Unformed', identity }

@@ -103,7 +103,8 @@ class Search {
 
   /** Resolves with why the node has to wait, or with null if it can start. */
   async #attempt(peers: Inquirer, hasListened: boolean): Promise<string | null> {
-    const survey = await peers.survey({ uid: this.#forming?.uid ?? '' })
+    const known = this.#contents.type === 'Former' ? this.#contents.members : []
+    const survey = await peers.survey({ uid: this.#forming?.uid ?? '' }, known)
     this.#parts.signal?.throwIfAborted()
     const own = {
       name: this.#config.name,

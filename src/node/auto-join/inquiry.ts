@@ -75,8 +75,10 @@ export class Inquirer {
     this.#proof = new CallProof(config.peerAuth.secret, PURPOSE)
   }
 
-  async survey(question: Question): Promise<Survey> {
-    const others = endpointsOf(configuredPeers(this.#config), this.#name)
+  /** `known`: members to ask as well, as the cluster may have grown since the settings were read. */
+  async survey(question: Question, known: readonly KnownMember[] = []): Promise<Survey> {
+    const named = known.filter(({ name }) => name !== '').map((one) => ({ ...one, id: one.name }))
+    const others = endpointsOf([...named, ...configuredPeers(this.#config)], this.#name)
     const results = await Promise.all(
       [...others].map(async ([name, endpoint]) => {
         const answer = await this.ask(endpoint, question)

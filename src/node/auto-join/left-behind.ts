@@ -28,7 +28,7 @@ export function watchForRemoval(node: RaftNode): void {
   const look = async (): Promise<void> => {
     if (life.hasEnded) return
     const question = { nodeId: node.name, uid: dataDir.identity.uid }
-    const survey = replica.leader === null ? await peers.survey(question) : null
+    const survey = replica.leader === null ? await peers.survey(question, members.list) : null
     if (life.hasEnded) return
     judge(survey?.answers ?? [])
     lookLater()

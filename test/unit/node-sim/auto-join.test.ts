@@ -73,6 +73,20 @@ describe('a node that joins by itself', { tags: ['slow'] }, () => {
       expect(members).toContainEqual(expect.objectContaining({ id: leader.label }))
     }))
 
+  it('returns after a removal although its settings list only itself', () =>
+    started(1, async ({ cluster, fleet, n, votes }) => {
+      await votes(n(1))
+      fleet.size = 2
+      fleet.configure()
+      n(2).start()
+      await votes(n(2))
+      const client = cluster.quorate('operator')
+      await cluster.until('it is removed', () => client.scale(['n2']))
+      await cluster.until('it waits', () => n(1).node === null)
+      await cluster.until('it is wanted', () => client.scale(['n1', 'n2']))
+      await votes(n(1))
+    }))
+
   it('waits without bootstrap if every disk is lost', () =>
     started(3, async ({ cluster, fleet, n, votes }) => {
       await votes(n(3))

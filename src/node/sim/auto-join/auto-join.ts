@@ -103,7 +103,10 @@ export class AutoJoin {
   #startWithin(ms: number, member: Member): void {
     const cluster = this.#cluster
     member.isSupervised = true
-    void cluster.sleep(cluster.world.int(0, ms)).then(() => member.isSupervised && member.start())
+    void cluster.sleep(cluster.world.int(0, ms)).then(async () => {
+      while (member.isStopping) await cluster.sleep(50)
+      if (member.isSupervised) member.start()
+    })
   }
 
   async #install(): Promise<void> {
@@ -231,6 +234,8 @@ export class AutoJoin {
     const { leaving, unwanted } = this.#checks
     const [staying, others] = [fleet.machines.slice(0, size), fleet.machines.slice(size)]
     const added = staying.filter((one) => !this.#wanted.includes(one))
+    // One of the present members has to stay.
+    if (added.length === size) return
     if (added.length > 0) this.#strike('scaled-up', added)
     if (size < fleet.size) this.#strike('scaled-down', fleet.peers.slice(size))
     const names = staying.map(({ config }) => config.name)
