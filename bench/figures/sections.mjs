@@ -37,7 +37,7 @@ const bench = (name, full, trial) => ({
 })
 /** Many clients come before one, which alone would take long to get a node's code compiled. */
 const requestLoads = '100,500,1,range,range-1,watch,txn,1mb'
-const pbftLoads = Object.keys(PBFT_LOADS).join()
+const pbftLoads = 'program-100-1kb,100-1kb,1-1kb,1-read'
 
 /** `render` gets the rows of each bench. It returns the parts of the `body`, and the README's `headline`. */
 export const SECTIONS = {
@@ -66,7 +66,7 @@ export const SECTIONS = {
   },
   pbft: {
     benches: [
-      bench('bearing', `${pbftLoads} 3 4`, `${pbftLoads} 1 0`),
+      bench('bearing', `${pbftLoads} 3 10`, `${pbftLoads} 1 0`),
       bench('bearing', '1-1kb 3 2 1000000', '1-1kb 1 0 1000000'),
     ],
     render: pbft,

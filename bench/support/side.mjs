@@ -36,9 +36,9 @@ export async function openSide(dir, name, { cluster: given, changes } = {}) {
     const result = await runLoad({ concurrency, warmUpMs: 0, measureMs, operation })
     return { ...result, latenciesMs, elapsedMs: performance.now() - from }
   }
-  const close = () => {
+  const close = async () => {
     load.close()
-    return cluster.stop()
+    if (given === undefined) await cluster.stop()
   }
   return { pids, run, close, turns: [] }
 }
