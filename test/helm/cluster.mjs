@@ -99,7 +99,7 @@ export class Cluster {
     await until('writes are acknowledged', () => this.acknowledged.length >= wanted)
   }
 
-  /** A client writes during `work` and after it. No acknowledged write may be lost, and no pod may answer as if empty. */
+  /** A client writes during `work` and after it. No acknowledged write may be lost, and no pod may answer empty. */
   async whileWriting(work) {
     await until('the first write', () => this.withClient((client) => client.put(MARK, 'here')))
     // After a linearizable read, a member has the mark.

@@ -21,7 +21,7 @@ const NAMESPACES = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mo
 const MACHINES = join(import.meta.dirname, 'machines.sh')
 
 /**
- * Runs `node SCRIPT PROGRAMS SCRATCH ...args(downloads)` and sets the exit code. `folder` has the programs, or else they
+ * Runs `node SCRIPT PROGRAMS SCRATCH ...args(downloads)` and sets the exit code. `folder` has the programs, or they
  * are installed. The script has no network, so `args` fetches what it needs, into a folder that is always removed.
  */
 export function launch(suite, { script, folder, args, packages = {}, commands = [] }) {

@@ -20,7 +20,7 @@ export function baseImage(node) {
   }
 }
 
-/** Follows the last stage of a Dockerfile. A built `context` stands in for the stage before; of RUN, only links count. */
+/** Follows the last stage of a Dockerfile. A built `context` replaces the stage before; of RUN, only links count. */
 export function buildImage(images, context, file) {
   const stage = readFileSync(join(context, file), 'utf8')
     .split(/^(?=FROM )/m)

@@ -44,6 +44,16 @@ export async function serviceNames(namespace) {
   assert.equal(await namespace.sh('kubectl exec etcd-0 -- stat --format %u /proc/1'), '1000\n')
 }
 
+export async function password(namespace) {
+  await namespace.follow('TLS and users')
+  await namespace.rolledOut('quorate', 3)
+  await namespace.sh('kubectl exec quorate-0 -- quorate put key value')
+  await assert.rejects(
+    new Cluster(namespace).withClient((client) => client.get('key')),
+    /user name is empty/,
+  )
+}
+
 /** Members and jobs of each kind have to present the certificate and the password. */
 export async function tlsAndPassword(namespace) {
   const tls = await createTlsSecret(namespace)

@@ -1,4 +1,4 @@
-import { serviceNames, tlsAndPassword } from './access.mjs'
+import { password, serviceNames, tlsAndPassword } from './access.mjs'
 import { backups } from './backups.mjs'
 import { embedded } from './embedded.mjs'
 import { firstThreeOfFive, grownFromOne, twoOfThree } from './majority.mjs'
@@ -24,4 +24,5 @@ export const SCENARIOS = {
   'lost-volume': lostVolume,
   manifest: plainManifest,
   'service-names': serviceNames,
+  password,
 }
