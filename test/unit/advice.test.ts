@@ -6,6 +6,8 @@ import { expect, it } from 'vitest'
 const ROOT = join(import.meta.dirname, '../..')
 const DELETES =
   /\b(remove|delete|wipe|erase)\s+((the|its|their|this|that|all|each|old|data|\w+'s)\s+)*(director(y|ies)|volumes?|pvc|everything\s+but|`member`|\$\{\w*dataDir)|director(y|ies)\s+must\s+be\s+(removed|deleted)|rm\s+-rf?\s+\/var/gi
+/** Deleting a claim whose volume is retained is how Kubernetes moves a directory away. */
+const RETAINED = /"persistentVolumeReclaimPolicy":"Retain"}}'\n *kubectl delete pvc/g
 const COMMENT = /^\s*(\/\/|\/?\*).*$/gm
 
 it('no page or message advises to delete a data directory', () => {
@@ -16,7 +18,7 @@ it('no page or message advises to delete a data directory', () => {
     .filter((file) => /\.(md|tsx?|yaml|service)$/.test(file))
     .flatMap((file) => {
       const text = readFileSync(join(ROOT, file), 'utf8')
-      const shown = file.endsWith('.md') ? text : text.replace(COMMENT, '')
+      const shown = file.endsWith('.md') ? text.replace(RETAINED, '') : text.replace(COMMENT, '')
       return (shown.match(DELETES) ?? []).map((words) => `${file}: ${words}`)
     })
   expect(found).toEqual([])
