@@ -19,6 +19,10 @@ import { declarations } from '../test/released/declarations.mjs'
 const ROOT = resolve(import.meta.dirname, '..')
 const RELEASED = join(ROOT, 'test/released')
 const typesOf = (release) => join(RELEASED, release, 'types.json.br')
+/** TypeScript cannot compare conditional types of an unknown layout, so these are compared for one example. */
+const TAKES_LAYOUT = ['openTables', 'testTables']
+const layoutOf = (module) =>
+  `<{ rows: ${module}.Table<{ n: number }, [string, number]>; jobs: ${module}.Queue<{ to: string }> }>`
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-types-'))
 try {
@@ -29,7 +33,7 @@ try {
     const text = brotliDecompressSync(readFileSync(typesOf(release))).toString()
     const { entries, files } = JSON.parse(text)
     unpack(release, files)
-    const programs = entries.map((entry, i) => program({ release, entry, i, text: files[entry] }))
+    const programs = entries.map((entry, i) => program({ release, entry, i, files }))
     writeFileSync(join(folder, `${release}.ts`), programs.join('\n'))
   }
   const compilerOptions = {
@@ -59,7 +63,11 @@ function unpack(to, files) {
 }
 
 /** Uses all that one entry exported, as `export { a, type B } from './c.js'` or `export type { D } from './e.js'`. */
-function program({ release, entry, i, text }) {
+function program({ release, entry, i, files }) {
+  const text = files[entry].replace(/export type \* from '(.*)\.js'/g, (_, module) => {
+    const declared = files[join(dirname(entry), `${module}.d.ts`)]
+    return `export type { ${declared.match(/(?<=^export (?:type|interface) )\w+/gm)} }`
+  })
   const names = [...text.matchAll(/export (type )?\{([^}]*)\}/g)].flatMap(([, allTypes, list]) =>
     [...list.matchAll(/[^\s,][^,]*/g)].map(([one]) => ({
       name: one.trim().split(' ').at(-1),
@@ -73,8 +81,9 @@ function program({ release, entry, i, text }) {
     `import * as Then${i} ${from(release)}`,
     `import * as Now${i} ${from('today')}`,
     `import type { ${types.join(', ')} } ${from('today')}`,
-    ...values.map(
-      ({ name }) => `{ const now: typeof Then${i}.${name} = Now${i}.${name}; void now }`,
-    ),
+    ...values.map(({ name }) => {
+      const value = TAKES_LAYOUT.includes(name) ? name + layoutOf(`Then${i}`) : name
+      return `{ const now: typeof Then${i}.${value} = Now${i}.${value}; void now }`
+    }),
   ].join('\n')
 }

@@ -21,8 +21,11 @@ async function quorate(build, ...words) {
 
 /** The same for a command that is sent to the cluster. */
 export function command(cluster, build, ...words) {
-  const flags = ['--endpoints', cluster.endpoints.join(), '--command-timeout', `${TIMEOUT_MS}ms`]
-  return quorate(build, ...words, ...flags)
+  return quorate(build, ...words, ...clientFlags(cluster))
+}
+
+function clientFlags({ endpoints }) {
+  return ['--endpoints', endpoints.join(), '--command-timeout', `${TIMEOUT_MS}ms`]
 }
 
 /** Starts no node. Over PBFT all nodes sign requests as the client `door`. */
@@ -78,7 +81,7 @@ export async function changeMembers(cluster, build, version) {
 
 /** Returns the running command that replaces n1 by n4. */
 export function beginReplacement(cluster, build) {
-  const words = ['member', 'replace', 'n1', '--endpoints', cluster.endpoints.join()]
+  const words = ['member', 'replace', 'n1', ...clientFlags(cluster)]
   return cluster.spawn(process.execPath, [
     programOf(build),
     ...words,
