@@ -22,8 +22,8 @@ import { LIBRARY } from './entry-points.mjs'
 const OLD_MS = 24 * 60 * 60 * 1000
 /** What src/cli/load.ts adds to the name of a file. */
 const CACHE = /\.v[^-]+-\w+\.cache$/
-/** Then it contains what has run until then. */
-const CACHE_MS_MAX = 10_000
+/** It takes a second, and many times that on a busy machine. */
+const CACHE_MS_MAX = 60_000
 
 const root = resolve(import.meta.dirname, '..')
 const dir = join(root, 'dist/program')
@@ -66,12 +66,13 @@ function cacheCode() {
   const env = Object.entries(process.env).filter(
     ([name]) => !/^(NODE|NOTIFY|QUORATE|ETCD)/.test(name),
   )
-  const { status, stderr } = spawnSync(
+  const { status, stderr, error } = spawnSync(
     process.execPath,
     [join(root, 'scripts/code-cache.mjs'), server, client],
     { env: Object.fromEntries(env), encoding: 'utf8', timeout: CACHE_MS_MAX },
   )
-  if (status !== 0) console.warn(`no code cache, so starts take longer: ${stderr}`)
+  if (status !== 0)
+    console.warn(`no code cache, so starts take longer: ${error?.message ?? stderr}`)
 }
 
 /** At once or not at all: a node that starts meanwhile reads whole files. */

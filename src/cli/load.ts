@@ -1,7 +1,7 @@
 /**
- * Loads the program's bundles (dist/program) with V8's code cache, because compiling them takes half
- * the CPU of a start. `npm run build` writes the cache for the Node that runs it. Any other version
- * loads the same files as ordinary modules.
+ * Loads the program's bundles (dist/program) with V8's code cache, which shortens a start
+ * (docs/decisions/0040-package.md). `npm run build` writes the cache for the Node that runs it. Any
+ * other version loads the same files as ordinary modules.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -33,9 +33,7 @@ export function start(file: string): void {
   new Loader().load(file)
 }
 
-/** Node has getters for these globals, which would be called at each use. */
-const GLOBALS = 'const { Buffer, performance, process } = globalThis;'
-const BEFORE = `{${GLOBALS} (function (exports, require, module, __filename, __dirname) {`
+const BEFORE = '(function (exports, require, module, __filename, __dirname) {'
 
 interface Module {
   exports: unknown
@@ -53,7 +51,7 @@ export class Loader {
     this.#modules.set(file, module)
     const text = readFileSync(file)
     const cachedData = readCode(cacheOf(file), text)
-    const script = new Script(`${BEFORE}${text}\n})}`, {
+    const script = new Script(`${BEFORE}${text}\n})`, {
       filename: file,
       columnOffset: -BEFORE.length,
       ...(cachedData === null ? {} : { cachedData }),
