@@ -72,6 +72,13 @@ export const BUGS: Bugs = {
     why: 'The first node of a cluster that has grown never returns after its removal.',
     caughtBy: byTest('list only itself'),
   },
+  'auto-join-admits-the-dropped': {
+    file: 'node/auto-join/admission.ts',
+    find: '!members.list.some((one) => one.id === id)',
+    replace: 'false',
+    why: 'A node that is dropped as soon as it is admitted gets a directory from which it cannot start.',
+    caughtBy: byTest('itself commits its admission'),
+  },
   'auto-join-listens-too-briefly': {
     file: 'node/auto-join/find-cluster.ts',
     find: ' + PEER_CHANNEL.keepaliveTimeoutMs',

@@ -84,6 +84,8 @@ async function admit(
   if (outcome.type !== 'Changed')
     throw refused((outcome.type === 'Refused' && WHY[outcome.refusal]) || BUSY)
   const { id } = outcome
+  // Another node of its name may have ousted it already. It could not start from a list that lacks it.
+  if (!members.list.some((one) => one.id === id)) throw refused(IS_THERE)
   arriving.add(id)
   life.clock.after(ARRIVAL_MS, () => arriving.delete(id))
   log.info({ name, id, replaces: before.map((one) => one.id) }, 'admitted a node as a new member')

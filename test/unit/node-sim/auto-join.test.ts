@@ -87,6 +87,23 @@ describe('a node that joins by itself', { tags: ['slow'] }, () => {
       await votes(n(1))
     }))
 
+  it('goes on waiting if the lost member itself commits its admission', () =>
+    started(3, async ({ cluster, fleet, n, votes }) => {
+      await votes(n(3))
+      await cluster.sleep(1_000)
+      const leader = fleet.peers.find(({ node }) => node?.replica.leads)!
+      const [lost, other] = fleet.peers.filter((one) => one !== leader)
+      lost!.kill('process')
+      const double = fleet.newDouble(lost!, true)
+      double.start()
+      while (!leader.node?.replica.core?.configuration.learners.length) await cluster.sleep(0.1)
+      other!.process?.suspend(2_000)
+      lost!.start()
+      await cluster.sleep(5_000)
+      expect(double.disk.files.paths()).toEqual([])
+      await votes(lost!)
+    }))
+
   it('waits without bootstrap if every disk is lost', () =>
     started(3, async ({ cluster, fleet, n, votes }) => {
       await votes(n(3))

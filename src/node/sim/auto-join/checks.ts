@@ -79,9 +79,9 @@ export class JoinChecks {
       const answers = this.committed !== null && (leads || core.leader !== null)
       return check(!answers, 'one-cluster', () => `${member.label} is in a second cluster`)
     }
+    this.#bind(node.name, uid)
     if (core.leader === null) return
     this.#list(configuration)
-    this.#bind(node.name, uid)
     if (core.settled !== undefined)
       this.#used.set(member, (this.#used.get(member) ?? new Set<string>()).add(uid))
     if (configuredAt > commitIndex || configuredAt <= this.committedAt) return
