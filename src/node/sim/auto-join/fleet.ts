@@ -4,7 +4,8 @@
  * end with a cluster that serves, and has to show all its writes.
  */
 import type { Configuration } from '../../../consensus/contract.js'
-import { voteResult } from '../../../consensus/quorum.js'
+import { addedAt, type NodeId } from '../../../consensus/ids.js'
+import { isVoter, voteResult } from '../../../consensus/quorum.js'
 import type { DiskImage } from '../../../wal/memory-file-system.js'
 import type { NodeConfig } from '../../config.js'
 import type { Cluster } from '../cluster.js'
@@ -17,7 +18,7 @@ import type { JoinChecks } from './checks.js'
 const LOST_MS = [3_000, 15_000] as const
 
 export interface Volume {
-  readonly uid: string | undefined
+  readonly identity: ReturnType<typeof identityOf>
   readonly from: Member
   readonly image: DiskImage
 }
@@ -92,7 +93,7 @@ export class Fleet {
     this.#checks.look()
     from.kill(this.#cluster.one('process', 'process', 'power'))
     this.#checks.requireNothingDeleted(from)
-    const volume = { uid: identityOf(from.disk).uid, from, image: from.disk.files.snapshotImage() }
+    const volume = { identity: identityOf(from.disk), from, image: from.disk.files.snapshotImage() }
     this.#taken.add(volume)
     from.disk.files.wipe()
     return volume
@@ -100,10 +101,10 @@ export class Fleet {
 
   /** Starts the machine of the volume's name with it, unless it has returned already. */
   putBack(volume: Volume): void {
-    const { from, image, uid } = volume
+    const { from, image, identity } = volume
     const member = this.machines.find(({ config }) => config.name === from.config.name)
     if (member === undefined || !this.#taken.delete(volume)) return
-    this.#cluster.world.tell(() => `${member.label} gets the directory ${uid} back`)
+    this.#cluster.world.tell(() => `${member.label} gets the directory ${identity.uid} back`)
     this.takeVolume(member)
     member.disk.files.restoreImage(image)
     // The cluster may know a double's directory under the double's address.
@@ -127,17 +128,14 @@ export class Fleet {
   /** Returns the volume of a voter, if those on the machines are no majority. */
   #missed(): Volume | undefined {
     const { members } = this.#cluster
-    const present = new Set(members.map(({ disk }) => identityOf(disk).uid))
     for (const configuration of this.#deciding()) {
-      const uidOf = (id: string) => configuration.members.find((one) => one.id === id)?.uid ?? ''
-      if (voteResult(configuration, (id) => present.has(uidOf(id))) === 'won') continue
-      const needed = [...configuration.voters, ...configuration.votersOutgoing].map(uidOf)
+      const ids = members.map(({ disk }) => voterOf(configuration, identityOf(disk)))
+      if (voteResult(configuration, (id) => ids.includes(id)) === 'won') continue
       // A member and its successor cannot both have the machine.
-      const names = members
-        .filter(({ disk }) => needed.includes(identityOf(disk).uid ?? '-'))
-        .map(({ config }) => config.name)
+      const names = members.filter((_, at) => ids[at] !== null).map(({ config }) => config.name)
       return [...this.#taken].find(
-        ({ uid = '-', from }) => needed.includes(uid) && !names.includes(from.config.name),
+        ({ identity, from }) =>
+          voterOf(configuration, identity) !== null && !names.includes(from.config.name),
       )
     }
     return undefined
@@ -152,4 +150,13 @@ export class Fleet {
       .map(({ configuration }) => configuration)
     return committed === null ? later : [committed, ...later]
   }
+}
+
+/** Returns the id with which a directory can vote, or null. */
+function voterOf(configuration: Configuration, { uid, formed }: Volume['identity']): NodeId | null {
+  const member = configuration.members.find((one) => one.uid === uid)
+  if (member === undefined || !isVoter(configuration, member.id)) return null
+  // A first start can be finished only until the members change (docs/auto-join.md).
+  const isTooLate = formed !== true && addedAt(member.id) === 1 && member.details !== undefined
+  return isTooLate ? null : member.id
 }
