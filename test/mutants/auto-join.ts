@@ -79,6 +79,13 @@ export const BUGS: Bugs = {
     why: 'A node that is dropped as soon as it is admitted gets a directory from which it cannot start.',
     caughtBy: byTest('itself commits its admission'),
   },
+  'auto-join-names-a-lost-leader': {
+    file: 'node/auto-join/left-behind.ts',
+    find: 'core?.isLeaderSilent === true ? null : leader',
+    replace: 'leader',
+    why: 'A learner sends empty nodes to a leader that is lost, so they never say what to do.',
+    caughtBy: byTest('a learner remembers one'),
+  },
   'auto-join-listens-too-briefly': {
     file: 'node/auto-join/find-cluster.ts',
     find: ' + PEER_CHANNEL.keepaliveTimeoutMs',

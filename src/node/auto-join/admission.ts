@@ -13,6 +13,7 @@ import { UID } from '../members/joining.js'
 import { endpointsOf } from '../members/known.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
 import { ADMISSION_MS_MAX, type Answer, inquiryRoute, NO_CLUSTER, planOf } from './inquiry.js'
+import { heardLeader } from './left-behind.js'
 
 /** Time for an admitted node to connect. Two processes of one name would otherwise oust each other. */
 const ARRIVAL_MS = 5_000
@@ -53,7 +54,7 @@ function factsAbout(
 ): Partial<Answer> {
   const { name, uid, nodeId } = request
   return {
-    leaderEndpoint: endpointsOf(members.list, '').get(replica.leader ?? '') ?? '',
+    leaderEndpoint: endpointsOf(members.list, '').get(heardLeader(replica) ?? '') ?? '',
     isNameConnected: members.list.some((one) => one.name === name && members.isConnected(one.id)),
     isInitialDirectory: configuration.members.some(
       (one) => one.id === name && one.uid === uid && one.details === undefined,

@@ -4,6 +4,7 @@
  * 1. E is down when the cluster shrinks to A, B and C. Later each of these loses its disk in turn.
  * 2. E starts. It calls three ids that no longer exist, and nobody calls E.
  */
+import type { NodeId } from '../../consensus/ids.js'
 import type { InquireResponse } from '../../gen/quorate/peer/v1/peer.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
 import { Inquirer } from './inquiry.js'
@@ -28,13 +29,18 @@ export function watchForRemoval(node: RaftNode): void {
   const look = async (): Promise<void> => {
     if (life.hasEnded) return
     const question = { nodeId: node.name, uid: dataDir.identity.uid }
-    const survey = replica.leader === null ? await peers.survey(question, members.list) : null
+    const survey = heardLeader(replica) === null ? await peers.survey(question, members.list) : null
     if (life.hasEnded) return
     judge(survey?.answers ?? [])
     lookLater()
   }
   const lookLater = (): void => life.clock.after(LOOK_MS, () => void look().catch(life.fail))
   lookLater()
+}
+
+/** A learner never campaigns, so it keeps the name of a leader that has long been lost. */
+export function heardLeader({ core, leader }: RaftNode['replica']): NodeId | null {
+  return core?.isLeaderSilent === true ? null : leader
 }
 
 function ofAnotherCluster(peer: string, dataDir: string): string {

@@ -1,5 +1,7 @@
 /** Schedules of nodes that join by themselves which few seeds draw. A process that ends fails the test. */
 import { describe, expect, it } from 'vitest'
+import { RANGE } from '../../../src/client/etcd/methods.js'
+import { rangeRequest } from '../../../src/client/kv.js'
 import { JoinChecks } from '../../../src/node/sim/auto-join/checks.js'
 import { Fleet } from '../../../src/node/sim/auto-join/fleet.js'
 import { type Cluster, DATA_DIR } from '../../../src/node/sim/cluster.js'
@@ -102,6 +104,20 @@ describe('a node that joins by itself', { tags: ['slow'] }, () => {
       await cluster.sleep(5_000)
       expect(double.disk.files.paths()).toEqual([])
       await votes(lost!)
+    }))
+
+  it('says that there is no leader although a learner remembers one', () =>
+    started(3, async ({ cluster, fleet, n, votes }) => {
+      await votes(n(1))
+      fleet.takeVolume(n(1))
+      n(1).start()
+      while (n(1).node?.replica.core?.role !== 'learner') await cluster.sleep(1)
+      for (const member of [n(2), n(3)]) fleet.takeVolume(member)
+      n(2).start()
+      await cluster.sleep(20_000)
+      expect(n(1).node?.replica.core?.role).toBe('learner')
+      const read = cluster.dialFrom('client')(n(2).endpoint).unary(RANGE, rangeRequest('key'))
+      await expect(read).rejects.toThrow('has no leader')
     }))
 
   it('waits without bootstrap if every disk is lost', () =>
