@@ -33,6 +33,7 @@ async function voters(cluster: LocalCluster, names: string[]) {
       ({ configuration: c, leader }) =>
         own.includes(leader) &&
         c?.members.length === own.length &&
+        c.votersOutgoing.length === 0 &&
         own.every((id) => c.voters.includes(id)),
     )
     return all.length === names.length && isSettled ? own : null
