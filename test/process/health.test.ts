@@ -1,6 +1,6 @@
-/** The health pages of a member whose peers stand still, so that its connections stay open. */
+/** What a member without a quorum says about itself. */
 import { expect, it } from 'vitest'
-import { testCluster } from './support/cluster.js'
+import { quorate, testCluster } from './support/cluster.js'
 
 it.each(['raft', 'pbft'] as const)(
   'a member is unhealthy as soon as it has no quorum: %s',
@@ -14,6 +14,7 @@ it.each(['raft', 'pbft'] as const)(
       const others = await Promise.all(
         cluster.endpoints.slice(1).map((one) => cluster.client.status(one)),
       )
+      // Their connections stay open.
       for (const { pid } of others) process.kill(pid, 'SIGSTOP')
       try {
         // What the peers sent last is read meanwhile.
@@ -29,3 +30,20 @@ it.each(['raft', 'pbft'] as const)(
     }
   },
 )
+
+it('a member without a leader tells its status and its hash, and defragments', async () => {
+  const cluster = await testCluster({ protocol: 'raft' })
+  try {
+    await cluster.client.put('key', 'value')
+    for (const name of ['n2', 'n3']) await cluster.node(name).stop('SIGKILL')
+    const run = (...args: string[]) => quorate([...args, `--endpoints=${cluster.endpoints[0]}`])
+    await expect
+      .poll(() => run('endpoint', 'status'), { timeout: 30_000 })
+      .toMatchObject({ code: 0, stdout: expect.stringContaining('etcdserver: no leader') })
+    expect(await run('endpoint', 'hashkv')).toMatchObject({ code: 0 })
+    expect(await run('defrag')).toMatchObject({ code: 0 })
+    expect(await run('endpoint', 'health')).toMatchObject({ code: 1 })
+  } finally {
+    await cluster.close()
+  }
+})

@@ -18,7 +18,7 @@ import { ClientError, ofRead } from '../errors.js'
 import { KeyPrefix } from '../key-prefix.js'
 import { failureOf, retried } from '../retry.js'
 import { Login, type LoginMember } from './login.js'
-import { AUTHENTICATE, MEMBER_LIST } from './methods.js'
+import { AUTHENTICATE, DEFRAGMENT, HASH_KV, MEMBER_LIST, STATUS } from './methods.js'
 import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type Prefixed, prefixedMethods } from './prefixed-methods.js'
 import { Responses } from './responses.js'
@@ -28,6 +28,9 @@ import { Responses } from './responses.js'
  * connections.
  */
 const SILENT_MS = 10_000
+
+/** A member answers these by itself. Operators need them most when it has no leader. */
+const LOCAL_PATHS: readonly string[] = [STATUS.path, HASH_KV.path, DEFRAGMENT.path]
 
 export interface Call {
   readonly repeat: Repeat
@@ -118,8 +121,9 @@ export class Calls {
     return traced(method.path, signal, async () => {
       const ms = duration('a timeout', 'ms', timeoutMs)
       const channel = this.#channels.to(endpointOf(endpoint, this.#settings.secure))
+      const metadata = LOCAL_PATHS.includes(method.path) ? {} : METADATA
       try {
-        return await this.#attempt(channel, this.#prefixed(method), request, ms)
+        return await this.#attempt(channel, this.#prefixed(method), request, ms, metadata)
       } catch (thrown) {
         this.#throwIfClosed()
         const error = asRpcError(thrown)
