@@ -8,7 +8,10 @@ const MIB = 1024 * 1024
 export const LIMITS = {
   memoryMib: 600,
   descriptors: 250,
-  diskMib: 600,
+  /** Without the recordings of incidents. */
+  diskMib: 340,
+  /** Each election may add a recording, until the folder has the size that docs/incidents.md allows. */
+  incidentsMib: 256,
   /** How late the event loop is in nine of ten measurements of the last seconds. */
   eventLoopMs: 1_000,
 } as const
@@ -20,7 +23,13 @@ export type Usage = { -readonly [K in keyof typeof LIMITS]: number }
 
 /** Measures running nodes, and remembers the largest values. Linux. */
 export class Usages {
-  readonly most: Usage = { memoryMib: 0, descriptors: 0, diskMib: 0, eventLoopMs: 0 }
+  readonly most: Usage = {
+    memoryMib: 0,
+    descriptors: 0,
+    diskMib: 0,
+    incidentsMib: 0,
+    eventLoopMs: 0,
+  }
 
   /** How many times in a row a node has exceeded a limit. */
   readonly #exceeded = new Map<string, number>()
@@ -54,16 +63,18 @@ async function usageOf(node: LocalNode): Promise<Usage> {
   return {
     memoryMib: Number(/^VmRSS:\s+([0-9]+) kB$/m.exec(status)?.[1]) / 1_024,
     descriptors: readdirSync(`/proc/${pid}/fd`).length,
-    diskMib: sizeOf(node.dataDir) / MIB,
+    ...sizesOf(node.dataDir),
     eventLoopMs: Number(lag?.[1] ?? 0) * 1_000,
   }
 }
 
-function sizeOf(dir: string): number {
-  let bytes = 0
-  // A file may be deleted meanwhile.
-  for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true }))
-    if (entry.isFile())
-      bytes += statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false })?.size ?? 0
-  return bytes
+function sizesOf(dir: string): Pick<Usage, 'diskMib' | 'incidentsMib'> {
+  const sizes = { diskMib: 0, incidentsMib: 0 }
+  for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true })) {
+    if (!entry.isFile()) continue
+    // A file may be deleted meanwhile.
+    const bytes = statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false })?.size ?? 0
+    sizes[entry.parentPath === join(dir, 'incidents') ? 'incidentsMib' : 'diskMib'] += bytes / MIB
+  }
+  return sizes
 }
