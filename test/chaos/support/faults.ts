@@ -170,6 +170,8 @@ const rollingRestart: Fault = async ({ cluster, random }) => {
   const names = shuffled(random, cluster.nodes)
   const roll = async () => {
     for (const node of names) {
+      // The fault before may just have started it. No program can handle a signal before it is loaded.
+      await node.process.logs('\n')
       await node.stop('SIGTERM')
       node.start()
       await cluster.until(
