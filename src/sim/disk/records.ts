@@ -2,6 +2,7 @@
  * Finds all intact records on a simulated disk by trying every possible position. It shares the
  * format of records with the log, but not its recovery code.
  */
+import { decodeShape } from '../../consensus/raft/shape.js'
 import { readPayload, readRecordHeader, recordBytes } from '../../wal/record.js'
 import { type Identity, SEGMENT_HEADER_BYTES, saltOf } from '../../wal/segment-header.js'
 
@@ -26,6 +27,8 @@ export interface DurableRecord {
    * lost.
    */
   readonly describesLog: boolean
+  /** The first entry that it lists, if it had no room for the terms before. Otherwise 0. */
+  readonly listsFrom: number
 }
 
 /**
@@ -41,18 +44,26 @@ export function durableRecords(
     let at = SEGMENT_HEADER_BYTES
     while (at < bytes.length) {
       const header = readRecordHeader(bytes, { salt, segment: number, offset: at })
-      if (header === null || readPayload(bytes, at, header) === null) {
+      const payload = header === null ? null : readPayload(bytes, at, header)
+      if (header === null || payload === null) {
         at += ALIGN
         continue
       }
       const { kind, batch, lastIndex, length } = header
       const size = recordBytes(length)
       const describesLog = (kind === 'shape' || kind === 'mark') && length > 0
-      out.push({ path, segment: number, at, size, kind, batch, lastIndex, describesLog })
+      const listsFrom = describesLog ? firstListed(payload) : 0
+      out.push({ path, segment: number, at, size, kind, batch, lastIndex, describesLog, listsFrom })
       at += size
     }
   }
   return out
+}
+
+function firstListed(payload: Uint8Array): number {
+  const shape = decodeShape(payload)
+  const first = shape?.runs[0]?.from ?? 0
+  return shape !== null && first > shape.base.index + 1 ? first : 0
 }
 
 /**
@@ -101,10 +112,18 @@ export function damageable(
     const { lastIndex } = record
     if (i <= lastSafe) {
       const from = lastIndex === 0 ? 1 : highest + 1
-      const uncertain = (lastIndex !== 0 && lastIndex <= highest) || i === 0
+      // Earlier entries are kept only if the next description has one of them.
+      const losesEarlier = lastIndex !== 0 && listedAfter(records, i) > highest
+      const uncertain = (lastIndex !== 0 && lastIndex <= highest) || i === 0 || losesEarlier
       out.push({ record, from, through: lastIndex, uncertain })
     }
     highest = Math.max(highest, lastIndex)
   }
   return out
+}
+
+function listedAfter(records: readonly DurableRecord[], position: number): number {
+  let next = position + 1
+  while (records[next]?.describesLog === false) next++
+  return records[next]?.listsFrom ?? 0
 }

@@ -17,7 +17,14 @@ function records(...some: readonly Written[]): Placed[] {
       { ...one, kind: 'batch', describesLog: false },
       { ...one, kind: 'shape', describesLog: !isTorn },
     ])
-    .map((one, i) => ({ path: 'wal/1', segment: 1, at: 512 + 64 * i, size: 64, ...one }))
+    .map((one, i) => ({
+      path: 'wal/1',
+      segment: 1,
+      at: 512 + 64 * i,
+      size: 64,
+      listsFrom: 0,
+      ...one,
+    }))
 }
 
 const batch = (number: number, syncedAtWrite: number, lastIndex = number): Written => ({
@@ -61,6 +68,15 @@ describe('records that may be damaged', () => {
   it('are none while nothing is confirmed', () => {
     expect(batches(records(batch(1, 0), batch(2, 0), batch(3, 0)), 3)).toEqual([])
     expect(batches([], 0)).toEqual([])
+  })
+
+  it('are uncertain if their shape has no room for the entry before them', () => {
+    const isUncertain = (listsFrom: number) => {
+      const log = records(batch(1, 0, 45), batch(2, 1, 46), batch(3, 2, 47), batch(4, 3, 48))
+      log[3] = { ...log[3]!, listsFrom }
+      return damageable(log, 4, vouchedBy(log))[2]?.uncertain
+    }
+    expect([0, 45, 46].map(isUncertain)).toEqual([false, false, true])
   })
 
   it('have known indices, or are reported as uncertain', () => {
