@@ -70,7 +70,7 @@ export class JoinChecks {
   }
 
   #requireOneCluster(member: Member, node: RunningNode, core: CoreStatus): void {
-    const { configuration, configuredAt = 0, commitIndex } = core
+    const { configuration } = core
     const { uid } = node.dataDir.identity
     const leads = core.role === 'leader'
     if (leads) this.committed ??= this.#list(configuration)
@@ -80,10 +80,15 @@ export class JoinChecks {
       return check(!answers, 'one-cluster', () => `${member.label} is in a second cluster`)
     }
     this.#bind(node.name, uid)
+    // A leader that removes itself is gone as soon as that is committed.
+    if (core.leader !== null || this.#listed.has(uid)) this.#noteCommitted(core)
     if (core.leader === null) return
     this.#list(configuration)
     if (core.settled !== undefined)
       this.#used.set(member, (this.#used.get(member) ?? new Set<string>()).add(uid))
+  }
+
+  #noteCommitted({ configuration, configuredAt = 0, commitIndex }: CoreStatus): void {
     if (configuredAt > commitIndex || configuredAt <= this.committedAt) return
     this.committed = configuration
     this.committedAt = configuredAt
