@@ -7,7 +7,7 @@
 import { chance, nextInt, pick, type RandomState, shuffled } from '../base/random.js'
 import type { Core, Request } from '../consensus/contract.js'
 import type { BehaviourName } from '../consensus/fault-injection/byzantine/index.js'
-import type { NodeId } from '../consensus/ids.js'
+import type { Index, NodeId } from '../consensus/ids.js'
 import { type ChangeKind, type KeyChange, kindOf, uidOfKey } from '../consensus/key-change.js'
 import { faultsMax } from '../consensus/pbft/quorum.js'
 import { check } from './checkers/violation.js'
@@ -48,6 +48,8 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
   /** The last epoch that has begun. Perhaps only the replica that was replaced knew it. */
   #epoch = 0
   #orderedMs = 0
+  /** For each new replica, the index of the change that admitted it. */
+  readonly #admittedAt = new Map<NodeId, Index>()
   /** Of Byzantine replicas that were replaced by correct ones. */
   readonly #behaviours: BehaviourName[] = []
   readonly #resizes: boolean
@@ -75,10 +77,18 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
     this.#cluster.endFormer()
   }
 
-  /** A new replica counts as faulty until it has a state, so no other may be stopped before. */
+  /**
+   * A new replica counts as faulty until it has the state that its epoch began with, so no other may
+   * be stopped before. An older state is not enough:
+   * 1. n1 is faulty and n4 cut off. n1, n2 and n3 execute up to 24, where n1 is replaced.
+   * 2. The new n1 fetches a snapshot at 19, and n2 stops.
+   * 3. Only n3 has the state. It cannot prove the batches for which n1 sent invalid signatures.
+   */
   get isSettled(): boolean {
     if (this.#change !== null) return false
-    return this.#epoch === 0 || this.#sound.every(({ status }) => (status?.appliedIndex ?? 0) > 0)
+    const hasState = ({ id, status }: SimNode<M, R, O, C>): boolean =>
+      (status?.appliedIndex ?? 0) >= (this.#admittedAt.get(id) ?? 1)
+    return this.#epoch === 0 || this.#sound.every(hasState)
   }
 
   get #sound(): SimNode<M, R, O, C>[] {
@@ -182,6 +192,7 @@ export class KeyOperator<M extends { readonly type: string }, R, O, C extends Co
       const member = members.find(({ id }) => id === replica)
       check(member?.uid === uid, 'key-change', () => `${node.id} knows another key of ${replica}`)
       check(voters.join() === replicas.join(), 'key-change', () => `${node.id} counts ${voters}`)
+      if (node.core !== null) this.#admittedAt.set(replica, this.#keys.beganAt?.(node.core) ?? 1)
     }
     // It has begun, even if all who know that should fail.
     this.#epoch = epoch

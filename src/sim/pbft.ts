@@ -8,7 +8,7 @@ import type { Request } from '../consensus/contract.js'
 import { hollowBytes } from '../consensus/fault-injection/byzantine/index.js'
 import type { Index } from '../consensus/ids.js'
 import { signedBytes } from '../consensus/pbft/encoding.js'
-import { isEpochDurable } from '../consensus/pbft/epochs.js'
+import { beganAt, isEpochDurable } from '../consensus/pbft/epochs.js'
 import {
   DEFAULT_OPTIONS,
   type Message,
@@ -125,6 +125,7 @@ export const pbftSim: PbftSim = {
       protocolSince: protocolWith(keys),
       epochOf: ({ term }) => epochOf(term),
       isEpochDurable: ({ state }) => isEpochDurable(state),
+      beganAt: ({ state }) => beganAt(state),
     }
   },
   options: (swarm) => {

@@ -18,6 +18,8 @@ export interface ChangingKeys<M extends { readonly type: string }, R, O, C exten
   epochOf(status: CoreStatus): number
   /** Whether a restart would find the replica in its epoch. */
   isEpochDurable?(core: C): boolean
+  /** The last index before the epoch in which the replica is. */
+  beganAt?(core: C): Index | undefined
 }
 
 /** Absent in protocols that were written for an earlier release. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { runUntil, runUntilSeen } from '../../support/seeds.js'
+import { runMode, runUntil, runUntilSeen } from '../../support/seeds.js'
 
 describe('PBFT in the simulator', () => {
   it.each([4, 7])('%i replicas without faults: one order, linearizable, equal states', (nodes) => {
@@ -14,6 +14,12 @@ describe('PBFT in the simulator', () => {
       }),
     })
     expect(report.nodes).toBe(nodes)
+  })
+
+  it('a new replica gets past the invalid signatures of the one that it replaces', {
+    tags: 'slow',
+  }, () => {
+    expect(runMode('pbft', 853_924_540).failure).toBeNull()
   })
 
   it('a disk that loses synced data makes its replica mute, and it continues to follow', {
