@@ -7,6 +7,11 @@ PATH="$PWD/node_modules/.bin:$PATH"
 export SKIP_BUILD=1
 rows=()
 failures=0
+# Vitest's reporter lists failed tests here. The summary repeats them, since a long log is often cut to its end.
+FAILED_TESTS=$(mktemp)
+export FAILED_TESTS
+causes=()
+trap 'rm -f "$FAILED_TESTS"' EXIT
 # Ctrl-C ends the run, not only the current step.
 trap 'exit 130' INT
 
@@ -15,7 +20,12 @@ step() {
   local name=$1 began=$SECONDS result=ok row
   shift
   echo "== $name"
-  "$@" || { result=FAILED; failures=$((failures + 1)); }
+  : > "$FAILED_TESTS"
+  if ! "$@"; then
+    result=FAILED
+    failures=$((failures + 1))
+    [ ! -s "$FAILED_TESTS" ] || causes+=('' "Failed in $name:" "$(head -n 40 "$FAILED_TESTS")")
+  fi
   printf -v row '%-24s %-6s %6d s' "$name" "$result" $((SECONDS - began))
   rows+=("$row")
   echo "== $row"
@@ -24,7 +34,7 @@ step() {
 
 # Prints the table. Fails if a step has failed.
 summary() {
-  printf '%s\n' '' "${rows[@]}"
+  printf '%s\n' ${causes[@]+"${causes[@]}"} '' "${rows[@]}"
   echo "$0: $((${#rows[@]} - failures)) passed, $failures failed, $SECONDS s"
   [ "$failures" = 0 ]
 }
