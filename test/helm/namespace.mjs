@@ -60,7 +60,22 @@ export class Namespace {
   }
 
   /** Runs a command line in the scenario's folder, and returns its output. */
-  async sh(command, input) {
+  sh(command, input) {
+    return command.startsWith('kubectl delete pod ')
+      ? this.#deletePods(command)
+      : this.#execute(command, input)
+  }
+
+  /** kubectl 1.34 may go on to wait for the new pod of the same name (kubernetes/kubernetes#135562). */
+  async #deletePods(command) {
+    const output = await this.#execute(`${command} --wait=false`)
+    await until('the deleted pods are gone', async () =>
+      (await this.get('pods')).items.every(({ metadata }) => !metadata.deletionTimestamp),
+    )
+    return output
+  }
+
+  async #execute(command, input) {
     this.note(`$ ${command}`)
     const line = command.replace(/kubectl exec (?:-i |--stdin )?(\S+) --/g, (_, pod) =>
       this.pod(pod).enter.map(quote).join(' '),
