@@ -12,6 +12,8 @@ const CLUSTERS = 2
 
 /** The part of test/process that `npm test` runs: real clusters of each protocol. */
 const FIRST_STEPS = ['test/process/{dev,terminal}.test.ts']
+/** These replace the timers of their process, where nothing of an earlier file may still be running. */
+const NODE_SIM = ['test/unit/node-sim/*.test.ts']
 /** Checks latencies, so nothing else may run beside it. */
 const CHECK_PERF = ['test/interop/check-perf.test.ts']
 
@@ -33,14 +35,17 @@ const shared: TestUserConfig = {
 /** Each has the tests in the folder of its name, unless it says otherwise. They run in this order. */
 const PROJECTS: Record<string, TestUserConfig> = {
   unit: {
+    exclude: NODE_SIM,
     // Most of what a test makes dies young.
     execArgv: ['--max-semi-space-size=32'],
     // Nothing in a module changes once it is loaded: a worker loads each once, for all of its files.
     isolate: false,
     maxWorkers: availableParallelism() + FILES_MORE_THAN_CORES,
   },
+  'node-sim': { include: NODE_SIM, maxWorkers: availableParallelism() },
   'first-steps': { include: FIRST_STEPS, isolate: false, maxWorkers: CLUSTERS },
-  process: { exclude: FIRST_STEPS, isolate: false, maxWorkers: CLUSTERS },
+  // Each file has a process of its own, as some move the clock or block the event loop.
+  process: { exclude: FIRST_STEPS, maxWorkers: CLUSTERS },
   alone: {},
 }
 
