@@ -6,6 +6,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { Client, EtcdClient } from '../../src/client/index.js'
 import { createNode } from '../../src/index.js'
 import { StoreSpace } from '../../src/machine/kv/store-space.js'
+import { Defragmenter } from '../../src/node/data/defragmenter.js'
 import { realDisk } from '../../src/node/host/disk.js'
 import { freePorts } from '../support/ports.js'
 import { testCluster } from './support/cluster.js'
@@ -89,9 +90,13 @@ it('a physical compaction returns when the snapshots and the log are small', asy
   expect(await realDisk.usedBytes(join(dataDir, 'wal'))).toBeLessThanOrEqual(2 * 2 ** 20)
 })
 
-it('an idle node gives the space back by itself', async () => {
-  const { dataDir, etcd } = await embedded()
+it('an idle node gives the space back by itself, however briefly the store was large', async () => {
+  // On a fast disk, the store can grow and shrink between two ticks.
+  const tick = vi.spyOn(Defragmenter.prototype, 'tick').mockImplementation(() => {})
+  const { dataDir, etcd, endpoint } = await embedded()
   await deleteAndCompact(etcd)
+  await expect.poll(async () => (await etcd.status(endpoint)).dbSizeInUse).toBeLessThan(100_000)
+  tick.mockRestore()
   await expect.poll(() => snapshotBytes(dataDir), PATIENT).toBeLessThan(100_000)
 })
 

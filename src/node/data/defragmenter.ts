@@ -81,7 +81,6 @@ export class Defragmenter {
   /** Waits for the work of a compaction. A small one is not worth a snapshot. Throws RpcError. */
   async finishCompaction(): Promise<void> {
     const { kv, disk } = this.#parts
-    this.#notePeak()
     await this.#collect()
     // The compaction has succeeded even if this fails, which is logged.
     if (disk.isFull || this.#hasShrunk(kv.bytesHeld)) await this.defragment().catch(() => {})
@@ -91,7 +90,7 @@ export class Defragmenter {
   tick(now: number): void {
     const { kv, disk, memory } = this.#parts
     const { bytesHeld, compactRevision } = kv
-    this.#notePeak()
+    this.notePeak()
     const grown = bytesHeld - this.#quiet.bytesHeld
     if (kv.collectable || Math.abs(grown) > QUIET_SHARE * (this.#peakBytes - bytesHeld))
       this.#quiet = { since: now, bytesHeld }
@@ -102,7 +101,8 @@ export class Defragmenter {
       this.defragment().catch(() => {})
   }
 
-  #notePeak(): void {
+  /** To be called before each compaction, as the store may have grown since the last tick. */
+  notePeak(): void {
     const { kv, disk } = this.#parts
     // After a start, the files tell how large the store was. They take up to twice its size.
     if (this.#peakBytes < 0) this.#peakBytes = disk.usedBytes.snapshots / 2

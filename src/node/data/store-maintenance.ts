@@ -60,6 +60,7 @@ export class StoreMaintenance {
       restored: () => this.hub.restored(),
       compacting: (revision) => {
         this.hub.compacting(revision)
+        this.defragmenter.notePeak()
         compactions.begins(revision)
       },
       compacted: () => garbage.start(),
