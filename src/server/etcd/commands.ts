@@ -6,6 +6,7 @@
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import { restOf } from '../../base/bytes.js'
 import { writerAround } from '../../base/margins.js'
+import { needsSpace } from '../../machine/kv/alarms.js'
 import { type CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
 import { plainPutsOf } from '../../machine/kv/plain-puts.js'
 import { PutFields } from '../../machine/kv/put-fields.js'
@@ -50,7 +51,7 @@ export function runWrite(
     .raw(request)
     .finish()
   const isPlain = new PutFields().readPlain(command) || plainPutsOf(command) !== null
-  if (!backend.serving() || parts.identity?.enabled === true || !isPlain)
+  if (!backend.serving() || parts.identity?.enabled === true || !isPlain || space.enforcesAlarm)
     return run(parts, command, caller)
   space.admit(null, command.length)
   const timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
@@ -79,6 +80,9 @@ async function run(
   // Invalid in any state.
   if (problem !== null) throw new RpcError(codeOf(problem.code), problem.message)
   if (parts.identity?.enabled === true) await parts.identity.admit(caller, decoded)
+  // The client may have disarmed the alarm through a member that is ahead of this one.
+  if (space.enforcesAlarm && needsSpace(decoded))
+    await backend.read(Math.min(caller.remainingMs(), backend.commandTimeoutMs))
   space.admit(decoded, command.length)
   const timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
   // Users may be turned on while a read is confirmed, and then it needs a caller.

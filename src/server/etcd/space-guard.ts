@@ -92,6 +92,14 @@ export class SpaceGuard {
     return Math.max(quotaBytes, Math.ceil(GROWTH_MIN * this.#least.inUse))
   }
 
+  /**
+   * Whether `admit` rejects writes for an alarm. The store would reject them too, but only after
+   * they have taken space in the log.
+   */
+  get enforcesAlarm(): boolean {
+    return this.#parts.disk?.isFull() === true && this.#isAnyActive()
+  }
+
   /** Throws if the command needs space and there is none. `command` is null for Puts. */
   admit(command: Command | null, bytes: number): void {
     if (command !== null && !needsSpace(command)) return this.#admitDeletions(command)
@@ -99,8 +107,7 @@ export class SpaceGuard {
       this.#raise(bytes)
       throw noSpace()
     }
-    // The store would reject it too, but only after it has taken space in the log.
-    if (this.#parts.disk?.isFull() === true && this.#isAnyActive()) throw noSpace()
+    if (this.enforcesAlarm) throw noSpace()
     if (command !== null) this.#admitDeletions(command)
   }
 
