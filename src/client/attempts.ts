@@ -4,11 +4,17 @@ import type { Request } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
 import { Consistency } from '../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../rpc/status.js'
+import type { CallObserver } from '../rpc/types.js'
 import type { Channels } from './channels.js'
 import { markOf } from './key-value-mark.js'
 import { QUERY, SUBMIT_COMMAND } from './methods.js'
 import { CommandStream } from './stream.js'
 import { type Verdict, verdictOfError } from './verdict.js'
+
+export interface AttemptOptions {
+  readonly timeoutMs: number
+  readonly observer?: CallObserver | undefined
+}
 
 type Settle = (verdict: Verdict) => void
 
@@ -22,14 +28,14 @@ export class Attempts {
     this.#transport = transport
   }
 
-  command(to: NodeId, request: Request, timeoutMs: number, settle: Settle): void {
+  command(to: NodeId, request: Request, options: AttemptOptions, settle: Settle): void {
     if (this.#transport === 'stream') {
       let stream = this.#streams.get(to)
       if (stream === undefined) {
         stream = new CommandStream(this.#channels.to(to))
         this.#streams.set(to, stream)
       }
-      stream.send(request, timeoutMs, settle)
+      stream.send(request, options.timeoutMs, settle)
       return
     }
     const { session, seq, ackedThrough, command } = request
@@ -37,16 +43,16 @@ export class Attempts {
       command: { session, seq, ackedThrough, command, timeoutMs: 0, keyValue: markOf(command) },
     }
     const channel = this.#channels.to(to)
-    this.#channels.call(channel, SUBMIT_COMMAND, message, { timeoutMs }).then(
+    this.#channels.call(channel, SUBMIT_COMMAND, message, options).then(
       ({ answer }) => settle({ type: 'Answer', bytes: answer }),
       (error: unknown) => settle(verdictOfError(asRpcError(error))),
     )
   }
 
-  query(to: NodeId, query: Uint8Array, timeoutMs: number, settle: Settle): void {
+  query(to: NodeId, query: Uint8Array, options: AttemptOptions, settle: Settle): void {
     const channel = this.#channels.to(to)
     const request = { query, consistency: Consistency.LINEARIZABLE, keyValue: markOf(query) }
-    this.#channels.call(channel, QUERY, request, { timeoutMs }).then(
+    this.#channels.call(channel, QUERY, request, options).then(
       ({ answer }) => settle({ type: 'Answer', bytes: answer }),
       (error: unknown) => settle(verdictOfError(asRpcError(error))),
     )

@@ -20,7 +20,7 @@ import { decodeAnswer } from '../machine/answers.js'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import type { UnaryMethod } from '../rpc/types.js'
 import { duration } from './arguments.js'
-import { Attempts, asRpcError } from './attempts.js'
+import { type AttemptOptions, Attempts, asRpcError } from './attempts.js'
 import { Channels } from './channels.js'
 import { publish, traced } from './diagnostics.js'
 import { dialWith } from './dial.js'
@@ -372,9 +372,12 @@ export class Client {
       if (node === undefined) return null
       tried.add(node)
       return {
-        isLast: open.every((one) => tried.has(one)),
-        send: (ms) =>
-          this.#channels.call(this.#channels.to(node), method, request, { timeoutMs: ms }),
+        endpoint: node,
+        send: (ms, observer) =>
+          this.#channels.call(this.#channels.to(node), method, request, {
+            timeoutMs: ms,
+            observer,
+          }),
         failureOf: (thrown) => {
           const verdict = this.#failed(node, thrown)
           const leader = verdict.type === 'NotLeader' ? verdict.leader : null
@@ -429,8 +432,8 @@ export class Client {
       const node = open.shift()
       if (node === undefined) return null
       return {
-        isLast: open.length === 0,
-        send: (ms) => this.#attempt(node, QUERY, request, ms),
+        endpoint: node,
+        send: (ms, observer) => this.#attempt(node, QUERY, request, { timeoutMs: ms, observer }),
         failureOf: (error): Failure => {
           if (!(error instanceof ClientError)) throw error
           return {
@@ -465,7 +468,7 @@ export class Client {
   ): Promise<Res> {
     const timeoutMs = this.#timeoutOf(options)
     return traced(method.path, options.signal, () =>
-      this.#attempt(endpoint, method, request, timeoutMs),
+      this.#attempt(endpoint, method, request, { timeoutMs }),
     )
   }
 
@@ -473,11 +476,11 @@ export class Client {
     endpoint: string,
     method: UnaryMethod<Req, Res>,
     request: Req,
-    timeoutMs: number,
+    options: AttemptOptions,
   ): Promise<Res> {
     const channel = this.#channels.to(endpointOf(endpoint, this.#secure))
     try {
-      return await this.#channels.call(channel, method, request, { timeoutMs })
+      return await this.#channels.call(channel, method, request, options)
     } catch (error) {
       throw errorOf(this.#failed(endpoint, error), endpoint)
     }

@@ -5,6 +5,7 @@
 
 import { randomInt } from 'node:crypto'
 import { EMPTY } from '../base/bytes.js'
+import { TIMER_MS_MAX } from '../base/timers.js'
 import {
   type ClientEffect,
   type ClientInput,
@@ -25,6 +26,7 @@ import type { Attempts } from './attempts.js'
 import { publish } from './diagnostics.js'
 import { followsHint } from './endpoints.js'
 import { ClientError } from './errors.js'
+import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { HINTED_ENDPOINTS_MAX, type Settings } from './options.js'
 import { now, Runner } from './runner.js'
 import { SESSIONS } from './sessions.js'
@@ -46,6 +48,8 @@ interface PendingCall {
   unknown: number
   /** Set when the outcome is certain; the core is then told to finish. */
   refusal: ClientError | null
+  /** Attempts without a result. `latest`: the last attempt of the core that waits for this one. */
+  readonly open: { readonly observer: OpenAttempt; latest: number }[]
 }
 
 /** Ends an operation in the core. Its caller gets `refusal` instead. */
@@ -118,7 +122,7 @@ export class Engine {
         reject(new ClientError('Closed', 'the client is closed'))
         return
       }
-      this.#calls.set(id, { resolve, reject, last: null, unknown: 0, refusal: null })
+      this.#calls.set(id, { resolve, reject, last: null, unknown: 0, refusal: null, open: [] })
       this.#runner.startClock()
       const deadline = now() + timeoutMs
       if (kind === 'query') this.#runner.feed({ type: 'Query', id, query: payload, deadline })
@@ -144,29 +148,63 @@ export class Engine {
   #perform(effect: ClientEffect): void {
     switch (effect.type) {
       case 'SendCommand':
-      case 'SendQuery': {
-        const left = Math.max(1, Math.ceil(effect.deadline - now()))
-        const timeoutMs = Math.min(left, effect.timeoutMs)
-        const call = this.#calls.get(effect.id)
-        if (call !== undefined && effect.type === 'SendCommand') call.unknown++
-        const settle = (said: Verdict) => {
-          const verdict = this.#followed(said)
-          if (call !== undefined && verdict.type !== 'Answer') {
-            // An attempt that ended with the operation's time tells less than an earlier answer of
-            // a node.
-            const saysLess = left < effect.timeoutMs && ranOut(verdict) && saysWhy(call.last)
-            if (!saysLess) call.last = verdict
-          }
-          this.#onVerdict(effect.to, effect.attempt, effect.id, verdict)
-        }
-        if (effect.type === 'SendQuery')
-          this.#attempts.query(effect.to, effect.query, timeoutMs, settle)
-        else this.#attempts.command(effect.to, effect.request, timeoutMs, settle)
-        return
-      }
+      case 'SendQuery':
+        return this.#send(effect)
       case 'Done':
         this.#settle(effect.id, effect.outcome)
     }
+  }
+
+  /**
+   * The core makes another attempt when one is silent, and accepts a late answer. So a call of its own
+   * has all of the operation's time.
+   */
+  #send(effect: Exclude<ClientEffect, { type: 'Done' }>): void {
+    const { to, id } = effect
+    const call = this.#calls.get(id)
+    const isQuery = effect.type === 'SendQuery'
+    if (call !== undefined && isQuery && this.#waitsForOpen(call, to, effect.attempt)) return
+    const left = Math.max(1, Math.min(Math.ceil(effect.deadline - now()), TIMER_MS_MAX))
+    const isUnary = isQuery || this.#settings.transport === 'unary'
+    const sent = { observer: new OpenAttempt(to), latest: effect.attempt }
+    const timeoutMs = isUnary ? left : Math.min(left, effect.timeoutMs)
+    if (call !== undefined) {
+      const silent = call.open.at(-1)?.observer.endpoint
+      if (silent !== undefined) publish('failure', { endpoint: silent, reason: NO_ANSWER_YET })
+      if (call.open.length >= OPEN_ATTEMPTS_MAX) call.open.splice(1, 1)[0]?.observer.cancel()
+      call.open.push(sent)
+      if (!isQuery) call.unknown++
+    }
+    const settle = (said: Verdict) => {
+      const verdict = this.#followed(said)
+      if (call !== undefined) {
+        const at = call.open.indexOf(sent)
+        if (at >= 0) call.open.splice(at, 1)
+        else if (sent.observer.isCancelled && verdict.type !== 'Answer') return
+        // An attempt that ended with the operation's time tells less than an earlier answer of a node.
+        const saysLess = timeoutMs === left && ranOut(verdict) && saysWhy(call.last)
+        if (verdict.type !== 'Answer' && !saysLess) call.last = verdict
+      }
+      this.#onVerdict(to, verdict.type === 'Answer' ? effect.attempt : sent.latest, id, verdict)
+    }
+    const options = { timeoutMs, observer: sent.observer }
+    if (isQuery) this.#attempts.query(to, effect.query, options, settle)
+    else this.#attempts.command(to, effect.request, options, settle)
+  }
+
+  /**
+   * A query is not sent to a node that has it already, nor while its answer is arriving. The only
+   * endpoint gets it twice, since it may be a proxy with a frozen node behind it.
+   */
+  #waitsForOpen(call: PendingCall, to: NodeId, attempt: number): boolean {
+    const { attemptTimeoutMs } = this.#settings
+    const mayRepeat = this.#nodes.length === 1 && call.open.length === 1
+    const awaited = call.open.find(
+      ({ observer }) =>
+        (observer.endpoint === to && !mayRepeat) || observer.isReceiving(attemptTimeoutMs),
+    )
+    if (awaited !== undefined) awaited.latest = attempt
+    return awaited !== undefined
   }
 
   #followed(verdict: Verdict): Verdict {
@@ -237,6 +275,7 @@ export class Engine {
     const call = this.#calls.get(id)
     if (call === undefined) return
     this.#calls.delete(id)
+    for (const { observer } of call.open.splice(0)) observer.cancel()
     if (call.refusal !== null) call.reject(call.refusal)
     else if (outcome.type === 'Answer') call.resolve(outcome.bytes)
     else if (outcome.type === 'Indeterminate') call.reject(indeterminate(outcome.reason, call.last))

@@ -28,8 +28,8 @@ export interface ClientOptions {
   /** Time for an operation over all its attempts. Default 5,000. */
   readonly commandTimeoutMs?: number
   /**
-   * After this time without an answer, the next attempt uses another node. Later attempts have
-   * twice and four times as long. Default 1,500.
+   * After this time without an answer, another node is asked as well. Further attempts
+   * follow after twice and four times as long. Default 1,500.
    */
   readonly attemptTimeoutMs?: number
   /**

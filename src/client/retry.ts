@@ -1,8 +1,12 @@
 /** Sends a request without a session to one member after the other, as `core/retry.ts` permits. */
 
+import { TIMER_MS_MAX } from '../base/timers.js'
 import { backoffMs, type FailureType, mayRepeat, type Repeat } from '../consensus/client/retry.js'
 import type { RpcError } from '../rpc/status.js'
+import type { CallObserver } from '../rpc/types.js'
+import { publish } from './diagnostics.js'
 import { ClientError, ofRead } from './errors.js'
+import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { verdictOfError } from './verdict.js'
 
 /** Pause after all endpoints were tried. It grows with each round, up to the second value. */
@@ -16,9 +20,8 @@ export interface Failure {
 }
 
 export interface Attempt<T> {
-  /** No other member is left, so it gets all of the remaining time. */
-  readonly isLast?: boolean
-  send(timeoutMs: number): Promise<T>
+  readonly endpoint: string
+  send(timeoutMs: number, observer: CallObserver): Promise<T>
   failureOf(thrown: unknown): Failure
 }
 
@@ -26,42 +29,154 @@ export interface Retries {
   readonly repeat: Repeat
   /** Over all attempts. */
   readonly timeoutMs: number
-  /** Of one attempt, if another may follow after it was not answered. */
+  /** After so long without a byte of an answer, another member is asked as well. */
   readonly attemptTimeoutMs: number
   /** Number of attempts between two pauses. Default: no pauses. */
   readonly round?: number
   /** Returns why the caller does not want another attempt, or null. */
   readonly stopped?: () => ClientError | null
+  /** Called once for an attempt that has been silent for `attemptTimeoutMs`. */
+  readonly onSilent?: (endpoint: string) => void
 }
 
-/** `next` returns null if no member is left to ask. Throws ClientError, or what `next` throws. */
-export async function retried<T>(retries: Retries, next: () => Attempt<T> | null): Promise<T> {
-  const { repeat, attemptTimeoutMs, round = Number.POSITIVE_INFINITY, stopped } = retries
-  const end = performance.now() + retries.timeoutMs
-  let last = stopped?.() ?? null
-  // An attempt that may have begun is reported rather than the rejections of others.
-  let unknown: ClientError | null = null
-  for (let n = 1, attempt = last === null ? next() : null; attempt !== null; n++) {
-    const left = Math.max(1, end - performance.now())
-    const isOnly = repeat === 'write' || attempt.isLast === true
-    try {
-      return await attempt.send(isOnly ? left : Math.min(left, attemptTimeoutMs))
-    } catch (thrown) {
-      const { type, error } = attempt.failureOf(thrown)
-      if (!mayRepeat(repeat, type)) throw error
-      if (type === 'Unknown') unknown = error
-      last = error
-    }
-    const pauseMs = n % round === 0 ? backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, n / round - 1) : 0
-    const isLate = performance.now() + pauseMs >= end
-    if (pauseMs > 0 && !isLate && stopped?.() == null)
-      await new Promise((resolve) => setTimeout(resolve, pauseMs))
-    const stop = stopped?.() ?? null
-    if (stop !== null) throw repeat === 'read' ? stop : (unknown ?? stop)
-    attempt = isLate ? null : next()
+/** Returns an attempt at another endpoint than those that are `asked` now, or null if there is none. */
+type Next<T> = (asked: readonly string[]) => Attempt<T> | null
+
+/**
+ * Each attempt has all of the remaining time, since a member that is silent may be frozen or at work.
+ * The first answer counts, and the other attempts are cancelled. Rejects with ClientError, or with what
+ * `next` throws.
+ */
+export function retried<T>(retries: Retries, next: Next<T>): Promise<T> {
+  return new Promise((resolve, reject) => new Request(retries, next, resolve, reject).ask())
+}
+
+class Request<T> {
+  readonly #retries: Retries
+  readonly #next: Next<T>
+  readonly #resolve: (answer: T) => void
+  readonly #reject: (error: unknown) => void
+  readonly #endsAt: number
+  #open: OpenAttempt[] = []
+  #timer: NodeJS.Timeout | undefined
+  #failures = 0
+  #last: ClientError | null = null
+  /** An attempt that may have begun is reported rather than the rejections of others. */
+  #unknown: ClientError | null = null
+
+  constructor(
+    retries: Retries,
+    next: Next<T>,
+    resolve: (answer: T) => void,
+    reject: (error: unknown) => void,
+  ) {
+    this.#retries = retries
+    this.#next = next
+    this.#resolve = resolve
+    this.#reject = reject
+    this.#endsAt = performance.now() + retries.timeoutMs
   }
-  if (unknown !== null) throw repeat === 'read' ? ofRead(unknown) : unknown
-  throw last ?? new ClientError('Unavailable', 'no endpoint answered')
+
+  /** Makes another attempt, unless it is too late or an answer is arriving. */
+  ask(isLate = false): void {
+    const { repeat, attemptTimeoutMs, stopped } = this.#retries
+    const stop = stopped?.() ?? null
+    // What has stopped the request also ends its open attempts.
+    if (stop !== null && this.#open.length === 0)
+      return this.#fail(repeat === 'read' ? stop : (this.#unknown ?? stop))
+    const waits =
+      isLate || stop !== null || this.#open.some((one) => one.isReceiving(attemptTimeoutMs))
+    let sent: OpenAttempt | null = null
+    try {
+      const attempt = waits ? null : this.#nextAttempt()
+      if (attempt !== null) sent = this.#send(attempt)
+    } catch (error) {
+      return this.#fail(error)
+    }
+    if (this.#open.length === 0) return this.#giveUp()
+    if (repeat !== 'write' && performance.now() + attemptTimeoutMs < this.#endsAt)
+      this.#timer = setTimeout(() => this.#onSilence(sent), attemptTimeoutMs)
+  }
+
+  /**
+   * A read may be much work, so a member gets it once. The only endpoint gets it twice, since it may be
+   * a proxy with a frozen member behind it.
+   */
+  #nextAttempt(): Attempt<T> | null {
+    const open = this.#open
+    if (this.#retries.repeat === 'read') {
+      const other = this.#next(open.map(({ endpoint }) => endpoint))
+      return other ?? (open.length === 1 ? this.#next([]) : null)
+    }
+    const attempt = this.#next([])
+    const [, dropped] = open
+    if (attempt === null || dropped === undefined || open.length < OPEN_ATTEMPTS_MAX) return attempt
+    this.#open = open.filter((one) => one !== dropped)
+    dropped.cancel()
+    return attempt
+  }
+
+  #send(attempt: Attempt<T>): OpenAttempt {
+    const sent = new OpenAttempt(attempt.endpoint)
+    const leave = (): void => {
+      this.#open = this.#open.filter((one) => one !== sent)
+    }
+    const leftMs = Math.min(this.#endsAt - performance.now(), TIMER_MS_MAX)
+    attempt
+      .send(Math.max(1, leftMs), sent)
+      .then(
+        (answer) => {
+          leave()
+          this.#end()
+          this.#resolve(answer)
+        },
+        (thrown) => {
+          leave()
+          if (!sent.isCancelled) this.#onFailure(attempt.failureOf(thrown))
+        },
+      )
+      .catch((error) => this.#fail(error))
+    this.#open.push(sent)
+    return sent
+  }
+
+  #onSilence(sent: OpenAttempt | null): void {
+    const { attemptTimeoutMs, onSilent } = this.#retries
+    if (sent !== null && !sent.isReceiving(attemptTimeoutMs)) {
+      publish('failure', { endpoint: sent.endpoint, reason: NO_ANSWER_YET })
+      onSilent?.(sent.endpoint)
+    }
+    this.ask(performance.now() >= this.#endsAt)
+  }
+
+  #onFailure({ type, error }: Failure): void {
+    const { repeat, round = Number.POSITIVE_INFINITY, stopped } = this.#retries
+    if (!mayRepeat(repeat, type)) return this.#fail(error)
+    if (type === 'Unknown') this.#unknown = error
+    this.#last = error
+    const n = ++this.#failures
+    const pauseMs = n % round === 0 ? backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, n / round - 1) : 0
+    const isLate = performance.now() + pauseMs >= this.#endsAt
+    clearTimeout(this.#timer)
+    if (pauseMs === 0 || isLate || stopped?.() != null) this.ask(isLate)
+    else this.#timer = setTimeout(() => this.ask(), pauseMs)
+  }
+
+  #giveUp(): void {
+    const unknown = this.#unknown
+    if (unknown !== null) this.#fail(this.#retries.repeat === 'read' ? ofRead(unknown) : unknown)
+    else this.#fail(this.#last ?? new ClientError('Unavailable', 'no endpoint answered'))
+  }
+
+  #fail(error: unknown): void {
+    this.#end()
+    this.#reject(error)
+  }
+
+  #end(): void {
+    clearTimeout(this.#timer)
+    for (const one of this.#open.splice(0)) one.cancel()
+  }
 }
 
 /** Lasts until space is freed. */

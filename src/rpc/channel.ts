@@ -168,6 +168,7 @@ class LinkedChannel implements Channel {
       },
     })
     this.#calls.add(call)
+    options.observer?.began(() => call.cancel())
     return call
   }
 

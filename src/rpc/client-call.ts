@@ -127,6 +127,8 @@ export class ClientCall implements StreamUser, RawStream {
 
   onData(bytes: Buffer): void {
     if (this.#isOver) return
+    this.#link.receivedBytes += bytes.length
+    this.#options.observer?.received()
     this.#reader.push(bytes)
     this.#read()
     this.#reader.keepUnread()

@@ -42,6 +42,8 @@ export class Link {
   readonly #limits: ChannelLimits
   readonly #buffers = new OutputBuffers()
   state: ChannelState = 'idle'
+  /** Of all answers. Its calls count them. */
+  receivedBytes = 0
   #session: Session | null = null
   /** The stream that is connecting. */
   #dialled: ByteStream | null = null
@@ -178,7 +180,13 @@ export class Link {
       if (this.#session === session) this.#missedPing = isIdle ? ping : null
       if (isIdle || unanswered !== null) return
       asks.refresh()
-      const timer = setTimeout(() => session.destroy(), this.#limits.keepaliveTimeoutMs)
+      let before = this.receivedBytes
+      const timer = setTimeout(() => {
+        // On a slow link the answer to the ping waits behind the data that is arriving.
+        if (this.receivedBytes === before) return session.destroy()
+        before = this.receivedBytes
+        timer.refresh()
+      }, this.#limits.keepaliveTimeoutMs)
       unanswered = timer
       session.connection.pings.send(randomBytes(PING_BYTES), () => {
         clearTimeout(timer)

@@ -170,6 +170,15 @@ export interface CallOptions {
   /** Starts now. Absent: no deadline. */
   readonly timeoutMs?: number
   readonly metadata?: Readonly<Record<string, string>>
+  /** A channel may ignore it. */
+  readonly observer?: CallObserver | undefined
+}
+
+export interface CallObserver {
+  /** `cancel` ends the call with CANCELLED, and does nothing after its end. */
+  began(cancel: () => void): void
+  /** Some bytes of the answer have arrived. */
+  received(): void
 }
 
 export type ChannelState = 'idle' | 'connecting' | 'ready' | 'failed' | 'closed'

@@ -12,6 +12,8 @@ export class Call {
   mayCommit = false
   /** Why the last attempt failed. */
   obstacle: unknown
+  /** By `performance.now`. */
+  endsAt = 0
 
   /** Settles as `work` does, unless the deadline or the signal comes first. */
   static within<R>(options: CallOptions, work: (call: Call) => Promise<R>): Promise<R> {
@@ -20,6 +22,7 @@ export class Call {
       requirePositive('timeoutMs', timeoutMs)
       signal?.throwIfAborted()
       const call = new Call()
+      call.endsAt = performance.now() + timeoutMs
       const end = <T>(settle: (value: T) => void, value: T): void => {
         call.isOver = true
         clearTimeout(timer)

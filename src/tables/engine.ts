@@ -42,9 +42,11 @@ export class Engine {
 
   read<R>(query: Change<R>, options: ReadOptions = {}): Promise<R> {
     const isStale = options.consistency === 'stale'
-    return this.#call(query, options, (_call, body) => {
+    return this.#call(query, options, (call, body) => {
       if (this.#snapshot?.hasBegun !== false) this.#snapshot = new Snapshot(this.#store)
-      return new Run(isStale ? new Snapshot(this.#store, true) : this.#snapshot).execute(body)
+      const snapshot = isStale ? new Snapshot(this.#store, true) : this.#snapshot
+      snapshot.endsAt = Math.max(snapshot.endsAt, call.endsAt)
+      return new Run(snapshot).execute(body)
     })
   }
 

@@ -83,6 +83,7 @@ export class Line {
    */
   async #attempt(head: readonly Write[]): Promise<void> {
     const snapshot = new Snapshot(this.#store)
+    snapshot.endsAt = Math.max(...head.map(({ call }) => call.endsAt))
     const group = new Group()
     const members = new Map<Write, Outcome>()
     const execute = async (write: Write, run: Run) => {

@@ -8,6 +8,8 @@ import { FORMAT, type Span } from './paths.js'
 import { type Entry, requireFormat, type Store } from './store.js'
 
 const READS_PER_REQUEST_MAX = 120
+/** A request ends this long before its last caller does, which can then report the cause. */
+const MARGIN_MS = 100
 
 interface Read {
   readonly op: RequestOp
@@ -20,6 +22,8 @@ export class Snapshot {
   revision = 0
   /** From then on it may miss what was committed before a new call. */
   hasBegun = false
+  /** When the last of its callers gives up, by `performance.now`. */
+  endsAt = 0
   readonly #store: Store
   readonly #isStale: boolean
   readonly #known = new Map<string, Promise<readonly Entry[]>>()
@@ -68,7 +72,8 @@ export class Snapshot {
     for (const { request } of success)
       Object.assign(request?.value ?? {}, { revision, serializable })
     try {
-      const answer = await store.txn({ success })
+      const timeoutMs = this.endsAt - MARGIN_MS - performance.now()
+      const answer = await store.txn({ success }, timeoutMs > MARGIN_MS ? { timeoutMs } : {})
       if (revision === 0) requireFormat(store.entriesOf(answer.responses.at(-1)))
       this.revision ||= answer.revision
       for (const [at, read] of reads.entries()) read.resolve(store.entriesOf(answer.responses[at]))

@@ -3,9 +3,17 @@
  * certainly harmless.
  */
 
+import { present } from '../../base/assert.js'
+import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { Repeat } from '../../consensus/client/retry.js'
 import { Code, RpcError } from '../../rpc/status.js'
-import type { Channel, StreamMethod, UnaryMethod } from '../../rpc/types.js'
+import type {
+  CallObserver,
+  CallOptions,
+  Channel,
+  StreamMethod,
+  UnaryMethod,
+} from '../../rpc/types.js'
 import { duration } from '../arguments.js'
 import { asRpcError } from '../attempts.js'
 import { Channels } from '../channels.js'
@@ -102,8 +110,9 @@ export class Calls {
       throw new ClientError('Overloaded', `${this.#inflight} calls are under way, the most allowed`)
     this.#inflight++
     try {
-      return await this.#attempts(call, (channel, ms) =>
-        this.#attempt(channel, method, request, ms, call.serializable === true ? {} : METADATA),
+      const metadata = call.serializable === true ? {} : METADATA
+      return await this.#attempts(call, (channel, ms, observer) =>
+        this.#attempt(channel, method, request, ms, metadata, observer),
       )
     } finally {
       this.#inflight--
@@ -143,11 +152,14 @@ export class Calls {
     options: CallTimeout & { readonly serializable?: boolean },
   ): AsyncGenerator<Res, void> {
     const { timeoutMs = this.#settings.requestTimeoutMs, signal } = options
-    const silenceMs = duration('a timeout', 'ms', timeoutMs)
+    const silenceMs = Math.min(duration('a timeout', 'ms', timeoutMs), TIMER_MS_MAX)
     const metadata = options.serializable === true ? {} : METADATA
-    const attempt = (channel: Channel, ms: number) => {
+    const attempt = (channel: Channel, ms: number, observer: CallObserver) => {
       const open = async () => {
-        const { endpoint, stream } = this.streamAt(channel.endpoint, method, request, metadata)
+        const { endpoint, stream } = this.streamAt(channel.endpoint, method, request, {
+          metadata,
+          observer,
+        })
         const responses = new Responses(stream, signal)
         return { endpoint, responses, first: await responses.next(ms) }
       }
@@ -180,11 +192,12 @@ export class Calls {
     endpoint: string,
     method: StreamMethod<Req, Res>,
     first: Req,
-    metadata: Readonly<Record<string, string>> = METADATA,
+    { metadata = METADATA, observer }: Pick<CallOptions, 'metadata' | 'observer'> = {},
   ) {
-    const stream = this.#channels
-      .forStream(endpoint)
-      .stream(this.#prefixed(method), { metadata: withToken(metadata, this.#login?.token ?? null) })
+    const stream = this.#channels.forStream(endpoint).stream(this.#prefixed(method), {
+      metadata: withToken(metadata, this.#login?.token ?? null),
+      observer,
+    })
     try {
       stream.write(first)
     } catch (error) {
@@ -210,7 +223,7 @@ export class Calls {
   }
 
   /** Called when an endpoint did not answer in time. */
-  wasSilent(endpoint: string): void {
+  readonly wasSilent = (endpoint: string): void => {
     this.#silent.set(endpoint, performance.now() + SILENT_MS)
   }
 
@@ -229,7 +242,7 @@ export class Calls {
 
   #attempts<Res>(
     { repeat, timeoutMs = this.#settings.requestTimeoutMs, signal }: Call,
-    attempt: (channel: Channel, timeoutMs: number) => Promise<Res>,
+    attempt: (channel: Channel, timeoutMs: number, observer: CallObserver) => Promise<Res>,
   ): Promise<Res> {
     const { attemptTimeoutMs } = this.#settings
     const round = this.endpoints.length
@@ -239,12 +252,15 @@ export class Calls {
       attemptTimeoutMs,
       round,
       stopped: this.whyClosed,
+      onSilent: this.wasSilent,
     }
-    return retried(retries, () => {
+    return retried(retries, (asked) => {
       signal?.throwIfAborted()
-      const channel = this.#next()
+      const channel = this.nextBesides(asked)
+      if (channel === null) return null
       return {
-        send: (ms) => attempt(channel, ms),
+        endpoint: channel.endpoint,
+        send: (ms, observer) => attempt(channel, ms, observer),
         failureOf: (thrown) => {
           const error = asRpcError(thrown)
           if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
@@ -261,12 +277,13 @@ export class Calls {
     request: Req,
     timeoutMs: number,
     withoutToken = METADATA,
+    observer?: CallObserver,
   ): Promise<Res> {
-    const options = { timeoutMs, metadata: withoutToken }
+    const options = { timeoutMs, metadata: withoutToken, observer }
     if (this.#login === null) return this.#channels.call(channel, method, request, options)
     return this.#login.call(this.#loginAt(channel, timeoutMs), (token) => {
       const metadata = withToken(withoutToken, token)
-      return this.#channels.call(channel, method, request, { timeoutMs, metadata })
+      return this.#channels.call(channel, method, request, { timeoutMs, metadata, observer })
     })
   }
 
@@ -281,18 +298,22 @@ export class Calls {
     }
   }
 
-  /**
-   * Returns the next endpoint's channel. Those that do not answer come last, and those that cannot
-   * be reached at the moment after them.
-   */
   #next(): Channel {
+    return present(this.nextBesides([]), 'endpoint of a client')
+  }
+
+  /**
+   * Returns the channel of the next endpoint that is not `asked`, or null. Those that do not answer
+   * come last, and those that cannot be reached at the moment after them.
+   */
+  nextBesides(asked: readonly string[]): Channel | null {
     const { endpoints } = this
     const now = performance.now()
     let silent: Channel | null = null
     let failed: Channel | null = null
     for (let i = 0; i < endpoints.length; i++) {
       const endpoint = endpoints[this.#turn++ % endpoints.length]
-      if (endpoint === undefined) continue
+      if (endpoint === undefined || asked.includes(endpoint)) continue
       const channel = this.#channels.to(endpoint)
       if (channel.state === 'failed') failed ??= channel
       else if (now < (this.#silent.get(endpoint) ?? 0)) silent ??= channel
@@ -300,9 +321,7 @@ export class Calls {
     }
     // All were skipped, so the next call begins with another one.
     this.#turn++
-    const chosen = silent ?? failed
-    if (chosen === null) throw new Error('a client has endpoints')
-    return chosen
+    return silent ?? failed
   }
 
   readonly whyClosed = (): ClientError | null =>

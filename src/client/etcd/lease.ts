@@ -15,6 +15,7 @@ import type {
   LeaseTimeToLiveResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { Code, RpcError } from '../../rpc/status.js'
+import type { CallObserver } from '../../rpc/types.js'
 import { duration, leaseId } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { publish, traced } from '../diagnostics.js'
@@ -154,14 +155,15 @@ export class Lease {
   #beat(): void {
     const now = performance.now()
     if (isLost(this.#state, now)) return this.#lose('nobody answered in its time')
-    const { attemptTimeoutMs } = this.#calls.settings
+    const { attemptTimeoutMs, requestTimeoutMs } = this.#calls.settings
     const silentMs = attemptMs(this.#state, attemptTimeoutMs)
-    const timeoutMs = Math.min(attemptTimeoutMs, leftMs(this.#state, now))
+    const longestMs = Math.max(attemptTimeoutMs, requestTimeoutMs)
+    const timeoutMs = Math.min(longestMs, leftMs(this.#state, now))
     // An outstanding request is not cancelled when the next member is asked. Otherwise a cluster
     // that answers slowly could never renew a lease.
     const asked = failed(this.#state, now + silentMs)
     this.#state = asked
-    keepAlive(this.#calls, this.id, timeoutMs, silentMs).then(
+    keepAlive(this.#calls, this.id, { timeoutMs, silentMs }).then(
       (answer) => this.#onAnswer(answer),
       () => {
         // `lost` reports it once the time is over.
@@ -218,36 +220,50 @@ export function askKeepAlive(
   const { requestTimeoutMs, attemptTimeoutMs } = calls.settings
   const timeoutMs = duration('a timeout', 'ms', options.timeoutMs ?? requestTimeoutMs)
   const retries = { timeoutMs, attemptTimeoutMs, round: 1, stopped: calls.whyClosed }
-  const attempt: Attempt<KeepAliveResult> = {
-    send: (ms) => keepAlive(calls, id, ms),
+  const attemptAt = (endpoint: string): Attempt<KeepAliveResult> => ({
+    endpoint,
+    send: (ms, observer) =>
+      keepAlive(calls, id, {
+        timeoutMs: ms,
+        silentMs: Math.min(ms, attemptTimeoutMs),
+        at: { endpoint, observer },
+      }),
     failureOf: (error): Failure => {
       if (!(error instanceof ClientError)) throw error
       return { type: AGAIN.includes(error.kind) ? 'NotExecuted' : 'Refused', error }
     },
-  }
+  })
   return traced(LEASE_KEEP_ALIVE.path, options.signal, () =>
-    retried({ repeat: 'repeatable', ...retries }, () => {
+    retried({ repeat: 'repeatable', ...retries }, (asked) => {
       options.signal?.throwIfAborted()
-      return attempt
+      const channel = calls.nextBesides(asked)
+      return channel === null ? null : attemptAt(channel.endpoint)
     }),
   )
 }
 
 const AGAIN: readonly string[] = ['NoLeader', 'Unavailable', 'Overloaded', 'Indeterminate']
 
-/**
- * Makes one attempt on a stream of its own. A member that does not answer within `silentMs` is
- * asked last from then on.
- */
+interface Renewal {
+  readonly timeoutMs: number
+  /** A member that does not answer within this time is asked last from then on. */
+  readonly silentMs: number
+  /** Default: the next endpoint. */
+  readonly at?: { readonly endpoint: string; readonly observer: CallObserver }
+}
+
+/** Makes one attempt on a stream of its own. */
 function keepAlive(
   calls: Calls,
   id: string,
-  timeoutMs: number,
-  silentMs = timeoutMs,
+  { timeoutMs, silentMs, at }: Renewal,
 ): Promise<KeepAliveResult> {
   return new Promise((resolve, reject) => {
     const sentAt = performance.now()
-    const { endpoint, stream } = calls.stream(LEASE_KEEP_ALIVE, { ID: id })
+    const { endpoint, stream } =
+      at === undefined
+        ? calls.stream(LEASE_KEEP_ALIVE, { ID: id })
+        : calls.streamAt(at.endpoint, LEASE_KEEP_ALIVE, { ID: id }, at)
     const silent = setTimeout(() => calls.wasSilent(endpoint), silentMs)
     const limit = setTimeout(() => stream.cancel(), timeoutMs)
     stream.onMessage((response) => {

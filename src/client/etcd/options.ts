@@ -23,8 +23,8 @@ export interface EtcdClientOptions {
   /** Time for a call over all its attempts. Default 5,000. */
   readonly requestTimeoutMs?: number
   /**
-   * After this time without an answer, a request that may be repeated is sent to another member.
-   * Default 1,500.
+   * After this time without a byte of an answer, a request that may be repeated is also sent to
+   * another member. The first answer counts. Default 1,500.
    */
   readonly attemptTimeoutMs?: number
   /** Concurrent calls. Further ones fail as Overloaded. Default 4,096. */

@@ -18,7 +18,7 @@ export async function* readSnapshot(
   const member = endpointOf(endpoint, calls.settings.secure)
   await abortable(signal, () => calls.loggedIn(member))
   // Also from a member that has lost its leader.
-  const { stream } = calls.streamAt(member, SNAPSHOT, {}, {})
+  const { stream } = calls.streamAt(member, SNAPSHOT, {}, { metadata: {} })
   const responses = new Responses(stream, signal)
   try {
     for (;;) {

@@ -18,6 +18,8 @@ export function localClient(node: Node): EtcdClient {
   const dialMember = dialWith(tls.toClientPorts)
   const client = new EtcdClient({
     endpoints: [ENDPOINT],
+    // A second copy of a request would only add to the work of this process.
+    attemptTimeoutMs: Number.POSITIVE_INFINITY,
     dial: (endpoint) =>
       endpoint === ENDPOINT ? new LocalChannel(endpoint, server) : dialMember(endpoint),
   })
