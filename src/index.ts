@@ -1,5 +1,6 @@
 /** A node inside your own process, with your own state machine. */
 
+export { type ErrorKind, isQuorateError, type QuorateError } from './base/error-kind.js'
 export { VERSION } from './base/version.js'
 export type { ApplyContext, MachineIdentity, StateMachine } from './machine/state-machine.js'
 export { createNode } from './node/create-node.js'

@@ -5,6 +5,7 @@
  * of one turn are sent together, and over PBFT in a single message.
  */
 
+import { withKind } from '../base/error-kind.js'
 import type { Keyring } from '../consensus/authentication/keyring.js'
 import type { ClientTls } from '../rpc/tls/dial.js'
 import type {
@@ -62,7 +63,10 @@ export class Connections {
    */
   constructor({ clientsMax = CLIENTS_MAX, tls }: ConnectionsOptions = {}) {
     if (!Number.isInteger(clientsMax) || clientsMax < 1)
-      throw new RangeError(`clientsMax is a whole number from 1, not ${clientsMax}`)
+      throw withKind(
+        'InvalidRequest',
+        new RangeError(`clientsMax is a whole number from 1, not ${clientsMax}`),
+      )
     this.#clientsMax = clientsMax
     this.#tls = tls === undefined ? null : clientTls(tls)
   }

@@ -91,3 +91,11 @@ export function givenEndpoints(texts: readonly string[], secure: boolean): reado
     throw new ClientError('InvalidRequest', 'a client needs at least one endpoint')
   return parsed.endpoints
 }
+
+/** The endpoint of `node.client`. It is never resolved. */
+export const OWN_NODE = 'this-node:2379'
+
+/** Returns the name of an endpoint in a message. */
+export function shownEndpoint(endpoint: string): string {
+  return endpoint === OWN_NODE ? 'this node' : endpoint
+}

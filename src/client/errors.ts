@@ -1,4 +1,5 @@
 /** Errors of the clients. The kind tells the caller what it may do next. */
+import type { QuorateError } from '../base/error-kind.js'
 import type { Code } from '../rpc/status.js'
 
 export type ClientErrorKind =
@@ -20,16 +21,24 @@ export type ClientErrorKind =
   | 'LeaseLost'
   | 'Closed'
 
-/** The error of a call. Its `kind` says whether the request may have been executed. */
-export class ClientError extends Error {
+/** The error of a call. Its `kind` says what has gone wrong. */
+export class ClientError extends Error implements QuorateError {
   override readonly name = 'ClientError'
   readonly kind: ClientErrorKind
+  /** Whether the call may have changed something, or may still do so. */
+  readonly mayHaveEffect: boolean
   /** The node's status code, if there was one. */
   readonly code: Code | null
 
-  constructor(kind: ClientErrorKind, message: string, code: Code | null = null) {
+  constructor(
+    kind: ClientErrorKind,
+    message: string,
+    code: Code | null = null,
+    mayHaveEffect: boolean = kind === 'Indeterminate',
+  ) {
     super(message)
     this.kind = kind
+    this.mayHaveEffect = mayHaveEffect
     this.code = code
   }
 }

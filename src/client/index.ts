@@ -1,4 +1,5 @@
 /** The TypeScript client. */
+export { type ErrorKind, isQuorateError, type QuorateError } from '../base/error-kind.js'
 export type { KeyValue } from '../gen/etcd/api/mvccpb/kv.js'
 export type { TargetFaults } from '../gen/quorate/v1/faults.js'
 export type { StatusResponse } from '../gen/quorate/v1/quorate.js'

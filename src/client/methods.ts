@@ -1,4 +1,5 @@
 /** The methods that the client calls. */
+import { withKind } from '../base/error-kind.js'
 import { FaultInjectionDefinition } from '../gen/quorate/v1/faults.js'
 import { IncidentsDefinition } from '../gen/quorate/v1/incidents.js'
 import { QuorateDefinition } from '../gen/quorate/v1/quorate.js'
@@ -51,7 +52,8 @@ export function scaleRequest(wanted: number | readonly string[]): {
 } {
   if (Array.isArray(wanted)) return { size: 0, names: wanted.map(String) }
   if (typeof wanted === 'number' && wanted === wanted >>> 0) return { size: wanted, names: [] }
-  throw new TypeError(
-    `expected a number of members or a list of names, got ${JSON.stringify(wanted)}`,
+  throw withKind(
+    'Invalid',
+    new TypeError(`expected a number of members or a list of names, got ${JSON.stringify(wanted)}`),
   )
 }

@@ -5,6 +5,7 @@ import { backoffMs, type FailureType, mayRepeat, type Repeat } from '../consensu
 import type { RpcError } from '../rpc/status.js'
 import type { CallObserver } from '../rpc/types.js'
 import { publish } from './diagnostics.js'
+import { shownEndpoint } from './endpoints.js'
 import { ClientError, ofRead } from './errors.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { verdictOfError } from './verdict.js'
@@ -151,7 +152,13 @@ class Request<T> {
 
   #onFailure({ type, error }: Failure): void {
     const { repeat, round = Number.POSITIVE_INFINITY, stopped } = this.#retries
-    if (!mayRepeat(repeat, type)) return this.#fail(error)
+    if (!mayRepeat(repeat, type)) {
+      // The first attempt may have revoked the lease that the second one does not find.
+      const isInDoubt = repeat !== 'read' && (this.#unknown !== null || this.#open.length > 0)
+      return this.#fail(
+        isInDoubt ? new ClientError(error.kind, error.message, error.code, true) : error,
+      )
+    }
     if (type === 'Unknown') this.#unknown = error
     this.#last = error
     const n = ++this.#failures
@@ -197,13 +204,17 @@ export function failureOf(error: RpcError, endpoint: string): Failure {
         error: new ClientError('Overloaded', message, code),
       }
     case 'Unreachable': {
-      const text = `${endpoint}: ${verdict.reason}`
+      const text = `${shownEndpoint(endpoint)}: ${verdict.reason}`
       return { type: 'NotExecuted', error: new ClientError('Unavailable', text) }
     }
     case 'Indeterminate':
       return {
         type: message === NO_SPACE ? 'Refused' : 'Unknown',
-        error: new ClientError('Indeterminate', `${endpoint}: ${verdict.reason}`, code),
+        error: new ClientError(
+          'Indeterminate',
+          `${shownEndpoint(endpoint)}: ${verdict.reason}`,
+          code,
+        ),
       }
     case 'Answer':
       throw new Error('an error is no answer')

@@ -11,14 +11,17 @@ import {
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { messageOf, systemCode } from '../base/error-code.js'
+import type { ErrorKind, QuorateError } from '../base/error-kind.js'
 
 const KEY_FILE_MODE = 0o600
 /** Maximum size, so that a wrong file is not read completely. */
 const KEY_FILE_BYTES_MAX = 16 * 1024
 
 /** The message says what is wrong with the file, and what to do. */
-export class KeyFileError extends Error {
+export class KeyFileError extends Error implements QuorateError {
   override readonly name = 'KeyFileError'
+  readonly kind: ErrorKind = 'Invalid'
+  readonly mayHaveEffect: boolean = false
 }
 
 /**

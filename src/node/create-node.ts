@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { types } from 'node:util'
+import { isQuorateError, withKind } from '../base/error-kind.js'
 import type { EtcdClient } from '../client/etcd/client.js'
 import { identityOf, identityProblem } from '../machine/identity.js'
 import type { StateMachine } from '../machine/state-machine.js'
@@ -37,14 +38,15 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
     // The node never ran, so the machine is still unused and can be passed to the next attempt.
     if (machine !== undefined) taken.delete(machine)
     nameOptionsIn(error)
-    throw error
+    const isKnown = isQuorateError(error) || error === options.signal?.reason
+    throw isKnown || !types.isNativeError(error) ? error : withKind('NodeFailed', error)
   })
   node.closed.catch(nameOptionsIn)
   node.status.notices.isEmbedded = true
   let isHeard = log !== undefined
   node.closed.catch((error: Error) => isHeard || reportFailure(node, error))
   if (log === undefined) {
-    node.status.onWarning = (warning) => warnProgram(log, `${options.name}: ${warning}`)
+    node.status.onWarning = (warning) => warnProgram(log, `${config.name}: ${warning}`)
     for (const warning of node.status.warnings.values()) node.status.onWarning(warning)
   }
   const closing = new AbortController()
@@ -52,7 +54,8 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
   const end = (): void => closing.abort()
   node.closed.then(end, end)
   const requireOpen = (): void => {
-    if (closing.signal.aborted) throw withFailure(node, new NodeError(2, 'this node is closed'))
+    if (closing.signal.aborted)
+      throw withFailure(node, new NodeError(2, 'this node is closed', 'Closed'))
   }
   const close = (): Promise<void> => {
     end()
@@ -68,7 +71,8 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
     },
     async whileLeading(task, { signal } = {}) {
       requireOpen()
-      if (typeof task !== 'function') throw new TypeError('whileLeading needs a function')
+      if (typeof task !== 'function')
+        throw withKind('Invalid', new TypeError('whileLeading needs a function'))
       await whileLeading(
         node,
         task,

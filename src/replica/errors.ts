@@ -2,16 +2,21 @@
  * The errors with which a node fails to start or stops: a one-line message and the exit code of the
  * process.
  */
+import type { ErrorKind, QuorateError } from '../base/error-kind.js'
 import type { FileError } from '../wal/file-system.js'
 import { endLostBefore, GO_ON_WITHOUT, REPLACE_MEMBER } from '../wal/refusal.js'
 
 /** Why a node cannot start or has to stop, with the exit code that `quorate serve` has then. */
-export class NodeError extends Error {
+export class NodeError extends Error implements QuorateError {
   override readonly name = 'NodeError'
+  readonly kind: ErrorKind
+  /** Always false: a call that was under way when the node failed gets another error. */
+  readonly mayHaveEffect: boolean = false
   readonly exitCode: number
 
-  constructor(exitCode: number, message: string) {
+  constructor(exitCode: number, message: string, kind: ErrorKind = kindOf(exitCode)) {
     super(message)
+    this.kind = kind
     this.exitCode = exitCode
   }
 }
@@ -30,6 +35,12 @@ export const USAGE = 2
  * again.
  */
 export const DISK_FULL: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG'])
+
+function kindOf(exitCode: number): ErrorKind {
+  if (exitCode === USAGE) return 'Invalid'
+  if (exitCode === DATA_REFUSED) return 'DataRefused'
+  return exitCode === DISK_FAILED ? 'DiskFailed' : 'NodeFailed'
+}
 
 export function dataRefused(message: string): NodeError {
   return new NodeError(DATA_REFUSED, message)

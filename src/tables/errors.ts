@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import type { QuorateError } from '../base/error-kind.js'
 import type { Key } from './api.js'
 
 /** Only after `Indeterminate` may the call have changed something. */
@@ -30,9 +31,11 @@ export interface Place {
 const SHOWN_KEY_LENGTH_MAX = 100
 
 /** The error of a call. `table` and `key` name the row or job, if it is about one. */
-export class TablesError extends Error {
+export class TablesError extends Error implements QuorateError {
   override readonly name = 'TablesError'
   readonly kind: TablesErrorKind
+  /** Whether the call may have changed something, or may still do so. */
+  readonly mayHaveEffect: boolean
   readonly table: string | undefined
   readonly key: Key | undefined
 
@@ -42,6 +45,7 @@ export class TablesError extends Error {
     const place = table === undefined ? '' : `${table}${shown}: `
     super(place + message, cause === undefined ? {} : { cause })
     this.kind = kind
+    this.mayHaveEffect = kind === 'Indeterminate'
     this.table = table
     this.key = key
   }

@@ -1,4 +1,5 @@
 /** Typed tables and queues that the instances of a service share. See docs/tables.md. */
+export { type ErrorKind, isQuorateError, type QuorateError } from '../base/error-kind.js'
 export type * from './api.js'
 export { openTables } from './database.js'
 export { TablesError, type TablesErrorKind } from './errors.js'

@@ -19,6 +19,7 @@ import type { CallObserver } from '../../rpc/types.js'
 import { duration, leaseId } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { publish, traced } from '../diagnostics.js'
+import { shownEndpoint } from '../endpoints.js'
 import { ClientError } from '../errors.js'
 import { type Attempt, type Failure, failureOf, retried } from '../retry.js'
 import { type Calls, callOf } from './calls.js'
@@ -230,6 +231,7 @@ export function askKeepAlive(
       }),
     failureOf: (error): Failure => {
       if (!(error instanceof ClientError)) throw error
+      if (error.kind === 'Indeterminate') return { type: 'Unknown', error }
       return { type: AGAIN.includes(error.kind) ? 'NotExecuted' : 'Refused', error }
     },
   })
@@ -242,7 +244,7 @@ export function askKeepAlive(
   )
 }
 
-const AGAIN: readonly string[] = ['NoLeader', 'Unavailable', 'Overloaded', 'Indeterminate']
+const AGAIN: readonly string[] = ['NoLeader', 'Unavailable', 'Overloaded']
 
 interface Renewal {
   readonly timeoutMs: number
@@ -277,7 +279,7 @@ function keepAlive(
       clearTimeout(limit)
       if (error !== null) publish('failure', { endpoint, reason: error.message })
       const why = error ?? new RpcError(Code.UNAVAILABLE, 'the stream ended without an answer')
-      const again = new ClientError('Unavailable', `${endpoint}: ${why.message}`)
+      const again = new ClientError('Unavailable', `${shownEndpoint(endpoint)}: ${why.message}`)
       reject(calls.renewsLogin(why.message) ? again : failureOf(why, endpoint).error)
     })
   })

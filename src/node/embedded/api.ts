@@ -1,4 +1,5 @@
 /** What a program gets from `createNode`. */
+import type { ErrorKind, QuorateError } from '../../base/error-kind.js'
 // Declares `Symbol.asyncDispose` for programs whose compiler lacks it.
 import type { EtcdClient } from '../../client/index.js'
 import type { Members } from './members-api.js'
@@ -29,7 +30,7 @@ export interface QuorateNode {
   /**
    * Replicates a command, executes it exactly once and resolves with the machine's result once this
    * node has applied it. Waits for a leader if none is known; `timeoutMs` limits the total time.
-   * Rejects with a SubmitError, whose `outcome` tells whether the command may have been executed,
+   * Rejects with a SubmitError, whose `mayHaveEffect` tells whether the command may have been executed,
    * or with what the machine's `check` throws.
    */
   submit(command: Uint8Array, options?: { readonly timeoutMs?: number }): Promise<Uint8Array>
@@ -95,8 +96,11 @@ export interface EmbeddedNode extends QuorateNode {
 }
 
 /** The error of a command or query that did not succeed. */
-export class SubmitError extends Error {
+export class SubmitError extends Error implements QuorateError {
   override readonly name = 'SubmitError'
+  readonly kind: ErrorKind
+  /** Whether the call may have changed something, or may still do so. */
+  readonly mayHaveEffect: boolean
   /**
    * NotLeader and Overloaded: not executed. Indeterminate: it may have been executed, or may still
    * be.
@@ -105,8 +109,15 @@ export class SubmitError extends Error {
   /** With NotLeader: the leader, if known. */
   readonly leader: string | null
 
-  constructor(outcome: SubmitError['outcome'], message: string, leader: string | null = null) {
+  constructor(
+    outcome: SubmitError['outcome'],
+    message: string,
+    leader: string | null = null,
+    kind: ErrorKind = outcome === 'NotLeader' && leader === null ? 'NoLeader' : outcome,
+  ) {
     super(message)
+    this.kind = kind
+    this.mayHaveEffect = kind === 'Indeterminate'
     this.outcome = outcome
     this.leader = leader
   }

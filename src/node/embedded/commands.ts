@@ -1,6 +1,7 @@
 /** A program's commands and queries: checks them, waits for a leader, and turns outcomes into errors. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { type ErrorKind, withKind } from '../../base/error-kind.js'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { READABLE } from '../../consensus/features.js'
 import type { CommandOutcome } from '../../server/etcd/backend.js'
@@ -24,8 +25,8 @@ export function commandsOf(
   const turns = new Turns()
   const inTurn: Turns['run'] = (bytes, timeoutMs, send) =>
     turns.run(bytes, timeoutMs, (leftMs) => onceLed(node, leftMs, send))
-  const settled = (outcome: CommandOutcome): Uint8Array => {
-    if (outcome.type !== 'Result') throw withFailure(node, errorOf(outcome))
+  const settled = (outcome: CommandOutcome, isRead = false): Uint8Array => {
+    if (outcome.type !== 'Result') throw failed(node, outcome, isRead)
     return resultOf(outcome)
   }
   return {
@@ -34,7 +35,10 @@ export function commandsOf(
       requireBytes('command', command)
       requireTime(timeoutMs)
       if (command.length > node.requests.commandBytesMax)
-        throw new RangeError(`a command has at most ${node.requests.commandBytesMax} bytes`)
+        throw withKind(
+          'TooLarge',
+          new RangeError(`a command has at most ${node.requests.commandBytesMax} bytes`),
+        )
       // Copied because the command can still be in use after a timeout, when the caller may
       // reuse its buffer.
       const copy = new Uint8Array(command)
@@ -63,7 +67,7 @@ export function commandsOf(
         // A single replica is not trusted, so the query is ordered like a command.
         const copy = new Uint8Array(query)
         const ask = (leftMs: number) => client.submit(copy, leftMs, true)
-        return settled(await inTurn(copy.length, timeoutMs, ask))
+        return settled(await inTurn(copy.length, timeoutMs, ask), true)
       }
       const ask = async (leftMs: number): Promise<CommandOutcome> => {
         const read = await client.read(leftMs)
@@ -76,14 +80,14 @@ export function commandsOf(
         }
       }
       const outcome = await onceLed(node, timeoutMs, ask)
-      if (outcome.type !== 'Result') throw withFailure(node, errorOf(outcome))
+      if (outcome.type !== 'Result') throw failed(node, outcome, true)
       return outcome.result
     },
     async leaderKnown({ timeoutMs = Number.POSITIVE_INFINITY } = {}) {
       requireOpen()
       requireTime(timeoutMs)
       const leader = await node.status.leaderWithin(timeoutMs)
-      if (leader === null) throw withFailure(node, errorOf({ type: 'NotLeader', leader }))
+      if (leader === null) throw failed(node, { type: 'NotLeader', leader }, true)
       return node.members.nameOf(leader)
     },
     async finishUpgrade({ timeoutMs = node.requests.commandTimeoutMs } = {}) {
@@ -102,7 +106,13 @@ export async function untilCaughtUp(node: Node, timeoutMs: number): Promise<void
   late.abort()
   const why = node.status.catchingUp()
   const { leader } = node.replica
-  if (why !== null) throw new SubmitError('NotLeader', why, leader && node.members.nameOf(leader))
+  if (why !== null)
+    throw new SubmitError(
+      'NotLeader',
+      why,
+      leader && node.members.nameOf(leader),
+      unavailable(node),
+    )
 }
 
 /** The first command of a cluster is checked with the version that will apply it. */
@@ -144,7 +154,8 @@ async function onceLed(
  * node.
  */
 function requireBytes(what: string, bytes: unknown): void {
-  if (!(bytes instanceof Uint8Array)) throw new TypeError(`a ${what} is a Uint8Array`)
+  if (!(bytes instanceof Uint8Array))
+    throw withKind('Invalid', new TypeError(`a ${what} is a Uint8Array`))
 }
 
 /**
@@ -153,7 +164,10 @@ function requireBytes(what: string, bytes: unknown): void {
  */
 export function requireTime(timeoutMs: unknown): void {
   if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
-    throw new TypeError(`timeoutMs is a number, not ${JSON.stringify(String(timeoutMs))}`)
+    throw withKind(
+      'Invalid',
+      new TypeError(`timeoutMs is a number, not ${JSON.stringify(String(timeoutMs))}`),
+    )
 }
 
 /** Returns the result for the caller, who may change it. Throws SubmitError. */
@@ -163,10 +177,22 @@ export function resultOf(submitted: CommandOutcome): Uint8Array {
   throw errorOf(submitted)
 }
 
-function errorOf(outcome: Exclude<CommandOutcome, { type: 'Result' }>): SubmitError {
+/** Returns the kind of error for a call that has changed nothing, and has got no result. */
+export function unavailable({ replica }: Node): 'Closed' | 'Unavailable' {
+  return replica.hasStopped ? 'Closed' : 'Unavailable'
+}
+
+type Failure = Exclude<CommandOutcome, { type: 'Result' }>
+
+function failed(node: Node, outcome: Failure, isRead: boolean): Error {
+  const keepsKind = outcome.type === 'Indeterminate' ? !isRead : !node.replica.hasStopped
+  return withFailure(node, errorOf(outcome, keepsKind ? undefined : unavailable(node)))
+}
+
+function errorOf(outcome: Failure, kind?: ErrorKind): SubmitError {
   if (outcome.type === 'NotLeader') {
     const hint = outcome.leader === null ? 'no leader is known' : `${outcome.leader} leads`
-    return new SubmitError('NotLeader', `not leader: ${hint}`, outcome.leader)
+    return new SubmitError('NotLeader', `not leader: ${hint}`, outcome.leader, kind)
   }
-  return new SubmitError(outcome.type, outcome.reason)
+  return new SubmitError(outcome.type, outcome.reason, null, kind)
 }

@@ -1,12 +1,10 @@
 /** An EtcdClient that calls its node's services directly. Like `submit`, it needs no login. */
 import { dialWith } from '../../client/dial.js'
+import { OWN_NODE } from '../../client/endpoints.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { LocalChannel, type LocalServer } from '../../rpc/local-channel.js'
 import type { Node } from '../node.js'
 import { etcdRoutes } from '../ports/etcd.js'
-
-/** It is never resolved, and appears in the messages of errors. */
-const ENDPOINT = 'this-node:2379'
 
 export function localClient(node: Node): EtcdClient {
   const { requests, tls, life, log } = node
@@ -17,11 +15,11 @@ export function localClient(node: Node): EtcdClient {
   }
   const dialMember = dialWith(tls.toClientPorts)
   const client = new EtcdClient({
-    endpoints: [ENDPOINT],
+    endpoints: [OWN_NODE],
     // A second copy of a request would only add to the work of this process.
     attemptTimeoutMs: Number.POSITIVE_INFINITY,
     dial: (endpoint) =>
-      endpoint === ENDPOINT ? new LocalChannel(endpoint, server) : dialMember(endpoint),
+      endpoint === OWN_NODE ? new LocalChannel(endpoint, server) : dialMember(endpoint),
   })
   if (life.hasEnded) client.close()
   else life.atEnd('replica', () => client.close())

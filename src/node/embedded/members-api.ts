@@ -1,4 +1,5 @@
 /** The types of `node.members`. */
+import type { ErrorKind, QuorateError } from '../../base/error-kind.js'
 
 /** A member of the cluster, as this node sees it. */
 export interface Member {
@@ -83,13 +84,18 @@ export interface Members {
 }
 
 /** A change of the members was refused, or its outcome is unknown. */
-export class MemberError extends Error {
+export class MemberError extends Error implements QuorateError {
   override readonly name = 'MemberError'
+  readonly kind: ErrorKind
+  /** Whether the call may have changed something, or may still do so. */
+  readonly mayHaveEffect: boolean
   /** Indeterminate: the change may have been made, or may still be. */
   readonly outcome: 'Refused' | 'Indeterminate'
 
-  constructor(outcome: MemberError['outcome'], message: string) {
+  constructor(outcome: MemberError['outcome'], message: string, kind: ErrorKind = outcome) {
     super(message)
+    this.kind = kind
+    this.mayHaveEffect = kind === 'Indeterminate'
     this.outcome = outcome
   }
 }

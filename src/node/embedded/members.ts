@@ -1,5 +1,7 @@
 /** `node.members`: translates a program's names and addresses, and the errors. */
+
 import { EMPTY, fromHex } from '../../base/bytes.js'
+import { withKind } from '../../base/error-kind.js'
 import { formatEndpoint, parseEndpoint } from '../../client/endpoints.js'
 import { scaleRequest } from '../../client/methods.js'
 import { isNodeId } from '../../consensus/ids.js'
@@ -12,7 +14,7 @@ import { OwnChange } from '../members/own-changes.js'
 import type { Node } from '../node.js'
 import type { SignedChanges } from '../protocols/signed-changes.js'
 import { untilCurrent } from '../status/health.js'
-import { requireTime } from './commands.js'
+import { requireTime, unavailable } from './commands.js'
 import {
   type ChangeOptions,
   type Invitation,
@@ -98,7 +100,7 @@ async function onceCurrent<T>(
   requireTime(timeoutMs)
   const until = performance.now() + timeoutMs
   const why = await untilCurrent(node, timeoutMs)
-  if (why !== null) throw refused(why)
+  if (why !== null) throw new MemberError('Refused', why, unavailable(node))
   try {
     return await act(until - performance.now())
   } catch (error) {
@@ -146,7 +148,10 @@ function wantedBy(node: Node, change: ReplicaChange): Parameters<SignedChanges['
   if ('remove' in change) return { replica: change.remove, publicKey: EMPTY }
   const publicKey = fromHex(String(change.publicKey))
   if (publicKey?.length !== KEY_BYTES)
-    throw new TypeError('publicKey: expected the 64 hex digits that `quorate keygen` prints')
+    throw withKind(
+      'Invalid',
+      new TypeError('publicKey: expected the 64 hex digits that `quorate keygen` prints'),
+    )
   if ('replace' in change) return { replica: change.replace, publicKey }
   const { add, address, clientEndpoint } = change
   const endpoint =
@@ -157,7 +162,7 @@ function wantedBy(node: Node, change: ReplicaChange): Parameters<SignedChanges['
 
 function newName(name: string): string {
   if (typeof name === 'string' && isNodeId(name)) return name
-  throw new TypeError(`${JSON.stringify(name)} is no node name`)
+  throw withKind('Invalid', new TypeError(`${JSON.stringify(name)} is no node name`))
 }
 
 function peerUrl(node: Node, address: string): string {
@@ -169,7 +174,7 @@ function parsed({ name, members }: Node, address: string) {
   const own = members.list.find(({ id }) => id === name)?.peerUrls[0]
   const endpoint = parseEndpoint(String(address), own?.startsWith('https:'))
   if (endpoint !== null && urlOf(endpoint).length <= URL_BYTES_MAX) return endpoint
-  throw new TypeError(`expected host:port, got ${JSON.stringify(address)}`)
+  throw withKind('Invalid', new TypeError(`expected host:port, got ${JSON.stringify(address)}`))
 }
 
 function withoutScheme(url: string): string {

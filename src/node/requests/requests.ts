@@ -1,6 +1,7 @@
 /** Takes commands, reads and queries to the replica, whichever way they have come into the node. */
 
 import { messageOf } from '../../base/error-code.js'
+import { withKind } from '../../base/error-kind.js'
 import type { Request } from '../../consensus/contract.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { machineCalled } from '../../machine/identity.js'
@@ -143,7 +144,8 @@ export class Requests implements ServedRequests {
 
   query(query: Uint8Array, principal?: Uint8Array): Uint8Array | Promise<Uint8Array> {
     const { running, why } = this.#node.replica
-    if (running === null) throw new Error(why)
+    if (running === null)
+      throw withKind(this.#node.replica.hasStopped ? 'Closed' : 'Unavailable', new Error(why))
     const answer = running.queue.query(query, principal === undefined ? {} : { principal })
     return ArrayBuffer.isView(answer) ? answer : new Promise(answer)
   }

@@ -24,16 +24,19 @@ function lagOf(running: Running): string {
 
 /**
  * Resolves with null once a quorum has been heard after this call, and what it had committed is
- * applied. Otherwise with the reason. `now`: the driver's clock.
+ * applied. Otherwise with the reason. `now`: the driver's clock. `totalMs`: all that the caller has waited then.
  */
 export function askQuorum(
   running: Running,
   now: () => number,
   timeoutMs: number,
+  totalMs: number = timeoutMs,
 ): Promise<string | null> {
   const deadline = now() + timeoutMs
   const late = () =>
-    entriesBehind(running) > 0 ? lagOf(running) : `no quorum has answered within ${timeoutMs} ms`
+    entriesBehind(running) > 0
+      ? lagOf(running)
+      : `no quorum has answered within ${Math.max(0, Math.round(totalMs))} ms`
   return new Promise((resolve) =>
     running.driver.read({ deadline }, (outcome) => {
       if (outcome.type === 'Ready') resolve(null)
@@ -54,7 +57,9 @@ export async function untilCurrent(
   for (const until = now() + timeoutMs; ; await sleep(LOOK_MS)) {
     const attemptMs = Math.min(until - now(), 2 * config.timing.electionTimeoutMs)
     const why =
-      replica.running === null ? replica.why : await askQuorum(replica.running, now, attemptMs)
+      replica.running === null
+        ? replica.why
+        : await askQuorum(replica.running, now, attemptMs, timeoutMs)
     if (why === null || replica.hasStopped || now() >= until) return why
   }
 }

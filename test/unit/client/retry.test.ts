@@ -1,7 +1,7 @@
 /** Which errors of members and of the transport allow a retry. */
 import { expect, it } from 'vitest'
 import { compare, op, repeatOf, Txn } from '../../../src/client/etcd/txn.js'
-import { failureOf } from '../../../src/client/retry.js'
+import { failureOf, retried } from '../../../src/client/retry.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
 import { noSpace } from '../../../src/server/etcd/errors.js'
 
@@ -47,3 +47,20 @@ it('a transaction that only reads is repeated like a read, one that may write is
     repeatOf(new Txn(run).failure(op.txn(new Txn(run).success(op.put('k', 'v')))).request),
   ).toBe('write')
 })
+
+it.each([
+  ['repeatable', Code.DEADLINE_EXCEEDED, true],
+  ['repeatable', Code.FAILED_PRECONDITION, false],
+  ['read', Code.DEADLINE_EXCEEDED, false],
+] as const)(
+  'a %s that is rejected after code %i may have had an effect: %s',
+  async (repeat, code, mayHaveEffect) => {
+    const errors = [new RpcError(code, 'not leader'), new RpcError(Code.NOT_FOUND, 'no such lease')]
+    const result = retried({ repeat, timeoutMs: 5_000, attemptTimeoutMs: 5_000 }, () => ({
+      endpoint: 'n1',
+      send: () => Promise.reject(errors.shift()),
+      failureOf: (thrown) => failureOf(thrown as RpcError, 'n1'),
+    }))
+    await expect(result).rejects.toMatchObject({ message: 'no such lease', mayHaveEffect })
+  },
+)
