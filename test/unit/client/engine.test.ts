@@ -15,7 +15,12 @@ import type { CallOptions, Channel, UnaryMethod } from '../../../src/rpc/types.j
 it('does not report a waiting command as not executed and then execute it', async () => {
   const sent: { seq: number; settle: (verdict: Verdict) => void }[] = []
   const attempts = {
-    command: (_: string, { seq, session }: { seq: number; session: number }, __: number, settle) =>
+    command: (
+      _: string,
+      { seq, session }: { seq: number; session: number },
+      __: unknown,
+      settle,
+    ) =>
       session === 0
         ? settle({ type: 'Answer', bytes: encodeAnswer({ type: 'SessionOpened', session: 5 }) })
         : sent.push({ seq, settle }),
@@ -41,7 +46,7 @@ it('finds a leader that returned under new addresses several times', async () =>
   let leader = 0
   const forget = vi.fn()
   const attempts = {
-    command: (to: string, { session }: { session: number }, _: number, settle) => {
+    command: (to: string, { session }: { session: number }, _: unknown, settle) => {
       const opened = encodeAnswer({ type: 'SessionOpened', session: 5 })
       if (to === 'given') settle({ type: 'NotLeader', leader: `10.0.0.${leader}:1` })
       else if (to !== `10.0.0.${leader}:1`) settle({ type: 'Unreachable', reason: 'gone' })

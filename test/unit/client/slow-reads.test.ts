@@ -157,7 +157,11 @@ it.each(['read', 'write'] as const)(
   async (call) => {
     const slowed = new Member().routes.map((route): Route => {
       if (route.kind !== 'unary') return route
-      return { ...route, handler: (...all) => sleep(WORK_MS).then(() => route.handler(...all)) }
+      return {
+        ...route,
+        handler: (...all: [unknown, CallContext]) =>
+          sleep(WORK_MS).then(() => route.handler(...all)),
+      }
     })
     const endpoints = [await serve(...slowed)]
     const client = closing(new EtcdClient({ endpoints, requestTimeoutMs: WORK_MS / 2 }))
