@@ -11,7 +11,10 @@ export const PART_BYTES: number = 1024 * 1024
 /** Sizes are not known in advance. So many of the largest values still fit into one answer. */
 const PAGE_KEYS_MAX = 128
 
-/** Only the last part has `header`, `more` and `count`. The keys must be requested in their order. */
+/**
+ * Only the part with the last key has `header`, `more` and `count`. Only a range without keys has an
+ * empty part. The keys must be requested in their order.
+ */
 export async function* rangePages(
   request: RangeRequest,
   range: (request: RangeRequest) => Promise<RangeResponse>,
@@ -22,10 +25,13 @@ export async function* rangePages(
   const revision = request.revision > 0 ? request.revision : (header?.revision ?? 0)
   for (;;) {
     const { kvs, more } = page
-    yield* partsOf(kvs)
     left -= kvs.length
     const last = kvs.at(-1)
-    if (!more || left <= 0 || last === undefined) return yield { header, kvs: [], more, count }
+    const isLast = !more || left <= 0 || last === undefined
+    const parts = partsOf(kvs)
+    const lastPart = isLast ? (parts.pop() ?? []) : []
+    for (const part of parts) yield { header: undefined, kvs: part, more: false, count: 0 }
+    if (isLast) return yield { header, kvs: lastPart, more, count }
     const fitting = Math.ceil(
       (kvs.length * PART_BYTES) / kvs.reduce((sum, kv) => sum + sizeOf(kv), 0),
     )
@@ -34,15 +40,17 @@ export async function* rangePages(
   }
 }
 
-function* partsOf(kvs: readonly KeyValue[]): Generator<RangeResponse, void> {
+function partsOf(kvs: readonly KeyValue[]): KeyValue[][] {
+  const parts: KeyValue[][] = []
   let [from, bytes] = [0, 0]
   for (const [i, kv] of kvs.entries()) {
     bytes += sizeOf(kv)
     if (bytes < PART_BYTES && i < kvs.length - 1) continue
-    yield { header: undefined, kvs: kvs.slice(from, i + 1), more: false, count: 0 }
+    parts.push(kvs.slice(from, i + 1))
     from = i + 1
     bytes = 0
   }
+  return parts
 }
 
 function sizeOf({ key, value }: KeyValue): number {

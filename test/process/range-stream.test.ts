@@ -72,6 +72,35 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
         )
   })
 
+  it('a reader that stops at its last key, as Kubernetes does, has the header and count', async () => {
+    const asked = [
+      ...[1, 2, 40, 189, 500].map((limit) => ['k/', limit] as const),
+      // The range ends in more deleted keys than the store visits at a time.
+      ['k/', 0, 'k/2'],
+      ['l/', 2],
+      ['l/', LARGE],
+      ['none/', 5],
+    ] as const
+    for (const client of clients)
+      for (const [key, limit, rangeEnd] of asked) {
+        const options = rangeEnd === undefined ? { prefix, limit } : { rangeEnd, limit }
+        const { header, more, count } = await client.range(key, { ...options, keysOnly: true })
+        let left = Math.min(limit || count, count)
+        let last: RangeResponse | undefined
+        for await (last of client.rangeStream(key, options)) {
+          expect(last.kvs.length > 0).toBe(count > 0)
+          left -= last.kvs.length
+          if (left === 0) break
+        }
+        expect([left, last?.header?.revision, last?.more, last?.count]).toEqual([
+          0,
+          header?.revision,
+          more,
+          count,
+        ])
+      }
+  })
+
   it("stays within the client's prefix, and ends with its signal", async () => {
     const within = new EtcdClient({
       endpoints: [cluster.endpoint('n1')],

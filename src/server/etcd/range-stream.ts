@@ -93,15 +93,17 @@ async function* responsesTo(
   const more = request.limit > 0 && request.limit < count
   const keysMax = more ? request.limit : count
   const rest = { low: range.key, high: range.end, revision, keysOnly: request.keysOnly, keysMax }
+  let fields: Fields = []
   while (rest.keysMax > 0) {
+    if (fields.length > 0) yield fields
     await nextLoop()
     await context.yieldTurn()
     if (!backend.serving()) throw notServing()
     identity?.requireRead(context, range)
-    const fields = readSlice(readPart, rest)
-    if (fields.length > 0) yield fields
+    fields = readSlice(readPart, rest)
   }
-  yield [RangeResponse.encode({ header, kvs: [], more, count }).finish()]
+  // With the last key, since the API server of Kubernetes stops reading when its page is full.
+  yield [...fields, RangeResponse.encode({ header, kvs: [], more, count }).finish()]
 }
 
 /** Reads the next keys, and takes them off `rest`. Throws RpcError. */
