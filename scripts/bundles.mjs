@@ -1,13 +1,5 @@
 // What the bundles of `npm run build` have in common.
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { rolldown } from 'rolldown'
 
@@ -48,18 +40,4 @@ export function replaceFolder(folder, files) {
   if (existsSync(folder)) renameSync(folder, last)
   renameSync(dir, folder)
   rmSync(last, { recursive: true, force: true })
-}
-
-/** Returns the licenses of the packages that these modules belong to. */
-export function licensesOf(modules) {
-  const inPackage = /^.*[\\/]node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/
-  const folders = new Set(modules.flatMap((file) => inPackage.exec(file)?.[0] ?? []))
-  return [...folders].sort().map(licenseOf).join('\n')
-}
-
-function licenseOf(folder) {
-  const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
-  const texts = readdirSync(folder).filter((file) => /^(licen[cs]e|notice)/i.test(file))
-  const parts = texts.map((file) => readFileSync(join(folder, file), 'utf8'))
-  return [`== ${name} ${version} (${license})`, ...parts].join('\n\n')
 }

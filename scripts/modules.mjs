@@ -1,8 +1,9 @@
 // A step of `npm run build`: the library for `import` in few files (dist/modules), since Node would load hundreds
 // otherwise. The entry points share their chunks, so a program has one copy of each class.
 import { resolve } from 'node:path'
-import { bundle, licensesOf, replaceFolder } from './bundles.mjs'
+import { bundle, replaceFolder } from './bundles.mjs'
 import { ENTRY_POINTS, LIBRARY } from './entry-points.mjs'
+import { licensesOf } from './licenses.mjs'
 
 const names = { format: 'es', strict: false, chunkFileNames: 'shared-[name].js' }
 const chunks = await bundle(LIBRARY, names)

@@ -13,10 +13,11 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { bundle, licensesOf } from './bundles.mjs'
+import { bundle } from './bundles.mjs'
 import { splitByStart } from './chunks.mjs'
 import { withConstants } from './constants.mjs'
 import { LIBRARY } from './entry-points.mjs'
+import { licensesOf } from './licenses.mjs'
 
 /** What runs may yet read files of the build that it was started from. */
 const OLD_MS = 24 * 60 * 60 * 1000

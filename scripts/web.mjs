@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { build } from 'vite'
+import { licensesOf } from './licenses.mjs'
 
 const root = resolve(import.meta.dirname, '..')
 /** On a busy machine it would print where its time went. */
@@ -17,13 +18,31 @@ const coreBuild = {
 }
 const isWatching = process.argv.includes('--watch')
 
-for (const page of ['dashboard', 'playground'])
+/** Vite's own list of licenses leaves out the workers, which it bundles apart, before their page. */
+function licensePlugins() {
+  const modules = new Set()
+  const add = (_, files) => {
+    for (const id of Object.values(files).flatMap((file) => file.moduleIds ?? [])) modules.add(id)
+  }
+  function generateBundle(options, files) {
+    add(options, files)
+    this.emitFile({ type: 'asset', fileName: 'LICENSES.txt', source: licensesOf([...modules]) })
+  }
+  return {
+    ofWorker: { name: 'licenses', generateBundle: add },
+    ofPage: { name: 'licenses', generateBundle },
+  }
+}
+
+for (const page of ['dashboard', 'playground']) {
+  const licenses = licensePlugins()
   await build({
     configFile: false,
     root: join(root, 'web', page),
     // Relative, so that a folder works under any path.
     base: './',
     logLevel: 'warn',
+    plugins: [licenses.ofPage],
     oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
     build: {
       outDir: join(root, 'dist/web', page),
@@ -31,10 +50,10 @@ for (const page of ['dashboard', 'playground'])
       // Content-Security-Policy: no inline script, no data: address.
       assetsInlineLimit: 0,
       modulePreload: { polyfill: false },
-      license: { fileName: 'LICENSES.md' },
       reportCompressedSize: false,
       watch: isWatching ? {} : null,
       rolldownOptions,
     },
-    worker: { format: 'es', plugins: () => [coreBuild], rolldownOptions },
+    worker: { format: 'es', plugins: () => [coreBuild, licenses.ofWorker], rolldownOptions },
   })
+}
