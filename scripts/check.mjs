@@ -1,4 +1,4 @@
-// `npm run check`: reads only. Types, lint and format, walls between folders, simulated share, pages, generated code, dead code, package shape.
+// `npm run check`: reads only. Types, lint and format, walls between folders, pages, generated code, dead code, package shape.
 import { spawnSync } from 'node:child_process'
 
 const steps = [
@@ -8,7 +8,6 @@ const steps = [
   ['types of releases', process.execPath, ['scripts/released-types.mjs']],
   ['lint and format', 'biome', ['check', '--error-on-warnings', '.']],
   ['walls', process.execPath, ['scripts/walls.mjs']],
-  ['simulated share', process.execPath, ['scripts/simulated.mjs'], 'prints'],
   ['pages', process.execPath, ['scripts/pages.mjs']],
   ['page of flags', process.execPath, ['scripts/flags.mjs', '--check']],
   ['references', process.execPath, ['scripts/references.mjs', '--check']],
@@ -17,7 +16,7 @@ const steps = [
   ['package', 'publint', ['--strict']],
 ]
 let failed = 0
-for (const [name, command, args, prints] of steps) {
+for (const [name, command, args] of steps) {
   const started = performance.now()
   // On Windows what npm installs as a command is a batch file.
   const shell = process.platform === 'win32' && command !== process.execPath
@@ -26,7 +25,6 @@ for (const [name, command, args, prints] of steps) {
   const ok = run.status === 0
   if (!ok) failed++
   console.log(`${ok ? 'ok    ' : 'FAILED'} ${name} (${seconds} s)`)
-  if (ok && prints) console.log(`       ${run.stdout.trim()}`)
   if (!ok) console.log(`${run.stdout ?? ''}${run.stderr ?? ''}${run.error?.message ?? ''}`)
 }
 console.log(`check: ${steps.length - failed} passed, ${failed} failed`)

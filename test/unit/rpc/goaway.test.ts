@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { rawFrame, rawHeaders, reset, TYPE } from './raw-frames.js'
 
 /** A server in a process of its own, which must not end. */
@@ -12,6 +12,7 @@ console.log((await createServer({ limits: CLIENT_PORT_LIMITS, routes: [] }).list
 
 it('a malformed frame after a GOAWAY ends its connection, not the process', async () => {
   const node = spawn(process.execPath, ['--input-type=module', '-e', SERVER])
+  onTestFinished(() => void node.kill())
   const port = Number((await once(node.stdout, 'data'))[0])
   const fields = { ':method': 'POST', ':scheme': 'http', ':path': '/x', ':authority': 'x' }
   const request = (stream: number) =>
@@ -25,13 +26,14 @@ it('a malformed frame after a GOAWAY ends its connection, not the process', asyn
     request(7),
     rawFrame(TYPE.SETTINGS, 0, 0, Buffer.alloc(2)),
   ])
-  for (let i = 0; i < 30 && node.signalCode === null; i++) {
+  // The server closes each connection. Its answer on the next shows that it has survived the last.
+  for (let i = 0; i < 30; i++) {
     const socket = connect(port, '127.0.0.1').on('error', () => {})
     socket.resume().write(bytes)
-    await new Promise((resolve) => setTimeout(resolve, 20))
-    socket.destroy()
+    await new Promise((resolve) => socket.on('close', resolve))
+    expect(socket.bytesRead).toBeGreaterThan(0)
   }
-  const { signalCode } = node
-  node.kill()
-  expect(signalCode).toBe(null)
+  const ended = once(node, 'exit')
+  expect(node.kill('SIGKILL')).toBe(true)
+  expect(await ended).toEqual([null, 'SIGKILL'])
 })
