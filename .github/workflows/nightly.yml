@@ -38,7 +38,7 @@ jobs:
         with:
           node-version: 20
       - if: contains(fromJSON('["kubernetes", "chart", "helm"]'), matrix.suite)
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
       # The runner has no mirror of Debian, from which these suites would take etcd 3.5.
       - if: contains(fromJSON('["interop", "differential", "take-over"]'), matrix.suite)
         run: |
