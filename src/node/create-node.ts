@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { types } from 'node:util'
+import { inspect, types } from 'node:util'
 import { isQuorateError, withKind } from '../base/error-kind.js'
 import type { EtcdClient } from '../client/etcd/client.js'
 import { identityOf, identityProblem } from '../machine/identity.js'
@@ -97,23 +97,26 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
 
 function statusOf({ replica, protocol, members, status }: Node): QuorateNodeStatus {
   const { core, leader, term } = replica
+  const appliedIndex = replica.appliedIndex()
   // The store keeps its hash up to date. Another machine may have to read all of its state.
   let stateHash = replica.kv === null ? undefined : (replica.stateHash() ?? '')
-  return {
+  const result = {
     role: core?.role ?? protocol.firstRole,
     term,
     leader: leader === null ? null : members.nameOf(leader),
     commitIndex: core?.commitIndex ?? 0,
-    appliedIndex: replica.appliedIndex(),
+    appliedIndex,
     get stateHash() {
-      stateHash ??=
-        core !== undefined && replica.machine.isBetweenEntries ? replica.machine.hash() : ''
+      const isSameState = core !== undefined && replica.appliedIndex() === appliedIndex
+      stateHash ??= isSameState ? (replica.stateHash() ?? '') : ''
       return stateHash
     },
     formed: core !== undefined,
     machineVersion: members.machines.version,
     warnings: [...status.warnings.values()],
   }
+  // Otherwise `console.log` prints "[Getter]" in place of the hash.
+  return Object.defineProperty(result, inspect.custom, { value: () => ({ ...result }) })
 }
 
 const taken = new WeakSet<StateMachine>()

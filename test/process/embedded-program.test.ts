@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it, onTestFinished } from 'vitest'
@@ -132,6 +133,15 @@ it('`status` hashes only if asked to, and `metrics` needs no port', async () => 
   expect({ ...status }.stateHash).not.toBe('')
   expect(await node!.metrics()).toMatch(/^etcd_server_is_leader 1$/m)
   expect(await node!.metrics()).not.toContain('process_cpu')
+})
+
+it('a kept `status` has the hash of its index, or none', async () => {
+  const [node] = await start(1, () => ({ machine: new Counter() }))
+  await node!.submit(Uint8Array.of(1), LONG)
+  const [read, unread] = [node!.status(), node!.status()]
+  expect(inspect(read)).toContain("stateHash: '1'")
+  await node!.submit(Uint8Array.of(1), LONG)
+  expect([read, unread, node!.status()].map(({ stateHash }) => stateHash)).toEqual(['1', '', '2'])
 })
 
 it('a closed node is freed', async () => {

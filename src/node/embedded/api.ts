@@ -10,7 +10,10 @@ export interface QuorateNodeStatus {
   readonly leader: string | null
   readonly commitIndex: number
   readonly appliedIndex: number
-  /** A machine of your own is hashed when this field is first read, as that may take long. */
+  /**
+   * The hash of the state at `appliedIndex`, or empty. A machine of your own is hashed when this field
+   * is first read, so read it at once: it is empty if the node has applied more or closed by then.
+   */
   readonly stateHash: string
   readonly formed: boolean
   /** The version of your machine with which the cluster executes commands. */
