@@ -2,6 +2,7 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { messageOf } from '../base/error-code.js'
+import { encodingWarning, pemOrDer } from '../crypto/text-file.js'
 import type { JwtConfig } from '../server/etcd/users/jwts.js'
 import { usageError } from './errors.js'
 import { parseDuration } from './parse/duration.js'
@@ -20,7 +21,7 @@ export const JWT_OPTIONS = ['sign-method', 'priv-key', 'pub-key', 'ttl']
 const TTL = '5m'
 
 /** Returns null for simple tokens. Throws CliError. */
-export function readAuthToken(text: string, where: string): JwtConfig | null {
+export function readAuthToken(text: string, where: string, warnings: string[]): JwtConfig | null {
   const [kind, ...pairs] = text.split(',').map((part) => part.trim())
   if (kind === 'simple' && pairs.length === 0) return null
   if (kind !== 'jwt')
@@ -40,7 +41,9 @@ export function readAuthToken(text: string, where: string): JwtConfig | null {
   const publicFile = options.get('pub-key')
   const read = (file: string, make: (bytes: Buffer) => KeyObject): KeyObject => {
     try {
-      return checked(make(readFileSync(file)), method)
+      const bytes = readFileSync(file)
+      // As in etcd, a secret is all bytes of its file.
+      return checked(make(method.type === 'secret' ? bytes : pemOrDer(bytes)), method)
     } catch (error) {
       throw usageError(`${where}: ${file} has no key for ${algorithm}: ${messageOf(error)}`)
     }
@@ -48,6 +51,8 @@ export function readAuthToken(text: string, where: string): JwtConfig | null {
   if (method.type === 'secret') {
     if (privateFile === undefined) throw usageError(`${where}: priv-key= is missing: the secret`)
     const secret = read(privateFile, createSecretKey)
+    const warning = encodingWarning(privateFile, secret.export())
+    if (warning !== null) warnings.push(warning)
     return { algorithm, signingKey: secret, verifyingKey: secret, ttlMs }
   }
   const signingKey = privateFile === undefined ? null : read(privateFile, createPrivateKey)

@@ -1,10 +1,11 @@
 /** Reads the cluster file and a client's key file for a command. */
-import { readFileSync } from 'node:fs'
+
 import { equalBytes, toHex } from '../base/bytes.js'
 import type { Signer } from '../consensus/authentication/suite.js'
 import { type ClusterKeys, readClusterFile } from '../crypto/cluster-file.js'
 import { readKeyFile } from '../crypto/key-file.js'
 import { KeyFileError } from '../crypto/private-file.js'
+import { readTextFile } from '../crypto/text-file.js'
 import { usageError } from './errors.js'
 
 /** Throws CliError. */
@@ -18,7 +19,7 @@ export function clusterOf(file: string): ClusterKeys {
 
 function isOfRaft(file: string): boolean {
   try {
-    const content: unknown = JSON.parse(readFileSync(file, 'utf8'))
+    const content: unknown = JSON.parse(readTextFile(file))
     return (
       typeof content === 'object' &&
       content !== null &&

@@ -8,6 +8,7 @@ import { present } from '../base/assert.js'
 import { messageOf } from '../base/error-code.js'
 import { parseGoDuration } from '../base/go-duration.js'
 import { parseJoinToken } from '../crypto/join-token.js'
+import { decodeText } from '../crypto/text-file.js'
 import { withAutoJoin } from '../node/auto-join/settings.js'
 import {
   checkConfig,
@@ -42,7 +43,6 @@ import {
   valuesOf,
 } from './serve-values.js'
 import type { Written } from './serve-written.js'
-import { decodeText } from './text-file.js'
 
 const PBFT_NODES_MIN = 4
 
@@ -150,6 +150,8 @@ function compose(
   if (protocol === 'pbft' && leaderPriority > 0)
     throw usageError(`${where('leader-priority')}: with PBFT the view determines the primary`)
   const timing = timingOf(values, warnings)
+  const peerAuth = readPeerAuth(protocol, values['cluster-secret-file'], values['peer-auth'])
+  if (peerAuth.warning) warnings.push(peerAuth.warning)
   checkDataDir(dataDir, where)
   const isJoining =
     (values['initial-cluster-state'] === 'existing' || hasJoinToken(values)) &&
@@ -159,7 +161,7 @@ function compose(
       name,
       protocol,
       pbft: pbft?.keys ?? null,
-      peerAuth: readPeerAuth(protocol, values['cluster-secret-file'], values['peer-auth']),
+      peerAuth,
       dataDir,
       listenPeers,
       listenClients,
@@ -180,7 +182,7 @@ function compose(
       timing,
       leaderPriority,
       limits: limitsOf(values, where),
-      users: usersOf(values, where),
+      users: usersOf(values, where, warnings),
       slow: sectionOf(values, 'slow', DEFAULT_SLOW),
     },
     log: logSettingsOf(values, where, warnings),
@@ -206,8 +208,8 @@ function missingForClients(values: Values): string[] {
   return [...missing, '--trusted-ca-file or --initial-root-password-file']
 }
 
-function usersOf(values: Values, where: (name: string) => string): UsersConfig {
-  const token = readAuthToken(settingOf(values, 'auth-token'), where('auth-token'))
+function usersOf(values: Values, where: (name: string) => string, warnings: string[]): UsersConfig {
+  const token = readAuthToken(settingOf(values, 'auth-token'), where('auth-token'), warnings)
   return {
     ...sectionOf(values, 'users', DEFAULT_USERS),
     tokenTtlMs: settingOf(values, 'auth-token-ttl') * 1_000,

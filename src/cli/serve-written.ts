@@ -3,6 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { systemCode } from '../base/error-code.js'
+import { decodeText } from '../crypto/text-file.js'
 import { hasData } from './directory-contents.js'
 import { usageError } from './errors.js'
 import { ETCD_FLAGS, isEtcdFlag } from './etcd-flags.js'
@@ -10,7 +11,6 @@ import { suggest } from './parse/suggest.js'
 import { envNameOf, SERVE_FLAGS } from './serve-flags.js'
 import { SETTINGS } from './settings.js'
 import { readSwitch } from './switches.js'
-import { decodeText } from './text-file.js'
 
 /** A value and its origin, which errors mention. */
 export interface Written {

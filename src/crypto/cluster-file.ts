@@ -3,7 +3,7 @@
  * secrets, but determines which keys are trusted, so restrict who can change it. `quorate pki`
  * writes it, and `quorate dev` adds the ports.
  */
-import { readFileSync } from 'node:fs'
+
 import { z } from 'zod'
 import { fromHex, toHex } from '../base/bytes.js'
 import { messageOf } from '../base/error-code.js'
@@ -15,6 +15,7 @@ import { clusterIdOf } from './cluster-id.js'
 import { fromJson, KeyChangeJson, keysOf, toJson } from './key-change-file.js'
 import { KeyFileError } from './private-file.js'
 import { checkPublicKey } from './strict.js'
+import { readTextFile } from './text-file.js'
 
 const CLUSTER_FILE_VERSION = 1
 /**
@@ -101,7 +102,7 @@ export function addClients(text: string, clients: readonly NamedKey[]): string {
 export function readClusterFile(path: string): ClusterKeys {
   let text: string
   try {
-    text = readFileSync(path, 'utf8')
+    text = readTextFile(path)
   } catch (error) {
     throw new KeyFileError(`cluster file ${path} cannot be read: ${messageOf(error)}`)
   }

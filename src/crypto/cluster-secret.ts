@@ -4,6 +4,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { KeyFileError, readPrivateFile } from './private-file.js'
+import { encodingWarning } from './text-file.js'
 
 const BYTES = 32
 /** Length of a secret made by `openssl rand -base64 16`, without padding. */
@@ -14,11 +15,12 @@ export function generateSecret(): string {
 }
 
 /** Returns the secret without surrounding white space, which editors add. Throws KeyFileError. */
-export function readSecretFile(path: string): Uint8Array {
-  const text = readPrivateFile(path, 'one comes from: quorate pki --protocol raft').trim()
+export function readSecretFile(path: string): { secret: Uint8Array; warning: string | null } {
+  const bytes = readPrivateFile(path, 'one comes from: quorate pki --protocol raft')
+  const text = bytes.toString().trim()
   if (text.length < CHARS_MIN)
     throw new KeyFileError(
       `${path}: expected a secret of ${CHARS_MIN} characters or more, got ${text.length}; make one with: openssl rand -hex 32`,
     )
-  return Buffer.from(text)
+  return { secret: Buffer.from(text), warning: encodingWarning(path, bytes) }
 }

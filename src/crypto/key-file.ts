@@ -6,6 +6,7 @@ import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
 import type { Signer } from '../consensus/authentication/suite.js'
 import { signerOf } from './node.js'
 import { KeyFileError, readPrivateFile } from './private-file.js'
+import { textOf } from './text-file.js'
 
 export interface NewKey {
   readonly pem: string
@@ -20,7 +21,7 @@ export function generateKey(): NewKey {
 
 /** Throws KeyFileError. */
 export function readKeyFile(path: string): Signer {
-  return signerOf(parse(path, readPrivateFile(path, 'make one with: quorate keygen')))
+  return signerOf(parse(path, textOf(readPrivateFile(path, 'make one with: quorate keygen'))))
 }
 
 function parse(path: string, pem: string): ReturnType<typeof createPrivateKey> {

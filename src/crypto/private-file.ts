@@ -71,7 +71,7 @@ function syncName(path: string): void {
  * `hint`: how to get such a file. Throws KeyFileError if it is missing, too large, or readable by
  * others.
  */
-export function readPrivateFile(path: string, hint: string): string {
+export function readPrivateFile(path: string, hint: string): Buffer {
   let fd: number
   try {
     fd = openSync(path, 'r')
@@ -88,7 +88,7 @@ export function readPrivateFile(path: string, hint: string): string {
         `${path} may be read by others (mode ${(stat.mode & 0o777).toString(8)}): chmod 600 ${path}, and make a new key if others could have read it. Mount a secret with the mode 0440, in Kubernetes with an fsGroup`,
       )
     if (stat.size > KEY_FILE_BYTES_MAX) throw new KeyFileError(`${path} is too large for a key`)
-    return readFileSync(fd, 'utf8')
+    return readFileSync(fd)
   } finally {
     closeSync(fd)
   }

@@ -189,6 +189,8 @@ export interface PeerAuth {
    * member can run 0.1.0 any more.
    */
   readonly mode: 'required' | 'optional' | null
+  /** About the file of the secret. */
+  readonly warning?: string | null
 }
 
 /** The keys of a PBFT cluster and of this node. */

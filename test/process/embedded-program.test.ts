@@ -1,6 +1,6 @@
 /** What a program does with the node in its process, which has no client port. */
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
@@ -142,6 +142,16 @@ it('a kept `status` has the hash of its index, or none', async () => {
   expect(inspect(read)).toContain("stateHash: '1'")
   await node!.submit(Uint8Array.of(1), LONG)
   expect([read, unread, node!.status()].map(({ stateHash }) => stateHash)).toEqual(['1', '', '2'])
+})
+
+it('a program hears of a secret that is saved as UTF-16', async () => {
+  const [options] = await optionsOf(1)
+  const clusterSecretFile = `${options!.dataDir}.secret`
+  writeFileSync(clusterSecretFile, `\uFEFF${'ab'.repeat(32)}`, { encoding: 'utf16le', mode: 0o600 })
+  const warned = once(process, 'warning')
+  const node = await createNode({ ...options!, clusterSecretFile })
+  onTestFinished(() => node.close())
+  expect(String(await warned)).toContain(`${clusterSecretFile} is saved as UTF-16`)
 })
 
 it('a closed node is freed', async () => {

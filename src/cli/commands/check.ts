@@ -34,10 +34,10 @@ import {
   register,
   type Value,
 } from '../../check/index.js'
+import { decodeText } from '../../crypto/text-file.js'
 import { EXIT, usageError } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { note, print, printJson } from '../output.js'
-import { decodeText } from '../text-file.js'
 
 const MODELS = Object.keys(MODEL_OPERATIONS) as AnyModelName[]
 

@@ -1,10 +1,11 @@
 /** `put`, `get`, `del` and `txn`, with etcdctl's output. */
 import { once } from 'node:events'
 import { EMPTY } from '../../base/bytes.js'
-import { utf8Decode, utf8Encode } from '../../base/utf8.js'
+import { utf8Encode } from '../../base/utf8.js'
 import type { Client, ReadOptions } from '../../client/client.js'
 import { type Bytes, type RangeOptions, rangeRequest } from '../../client/kv.js'
 import { rangePages } from '../../client/range-pages.js'
+import { textOf } from '../../crypto/text-file.js'
 import type {
   RangeResponse,
   ResponseHeader,
@@ -238,7 +239,7 @@ const PROMPTS = 'compares:\nsuccess requests (get, put, del):\nfailure requests 
 
 export async function txn(flags: TxnFlags): Promise<number> {
   if (flags.interactive === true) print(PROMPTS)
-  const request = parseTxn(utf8Decode(await readStdin()))
+  const request = parseTxn(textOf(await readStdin()))
   const response = await ask(flags, (client) => client.txn(request))
   if (flags.json === true) printJson(txnJson(response))
   else

@@ -3,7 +3,7 @@
  * that Q replicas sign, one after the other, with or without a network.
  */
 
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EMPTY, equalBytes, fromHex, toHex } from '../../base/bytes.js'
 import type { Client } from '../../client/client.js'
@@ -29,6 +29,7 @@ import {
   signedBy,
   successionProblem,
 } from '../../crypto/key-change-file.js'
+import { readTextFile } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
 import { addressOf } from '../../node/members/known.js'
 import { asUsage, clusterOf, signerOf } from '../cluster-keys.js'
@@ -191,7 +192,7 @@ async function change(
       await sleep(LOOK_MS)
     }
   })
-  replaceFileSync(clusterFile, withKeyChange(readFileSync(clusterFile, 'utf8'), signed), FILE_MODE)
+  replaceFileSync(clusterFile, withKeyChange(readTextFile(clusterFile), signed), FILE_MODE)
   return true
 }
 
@@ -332,7 +333,7 @@ export function verify(file: string, { clusterFile }: { readonly clusterFile?: s
 function readPending(file: string): Pending {
   let text: string
   try {
-    text = readFileSync(file, 'utf8')
+    text = readTextFile(file)
   } catch (error) {
     throw usageError(`${file} cannot be read: ${error instanceof Error ? error.message : error}`)
   }

@@ -1,10 +1,11 @@
 /** `quorate pki add`: creates certificates, and with PBFT keys, for further members and clients. */
 import { X509Certificate } from 'node:crypto'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { clusterOfAuthority } from '../../crypto/certificate-names.js'
 import { addClients } from '../../crypto/cluster-file.js'
 import { generateKey } from '../../crypto/key-file.js'
+import { readTextFile } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
 import { asUsage, clusterOf } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
@@ -77,7 +78,7 @@ function listing(dir: string, machines: readonly Machine[]) {
   if (twice !== undefined) throw usageError(`--clients: ${twice.name} is in ${path} already`)
   const added = machines.map(({ name }) => ({ name, ...generateKey() }))
   return {
-    text: addClients(readFileSync(path, 'utf8'), added),
+    text: addClients(readTextFile(path), added),
     keys: added.map(({ name, pem }) => ({
       name: signingKeyFileOf(name),
       text: pem,

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
 import { type Authority, endOf, renew, renewAuthority } from '../../crypto/certificates.js'
 import { readPrivateFile } from '../../crypto/private-file.js'
+import { pemOrDer, textOf } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
 import { asUsage } from '../cluster-keys.js'
 import { usageError } from '../errors.js'
@@ -64,9 +65,11 @@ export async function renewPki(names: readonly string[], flags: RenewFlags): Pro
 export function authorityIn(dir: string): Authority {
   const file = join(dir, CA_KEY)
   const key = asUsage(() =>
-    readPrivateFile(
-      file,
-      'new certificates are signed with it: --dir names the folder where it is',
+    textOf(
+      readPrivateFile(
+        file,
+        'new certificates are signed with it: --dir names the folder where it is',
+      ),
     ),
   )
   const certificate = read(join(dir, CA_CERTIFICATE))
@@ -108,7 +111,7 @@ function read(file: string): X509Certificate {
     throw usageError(`${file} cannot be read: ${messageOf(error)}`)
   }
   try {
-    return new X509Certificate(bytes)
+    return new X509Certificate(pemOrDer(bytes))
   } catch {
     throw usageError(`${file} is not a certificate`)
   }

@@ -2,6 +2,7 @@
 
 import { ClientError } from '../../client/errors.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
+import { textOf } from '../../crypto/text-file.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { usageError } from '../errors.js'
 import { writeChange } from '../format/etcd/change.js'
@@ -81,9 +82,7 @@ async function newPassword(name: string, { interactive = true }: PasswordFlags):
   const isAsked = readSwitch(interactive)
   if (isAsked === null) throw usageError('--interactive: expected true or false')
   if (!isAsked) {
-    const [line = ''] = Buffer.from(await readStdin())
-      .toString()
-      .split(/\r?\n/)
+    const [line = ''] = textOf(await readStdin()).split(/\r?\n/)
     if (line === '') throw usageError('stdin: expected a password in its first line')
     return line
   }

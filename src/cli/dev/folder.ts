@@ -3,11 +3,12 @@
  * repeats it.
  */
 import { randomUUID } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { z } from 'zod'
 import { messageOf } from '../../base/error-code.js'
 import { KeyChangeJson } from '../../crypto/key-change-file.js'
+import { readTextFile } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { NODES_HERE_MAX } from '../program/options.js'
@@ -65,7 +66,7 @@ export function readCluster(dir: string): Cluster | null {
   if (!existsSync(path)) return null
   let problem: string
   try {
-    const parsed = ClusterSchema.safeParse(JSON.parse(readFileSync(path, 'utf8')))
+    const parsed = ClusterSchema.safeParse(JSON.parse(readTextFile(path)))
     if (parsed.success) return parsed.data
     const [issue] = parsed.error.issues
     problem = `${issue?.path.join('.') ?? ''}: ${issue?.message ?? 'is not valid'}`

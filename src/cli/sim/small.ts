@@ -1,7 +1,8 @@
 /** `sim --shrink` reduces a failing run and draws it. `sim --recipe` replays a reduced run. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { extname } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
+import { readTextFile } from '../../crypto/text-file.js'
 import {
   type Attempt,
   type Diagram,
@@ -152,7 +153,7 @@ function format(file: string): (diagram: Diagram, lines: readonly string[]) => s
 
 function readRecipe(file: string): Recipe {
   try {
-    const recipe = parseRecipe(readFileSync(file, 'utf8'))
+    const recipe = parseRecipe(readTextFile(file))
     if (!isSimProtocol(recipe.protocol)) throw new RecipeError(`no protocol ${recipe.protocol}`)
     return recipe
   } catch (error) {

@@ -1,9 +1,10 @@
 /** All that a node does with files. Errors are the system's, with their `code`. */
-import { readFileSync } from 'node:fs'
+import type { StatsFs } from 'node:fs'
 import { mkdir, readdir, readFile, stat, statfs, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { systemCode } from '../../base/error-code.js'
+import { readTextFile, textOf } from '../../crypto/text-file.js'
 import type { FileSystem } from '../../wal/file-system.js'
 import { DirectoryLock } from './directory-lock.js'
 import { logFileSystem, nodeFileSystem, renameOnceFree } from './file-system.js'
@@ -41,8 +42,8 @@ export interface Lock {
 export const realDisk: Disk = {
   files: nodeFileSystem,
   logFiles: logFileSystem,
-  read: (file) => readFile(file, 'utf8'),
-  readNow: (file) => readFileSync(file, 'utf8'),
+  read: (file) => readFile(file).then(textOf),
+  readNow: readTextFile,
   replace: replaceFile,
   replaceNow: replaceFileSync,
   remove: (file) => unlink(file),
@@ -57,9 +58,17 @@ export const realDisk: Disk = {
   freeBytes: (path) =>
     statfs(path)
       .catch(() => null)
-      .then((space) => (space === null ? null : space.bavail * space.bsize)),
+      .then((space) => (space === null ? null : availableBytes(space))),
   usedBytes,
   lock: (directory) => DirectoryLock.take(directory),
+}
+
+/**
+ * Blocks are counted in fragments, whose size only newer versions of Node report. `bsize` is the
+ * best size of a transfer: mostly the same, but 256 times as much in Docker's shared folders.
+ */
+export function availableBytes({ bavail, bsize, frsize }: StatsFs & { frsize?: number }): number {
+  return bavail * (frsize || bsize)
 }
 
 async function rename(from: string, to: string): Promise<void> {

@@ -1,12 +1,12 @@
 /** Reads the keys of a PBFT node and checks them against the initial members. */
 
-import { readFileSync } from 'node:fs'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import { kindOf } from '../../consensus/key-change.js'
 import { type ClusterKeys, readClusterFile } from '../../crypto/cluster-file.js'
 import { readKeyFile } from '../../crypto/key-file.js'
 import { KeyFileError } from '../../crypto/private-file.js'
+import { readTextFile } from '../../crypto/text-file.js'
 import { NodeError } from '../../replica/errors.js'
 import type { PbftKeys } from '../config.js'
 
@@ -54,7 +54,7 @@ export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
         clients,
         allowAnonymousClients,
         changes,
-        clusterFileText: readFileSync(files.clusterFile, 'utf8'),
+        clusterFileText: readTextFile(files.clusterFile),
         signer: readKeyFile(files.keyFile),
         client: clientKeyFile === undefined ? null : clientKeyOf(clientKeyFile, files, cluster),
       },

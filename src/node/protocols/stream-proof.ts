@@ -35,7 +35,7 @@ export function readPeerAuth(
       `${secretFile}: PBFT members authenticate with their keys; omit --cluster-secret-file`,
     )
   try {
-    return { secret: readSecretFile(secretFile), mode }
+    return { ...readSecretFile(secretFile), mode }
   } catch (error) {
     if (error instanceof KeyFileError) throw new NodeError(USAGE, error.message)
     throw error

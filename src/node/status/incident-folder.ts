@@ -11,6 +11,7 @@ import {
   type Reason,
   sizeOfFrames,
 } from '../../replica/incident/format.js'
+import { availableBytes } from '../host/disk.js'
 
 export const FILE_EVERY_MS = 10 * 60_000
 export const FOLDER_BYTES_MAX = 256 * 1024 * 1024
@@ -116,8 +117,8 @@ export class IncidentFolder {
     return 'written'
   }
 
-  #fits(bytes: number, { bavail, bsize }: fs.StatsFs): boolean {
-    return bavail * bsize - bytes >= this.#reserveBytes + SPARE_BYTES
+  #fits(bytes: number, space: fs.StatsFs): boolean {
+    return availableBytes(space) - bytes >= this.#reserveBytes + SPARE_BYTES
   }
 }
 

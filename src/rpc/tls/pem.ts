@@ -3,6 +3,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { messageOf, systemCode } from '../../base/error-code.js'
+import { pemOrDer } from '../../crypto/text-file.js'
 
 /** A file is missing, damaged, or does not fit the others. The message names it. */
 export class TlsError extends Error {
@@ -21,7 +22,7 @@ export function nameOf(pem: Pem, what: string): string {
 
 /** Throws TlsError. */
 function read(pem: Pem): string {
-  let bytes: Uint8Array
+  let bytes: Buffer
   if ('text' in pem) bytes = Buffer.from(pem.text)
   else
     try {
@@ -32,9 +33,7 @@ function read(pem: Pem): string {
       throw new TlsError(`${pem.file}: ${why}`)
     }
   if (bytes.length > FILE_BYTES_MAX) throw new TlsError(`${nameOf(pem, 'PEM')} is too large`)
-  // Editors on Windows may save UTF-16.
-  const isWide = bytes[0] === 0xff && bytes[1] === 0xfe
-  return Buffer.from(bytes).toString(isWide ? 'utf16le' : 'latin1')
+  return pemOrDer(bytes).toString('latin1')
 }
 
 /** Returns the blocks with this label. Other text is ignored. */

@@ -17,7 +17,7 @@ writeFileSync(priv, privateKey.export({ type: 'pkcs8', format: 'pem' }))
 writeFileSync(pub, publicKey.export({ type: 'spki', format: 'pem' }))
 writeFileSync(other, 'secret')
 
-const read = (text: string) => readAuthToken(text, '--auth-token')
+const read = (text: string) => readAuthToken(text, '--auth-token', [])
 
 test("accepts the values of etcd's --auth-token", () => {
   expect(read('simple')).toBeNull()

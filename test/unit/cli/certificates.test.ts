@@ -89,13 +89,13 @@ describe('the files of a cluster', () => {
   it('are readable only by their owner if they are private, and include the secret of the members', () => {
     for (const name of ['ca.key', 'n1.tls.key', 'alice.tls.key', 'cluster.secret'])
       expect(statSync(at(name)).mode & 0o777).toBe(0o600)
-    expect(readSecretFile(at('cluster.secret'))).toHaveLength(64)
+    expect(readSecretFile(at('cluster.secret')).secret).toHaveLength(64)
   })
 
   it('may have a secret written by editors and other tools, if it is long enough', () => {
     const file = at('own.secret')
     writeFileSync(file, '\ufeffc2VjcmV0IG9mIDE2IGJ5dA\r\n', { mode: 0o600 })
-    expect(Buffer.from(readSecretFile(file)).toString()).toBe('c2VjcmV0IG9mIDE2IGJ5dA')
+    expect(Buffer.from(readSecretFile(file).secret).toString()).toBe('c2VjcmV0IG9mIDE2IGJ5dA')
     writeFileSync(file, 'password\n')
     expect(() => readSecretFile(file)).toThrow('22 characters or more, got 8')
     chmodSync(file, 0o640)

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { type Disk, realDisk } from '../../../src/node/host/disk.js'
+import { availableBytes, type Disk, realDisk } from '../../../src/node/host/disk.js'
 import { MachineDisk } from '../../../src/node/sim/disk.js'
 import { Runtime } from '../../../src/node/sim/runtime.js'
 import { World } from '../../../src/sim/world.js'
@@ -21,6 +21,15 @@ it('the real disk renames files and folders', async () => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-disk-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   await moveAside(realDisk, root)
+})
+
+it.each([
+  [{ bsize: 1_048_576, frsize: 4_096 }, 40_960],
+  [{ bsize: 512, frsize: 0 }, 5_120],
+  [{ bsize: 512 }, 5_120],
+])('ten free blocks with %o are %i bytes', (sizes, bytes) => {
+  const { type, blocks, bfree, files, ffree } = statfsSync(tmpdir())
+  expect(availableBytes({ type, blocks, bfree, files, ffree, bavail: 10, ...sizes })).toBe(bytes)
 })
 
 it('the simulated disk renames files and folders, and a power loss keeps that', async () => {

@@ -1,6 +1,7 @@
 /**
  * Reads text files in UTF-8 or UTF-16, with or without a byte order mark, and compressed with gzip.
  */
+import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 
 /** Longer histories are beyond what the checker can decide. */
@@ -29,6 +30,37 @@ export function decodeText(bytes: Uint8Array): string {
       'it is no text in UTF-8 or UTF-16: convert it first, as with iconv -f LATIN1 -t UTF-8',
     )
   }
+}
+
+/** The same, but all other bytes are read as UTF-8. So a stray byte in a comment does no harm. */
+export function textOf(bytes: Uint8Array): string {
+  try {
+    return decodeText(bytes)
+  } catch {
+    return Buffer.from(bytes).toString()
+  }
+}
+
+/** Throws the error of the file system. */
+export function readTextFile(path: string): string {
+  return textOf(readFileSync(path))
+}
+
+/** Returns a key or certificate without the encoding of its text. DER stays as it is. */
+export function pemOrDer(bytes: Buffer): Buffer {
+  const text = textOf(bytes)
+  return text.includes('-----BEGIN') ? Buffer.from(text) : bytes
+}
+
+/**
+ * Returns a warning if a secret is text in another encoding than UTF-8. It cannot be decoded, since
+ * members of earlier releases may use the same file as it is.
+ */
+export function encodingWarning(path: string, bytes: Buffer): string | null {
+  const text = textOf(bytes).trim()
+  // Random bytes may happen to be valid UTF-16.
+  if (text === bytes.toString().trim() || !/[ -~]{4}/.test(text)) return null
+  return `${path} is saved as UTF-16 or compressed, so it is another secret than the same text in UTF-8: give all members the same file, or convert it on all of them while they are stopped`
 }
 
 function unpack(bytes: Uint8Array): Uint8Array {

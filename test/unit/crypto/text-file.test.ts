@@ -1,6 +1,6 @@
 import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
-import { decodeText } from '../../../src/cli/text-file.js'
+import { decodeText } from '../../../src/crypto/text-file.js'
 
 const TEXT = '{"process":0,"f":"größe 🙂"}\n'
 const utf16 = Buffer.from(TEXT, 'utf16le')
