@@ -200,6 +200,8 @@ export type Input<M> =
       readonly peer?: NodeId
       readonly unreadable?: boolean
     }
+  /** The log on disk has changed. The host repeats this until a Persist replaces the log. */
+  | { readonly type: 'LogDamaged' }
   | { readonly type: 'TransferLeadership'; readonly to: NodeId; readonly reason?: HandOverReason }
   /** Changes the members. The status reports the result in `endedChange`. */
   | {
@@ -215,13 +217,15 @@ export type Effect<M, R> =
   /**
    * Append to the WAL. `batch` only grows. Never cancelled. `deferSync`: nothing waits for these
    * records, so they need no sync of their own. They are synced with the next batch, or within two
-   * ticks.
+   * ticks. `replacesLog`: with the State record they are all that a start needs, so the earlier
+   * log is deleted once they are on disk.
    */
   | {
       readonly type: 'Persist'
       readonly batch: number
       readonly records: readonly R[]
       readonly deferSync?: true
+      readonly replacesLog?: true
     }
   /**
    * A durable message is sent once every Persist emitted before it is on disk. It is never

@@ -6,6 +6,9 @@ import { assert } from '../base/assert.js'
 import type { Effect, Entry, Gate, Note, Outcome, SnapshotMeta } from './contract.js'
 import type { Index, NodeId, ReadId, RequestId } from './ids.js'
 
+/** The limit for `replaceLog`, well below that of a batch. A longer log needs a snapshot first. */
+export const REWRITTEN_BYTES_MAX: number = 16 * 1024 * 1024
+
 export class Out<M extends { readonly type: string }, R, N extends Note = Note> {
   readonly #gate: { readonly [type: string]: Gate }
   readonly #numbering: { batch: number }
@@ -30,6 +33,13 @@ export class Out<M extends { readonly type: string }, R, N extends Note = Note> 
     if (this.#records.length === 0) this.#numbering.batch++
     this.#records.push(record)
     return this.#numbering.batch
+  }
+
+  /** Adds a batch that replaces all earlier ones. Nothing else may change in this step. */
+  replaceLog(records: readonly R[]): void {
+    this.#closeBatch()
+    const batch = ++this.#numbering.batch
+    this.#effects.push({ type: 'Persist', batch, records, replacesLog: true })
   }
 
   send(to: NodeId, message: M): void {

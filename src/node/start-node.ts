@@ -38,6 +38,12 @@ const CALLS_MS_MAX = 7_000
 /** A leader that stops waits this long for its successor, but at most an election timeout. */
 const HAND_OVER_MS_MAX = 3_000
 const LAST_HAND_OVER_MS_MAX = 2_000
+/** Time to verify the files before a stop. A repair has what is left of CALLS_MS_MAX. */
+const VERIFY_MS_MAX = 2_000
+/** The files have this long even if the calls have used up their time. */
+const SCRUB_MS_MIN = 500
+/** A log that is written again needs a segment, the spare one after it, and some margin. */
+const REWRITE_SEGMENTS = 3
 
 export interface NodeParts {
   /** Default: the key-value store. */
@@ -182,6 +188,9 @@ async function run<M extends Typed, R extends Typed>(opened: Opened<M, R>): Prom
     mayLead: () =>
       node.status.notReady() === null &&
       !node.replica.kv?.alarms.some(({ alarm }) => alarm === AlarmType.CORRUPT),
+    mayRewriteLog: () =>
+      node.data.disk.spareBytes + config.limits.diskReserveBytes >=
+      REWRITE_SEGMENTS * config.limits.segmentBytes,
     diskNeeds: (snapshotIndex) => node.data.disk.needs(snapshotIndex),
     recording: node.status.incidents.recording(consensus.recordable()),
   })
@@ -192,7 +201,7 @@ async function run<M extends Typed, R extends Typed>(opened: Opened<M, R>): Prom
   node.members.begin(members)
 }
 
-/** Hands leadership over and lets calls in progress end before the node stops. */
+/** Hands leadership over, lets calls in progress end and verifies the files before the node stops. */
 async function leave<M extends Typed, R extends Typed>(
   { node, clients }: Opened<M, R>,
   replica: Replica<M, R>,
@@ -202,6 +211,9 @@ async function leave<M extends Typed, R extends Typed>(
   const msMax = Math.min(config.timing.electionTimeoutMs, HAND_OVER_MS_MAX)
   await new Promise<void>((done) => replica.leave(msMax, done))
   await clients?.close(callsEndAt - performance.now())
+  const scrubMs = Math.max(SCRUB_MS_MIN, callsEndAt - performance.now())
+  const verifyMsMax = Math.min(scrubMs, VERIFY_MS_MAX)
+  await new Promise<void>((done) => replica.scrub({ verifyMsMax, msMax: scrubMs }, done))
   // Another node that stops may have handed its leadership to this one meanwhile.
   await new Promise<void>((done) => replica.leave(Math.min(msMax, LAST_HAND_OVER_MS_MAX), done))
   // Features may have been enabled since the last tick. The data directory must list them, so

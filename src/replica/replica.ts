@@ -18,6 +18,7 @@ import { closedGate } from './driver/serving.js'
 import type { Trace } from './driver/trace.js'
 import { dataRefused } from './errors.js'
 import { Recorder, type RecorderSetup } from './incident/recorder.js'
+import { LogScrubber } from './log-scrubber.js'
 import { MachineQueue } from './machine-queue.js'
 import type { Recovered } from './recovery.js'
 import { Scrubber, type ScrubLimits } from './scrubber.js'
@@ -30,7 +31,7 @@ import type { Consensus, Peers, Surroundings } from './surroundings.js'
 
 /** After this time without a write, the log gets a record that marks its end. */
 const QUIET_MS = 200
-/** How often a leader that shuts down checks whether another node leads. */
+/** How often a node that shuts down checks whether another node leads, or its files are verified. */
 const LOOK_MS = 5
 
 /** Those that differ from their defaults. */
@@ -52,7 +53,7 @@ export type Recording<M> = Omit<RecorderSetup<M>, 'self' | 'clock' | 'timing' | 
 
 export interface ReplicaSetup<M extends { readonly type: string }, R> extends Surroundings {
   readonly consensus: Consensus<M, R>
-  readonly storage: Pick<Storage<R>, 'wal' | 'snapshots' | 'records'> & {
+  readonly storage: Pick<Storage<R>, 'wal' | 'snapshots' | 'snapshotDisk' | 'records'> & {
     readonly commitFile: Pick<Storage<R>['commitFile'], 'found' | 'write' | 'tick'>
   }
   readonly recovered: Recovered<M, R>
@@ -66,6 +67,8 @@ export interface ReplicaSetup<M extends { readonly type: string }, R> extends Su
   readonly leaderPriority?: number | undefined
   /** Whether the host knows no reason against leading, such as a full disk. Absent: it never does. */
   readonly mayLead?: () => boolean
+  /** Whether the disk has space to write the log again. Absent: it has. */
+  readonly mayRewriteLog?: () => boolean
   readonly diskNeeds?: (snapshotIndex: Index) => DiskNeeds | undefined
   readonly trace?: Trace<M, R>
   /** With this, and without a `trace`, the replica records the inputs of its core. */
@@ -78,6 +81,7 @@ export class Replica<M extends { readonly type: string }, R> {
   readonly queue: MachineQueue
   readonly snapshots: Snapshots
   readonly scrubber: Scrubber
+  readonly logScrubber: LogScrubber
   /** Null with Raft, where the leader sends whole snapshots. */
   readonly transfer: StateTransfer | null
   readonly recorder: Recorder<M, R> | null
@@ -124,6 +128,13 @@ export class Replica<M extends { readonly type: string }, R> {
       ...{ clock, log: setup.log, events: setup.events, store, snapshots, limits: limits.scrub },
       newest: () => this.driver.coreStatus.snapshot,
       replace: (damaged) => this.driver.snapshotDamaged(damaged),
+    })
+    this.logScrubber = new LogScrubber({
+      ...{ clock, log: setup.log, events: setup.events, limits: limits.scrub },
+      disk: storage.snapshotDisk,
+      segments: () => storage.wal.written(),
+      // A write that fails would stop the node, and with it the copy in memory.
+      replace: () => setup.mayRewriteLog?.() === false || this.driver.logDamaged(),
     })
     this.transfer =
       parts === undefined
@@ -222,6 +233,34 @@ export class Replica<M extends { readonly type: string }, R> {
     look(this.handOver())
   }
 
+  /**
+   * Verifies the log and the snapshot before a stop, while memory still has what they contain. Calls back
+   * when they are sound, after `verifyMsMax` if no damage was found by then, and otherwise after `msMax`.
+   */
+  scrub({ verifyMsMax, msMax }: Record<'verifyMsMax' | 'msMax', number>, done: () => void): void {
+    const { clock, log } = this.#setup
+    const { scrubber, logScrubber } = this
+    const from = clock.now()
+    const look = (): void => {
+      if (this.#stopped) return done()
+      this.#advanceScrubbers()
+      const isDamaged = scrubber.damagedFiles + logScrubber.damagedFiles > 0
+      const isVerifying = scrubber.isHurrying || logScrubber.isVerifying
+      const waitMs = isDamaged ? msMax : isVerifying ? verifyMsMax : 0
+      if (clock.now() < from + waitMs) return clock.after(LOOK_MS, look)
+      if (isDamaged) log.error({}, 'the node stops before its damaged files are replaced')
+      done()
+    }
+    scrubber.hurry()
+    logScrubber.hurry()
+    look()
+  }
+
+  #advanceScrubbers(): void {
+    this.scrubber.advance()
+    this.logScrubber.advance()
+  }
+
   get isRemovingLog(): boolean {
     return this.#setup.storage.wal.isRemoving
   }
@@ -238,6 +277,7 @@ export class Replica<M extends { readonly type: string }, R> {
     this.driver.stop()
     this.queue.stop()
     this.scrubber.stop()
+    this.logScrubber.stop()
     this.transfer?.close()
   }
 
@@ -248,7 +288,7 @@ export class Replica<M extends { readonly type: string }, R> {
     this.driver.tick(now, time)
     if (now - this.#appendedAt > QUIET_MS) storage.wal.mark()
     storage.commitFile.tick(now)
-    this.scrubber.advance()
+    this.#advanceScrubbers()
     events.ticked?.(now)
     this.#tickLater()
     if (now >= this.#period.endsAt) this.#endPeriod(now)

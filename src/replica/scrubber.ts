@@ -19,13 +19,16 @@ export interface ScrubLimits {
   readonly passMs: number
 }
 
-const SCRUB_LIMITS: ScrubLimits = { partMs: 500, passMs: 30_000 }
+export const SCRUB_LIMITS: ScrubLimits = { partMs: 500, passMs: 30_000 }
 
 /** So much of the files that a checkpoint has kept is verified after it, without pauses. */
 const CHECKPOINT_BYTES = 16 * 1024 * 1024
 /** The budget for that, however many checkpoints there are: its growth, and its maximum. */
 const BUDGET_BYTES_PER_MS = (4 * 1024 * 1024) / 1_000
 const BUDGET_BYTES_MAX = 16 * CHECKPOINT_BYTES
+
+/** So much of the snapshot's files is verified before a node stops. */
+const LAST_BYTES = 64 * 1024 * 1024
 
 interface ScrubberSetup extends Surroundings {
   readonly store: SnapshotStore
@@ -62,6 +65,8 @@ export class Scrubber {
   /** Bytes to verify without pauses. */
   #owedBytes = 0
   readonly #budget = { bytes: BUDGET_BYTES_MAX, at: 0 }
+  /** Whether LAST_BYTES are owed, once the files are known. */
+  #hurries = false
   #isBusy = false
   #stopped = false
 
@@ -73,6 +78,16 @@ export class Scrubber {
   /** Number of damaged files that a start would need now. */
   get damagedFiles(): number {
     return this.#damaged.length
+  }
+
+  /** Whether it reads without pauses. */
+  get isHurrying(): boolean {
+    return this.#hurries || this.#owedBytes > 0
+  }
+
+  /** Verifies the next LAST_BYTES without pauses. */
+  hurry(): void {
+    this.#hurries = this.#setup.newest() !== undefined
   }
 
   /** Does what is due. To be called at each tick, and when a snapshot is on disk. */
@@ -88,6 +103,13 @@ export class Scrubber {
     if (this.#damaged.length > 0 && now >= dueAt.request) {
       dueAt.request = now + this.#limits.partMs
       this.#setup.replace(snapshot)
+    }
+    if (this.#hurries) {
+      this.#hurries = false
+      this.#owedBytes = Math.min(
+        LAST_BYTES,
+        this.#files.reduce((sum, file) => sum + file.bytes, 0),
+      )
     }
     const isOwed = this.#owedBytes > 0
     if (this.#queue.length === 0 && (isOwed || now >= dueAt.pass)) {

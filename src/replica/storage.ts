@@ -43,6 +43,7 @@ export interface Storage<R> {
     | 'sync'
     | 'release'
     | 'keepAll'
+    | 'written'
     | 'isRemoving'
     | 'mark'
     | 'close'

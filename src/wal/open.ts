@@ -25,8 +25,9 @@ import {
 import { ioError, WalError } from './refusal.js'
 import { FORMAT_VERSION, SEGMENT_HEADER_BYTES, saltOf } from './segment-header.js'
 import { adoptSpare, createSpare, SPARE_NAME, segmentName, segmentNumber } from './segments.js'
-import { hashInSteps } from './survey.js'
+import { hashInSteps, STEP_BYTES } from './survey.js'
 import { Wal, type WalOptions } from './wal.js'
+import { WrittenSegment } from './written-segment.js'
 
 export interface Opened {
   readonly wal: Wal
@@ -53,7 +54,7 @@ export function openWal(fs: FileSystem, dir: string, options: WalOptions, done: 
         if (unread !== null || files === null) return failed(present(unread))
         if (files.length === 0) return beginLog(fs, dir, options, done)
         const { soon = (task) => task() } = options
-        inTurns(verify(files, options), soon, (found) =>
+        inTurns(verify(dir, files, options), soon, (found) =>
           found instanceof WalError ? done(found, null) : goOn(fs, dir, options, found, done),
         )
       })
@@ -121,6 +122,7 @@ function beginLog(fs: FileSystem, dir: string, options: WalOptions, done: OpenDo
         opened: false,
         lastKind: null,
         hasher,
+        written: [new WrittenSegment(`${dir}/${segmentName(1)}`, 1, segmentBytes).add(written)],
         segments: [{ number: 1, lastIndex: 0, hasState: false }],
         stateIn: 0,
         lastBatch: 0,
@@ -137,16 +139,32 @@ interface OpenedLog {
   readonly recovered: Recovered
   /** Has the used part of the last segment. */
   readonly hasher: Hasher
+  readonly written: readonly WrittenSegment[]
 }
 
-function* verify(files: readonly SegmentFile[], options: WalOptions): Steps<OpenedLog | WalError> {
+function* verify(
+  dir: string,
+  files: readonly SegmentFile[],
+  options: WalOptions,
+): Steps<OpenedLog | WalError> {
   const { identity, newHasher, segmentBytes } = options
   try {
     const recovered = yield* recoverInSteps(files, { identity, newHasher, segmentBytes })
     const hasher = newHasher()
     const { end } = present(recovered.segments.at(-1))
     yield* hashInSteps(hasher, present(files.at(-1)).bytes.subarray(0, end))
-    return { files, recovered, hasher }
+    const written: WrittenSegment[] = []
+    for (const { name, number, capacity, end } of recovered.segments) {
+      // Damage that this start has found is not reported again.
+      const bytes = files.find((file) => file.number === number)?.bytes ?? EMPTY
+      const segment = new WrittenSegment(`${dir}/${name}`, number, Math.min(capacity, bytes.length))
+      for (let at = 0; at < end; at += STEP_BYTES) {
+        if (at > 0) yield
+        segment.add(bytes.subarray(at, Math.min(end, at + STEP_BYTES)))
+      }
+      written.push(segment)
+    }
+    return { files, recovered, hasher, written }
   } catch (error) {
     if (error instanceof WalError) return error
     throw error
@@ -164,7 +182,7 @@ function goOn(
   found: OpenedLog,
   done: OpenDone,
 ): void {
-  const { recovered, files, hasher } = found
+  const { recovered, files, hasher, written } = found
   const last = present(recovered.segments.at(-1))
   const bytes = present(files.at(-1)).bytes
   fs.open(`${dir}/${last.name}`, 'existing', (error, file) => {
@@ -178,6 +196,7 @@ function goOn(
         dropSpare(fs, dir, (undropped) => {
           if (undropped !== null) return failed(undropped)
           hasher.update(closing.bytes)
+          written.at(-1)?.add(closing.bytes)
           const wal = new Wal(fs, dir, options, {
             file,
             number: last.number,
@@ -187,6 +206,7 @@ function goOn(
             opened: last.end > SEGMENT_HEADER_BYTES,
             lastKind: closing.bytes.length > 0 ? 'shape' : recovered.lastKind,
             hasher,
+            written,
             segments: recovered.segments,
             stateIn: recovered.segments.findLast(({ hasState }) => hasState)?.number ?? 0,
             lastBatch: recovered.lastBatch,

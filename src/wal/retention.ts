@@ -20,6 +20,8 @@ export interface RetentionOptions {
   readonly fs: FileSystem
   readonly dir: string
   readonly onFailure: (error: FileError) => void
+  /** The deletion of the oldest segment has begun, or is on disk. */
+  readonly onRemoval: (stage: 'begun' | 'done') => void
 }
 
 export class Retention {
@@ -31,6 +33,8 @@ export class Retention {
    * alone does not have the vote of the segments before.
    */
   #stateDurableIn: number
+  /** The segments before this one are replaced by its first batch. 0: there is no such segment. */
+  #replacing = 0
   #removing = false
   #stopped = false
   #onIdle: (() => void) | null = null
@@ -67,6 +71,11 @@ export class Retention {
     present(this.#segments.at(-1)).hasState = true
   }
 
+  /** The first batch of the newest segment replaces all earlier segments. */
+  replaces(): void {
+    this.#replacing = this.newest
+  }
+
   appended(lastIndex: number): void {
     const newest = present(this.#segments.at(-1))
     newest.lastIndex = Math.max(newest.lastIndex, lastIndex)
@@ -77,6 +86,9 @@ export class Retention {
     // Without an intact State record it does not have the vote of the segments before.
     if (!this.#segments.some(({ number, hasState }) => number === segment && hasState)) return
     this.#stateDurableIn = segment
+    // That batch is written and synced together with the State record.
+    if (segment >= this.#replacing)
+      for (const one of this.#segments) if (one.number < this.#replacing) one.lastIndex = 0
     this.#removeNext()
   }
 
@@ -106,6 +118,7 @@ export class Retention {
     if (this.#segments.some(({ lastIndex }, i) => i < next && lastIndex > this.#through)) return
     this.#removing = true
     this.#segments.shift()
+    this.#options.onRemoval('begun')
     const { fs, dir } = this.#options
     fs.unlink(`${dir}/${segmentName(oldest.number)}`, (error) => {
       if (error !== null && error.code !== 'ENOENT') return this.#removed(error)
@@ -119,7 +132,8 @@ export class Retention {
     this.#onIdle?.()
     this.#onIdle = null
     if (this.#stopped) return
-    if (error !== null) this.#options.onFailure(error)
-    else this.#removeNext()
+    if (error !== null) return this.#options.onFailure(error)
+    this.#options.onRemoval('done')
+    this.#removeNext()
   }
 }

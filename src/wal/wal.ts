@@ -3,7 +3,7 @@
  * before it (group commit). There is one writer and one order. Any disk error is final: it is
  * reported once, and nothing completes afterwards. What completed before is durable.
  */
-import { assert } from '../base/assert.js'
+import { assert, present } from '../base/assert.js'
 import { EMPTY } from '../base/bytes.js'
 import type { Hasher } from '../base/sha256.js'
 import type { File, FileError, FileSystem } from './file-system.js'
@@ -20,6 +20,7 @@ import { Retention, type Segment } from './retention.js'
 import { type Identity, SEGMENT_HEADER_BYTES, saltOf } from './segment-header.js'
 import { capacityFor } from './segments.js'
 import { type Piece, SegmentWriter, type Write } from './writer.js'
+import type { WrittenSegment } from './written-segment.js'
 
 export interface WalOptions {
   readonly identity: Identity
@@ -54,6 +55,8 @@ export interface BatchInfo {
    * once or never.
    */
   readonly stateRecord: () => Uint8Array
+  /** The batch begins a segment, and all earlier ones are deleted once it is on disk. */
+  readonly replacesLog?: true | undefined
 }
 
 /** Where recovery found the end of the log. */
@@ -70,6 +73,7 @@ export interface Tail {
   /** Has the hash of the last segment up to `end`. */
   readonly hasher: Hasher
   readonly segments: readonly Segment[]
+  readonly written: readonly WrittenSegment[]
   /** The newest segment with an intact State record, or 0. */
   readonly stateIn: number
   readonly lastBatch: number
@@ -137,7 +141,12 @@ export class Wal {
     this.#shape = new Uint8Array(tail.shape)
     this.#durableBatch = tail.lastBatch
     this.#coveredBatch = tail.lastBatch
-    this.#retention = new Retention({ fs, dir, onFailure }, tail.segments, tail.stateIn)
+    const onRemoval = (stage: 'begun' | 'done'): void => {
+      const { written } = this.#writer
+      if (stage === 'done') written.shift()
+      else present(written[0]).isObsolete = true
+    }
+    this.#retention = new Retention({ fs, dir, onFailure, onRemoval }, tail.segments, tail.stateIn)
     const writing = { fs, dir, identity, segmentBytes, newHasher, onFailure }
     this.#writer = new SegmentWriter(writing, tail)
   }
@@ -160,9 +169,14 @@ export class Wal {
     return this.#durableBatch
   }
 
+  /** Returns the segments on disk, oldest first. */
+  written(): readonly WrittenSegment[] {
+    return this.#writer.written
+  }
+
   /** Copies a batch and queues it. */
   append(batch: number, payload: Uint8Array, about: BatchInfo): void {
-    const { lastIndex, shape, stateRecord } = about
+    const { lastIndex, shape, stateRecord, replacesLog = false } = about
     assert(batch > this.#appendedBatch, 'batches only grow')
     assert(payload.length <= RECORD_BYTES_MAX, 'a batch is larger than a record may be')
     assert(shape.length <= SHAPE_BYTES_MAX, 'a shape is larger than the protocol promised')
@@ -171,14 +185,18 @@ export class Wal {
     // The batch, its shape, a mark that may repeat the shape, and a seal.
     const shapeBytes = recordBytes(shape.length)
     const size = recordBytes(payload.length) + 2 * shapeBytes + EMPTY_RECORD_BYTES
-    if (!this.#opened || !this.#fits(size)) {
+    if (replacesLog || !this.#opened || !this.#fits(size)) {
       const state = stateRecord()
       assert(state.length <= RECORD_BYTES_MAX, 'a State record is larger than a record may be')
       const needed = recordBytes(state.length) + size
-      if (this.#opened || !this.#fits(needed)) this.#rotate(needed)
+      if (replacesLog || this.#opened || !this.#fits(needed)) this.#rotate(needed)
       this.#put('state', batch, this.#highestIndex, state)
       this.#retention.opens()
       this.#opened = true
+    }
+    if (replacesLog) {
+      this.#retention.replaces()
+      for (const segment of this.#writer.written) segment.isObsolete = true
     }
     this.#put('batch', batch, lastIndex, payload)
     this.#highestIndex = Math.max(this.#highestIndex, lastIndex)

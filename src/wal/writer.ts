@@ -7,7 +7,8 @@
 import type { Hasher } from '../base/sha256.js'
 import { type Done, type File, type FileError, type FileSystem, writeAll } from './file-system.js'
 import { FORMAT_VERSION, type Identity, SEGMENT_HEADER_BYTES } from './segment-header.js'
-import { adoptSpare, createSpare } from './segments.js'
+import { adoptSpare, createSpare, segmentName } from './segments.js'
+import { WrittenSegment } from './written-segment.js'
 
 export interface Piece {
   readonly type: 'bytes'
@@ -44,10 +45,14 @@ export interface WriterTail {
   readonly end: number
   /** Has the hash of the segment up to `end`. */
   readonly hasher: Hasher
+  /** All segments, oldest first. */
+  readonly written: readonly WrittenSegment[]
 }
 
 export class SegmentWriter {
   readonly counters: { syncs: number; bytes: number } = { syncs: 0, bytes: 0 }
+  /** The segments on disk, oldest first. The owner removes those that it has deleted. */
+  readonly written: WrittenSegment[]
   readonly #options: WriterOptions
   #file: File
   /** Number of the current segment. */
@@ -66,6 +71,7 @@ export class SegmentWriter {
   constructor(options: WriterOptions, tail: WriterTail) {
     this.#options = options
     this.#file = tail.file
+    this.written = [...tail.written]
     this.number = tail.number
     this.#end = tail.end
     this.#hasher = tail.hasher
@@ -83,6 +89,7 @@ export class SegmentWriter {
     this.counters.bytes += bytes.length
     const then = this.#then(() => {
       this.#end = write.at + bytes.length
+      this.written.at(-1)?.add(bytes)
       next()
     })
     writeAll(this.#file, write.at, bytes, then)
@@ -134,6 +141,10 @@ export class SegmentWriter {
             this.number = rotation.number
             this.#hasher = newHasher()
             this.#hasher.update(written)
+            const path = `${dir}/${segmentName(rotation.number)}`
+            this.written.push(
+              new WrittenSegment(path, rotation.number, rotation.capacity).add(written),
+            )
             this.#end = SEGMENT_HEADER_BYTES
             this.#prepareSpare()
             done()

@@ -265,6 +265,13 @@ export const BUGS: Bugs = {
     why: 'The checkpoint that is to replace a damaged file of pages lists that file again.',
     caughtBy: { mode: 'raft-etcd' },
   },
+  'log-never-verified': {
+    file: 'replica/log-scrubber.ts',
+    find: 'if (this.#queue.length === 0 && now >= dueAt.pass)',
+    replace: 'if (this.#queue.length < 0 && now >= dueAt.pass)',
+    why: 'A running node trusts its log, and one wrong bit loses the store of a lone node at its next start.',
+    caughtBy: { mode: 'raft' },
+  },
   'pbft-damaged-snapshot-kept': {
     file: 'consensus/pbft/snapshot.ts',
     find: '&& !s.diverged) takeSnapshot(s, out)',

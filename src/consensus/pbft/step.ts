@@ -14,6 +14,7 @@ import * as Ordering from './ordering.js'
 import { recordReport } from './reports.js'
 import * as Requests from './requests/forwarding.js'
 import { tickLockstep } from './requests/lockstep.js'
+import { onLogDamaged } from './rewrite.js'
 import { addVote } from './slot.js'
 import * as Snapshots from './snapshot.js'
 import { isReplica, type PbftOut, type State } from './state.js'
@@ -44,6 +45,8 @@ export function stepState(s: State, input: Input<Message>, out: PbftOut): void {
     case 'SnapshotFailed':
       if (input.unreadable === true) return Snapshots.replaceSnapshot(s, input.snapshot, out)
       return StateTransfer.onSnapshotFailed(s, input.snapshot, input.peer ?? null, out)
+    case 'LogDamaged':
+      return onLogDamaged(s, out)
     case 'TransferLeadership':
       // The target is ignored: the next view determines its primary.
       return ViewChanges.leaveAsPrimary(s, out)

@@ -15,6 +15,7 @@ import type { FetchEntries, FetchEntriesReply, Message } from './messages.js'
 import * as Proposals from './proposals.js'
 import * as Reads from './reads.js'
 import * as Repair from './repair.js'
+import { onLogDamaged } from './rewrite.js'
 import * as Snapshot from './snapshot.js'
 import {
   configurationOf,
@@ -51,6 +52,8 @@ export function stepState(s: State, input: Input<Message>, out: RaftOut): void {
       return Snapshot.onSnapshotReceived(s, input.from, input.snapshot, out)
     case 'SnapshotFailed':
       return Snapshot.onSnapshotFailed(s, input, out)
+    case 'LogDamaged':
+      return onLogDamaged(s, out)
     case 'TransferLeadership':
       return Transfer.onTransferLeadership(s, input, out)
     case 'ChangeMembers':

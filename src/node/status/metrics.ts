@@ -25,7 +25,7 @@ export function readMetrics(node: Node, tally: CallTally): void {
     backups: data.backups,
     peers: () => communicator.traffic().map((peer) => ({ ...peer, memberId: memberOf(peer.id) })),
     counters: () => node.status.counters(),
-    scrubber: () => node.replica.running?.scrubber,
+    scrubbers: () => node.replica.running ?? undefined,
     certificates: () =>
       node.tls.expiries().map((one) => ({ file: one.name, daysLeft: daysLeft(one) })),
   })

@@ -267,6 +267,11 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#complete({ type: 'SnapshotFailed', snapshot, unreadable: true })
   }
 
+  /** A segment of the log is damaged. */
+  logDamaged(): void {
+    this.#complete({ type: 'LogDamaged' })
+  }
+
   /** The core's status: the same object until the core gets another input. */
   get coreStatus(): CoreStatus {
     this.#coreStatus ??= this.#core.status()

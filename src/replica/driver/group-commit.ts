@@ -49,7 +49,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     return this.gate.emittedBatch - this.gate.durableBatch
   }
 
-  append({ batch, records, deferSync }: Effect<M, R> & { type: 'Persist' }): void {
+  append({ batch, records, deferSync, replacesLog }: Effect<M, R> & { type: 'Persist' }): void {
     const { core, protocol, ports, lastBatch } = this.#setup
     if (deferSync !== true) this.#urgentBatch = batch
     this.gate.emitted(batch)
@@ -58,6 +58,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     ports.wal.append(lastBatch + batch, bytes, {
       lastIndex: protocol.lastIndexOf(records),
       shape: core.shape(),
+      replacesLog,
       stateRecord: () => protocol.encodeRecords([core.stateRecord()]),
     })
     if (bytes.length > REUSED_BYTES_MAX) this.#batch = new Writer()

@@ -23,7 +23,7 @@ import type { Atlas } from '../atlas.js'
 import { check } from '../checkers/violation.js'
 import type { FaultKind } from '../faults.js'
 import type { World } from '../world.js'
-import { type Corruption, corrupt } from './corruption.js'
+import { type Corruption, corrupt, flipBits } from './corruption.js'
 import { FakeHasher } from './fake-hasher.js'
 import { MediumFaults } from './medium-faults.js'
 import { type DurableSegment, damageable, durableRecords } from './records.js'
@@ -186,6 +186,7 @@ export class SimDisk {
             done(batch)
           }),
         release: (through) => wal.release(through),
+        written: () => wal.written(),
         keepAll: () => wal.keepAll(),
         mark: (done) => wal.mark(done),
         close: (done) => wal.close(done),
@@ -263,6 +264,25 @@ export class SimDisk {
   rotFilesOf(snapshot: SnapshotFile | undefined, random: RandomState): string[] {
     const some = shuffled(random, this.filesOf(snapshot)).slice(0, pick(random, [1, 1, 2, 8]))
     return some.flatMap(({ path }) => rotFile(this.#fs, path, random) ?? [])
+  }
+
+  /** Damages any record of the log, also the last one. Returns its file, or null if there is none. */
+  rotLog(random: RandomState): string | null {
+    // A start does not need the seals.
+    const records = durableRecords(this.#segments(), this.#identity).filter(
+      ({ kind }) => kind !== 'seal',
+    )
+    if (records.length === 0) return null
+    const record = pick(random, records)
+    const how = pick(random, ['bits', 'bits', 'sector'] as const)
+    if (how === 'bits') flipBits(this.#fs, record, random)
+    else this.#fs.spoil(record.path, record.at, 1)
+    return record.path
+  }
+
+  /** Whether the file exists, or could return after a power loss. */
+  has(path: string): boolean {
+    return this.#fs.content(path) !== null || this.#fs.durableContent(path) !== null
   }
 
   /**

@@ -108,15 +108,19 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
   }
 
   /** Stops as a process does after a signal. Calls back when its files are closed. */
-  leave(done: () => void): void {
+  leave(done: () => void, scrubMs?: number): void {
     const { running } = this
     if (running === null) return done()
     const { swarm } = this.#host.context
-    running.replica.leave(swarm.electionTicks * swarm.tickMs, () => {
+    const electionMs = swarm.electionTicks * swarm.tickMs
+    const msMax = scrubMs ?? electionMs
+    const close = (): void => {
       this.#host.ticked()
       this.stop()
       closeStorage(running.storage, { graceMs: CLOSE_GRACE_MS, clock: this.#around.clock }, done)
-    })
+    }
+    const { replica } = running
+    replica.leave(electionMs, () => replica.scrub({ verifyMsMax: msMax, msMax }, close))
   }
 
   stop(): void {

@@ -194,13 +194,16 @@ export class SimNode<M extends { readonly type: string }, R, O, C extends Core<M
     this.#incarnation = null
   }
 
-  /** Stops the node gracefully: a leader first hands over, if that does not take longer than T. */
-  leave(): void {
+  /**
+   * Stops the node gracefully: a leader first hands over, if that does not take longer than T. Then it
+   * verifies its files, by default for as long.
+   */
+  leave(scrubMs?: number): void {
     if (this.#isLeaving) return
     this.#isLeaving = true
     const end = () => this.kill('process')
     if (this.#incarnation === null) end()
-    else this.#incarnation.leave(end)
+    else this.#incarnation.leave(end, scrubMs)
   }
 
   /** Whether the node is going to crash at a later effect or disk call, or is stopping. */

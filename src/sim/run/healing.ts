@@ -7,7 +7,7 @@ import type { Demands } from './options.js'
 import { type Phases, until } from './phases.js'
 import { drawQuorum } from './quorum.js'
 import { beIdle, followWriters, leaveBehind, type Recovering } from './recovery.js'
-import { healRottenFiles } from './rotting.js'
+import { healRottenFiles, healRottenLogs } from './rotting.js'
 
 /** Maximum number of rounds in which every client starts one more operation. */
 const ASK_ROUNDS_MAX = 8
@@ -126,6 +126,8 @@ export function* healRest<M extends { readonly type: string }, R, O, C extends C
   yield until(healMs, () => cluster.isEqual(following()), 'liveness: the frail follow')
   if (measuresRecovery) yield* beIdle(run)
   if (swarm.rotsAtEnd !== true || swarm.faultFree) return
+  yield* healRottenLogs(run)
+  yield* converge(run, new Set(cluster.sound), 'liveness: equal states after logs have rotted')
   yield* healRottenFiles(run)
   yield* converge(run, new Set(cluster.sound), 'liveness: equal states after files have rotted')
 }

@@ -1,6 +1,6 @@
 /**
- * The last phase of some runs: files of snapshots rot on all nodes at once, so that memory has the
- * only good copies. The nodes have to write them again, and then to start from them.
+ * The last phase of some runs: logs and files of snapshots rot on all nodes at once, so that memory has
+ * the only good copies. The nodes have to write them again, and then to start from them.
  */
 import { chance, nextInt } from '../../base/random.js'
 import type { Core } from '../../consensus/contract.js'
@@ -14,6 +14,46 @@ const SETTLE_MS = 500
 /** In half of the runs clients write meanwhile, so that snapshots are taken anyway. */
 const WRITES_MAX = 30
 const WRITE_MS = 40
+const LEAVE_CHANCE = 0.3
+
+/** Some nodes are stopped in good order at once. The others find the damage by themselves. */
+export function* healRottenLogs<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
+  seed,
+  world,
+  cluster,
+  workload,
+  healMs,
+}: Recovering<M, R, O, C>): Phases {
+  const random = streamOf(seed, STREAM.rot)
+  const sound = new Set(cluster.sound)
+  const nodes = cluster.nodes.filter(({ id }) => sound.has(id))
+  yield until(healMs, () => cluster.isUp(sound), 'liveness: all are up')
+  const rotten = nodes.flatMap((node) => {
+    const path = node.disk.rotLog(random)
+    if (path === null) return []
+    world.tell(() => `${node.id}: ${path} rots`)
+    if (chance(random, LEAVE_CHANCE)) node.leave(healMs)
+    return { node, path }
+  })
+  for (let left = chance(random, 0.5) ? nextInt(random, 1, WRITES_MAX) : 0; left > 0; left--) {
+    workload.write(healMs)
+    const end = world.now + WRITE_MS
+    yield until(healMs, () => world.now >= end, 'a pause')
+  }
+  const left = () =>
+    rotten.flatMap(({ node, path }) => (node.disk.has(path) ? `${node.id}: ${path}` : []))
+  yield until(
+    healMs,
+    () => left().length === 0,
+    () => `logs are written again: ${left()}`,
+    'rot',
+  )
+  yield until(healMs, () => nodes.every(({ armed }) => !armed), 'liveness: nodes stop')
+  // Requests may be under way, whose votes only the new logs have.
+  for (const node of nodes) if (node.alive) node.kill('power')
+  yield until(healMs, () => cluster.isUp(sound), 'liveness: all start from their new logs')
+  yield until(2 * healMs, () => workload.idle, 'liveness: all requests are answered')
+}
 
 export function* healRottenFiles<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
   seed,

@@ -11,7 +11,7 @@ import { helpOf } from './counters.js'
 import { type PeerNumbers, readCalls, readPeers } from './network.js'
 import { processMetrics } from './process.js'
 import { Register } from './register.js'
-import { readScrubber, type ScrubNumbers } from './scrubber.js'
+import { readScrubber, type Scrubbers } from './scrubber.js'
 import { type About, describe, hex, readOutcomes, readServer, type ServerView } from './server.js'
 import { readBackups, readStore, readWatch, type StoreNumbers } from './store.js'
 import { Times } from './times.js'
@@ -36,7 +36,7 @@ export interface MetricsView extends About {
   /** Counters of log, peers and signatures, by their names in `status`. */
   counters(): ReadonlyMap<string, number>
   /** Undefined while the node starts or stops. */
-  readonly scrubber?: () => ScrubNumbers | undefined
+  readonly scrubbers?: () => Scrubbers | undefined
 }
 
 export type PortName = 'client' | 'peer' | 'metrics'
@@ -159,7 +159,7 @@ export class Metrics {
       readWatch(to, view.etcd.watch, view.tally)
     }
     if (view.backups !== undefined) readBackups(to, view.backups)
-    if (view.scrubber !== undefined) readScrubber(to, view.scrubber)
+    if (view.scrubbers !== undefined) readScrubber(to, view.scrubbers)
     this.#counters = () => view.counters()
     to.gauge(
       'etcd_disk_wal_write_bytes_total',

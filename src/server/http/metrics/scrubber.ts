@@ -1,19 +1,37 @@
-/** Metrics of how the files of snapshots are verified and repaired. */
+/** Metrics of how the log and the files of snapshots are verified and repaired. */
+import type { LogScrubber } from '../../../replica/log-scrubber.js'
 import type { Scrubber } from '../../../replica/scrubber.js'
 import type { Register } from './register.js'
 
-export type ScrubNumbers = Pick<Scrubber, 'counts' | 'damagedFiles'>
+type Numbers = Pick<LogScrubber, 'counts' | 'damagedFiles'>
 
-export function readScrubber(to: Register, read: () => ScrubNumbers | undefined): void {
-  const counter = (name: string, count: keyof ScrubNumbers['counts'], help: string): void =>
-    to.counter(`quorate_scrub_${name}_total`, help, () => read()?.counts[count] ?? 0)
-  counter('bytes', 'bytes', 'Bytes of snapshots that were read again and verified.')
-  counter('passes', 'passes', 'Passes over the files of the newest snapshot.')
+export interface Scrubbers {
+  readonly scrubber: Pick<Scrubber, 'counts' | 'damagedFiles'>
+  readonly logScrubber: Numbers
+}
+
+export function readScrubber(to: Register, read: () => Scrubbers | undefined): void {
+  const sum = (of: (numbers: Numbers) => number) => (): number => {
+    const both = read()
+    return both === undefined ? 0 : of(both.scrubber) + of(both.logScrubber)
+  }
+  const counter = (name: string, count: keyof Numbers['counts'], help: string): void =>
+    to.counter(
+      `quorate_scrub_${name}_total`,
+      help,
+      sum(({ counts }) => counts[count]),
+    )
+  counter('bytes', 'bytes', 'Bytes of the log and of snapshots that were read again and verified.')
+  to.counter(
+    'quorate_scrub_passes_total',
+    'Passes over the files of the newest snapshot.',
+    () => read()?.scrubber.counts.passes ?? 0,
+  )
   counter('damaged_files', 'damaged', 'Files that were found changed, unreadable or missing.')
-  counter('repaired_files', 'repaired', 'Damaged files that a new snapshot has replaced.')
+  counter('repaired_files', 'repaired', 'Damaged files that were replaced from memory.')
   to.gauge(
     'quorate_scrub_unrepaired_files',
     'Damaged files that a start would need now.',
-    () => read()?.damagedFiles ?? 0,
+    sum(({ damagedFiles }) => damagedFiles),
   )
 }

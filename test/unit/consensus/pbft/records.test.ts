@@ -78,3 +78,40 @@ it('the remaining part of a log restores the same replica as the whole', { tags:
   expect(released).toBeGreaterThan(20 * SEEDS)
   expect(views).toBeGreaterThan(SEEDS)
 })
+
+it('a log that is written again restores the same replica as the whole', { tags: 'slow' }, () => {
+  let prepared = 0
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const random = seededRandom(seed)
+    const cluster = new PbftCluster(4)
+    const logs = cluster.replicas.map((replica) => new Segments(replica, random))
+    for (let i = 0; i < 10; i++) {
+      live(cluster, random, logs)
+      for (const [n, { id, core }] of cluster.replicas.entries()) {
+        const [effect] = core.step({ type: 'LogDamaged' })
+        if (effect?.type !== 'Persist') throw new Error(`${id} writes no log`)
+        const written = pbft.encodeRecords([core.stateRecord(), ...effect.records])
+        const [again, all] = [pbft.decodeRecords(written)!, logs[n]!.whole].map((records) => {
+          const { slots, ...rest } = picture(
+            cluster,
+            id,
+            pbft.decodeRecords(pbft.encodeRecords(records))!,
+          )
+          // Only votes of this view are repeated, and of a stable index only the proof is needed.
+          const needed = slots.map((slot) =>
+            slot.index <= rest.stable.index
+              ? slot.committed
+              : { ...slot, preparedIn: slot.preparedIn === rest.view },
+          )
+          prepared += slots.filter(
+            (slot) => slot.prepared !== null && slot.committed === null,
+          ).length
+          return { ...rest, needed }
+        })
+        if (!isDeepStrictEqual(again, all))
+          expect(again, `seed ${seed}, step ${i}, ${id}`).toEqual(all)
+      }
+    }
+  }
+  expect(prepared).toBeGreaterThan(0)
+})

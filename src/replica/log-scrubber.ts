@@ -1,0 +1,135 @@
+/**
+ * Verifies the segments of a replica's log again and again, as scrubber.ts does for its snapshot. A
+ * small store has no other copy on disk for months. For a damaged segment it has the core write the
+ * log again from memory, and the old segments are deleted.
+ */
+import type { FileError, FileSystem } from '../wal/file-system.js'
+import { WAL_CORRUPT, type WrittenSegment } from '../wal/written-segment.js'
+import { SCRUB_LIMITS, type ScrubLimits } from './scrubber.js'
+import type { Surroundings } from './surroundings.js'
+
+interface LogScrubberSetup extends Surroundings {
+  readonly disk: FileSystem
+  readonly limits?: ScrubLimits | undefined
+  segments(): readonly WrittenSegment[]
+  /** Requests a new log. It is repeated until there is one. */
+  replace(): void
+}
+
+/** A segment in a pass, which ends with what it had when the pass began. */
+interface Queued {
+  readonly segment: WrittenSegment
+  readonly end: number
+  /** Offset of its next part. */
+  at: number
+  /** A second failure in a row counts as damage. */
+  hasFailed: boolean
+}
+
+export class LogScrubber {
+  /** Bytes verified, and segments that were found damaged and were deleted. */
+  readonly counts = { bytes: 0, damaged: 0, repaired: 0 }
+  readonly #setup: LogScrubberSetup
+  readonly #limits: ScrubLimits
+  readonly #damaged = new Set<WrittenSegment>()
+  /** What is left of this pass. */
+  #queue: Queued[] = []
+  /** When the next part, pass and request to the core are due. */
+  readonly #dueAt = { part: 0, pass: 0, request: 0 }
+  #hurries = false
+  #isBusy = false
+  #stopped = false
+
+  constructor(setup: LogScrubberSetup) {
+    this.#setup = setup
+    this.#limits = setup.limits ?? SCRUB_LIMITS
+    // The start has just read the log.
+    this.#dueAt.pass = setup.clock.now() + this.#limits.passMs
+  }
+
+  /** Number of damaged segments that a start would read now. */
+  get damagedFiles(): number {
+    return this.#damaged.size
+  }
+
+  get isVerifying(): boolean {
+    return this.#queue.length > 0
+  }
+
+  /** Begins a pass without pauses. */
+  hurry(): void {
+    this.#hurries = true
+    this.#beginPass(this.#setup.clock.now())
+  }
+
+  /** Does what is due. To be called at each tick. */
+  advance(): void {
+    if (this.#stopped) return
+    const now = this.#setup.clock.now()
+    const dueAt = this.#dueAt
+    if (this.#damaged.size > 0) this.#repair(now)
+    if (this.#isBusy) return
+    if (this.#queue.length === 0 && now >= dueAt.pass) this.#beginPass(now)
+    while (this.#queue[0]?.segment.isObsolete === true) this.#queue.shift()
+    const [next] = this.#queue
+    if (next === undefined) return
+    if (this.#hurries || next.hasFailed || now >= dueAt.part) this.#verifyPart(next, now)
+  }
+
+  stop(): void {
+    this.#stopped = true
+  }
+
+  #beginPass(now: number): void {
+    this.#dueAt.pass = now + this.#limits.passMs
+    this.#queue = this.#setup
+      .segments()
+      .map((segment) => ({ segment, end: segment.end, at: 0, hasFailed: false }))
+  }
+
+  #verifyPart(next: Queued, now: number): void {
+    this.#isBusy = true
+    this.#dueAt.part = now + this.#limits.partMs
+    next.segment.verifyPart(this.#setup.disk, next.at, (error, bytes) => {
+      if (this.#stopped) return
+      this.#isBusy = false
+      const isFinal = error !== null && next.hasFailed
+      if (isFinal) this.#failed(next.segment, error)
+      next.hasFailed = error !== null
+      next.at += bytes ?? 0
+      this.counts.bytes += bytes ?? 0
+      // Another pass may have begun meanwhile.
+      if (isFinal || next.at >= next.end) this.#queue = this.#queue.filter((one) => one !== next)
+      this.advance()
+    })
+  }
+
+  #failed(segment: WrittenSegment, { code, message }: FileError): void {
+    const { log } = this.#setup
+    const about = { code, file: segment.path }
+    // It may have been deleted while it was read.
+    if (segment.isObsolete || this.#damaged.has(segment)) return
+    if (code !== WAL_CORRUPT) return log.warn(about, `cannot verify a file: ${message}`)
+    this.#damaged.add(segment)
+    this.counts.damaged++
+    log.error(
+      about,
+      `${message}; writing the log again from memory. Keep this node running until that is done, and check the disk`,
+    )
+  }
+
+  #repair(now: number): void {
+    const { log, events } = this.#setup
+    for (const segment of this.#damaged) {
+      if (this.#setup.segments().includes(segment)) continue
+      this.#damaged.delete(segment)
+      this.counts.repaired++
+      events.note({ rule: 'recovery', event: 'log-replaced' })
+      log.warn({ file: segment.path }, 'the damaged segment of the log is replaced')
+    }
+    if (now < this.#dueAt.request || [...this.#damaged].every(({ isObsolete }) => isObsolete))
+      return
+    this.#dueAt.request = now + this.#limits.partMs
+    this.#setup.replace()
+  }
+}
