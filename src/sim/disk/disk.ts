@@ -266,23 +266,24 @@ export class SimDisk {
     return some.flatMap(({ path }) => rotFile(this.#fs, path, random) ?? [])
   }
 
-  /** Damages any record of the log, also the last one. Returns its file, or null if there is none. */
-  rotLog(random: RandomState): string | null {
+  /** Damages any record of the log, also the last one. Returns null if there is none. */
+  rotLog(random: RandomState): { readonly path: string; remains(): boolean } | null {
+    const fs = this.#fs
+    const all = durableRecords(this.#segments(), this.#identity)
     // A start does not need the seals.
-    const records = durableRecords(this.#segments(), this.#identity).filter(
-      ({ kind }) => kind !== 'seal',
-    )
+    const records = all.filter(({ kind }) => kind !== 'seal')
     if (records.length === 0) return null
     const record = pick(random, records)
-    const how = pick(random, ['bits', 'bits', 'sector'] as const)
-    if (how === 'bits') flipBits(this.#fs, record, random)
-    else this.#fs.spoil(record.path, record.at, 1)
-    return record.path
-  }
-
-  /** Whether the file exists, or could return after a power loss. */
-  has(path: string): boolean {
-    return this.#fs.content(path) !== null || this.#fs.durableContent(path) !== null
+    const { path } = record
+    if (pick(random, ['bits', 'bits', 'sector']) === 'bits') {
+      flipBits(fs, record, random)
+      // A deleted file returns after a power loss, until its directory is synced.
+      return { path, remains: () => fs.durableContent(path) !== null }
+    }
+    fs.spoil(path, record.at, 1)
+    // The next record may be written to the same sector, which mends it.
+    const isMended = () => fs.content(path) !== null && !fs.isSpoiled(path)
+    return { path, remains: () => !isMended() && fs.durableContent(path) !== null }
   }
 
   /**

@@ -29,19 +29,18 @@ export function* healRottenLogs<M extends { readonly type: string }, R, O, C ext
   const nodes = cluster.nodes.filter(({ id }) => sound.has(id))
   yield until(healMs, () => cluster.isUp(sound), 'liveness: all are up')
   const rotten = nodes.flatMap((node) => {
-    const path = node.disk.rotLog(random)
-    if (path === null) return []
-    world.tell(() => `${node.id}: ${path} rots`)
+    const damage = node.disk.rotLog(random)
+    if (damage === null) return []
+    world.tell(() => `${node.id}: ${damage.path} rots`)
     if (chance(random, LEAVE_CHANCE)) node.leave(healMs)
-    return { node, path }
+    return { id: node.id, ...damage }
   })
   for (let left = chance(random, 0.5) ? nextInt(random, 1, WRITES_MAX) : 0; left > 0; left--) {
     workload.write(healMs)
     const end = world.now + WRITE_MS
     yield until(healMs, () => world.now >= end, 'a pause')
   }
-  const left = () =>
-    rotten.flatMap(({ node, path }) => (node.disk.has(path) ? `${node.id}: ${path}` : []))
+  const left = () => rotten.flatMap(({ id, path, remains }) => (remains() ? `${id}: ${path}` : []))
   yield until(
     healMs,
     () => left().length === 0,
