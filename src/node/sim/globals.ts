@@ -21,6 +21,8 @@ export function replaceGlobals(runtime: Runtime, random: RandomState): () => voi
     replace(performance, { now: () => runtime.current.now }),
     replace(promises, { setTimeout: sleep, setImmediate: nextTurn }),
     replace(crypto, entropyOf(random)),
+    // A node's status has it, and so do the bytes on the network.
+    replace(process, { pid: 1 }),
     // Capturing stacks takes a twentieth of a run. Its replay has them.
     replace(Error, runtime.world.tracing ? {} : { stackTraceLimit: 0 }),
     replace(Math, { random: () => nextUint32(random) / 2 ** 32 }),
