@@ -1,5 +1,5 @@
-// `node scripts/chart.mjs [--check]`: writes the chart's alerts from docs/metrics.md, and the plain manifest from the
-// chart. With `--check` it writes nothing, and fails if one of them is outdated. It needs helm.
+// `node scripts/chart.mjs [--check]`: writes the plain manifest from the chart. With `--check` it writes nothing, and
+// fails if the manifest is outdated. It needs helm.
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { onPath } from './on-path.mjs'
@@ -16,11 +16,6 @@ const HEADER = `# Written by \`node scripts/chart.mjs\` from ${CHART}.
 #
 # A cluster that runs from the manifest of 0.3.0 takes other steps: see docs/helm.md.
 `
-
-function alerts() {
-  const [, rules] = /^```yaml\n(groups:.*?)^```/ms.exec(readFileSync('docs/metrics.md', 'utf8'))
-  return `# Written by \`node scripts/chart.mjs\` from docs/metrics.md.\n${rules}`
-}
 
 function manifest() {
   const args = ['template', 'quorate', CHART, '--set', 'hooks=false,clusterSecret=quorate-cluster']
@@ -39,5 +34,4 @@ if (onPath('helm') === undefined) {
   console.error('helm is not installed: https://helm.sh/docs/intro/install')
   process.exit(1)
 }
-write(`${CHART}/alerts.yaml`, alerts())
 write('deploy/kubernetes.yaml', manifest())

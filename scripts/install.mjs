@@ -15,6 +15,7 @@ const PROOFS = {
   nftables: 'nft',
   'nghttp2-client': 'h2load',
   postgresql: 'pg_ctlcluster',
+  prometheus: 'promtool',
   'python3-etcd': '/usr/lib/python3/dist-packages/etcd/__init__.py',
   systemd: 'systemctl',
 }

@@ -2,6 +2,7 @@
 //   npm run test:chaos -- [--for 10m] [--seed N] [--only NAME]
 //   npm run test:soak -- [--for 2h] [--seed N]
 //   npm run test:browser -- [FILES...]                  CHROMIUM names a browser that is not on the PATH
+//   npm run test:troubles -- [FILES...]                 needs root on Linux, for small disks and a dead DNS
 //   npm run test:interop -- [FILES...] [--etcd-suite]   the flag adds etcd's own end-to-end tests
 //   npm run test:take-over -- [--seed FIRST] [--seeds 30]
 import { spawnSync } from 'node:child_process'
@@ -34,6 +35,10 @@ switch (suite) {
     }
     vitest(args)
     break
+  case 'troubles':
+    install('prometheus', 'etcd-client')
+    vitest(args)
+    break
   case 'interop': {
     const filters = args.filter((one) => one !== '--etcd-suite')
     install('etcd-client', 'etcd-server', 'iproute2', 'jq', 'strace')
@@ -61,7 +66,7 @@ switch (suite) {
     break
   }
   default:
-    usage('expected chaos, soak, browser, interop or take-over')
+    usage('expected chaos, soak, browser, troubles, interop or take-over')
 }
 
 /** Hands the duration and the seed to the tests as variables. Returns the filters for Vitest. */

@@ -2,13 +2,14 @@
 
 import { messageOf } from '../base/error-code.js'
 import type { Client } from '../client/client.js'
-import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
+import type { DiagnoseResponse, StatusResponse } from '../gen/quorate/v1/quorate.js'
 import { CliError, EXIT, whenUnreachable } from './errors.js'
 import { type ClientFlags, endpointsOf } from './session.js'
 
 export type Seen =
   | { readonly endpoint: string; readonly status: StatusResponse }
-  | { readonly endpoint: string; readonly error: string }
+  /** `diagnosed`: what it says without a login, if it was asked that. */
+  | { readonly endpoint: string; readonly error: string; readonly diagnosed?: DiagnoseResponse }
 
 export interface Answered {
   readonly endpoint: string
@@ -39,12 +40,30 @@ export function answered(seen: readonly Seen[]): Answered[] {
 
 /** The error if no node has answered. It has the reason of each. */
 export function silence(seen: readonly Seen[]): CliError {
-  const why = seen.map((one) => {
-    const error = 'error' in one ? one.error : ''
-    return error.startsWith(one.endpoint) ? error : `${one.endpoint}: ${error}`
-  })
-  const reasons = why.join(', ')
-  return new CliError(EXIT.unavailable, `no node answers: ${reasons}; ${whenUnreachable(reasons)}`)
+  const { cause, next } = whySilent(seen)
+  const isRunning = seen.some((one) => 'error' in one && (one.diagnosed?.problems ?? []).length > 0)
+  const text = isRunning
+    ? `no node reports its status: ${cause}`
+    : `no node answers: ${cause}; ${next}`
+  return new CliError(EXIT.unavailable, text)
+}
+
+export function whySilent(seen: readonly Seen[]): {
+  readonly cause: string
+  readonly next: string
+} {
+  const reasons = seen.flatMap((one) => ('error' in one ? `${one.endpoint}: ${reasonOf(one)}` : []))
+  const cause = reasons.join(', ')
+  return { cause, next: whenUnreachable(cause) }
+}
+
+/** Why a node has not reported its status, in a few words and without its address. */
+export function reasonOf(one: Exclude<Seen, Answered>): string {
+  const { endpoint, error, diagnosed } = one
+  const [problem] = diagnosed?.problems ?? []
+  if (problem !== undefined)
+    return problem.kind === 'no-quorum' ? 'runs, but a login needs a quorum' : 'waits to join'
+  return error.startsWith(`${endpoint}: `) ? error.slice(endpoint.length + 2) : error
 }
 
 /** Returns the leader of the highest term that a node reports. */

@@ -106,8 +106,13 @@ export function whenUnreachable(reasons: string): string {
   if (/node is (starting|stopping)/.test(reasons)) return 'try again in a moment'
   if (/replicas agreed/.test(reasons))
     return 'check with quorate status how many replicas answer, and try again'
-  if (/connection refused/.test(reasons))
+  if (LOGIN_FAILED.test(reasons)) return 'check --user and its password'
+  // Only `quorate dev` puts a node on that port, and the default endpoints have it.
+  if (/127\.0\.0\.1:2399: connection refused/.test(reasons))
     return 'is the cluster running? start one with quorate dev, or set --endpoints'
+  if (/connection refused/.test(reasons))
+    return 'is the cluster running? start its nodes and read their logs, or check --endpoints'
+  if (/no such host|DNS/.test(reasons)) return 'check the names in --endpoints, and DNS'
   if (/unknown method/.test(reasons)) return NAME_CLIENT_PORT
   if (/not speak TLS/.test(reasons))
     return 'write http:// before nodes without TLS; is this the client port?'

@@ -175,6 +175,7 @@ function compose(
       ...(values['force-new-cluster'] === true ? { forcesNewCluster: true } : {}),
       clusterToken: pbft?.token ?? settingOf(values, 'initial-cluster-token'),
       stateCheckMs: settingOf(values, 'corrupt-check-time'),
+      backupMaxAgeMs: settingOf(values, 'backup-max-age'),
       enableFaultInjection: values['enable-fault-injection'] ?? false,
       ...tls,
       dashboard: settingOf(values, 'dashboard'),

@@ -20,6 +20,7 @@ import {
 import { DEFAULT_LOG, parseRotation } from './log/settings.js'
 import { parseAdvertised, parseInitialCluster, parseListenUrl } from './parse/urls.js'
 import {
+  backupAge,
   checkTime,
   choice,
   cipherSuites,
@@ -517,6 +518,14 @@ export const SETTINGS = {
     help: 'Raft: time between comparisons of the states of all members; 0: never',
     default: STATE_CHECK_MS,
     page: 'members.md#a-member-with-another-state',
+  },
+  'backup-max-age': {
+    read: backupAge,
+    argument: 'duration',
+    option: 'backupMaxAgeMs',
+    help: 'warn if no backup was saved for so long, such as 26h; 0: never',
+    default: 0,
+    page: 'backups.md#failed-and-missing-backups',
   },
   'recorder-bytes': {
     read: whole(0, RECORDER_BYTES_MAX, 'bytes'),

@@ -15,7 +15,11 @@ import type {
 import type { KeyValue } from '../gen/etcd/api/mvccpb/kv.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import type { StoredIncident } from '../gen/quorate/v1/incidents.js'
-import { Consistency, type StatusResponse } from '../gen/quorate/v1/quorate.js'
+import {
+  Consistency,
+  type DiagnoseResponse,
+  type StatusResponse,
+} from '../gen/quorate/v1/quorate.js'
 import { decodeAnswer } from '../machine/answers.js'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import type { UnaryMethod } from '../rpc/types.js'
@@ -35,6 +39,7 @@ import { markOf } from './key-value-mark.js'
 import * as kv from './kv.js'
 import {
   CAPTURE_INCIDENT,
+  DIAGNOSE,
   GET_FAULTS,
   LIST_INCIDENTS,
   QUERY,
@@ -224,6 +229,14 @@ export class Client {
   /** Returns a node's report about itself. */
   status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
     return this.#ask(endpoint, STATUS, {}, options)
+  }
+
+  /**
+   * Returns why the node at `endpoint` has no quorum or is in no cluster, if so. Unlike `status` it
+   * needs no login, which such a node cannot give.
+   */
+  diagnose(endpoint: string, options: CallTimeout = {}): Promise<DiagnoseResponse> {
+    return this.#ask(endpoint, DIAGNOSE, {}, options)
   }
 
   /** Returns the incidents that the node at `endpoint` has written, newest first. */

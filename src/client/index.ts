@@ -2,7 +2,7 @@
 export { type ErrorKind, isQuorateError, type QuorateError } from '../base/error-kind.js'
 export type { KeyValue } from '../gen/etcd/api/mvccpb/kv.js'
 export type { TargetFaults } from '../gen/quorate/v1/faults.js'
-export type { StatusResponse } from '../gen/quorate/v1/quorate.js'
+export type { DiagnoseResponse, Problem, StatusResponse } from '../gen/quorate/v1/quorate.js'
 export { type CallTimeout, Client, type ReadOptions } from './client.js'
 export { Connections, type ConnectionsOptions } from './connections.js'
 export type { ClientEvents } from './diagnostics.js'

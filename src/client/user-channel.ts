@@ -2,6 +2,7 @@
 import type { CallOptions, Channel, UnaryMethod } from '../rpc/types.js'
 import type { Login } from './etcd/login.js'
 import { AUTHENTICATE } from './etcd/methods.js'
+import { DIAGNOSE } from './methods.js'
 
 /** For unary calls only. `login` may be shared by the channels to all members of a cluster. */
 export function asUser(channel: Channel, login: Login): Channel {
@@ -15,15 +16,17 @@ export function asUser(channel: Channel, login: Login): Channel {
     },
     connected: (timeoutMs) => channel.connected(timeoutMs),
     unary: <Req, Res>(method: UnaryMethod<Req, Res>, request: Req, options: CallOptions = {}) =>
-      login.call(
-        {
-          endpoint: channel.endpoint,
-          authenticate: async (user) =>
-            (await channel.unary(AUTHENTICATE, { ...user }, options)).token,
-        },
-        (token) =>
-          channel.unary(method, request, token === null ? options : withToken(options, token)),
-      ),
+      method.path === DIAGNOSE.path
+        ? channel.unary(method, request, options)
+        : login.call(
+            {
+              endpoint: channel.endpoint,
+              authenticate: async (user) =>
+                (await channel.unary(AUTHENTICATE, { ...user }, options)).token,
+            },
+            (token) =>
+              channel.unary(method, request, token === null ? options : withToken(options, token)),
+          ),
     stream: (method, options) => channel.stream(method, options),
     close: () => channel.close(),
   }

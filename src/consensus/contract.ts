@@ -163,7 +163,7 @@ export interface Holding {
 }
 
 /** Why a leader that could go on hands over without being asked to. */
-export type HandOverReason = 'priority' | 'slow-disk' | 'slow-event-loop'
+export type HandOverReason = 'priority' | 'slow-disk' | 'slow-event-loop' | 'full-disk'
 
 export type Input<M> =
   | Tick

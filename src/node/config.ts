@@ -130,6 +130,8 @@ export interface NodeConfig {
    * Interval between two comparisons of the members' states; 0 for none. Default: STATE_CHECK_MS.
    */
   readonly stateCheckMs?: number
+  /** The node warns if no member has saved a backup for so long. Absent or 0: it never does. */
+  readonly backupMaxAgeMs?: number
   readonly http: HttpCallers
   readonly dashboard: DashboardMode
   /** TLS for the client and metrics ports. */

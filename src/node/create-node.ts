@@ -5,6 +5,7 @@ import type { EtcdClient } from '../client/etcd/client.js'
 import { identityOf, identityProblem } from '../machine/identity.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { NodeError } from '../replica/errors.js'
+import { warningOf } from '../replica/problems.js'
 import type { EmbeddedNode, QuorateNodeStatus } from './embedded/api.js'
 import { backupOf } from './embedded/backup.js'
 import { commandsOf } from './embedded/commands.js'
@@ -46,10 +47,8 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
   node.status.notices.isEmbedded = true
   let isHeard = log !== undefined
   node.closed.catch((error: Error) => isHeard || reportFailure(node, error))
-  if (log === undefined) {
-    node.status.onWarning = (warning) => warnProgram(log, `${config.name}: ${warning}`)
-    for (const warning of node.status.warnings.values()) node.status.onWarning(warning)
-  }
+  if (log === undefined)
+    node.status.problems.follow((warning) => warnProgram(log, `${config.name}: ${warning}`))
   const closing = new AbortController()
   setMaxListeners(0, closing.signal)
   const end = (): void => closing.abort()
@@ -114,7 +113,7 @@ function statusOf({ replica, protocol, members, status }: Node): QuorateNodeStat
     },
     formed: core !== undefined,
     machineVersion: members.machines.version,
-    warnings: [...status.warnings.values()],
+    warnings: status.problems.list().map(warningOf),
   }
   // Otherwise `console.log` prints "[Getter]" in place of the hash.
   return Object.defineProperty(result, inspect.custom, { value: () => ({ ...result }) })

@@ -92,6 +92,8 @@ export interface NodeOptions {
   readonly signal?: AbortSignal
   /** Time between two comparisons of the members' states; 0: never. Default: a minute. */
   readonly stateCheckMs?: number
+  /** The node warns if no member has saved a backup for so long. Default 0: it never does. */
+  readonly backupMaxAgeMs?: number
   /** What the web page at the client port permits. Default: read. */
   readonly dashboard?: 'off' | 'read' | 'write'
   /** The host names and origins from which HTTP requests are accepted. */
@@ -198,6 +200,7 @@ export function toConfig(options: NodeOptions): NodeConfig {
     users: { ...DEFAULT_USERS, bcryptCost: options.users?.bcryptCost ?? DEFAULT_USERS.bcryptCost },
     ...(options.stateCheckMs === undefined ? {} : { stateCheckMs: options.stateCheckMs }),
     timing,
+    backupMaxAgeMs: options.backupMaxAgeMs ?? 0,
     leaderPriority: priorityOf(options),
     limits: withDefaults(DEFAULT_LIMITS, options.limits),
   }

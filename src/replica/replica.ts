@@ -4,7 +4,7 @@
  * `formLog` for a new cluster, `recover`, then this class. `stop` and `closeStorage` end it.
  */
 import { principalOf } from '../consensus/auth.js'
-import type { DiskNeeds, Note, Request } from '../consensus/contract.js'
+import type { DiskNeeds, HandOverReason, Note, Request } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
 import { voteResult } from '../consensus/quorum.js'
 import { UNORDERED_ANSWER_BYTES_MAX, UNORDERED_QUERY_BYTES_MAX } from '../consensus/request-size.js'
@@ -202,17 +202,19 @@ export class Replica<M extends { readonly type: string }, R> {
 
   /**
    * Hands leadership to the connected voter with the longest log, which can take over soonest, and
-   * returns it. Null if this node does not lead or no voter is connected. With PBFT the next view
-   * determines the primary.
+   * returns it. Null if this node does not lead or no fit voter is connected. With PBFT the next
+   * view determines the primary.
    */
-  handOver(): NodeId | null {
+  handOver(reason?: HandOverReason, isFit: (id: NodeId) => boolean = () => true): NodeId | null {
     const { role, leader, matchIndex, configuration } = this.driver.coreStatus
     if (role !== 'leader' && role !== 'primary') return null
     const { peers } = this.#setup
-    const connected = configuration.voters.filter((id) => id !== leader && peers.connected(id))
+    const connected = configuration.voters.filter(
+      (id) => id !== leader && peers.connected(id) && isFit(id),
+    )
     const matchOf = (id: NodeId) => matchIndex.get(id) ?? 0
     const [successor = null] = connected.sort((a, b) => matchOf(b) - matchOf(a))
-    if (successor !== null) this.driver.transferLeadership(successor)
+    if (successor !== null) this.driver.transferLeadership(successor, reason)
     return successor
   }
 

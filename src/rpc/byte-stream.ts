@@ -18,6 +18,8 @@ export interface ByteStream {
   readonly certificate: X509Certificate | null
   /** It was dialled, and the other machine has not answered yet. */
   readonly isConnecting: boolean
+  /** The address of its host name is not known yet. Absent: it is. */
+  readonly isResolving?: boolean
   /** A write is pending. Write again after `onDrain`. */
   readonly isBlocked: boolean
   readonly isClosed: boolean

@@ -27,6 +27,12 @@ const HEADER_BYTES_MAX = 64 * 1024
 const DIAL_MS_MAX = 20_000
 const PING_BYTES = 8
 
+/** Why there is no connection. */
+export const REFUSED = 'connection refused'
+export const NO_CONNECTION = 'no connection in time'
+export const NO_SUCH_HOST = 'no such host'
+export const NO_DNS_ANSWER = 'DNS does not answer'
+
 /** Called once, with the connection or the reason why there is none. */
 export type OnLink = (session: Session | RpcError) => void
 
@@ -130,7 +136,8 @@ export class Link {
     })
     this.#dialled = stream
     stream.holdProcess(this.#users > 0)
-    const giveUp = () => stream.destroy(new Error('no connection in time'))
+    const giveUp = () =>
+      stream.destroy(new Error(stream.isResolving === true ? NO_DNS_ANSWER : NO_CONNECTION))
     const timer = setTimeout(giveUp, DIAL_MS_MAX)
     const connecting = setTimeout(
       // Events that came while this process stood still are handled first.
@@ -231,9 +238,9 @@ export function closedError(): RpcError {
 function whyNot(cause: Error | null, isShaken: boolean): RpcError {
   const code = cause !== null && 'code' in cause ? String(cause.code) : ''
   const known: Readonly<Record<string, string>> = {
-    ECONNREFUSED: 'connection refused',
-    ENOTFOUND: 'no such host',
-    EAI_AGAIN: 'no such host',
+    ECONNREFUSED: REFUSED,
+    ENOTFOUND: NO_SUCH_HOST,
+    EAI_AGAIN: NO_DNS_ANSWER,
   }
   if (cause instanceof Http2Error)
     return new RpcError(Code.UNAVAILABLE, 'it does not speak gRPC (HTTP/2)', {}, 'unsent')

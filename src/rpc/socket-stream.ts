@@ -1,7 +1,7 @@
 /** The byte stream of a process: a socket of Node, with or without TLS. */
 import type { X509Certificate } from 'node:crypto'
 import { writeSync } from 'node:fs'
-import { connect, type Socket } from 'node:net'
+import { connect, isIP, type Socket } from 'node:net'
 import type { ByteStream, StreamClock, Target } from './byte-stream.js'
 import { certificateOf } from './tls/acceptor.js'
 import { connectTls } from './tls/dial.js'
@@ -32,8 +32,16 @@ export function dialSocket({ authority, path, tls }: Target, onOpen: () => void)
   const host = authority.slice(0, at).replace(/^\[(.*)\]$/, '$1')
   const port = Number(authority.slice(at + 1))
   const to = path === undefined ? { host, port } : { path }
-  if (tls === null) return new SocketStream(connect({ ...to, noDelay: true }, onOpen))
-  return new SocketStream(connectTls(host, path ?? port, tls).once('secureConnect', onOpen))
+  const socket =
+    tls === null
+      ? connect({ ...to, noDelay: true }, onOpen)
+      : connectTls(host, path ?? port, tls).once('secureConnect', onOpen)
+  const stream = new SocketStream(socket)
+  stream.isResolving = path === undefined && isIP(host) === 0
+  socket.once('lookup', () => {
+    stream.isResolving = false
+  })
+  return stream
 }
 
 /** Returns `address:port`. A port for both IP versions reports IPv4 addresses with a prefix. */
@@ -45,6 +53,7 @@ export function remoteOf({ remoteAddress, remotePort }: Socket): string {
 export class SocketStream implements ByteStream {
   readonly clock: StreamClock = CLOCK
   isBlocked = false
+  isResolving = false
   drains = 0
   readonly #socket: Socket
   readonly #isTls: boolean

@@ -104,3 +104,6 @@ export function toCode(code: number): Code {
 export function callerDisconnected(): RpcError {
   return new RpcError(Code.CANCELLED, 'the caller has disconnected')
 }
+
+/** A header of etcd's Snapshot call: the client will send ReportBackup when it has ended. */
+export const REPORTS_BACKUP = 'quorate-reports-backup'

@@ -107,6 +107,8 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     submitCommands: { ...RIGHTS, isSigned: true },
     query: RIGHTS,
     status: { needs: 'user', isSigned: true },
+    diagnose: OPEN,
+    reportBackup: ROOT,
     transferLeadership: ROOT,
     replaceMember: CHANGES_MEMBERS,
     setJoinToken: ROOT,

@@ -66,6 +66,7 @@ export function quorateRoutes(
       }),
     ),
     unary(quorate.status, () => node.status.report()),
+    unary(quorate.diagnose, () => node.status.diagnose()),
     unary(quorate.transferLeadership, (request) => transferLeadership(node, request)),
     unary(quorate.replaceMember, (request, context) => replaceMember(node, request, context)),
     unary(quorate.setJoinToken, (request, context) => setJoinToken(node, request, context)),

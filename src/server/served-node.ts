@@ -5,7 +5,7 @@ import type { Features } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
 import type { ChangeOutcome } from '../consensus/member-change.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
-import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
+import type { DiagnoseResponse, StatusResponse } from '../gen/quorate/v1/quorate.js'
 import type { ReadDone, SubmitDone } from '../replica/driver/outcomes.js'
 import type { MemberCalls } from './etcd/member-changes.js'
 import type { SignedSubmissions } from './signed-submissions.js'
@@ -24,6 +24,7 @@ export interface ServedNode {
     /** Returns why the node does not serve stale reads and watches from its own state yet, or null. */
     catchingUp(): string | null
     report(): StatusResponse
+    diagnose(): DiagnoseResponse
   }
 }
 

@@ -144,7 +144,7 @@ for (const [values, reason] of [
 ])
   test(`refuses ${JSON.stringify(values)}`, () => assert.throws(() => render(values), reason))
 
-test('the manifest, the alerts and the versions are current', () => {
+test('the manifest and the versions are current', () => {
   run(process.execPath, ['scripts/chart.mjs', '--check'])
   const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
   const chart = parse(readFileSync(`${CHART}/Chart.yaml`, 'utf8'))
@@ -189,8 +189,9 @@ test("the backups outlive the release and the deletion of the members' claims", 
 test('alerts select only this release, and miss backups only if they are scheduled', () => {
   const rulesOf = (values) => find(render(values), 'PrometheusRule').spec.groups[0].rules
   const all = rulesOf(VARIANTS['cert-manager'])
-  for (const { expr } of all) {
-    assert.match(expr, /\{job="shop\/q"\}/)
+  for (const { expr, labels } of all) {
+    assert.match(labels.severity, /^(critical|warning)$/)
+    assert.match(expr, /\{job="shop\/q"[,}]/)
     assert.doesNotMatch(expr, /\b(etcd|quorate|grpc|process)_\w+\b(?!\{job)|\}\{/)
   }
   assert.deepEqual(

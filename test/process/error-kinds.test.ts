@@ -12,7 +12,6 @@ import {
   NodeError,
   SubmitError,
 } from '../../src/index.js'
-import { Status } from '../../src/node/status/status.js'
 import { openTables, table } from '../../src/tables/index.js'
 import { embedded, PATIENT, POLL } from './support/embedded-nodes.js'
 
@@ -67,7 +66,9 @@ it('wrong arguments, locked data and a closed node have kinds, and keep their cl
 
 it('without a quorum only a write may have had an effect, and the messages are plain', async () => {
   const { start, peers } = await embedded(4, 'pbft', true)
-  const nodes = await Promise.all(Object.keys(peers).map((name) => start(name)))
+  // Once the replica has left its view, it refuses a write for want of a leader instead.
+  const timing = { electionTimeoutMs: 50_000 }
+  const nodes = await Promise.all(Object.keys(peers).map((name) => start(name, { timing })))
   const [node, ...others] = nodes as [EmbeddedNode, ...EmbeddedNode[]]
   const put = encodePut(putRequest('k', 'v', {}))
   await node.submit(put, PATIENT)
@@ -102,14 +103,13 @@ it('a node without a leader says so, until it is closed', async () => {
 
 it('a node without a name warns under its default name', async () => {
   const printed = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  const { warn } = Status.prototype
-  vi.spyOn(Status.prototype, 'warn').mockImplementation(function (this: Status, subject) {
-    warn.call(this, subject, 'trouble')
-  })
   onTestFinished(() => void vi.restoreAllMocks())
-  const node = await createNode({ dataDir: join((await embedded(1)).root, 'sole') })
+  const node = await createNode({
+    dataDir: join((await embedded(1)).root, 'sole'),
+    backupMaxAgeMs: 1,
+  })
   onTestFinished(() => node.close())
-  await expect.poll(() => printed.mock.calls[0]?.[0], POLL).toBe('createNode: n1: trouble')
+  await expect.poll(() => printed.mock.calls[0]?.[0], POLL).toMatch(/^createNode: n1: a backup/)
 })
 
 it('the exit code of a NodeError gives its kind', () => {

@@ -6,8 +6,6 @@ import { post } from './api.js'
 import { CHANGED } from './faults.js'
 import { certificateDays, isAlive, isHeard, leaderOf, trailsOf } from './verdict.js'
 
-const CERTIFICATE_DAYS_MIN = 30
-
 export function Nodes({ cluster }: { cluster: ClusterAnswer }) {
   const isPbft = cluster.nodes.some(({ status }) => status?.protocol === 'pbft')
   const numbers = [
@@ -51,6 +49,7 @@ function Row({ node, cluster }: { node: NodeReport; cluster: ClusterAnswer }) {
   const { name, endpoint, status, ageMs } = node
   const heard = isHeard(node)
   const days = certificateDays(node, Date.now())
+  const endsSoon = status?.diagnosis?.problems.some(({ kind }) => kind === 'certificate-ends')
   const trails = trailsOf(node, cluster)
   const sync = status?.diskSyncUs
   return (
@@ -81,9 +80,7 @@ function Row({ node, cluster }: { node: NodeReport; cluster: ClusterAnswer }) {
         ) : days === null ? (
           <span class="muted">none</span>
         ) : (
-          <Badge tone={days < CERTIFICATE_DAYS_MIN ? 'warn' : 'plain'}>
-            {days < 0 ? 'expired' : `${days} days`}
-          </Badge>
+          <Badge tone={endsSoon ? 'warn' : 'plain'}>{days < 0 ? 'expired' : `${days} days`}</Badge>
         )}
       </td>
     </tr>

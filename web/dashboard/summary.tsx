@@ -23,11 +23,11 @@ export function Problems({ problems }: { problems: readonly Problem[] }) {
   return (
     <Panel title="What to do">
       <ul class="problems">
-        {problems.map(({ tone, text, advice, command }) => (
+        {problems.map(({ tone, text, cause, advice, command }) => (
           <li key={text}>
             <Badge tone={tone}>{tone === 'bad' ? 'problem' : 'notice'}</Badge>
             <div>
-              <strong>{text}</strong> {advice}
+              <strong>{text}</strong> {cause} {advice}
               {command !== undefined && <pre class="command">{command}</pre>}
             </div>
           </li>

@@ -1,10 +1,15 @@
 /** What the reports of the nodes come to: who takes part, whether there is a quorum, and what an operator should do. */
 import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
+import {
+  isProblemKind,
+  mergeProblems,
+  PROBLEM_KINDS,
+  problemsIn,
+  type SharedProblem,
+} from '../../src/replica/problems.js'
 
 /** An older report says nothing of now. */
 export const STALE_MS = 2_000
-/** Entries that a node may trail by without being a problem. */
-const TRAILS_MAX = 1_000
 const DAY_MS = 86_400_000
 
 export type LinkState = 'up' | 'slow' | 'cut' | 'down' | 'unknown'
@@ -12,6 +17,8 @@ export type LinkState = 'up' | 'slow' | 'cut' | 'down' | 'unknown'
 export interface Problem {
   readonly tone: 'warn' | 'bad'
   readonly text: string
+  /** Absent: the text has it. */
+  readonly cause?: string
   /** What to do about it. */
   readonly advice: string
   /** To be typed into a shell; absent: there is none. */
@@ -59,14 +66,23 @@ export function leaderOf(cluster: ClusterAnswer): { id: string; term: number } |
   return { id: newest.leader, term: newest.term }
 }
 
+/** The nodes judge themselves. The page adds only what it sees sooner, or what no single node can see. */
 export function judge(cluster: ClusterAnswer): Verdict {
+  const reported = reportedIn(cluster)
+  const isExplained = ({ name }: NodeReport) =>
+    reported.some(({ kind, member }) => kind === 'peer-unreachable' && member === name)
+  const unexplained = cluster.nodes.filter((node) => !isExplained(node))
+  const ofNodes = [
+    ...reported.map(shown),
+    ...unexplained.flatMap((node) => silenceOf(node, cluster)),
+  ]
   const own = cluster.nodes.find(({ id }) => id === cluster.self)?.status
   if (own === undefined || own === null || !own.formed)
     return {
       tone: 'warn',
       title: 'Starting',
       text: 'The cluster forms as soon as all of its first members have met.',
-      problems: cluster.nodes.flatMap((node) => problemsOf(node, cluster)),
+      problems: ofNodes,
     }
   const leader = leaderOf(cluster)
   const voters = cluster.nodes.filter(({ id }) => own.configuration?.voters.includes(id))
@@ -76,11 +92,11 @@ export function judge(cluster: ClusterAnswer): Verdict {
     : Math.floor(voters.length / 2) + 1
   const suspects = suspectsOf(cluster)
   const gaps = gapsOf(cluster)
+  const newGaps = gapsOf({ ...cluster, nodes: unexplained })
   const problems = [
-    ...cluster.nodes.flatMap((node) => problemsOf(node, cluster)),
-    ...(gaps.length === 0 ? [] : [disconnection(gaps)]),
-    ...divergence(cluster),
-    ...suspects.map((id) => suspicionOf(nameOf(cluster, id))),
+    ...ofNodes,
+    ...(newGaps.length === 0 ? [] : [disconnection(newGaps)]),
+    ...(reported.some(({ kind }) => kind === 'corrupt') ? [] : divergence(cluster)),
   ].toSorted((a, b) => Number(b.tone === 'bad') - Number(a.tone === 'bad'))
   const part = `${present.length} of ${count(voters.length, isPbft(cluster) ? 'replica' : 'node')} take part`
   if (present.length < needed) {
@@ -96,6 +112,12 @@ export function judge(cluster: ClusterAnswer): Verdict {
   const name = nameOf(cluster, leader?.id ?? '')
   if (leader === null)
     return { tone: 'bad', title: 'No leader', text: `${part}; an election is under way.`, problems }
+  // With a quorum among the others, one node without it is no outage. Nor is a faulty replica.
+  const worst = reported.find(({ kind }) => kind !== 'no-quorum' && kind !== 'faulty-replica')
+  if (worst?.severity === 'critical') {
+    const title = isProblemKind(worst.kind) ? PROBLEM_KINDS[worst.kind].title : 'Problem'
+    return { tone: 'bad', title, text: `${sentence(worst)} ${part}.`, problems }
+  }
   const faulty = present.filter(({ id }) => suspects.includes(id)).length
   const spare = present.length - needed - faulty
   // Those that are left may not be connected to each other.
@@ -113,6 +135,33 @@ export function judge(cluster: ClusterAnswer): Verdict {
     text: `${leads} ${leader.term}. ${part}. ${voters.length === 1 ? 'A single node tolerates no failure' : more}.`,
     problems,
   }
+}
+
+function reportedIn({ nodes }: ClusterAnswer): SharedProblem[] {
+  return mergeProblems(
+    nodes.flatMap((node) =>
+      node.status !== null && isHeard(node)
+        ? { name: node.name, problems: problemsIn(node.status) }
+        : [],
+    ),
+  )
+}
+
+function shown(problem: SharedProblem): Problem {
+  const { severity, cause, next, seenBy } = problem
+  const seen = `Seen by ${seenBy.join(', ')}.`
+  return {
+    tone: severity === 'critical' ? 'bad' : 'warn',
+    text: sentence(problem),
+    ...(cause === '' ? {} : { cause: `Cause: ${cause}.` }),
+    advice: next === '' ? seen : `Next: ${next}. ${seen}`,
+  }
+}
+
+/** The name of a member keeps its spelling. */
+function sentence({ what, member }: SharedProblem): string {
+  const isName = member !== '' && what.startsWith(`${member} `)
+  return `${isName ? what : what.charAt(0).toUpperCase() + what.slice(1)}.`
 }
 
 /** Pairs of running nodes, by name, of which one does not reach the other. */
@@ -138,15 +187,6 @@ function disconnection(gaps: readonly string[]): Problem {
 function suspectsOf({ nodes }: ClusterAnswer): string[] {
   const all = nodes.flatMap(({ status }) => status?.pbft?.suspicions ?? [])
   return [...new Set(all.map(({ replica }) => replica))]
-}
-
-function suspicionOf(name: string): Problem {
-  return {
-    tone: 'bad',
-    text: `${name} is faulty: it contradicted itself.`,
-    advice:
-      'Stop it, and find out who had its key. Both signed statements are under Contradictions.',
-  }
 }
 
 function takesPart(
@@ -177,7 +217,8 @@ function isOpen(state: LinkState): boolean {
   return state !== 'cut' && state !== 'down'
 }
 
-function problemsOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
+/** Returns a problem if the node does not report. */
+function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
   const { name, status, endpoint, problem } = node
   if (!isAlive(node, cluster)) {
     const cause = node.isLate ? 'does not answer' : 'is down'
@@ -203,35 +244,7 @@ function problemsOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
         command: `quorate status --endpoints ${endpoint}`,
       },
     ]
-  const found: Problem[] = status.warnings.map((warning) => ({
-    ...{ tone: 'warn', text: `${name}: ${warning}.` },
-    advice: 'docs/tls.md says how to renew certificates and to require proof of members.',
-  }))
-  const trails = trailsOf(node, cluster)
-  if (trails !== null && trails > TRAILS_MAX)
-    found.push({
-      ...{ tone: 'warn', text: `${name} trails by ${trails.toLocaleString('en')} entries.` },
-      advice: 'It catches up by itself, unless its disk or its network is too slow.',
-    })
-  const quota = status.quotaBytes ?? 0
-  if (quota > 0 && (status.storeBytes ?? 0) > 0.9 * quota)
-    found.push({
-      ...{ tone: 'bad', text: `${name}: the store is nearly full.` },
-      advice: 'Writes are refused above the quota. Forget old revisions, or raise it:',
-      command: 'quorate compaction REVISION',
-    })
-  if (status.pbft?.mute === true)
-    found.push({
-      ...{ tone: 'bad', text: `${name} lost what it had promised, and signs nothing.` },
-      advice:
-        'Its disk lost data that was synced. It counts as faulty: docs/pbft.md, Disk and restart.',
-    })
-  if (status.pbft?.diverged === true)
-    found.push({
-      ...{ tone: 'bad', text: `${name} has another state than the others agreed on.` },
-      advice: 'It fetches theirs by itself and executes nothing until then.',
-    })
-  return found
+  return []
 }
 
 /** Nodes that have applied the same entries have the same data. */

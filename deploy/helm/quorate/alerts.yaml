@@ -1,35 +1,216 @@
-# Written by `node scripts/chart.mjs` from docs/metrics.md.
+# Alerts for Prometheus, for a scrape job named `quorate`. docs/something-is-wrong.md says what to do about each.
 groups:
   - name: quorate
     rules:
+      # The problems that nodes find themselves. `quorate status` shows the same ones, with their causes.
+      - alert: QuorateCorrupt
+        expr: quorate_problem{kind="corrupt"} == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} reports that the members may hold different data'
+          description: >-
+            While the alarm CORRUPT is active, every write is refused. `quorate status` names the cause. See
+            docs/something-is-wrong.md#corrupt
+      # Gateways and releases before 0.5.0 have only etcd's metric.
+      - alert: QuorateNoLeader
+        expr: |-
+          max without (kind) (quorate_problem{kind="no-quorum"}) == 1
+          or (etcd_server_has_leader == 0 unless ignoring (kind) quorate_problem)
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has no leader or no quorum'
+          description: >-
+            It serves no writes and no linearizable reads. `quorate status` says which members it lacks, and why. See
+            docs/something-is-wrong.md#no-quorum
+      - alert: QuorateDiskFull
+        expr: quorate_problem{kind="disk-full"} == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} is full'
+          description: >-
+            Free space on it, but delete nothing in the data directory. See docs/something-is-wrong.md#disk-full
+      - alert: QuorateStoreFull
+        expr: quorate_problem{kind="store-full"} == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} refuses writes that need space'
+          description: >-
+            The alarm NOSPACE is active, for the quota, the memory or a disk. `quorate status` names the cause. See
+            docs/something-is-wrong.md#store-full
+      - alert: QuorateStoreOpen
+        expr: quorate_problem{kind="store-open"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Every client of {{ $labels.instance }} can read and write all keys'
+          description: >-
+            A password for root is configured, but users are off. Give your clients their logins, and run `quorate
+            auth enable`. See docs/something-is-wrong.md#store-open
+      - alert: QuorateFaultyReplica
+        expr: quorate_problem{kind="faulty-replica"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} knows of a faulty replica'
+          description: >-
+            `quorate status` names it. Stop it, and replace it. See docs/something-is-wrong.md#faulty-replica
+      - alert: QuorateFileNotRepaired
+        expr: quorate_problem{kind="file-damaged"} == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has a damaged file that it would need at its next start'
+          description: >-
+            Save a backup before the node stops, and check its disk. See docs/something-is-wrong.md#file-damaged
+      - alert: QuorateNotJoined
+        expr: quorate_problem{kind="not-joined"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} reports a member that has not joined the cluster'
+          description: >-
+            `quorate status` names the cause. See docs/something-is-wrong.md#not-joined
+      - alert: QuoratePeerUnreachable
+        expr: quorate_problem{kind="peer-unreachable"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot reach another member'
+          description: >-
+            `quorate status` names the member and the cause, such as a closed port, DNS or a certificate. See
+            docs/something-is-wrong.md#peer-unreachable
+      - alert: QuorateMemberBehind
+        expr: quorate_problem{kind="member-behind"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A follower of {{ $labels.instance }} does not catch up'
+          description: >-
+            `quorate status` names it. See docs/something-is-wrong.md#member-behind
+      - alert: QuorateStoreAlmostFull
+        expr: quorate_problem{kind="store-almost-full"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The store of {{ $labels.instance }} is almost full'
+          description: >-
+            Delete keys and compact, or raise the quota. See docs/something-is-wrong.md#store-almost-full
+      - alert: QuorateBackupFailed
+        expr: quorate_problem{kind="backup-failed"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} reports that the last backup has failed'
+          description: >-
+            `quorate status` names the cause. See docs/something-is-wrong.md#backup-failed
+      - alert: QuorateBackupOverdue
+        expr: quorate_problem{kind="backup-overdue"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} knows of no backup within --backup-max-age'
+          description: >-
+            Check the schedule, and run its command by hand. See docs/something-is-wrong.md#backup-overdue
+      - alert: QuorateCertificateEnds
+        expr: quorate_problem{kind="certificate-ends"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A certificate of {{ $labels.instance }} expires soon, or has expired'
+          description: >-
+            `quorate status` names the file. Renew it. See docs/something-is-wrong.md#certificate-ends
+      - alert: QuorateOtherCluster
+        expr: quorate_problem{kind="other-cluster"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The peers of {{ $labels.instance }} belong to another cluster'
+          description: >-
+            Its data directory may have writes that they lack. See docs/something-is-wrong.md#other-cluster
+      - alert: QuorateOtherMachine
+        expr: quorate_problem{kind="other-machine"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has a peer that runs another state machine'
+          description: >-
+            Run the same program on all members. See docs/something-is-wrong.md#other-machine
+      - alert: QuorateProofOptional
+        expr: quorate_problem{kind="proof-optional"} == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} accepts members without the secret'
+          description: >-
+            Remove --peer-auth=optional once all members have it. See docs/something-is-wrong.md#proof-optional
+
+      # What only Prometheus can see: nodes that are gone, and trends.
+      - alert: QuorateClusterDown
+        expr: absent(up{job="quorate"} == 1)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No node of the cluster answers'
+          description: >-
+            All nodes are down, or Prometheus finds none. Start them; their logs say why they have ended. See
+            docs/something-is-wrong.md#no-answer
       - alert: QuorateNodeDown
         expr: up{job="quorate"} == 0
-        for: 1m
-      - alert: QuorateNoLeader
-        expr: etcd_server_has_leader == 0
-        for: 30s
-      - alert: QuorateLeaderChanges           # over PBFT one change in ten minutes is normal
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} does not answer'
+          description: >-
+            Start it; its log says why it has ended. See docs/something-is-wrong.md#no-answer
+      - alert: QuorateNoBackup
+        expr: |-
+          absent_over_time((0 < quorate_last_backup_age_seconds < 3600)[25h:5m])
+          and on () count(count_over_time(quorate_build_info[1d] offset 26h))
+        labels: { severity: warning }
+        annotations:
+          summary: 'No backup was saved for 26 hours'
+          description: >-
+            Check the schedule, and run its command by hand. See docs/something-is-wrong.md#backup-overdue
+      - alert: QuorateLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total[15m]) > 4
-      - alert: QuorateStoreAlmostFull
-        expr: etcd_mvcc_db_total_size_in_use_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8
-        for: 5m
-      - alert: QuorateSlowDisk                # the 99th percentile of a sync
+        for: 20m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} sees the leader change again and again'
+          description: >-
+            `quorate incident save` says why. See docs/something-is-wrong.md#trends
+      - alert: QuorateSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.1
-        for: 5m
-      - alert: QuorateDiskDamagesFiles        # the node repairs them; check the disk
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} is slow'
+          description: >-
+            One sync of its log in a hundred takes over 0.1 s. See docs/something-is-wrong.md#trends
+      - alert: QuorateDiskDamagesFiles
         expr: increase(quorate_scrub_damaged_files_total[1h]) > 0
-      - alert: QuorateFileNotRepaired         # save a backup before the node stops; is the disk full?
-        expr: quorate_scrub_unrepaired_files > 0
-        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} has damaged a file'
+          description: >-
+            The node repairs such files. Check the disk. See docs/something-is-wrong.md#trends
       - alert: QuorateFailedRequests
         expr: rate(etcd_server_proposals_failed_total[5m]) > 1
-        for: 5m
-      - alert: QuorateConnectionsRejected     # the log says what to raise
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Writes to {{ $labels.instance }} fail'
+          description: >-
+            They are refused or time out. Run `quorate status`, and check the load. See
+            docs/something-is-wrong.md#trends
+      - alert: QuorateConnectionsRejected
         expr: increase(quorate_connections_rejected_total[5m]) > 0
-      - alert: QuoratePeerUnreachable
-        expr: etcd_network_active_peers == 0
-        for: 5m
-      - alert: QuorateNoBackup                # none was saved for 26 hours
-        expr: absent_over_time((0 < quorate_last_backup_age_seconds < 3600)[25h:5m])
-      - alert: QuorateCertificateEnds
-        expr: quorate_certificate_days_left < 30
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} rejects connections'
+          description: >-
+            A port has its maximum. The log says what to raise. See docs/something-is-wrong.md#trends

@@ -46,6 +46,8 @@ backup:
   # In the format of cron, such as '0 3 * * *'. Default: no backups.
   schedule: ''
   keep: 7
+  # With a schedule, the members warn if no backup was saved for so long.
+  maxAge: 26h
   # Default: the chart creates the claim NAME-backups, and never deletes it.
   existingClaim: ''
   size: 20Gi

@@ -3,10 +3,10 @@
  * command exits with 1 if one fails.
  */
 
+import { bytesText } from '../../base/bytes-text.js'
 import { messageOf } from '../../base/error-code.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { complain, EXIT, lineOf } from '../errors.js'
-import { bytesText } from '../format/bytes.js'
 import { headerLines } from '../format/etcd/fields.js'
 import { headerFields } from '../format/etcd/json.js'
 import { type Field, filled, GAP, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'

@@ -1,7 +1,8 @@
 /** `snapshot save`: writes a backup to a file, into a folder, or to stdout. */
 import { resolve, sep } from 'node:path'
+import { present } from '../../base/assert.js'
 import type { ClientError } from '../../client/errors.js'
-import type { EtcdClient } from '../../client/etcd/client.js'
+import { EtcdClient } from '../../client/etcd/client.js'
 import { isFolder, saveInFolder } from '../../node/restore/backup-folder.js'
 import { checked, writeBackup } from '../../node/restore/write-backup.js'
 import { CliError, complain, EXIT, exitCodeOf, lineOf, usageError } from '../errors.js'
@@ -11,31 +12,60 @@ import { type ClientFlags, endpointsOf, withEtcd } from '../session.js'
 /** Throws ClientError if the next endpoint may be asked. */
 type Save = (client: EtcdClient, endpoint: string) => Promise<void>
 
-export async function save(
-  path: string,
-  flags: ClientFlags & { readonly keep?: number },
-): Promise<void> {
-  const saveFrom = saverFor(path, flags.keep)
+type SaveFlags = ClientFlags & { readonly keep?: number }
+
+const REPORTED = { reports: true }
+
+export async function save(path: string, flags: SaveFlags): Promise<void> {
+  if (path === '-' && process.stdout.isTTY)
+    throw usageError('stdout is a terminal: redirect it, or name a file')
   await withEtcd(flags, async (client) => {
-    const endpoints = endpointsOf(flags)
-    for (const [i, endpoint] of endpoints.entries()) {
-      try {
-        return await saveFrom(client, endpoint)
-      } catch (error) {
-        if (i === endpoints.length - 1 || !isClientError(error)) throw error
-        complain(`${lineOf(error)}; asking ${endpoints[i + 1]}`)
-      }
-    }
+    const source = await saveFromAny(client, path, flags).catch(async (error: unknown) => {
+      await report(client, flags, { error: lineOf(error) })
+      throw error
+    })
+    await report(client, flags, { source })
   })
+}
+
+/** Returns the endpoint that has given the backup. */
+async function saveFromAny(client: EtcdClient, path: string, flags: SaveFlags): Promise<string> {
+  const saveFrom = saverFor(path, flags.keep)
+  const endpoints = endpointsOf(flags)
+  for (let i = 0; ; i++) {
+    const endpoint = present(endpoints[i])
+    try {
+      await saveFrom(client, endpoint)
+      return endpoint
+    } catch (error) {
+      if (i === endpoints.length - 1 || !isClientError(error)) throw error
+      complain(`${lineOf(error)}; asking ${endpoints[i + 1]}`)
+    }
+  }
+}
+
+/**
+ * A member cannot see whether what it has sent was saved. All endpoints are told, since any may be
+ * down. That changes no exit code: etcd and earlier releases do not know the call.
+ */
+async function report(
+  client: EtcdClient,
+  flags: SaveFlags,
+  { error = '', source }: { readonly error?: string; readonly source?: string },
+): Promise<void> {
+  const options = { timeoutMs: Math.min(flags.commandTimeout, flags.dialTimeout) }
+  await Promise.allSettled(
+    endpointsOf(flags).map((endpoint) =>
+      EtcdClient.reportBackup(client, endpoint, { error, isSource: endpoint === source }, options),
+    ),
+  )
 }
 
 function saverFor(path: string, keep: number | undefined): Save {
   if (path !== '-' && isFolder(path)) return toFolder(path, keep)
   if (keep !== undefined) throw usageError(`--keep needs a folder, and there is none at ${path}`)
   if (path.endsWith('/') || path.endsWith(sep)) throw usageError(`there is no folder ${path}`)
-  if (path !== '-') return toFile(path)
-  if (process.stdout.isTTY) throw usageError('stdout is a terminal: redirect it, or name a file')
-  return toStdout
+  return path === '-' ? toStdout : toFile(path)
 }
 
 function toFolder(folder: string, keep: number | undefined): Save {
@@ -47,14 +77,14 @@ function toFolder(folder: string, keep: number | undefined): Save {
       throw error
     })
     const options = { keep, warn: complain }
-    const file = await saveInFolder(folder, endpoint, client.snapshot(endpoint), options)
+    const file = await saveInFolder(folder, endpoint, client.snapshot(endpoint, REPORTED), options)
     print(`Snapshot saved at ${file}`)
   }
 }
 
 function toFile(file: string): Save {
   return async (client, endpoint) => {
-    await writeBackup(resolve(file), endpoint, client.snapshot(endpoint))
+    await writeBackup(resolve(file), endpoint, client.snapshot(endpoint, REPORTED))
     await warnWithoutLeader(client, endpoint)
     print(`Snapshot saved at ${file}`)
   }
@@ -67,7 +97,7 @@ async function toStdout(client: EtcdClient, endpoint: string): Promise<void> {
   })
   let hasBegun = false
   try {
-    for await (const piece of checked(client.snapshot(endpoint), endpoint)) {
+    for await (const piece of checked(client.snapshot(endpoint, REPORTED), endpoint)) {
       hasBegun = true
       const failure = await new Promise((done) => process.stdout.write(piece, done))
       if (failure) throw new CliError(EXIT.disk, `stdout cannot be written: ${lineOf(failure)}`)

@@ -1,10 +1,11 @@
 /** `snapshot status`: verifies a backup of Quorate with any machine, or of etcd. */
+
+import { bytesText } from '../../base/bytes-text.js'
 import { type BackupFile, BoltReader } from '../../machine/backup/bolt-reader.js'
 import { importMachine } from '../../machine/backup/own-machine.js'
 import { summaryOf } from '../../machine/backup/summary.js'
 import { openBackup, refused } from '../../node/restore/backup-file.js'
 import { backupAt } from '../../node/restore/backup-folder.js'
-import { bytesText } from '../format/bytes.js'
 import { type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
 import { note, print } from '../output.js'
 

@@ -1,7 +1,9 @@
 /** `status`. */
-import { answered, lookAround, silence } from '../cluster-view.js'
+import type { Client } from '../../client/client.js'
+import { answered, lookAround, type Seen, silence, whySilent } from '../cluster-view.js'
 import { EXIT } from '../errors.js'
-import { statusJson, statusTable, unseenLines, warningLines } from '../format/status.js'
+import { noAnswer, printProblems, problemsSeen } from '../format/problems.js'
+import { statusJson, statusTable, unseenLines } from '../format/status.js'
 import { epochLines, suspicionLines } from '../format/status-pbft.js'
 import { printTable } from '../format/table.js'
 import { print, printJson } from '../output.js'
@@ -9,18 +11,61 @@ import { type ClientFlags, withClient } from '../session.js'
 
 interface StatusFlags extends ClientFlags {
   readonly json?: boolean
+  readonly cluster?: boolean
+  /** The lowest severity that fails the command. Absent: none does. */
+  readonly check?: string
 }
 
-/** Throws CliError if no node answers. */
+/** Throws CliError if no node reports its status. */
 export async function status(flags: StatusFlags): Promise<number> {
-  const seen = await withClient(flags, (client) => lookAround(client, flags))
+  const seen = await withClient(flags, async (client) => {
+    const given = await lookAndDiagnose(client, flags)
+    const others = flags.cluster === true ? otherEndpoints(given) : []
+    if (others.length === 0) return given
+    return [...given, ...(await lookAndDiagnose(client, { ...flags, endpoints: others.join() }))]
+  })
+  const problems = problemsSeen(seen)
+  const isSilent = answered(seen).length === 0
   if (flags.json === true) printJson(statusJson(seen))
   else {
+    const { cause, next } = whySilent(seen)
+    printProblems(isSilent && problems.length === 0 ? [noAnswer(cause, next)] : problems)
     const { head, rows } = statusTable(seen)
     printTable(head, rows)
-    const notes = [epochLines, suspicionLines, unseenLines, warningLines]
+    const notes = [epochLines, suspicionLines, unseenLines]
     for (const line of notes.flatMap((linesOf) => linesOf(seen))) print(line)
   }
-  if (answered(seen).length > 0) return EXIT.ok
-  throw silence(seen)
+  if (isSilent) throw silence(seen)
+  const fails = problems.some(
+    ({ severity }) => flags.check === 'warning' || flags.check === severity,
+  )
+  return fails ? EXIT.generic : EXIT.ok
+}
+
+/**
+ * A node without a quorum cannot log a user in, and one that waits to join has no status. Both say
+ * why without a login.
+ */
+async function lookAndDiagnose(client: Client, flags: ClientFlags): Promise<Seen[]> {
+  const timeoutMs = Math.min(flags.commandTimeout, flags.dialTimeout)
+  const seen = await lookAround(client, flags)
+  return await Promise.all(
+    seen.map(async (one) => {
+      if ('status' in one) return one
+      const diagnosed = await client.diagnose(one.endpoint, { timeoutMs }).catch(() => undefined)
+      return diagnosed === undefined ? one : { ...one, diagnosed }
+    }),
+  )
+}
+
+/** Returns the client endpoints of the members that have not answered, unless they were asked. */
+function otherEndpoints(seen: readonly Seen[]): string[] {
+  const all = answered(seen)
+  const plain = (endpoint: string) => endpoint.replace(/^https?:\/\//, '')
+  const others = all
+    .flatMap(({ status }) => status.peers)
+    .filter(({ name }) => !all.some(({ status }) => status.name === name))
+    .flatMap(({ clientEndpoint }) => clientEndpoint ?? [])
+    .filter((endpoint) => !seen.some((one) => plain(one.endpoint) === plain(endpoint)))
+  return [...new Set(others)]
 }

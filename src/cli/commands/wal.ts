@@ -1,6 +1,7 @@
 /** `wal dump` and `wal verify`. They change nothing. */
+
+import { bytesText } from '../../base/bytes-text.js'
 import { CliError, EXIT } from '../errors.js'
-import { bytesText } from '../format/bytes.js'
 import { note, print, printJson } from '../output.js'
 import { type VerifiedSnapshots, verifySnapshots } from '../wal-view/snapshot-view.js'
 import {

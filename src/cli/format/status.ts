@@ -1,4 +1,6 @@
 /** `status`, as a table and as JSON. */
+
+import { bytesText } from '../../base/bytes-text.js'
 import { EVERY_PEER } from '../../consensus/fault-injection/link.js'
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
 import {
@@ -7,9 +9,10 @@ import {
   leaderOf,
   MemberNames,
   membersOf,
+  reasonOf,
   type Seen,
 } from '../cluster-view.js'
-import { bytesText } from './bytes.js'
+import { problemsOf } from './problems.js'
 import {
   honestProgress,
   PBFT_STATUS_HEAD,
@@ -31,7 +34,8 @@ export interface StatusRow {
 export function statusJson(seen: readonly Seen[]): StatusRow[] {
   const lagOf = lagIn(seen)
   return seen.map((one) => {
-    if ('error' in one) return { name: null, endpoint: one.endpoint, error: one.error }
+    const problems = problemsOf(one)
+    if ('error' in one) return { name: null, endpoint: one.endpoint, error: one.error, problems }
     const { status } = one
     const number = status.protocol === 'pbft' ? { view: status.term } : { term: status.term }
     return {
@@ -62,6 +66,7 @@ export function statusJson(seen: readonly Seen[]): StatusRow[] {
       uptimeMs: status.uptimeMs,
       faultInjection: status.faultInjection,
       warnings: status.warnings,
+      problems,
       ...(status.machine && { machine: status.machine }),
       counters: Object.fromEntries(status.counters.map(({ name, value }) => [name, value])),
     }
@@ -120,15 +125,7 @@ function faultText(one: TargetFaults): string {
   return `${named}: ${parts.length === 0 ? 'none' : parts.join(', ')}`
 }
 
-/** Returns a line `n1: ...` for each warning. */
-export function warningLines(seen: readonly Seen[]): string[] {
-  const names = new MemberNames(seen)
-  return answered(seen).flatMap(({ status }) =>
-    status.warnings.map((warning) => `${names.of(status.name)}: ${warning}`),
-  )
-}
-
-/** Returns a line for each member that none of the endpoints is, as far as they answered. */
+/** Returns a line for each member that has not reported, with what the others know of it. */
 export function unseenLines(seen: readonly Seen[]): string[] {
   const names = new MemberNames(seen)
   const all = answered(seen)
@@ -137,23 +134,20 @@ export function unseenLines(seen: readonly Seen[]): string[] {
     (a, b) => (a === null || b.status.term > a.status.term ? b : a),
     null,
   )
-  return membersOf(seen)
-    .filter((id) => !here.has(id))
-    .map((id) => {
-      const leads = id === newest?.status.leader ? 'the leader, ' : ''
-      return `${names.of(id)}: ${leads}not among the endpoints that answer`
-    })
-}
-
-/** Why a node did not answer, in a few words: without its address, which is in the next column. */
-function reasonOf({
-  endpoint,
-  error,
-}: {
-  readonly endpoint: string
-  readonly error: string
-}): string {
-  return error.startsWith(`${endpoint}: `) ? error.slice(endpoint.length + 2) : error
+  const unseen = membersOf(seen).filter((id) => !here.has(id))
+  const wasAsked = all.length < seen.length
+  const lines = unseen.map((id) => {
+    const leads = id === newest?.status.leader ? 'the leader, ' : ''
+    const linked = all
+      .filter(({ status }) => status.peers.some(({ name, connected }) => name === id && connected))
+      .map(({ status }) => names.of(status.name))
+    const link = linked.length === 0 ? 'not connected' : `connected to ${linked.join(', ')}`
+    return `${names.of(id)}: ${leads}${link}; ${wasAsked ? 'not among the endpoints that answer' : 'not asked'}`
+  })
+  const canAsk = all.some(({ status }) =>
+    status.peers.some(({ name, clientEndpoint }) => unseen.includes(name) && clientEndpoint),
+  )
+  return wasAsked || !canAsk ? lines : [...lines, '--cluster asks all members']
 }
 
 /** Returns headings and rows. */
@@ -168,9 +162,9 @@ export function statusTable(seen: readonly Seen[]): {
   const rows = seen.map((one) => {
     if ('error' in one)
       return [
-        '-',
+        one.diagnosed?.name ?? '-',
         one.endpoint,
-        `no answer: ${reasonOf(one)}`,
+        `${one.diagnosed === undefined ? 'no answer: ' : ''}${reasonOf(one)}`,
         ...new Array<string>(head.length - 3).fill(''),
       ]
     return pbft ? pbftCells(one, lagOf(one)) : raftCells(one, lagOf(one), names)

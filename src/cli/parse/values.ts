@@ -5,7 +5,7 @@ import type { Accepted } from '../../node/embedded/option-check.js'
 import { CIPHER_SUITES, ciphersOf, TLS_VERSIONS } from '../../rpc/tls/ciphers.js'
 import { LEVELS } from '../log/settings.js'
 import { readSwitch } from '../switches.js'
-import { parseDuration } from './duration.js'
+import { parseDuration, RETENTION_MS_MAX } from './duration.js'
 import { suggest } from './suggest.js'
 import { type Parsed, parseList } from './urls.js'
 
@@ -123,6 +123,15 @@ export const checkTime: Reader<number> = accepting(MS, (given) => {
   const ms = isZero(duration) ? 0 : parseDuration(duration)
   if (ms === 0 || (ms !== null && ms >= CHECK_MS_MIN)) return { value: ms }
   return refused('a time from 1s, such as 5m, or 0 for never', duration)
+})
+
+/** In ms. No timer waits for it, so it may be long. */
+export const backupAge: Reader<number> = accepting({ min: 0, max: RETENTION_MS_MAX }, (given) => {
+  const duration = durationOf(given)
+  const ms = isZero(duration) ? 0 : parseDuration(duration, RETENTION_MS_MAX)
+  return ms === null
+    ? refused('a time such as 26h or 170h, or 0 for never', duration)
+    : { value: ms }
 })
 
 /** In ms. */

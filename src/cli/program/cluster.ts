@@ -12,8 +12,17 @@ import {
 export function addCluster(program: Command, setExitCode: SetExitCode): void {
   const client = (name: string, description: string) =>
     nodesOptions(program.command(name).description(description))
-  client('status', 'show the state of all nodes')
+  client('status', 'show what is wrong, and the state of all nodes')
     .option('--json', 'print JSON')
+    .option('--cluster', 'also ask the members that are not among --endpoints')
+    .addOption(
+      new Option(
+        '--check [severity]',
+        'end with exit code 1 for a problem of at least this severity',
+      )
+        .choices(['warning', 'critical'])
+        .preset('warning'),
+    )
     .action(async (options) => {
       setExitCode(await (await import('../commands/status.js')).status(options))
     })

@@ -26,7 +26,7 @@ import { ClientError, ofRead } from '../errors.js'
 import { KeyPrefix } from '../key-prefix.js'
 import { failureOf, retried } from '../retry.js'
 import { Login, type LoginMember } from './login.js'
-import { AUTHENTICATE, DEFRAGMENT, HASH_KV, MEMBER_LIST, STATUS } from './methods.js'
+import { AUTHENTICATE, DEFRAGMENT, HASH_KV, MEMBER_LIST, REPORT_BACKUP, STATUS } from './methods.js'
 import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type Prefixed, prefixedMethods } from './prefixed-methods.js'
 import { Responses } from './responses.js'
@@ -38,7 +38,9 @@ import { Responses } from './responses.js'
 const SILENT_MS = 10_000
 
 /** A member answers these by itself. Operators need them most when it has no leader. */
-const LOCAL_PATHS: readonly string[] = [STATUS.path, HASH_KV.path, DEFRAGMENT.path]
+const LOCAL_PATHS: readonly string[] = [STATUS, HASH_KV, DEFRAGMENT, REPORT_BACKUP].map(
+  ({ path }) => path,
+)
 
 export interface Call {
   readonly repeat: Repeat

@@ -439,13 +439,28 @@ export class EtcdClient {
   /**
    * Yields the member's state as an etcd database in pieces, the last one being the SHA-256 of the
    * others. Not linearizable: it contains what this member has applied. Throws ClientError if it is
-   * incomplete.
+   * incomplete. With `reports`, the member counts it as saved only after `reportBackup`.
    */
   snapshot(
     endpoint: string,
-    options: Pick<CallTimeout, 'signal'> = {},
+    options: Pick<CallTimeout, 'signal'> & { readonly reports?: boolean } = {},
   ): AsyncGenerator<Uint8Array, void> {
-    return readSnapshot(this.#calls, endpoint, options.signal)
+    return readSnapshot(this.#calls, endpoint, options)
+  }
+
+  /**
+   * Tells a member how a backup has ended, for its status and alerts. `error` is absent if it was
+   * saved, and `isSource` false if it was read from another member. Throws ClientError, also with
+   * etcd and releases before 0.5.0.
+   */
+  static async reportBackup(
+    client: EtcdClient,
+    endpoint: string,
+    { error = '', isSource = true }: { readonly error?: string; readonly isSource?: boolean } = {},
+    options: CallTimeout = {},
+  ): Promise<void> {
+    // Static, since a further method would break programs that pass an object in a client's place.
+    await client.#ask(endpoint, methods.REPORT_BACKUP, { error, isSource }, options)
   }
 
   /** Makes a linearizable read. It succeeds if the member is healthy. */

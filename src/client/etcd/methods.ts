@@ -7,6 +7,7 @@ import {
   MaintenanceDefinition,
   WatchDefinition,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { QuorateDefinition } from '../../gen/quorate/v1/quorate.js'
 import { streamMethod, unaryMethod } from '../../rpc/methods.js'
 
 const { methods: kv } = KVDefinition
@@ -59,3 +60,5 @@ export const HASH_KV = unaryMethod(MaintenanceDefinition, maintenance.hashKV)
 export const DEFRAGMENT = unaryMethod(MaintenanceDefinition, maintenance.defragment)
 export const MOVE_LEADER = unaryMethod(MaintenanceDefinition, maintenance.moveLeader)
 export const SNAPSHOT = streamMethod(MaintenanceDefinition, maintenance.snapshot)
+/** Not one of etcd's. */
+export const REPORT_BACKUP = unaryMethod(QuorateDefinition, QuorateDefinition.methods.reportBackup)

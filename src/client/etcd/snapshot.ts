@@ -1,5 +1,5 @@
 /** Reads a member's snapshot at the pace of the caller. */
-import { RpcError } from '../../rpc/status.js'
+import { REPORTS_BACKUP, RpcError } from '../../rpc/status.js'
 import { abortable } from '../abort.js'
 import { endpointOf } from '../endpoints.js'
 import { failureOf } from '../retry.js'
@@ -10,15 +10,22 @@ import { Responses } from './responses.js'
 /** A member that sends nothing for so long is given up (ms). It measures a large store before it sends. */
 const SILENCE_MS_MAX = 60_000
 
+interface SnapshotOptions {
+  readonly signal?: AbortSignal | undefined
+  /** You will call `reportBackup`. Otherwise the member counts what it has sent as saved. */
+  readonly reports?: boolean
+}
+
 export async function* readSnapshot(
   calls: Calls,
   endpoint: string,
-  signal?: AbortSignal,
+  { signal, reports }: SnapshotOptions,
 ): AsyncGenerator<Uint8Array, void> {
   const member = endpointOf(endpoint, calls.settings.secure)
   await abortable(signal, () => calls.loggedIn(member))
   // Also from a member that has lost its leader.
-  const { stream } = calls.streamAt(member, SNAPSHOT, {}, { metadata: {} })
+  const metadata = reports === true ? { [REPORTS_BACKUP]: 'true' } : {}
+  const { stream } = calls.streamAt(member, SNAPSHOT, {}, { metadata })
   const responses = new Responses(stream, signal)
   try {
     for (;;) {

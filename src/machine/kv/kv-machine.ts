@@ -52,7 +52,7 @@ export interface StoreListener {
 }
 
 /** What is read of the users and roles outside of the machine. */
-type AuthView = Pick<AuthStore, 'enabled' | 'revision' | 'untouched' | 'user'>
+type AuthView = Pick<AuthStore, 'enabled' | 'revision' | 'untouched' | 'user' | 'capture'>
 
 function viewOf(current: () => AuthStore): AuthView {
   return {
@@ -66,6 +66,7 @@ function viewOf(current: () => AuthStore): AuthView {
       return current().untouched
     },
     user: (name) => current().user(name),
+    capture: () => current().capture(),
   }
 }
 /** The hash of the state is kept after every so many entries. */

@@ -4,8 +4,10 @@
  * 1. E is down when the cluster shrinks to A, B and C. Later each of these loses its disk in turn.
  * 2. E starts. It calls three ids that no longer exist, and nobody calls E.
  */
+
 import type { NodeId } from '../../consensus/ids.js'
 import type { InquireResponse } from '../../gen/quorate/peer/v1/peer.js'
+import type { Finding } from '../../replica/problems.js'
 import type { RaftNode } from '../protocols/raft-membership.js'
 import { Inquirer } from './inquiry.js'
 
@@ -24,7 +26,8 @@ export function watchForRemoval(node: RaftNode): void {
       : answers.some((one) => isOwn(one) && one.wasRemoved)
     if (isOut) return members.heardRemoved()
     const other = led.find((one) => !isOwn(one))
-    status.warn('cluster', other === undefined ? null : ofAnotherCluster(other.name, dataDir.path))
+    const found = other && ofAnotherCluster(members.nameOf(node.name), other.name, dataDir.path)
+    status.problems.note('other-cluster', found ?? null)
   }
   const look = async (): Promise<void> => {
     if (life.hasEnded) return
@@ -43,6 +46,11 @@ export function heardLeader({ core, leader }: RaftNode['replica']): NodeId | nul
   return core?.isLeaderSilent === true ? null : leader
 }
 
-function ofAnotherCluster(peer: string, dataDir: string): string {
-  return `${peer} belongs to another cluster, as after a restore. ${dataDir} may have writes that it lacks: to join it, stop this node and move the directory away`
+function ofAnotherCluster(member: string, peer: string, dataDir: string): Finding {
+  return {
+    member,
+    what: `${member} is left behind by its peers`,
+    cause: `${peer} belongs to another cluster, as after a restore`,
+    next: `${dataDir} may have writes that the other cluster lacks. To join that, stop ${member} and move the directory away`,
+  }
 }

@@ -16,11 +16,16 @@ import type { Host } from '../host/host.js'
 import { bind } from '../ports/addresses.js'
 import { httpListener } from '../ports/http.js'
 import type { NodeTls } from '../ports/tls.js'
+import { waitsToJoin } from '../status/member-problems.js'
 import { configuredPeers, inquiryRoute, NO_CLUSTER, planOf } from './inquiry.js'
 
 const METRICS = {
   type: 'text/plain; version=0.0.4; charset=utf-8',
-  text: '# TYPE etcd_server_has_leader gauge\netcd_server_has_leader 0\n',
+  text: `# TYPE etcd_server_has_leader gauge
+etcd_server_has_leader 0
+# TYPE quorate_problem gauge
+quorate_problem{kind="not-joined"} 1
+`,
 }
 
 /** A cluster that a waiting node knows of at first hand. */
@@ -61,7 +66,7 @@ export class WaitingRoom {
     })
     await listen('the metrics port', config.listenMetrics, forClients([], allowed.probes))
     await listen('the client port', config.listenClients, {
-      ...forClients(refusingRoutes(why), allowed.clients),
+      ...forClients(clientRoutes(config.name, why), allowed.clients),
       // Clients that balance over several endpoints pass this one over.
       ready: new Promise(() => {}),
     })
@@ -108,13 +113,16 @@ export class WaitingRoom {
   }
 }
 
-/** An unknown method would be a final error. After these, a client tries its next endpoint. */
-function refusingRoutes(why: () => string): Route[] {
-  return [quorate, ...Object.values(etcdServices)]
+/** An unknown method would be a final error. After a refusal, a client tries its next endpoint. */
+function clientRoutes(name: string, why: () => string): Route[] {
+  const refusing = [quorate, ...Object.values(etcdServices)]
     .flatMap((service): Route['method'][] => Object.values(service))
+    .filter((method) => method !== quorate.diagnose)
     .map((method) =>
       method.kind === 'unary'
         ? unary(method, () => Promise.reject(unavailable(why())))
         : streaming(method, (stream) => stream.fail(unavailable(why()))),
     )
+  const diagnose = () => ({ name, problems: [waitsToJoin(name, why())] })
+  return [...refusing, unary(quorate.diagnose, diagnose)]
 }

@@ -3,8 +3,8 @@ import { exportMachine } from '../../machine/backup/own-machine.js'
 import { type BackupSteps, Backups, storeBackup } from '../../server/etcd/backups.js'
 import type { Node } from '../node.js'
 
-export function backupsOf({ replica, members }: Node): Backups {
-  return new Backups(function* (): BackupSteps {
+export function backupsOf({ replica, members, communicator }: Node): Backups {
+  const backups = new Backups(function* (): BackupSteps {
     const { clusterId } = members
     const { kv, machine, term } = replica
     if (kv !== null)
@@ -13,4 +13,6 @@ export function backupsOf({ replica, members }: Node): Backups {
     if (replica.running === null) throw new Error(replica.why)
     return yield* exportMachine(machine, clusterId)
   })
+  backups.record.onEnd = () => communicator.announce()
+  return backups
 }

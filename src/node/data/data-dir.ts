@@ -56,6 +56,8 @@ export interface DataDirIdentity extends Owner, Mark {
   readonly isNew?: true | undefined
   /** The release that formed or restored the cluster with this member, from 0.4.0 on. */
   readonly formedBy?: string | undefined
+  /** Whether 0.5.0 or later has started here without a first password for root (first-users.ts). */
+  readonly ranWithoutPassword?: true | undefined
   /** Number of starts, including the current one. */
   readonly starts: number
   /** Why this directory must not be used any more. */
@@ -116,6 +118,7 @@ export class DataDir {
     owner: Owner,
     ofNew = randomMark(),
     disk: Disk = realDisk,
+    ofStart: Pick<DataDirIdentity, 'ranWithoutPassword'> = {},
   ): Promise<DataDir> {
     await onDisk(path, () => disk.makeDirectory(path))
     const lock = await disk.lock(path)
@@ -126,13 +129,13 @@ export class DataDir {
         if (found.refused !== undefined) throw dataRefused(found.refused)
         // Recorded before any message is sent, because the other members remember the number
         // (consensus/formation/member-starts.ts).
-        const started = markedIfNew({ ...found, starts: found.starts + 1 })
+        const started = markedIfNew({ ...found, ...ofStart, starts: found.starts + 1 })
         await writeIdentity(disk, path, started)
         return new DataDir(path, disk, lock, started)
       }
       const first = { formed: false, starts: 1, features: NO_FEATURES }
       const formedBy = addedAt(owner.nodeId) === 1 ? releaseOf(READABLE) : undefined
-      const fresh = markedIfNew({ ...owner, ...ofNew, ...first, formedBy })
+      const fresh = markedIfNew({ ...owner, ...ofNew, ...ofStart, ...first, formedBy })
       await writeIdentity(disk, path, fresh)
       return new DataDir(path, disk, lock, fresh)
     } catch (error) {
@@ -364,7 +367,19 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
     typeof value.firstIncarnation === 'number' ? value.firstIncarnation : undefined
   const formedBy = Object.values(FEATURES).find((release) => release === value.formedBy)
   const of = { clusterId, nodeId, uid, firstIncarnation, restoredFrom, newCluster, isNew, formedBy }
-  return { format, ...of, protocol, formed, starts, refused, features, machine, initial }
+  const ranWithoutPassword = value.ranWithoutPassword === true || undefined
+  return {
+    format,
+    ...of,
+    ranWithoutPassword,
+    protocol,
+    formed,
+    starts,
+    refused,
+    features,
+    machine,
+    initial,
+  }
 }
 
 function isInitialCluster(value: unknown): value is InitialCluster {

@@ -35,6 +35,11 @@ export class DiskGuard {
     return this.#space.isLow
   }
 
+  /** Infinite while it is not known. */
+  get freeBytes(): number {
+    return this.#space.freeBytes
+  }
+
   /** Free bytes beyond the reserve. */
   get spareBytes(): number {
     return this.#space.freeBytes - this.#node.config.limits.diskReserveBytes
@@ -93,11 +98,15 @@ export class DiskGuard {
   }
 
   #changed(isLow: boolean, freeBytes: number): void {
-    const { config, protocol, replica, log } = this.#node
+    const { config, protocol, replica, communicator, log } = this.#node
+    const wasLow = this.problem !== null
     const problem = `no space: ${freeBytes} bytes left on the disk of ${config.name}`
     this.problem = isLow ? problem : null
     log.warn({ freeBytes }, isLow ? 'the disk is nearly full' : 'the disk has space again')
-    if (isLow && protocol.electsLeader) replica.running?.handOver()
+    if (isLow !== wasLow) communicator.announce()
+    // A successor with a full disk would hand the lead back, and so on without end.
+    if (isLow && protocol.electsLeader)
+      replica.running?.handOver('full-disk', (id) => !communicator.hasFullDisk(id))
   }
 
   #mayUseReserve(request: Request): boolean {

@@ -40,6 +40,7 @@ export async function openDirectory(config: NodeConfig, life: Life, disk: Disk):
     owner,
     uid === null ? markOfNewKey(config) : { uid },
     disk,
+    config.users?.rootPassword === undefined ? { ranWithoutPassword: true } : {},
   )
   life.atEnd('lock', () => dataDir.close())
   return dataDir

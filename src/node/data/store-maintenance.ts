@@ -27,7 +27,7 @@ export class StoreMaintenance {
   /** Frees what no compaction is at work on. */
   readonly #surplus: RevisionCollector
   /** The size above which a store without a quota is reported. */
-  readonly #reportedBytes: number
+  readonly reportedBytes: number
   /** The count of collected events at the last check. */
   #collected = 0
   #checkAt = 0
@@ -45,7 +45,7 @@ export class StoreMaintenance {
     this.#reserve = new PageReserve(kv)
     this.#surplus = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock)
     const isReported = !rules.isStrict && config.limits.quotaBytes === 0
-    this.#reportedBytes = isReported ? defaultQuota(memory.maxBytes) : Number.POSITIVE_INFINITY
+    this.reportedBytes = isReported ? defaultQuota(memory.maxBytes) : Number.POSITIVE_INFINITY
     this.defragmenter = new Defragmenter({
       ...{ node, kv, memory, disk: rules.disk, backend: node.requests.ownClient },
       collect: () => {
@@ -82,21 +82,10 @@ export class StoreMaintenance {
     const isLeft = kv.collectable && kv.counts.collected === this.#collected
     this.#collected = kv.counts.collected
     if (this.#reserve.adjust(now, host.memory.isTight) || isLeft) this.#surplus.start()
-    this.#reportSize()
     if (protocol.submitting.refusal !== undefined) return
     this.space.look()
     this.defragmenter.tick(now)
     this.#compaction.tick(now)
-  }
-
-  #reportSize(): void {
-    const quotaBytes = this.#reportedBytes
-    this.#node.status.warn(
-      'quota',
-      this.kv.bytesInUse <= quotaBytes
-        ? null
-        : `the store exceeds the ${Math.round(quotaBytes / 1e6)} MB that fit into the memory, and no quota stops it: delete and compact, or set a quota`,
-    )
   }
 }
 
@@ -136,7 +125,8 @@ function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
     isAlone: () => members.list.length === 1,
   }
   const member = etcdMembers(config).memberOf(config.name)
-  const parts = { store, backend: node.requests.ownClient, member, disk }
+  const { ownClient: backend, client } = node.requests
+  const parts = { store, backend, member, disk, outcomes: client.outcomes }
   if (!rules.isStrict)
     return new SpaceGuard({ ...parts, quotaBytes: isDefault ? null : quotaBytes })
   const pages = { bytesMax: pagesMax(memoryBytes), freeBytes: () => memory.freeBytes }

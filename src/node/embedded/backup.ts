@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { messageOf } from '../../base/error-code.js'
 import { withKind } from '../../base/error-kind.js'
 import type { Node } from '../node.js'
 import { writeBackup } from '../restore/write-backup.js'
@@ -8,23 +9,31 @@ import { requireTime, unavailable, untilCaughtUp } from './commands.js'
 
 /** `requireOpen` throws once the node is closed. */
 export function backupOf(node: Node, requireOpen: () => void): EmbeddedNode['backup'] {
+  const { backups } = node.data
   return async (file, { consistency, timeoutMs = node.requests.commandTimeoutMs } = {}) => {
     requireOpen()
     requireTime(timeoutMs)
     if (typeof file !== 'string')
       throw withKind('Invalid', new TypeError('a backup needs the path of its file'))
     const path = resolve(file)
-    if (consistency === 'stale') await untilCaughtUp(node, timeoutMs)
-    else {
-      const why = await untilCurrent(node, timeoutMs)
-      if (why !== null)
-        throw new SubmitError(
-          'NotLeader',
-          `${why}; consistency 'stale' saves what this node has`,
-          null,
-          unavailable(node),
-        )
+    try {
+      await (consistency === 'stale' ? untilCaughtUp : requireCurrent)(node, timeoutMs)
+      await writeBackup(path, node.name, backups.read(requireOpen))
+    } catch (error) {
+      backups.ended(messageOf(error))
+      throw error
     }
-    await writeBackup(path, node.name, node.data.backups.read(requireOpen))
+    backups.ended(null)
   }
+}
+
+async function requireCurrent(node: Node, timeoutMs: number): Promise<void> {
+  const why = await untilCurrent(node, timeoutMs)
+  if (why !== null)
+    throw new SubmitError(
+      'NotLeader',
+      `${why}; consistency 'stale' saves what this node has`,
+      null,
+      unavailable(node),
+    )
 }

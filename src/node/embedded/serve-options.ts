@@ -43,6 +43,7 @@ export const SERVE_OPTIONS: readonly ServeOption[] = [
   {"flag":"auto-compaction-retention","option":"limits.autoCompaction"},
   {"flag":"watch-progress-notify-interval","option":"limits.watchProgressMs","accepts":{"min":0,"max":2147483647}},
   {"flag":"corrupt-check-time","option":"stateCheckMs","accepts":{"min":0,"max":2147483647}},
+  {"flag":"backup-max-age","option":"backupMaxAgeMs","accepts":{"min":0,"max":36000000000}},
   {"flag":"recorder-bytes","option":"limits.recorderBytes","accepts":{"min":0,"max":134217728}},
   {"flag":"warning-apply-duration","option":"slow.applyMs","accepts":{"min":0,"max":2147483647}},
   {"flag":"warning-unary-request-duration","option":"slow.requestMs","accepts":{"min":0,"max":2147483647}},

@@ -14,6 +14,7 @@ import {
 } from '../../consensus/formation/majority.js'
 import { addedAt } from '../../consensus/ids.js'
 import { dataRefused, diskFailed } from '../../replica/errors.js'
+import type { Finding } from '../../replica/problems.js'
 import { formLog } from '../../replica/storage.js'
 import type { NodeConfig } from '../config.js'
 import { clusterOf } from '../data/data-dir.js'
@@ -31,7 +32,6 @@ export const VOTE_FILE = 'forming'
 /** A node waits an election timeout for all members before it forms without some, but at least so long. */
 const WAIT_MS_MIN = 1_000
 const LOOK_MS = 2_000
-const WARNING_MS = 60_000
 
 /**
  * Whether this start takes the place of a failed one. A node that has voted on the first list of
@@ -105,26 +105,27 @@ export async function warnOfAbsent(node: Node): Promise<void> {
       .map(({ id }) => id)
       .filter((id) => id !== config.name && addedAt(id) === 1)
       .filter((id) => members.uidOf(id) === '' || (hasVoted && !members.forming.hasFormed(id)))
-  let warnAt = 0
+  let hasWarned = false
   const look = (): void => {
     if (life.hasEnded) return
     const names = absent()
     if (names.length === 0) {
-      status.warnings.delete('formation')
-      if (warnAt > 0) log.info({}, 'every initial member has joined the cluster')
+      status.problems.note('not-joined', null)
+      if (hasWarned) log.info({}, 'every initial member has joined the cluster')
       if (hasVoted) host.disk.remove(file).catch(() => {})
       return
     }
-    status.warnings.set('formation', warningAbout(names))
-    if (life.clock.now() >= warnAt) {
-      warnAt = life.clock.now() + WARNING_MS
-      log.warn({ absent: names }, warningAbout(names))
-    }
+    hasWarned = true
+    status.problems.note('not-joined', findingAbout(names))
     life.clock.after(LOOK_MS, look)
   }
   if (absent().length > 0 || hasVoted) life.clock.after(LOOK_MS, look)
 }
 
-function warningAbout(names: readonly string[]): string {
-  return `not every initial member has joined the cluster: start or remove ${names.join(', ')}. Until then, a member that loses its disk must not be started again (docs/first-start.md)`
+function findingAbout(names: readonly string[]): Finding {
+  return {
+    what: 'not every initial member has joined the cluster',
+    cause: `a majority has formed it without ${names.join(', ')}`,
+    next: `start or remove ${names.join(', ')}. Until then, a member that loses its disk must not be started again (docs/first-start.md)`,
+  }
 }

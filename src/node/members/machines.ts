@@ -49,7 +49,7 @@ export class Machines implements MachineHandshake {
     else this.#heard.set(id, machine)
     // There are no ticks before the cluster has formed.
     const problem = machine === undefined ? null : this.problem(id, machine)
-    if (problem !== null) this.#node.status.warn('machine', problem)
+    if (problem !== null) this.#report(problem)
   }
 
   problem(id: NodeId, theirs: PeerMachine): string | null {
@@ -74,7 +74,7 @@ export class Machines implements MachineHandshake {
     const problems = [...this.#heard].flatMap(([id, machine]) => this.problem(id, machine) ?? [])
     if (isDue && refusal !== undefined)
       problems.push(`another member has to raise the version of the state machine, as ${refusal}`)
-    status.warn('machine', problems[0] ?? null)
+    this.#report(problems[0] ?? null)
     // A member that is down may come back with the version before.
     if (isDue && this.#peers().every((id) => members.isConnected(id))) this.raise().catch(life.fail)
   }
@@ -96,6 +96,12 @@ export class Machines implements MachineHandshake {
           : { type: 'NotLeader', leader: null }
       })
     return this.#raising
+  }
+
+  #report(cause: string | null): void {
+    const what = 'the members do not run the same state machine'
+    const next = 'run the same program on all members'
+    this.#node.status.problems.note('other-machine', cause === null ? null : { what, cause, next })
   }
 
   /** The highest version that all members are known to have. */

@@ -8,11 +8,14 @@ import { type RandomState, seededRandom } from '../../base/random.js'
 import { lieAboutParts } from '../../consensus/fault-injection/byzantine/lie-about-parts.js'
 import { addedAt } from '../../consensus/ids.js'
 import { Communicator } from '../../rpc/communicator/communicator.js'
-import type { CommunicatorEvent, PartsHost } from '../../rpc/communicator/types.js'
+import type {
+  CommunicatorEvent,
+  CommunicatorOptions,
+  PartsHost,
+} from '../../rpc/communicator/types.js'
 import { hex } from '../../server/http/metrics/server.js'
 import { clusterOf } from '../data/data-dir.js'
 import type { Node } from '../node.js'
-import { PROOF_IS_OPTIONAL } from '../protocols/stream-proof.js'
 import { etcdMembers } from './etcd-ids.js'
 import { endpointsOf, membersOfFlags } from './known.js'
 
@@ -35,7 +38,6 @@ export function communicatorOf(node: Node, seed: number): Communicator {
   const { memberOf } = etcdMembers(config)
   const peers = endpointsOf(membersOfFlags(config), config.name)
   const proof = protocol.memberProof()
-  if (config.peerAuth.mode === 'optional') log.warn({}, PROOF_IS_OPTIONAL)
   return new Communicator({
     identity: {
       clusterId: clusterOf(identity),
@@ -46,6 +48,7 @@ export function communicatorOf(node: Node, seed: number): Communicator {
     },
     peers,
     machines: members.machines,
+    condition: conditionOf(node),
     network: node.host.network,
     ...(node.tls.toPeers === null ? {} : { tls: node.tls.toPeers }),
     clusterToken: config.clusterToken,
@@ -86,6 +89,20 @@ export function communicatorOf(node: Node, seed: number): Communicator {
         EVENT_TEXTS[event.type],
       ),
   })
+}
+
+function conditionOf(node: Node): NonNullable<CommunicatorOptions['condition']> {
+  return {
+    own: () => {
+      const { savedAtMs, failedAtMs, error } = node.data.backups.record.last
+      return {
+        isDiskFull: node.data.disk.isFull,
+        ...{ backupSavedAtMs: savedAtMs, backupFailedAtMs: failedAtMs, backupError: error },
+      }
+    },
+    heard: ({ backupSavedAtMs: savedAtMs, backupFailedAtMs: failedAtMs, backupError: error }) =>
+      node.data.backups.record.heard({ savedAtMs, failedAtMs, error }),
+  }
 }
 
 /** Passes requests for parts of snapshots on, and their answers. An injected fault makes the parts false. */

@@ -1,9 +1,11 @@
 /** Creates the dashboard of a node with its access rules. */
 
+import { warningOf } from '../../replica/problems.js'
 import { connect } from '../../rpc/channel.js'
 import type { Route } from '../../rpc/types.js'
 import { admitHttp } from '../../server/admission.js'
 import { createDashboard, type Dashboard } from '../../server/dashboard/dashboard.js'
+import { unavailable } from '../../server/errors.js'
 import { notServing } from '../../server/etcd/errors.js'
 import type { Node } from '../node.js'
 import { PAGES } from '../pages.js'
@@ -25,7 +27,12 @@ export function dashboardOf(
   const users =
     identity === null ? { needsSignature: () => kv?.auth.enabled === true } : { identity }
   const dashboard = createDashboard({
-    admit: (path, context) => admitHttp({ ...users, trail: requests.audit }, path, context),
+    admit: (path, context) =>
+      admitHttp({ ...users, trail: requests.audit }, path, context).catch((error: unknown) => {
+        // The page would ask for a login, which needs a quorum.
+        const [problem] = node.status.diagnose().problems
+        throw problem === undefined ? error : unavailable(warningOf(problem))
+      }),
     access: { names: callersOf(config).hosts, hasUsers },
     folder: PAGES,
     mayWrite: config.dashboard === 'write',

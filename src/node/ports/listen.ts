@@ -5,7 +5,8 @@ import { alarmName } from '../../machine/kv/alarms.js'
 import { CallTally } from '../../rpc/call-tally.js'
 import { CLIENT_PORT_LIMITS, limitsWithin, PEER_PORT_LIMITS } from '../../rpc/limits.js'
 import { createServer } from '../../rpc/server.js'
-import type { Route } from '../../rpc/types.js'
+import { quorate } from '../../rpc/services.js'
+import { type Route, unary } from '../../rpc/types.js'
 import { admitted } from '../../server/admission.js'
 import { CommandAudit } from '../../server/etcd/users/command-audit.js'
 import { faultRoutes } from '../../server/fault-service.js'
@@ -148,9 +149,21 @@ function clientRoutes(node: Node): Route[] {
   ]
   return [
     ...admitted(own, kv === null ? {} : { ...users, trail }),
+    ...backupRoutesOf(node),
     ...etcdRoutes(node),
     ...healthRoutesOf(node),
   ]
+}
+
+/** Whoever may read a backup may report it. So etcd's rules apply, also where clients sign. */
+function backupRoutesOf({ requests, replica: { kv }, data }: Node): Route[] {
+  const route = unary(quorate.reportBackup, ({ error, isSource }) => {
+    data.backups.ended(error === '' ? null : error, isSource)
+    return {}
+  })
+  const needsSignature = () => kv?.auth.enabled === true
+  const gate = { identity: requests.users?.identity, needsSignature, trail: requests.audit }
+  return admitted([route], gate)
 }
 
 function faultRoutesOf(node: Node): Route[] {

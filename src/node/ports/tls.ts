@@ -14,8 +14,10 @@ const USAGE = 2
 /** The extended key usage of a server (RFC 5280, section 4.2.1.12). */
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
 const DAY_MS = 86_400_000
-/** `status` warns this many days before a certificate expires. */
+/** A node warns this many days before a certificate expires. */
 const WARN_DAYS = 30
+/** But not before this share of its life is left. Tools renew a short-lived one when a third is. */
+const WARN_SHARE = 1 / 4
 /** Interval at which failed handshakes are logged together. */
 const HANDSHAKE_LOG_MS = 1_000
 
@@ -205,7 +207,7 @@ export function firstEnd(expiries: readonly Expiry[]): number | null {
 function logExpiries(expiries: () => readonly Expiry[], log: Log, closed: Promise<void>): void {
   const look = (): void => {
     for (const one of expiries().filter(expiresSoon))
-      log.warn({ certificate: one.name, endsAt: one.endsAt }, warningOf(one))
+      log.warn({ certificate: one.name, endsAt: one.endsAt }, expiryText(one))
   }
   look()
   const timer = setInterval(look, DAY_MS).unref()
@@ -215,14 +217,15 @@ function logExpiries(expiries: () => readonly Expiry[], log: Log, closed: Promis
 
 /** Returns warnings about certificates that expire soon. */
 export function expiryWarnings(expiries: readonly Expiry[]): string[] {
-  return expiries.filter(expiresSoon).map(warningOf)
+  return expiries.filter(expiresSoon).map(expiryText)
 }
 
-function expiresSoon(one: Expiry): boolean {
-  return daysLeft(one) < WARN_DAYS
+export function expiresSoon(one: Expiry): boolean {
+  const lifeDays = (one.endsAt.getTime() - one.beginsAt.getTime()) / DAY_MS
+  return daysLeft(one) < Math.min(WARN_DAYS, WARN_SHARE * lifeDays)
 }
 
-function warningOf(one: Expiry): string {
+export function expiryText(one: Expiry): string {
   const days = Math.floor(daysLeft(one))
   const when = days < 0 ? 'has expired' : days === 0 ? 'expires today' : `expires in ${days} days`
   return `the certificate ${one.name} ${when}`

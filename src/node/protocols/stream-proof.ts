@@ -15,9 +15,6 @@ import type { NodeConfig, PeerAuth } from '../config.js'
 
 const USAGE = 2
 
-export const PROOF_IS_OPTIONAL =
-  'members without the secret are accepted (--peer-auth=optional); remove this flag after the upgrade'
-
 /** Throws NodeError if the secret cannot be read or the protocol does not use one. */
 export function readPeerAuth(
   protocol: ProtocolName,

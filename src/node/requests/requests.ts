@@ -6,6 +6,7 @@ import type { Request } from '../../consensus/contract.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { machineCalled } from '../../machine/identity.js'
 import { CommandTag, decodeCommand } from '../../machine/kv/commands.js'
+import { KV_ERRORS } from '../../machine/kv/errors.js'
 import type { ReadDone, SubmitDone } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
 import type { UsersParts } from '../../server/etcd/auth-service.js'
@@ -49,6 +50,7 @@ export class Requests implements ServedRequests {
       ...protocol.submitting,
       forward: true,
       sessions: SESSIONS,
+      ...(kv === null ? {} : { isRefusal: isRefusedForAlarm }),
     })
     const canSubmit = protocol.submitting.refusal === undefined
     this.users = kv !== null && canSubmit ? usersOf(node, kv, this.client) : null
@@ -155,4 +157,9 @@ export class Requests implements ServedRequests {
     const forward = (way?.forward ?? false) || this.signed !== null
     return { deadline: this.#node.life.clock.now() + timeoutMs, forward }
   }
+}
+
+/** The first byte of the store's result is its status. */
+function isRefusedForAlarm(result: Uint8Array): boolean {
+  return result[0] === KV_ERRORS.noSpace.code || result[0] === KV_ERRORS.corrupt.code
 }

@@ -56,6 +56,8 @@ export interface SessionClientOptions {
    * Number of sessions that share the commands, each with a limited number in progress. Default 1.
    */
   readonly sessions?: number
+  /** Whether a result says that the machine could take no such command. It counts as failed. */
+  readonly isRefusal?: (result: Uint8Array) => boolean
 }
 
 export class SessionClient implements EtcdBackend {
@@ -64,6 +66,7 @@ export class SessionClient implements EtcdBackend {
   readonly #way: Way
   readonly #requestSigner: RequestSigner | null
   readonly #refusal: string | undefined
+  readonly #isRefusal: (result: Uint8Array) => boolean
   readonly #lanes: readonly Lane[]
   #submitted = 0
 
@@ -71,6 +74,7 @@ export class SessionClient implements EtcdBackend {
     const { forward = false, requestSigner = null, sessions = 1 } = options
     this.#node = node
     this.#refusal = options.refusal
+    this.#isRefusal = options.isRefusal ?? (() => false)
     this.#way = { forward }
     this.#requestSigner = requestSigner
     const newLane = (): Lane => ({ session: null, opening: null, inflight: 0 })
@@ -219,7 +223,8 @@ export class SessionClient implements EtcdBackend {
 
   #end({ lane, done }: Submission, outcome: CommandOutcome): void {
     lane.inflight--
-    if (outcome.type !== 'Result') this.outcomes.proposalsFailed++
+    if (outcome.type !== 'Result' || this.#isRefusal(outcome.result))
+      this.outcomes.proposalsFailed++
     done(outcome)
   }
 

@@ -22,10 +22,17 @@ export function usersOf(node: Node, kv: KvMachine, backend: EtcdBackend): UsersP
   const { auth } = kv
   const passwords = new Passwords(host.bcrypt, bcryptCost)
   const ownBackend = asCluster(backend, auth)
+  const isNewSetting = node.dataDir.identity.ranWithoutPassword === true
   const first =
     rootPassword === undefined
       ? null
-      : new FirstUsers({ backend: ownBackend, auth, passwords, password: rootPassword })
+      : new FirstUsers({
+          backend: ownBackend,
+          auth,
+          passwords,
+          password: rootPassword,
+          isNewSetting,
+        })
   if (first !== null) {
     if (config.hasFormed !== true) first.prepare().catch(() => {})
     void createFirst(first, node)

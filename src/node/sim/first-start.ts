@@ -56,7 +56,10 @@ export class FirstStart {
       members.every((one) => bindsAll(one, members)),
     )
     await cluster.until('the warnings end', () =>
-      members.every(({ node }) => node?.status.warnings.has('formation') === false),
+      members.every(
+        ({ node }) =>
+          node?.status.problems.list().some(({ kind }) => kind === 'not-joined') === false,
+      ),
     )
   }
 

@@ -1,4 +1,5 @@
 import { VERSION } from '../../base/version.js'
+import { alarmName } from '../../machine/kv/alarms.js'
 import type { CallTally } from '../../rpc/call-tally.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
@@ -17,6 +18,9 @@ export function readMetrics(node: Node, tally: CallTally): void {
     protocol: config.protocol,
     memberId: memberOf(config.name),
     diskBytes: () => data.disk.usedBytes,
+    diskFreeBytes: () => data.disk.freeBytes,
+    problems: () => node.status.problems.list(),
+    alarms: () => node.replica.kv?.alarms.map(({ alarm }) => alarmName(alarm)) ?? [],
     quotaBytes: () => store?.space.quotaBytes ?? null,
     tally,
     server: () => node.status.numbers(),

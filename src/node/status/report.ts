@@ -5,11 +5,11 @@ import { featureSet, READABLE, releaseOf, unreadable } from '../../consensus/fea
 import type { NodeId } from '../../consensus/ids.js'
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import type { DriverStatus } from '../../replica/driver/setup.js'
+import { warningOf } from '../../replica/problems.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import { endpointsOf, type KnownMember } from '../members/known.js'
 import type { Node } from '../node.js'
-import { expiryWarnings, firstEnd } from '../ports/tls.js'
-import { PROOF_IS_OPTIONAL } from '../protocols/stream-proof.js'
+import { firstEnd } from '../ports/tls.js'
 import { featuresOfNew } from '../requests/senders.js'
 
 export function reportOf(node: Node): StatusResponse {
@@ -27,6 +27,7 @@ export function reportOf(node: Node): StatusResponse {
   // A PBFT replica without a client key enables nothing by itself.
   const ofNew = featuresOfNew(protocol.submitting.refusal !== undefined ? {} : directory)
   const etcd = etcdMembers(config)
+  const problems = node.status.problems.list()
   return {
     name: config.name,
     label: labelOf(members, config.name),
@@ -69,11 +70,8 @@ export function reportOf(node: Node): StatusResponse {
     diskSyncUs: microseconds(node.status.metrics.syncMs),
     requestMedianUs: microseconds(recent?.medianMs),
     requestSlowestUs: microseconds(recent?.slowestMs),
-    warnings: [
-      ...(config.peerAuth.mode === 'optional' ? [PROOF_IS_OPTIONAL] : []),
-      ...expiryWarnings(tls.expiries()),
-      ...node.status.warnings.values(),
-    ],
+    warnings: problems.map(warningOf),
+    diagnosis: { problems },
     machine: replica.kv === null ? node.members.machines.own() : undefined,
     upgrade: {
       writes: releaseOf(features),
@@ -91,16 +89,17 @@ function labelOf(members: readonly KnownMember[], id: NodeId): string | undefine
 }
 
 function peerStatus(
-  { config, protocol, communicator: peers, members: { list: members } }: Node,
+  { config, protocol, communicator: peers, members }: Node,
   status: DriverStatus | null,
 ): StatusResponse['peers'] {
-  return [...endpointsOf(members, config.name)].map(([name, address]) => {
+  return [...endpointsOf(members.list, config.name)].map(([name, address]) => {
     const matchIndex = status?.matchIndex.get(name) ?? 0
     const readable = peers.readableBy(name)
     const leads = status?.role === 'leader' || !protocol.electsLeader
     return {
       name,
-      label: labelOf(members, name),
+      label: labelOf(members.list, name),
+      clientEndpoint: members.clientEndpointOf(name) || undefined,
       address: address.replace(/^https:\/\//, ''),
       connected: peers.connected(name),
       reads: readable === null ? '' : releaseOf(readable),

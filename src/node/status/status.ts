@@ -1,7 +1,7 @@
 /** Whether a node serves, why not, and what it tells about itself: metrics, log lines and incidents. */
 
 import type { NodeId } from '../../consensus/ids.js'
-import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
+import type { DiagnoseResponse, StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { Recent } from '../../server/dashboard/recent.js'
 import { Metrics } from '../../server/http/metrics/metrics.js'
 import type { ServerView } from '../../server/http/metrics/server.js'
@@ -10,11 +10,11 @@ import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
 import { entriesBehind, whyBehind } from './health.js'
 import { Incidents } from './incidents.js'
+import { noQuorum } from './member-problems.js'
 import { Notices } from './notices.js'
+import { Problems } from './problems.js'
 import { CatchUp, Readiness } from './readiness.js'
 import { reportOf } from './report.js'
-
-type Subject = 'formation' | 'cluster' | 'quota' | 'divergence' | 'machine'
 
 export class Status {
   readonly readiness: Readiness = new Readiness()
@@ -22,15 +22,12 @@ export class Status {
   readonly metrics: Metrics = new Metrics()
   readonly notices: Notices
   readonly incidents: Incidents
-  /** Problems that an operator should solve, by their subject. */
-  readonly warnings: Map<Subject, string> = new Map()
+  readonly problems: Problems
   /** Called at each tick. */
   readonly listeners: Set<() => void> = new Set()
   readonly startedAt: number
   /** Counted instead of logged, because a faulty member decides how often this happens. */
   newViewsRefused = 0
-  /** Called when a warning begins. */
-  onWarning: (warning: string) => void = () => {}
   #divergence: Divergence | null = null
   readonly #node: Node
   readonly #catchUp = new CatchUp()
@@ -42,19 +39,10 @@ export class Status {
     const { memberOf } = etcdMembers(config)
     this.#node = node
     this.startedAt = life.clock.now()
+    this.problems = new Problems(node)
     this.notices = new Notices(config, { log, memberOf, now: life.clock.now })
     this.incidents = new Incidents({ config, log, life, kv: replica.kv, host })
     life.atEnd('replica', () => this.readiness.endWaits(null))
-  }
-
-  /** Sets a warning, or with null ends it. It is logged when it begins. */
-  warn(subject: Subject, warning: string | null): void {
-    if (warning !== null && !this.warnings.has(subject)) {
-      this.#node.log.warn({}, warning)
-      this.onWarning(warning)
-    }
-    if (warning === null) this.warnings.delete(subject)
-    else this.warnings.set(subject, warning)
   }
 
   get divergence(): Divergence | null {
@@ -68,24 +56,21 @@ export class Status {
     if (found === before || (before && found?.members.every((id) => before.members.includes(id))))
       return
     this.#divergence = found
-    if (found === null) {
-      this.warnings.delete('divergence')
-      log.info({}, 'the states of the members are equal again')
-      return
+    if (found === null) log.info({}, 'the states of the members are equal again')
+    else {
+      const corrupt = found.members.map((id) => members.nameOf(id))
+      const { equalAt, differsAt } = found
+      log.error({ corrupt, equalAt, differsAt }, 'the states of the members differ')
     }
-    const corrupt = found.members.map((id) => members.nameOf(id))
-    const warning = divergenceText({ ...found, members: corrupt })
-    const { equalAt, differsAt } = found
-    this.warnings.set('divergence', warning)
-    log.error({ corrupt, equalAt, differsAt }, 'the states of the members differ')
-    this.onWarning(warning)
+    this.problems.log()
   }
 
   /** Returns why this member's state may be wrong, or null. */
   suspect(): string | null {
-    const members = this.#divergence?.members
-    const isSuspect = members?.length === 0 || members?.includes(this.#node.name) === true
-    return isSuspect ? (this.warnings.get('divergence') ?? null) : null
+    const found = this.#divergence
+    const { members, name } = this.#node
+    if (found === null || (found.members.length > 0 && !found.members.includes(name))) return null
+    return divergenceText({ ...found, members: found.members.map((id) => members.nameOf(id)) })
   }
 
   /** Without a majority Raft goes on, and probes must not take all members out of service. */
@@ -168,6 +153,7 @@ export class Status {
       leader,
     })
     this.incidents.tick(now)
+    this.problems.tick(now)
     for (const listener of this.listeners) listener()
     const lateMs = this.metrics.times.ticked(
       now,
@@ -189,6 +175,7 @@ export class Status {
     const status = replica.running?.driver.status()
     return {
       leader: replica.leader,
+      isLeaderSilent: replica.core?.isLeaderSilent === true,
       isLeader: replica.leads,
       isLearner: status?.role === 'learner',
       leaderChanges: this.readiness.leaderChanges,
@@ -215,6 +202,12 @@ export class Status {
 
   report(): StatusResponse {
     return reportOf(this.#node)
+  }
+
+  /** What a caller without a login may know. */
+  diagnose(): DiagnoseResponse {
+    const { members, name } = this.#node
+    return { name: members.nameOf(name), problems: noQuorum(this.#node) }
   }
 }
 

@@ -137,15 +137,21 @@ function byPlan(c: Cluster, leader: History, tenure: Span): Ending | null {
       `${name} handed over`,
       `${name} handed its leadership over to a member with a higher priority.`,
     )
+  if (own?.detail === 'full-disk')
+    return planned(
+      own.atMs,
+      `full disk of ${name}`,
+      `${name} handed its leadership over, because its disk was full.`,
+    )
   if (own !== undefined)
     return planned(
       own.atMs,
       `${name} handed over`,
-      `${name} handed its leadership over, as it does on request, at a stop and with a full disk.`,
+      `${name} handed its leadership over, as it does on request and at a stop.`,
     )
   const asked = first('timeout-now', leader.id)
   if (asked !== undefined) {
-    const sentence = `${name} handed its leadership over. Only its own recording can tell whether it was asked to, was stopping, was slow or had a lower priority.`
+    const sentence = `${name} handed its leadership over. Only its own recording can tell whether it was asked to, was stopping, was slow, had a full disk or had a lower priority.`
     return planned(asked.atMs, `${name} handed over`, sentence)
   }
   const left = first('view-change-joined', leader.id)

@@ -28,6 +28,7 @@ import {
   COMMUNICATOR_LIMITS,
   type CommunicatorOptions,
   type Introduction,
+  type LinkFailure,
   type PeerTraffic,
 } from './types.js'
 
@@ -160,6 +161,11 @@ export class Communicator implements CommunicatorPort {
   /** Replaces what our Hello says about formation, and sends it to every peer. */
   setBootstrap(bootstrap: BootstrapFor): void {
     this.#host.bootstrap = bootstrap
+    this.announce()
+  }
+
+  /** Sends our Hello to every peer, since it has changed. */
+  announce(): void {
     for (const link of this.#links.values()) link.announce()
   }
 
@@ -167,7 +173,7 @@ export class Communicator implements CommunicatorPort {
   offerToLead(priority: number | null): void {
     if (priority === (this.#host.leaderPriority ?? null)) return
     this.#host.leaderPriority = priority ?? undefined
-    for (const link of this.#links.values()) link.announce()
+    this.announce()
   }
 
   offerOf(id: NodeId): number | null {
@@ -229,6 +235,25 @@ export class Communicator implements CommunicatorPort {
   /** Whether our stream to it is open. */
   connected(id: NodeId): boolean {
     return this.#links.get(id)?.connected === true
+  }
+
+  /** Whether its stream to us is open. */
+  isCalledBy(id: NodeId): boolean {
+    return this.#incoming.isOpen(id)
+  }
+
+  /** As the peer says on its open stream. */
+  hasFullDisk(id: NodeId): boolean {
+    return this.#incoming.hasFullDisk(id)
+  }
+
+  /** Returns null while our stream to it works, and before the first attempt has ended. */
+  failureOf(id: NodeId): LinkFailure | null {
+    return this.#links.get(id)?.failure ?? null
+  }
+
+  isSendingSnapshot(id: NodeId): boolean {
+    return this.#senders.has(id)
   }
 
   /** Counters of each peer since the start. */

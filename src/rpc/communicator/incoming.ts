@@ -27,7 +27,7 @@ import {
 } from './handshake.js'
 import type { Host } from './host.js'
 import { CallerProof } from './proof.js'
-import type { Objection } from './types.js'
+import { type Objection, STOPPING } from './types.js'
 
 /**
  * Limit for the bytes of a frame besides its messages. If there are more, each message is copied.
@@ -58,6 +58,7 @@ interface Welcomed {
   readonly stream: ExchangeStream
   readonly uid: string
   readonly leaderPriority: number | undefined
+  readonly isDiskFull: boolean
 }
 
 interface Answer {
@@ -152,6 +153,14 @@ export class Incoming {
     return this.#current.get(id)?.leaderPriority ?? null
   }
 
+  isOpen(id: NodeId): boolean {
+    return this.#current.has(id)
+  }
+
+  hasFullDisk(id: NodeId): boolean {
+    return this.#current.get(id)?.isDiskFull === true
+  }
+
   route(): Route {
     return streaming(peer.exchange, (stream, { certificate }) =>
       this.#accept(stream, new CallerProof(this.#host, stream, certificate)),
@@ -161,7 +170,7 @@ export class Incoming {
   close(): void {
     this.#closed = true
     for (const { stream } of this.#current.values())
-      stream.fail(new RpcError(Code.UNAVAILABLE, 'the node is stopping'))
+      stream.fail(new RpcError(Code.UNAVAILABLE, STOPPING))
     this.#current.clear()
   }
 
@@ -220,7 +229,7 @@ export class Incoming {
     hello: Hello,
   ): Caller | null {
     if (this.#closed) {
-      stream.fail(new RpcError(Code.UNAVAILABLE, 'the node is stopping'))
+      stream.fail(new RpcError(Code.UNAVAILABLE, STOPPING))
       return null
     }
     const { reply, outcome } = answerHello(this.#host, proof, hello)
@@ -244,7 +253,9 @@ export class Incoming {
       stream,
       uid: hello.uid,
       leaderPriority: hello.leaderPriority,
+      isDiskFull: hello.condition?.isDiskFull === true,
     })
+    if (hello.condition !== undefined) this.#host.options.condition?.heard(hello.condition)
     if (replaced !== undefined && replaced !== stream)
       replaced.fail(new RpcError(Code.ABORTED, 'replaced by a newer stream'))
     const { nodeId, uid, bootstrap, incarnation } = hello

@@ -18,6 +18,7 @@ import { concernsDirectory, readableBy, refusalName } from './handshake.js'
 import type { Host } from './host.js'
 import { Outbox } from './outbox.js'
 import { helloTo, ListenerProof } from './proof.js'
+import { type LinkFailure, STOPPING } from './types.js'
 
 export const PEER_CHANNEL = {
   receiveBytesMax: 128 * 1024,
@@ -27,6 +28,9 @@ export const PEER_CHANNEL = {
   // One frame at a time. Messages wait in the outbox, where a new partition can still drop them.
   streamHighWaterBytes: 1,
 } as const
+
+/** A stream that is open for so long has answered a ping that was sent behind its first data. */
+const PROVEN_MS = 2 * (PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs)
 
 /** One connection, from the first attempt to its end. */
 interface Connection {
@@ -57,6 +61,7 @@ export class PeerLink {
   #probe: NodeJS.Timeout | null = null
   #retry: NodeJS.Timeout | null = null
   #failures = 0
+  #failure: LinkFailure | null = null
   #flushing = false
   /** Our Hello has changed while the peer was blocked or had not answered the first one. */
   #stale = false
@@ -76,6 +81,14 @@ export class PeerLink {
 
   get connected(): boolean {
     return this.#connection?.up === true
+  }
+
+  /** Where large packets are dropped, each stream opens well. So after a break, opening proves nothing. */
+  get failure(): LinkFailure | null {
+    const connection = this.#connection
+    if (connection?.up !== true || this.#failure === null) return this.#failure
+    const isInDoubt = this.#failure.breaks > 0 && performance.now() - connection.upAt < PROVEN_MS
+    return isInDoubt ? this.#failure : null
   }
 
   start(): void {
@@ -212,6 +225,7 @@ export class PeerLink {
       counters.refusals++
       const text = refusal.text.slice(0, 256)
       log.tell({ type: 'refused-by-peer', peer: this.#id, code: refusalName(refusal), text })
+      this.#noteFailure(text, true)
       this.#hangUp()
       this.#retryLater()
       const isOurs = reply.nodeId === this.#id && connection.proof.isEnough
@@ -254,8 +268,19 @@ export class PeerLink {
   #failed(connection: Connection, reason: string): void {
     if (this.#connection !== connection) return
     this.#host.log.tell({ type: 'peer-unreachable', peer: this.#id, reason })
+    this.#noteFailure(reason, false)
     this.#hangUp()
     this.#retryLater()
+  }
+
+  #noteFailure(reason: string, isRefused: boolean): void {
+    const before = this.failure
+    this.#failure = {
+      since: before?.since ?? performance.now(),
+      ...{ reason, isRefused },
+      isAnnounced: before?.isAnnounced ?? reason === STOPPING,
+      breaks: this.connected && reason !== STOPPING ? (before?.breaks ?? 0) + 1 : 0,
+    }
   }
 
   #hangUp(): void {

@@ -39,6 +39,7 @@ export function helloTo(host: Host, id: NodeId): Hello {
     ...(proof?.epochs && { configurationEpoch: proof.epochs.known }),
     leaderPriority: host.leaderPriority,
     machine: host.members.machines?.own(),
+    condition: host.options.condition?.own(),
     ...host.options.introduction?.(),
   }
 }

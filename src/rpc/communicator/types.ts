@@ -4,11 +4,14 @@ import type { SealHashing } from '../../consensus/authentication/peer-session.js
 import type { SnapshotMeta } from '../../consensus/contract.js'
 import type { Features } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
-import type { PeerMachine } from '../../gen/quorate/peer/v1/peer.js'
+import type { PeerCondition, PeerMachine } from '../../gen/quorate/peer/v1/peer.js'
 import type { SkippingSender, SnapshotSink } from '../../replica/snapshot-sink.js'
 import type { SnapshotSource } from '../../replica/snapshots.js'
 import type { Network } from '../byte-stream.js'
 import type { ClientTls } from '../tls/dial.js'
+
+/** With these words a node ends its peers' streams when it stops in good order. */
+export const STOPPING = 'the node is stopping'
 
 /** How this node identifies itself to its peers. */
 export interface Identity {
@@ -109,6 +112,8 @@ export type BootstrapFor = (peer: NodeId) => Uint8Array
 
 export interface CommunicatorOptions {
   readonly machines?: MachineHandshake
+  /** What members tell each other about disks and backups. `heard` gets it from welcome callers. */
+  readonly condition?: { own(): PeerCondition; heard(condition: PeerCondition): void }
   readonly identity: Identity
   /** The endpoints of all other members: `host:port` or `https://host:port`. */
   readonly peers: ReadonlyMap<NodeId, string>
@@ -190,6 +195,20 @@ export type CommunicatorEvent =
       readonly text: string
     }
   | { readonly type: 'snapshot-failed'; readonly peer: NodeId; readonly reason: string }
+
+/** Why the stream to a peer does not stay open. */
+export interface LinkFailure {
+  /** When it first failed (monotonic ms). */
+  readonly since: number
+  /** Why it failed last. */
+  readonly reason: string
+  /** Whether the peer has refused the handshake. */
+  readonly isRefused: boolean
+  /** Whether it began with an orderly stop of the peer. */
+  readonly isAnnounced: boolean
+  /** Streams in a row that have opened, and were then lost. */
+  readonly breaks: number
+}
 
 /** Counters of one peer, for metrics. */
 export interface PeerTraffic {

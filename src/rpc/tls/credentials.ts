@@ -41,6 +41,7 @@ export interface CredentialsEvents {
 export interface Expiry {
   readonly name: string
   readonly subject: string
+  readonly beginsAt: Date
   readonly endsAt: Date
 }
 
@@ -194,5 +195,10 @@ function fingerprintOf(certificate: X509Certificate): Uint8Array {
 
 function expiryOf(certificate: X509Certificate, name: string): Expiry {
   const subject = certificate.subject?.replaceAll('\n', ', ') ?? ''
-  return { name, subject, endsAt: new Date(certificate.validTo) }
+  return {
+    name,
+    subject,
+    beginsAt: new Date(certificate.validFrom),
+    endsAt: new Date(certificate.validTo),
+  }
 }

@@ -9,6 +9,7 @@ import { exportStore, type Origin } from '../../machine/backup/export.js'
 import type { FrozenStore } from '../../machine/kv/frozen.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ServerStream } from '../../rpc/types.js'
+import { BackupRecord } from './backup-record.js'
 import { ETCD_VERSION } from './version.js'
 
 /** Yields pieces of the file, null during other work, and the file's size if that is known. */
@@ -35,23 +36,34 @@ const BACKUPS_MAX = 2
 const STALL_MS_MAX = 60_000
 /** Length of a slice, after which other work gets its turn. */
 const SLICE_MS = 4
+/** After its last byte, a client has so long to verify a backup and to report it. */
+const REPORT_MS_MAX = 600_000
 
 export class Backups {
+  readonly record: BackupRecord = new BackupRecord()
   readonly #source: () => BackupSteps
   #open = 0
-  /** When the last complete backup ended (monotonic ms). */
-  #endedAt: number | null = null
+  /** When the last backup from this member was saved (monotonic ms). */
+  #savedAt: number | null = null
+  #unreported: NodeJS.Timeout | undefined
 
   constructor(source: () => BackupSteps) {
     this.#source = source
   }
 
   /**
-   * Seconds since the last complete backup, or null if there was none since the start of the
+   * Seconds since a backup was saved from this member, or null if there was none since the start of the
    * process.
    */
   get ageSeconds(): number | null {
-    return this.#endedAt === null ? null : (performance.now() - this.#endedAt) / 1_000
+    return this.#savedAt === null ? null : (performance.now() - this.#savedAt) / 1_000
+  }
+
+  /** `error`: null if it was saved. `isSource`: whether it was read from this member. */
+  ended(error: string | null, isSource = true): void {
+    clearTimeout(this.#unreported)
+    if (error === null && isSource) this.#savedAt = performance.now()
+    this.record.ended(error)
   }
 
   /** The same pieces as `send`, for the node's own process. `check` throws to end them early. */
@@ -69,26 +81,35 @@ export class Backups {
         check()
       }
       yield hash.digest()
-      this.#endedAt = performance.now()
     } finally {
       this.#open--
     }
   }
 
-  send(stream: BackupStream): void {
+  /** `isReported`: the client will say whether it has saved it. Otherwise sent counts as saved. */
+  send(stream: BackupStream, isReported = false): void {
     if (this.#open >= BACKUPS_MAX) return stream.fail(tooMany())
     this.#open++
     const steps = this.#source()
     const sending = new Sending(stream, steps)
+    const before = this.record.last
     // A fast client drains the stream within the same turn, which would then get slice after slice.
     stream.onDrain(() => setImmediate(() => sending.goOn()))
     stream.onClose((error) => {
       sending.stop()
       steps.return(undefined)
       this.#open--
-      if (error === null) this.#endedAt = performance.now()
+      if (!isReported) this.ended(error && `it was not read to its end: ${error.message}`)
+      // The report of a client that gives up may overtake the end of its stream.
+      else if (error === null || this.record.last === before) this.#awaitReport()
     })
     sending.goOn()
+  }
+
+  #awaitReport(): void {
+    clearTimeout(this.#unreported)
+    const error = 'the command that saved it has ended without a result'
+    this.#unreported = setTimeout(() => this.ended(error), REPORT_MS_MAX).unref()
   }
 }
 

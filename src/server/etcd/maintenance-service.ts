@@ -8,7 +8,7 @@ import {
 import { type Alarm, alarmName } from '../../machine/kv/alarms.js'
 import { CommandTag } from '../../machine/kv/commands.js'
 import { etcdMaintenance } from '../../rpc/etcd-services.js'
-import { Code, RpcError } from '../../rpc/status.js'
+import { Code, REPORTS_BACKUP, RpcError } from '../../rpc/status.js'
 import { type CallContext, type Route, streaming, unary } from '../../rpc/types.js'
 import type { TransferRefusal } from '../served-node.js'
 import type { BackupStream, Backups } from './backups.js'
@@ -95,7 +95,9 @@ export function memberRoutes(parts: MemberParts): Route[] {
       await moveLeader(parts, targetID, context)
       return { header: header() }
     }),
-    streaming(etcdMaintenance.snapshot, (stream) => sendSnapshot(parts, stream)),
+    streaming(etcdMaintenance.snapshot, (stream, context) =>
+      sendSnapshot(parts, stream, context.metadata(REPORTS_BACKUP) === 'true'),
+    ),
   ]
 }
 
@@ -163,9 +165,13 @@ function downgrade({ action, version }: DowngradeRequest) {
 }
 
 /** Available without a leader too, when this member's state matters most. */
-function sendSnapshot({ backups, backend }: MemberParts, stream: BackupStream): void {
+function sendSnapshot(
+  { backups, backend }: MemberParts,
+  stream: BackupStream,
+  isReported: boolean,
+): void {
   if (backups === null) stream.fail(new RpcError(Code.UNIMPLEMENTED, NO_STORE))
-  else if (backend.caughtUp()) backups.send(stream)
+  else if (backend.caughtUp()) backups.send(stream, isReported)
   else stream.fail(notServing())
 }
 

@@ -36,6 +36,8 @@ export interface SpaceParts {
   /** The memory that the pages may take, and what the process has left now. */
   readonly pages?: { readonly bytesMax: number; freeBytes(): number }
   readonly disk?: { isFull(): boolean; leads(): boolean; isAlone(): boolean }
+  /** Counts the commands that are refused here. */
+  readonly outcomes?: { proposalsFailed: number }
 }
 
 export interface MemoryView {
@@ -105,10 +107,16 @@ export class SpaceGuard {
     if (command !== null && !needsSpace(command)) return this.#admitDeletions(command)
     if (this.#isOver(bytes)) {
       this.#raise(bytes)
-      throw noSpace()
+      throw this.#refusal()
     }
-    if (this.enforcesAlarm) throw noSpace()
+    if (this.enforcesAlarm) throw this.#refusal()
     if (command !== null) this.#admitDeletions(command)
+  }
+
+  /** Returns what this member lacks for the writes that it has refused, apart from its disk. */
+  lack(): 'quota' | 'memory' | null {
+    if (this.#exceedsQuota(this.#rejectedBytes)) return 'quota'
+    return this.#lacksMemory(0) ? 'memory' : null
   }
 
   /** To be called twice a second. */
@@ -143,6 +151,11 @@ export class SpaceGuard {
     if (!isCurrent || raises !== this.#raises || this.#isActive()) return
     this.#wasOver = false
     this.#rejectedBytes = 0
+  }
+
+  #refusal(): RpcError {
+    if (this.#parts.outcomes !== undefined) this.#parts.outcomes.proposalsFailed++
+    return noSpace()
   }
 
   #raise(rejectedBytes: number): void {

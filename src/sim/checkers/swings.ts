@@ -35,7 +35,7 @@ export class Swings {
     if (role.type !== 'leader' || input.type !== 'TransferLeadership') return
     const { to, reason } = input
     const next = this.#nodes.get(to)
-    if (reason === undefined || next === undefined) return
+    if (reason === undefined || reason === 'full-disk' || next === undefined) return
     const expect = (holds: boolean, but: string) =>
       check(holds, 'leadership-swings', () => `${id} hands over to ${to} (${reason}), but ${but}`)
     expect(node.ticks - node.ledSince >= LEAD_MIN * options.electionTicks, 'it has hardly led')

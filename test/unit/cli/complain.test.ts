@@ -17,7 +17,8 @@ it('names the program once, in one line', () => {
 })
 
 it.each([
-  ['no endpoint answers (127.0.0.1:1: connection refused)', /start one with quorate dev/],
+  ['no endpoint answers (127.0.0.1:2399: connection refused)', /start one with quorate dev/],
+  ['no endpoint answers (10.0.0.1:2379: connection refused)', /start its nodes/],
   ['no endpoint answers (https://127.0.0.1:1: it does not speak TLS)', /write http:/],
   ['the cluster has not formed yet: waiting for n3', /needs all initial members$/],
   ['the node is starting', /try again/],

@@ -32,8 +32,8 @@ it('names members that no endpoint is, and says why an endpoint does not answer'
   if ('status' in one) Object.assign(one.status, { term: 2, leader: '18@2' })
   const refused = { endpoint: 'h:1', error: 'h:1: connection refused' }
   expect(unseenLines([one, refused])).toEqual([
-    'n3: the leader, not among the endpoints that answer',
-    'n2: not among the endpoints that answer',
+    'n3: the leader, not connected; not among the endpoints that answer',
+    'n2: not connected; not among the endpoints that answer',
   ])
   expect(statusTable([refused]).rows[0]).toContain('no answer: connection refused')
 })

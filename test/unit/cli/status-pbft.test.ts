@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { Seen } from '../../../src/cli/cluster-view.js'
-import { statusJson, statusTable, warningLines } from '../../../src/cli/format/status.js'
+import { problemsSeen } from '../../../src/cli/format/problems.js'
+import { statusJson, statusTable } from '../../../src/cli/format/status.js'
 import { epochLines, suspicionLines } from '../../../src/cli/format/status-pbft.js'
 import { PbftStatus, StatusResponse, Suspicion } from '../../../src/gen/quorate/v1/quorate.js'
 
@@ -36,9 +37,12 @@ function column(seen: readonly Seen[], name: string): (string | undefined)[] {
 }
 
 describe('status of a cluster that runs PBFT', () => {
-  it('ends with warnings of each node', () => {
+  it('begins with the warnings of each node', () => {
     const seen = [node('n1', { warnings: ['one', 'two'] }), node('n2', {})]
-    expect(warningLines(seen)).toEqual(['n1: one', 'n1: two'])
+    expect(problemsSeen(seen)).toMatchObject([
+      { what: 'one', seenBy: ['n1'] },
+      { what: 'two', seenBy: ['n1'] },
+    ])
     expect(statusJson(seen)[0]?.['warnings']).toEqual(['one', 'two'])
   })
 

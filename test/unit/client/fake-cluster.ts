@@ -114,6 +114,10 @@ export class FakeNode implements ServedParts, FaultSwitch {
     return this.why
   }
 
+  diagnose() {
+    return { name: this.name, problems: [] }
+  }
+
   catchingUp(): string | null {
     return this.why
   }

@@ -210,6 +210,10 @@ export class FakeReplica implements ServedParts {
 
   readonly features = NO_FEATURES
 
+  diagnose() {
+    return { name: this.name, problems: [] }
+  }
+
   catchingUp(): null {
     return null
   }

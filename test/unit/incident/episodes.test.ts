@@ -139,7 +139,7 @@ describe('the paragraph of an incident', () => {
     cluster.run(500)
     expect(textsOf(cluster.files)).toEqual([
       expect.stringContaining(
-        `${a} handed its leadership over, as it does on request, at a stop and with a full disk. ${to} became leader`,
+        `${a} handed its leadership over, as it does on request and at a stop. ${to} became leader`,
       ),
     ])
   })
@@ -304,6 +304,7 @@ describe('the cause of an incident', () => {
 
   it.each([
     ['priority', 'to a member with a higher priority'],
+    ['full-disk', 'because its disk was full'],
     ['slow-disk', 'because its disk was slow again and again'],
     ['slow-event-loop', 'because its event loop was delayed again and again'],
   ] as const)('is the reason of a handover: %s', (reason, words) => {

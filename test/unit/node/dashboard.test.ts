@@ -19,7 +19,7 @@ function open(protocol: NodeConfig['protocol'], identity: object | null) {
     name: 'n1',
     replica: { kv },
     requests: { users: identity && { identity }, signed: protocol === 'pbft' ? {} : null },
-    status: { catchingUp: () => null },
+    status: { catchingUp: () => null, diagnose: () => ({ problems: [] }) },
     tls: {},
   }
   const { dashboard } = dashboardOf(parts as unknown as Parts, [], () => {})

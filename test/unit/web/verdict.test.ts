@@ -5,6 +5,7 @@ import type {
   NodeReport,
   NodeStatus,
 } from '../../../src/replica/dashboard-answers.js'
+import { problem } from '../../../src/replica/problems.js'
 import { judge } from '../../../web/dashboard/verdict.js'
 
 interface Given {
@@ -40,6 +41,12 @@ function clusterOf(names: readonly string[], given: Given = {}): ClusterAnswer {
     return { id: name, name, endpoint: `${name}:2379`, status, ageMs: 0, problem, isLate }
   })
   return { self: 'n1', mayWrite: false, hasKeys: true, nodes, samples: [] }
+}
+
+function reporting(cluster: ClusterAnswer, one: ReturnType<typeof problem>): ClusterAnswer {
+  const diagnosis = { problems: [one] }
+  const nodes = cluster.nodes.map((node) => ({ ...node, status: { ...node.status!, diagnosis } }))
+  return { ...cluster, nodes }
 }
 
 const THREE = ['n1', 'n2', 'n3']
@@ -85,10 +92,39 @@ describe('the verdict on a cluster', () => {
       ...node,
       status: { ...node.status, pbft: { faultyMax: 1, suspicions } } as unknown as NodeStatus,
     }))
-    const { title, text, problems } = judge({ ...cluster, nodes })
+    const faulty = problem('faulty-replica', {
+      member: 'n4',
+      what: 'n4 is faulty',
+      next: 'stop it',
+    })
+    const { title, text, problems } = judge(reporting({ ...cluster, nodes }, faulty))
     expect(title).toBe('Degraded')
     expect(text).toContain('No more may fail')
-    expect(problems[0]?.text).toBe('n4 is faulty: it contradicted itself.')
+    expect(problems[0]?.text).toBe('n4 is faulty.')
+  })
+
+  it('leads with a critical problem that the nodes report, and lists it once', () => {
+    const full = problem('store-full', {
+      what: 'writes are refused',
+      cause: 'quota',
+      next: 'compact',
+    })
+    expect(judge(reporting(clusterOf(THREE), full))).toMatchObject({
+      ...{ tone: 'bad', title: 'Store full' },
+      problems: [{ cause: 'Cause: quota.', advice: 'Next: compact. Seen by n1, n2, n3.' }],
+    })
+  })
+
+  it("replaces its own guess about a silent node by the peers' cause", () => {
+    const found = { member: 'n3', what: 'n3 cannot be reached', cause: 'DNS', next: 'mend it' }
+    const cluster = reporting(
+      clusterOf(THREE, { down: ['n3'] }),
+      problem('peer-unreachable', found),
+    )
+    expect(judge(cluster)).toMatchObject({
+      title: 'Degraded',
+      problems: [{ cause: 'Cause: DNS.' }],
+    })
   })
 
   it('counts a node that refuses to report as running', () => {

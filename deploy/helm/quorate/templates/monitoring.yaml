@@ -27,7 +27,7 @@ spec:
         {{- range (first (.Files.Get "alerts.yaml" | fromYaml).groups).rules }}
         {{- if or $.Values.backup.schedule (ne .alert "QuorateNoBackup") }}
         {{- /* Other releases, and the etcd of Kubernetes itself, have metrics of the same names. */}}
-        {{- $expr := regexReplaceAll `\b(etcd|quorate)_\w+` .expr `${0}{job="quorate"}` | replace `"quorate"` (quote $job) }}
+        {{- $expr := regexReplaceAll `\b((?:etcd|quorate)_\w+)(?:\{([^}]*)\})?` .expr `${1}{job="quorate",${2}}` | replace ",}" "}" | replace `"quorate"` (quote $job) }}
         {{- list (merge (dict "expr" $expr "labels" (dict "job" $job "namespace" $.Release.Namespace)) .) | toYaml | nindent 8 }}
         {{- end }}
         {{- end }}

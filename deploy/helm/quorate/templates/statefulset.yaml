@@ -39,6 +39,9 @@
 {{- if .Values.rootPasswordSecret }}
 {{- $env = set $env "QUORATE_INITIAL_ROOT_PASSWORD_FILE" "/etc/quorate/root/password" }}
 {{- end }}
+{{- if .Values.backup.schedule }}
+{{- $env = set $env "QUORATE_BACKUP_MAX_AGE" (.Values.backup.maxAge | default "26h") }}
+{{- end }}
 {{- if eq .Values.peerAuth "optional" }}
 {{- $env = set $env "QUORATE_PEER_AUTH" "optional" }}
 {{- end }}

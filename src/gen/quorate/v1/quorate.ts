@@ -274,7 +274,51 @@ export interface StatusResponse {
     | string
     | undefined;
   /** Absent: the key-value store, or an older release. */
-  machine?: MachineStatus | undefined;
+  machine?:
+    | MachineStatus
+    | undefined;
+  /** `warnings` in parts. Absent: a release before 0.5.0. */
+  diagnosis?: Diagnosis | undefined;
+}
+
+export interface Diagnosis {
+  /** The critical ones come first. */
+  problems: Problem[];
+}
+
+/** Something that an operator should put right. The texts are for people, and may change with each release. */
+export interface Problem {
+  /** Such as `disk-full`; docs/something-is-wrong.md has all. */
+  kind: string;
+  /** `critical` or `warning`. */
+  severity: string;
+  /** What is wrong. Nodes that see the same problem use the same words. */
+  what: string;
+  /** `unknown` if this node does not know it. */
+  cause: string;
+  /** What to do next. */
+  next: string;
+  /** The name of the member that it concerns; empty: the whole cluster. */
+  member: string;
+}
+
+export interface DiagnoseRequest {
+}
+
+export interface DiagnoseResponse {
+  /** What people call this node. */
+  name: string;
+  problems: Problem[];
+}
+
+export interface ReportBackupRequest {
+  /** Why it has failed; empty: it is saved. */
+  error: string;
+  /** Whether it was read from this member. */
+  isSource: boolean;
+}
+
+export interface ReportBackupResponse {
 }
 
 /** The state machine of a program that embeds the node. */
@@ -362,7 +406,11 @@ export interface PeerStatus {
   /** As UpgradeStatus.reads, by its own word; empty: it was not heard of since this node started. */
   reads: string;
   /** As StatusResponse.label. */
-  label?: string | undefined;
+  label?:
+    | string
+    | undefined;
+  /** Where clients reach it. Absent: it has no client port, or this node has not heard from it. */
+  clientEndpoint?: string | undefined;
 }
 
 export interface Configuration {
@@ -1544,6 +1592,7 @@ function createBaseStatusResponse(): StatusResponse {
     etcdClusterId: undefined,
     etcdMemberId: undefined,
     machine: undefined,
+    diagnosis: undefined,
   };
 }
 
@@ -1677,6 +1726,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.machine !== undefined) {
       MachineStatus.encode(message.machine, writer.uint32(642).fork()).join();
+    }
+    if (message.diagnosis !== undefined) {
+      Diagnosis.encode(message.diagnosis, writer.uint32(650).fork()).join();
     }
     return writer;
   },
@@ -2038,6 +2090,345 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             message.machine = MachineStatus.decode(reader, reader.uint32());
             continue;
           }
+          case 81: {
+            if (tag !== 650) {
+              break;
+            }
+
+            message.diagnosis = Diagnosis.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDiagnosis(): Diagnosis {
+  return { problems: [] };
+}
+
+export const Diagnosis: MessageFns<Diagnosis> = {
+  encode(message: Diagnosis, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.problems) {
+      Problem.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Diagnosis {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiagnosis();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.problems.push(Problem.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseProblem(): Problem {
+  return { kind: "", severity: "", what: "", cause: "", next: "", member: "" };
+}
+
+export const Problem: MessageFns<Problem> = {
+  encode(message: Problem, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.severity !== "") {
+      writer.uint32(18).string(message.severity);
+    }
+    if (message.what !== "") {
+      writer.uint32(26).string(message.what);
+    }
+    if (message.cause !== "") {
+      writer.uint32(34).string(message.cause);
+    }
+    if (message.next !== "") {
+      writer.uint32(42).string(message.next);
+    }
+    if (message.member !== "") {
+      writer.uint32(50).string(message.member);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Problem {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseProblem();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.severity = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.what = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.cause = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.next = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.member = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDiagnoseRequest(): DiagnoseRequest {
+  return {};
+}
+
+export const DiagnoseRequest: MessageFns<DiagnoseRequest> = {
+  encode(_: DiagnoseRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiagnoseRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiagnoseRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDiagnoseResponse(): DiagnoseResponse {
+  return { name: "", problems: [] };
+}
+
+export const DiagnoseResponse: MessageFns<DiagnoseResponse> = {
+  encode(message: DiagnoseResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    for (const v of message.problems) {
+      Problem.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiagnoseResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiagnoseResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.problems.push(Problem.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReportBackupRequest(): ReportBackupRequest {
+  return { error: "", isSource: false };
+}
+
+export const ReportBackupRequest: MessageFns<ReportBackupRequest> = {
+  encode(message: ReportBackupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.error !== "") {
+      writer.uint32(10).string(message.error);
+    }
+    if (message.isSource !== false) {
+      writer.uint32(16).bool(message.isSource);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReportBackupRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReportBackupRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.error = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isSource = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReportBackupResponse(): ReportBackupResponse {
+  return {};
+}
+
+export const ReportBackupResponse: MessageFns<ReportBackupResponse> = {
+  encode(_: ReportBackupResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReportBackupResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReportBackupResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2559,7 +2950,16 @@ export const ReplicaKey: MessageFns<ReplicaKey> = {
 };
 
 function createBasePeerStatus(): PeerStatus {
-  return { name: "", matchIndex: 0, connected: false, lag: 0, address: "", reads: "", label: undefined };
+  return {
+    name: "",
+    matchIndex: 0,
+    connected: false,
+    lag: 0,
+    address: "",
+    reads: "",
+    label: undefined,
+    clientEndpoint: undefined,
+  };
 }
 
 export const PeerStatus: MessageFns<PeerStatus> = {
@@ -2584,6 +2984,9 @@ export const PeerStatus: MessageFns<PeerStatus> = {
     }
     if (message.label !== undefined) {
       writer.uint32(58).string(message.label);
+    }
+    if (message.clientEndpoint !== undefined) {
+      writer.uint32(66).string(message.clientEndpoint);
     }
     return writer;
   },
@@ -2655,6 +3058,14 @@ export const PeerStatus: MessageFns<PeerStatus> = {
             }
 
             message.label = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.clientEndpoint = reader.string();
             continue;
           }
         }
@@ -3330,6 +3741,24 @@ export const QuorateDefinition = {
       requestType: StatusRequest as typeof StatusRequest,
       requestStream: false,
       responseType: StatusResponse as typeof StatusResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Says why this node has no quorum, if it has none. It needs no login, which is impossible then, and shows no address. */
+    diagnose: {
+      name: "Diagnose",
+      requestType: DiagnoseRequest as typeof DiagnoseRequest,
+      requestStream: false,
+      responseType: DiagnoseResponse as typeof DiagnoseResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Says how a backup has ended. A node knows only what it has sent, not what was saved. */
+    reportBackup: {
+      name: "ReportBackup",
+      requestType: ReportBackupRequest as typeof ReportBackupRequest,
+      requestStream: false,
+      responseType: ReportBackupResponse as typeof ReportBackupResponse,
       responseStream: false,
       options: {},
     },

@@ -12,7 +12,15 @@ import { type PeerNumbers, readCalls, readPeers } from './network.js'
 import { processMetrics } from './process.js'
 import { Register } from './register.js'
 import { readScrubber, type Scrubbers } from './scrubber.js'
-import { type About, describe, hex, readOutcomes, readServer, type ServerView } from './server.js'
+import {
+  type About,
+  describe,
+  hex,
+  readOutcomes,
+  readProblems,
+  readServer,
+  type ServerView,
+} from './server.js'
 import { readBackups, readStore, readWatch, type StoreNumbers } from './store.js'
 import { Times } from './times.js'
 
@@ -20,6 +28,11 @@ export interface MetricsView extends About {
   /** Whether the figures of the process are included. Default true. */
   readonly hasProcess?: boolean
   readonly diskBytes?: () => { readonly log: number; readonly snapshots: number }
+  /** Infinite while it is not known. */
+  readonly diskFreeBytes?: () => number
+  readonly problems?: () => readonly { readonly kind: string }[]
+  /** The active alarms by etcd's names. */
+  readonly alarms?: () => readonly string[]
   readonly quotaBytes: () => number | null
   readonly tally: CallTally
   server(): ServerView
@@ -153,6 +166,17 @@ export class Metrics {
       'Size of the snapshots and their files of pages.',
       () => diskBytes().snapshots,
     )
+    const { diskFreeBytes = () => Number.POSITIVE_INFINITY, alarms = () => [] } = view
+    to.gauges('quorate_disk_free_bytes', 'Free space on the disk of the data directory.', [], () =>
+      [diskFreeBytes()].filter(Number.isFinite).map((value) => ({ labels: {}, value })),
+    )
+    to.gauges('quorate_alarm', 'Whether this alarm is active.', ['type'], () =>
+      ['NOSPACE', 'CORRUPT'].map((type) => ({
+        labels: { type },
+        value: Number(alarms().includes(type)),
+      })),
+    )
+    if (view.problems !== undefined) readProblems(to, view.problems)
     if (view.store !== null) readStore(to, view.store, view.quotaBytes)
     if (view.etcd !== null) {
       readOutcomes(to, view.etcd.outcomes)

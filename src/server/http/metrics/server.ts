@@ -1,10 +1,13 @@
 /** Metrics of the leader, the log and the outcomes of requests: `etcd_server_`. */
+import { PROBLEM_KINDS } from '../../../replica/problems.js'
 import type { Outcomes } from '../../etcd/outcomes.js'
 import { ETCD_VERSION } from '../../etcd/version.js'
 import type { Register } from './register.js'
 
 export interface ServerView {
   readonly leader: string | null
+  /** A learner keeps the name of a leader that has long been lost. */
+  readonly isLeaderSilent?: boolean
   readonly isLeader: boolean
   readonly isLearner: boolean
   readonly leaderChanges: number
@@ -37,7 +40,7 @@ export function describe(to: Register, { version, protocol, memberId }: About): 
 export function readServer(to: Register, server: () => ServerView): void {
   const flag = (value: boolean) => (value ? 1 : 0)
   to.gauge('etcd_server_has_leader', 'Whether a leader is known.', () =>
-    flag(server().leader !== null),
+    flag(server().leader !== null && server().isLeaderSilent !== true),
   )
   to.gauge('etcd_server_is_leader', 'Whether this node leads.', () => flag(server().isLeader))
   to.gauge('etcd_server_is_learner', 'Whether this node is a learner, which does not vote.', () =>
@@ -79,6 +82,16 @@ export function readServer(to: Register, server: () => ServerView): void {
     'Batches appended to the log and not known to be on disk.',
     () => server().unsyncedBatches,
   )
+}
+
+export function readProblems(to: Register, read: () => readonly { readonly kind: string }[]): void {
+  to.gauges('quorate_problem', 'Whether this node reports such a problem.', ['kind'], () => {
+    const found = new Set(read().map(({ kind }) => kind))
+    return Object.keys(PROBLEM_KINDS).map((kind) => ({
+      labels: { kind },
+      value: Number(found.has(kind)),
+    }))
+  })
 }
 
 export function readOutcomes(to: Register, outcomes: Readonly<Outcomes>): void {

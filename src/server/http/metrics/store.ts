@@ -111,7 +111,7 @@ export function readWatch(to: Register, watch: () => WatchNumbers, tally: CallTa
 export function readBackups(to: Register, backups: { readonly ageSeconds: number | null }): void {
   const name = 'quorate_last_backup_age_seconds'
   const help =
-    'Time since a complete snapshot was last read from this member. Absent if none was since its start.'
+    'Time since a backup was last saved from this member. Absent if none was since its start.'
   to.gauges(name, help, [], () => {
     const value = backups.ageSeconds
     return value === null ? [] : [{ labels: {}, value }]

@@ -1,10 +1,11 @@
 /** Maintenance.Snapshot over a real port. */
 import { createHash } from 'node:crypto'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { SnapshotResponse } from '../../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { etcdMaintenance } from '../../../../src/rpc/etcd-services.js'
 import { Code, RpcError } from '../../../../src/rpc/status.js'
 import type { Channel } from '../../../../src/rpc/types.js'
+import { Backups } from '../../../../src/server/etcd/backups.js'
 import { restored } from '../../backup/helpers.js'
 import { command, put } from '../../machine/helpers.js'
 import { Member } from './member.js'
@@ -73,4 +74,24 @@ test('rejects a third concurrent backup, and accepts one when another is cancell
   expect(fourth.failure).toBeNull()
   second.close()
   fourth.close()
+})
+
+test('a client that has promised a report and sends none has saved nothing', () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const backups = new Backups(function* () {
+    yield null
+    return undefined
+  })
+  let close = () => {}
+  const onClose = (callback: (error: null) => void) => {
+    close = () => callback(null)
+  }
+  backups.send({ write: () => true, onDrain() {}, onClose, end: () => close(), fail() {} }, true)
+  expect([backups.ageSeconds, backups.record.last.failedAtMs]).toEqual([null, 0])
+  vi.runAllTimers()
+  expect([backups.ageSeconds, backups.record.last.error]).toEqual([
+    null,
+    expect.stringMatching(/without a result/),
+  ])
 })

@@ -212,7 +212,20 @@ export interface Hello {
     | number
     | undefined;
   /** Releases up to 0.3.0 send none. */
-  machine?: PeerMachine | undefined;
+  machine?:
+    | PeerMachine
+    | undefined;
+  /** Releases up to 0.4.0 send none, and ignore it. */
+  condition?: PeerCondition | undefined;
+}
+
+/** What the sender knows and its peers cannot see. */
+export interface PeerCondition {
+  isDiskFull: boolean;
+  /** When a backup of any member was last saved, and when one last failed, ms since 1970; 0: none is known. */
+  backupSavedAtMs: number;
+  backupFailedAtMs: number;
+  backupError: string;
 }
 
 /** The sender's state machine. */
@@ -1336,6 +1349,7 @@ function createBaseHello(): Hello {
     gmac: false,
     leaderPriority: undefined,
     machine: undefined,
+    condition: undefined,
   };
 }
 
@@ -1394,6 +1408,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.machine !== undefined) {
       PeerMachine.encode(message.machine, writer.uint32(170).fork()).join();
+    }
+    if (message.condition !== undefined) {
+      PeerCondition.encode(message.condition, writer.uint32(178).fork()).join();
     }
     return writer;
   },
@@ -1553,6 +1570,93 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.machine = PeerMachine.decode(reader, reader.uint32());
+            continue;
+          }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.condition = PeerCondition.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePeerCondition(): PeerCondition {
+  return { isDiskFull: false, backupSavedAtMs: 0, backupFailedAtMs: 0, backupError: "" };
+}
+
+export const PeerCondition: MessageFns<PeerCondition> = {
+  encode(message: PeerCondition, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.isDiskFull !== false) {
+      writer.uint32(8).bool(message.isDiskFull);
+    }
+    if (message.backupSavedAtMs !== 0) {
+      writer.uint32(16).uint64(message.backupSavedAtMs);
+    }
+    if (message.backupFailedAtMs !== 0) {
+      writer.uint32(24).uint64(message.backupFailedAtMs);
+    }
+    if (message.backupError !== "") {
+      writer.uint32(34).string(message.backupError);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PeerCondition {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePeerCondition();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.isDiskFull = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.backupSavedAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.backupFailedAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.backupError = reader.string();
             continue;
           }
         }

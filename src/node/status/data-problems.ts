@@ -1,0 +1,157 @@
+/** Problems of the data: alarms, space, states that differ, damaged files and backups. */
+import { bytesText } from '../../base/bytes-text.js'
+import { AlarmType } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
+import { type Finding, problem } from '../../replica/problems.js'
+import { divergenceText } from '../data/divergence.js'
+import { etcdMembers } from '../members/etcd-ids.js'
+import type { Node } from '../node.js'
+
+/** Of the quota. */
+const ALMOST_FULL = 0.8
+const MAKE_SPACE =
+  'delete keys and run `quorate compaction REVISION`, or raise --quota-backend-bytes on all members'
+
+export function dataProblems(node: Node): Problem[] {
+  // A start replays old states of the store, with their alarms and sizes.
+  const ofStore = node.status.catchingUp() === null ? [...corrupt(node), ...fullStore(node)] : []
+  return [...ofStore, ...fullDisk(node), ...damagedFiles(node), ...backups(node)]
+}
+
+/** Returns the ids for which this alarm is active. An id that no member has is null. */
+function alarmed({ replica, config, members }: Node, type: AlarmType): (string | null)[] {
+  const alarms = replica.kv?.alarms.filter(({ alarm }) => alarm === type) ?? []
+  if (alarms.length === 0) return []
+  const { memberOf } = etcdMembers(config)
+  return alarms.map(
+    (one) => members.list.find(({ id }) => memberOf(id) === one.memberID)?.id ?? null,
+  )
+}
+
+function corrupt(node: Node): Problem[] {
+  const { members, status } = node
+  const { divergence } = status
+  const ids = alarmed(node, AlarmType.CORRUPT)
+  if (ids.length === 0 && divergence === null) return []
+  const suspects = divergence?.members ?? ids.filter((id) => id !== null)
+  const names = suspects.map((id) => members.nameOf(id))
+  const mend =
+    names.length === 0
+      ? 'keep all data directories, and compare the state hashes in `quorate status`'
+      : node.protocol.certifiesState
+        ? `find out why ${names.join(' and ')} computed another state; a replica fetches the agreed one by itself`
+        : `compare the state hashes in \`quorate status\`, and replace ${names.join(' and ')} if they differ`
+  const cause = divergence === null ? undefined : divergenceText({ ...divergence, members: names })
+  if (ids.length === 0)
+    return [problem('corrupt', { what: 'the members hold different data', cause, next: mend })]
+  const what = 'the alarm CORRUPT is active, so every write is refused'
+  return [problem('corrupt', { what, cause, next: `${mend}. Then run \`quorate alarm disarm\`` })]
+}
+
+function fullStore(node: Node): Problem[] {
+  const { store } = node.data
+  if (store === null) return []
+  const ids = alarmed(node, AlarmType.NOSPACE)
+  const what = 'the alarm NOSPACE is active, so writes that need space are refused'
+  if (ids.length > 0) return [problem('store-full', { what, ...whyNoSpace(node, ids) })]
+  const { bytesInUse } = store.kv
+  if (bytesInUse > store.reportedBytes)
+    return [
+      problem('store-almost-full', {
+        what: `the store exceeds the ${Math.round(store.reportedBytes / 1e6)} MB that fit into the memory`,
+        cause: 'no quota stops it',
+        next: 'delete and compact, or set a quota',
+      }),
+    ]
+  const { quotaBytes } = store.space
+  if (quotaBytes === null || bytesInUse <= ALMOST_FULL * quotaBytes) return []
+  const cause = usage(bytesInUse, quotaBytes)
+  return [
+    problem('store-almost-full', { what: 'the store is almost full', cause, next: MAKE_SPACE }),
+  ]
+}
+
+function whyNoSpace(node: Node, ids: readonly (string | null)[]): Omit<Finding, 'what'> {
+  const { members, communicator, name } = node
+  const { store, disk } = node.data
+  const raisers = ids.filter((id) => id !== null)
+  const onDisk = raisers.find((id) => (id === name ? disk.isFull : communicator.hasFullDisk(id)))
+  if (onDisk !== undefined) {
+    const member = members.nameOf(onDisk)
+    const next = `free space on the disk of ${member}; the alarm then ends by itself`
+    return { cause: `the disk of ${member} is full`, next }
+  }
+  const lack = store?.space.lack() ?? null
+  if (store !== null && lack === 'quota')
+    return { cause: usage(store.kv.bytesInUse, store.space.quotaBytes ?? 0), next: MAKE_SPACE }
+  if (lack === 'memory') {
+    const member = members.nameOf(name)
+    const next = `delete keys and run \`quorate compaction REVISION\`, or give ${member} more memory`
+    return { cause: `${member} is short of memory`, next }
+  }
+  const others = raisers.filter((id) => id !== name).map((id) => members.nameOf(id))
+  const disarm = 'run `quorate alarm disarm` if there is space again'
+  return { next: others.length === 0 ? disarm : `ask ${others.join(' and ')} why, and ${disarm}` }
+}
+
+function usage(bytesInUse: number, quotaBytes: number): string {
+  return `keys and their history take ${bytesText(bytesInUse)} of the quota of ${bytesText(quotaBytes)}`
+}
+
+function fullDisk({ data: { disk }, config, members, name }: Node): Problem[] {
+  if (!disk.isFull) return []
+  const member = members.nameOf(name)
+  const { diskReserveBytes } = config.limits
+  const free = `${bytesText(disk.freeBytes)} are free for ${config.dataDir}`
+  const cause =
+    disk.freeBytes < diskReserveBytes
+      ? `${free}, and the node keeps ${bytesText(diskReserveBytes)} in reserve`
+      : `${free}, and a snapshot does not fit`
+  const what = `the disk of ${member} is full, so it takes no writes as a leader`
+  const next = 'free space on that disk or enlarge it, but delete nothing in the data directory'
+  return [problem('disk-full', { member, what, cause, next })]
+}
+
+function damagedFiles({ replica, data, members, name }: Node): Problem[] {
+  const { running } = replica
+  if (running === null) return []
+  if (running.scrubber.damagedFiles + running.logScrubber.damagedFiles === 0) return []
+  const member = members.nameOf(name)
+  return [
+    problem('file-damaged', {
+      member,
+      what: `${member} has a damaged file that it would need at its next start`,
+      cause: data.disk.isFull ? 'its disk has no space for the file that replaces it' : undefined,
+      next: `save a backup before ${member} stops, and check its disk. Its log names the file`,
+    }),
+  ]
+}
+
+function backups({ data, config, status, life }: Node): Problem[] {
+  const { savedAtMs, failedAtMs, error } = data.backups.record.last
+  const saved =
+    savedAtMs === 0 ? 'no earlier one is known' : `the last good one is of ${timeText(savedAtMs)}`
+  if (failedAtMs > savedAtMs)
+    return [
+      problem('backup-failed', {
+        what: 'the last backup has failed',
+        cause: `${error} (at ${timeText(failedAtMs)}; ${saved})`,
+        next: 'mend that, and run `quorate snapshot save` again',
+      }),
+    ]
+  const { backupMaxAgeMs = 0 } = config
+  const ageMs =
+    savedAtMs === 0 ? life.clock.now() - status.startedAt : life.clock.wall() - savedAtMs
+  if (backupMaxAgeMs === 0 || ageMs <= backupMaxAgeMs) return []
+  const last = savedAtMs === 0 ? 'none is known' : `the last one is of ${timeText(savedAtMs)}`
+  return [
+    problem('backup-overdue', {
+      what: `a backup is overdue: ${last}`,
+      next: 'no failure was reported either, so check the schedule, and run its command by hand to see whether it connects and logs in',
+    }),
+  ]
+}
+
+function timeText(ms: number): string {
+  return `${new Date(ms).toISOString().slice(0, 19)}Z`
+}

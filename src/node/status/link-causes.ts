@@ -1,0 +1,72 @@
+/** Tells from the last error of a connection to a peer what has gone wrong, and what helps. */
+import type { LinkFailure } from '../../rpc/communicator/types.js'
+import { NO_CONNECTION, NO_DNS_ANSWER, NO_SUCH_HOST, REFUSED } from '../../rpc/link.js'
+
+interface LinkCause {
+  /** A few words, without an address or anything that the peer has said. */
+  readonly summary: string
+  /** Absent: it is not known. */
+  readonly cause?: string
+  readonly next: string
+  /** Whether the peer may have ended. Otherwise starting it does not help. */
+  readonly mayBeDown: boolean
+}
+
+interface Peer {
+  readonly member: string
+  /** Whether its own connection to this node is open. */
+  readonly isRunning: boolean
+}
+
+export function linkCause(
+  { reason, isRefused, isAnnounced, breaks }: LinkFailure,
+  { member, isRunning }: Peer = { member: 'the peer', isRunning: false },
+): LinkCause {
+  const known = (summary: string, next: string, cause = summary) => ({
+    summary,
+    cause,
+    next,
+    mayBeDown: false,
+  })
+  const openPort = `let the members reach the peer port of ${member}: check its firewall and --listen-peer-urls`
+  const start = `start ${member}; its log says why it has ended. If its machine is lost, replace the member (docs/members.md)`
+  if (isRefused)
+    return known(
+      'the handshake is refused',
+      `compare the settings of the members, and read the log of ${member}`,
+      `the handshake is refused: ${reason}`,
+    )
+  if (breaks > 1)
+    return known(
+      'connections open, and break within seconds',
+      'check whether the network drops large packets (MTU), and any proxy between the members',
+    )
+  if (reason === NO_DNS_ANSWER)
+    return known(NO_DNS_ANSWER, 'mend the DNS server, or the way to it (/etc/resolv.conf)')
+  if (reason === NO_SUCH_HOST)
+    return known('DNS does not know its name', `mend the DNS record of ${member}, or start its pod`)
+  if (/certificate|TLS|cipher/.test(reason))
+    return known(
+      'the TLS handshake fails',
+      'give all members valid certificates of one authority, with their addresses in them',
+      `the TLS handshake fails: ${reason}`,
+    )
+  const isClosed = reason === REFUSED
+  if (isClosed || reason === NO_CONNECTION || /EHOSTUNREACH|ENETUNREACH|ETIMEDOUT/.test(reason)) {
+    const port = isClosed ? 'its peer port refuses connections' : 'its peer port does not answer'
+    if (isRunning) return known(port, openPort, `${port}, although it runs`)
+    const next = isClosed ? start : `check its machine and the firewall, or ${start}`
+    return { ...known(isAnnounced ? 'it was stopped' : port, next), mayBeDown: true }
+  }
+  if (reason === 'no answer to the handshake')
+    return known(
+      'it accepts connections, but does not answer',
+      `check whether the process of ${member} is frozen or gets no CPU, and restart it`,
+    )
+  const next = `read the log of ${member}. The last attempt has ended with: ${reason}`
+  return {
+    summary: isAnnounced ? 'it was stopped' : 'the connection has failed',
+    next,
+    mayBeDown: true,
+  }
+}

@@ -1,0 +1,143 @@
+/** Problems between the members: no quorum, a peer that cannot be reached, and one that stays behind. */
+import type { Index, NodeId } from '../../consensus/ids.js'
+import { quorum } from '../../consensus/pbft/quorum.js'
+import { voteResult } from '../../consensus/quorum.js'
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
+import { type Finding, problem } from '../../replica/problems.js'
+import { endpointsOf } from '../members/known.js'
+import type { Node } from '../node.js'
+import { linkCause } from './link-causes.js'
+
+/** A crashed process is restarted within this time, and the members of a new cluster have met. */
+const GRACE_MS = 10_000
+/** For a member that has stopped in good order, as in a rolling restart. */
+const RESTART_GRACE_MS = 120_000
+/** In election timeouts: without connections to a quorum, and with them. */
+const QUORUM_GRACE = { cutOff: 2, connected: 5 }
+/** A follower that installs a large snapshot acknowledges nothing for a while. */
+const BEHIND_MS = 60_000
+
+const RESTART_OR_RESTORE =
+  'start the missing members, or mend the way to them. If a majority has lost its data, restore a backup'
+
+export function memberProblems(node: Node): Problem[] {
+  if (node.replica.hasStopped) return []
+  const peers = [...endpointsOf(node.members.list, node.name)]
+  return [
+    ...notJoined(node),
+    ...noQuorum(node),
+    ...peers.flatMap(([id, address]) => unreachable(node, id, address)),
+  ]
+}
+
+function notJoined({ replica, dataDir, status, life, members, name }: Node): Problem[] {
+  // A member with data only reads its log.
+  if (replica.running !== null || dataDir.identity.formed) return []
+  if (life.clock.now() - status.startedAt < GRACE_MS) return []
+  return [waitsToJoin(members.nameOf(name), replica.why)]
+}
+
+export function waitsToJoin(member: string, cause: string): Problem {
+  const next = 'start the other members, and compare their settings'
+  return problem('not-joined', { member, what: `${member} is in no cluster yet`, cause, next })
+}
+
+/** Its texts have no address and no file, since callers without a login get them. */
+export function noQuorum(node: Node): Problem[] {
+  const { replica, config, members, status, life } = node
+  const { core } = replica
+  if (core === undefined) return []
+  const { configuration } = core
+  const isReached = (id: NodeId) => whyCutOff(node, id) === null
+  const missing = configuration.voters.filter((id) => !isReached(id))
+  const { length: voters } = configuration.voters
+  const isCutOff = node.protocol.electsLeader
+    ? voteResult(configuration, isReached) !== 'won'
+    : voters - missing.length < quorum(voters)
+  const { electionTimeoutMs } = config.timing
+  const failedMs = (id: NodeId) =>
+    life.clock.now() - (node.communicator.failureOf(id)?.since ?? life.clock.now())
+  // A leader notices late that it has lost its majority.
+  const cutOffMs = isCutOff && missing.length > 0 ? Math.min(...missing.map(failedMs)) : 0
+  const ms = Math.max(status.leaderlessMs, cutOffMs)
+  if (ms < QUORUM_GRACE[isCutOff ? 'cutOff' : 'connected'] * electionTimeoutMs) return []
+  const member = members.nameOf(node.name)
+  const what = `${member} has no ${isCutOff ? 'quorum' : 'leader'}, so it serves no writes and no linearizable reads`
+  if (!isCutOff) {
+    const next = `ask the other members for their status, and read the log of ${member}`
+    return [problem('no-quorum', { member, what, next })]
+  }
+  const reasons = missing.map((id) => `${members.nameOf(id)}: ${whyCutOff(node, id)}`)
+  const cause = `it reaches ${voters - missing.length} of ${voters} voters (${reasons.join('; ')})`
+  return [problem('no-quorum', { member, what, cause, next: stepToQuorum(node, missing) })]
+}
+
+/** Returns null if messages can go both ways. */
+function whyCutOff({ name, communicator }: Node, id: NodeId): string | null {
+  if (id === name) return null
+  if (communicator.blocked().includes(id)) return 'blocked by an injected partition'
+  const failure = communicator.failureOf(id)
+  if (!communicator.connected(id))
+    return failure === null ? 'no answer yet' : linkCause(failure).summary
+  return communicator.isCalledBy(id) ? null : 'it answers, but no connection of its own arrives'
+}
+
+function stepToQuorum({ communicator, members }: Node, missing: readonly NodeId[]): string {
+  if (missing.some((id) => communicator.blocked().includes(id))) return 'run `quorate heal`'
+  if (missing.every((id) => communicator.connected(id)))
+    return "check that the others can reach this node's peer port: its firewall, --listen-peer-urls, its name in DNS and its certificate"
+  const causes = missing.flatMap((id) => {
+    const failure = communicator.failureOf(id)
+    return failure === null
+      ? []
+      : linkCause(failure, { member: members.nameOf(id), isRunning: false })
+  })
+  return causes.find(({ mayBeDown }) => !mayBeDown)?.next ?? RESTART_OR_RESTORE
+}
+
+function unreachable(node: Node, id: NodeId, address: string): Problem[] {
+  const { communicator, members, life } = node
+  const failure = communicator.failureOf(id)
+  if (failure === null || (communicator.connected(id) && failure.breaks < 2)) return []
+  // A peer that calls us has ended its restart.
+  const isRestarting = failure.isAnnounced && !communicator.isCalledBy(id)
+  if (life.clock.now() - failure.since < (isRestarting ? RESTART_GRACE_MS : GRACE_MS)) return []
+  const member = members.nameOf(id)
+  const what = `${member} cannot be reached at ${address.replace(/^https:\/\//, '')}`
+  const { cause, next } = linkCause(failure, { member, isRunning: communicator.isCalledBy(id) })
+  return [problem('peer-unreachable', { member, what, cause, next })]
+}
+
+/** The followers that lack committed entries and acknowledge none, as their leader sees them. */
+export class Laggards {
+  #stuck = new Map<NodeId, { readonly matchIndex: Index; readonly since: number }>()
+
+  note({ replica, communicator, protocol }: Node, now: number): void {
+    const before = this.#stuck
+    this.#stuck = new Map()
+    if (replica.core === undefined || !protocol.electsLeader) return
+    for (const [id, matchIndex] of replica.core.matchIndex) {
+      const isServed = communicator.connected(id) && !communicator.isSendingSnapshot(id)
+      if (!isServed || matchIndex >= replica.core.commitIndex) continue
+      const last = before.get(id)
+      this.#stuck.set(id, last?.matchIndex === matchIndex ? last : { matchIndex, since: now })
+    }
+  }
+
+  problems(node: Node): Problem[] {
+    const now = node.life.clock.now()
+    return [...this.#stuck]
+      .filter(([, { since }]) => now - since >= BEHIND_MS)
+      .map(([id]) => problem('member-behind', whyBehind(node, id)))
+  }
+}
+
+function whyBehind({ communicator, members }: Node, id: NodeId): Finding {
+  const member = members.nameOf(id)
+  const found = { member, what: `${member} lacks committed entries, and does not catch up` }
+  if (communicator.hasFullDisk(id))
+    return { ...found, cause: 'its disk is full', next: `free space on the disk of ${member}` }
+  if (communicator.blocked().includes(id))
+    return { ...found, cause: 'an injected partition blocks it', next: 'run `quorate heal`' }
+  return { ...found, next: `read the log of ${member}, and check its disk` }
+}

@@ -1,0 +1,83 @@
+/**
+ * The problems of a node: the one source of its warnings, of `quorate_problem`, and of what `status`
+ * and the dashboard call wrong. Most are found anew each time, so none outlasts its cause.
+ */
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
+import {
+  bySeverity,
+  type Finding,
+  keyOf,
+  type ProblemKind,
+  problem,
+  warningOf,
+} from '../../replica/problems.js'
+import type { Node } from '../node.js'
+import { dataProblems } from './data-problems.js'
+import { Laggards, memberProblems } from './member-problems.js'
+import { securityProblems } from './security-problems.js'
+
+const LOOK_MS = 2_000
+
+/** Problems that another part of the node finds in its own work. */
+type Noted = Extract<ProblemKind, 'not-joined' | 'other-cluster' | 'other-machine'>
+
+export class Problems {
+  readonly #node: Node
+  readonly #noted = new Map<Noted, Problem>()
+  readonly #laggards = new Laggards()
+  /** Those of the last look, by their keys. */
+  #logged = new Map<string, Problem>()
+  #onBegin: (warning: string) => void = () => {}
+  #lookAt = 0
+
+  constructor(node: Node) {
+    this.#node = node
+  }
+
+  /** The critical ones come first. */
+  list(): Problem[] {
+    const node = this.#node
+    return [
+      ...memberProblems(node),
+      ...this.#laggards.problems(node),
+      ...dataProblems(node),
+      ...securityProblems(node),
+      ...this.#noted.values(),
+    ].sort(bySeverity)
+  }
+
+  /** Sets a problem, or with null ends it. */
+  note(kind: Noted, finding: Finding | null): void {
+    const isNews = this.#noted.has(kind) !== (finding !== null)
+    if (finding === null) this.#noted.delete(kind)
+    else this.#noted.set(kind, problem(kind, finding))
+    if (isNews) this.log()
+  }
+
+  /** Calls back with the warning of each problem that has begun, and from now on when one begins. */
+  follow(onBegin: (warning: string) => void): void {
+    this.#onBegin = onBegin
+    for (const one of this.#logged.values()) onBegin(warningOf(one))
+  }
+
+  tick(now: number): void {
+    if (now < this.#lookAt) return
+    this.#lookAt = now + LOOK_MS
+    this.#laggards.note(this.#node, now)
+    this.log()
+  }
+
+  /** Logs the problems that have begun or ended since the last call. */
+  log(): void {
+    const { log } = this.#node
+    const before = this.#logged
+    this.#logged = new Map(this.list().map((one) => [keyOf(one), one]))
+    for (const [key, { kind, what }] of before)
+      if (!this.#logged.has(key)) log.info({ problem: kind, what }, 'a problem has ended')
+    for (const [key, one] of this.#logged) {
+      if (before.has(key)) continue
+      log.warn({ problem: one.kind }, warningOf(one))
+      this.#onBegin(warningOf(one))
+    }
+  }
+}

@@ -1,0 +1,75 @@
+/** Protections that are off or about to end, and PBFT replicas that are known to be faulty. */
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
+import { ROOT } from '../../machine/auth/rights.js'
+import { problem } from '../../replica/problems.js'
+import type { Node } from '../node.js'
+import { expiresSoon, expiryText } from '../ports/tls.js'
+
+export function securityProblems(node: Node): Problem[] {
+  return [
+    ...openStore(node),
+    ...faultyReplicas(node),
+    ...certificates(node),
+    ...optionalProof(node),
+  ]
+}
+
+function openStore({ config, replica: { kv }, status }: Node): Problem[] {
+  if (config.users?.rootPassword === undefined || kv === null || kv.auth.enabled) return []
+  // Until then the node serves nobody, or has not applied the entry that turns users on.
+  if (status.catchingUp() !== null || !status.readiness.hasStarted) return []
+  const add = kv.auth.user(ROOT) === null ? '`quorate user add root` and ' : ''
+  return [
+    problem('store-open', {
+      what: 'users are off, so every client can read and write all keys',
+      cause:
+        'a password for root is configured, but users or roles were changed before, so it was not applied',
+      next: `give your clients their logins, and run ${add}\`quorate auth enable\`. If the store is to stay open, remove --initial-root-password-file`,
+    }),
+  ]
+}
+
+function faultyReplicas({ protocol, members, name }: Node): Problem[] {
+  const { mute = false, suspicions = [] } = protocol.details() ?? {}
+  const found = [...new Set(suspicions.map(({ replica }) => members.nameOf(replica)))].map(
+    (member) =>
+      problem('faulty-replica', {
+        member,
+        what: `${member} is faulty`,
+        cause: 'it has signed two statements that contradict each other',
+        next: `stop ${member}, find out who had its key, and replace it. \`quorate status --json\` has both signatures`,
+      }),
+  )
+  if (!mute) return found
+  const member = members.nameOf(name)
+  const what = `${member} signs nothing, and counts as faulty`
+  const cause = 'its disk has lost data that was synced'
+  const next = `check that disk, and replace ${member}`
+  return [...found, problem('faulty-replica', { member, what, cause, next })]
+}
+
+function certificates({ tls, members, name }: Node): Problem[] {
+  const member = members.nameOf(name)
+  return tls
+    .expiries()
+    .filter(expiresSoon)
+    .map((one) =>
+      problem('certificate-ends', {
+        member,
+        what: expiryText(one),
+        cause: `it is valid until ${one.endsAt.toISOString()}, and was not renewed`,
+        next: 'renew it, for example with `quorate pki renew`. The node reads the new file by itself',
+      }),
+    )
+}
+
+function optionalProof({ config }: Node): Problem[] {
+  if (config.peerAuth.mode !== 'optional') return []
+  return [
+    problem('proof-optional', {
+      what: 'members without the secret are accepted',
+      cause: '--peer-auth=optional is set',
+      next: 'remove this flag once all members have the secret',
+    }),
+  ]
+}

@@ -1,0 +1,98 @@
+/**
+ * What can be wrong with a cluster. Each node finds its own problems (node/status/problems.ts). Its
+ * log, its metrics, `status` and the dashboard all show these, and add no judgement of their own.
+ */
+import type { Problem, StatusResponse } from '../gen/quorate/v1/quorate.js'
+
+export type Severity = 'critical' | 'warning'
+
+/**
+ * Each kind with its severity, and the words with which the dashboard sums it up. A kind is also a
+ * label of `quorate_problem`, and a section of docs/something-is-wrong.md.
+ */
+export const PROBLEM_KINDS = {
+  corrupt: { severity: 'critical', title: 'Corrupt' },
+  'no-quorum': { severity: 'critical', title: 'No quorum' },
+  'disk-full': { severity: 'critical', title: 'Disk full' },
+  'store-full': { severity: 'critical', title: 'Store full' },
+  'store-open': { severity: 'critical', title: 'Store open' },
+  'faulty-replica': { severity: 'critical', title: 'Faulty replica' },
+  'file-damaged': { severity: 'critical', title: 'Damaged file' },
+  'not-joined': { severity: 'warning', title: 'Not joined' },
+  'peer-unreachable': { severity: 'warning', title: 'Peer unreachable' },
+  'member-behind': { severity: 'warning', title: 'Member behind' },
+  'store-almost-full': { severity: 'warning', title: 'Store almost full' },
+  'backup-failed': { severity: 'warning', title: 'Backup failed' },
+  'backup-overdue': { severity: 'warning', title: 'Backup overdue' },
+  'certificate-ends': { severity: 'warning', title: 'Certificate ends' },
+  'other-cluster': { severity: 'warning', title: 'Other cluster' },
+  'other-machine': { severity: 'warning', title: 'Other state machine' },
+  'proof-optional': { severity: 'warning', title: 'Proof optional' },
+} as const satisfies Record<string, { readonly severity: Severity; readonly title: string }>
+
+export type ProblemKind = keyof typeof PROBLEM_KINDS
+
+export const UNKNOWN = 'unknown'
+
+/** The texts begin in lower case, and have no full stop. `what` has no figure that changes. */
+export interface Finding {
+  readonly what: string
+  /** Absent: it is not known. */
+  readonly cause?: string | undefined
+  readonly next: string
+  readonly member?: string
+}
+
+export function problem(kind: ProblemKind, finding: Finding): Problem {
+  const { what, cause = UNKNOWN, next, member = '' } = finding
+  return { kind, severity: PROBLEM_KINDS[kind].severity, what, cause, next, member }
+}
+
+export function isProblemKind(kind: string): kind is ProblemKind {
+  return Object.hasOwn(PROBLEM_KINDS, kind)
+}
+
+/** Returns it as one line, for `warnings` and the log. */
+export function warningOf({ what, cause, next }: Problem): string {
+  return `${what}. Cause: ${cause}. Next: ${next}`
+}
+
+/** In the order of PROBLEM_KINDS. Kinds of a later release come last within their severity. */
+export function bySeverity(a: Problem, b: Problem): number {
+  const kinds = Object.keys(PROBLEM_KINDS)
+  const rank = ({ kind, severity }: Problem) =>
+    (severity === 'critical' ? 0 : 2 * kinds.length) +
+    (isProblemKind(kind) ? kinds.indexOf(kind) : kinds.length)
+  return rank(a) - rank(b)
+}
+
+/** Releases before 0.5.0 report only sentences. They become problems without a kind. */
+export function problemsIn(status: Pick<StatusResponse, 'diagnosis' | 'warnings'>): Problem[] {
+  const empty = { kind: '', severity: 'warning', cause: '', next: '', member: '' }
+  return status.diagnosis?.problems ?? status.warnings.map((what) => ({ ...empty, what }))
+}
+
+export interface SharedProblem extends Problem {
+  /** The names of the nodes that report it. */
+  readonly seenBy: readonly string[]
+}
+
+/** Lists once what several nodes report, with the cause from the first one that knows it. */
+export function mergeProblems(
+  reports: readonly { readonly name: string; readonly problems: readonly Problem[] }[],
+): SharedProblem[] {
+  const merged = new Map<string, SharedProblem>()
+  for (const { name, problems } of reports)
+    for (const one of problems) {
+      const key = keyOf(one)
+      const before = merged.get(key)
+      const best = before === undefined || before.cause === UNKNOWN ? one : before
+      merged.set(key, { ...best, seenBy: [...new Set([...(before?.seenBy ?? []), name])] })
+    }
+  return [...merged.values()].sort(bySeverity)
+}
+
+/** The same for as long as a problem lasts, and on every node. */
+export function keyOf({ kind, what }: Problem): string {
+  return `${kind} ${what}`
+}

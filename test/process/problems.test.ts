@@ -1,0 +1,81 @@
+/** What nodes report as wrong. test/troubles makes each problem, and checks the alerts too. */
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, it, onTestFinished } from 'vitest'
+import { SILENT } from '../../src/base/log.js'
+import { runHere } from '../unit/cli/run.js'
+import { testCluster } from './support/cluster.js'
+import { embedded, POLL } from './support/embedded-nodes.js'
+
+const NAMES = ['n1', 'n2', 'n3']
+
+it('a root password turns prepared users on, unless it may have been ignored before', async () => {
+  const cluster = await testCluster({ nodes: 1 })
+  onTestFinished(() => cluster.close())
+  const node = cluster.node('n1')
+  const run = (line: string) => runHere([...line.split(' '), '--endpoints', node.endpoint])
+  for (const line of [
+    'user add web:secret',
+    'role add app',
+    'role grant-permission app readwrite /app/ --prefix',
+    'user grant-role web app',
+  ])
+    expect(await run(line)).toMatchObject({ code: 0 })
+  const file = join(cluster.root, 'password')
+  writeFileSync(file, 'secret\n', { mode: 0o600 })
+  const withPassword = { flags: ['--initial-root-password-file', file] }
+
+  // As 0.4.0 leaves it, which does not record whether it had the flag.
+  await node.stop('SIGTERM')
+  const identity = join(node.dataDir, 'node.json')
+  const { ranWithoutPassword: _, ...older } = JSON.parse(readFileSync(identity, 'utf8'))
+  writeFileSync(identity, JSON.stringify(older))
+  await node.restart(withPassword)
+  expect(await run('get key')).toMatchObject({ code: 0 })
+  await expect
+    .poll(() => run('status --check'), POLL)
+    .toMatchObject({ code: 1, stdout: expect.stringMatching(/^CRITICAL: users are off/) })
+
+  await node.restart()
+  await node.restart(withPassword)
+  expect(await run('get key')).toMatchObject({ code: 6 })
+  expect(await run('status --check --user root:secret')).toMatchObject({ code: 0 })
+})
+
+it('status, warnings and metrics report full disks, and the lead stays', async () => {
+  const { start } = await embedded(3, 'raft', true)
+  const limits = { diskReserveBytes: Number.MAX_SAFE_INTEGER }
+  const options = { limits, listenClient: '127.0.0.1:0', log: SILENT }
+  const nodes = await Promise.all(NAMES.map((name) => start(name, options)))
+  const [node] = nodes
+  await expect.poll(() => node!.status().warnings?.join(), POLL).toMatch(/disk of n1.*NOSPACE/)
+  const { term } = node!.status()
+  await expect(node!.client.put('key', 'value')).rejects.toThrow('space')
+  const metrics = await node!.metrics()
+  expect(metrics).toMatch(/^quorate_problem\{kind="disk-full"\} 1$/m)
+  expect(metrics).toMatch(/^quorate_alarm\{type="NOSPACE"\} 1$/m)
+  expect(metrics).toMatch(/^etcd_server_proposals_failed_total [1-9]/m)
+  const { stdout } = await runHere(['status', '--cluster', '--endpoints', node!.clientEndpoint!])
+  expect(stdout.match(/^CRITICAL/gm)).toHaveLength(4)
+  // A full leader looks for a successor every ten seconds.
+  await sleep(11_000)
+  expect(nodes.map((one) => one.status().term)).toEqual([term, term, term])
+})
+
+it('a backup that was sent but not saved counts as failed on all members', async () => {
+  const { start, root } = await embedded(3, 'raft', true)
+  const options = { listenClient: '127.0.0.1:0', log: SILENT }
+  const [n1, n2, n3] = await Promise.all(NAMES.map((name) => start(name, options)))
+  await n1!.client.put('key', 'value')
+  // The file is complete, and cannot take the name of a folder.
+  await expect(n1!.backup(join(root, 'n2'))).rejects.toThrow('cannot be written')
+  await expect.poll(() => n2!.status().warnings?.join(), POLL).toMatch('last backup has failed')
+  expect(await n1!.metrics()).not.toMatch(/^quorate_last_backup_age_seconds /m)
+  const save = (path: string) =>
+    runHere(['snapshot', 'save', path, '--endpoints', n3!.clientEndpoint!])
+  expect(await save(join(root, 'backup.db'))).toMatchObject({ code: 0 })
+  await expect.poll(() => n1!.status().warnings, POLL).toEqual([])
+  expect(await save(join(root, 'none', 'backup.db'))).toMatchObject({ code: 2 })
+  await expect.poll(() => n1!.status().warnings?.join(), POLL).toMatch('there is no directory')
+})
