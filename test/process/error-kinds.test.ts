@@ -66,13 +66,12 @@ it('wrong arguments, locked data and a closed node have kinds, and keep their cl
 
 it('without a quorum only a write may have had an effect, and the messages are plain', async () => {
   const { start, peers } = await embedded(4, 'pbft', true)
-  // Once the replica has left its view, it refuses a write for want of a leader instead.
-  const timing = { electionTimeoutMs: 50_000 }
-  const nodes = await Promise.all(Object.keys(peers).map((name) => start(name, { timing })))
+  const nodes = await Promise.all(Object.keys(peers).map((name) => start(name)))
   const [node, ...others] = nodes as [EmbeddedNode, ...EmbeddedNode[]]
   const put = encodePut(putRequest('k', 'v', {}))
   await node.submit(put, PATIENT)
-  await node.client.put('k', 'v', PATIENT)
+  // A write is not sent before its session is open, and the node takes four sessions in turn.
+  for (let i = 0; i < 4; i++) await node.client.put('k', 'v', PATIENT)
   const command = Promise.all(others.map((one) => one.close())).then(() =>
     errorOf(() => node.submit(put, BRIEF)),
   )
