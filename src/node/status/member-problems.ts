@@ -79,7 +79,9 @@ function whyCutOff({ name, communicator }: Node, id: NodeId): string | null {
   const failure = communicator.failureOf(id)
   if (!communicator.connected(id))
     return failure === null ? 'no answer yet' : linkCause(failure).summary
-  return communicator.isCalledBy(id) ? null : 'it answers, but no connection of its own arrives'
+  return communicator.calledSince(id) !== null
+    ? null
+    : 'it answers, but no connection of its own arrives'
 }
 
 function stepToQuorum({ communicator, members }: Node, missing: readonly NodeId[]): string {
@@ -99,12 +101,14 @@ function unreachable(node: Node, id: NodeId, address: string): Problem[] {
   const { communicator, members, life } = node
   const failure = communicator.failureOf(id)
   if (failure === null || (communicator.connected(id) && failure.breaks < 2)) return []
-  // A peer that calls us has ended its restart.
-  const isRestarting = failure.isAnnounced && !communicator.isCalledBy(id)
-  if (life.clock.now() - failure.since < (isRestarting ? RESTART_GRACE_MS : GRACE_MS)) return []
+  const now = life.clock.now()
+  // A peer that has just started may call before we have called again.
+  const isRunning = now - (communicator.calledSince(id) ?? now) >= GRACE_MS
+  const isRestarting = failure.isAnnounced && !isRunning
+  if (now - failure.since < (isRestarting ? RESTART_GRACE_MS : GRACE_MS)) return []
   const member = members.nameOf(id)
   const what = `${member} cannot be reached at ${address.replace(/^https:\/\//, '')}`
-  const { cause, next } = linkCause(failure, { member, isRunning: communicator.isCalledBy(id) })
+  const { cause, next } = linkCause(failure, { member, isRunning })
   return [problem('peer-unreachable', { member, what, cause, next })]
 }
 

@@ -237,9 +237,9 @@ export class Communicator implements CommunicatorPort {
     return this.#links.get(id)?.connected === true
   }
 
-  /** Whether its stream to us is open. */
-  isCalledBy(id: NodeId): boolean {
-    return this.#incoming.isOpen(id)
+  /** Since when its stream to us is open (monotonic ms), or null if it is not. */
+  calledSince(id: NodeId): number | null {
+    return this.#incoming.openSince(id)
   }
 
   /** As the peer says on its open stream. */

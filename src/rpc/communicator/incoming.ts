@@ -59,6 +59,8 @@ interface Welcomed {
   readonly uid: string
   readonly leaderPriority: number | undefined
   readonly isDiskFull: boolean
+  /** When the stream was first welcomed (monotonic ms). */
+  readonly since: number
 }
 
 interface Answer {
@@ -153,8 +155,8 @@ export class Incoming {
     return this.#current.get(id)?.leaderPriority ?? null
   }
 
-  isOpen(id: NodeId): boolean {
-    return this.#current.has(id)
+  openSince(id: NodeId): number | null {
+    return this.#current.get(id)?.since ?? null
   }
 
   hasFullDisk(id: NodeId): boolean {
@@ -248,12 +250,14 @@ export class Incoming {
       else stream.end()
       return null
     }
-    const replaced = this.#current.get(hello.nodeId)?.stream
+    const last = this.#current.get(hello.nodeId)
+    const replaced = last?.stream
     this.#current.set(hello.nodeId, {
       stream,
       uid: hello.uid,
       leaderPriority: hello.leaderPriority,
       isDiskFull: hello.condition?.isDiskFull === true,
+      since: last?.stream === stream ? last.since : performance.now(),
     })
     if (hello.condition !== undefined) this.#host.options.condition?.heard(hello.condition)
     if (replaced !== undefined && replaced !== stream)
