@@ -38,9 +38,7 @@ const CALLS_MS_MAX = 7_000
 /** A leader that stops waits this long for its successor, but at most an election timeout. */
 const HAND_OVER_MS_MAX = 3_000
 const LAST_HAND_OVER_MS_MAX = 2_000
-/** Time to verify the files before a stop. A repair has what is left of CALLS_MS_MAX. */
-const VERIFY_MS_MAX = 2_000
-/** The files have this long even if the calls have used up their time. */
+/** The files are verified and repaired in what is left of CALLS_MS_MAX, but have at least this long. */
 const SCRUB_MS_MIN = 500
 /** A log that is written again needs a segment, the spare one after it, and some margin. */
 const REWRITE_SEGMENTS = 3
@@ -212,8 +210,7 @@ async function leave<M extends Typed, R extends Typed>(
   await new Promise<void>((done) => replica.leave(msMax, done))
   await clients?.close(callsEndAt - performance.now())
   const scrubMs = Math.max(SCRUB_MS_MIN, callsEndAt - performance.now())
-  const verifyMsMax = Math.min(scrubMs, VERIFY_MS_MAX)
-  await new Promise<void>((done) => replica.scrub({ verifyMsMax, msMax: scrubMs }, done))
+  await new Promise<void>((done) => replica.scrub(scrubMs, done))
   // Another node that stops may have handed its leadership to this one meanwhile.
   await new Promise<void>((done) => replica.leave(Math.min(msMax, LAST_HAND_OVER_MS_MAX), done))
   // Features may have been enabled since the last tick. The data directory must list them, so

@@ -237,20 +237,20 @@ export class Replica<M extends { readonly type: string }, R> {
 
   /**
    * Verifies the log and the snapshot before a stop, while memory still has what they contain. Calls back
-   * when they are sound, after `verifyMsMax` if no damage was found by then, and otherwise after `msMax`.
+   * when they are sound, or after `msMax`.
    */
-  scrub({ verifyMsMax, msMax }: Record<'verifyMsMax' | 'msMax', number>, done: () => void): void {
+  scrub(msMax: number, done: () => void): void {
     const { clock, log } = this.#setup
     const { scrubber, logScrubber } = this
-    const from = clock.now()
+    const until = clock.now() + msMax
     const look = (): void => {
       if (this.#stopped) return done()
       this.#advanceScrubbers()
       const isDamaged = scrubber.damagedFiles + logScrubber.damagedFiles > 0
       const isVerifying = scrubber.isHurrying || logScrubber.isVerifying
-      const waitMs = isDamaged ? msMax : isVerifying ? verifyMsMax : 0
-      if (clock.now() < from + waitMs) return clock.after(LOOK_MS, look)
+      if ((isDamaged || isVerifying) && clock.now() < until) return clock.after(LOOK_MS, look)
       if (isDamaged) log.error({}, 'the node stops before its damaged files are replaced')
+      else if (isVerifying) log.warn({}, 'the node stops before it has verified its files')
       done()
     }
     scrubber.hurry()

@@ -113,14 +113,13 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
     if (running === null) return done()
     const { swarm } = this.#host.context
     const electionMs = swarm.electionTicks * swarm.tickMs
-    const msMax = scrubMs ?? electionMs
     const close = (): void => {
       this.#host.ticked()
       this.stop()
       closeStorage(running.storage, { graceMs: CLOSE_GRACE_MS, clock: this.#around.clock }, done)
     }
     const { replica } = running
-    replica.leave(electionMs, () => replica.scrub({ verifyMsMax: msMax, msMax }, close))
+    replica.leave(electionMs, () => replica.scrub(scrubMs ?? electionMs, close))
   }
 
   stop(): void {
