@@ -59,7 +59,9 @@ export function noQuorum(node: Node): Problem[] {
     life.clock.now() - (node.communicator.failureOf(id)?.since ?? life.clock.now())
   // A leader notices late that it has lost its majority.
   const cutOffMs = isCutOff && missing.length > 0 ? Math.min(...missing.map(failedMs)) : 0
-  const ms = Math.max(status.leaderlessMs, cutOffMs)
+  // The peers of a node that has just started need some seconds to call it.
+  const isNew = life.clock.now() - status.readiness.beganAt < GRACE_MS
+  const ms = Math.max(isNew ? 0 : status.leaderlessMs, cutOffMs)
   if (ms < QUORUM_GRACE[isCutOff ? 'cutOff' : 'connected'] * electionTimeoutMs) return []
   const member = members.nameOf(node.name)
   const what = `${member} has no ${isCutOff ? 'quorum' : 'leader'}, so it serves no writes and no linearizable reads`

@@ -26,6 +26,8 @@ export class Readiness {
   readonly connectable: Promise<void>
   hasStarted = false
   leaderChanges = 0
+  /** When the node began to take part (ms). */
+  beganAt = 0
   #lastLeader: NodeId | null = null
   readonly #waiting = new Set<(leader: NodeId | null) => void>()
   #hasCaughtUp: () => void = () => {}
@@ -48,6 +50,7 @@ export class Readiness {
 
   /** The node takes part in its cluster from now on. */
   begins(now: number): void {
+    this.beganAt = now
     this.#orderedAt = now
   }
 
