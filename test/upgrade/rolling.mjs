@@ -10,7 +10,7 @@ import { whileClientsWrite } from './writer.mjs'
 const DATA_REFUSED = 7
 
 /** The last release up to this one that had formats of its own. */
-const formatsOf = (version) =>
+export const formatsOf = (version) =>
   Object.values(FEATURES).findLast((one) => !isBefore(version, one)) ?? '0.1.0'
 
 export async function rollingUpgrade(cluster, builds) {

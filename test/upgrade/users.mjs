@@ -3,15 +3,15 @@
 import { deepEqual, equal, rejects } from 'node:assert/strict'
 import { EtcdClient } from '../../dist/client/index.js'
 import { FEATURES } from '../../dist/consensus/features.js'
-import { enableUsers, putAsAnn, startAll, TIMEOUT_MS } from '../released/clusters.mjs'
-import { checkWayBack, restartAll } from './rolling.mjs'
+import { enableUsers, isBefore, putAsAnn, startAll, TIMEOUT_MS } from '../released/clusters.mjs'
+import { checkWayBack, formatsOf, restartAll } from './rolling.mjs'
 
 /** More than `--snapshot-count`, so that the release before reads a snapshot of this build. */
 const WRITES = 400
 const NOT_PERMITTED = 6
 
 export async function upgradeWithUsers(cluster, builds) {
-  const { before, now } = builds
+  const { before, now, version } = builds
   const isRaft = cluster.protocol === 'raft'
   const checkRights = async (build) => {
     await putAsAnn(cluster, build, 'ann/key')
@@ -42,5 +42,7 @@ export async function upgradeWithUsers(cluster, builds) {
   } finally {
     root.close()
   }
-  await checkWayBack(cluster, builds, isRaft ? FEATURES.senders : FEATURES.users)
+  const used = isRaft ? FEATURES.senders : FEATURES.users
+  // From 0.4.0 on, a new cluster has all formats of its release.
+  await checkWayBack(cluster, builds, isBefore(version, '0.4.0') ? used : formatsOf(version))
 }
