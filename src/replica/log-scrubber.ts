@@ -130,6 +130,10 @@ export class LogScrubber {
     if (now < this.#dueAt.request || [...this.#damaged].every(({ isObsolete }) => isObsolete))
       return
     this.#dueAt.request = now + this.#limits.partMs
-    this.#setup.replace()
+    const [{ path } = { path: '' }] = this.#damaged
+    // Without its folder the write would fail, and stop the node before anybody has saved a backup.
+    this.#setup.disk.list(path.slice(0, path.lastIndexOf('/')), (error) => {
+      if (error === null && !this.#stopped) this.#setup.replace()
+    })
   }
 }

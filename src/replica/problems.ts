@@ -13,8 +13,8 @@ export type Severity = 'critical' | 'warning'
 export const PROBLEM_KINDS = {
   corrupt: { severity: 'critical', title: 'Corrupt' },
   'no-quorum': { severity: 'critical', title: 'No quorum' },
-  'disk-full': { severity: 'critical', title: 'Disk full' },
   'store-full': { severity: 'critical', title: 'Store full' },
+  'disk-full': { severity: 'critical', title: 'Disk full' },
   'store-open': { severity: 'critical', title: 'Store open' },
   'faulty-replica': { severity: 'critical', title: 'Faulty replica' },
   'file-damaged': { severity: 'critical', title: 'Damaged file' },

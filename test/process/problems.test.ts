@@ -49,7 +49,9 @@ it('status, warnings and metrics report full disks, and the lead stays', async (
   const options = { limits, listenClient: '127.0.0.1:0', log: SILENT }
   const nodes = await Promise.all(NAMES.map((name) => start(name, options)))
   const [node] = nodes
-  await expect.poll(() => node!.status().warnings?.join(), POLL).toMatch(/disk of n1.*NOSPACE/)
+  await expect
+    .poll(() => node!.status().warnings?.join(), POLL)
+    .toMatch(/NOSPACE.*disk of n1 is full, so/)
   const { term } = node!.status()
   await expect(node!.client.put('key', 'value')).rejects.toThrow('space')
   const metrics = await node!.metrics()
@@ -58,6 +60,8 @@ it('status, warnings and metrics report full disks, and the lead stays', async (
   expect(metrics).toMatch(/^etcd_server_proposals_failed_total [1-9]/m)
   const { stdout } = await runHere(['status', '--cluster', '--endpoints', node!.clientEndpoint!])
   expect(stdout.match(/^CRITICAL/gm)).toHaveLength(4)
+  const health = await runHere(['endpoint', 'health', '--endpoints', node!.clientEndpoint!])
+  expect(health).toMatchObject({ code: 1, stdout: expect.stringContaining('NOSPACE') })
   // A full leader looks for a successor every ten seconds.
   await sleep(11_000)
   expect(nodes.map((one) => one.status().term)).toEqual([term, term, term])
@@ -78,4 +82,16 @@ it('a backup that was sent but not saved counts as failed on all members', async
   await expect.poll(() => n1!.status().warnings, POLL).toEqual([])
   expect(await save(join(root, 'none', 'backup.db'))).toMatchObject({ code: 2 })
   await expect.poll(() => n1!.status().warnings?.join(), POLL).toMatch('there is no directory')
+})
+
+it('endpoints of two clusters fail the check', async () => {
+  const clusters = await Promise.all([embedded(1, 'raft', true), embedded(1, 'raft', true)])
+  const options = { listenClient: '127.0.0.1:0', log: SILENT }
+  const nodes = await Promise.all(clusters.map(({ start }) => start('n1', options)))
+  for (const node of nodes) await node.client.put('key', 'value')
+  const endpoints = nodes.map(({ clientEndpoint }) => clientEndpoint).join()
+  expect(await runHere(['status', '--check', 'critical', '--endpoints', endpoints])).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/^CRITICAL: the endpoints belong to 2 clusters/),
+  })
 })

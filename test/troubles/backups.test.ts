@@ -3,10 +3,16 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
+import type { LocalCluster } from '../../src/cli/local/cluster.js'
 import { alertsNow, recovers, run, scrape, started, statusNames } from './signs.js'
 import { smallDisk } from './small-disk.js'
 
 const FAILED = { what: /the last backup has failed/, next: /snapshot save/ }
+
+function etcdctlSave(cluster: LocalCluster, file: string) {
+  const args = ['--endpoints', cluster.endpoint('n1'), 'snapshot', 'save', file]
+  return promisify(execFile)('etcdctl', args)
+}
 
 it('a backup that fails is reported by all members, until one is saved from any of them', async () => {
   const cluster = await started()
@@ -25,6 +31,10 @@ it('a backup that fails is reported by all members, until one is saved from any 
   await statusNames(cluster, { ...FAILED, cause: /no space left on device/ }, ...at('n2'))
   expect(await ages()).toEqual([])
   expect(await alertsNow(cluster)).toEqual(['QuorateBackupFailed'])
+
+  await expect(etcdctlSave(cluster, join(disk.path, 'backup.db'))).rejects.toThrow('no space')
+  expect(await ages()).toEqual([])
+  await statusNames(cluster, { ...FAILED, cause: /./ })
 
   expect(await save('n1', folder, '--keep', '3')).toMatchObject({ code: 2 })
   await statusNames(cluster, { ...FAILED, cause: /--keep needs a folder/ })
@@ -49,14 +59,7 @@ it('a backup that fails is reported by all members, until one is saved from any 
 it('etcdctl gives up in the middle of a backup', async () => {
   const cluster = await started({ nodes: 1 })
   for (let i = 0; i < 60; i++) await cluster.client.put(`key/${i}`, 'x'.repeat(1e6))
-  const save = (file: string) =>
-    promisify(execFile)('etcdctl', [
-      '--endpoints',
-      cluster.endpoint('n1'),
-      'snapshot',
-      'save',
-      file,
-    ])
+  const save = (file: string) => etcdctlSave(cluster, file)
   await expect(save(join(smallDisk(1).path, 'backup.db'))).rejects.toThrow('no space')
   await statusNames(cluster, { ...FAILED, cause: /not read to its end/ })
   await save(join(cluster.root, 'backup.db'))

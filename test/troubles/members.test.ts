@@ -1,6 +1,6 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { copyFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync, rmSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -230,6 +230,28 @@ it('a member with another state machine', async () => {
   const sign = { what: /the same state machine/, cause: /"notes"/, next: /the same program/ }
   await statusNames(cluster, sign)
   expect(await alertsNow(cluster)).toContain('QuorateOtherMachine')
+})
+
+it('a member that was added and never starts', async () => {
+  const cluster = await started()
+  await run(cluster, 'member', 'add', 'n4', '--learner', '--peer-urls', cluster.add('n4').peerUrl)
+  const sign = { what: /new member at .* has not joined/, cause: /has not started/, next: /remove/ }
+  const { stdout } = await statusNames(cluster, sign)
+  expect(await alertsNow(cluster)).toContain('QuorateNotJoined')
+  const advised = /`quorate (member remove \w+)`/.exec(stdout)![1]!
+  expect(await run(cluster, ...advised.split(' '))).toMatchObject({ code: 0 })
+  await recovers(cluster)
+})
+
+it('a wiped node that has begun a cluster of its own', async () => {
+  const cluster = await started()
+  const n3 = cluster.node('n3')
+  await n3.stop('SIGKILL')
+  rmSync(n3.dataDir, { recursive: true })
+  n3.start({ flags: ['--initial-cluster', `n3=${n3.peerUrl}`] })
+  await statusNames(cluster, { what: /2 clusters/, cause: /in cluster/, next: /stop the node/ })
+  await statusNames(cluster, { what: /n3 cannot be reached/, cause: /refused/, next: /compare/ })
+  expect(await alertsNow(cluster)).toEqual(['QuoratePeerUnreachable'])
 })
 
 it('all nodes are gone', async () => {

@@ -165,7 +165,15 @@ export async function health(flags: Flags): Promise<number> {
 async function healthOf(client: EtcdClient, endpoint: string): Promise<Health> {
   const began = performance.now()
   const error = await client.ping(endpoint).then(() => '', messageOf)
-  return { endpoint, took: `${(performance.now() - began).toFixed(6)}ms`, error }
+  const took = `${(performance.now() - began).toFixed(6)}ms`
+  return { endpoint, took, error: error || (await activeAlarms(client, endpoint)) }
+}
+
+/** As in etcdctl from 3.5 on, an alarm is unhealthy: reads go on, but writes are refused. */
+async function activeAlarms(client: EtcdClient, endpoint: string): Promise<string> {
+  const { errors } = await client.status(endpoint).catch(() => ({ errors: [] }))
+  const alarms = new Set(errors.flatMap((text) => /alarm:(\w+)/.exec(text)?.[1] ?? []))
+  return alarms.size === 0 ? '' : `Active Alarm(s): ${[...alarms].join(' ')}`
 }
 
 async function askAll<T>(

@@ -73,7 +73,11 @@ function toFolder(folder: string, keep: number | undefined): Save {
     // After a linearizable read the member has every acknowledged write. One that is cut off would
     // give the same old state night after night.
     await client.ping(endpoint).catch((error: unknown) => {
-      complain(`${endpoint} has not confirmed that its state is current`)
+      const isDenied = isClientError(error) && error.kind === 'NotPermitted'
+      const why = isDenied
+        ? 'gives backups only to a user with the role root'
+        : 'has not confirmed that its state is current'
+      complain(`${endpoint} ${why}`)
       throw error
     })
     const options = { keep, warn: complain }

@@ -1,16 +1,14 @@
 /** The problems with which `status` begins. */
 import colors from 'picocolors'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
-import {
-  isProblemKind,
-  mergeProblems,
-  problemsIn,
-  type SharedProblem,
-} from '../../replica/problems.js'
-import { MemberNames, type Seen } from '../cluster-view.js'
+import { mergeProblems, problemsIn, type SharedProblem } from '../../replica/problems.js'
+import { answered, MemberNames, type Seen } from '../cluster-view.js'
 import { escapedFor } from '../output.js'
 
 const PAGE = 'docs/something-is-wrong.md'
+/** The two problems that no node can report. */
+const [NO_ANSWER, TWO_CLUSTERS] = ['no-answer', 'two-clusters']
+const OF_THE_COMMAND = { severity: 'critical', member: '', seenBy: [] }
 
 export function problemsOf(one: Seen): readonly Problem[] {
   return 'status' in one ? problemsIn(one.status) : (one.diagnosed?.problems ?? [])
@@ -18,12 +16,31 @@ export function problemsOf(one: Seen): readonly Problem[] {
 
 export function problemsSeen(seen: readonly Seen[]): SharedProblem[] {
   const names = new MemberNames(seen)
-  return mergeProblems(
+  const reported = mergeProblems(
     seen.map((one) => ({
       name: 'status' in one ? names.of(one.status.name) : (one.diagnosed?.name ?? one.endpoint),
       problems: problemsOf(one),
     })),
   )
+  return [...twoClusters(seen), ...reported]
+}
+
+/** Each cluster may be sound by itself, and cannot know that clients use both. */
+function twoClusters(seen: readonly Seen[]): SharedProblem[] {
+  const clusters = new Map<string, string[]>()
+  for (const { endpoint, status } of answered(seen))
+    if (status.formed)
+      clusters.set(status.clusterId, [...(clusters.get(status.clusterId) ?? []), endpoint])
+  if (clusters.size < 2) return []
+  return [
+    {
+      ...OF_THE_COMMAND,
+      kind: TWO_CLUSTERS,
+      what: `the endpoints belong to ${clusters.size} clusters, so their clients see different data`,
+      cause: [...clusters].map(([id, at]) => `${at.join(', ')} in cluster ${id}`).join('; '),
+      next: 'correct --endpoints, or stop the node that has begun a cluster of its own and compare its settings and data directory',
+    },
+  ]
 }
 
 /** Each is followed by an empty line. */
@@ -36,7 +53,7 @@ export function printProblems(problems: readonly SharedProblem[]): void {
       ['cause', cause],
       ['next', next],
       ['seen by', seenBy.join(', ')],
-      ['more', isProblemKind(kind) || kind === NO_ANSWER ? `${PAGE}#${kind}` : ''],
+      ['more', kind !== '' ? `${PAGE}#${kind}` : ''],
     ].filter(([, text]) => text !== '')
     stdout.write(`${bold(`${label}: ${escapedFor(stdout, what)}`)}\n`)
     for (const [name, text = ''] of details)
@@ -45,10 +62,7 @@ export function printProblems(problems: readonly SharedProblem[]): void {
   }
 }
 
-/** The one problem that no node can report. */
-const NO_ANSWER = 'no-answer'
-
 export function noAnswer(cause: string, next: string): SharedProblem {
   const what = 'no node reports its status'
-  return { kind: NO_ANSWER, severity: 'critical', what, cause, next, member: '', seenBy: [] }
+  return { ...OF_THE_COMMAND, kind: NO_ANSWER, what, cause, next }
 }

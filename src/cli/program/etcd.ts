@@ -113,9 +113,11 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
   ask('status', 'show version, size, leader, term and index').action(async (options) => {
     setExitCode(await (await import('../commands/endpoint.js')).status(options))
   })
-  ask('health', 'check whether it can serve linearizable reads').action(async (options) => {
-    setExitCode(await (await import('../commands/endpoint.js')).health(options))
-  })
+  ask('health', 'check that it serves linearizable reads, and that no alarm is active').action(
+    async (options) => {
+      setExitCode(await (await import('../commands/endpoint.js')).health(options))
+    },
+  )
   ask('hashkv', 'show a hash of the store, to compare members at the same revision')
     .option('--rev <n>', 'hash up to this revision', revision('--rev'))
     .action(async (options) => {

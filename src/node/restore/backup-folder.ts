@@ -1,5 +1,5 @@
 /** A folder of backups that are named by their time. Other files in it are never read or deleted. */
-import { readdirSync, rmSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
 import { BoltReader } from '../../machine/backup/bolt-reader.js'
@@ -57,7 +57,8 @@ export async function saveInFolder(
     const file = join(folder, name)
     // A cluster that was set up empty by mistake must not push out the backups of the lost one.
     const reason = reasonToKeep(file, position)
-    if (reason === null) inFolder(folder, () => rmSync(file, { force: true }))
+    // Another run may have deleted it meanwhile.
+    if (reason === null || !existsSync(file)) inFolder(folder, () => rmSync(file, { force: true }))
     else warn(`${reason}; it stays until you delete it`)
   }
   return path

@@ -136,7 +136,7 @@ function backups({ data, config, status, life }: Node): Problem[] {
       problem('backup-failed', {
         what: 'the last backup has failed',
         cause: `${error} (at ${timeText(failedAtMs)}; ${saved})`,
-        next: 'mend that, and run `quorate snapshot save` again',
+        next: 'mend that, and save again, with `quorate snapshot save` or node.backup()',
       }),
     ]
   const { backupMaxAgeMs = 0 } = config

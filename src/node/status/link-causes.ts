@@ -61,7 +61,7 @@ export function linkCause(
   if (reason === 'no answer to the handshake')
     return known(
       'it accepts connections, but does not answer',
-      `check whether the process of ${member} is frozen or gets no CPU, and restart it`,
+      `check whether the process of ${member} is frozen, gets no CPU, or waits for a disk that hangs`,
     )
   const next = `read the log of ${member}. The last attempt has ended with: ${reason}`
   return {

@@ -1,5 +1,5 @@
 /** Problems between the members: no quorum, a peer that cannot be reached, and one that stays behind. */
-import type { Index, NodeId } from '../../consensus/ids.js'
+import { addedAt, type Index, type NodeId } from '../../consensus/ids.js'
 import { quorum } from '../../consensus/pbft/quorum.js'
 import { voteResult } from '../../consensus/quorum.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
@@ -18,7 +18,7 @@ const QUORUM_GRACE = { cutOff: 2, connected: 5 }
 const BEHIND_MS = 60_000
 
 const RESTART_OR_RESTORE =
-  'start the missing members, or mend the way to them. If a majority has lost its data, restore a backup'
+  'start the missing members, or mend the way to them. If a majority is lost for good, see docs/members.md#the-majority-is-lost-for-good'
 
 export function memberProblems(node: Node): Problem[] {
   if (node.replica.hasStopped) return []
@@ -108,10 +108,23 @@ function unreachable(node: Node, id: NodeId, address: string): Problem[] {
   const isRunning = now - (communicator.calledSince(id) ?? now) >= GRACE_MS
   const isRestarting = failure.isAnnounced && !isRunning
   if (now - failure.since < (isRestarting ? RESTART_GRACE_MS : GRACE_MS)) return []
+  const at = address.replace(/^https:\/\//, '')
+  if (addedAt(id) > 1 && members.uidOf(id) === '') return [notStarted(node, id, at)]
   const member = members.nameOf(id)
-  const what = `${member} cannot be reached at ${address.replace(/^https:\/\//, '')}`
+  const what = `${member} cannot be reached at ${at}`
   const { cause, next } = linkCause(failure, { member, isRunning })
   return [problem('peer-unreachable', { member, what, cause, next })]
+}
+
+/** It has no name yet, and commands know it by its id in etcd's API. */
+function notStarted({ status }: Node, id: NodeId, address: string): Problem {
+  const member = status.notices.idOf(id)
+  return problem('not-joined', {
+    member,
+    what: `the new member at ${address} has not joined`,
+    cause: 'it was added to the cluster, and has not started there',
+    next: `start it with the settings that were printed when it was added, or run \`quorate member remove ${member}\``,
+  })
 }
 
 /** The followers that lack committed entries and acknowledge none, as their leader sees them. */

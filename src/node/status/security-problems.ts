@@ -18,13 +18,13 @@ function openStore({ config, replica: { kv }, status }: Node): Problem[] {
   if (config.users?.rootPassword === undefined || kv === null || kv.auth.enabled) return []
   // Until then the node serves nobody, or has not applied the entry that turns users on.
   if (status.catchingUp() !== null || !status.readiness.hasStarted) return []
-  const add = kv.auth.user(ROOT) === null ? '`quorate user add root` and ' : ''
+  const setPassword = kv.auth.user(ROOT) === null ? 'user add root' : 'user passwd root'
   return [
     problem('store-open', {
       what: 'users are off, so every client can read and write all keys',
       cause:
         'a password for root is configured, but users or roles were changed before, so it was not applied',
-      next: `give your clients their logins, and run ${add}\`quorate auth enable\`. If the store is to stay open, remove --initial-root-password-file`,
+      next: `give your clients their logins, set root's password with \`quorate ${setPassword}\`, and run \`quorate auth enable\`. If the store is to stay open, remove --initial-root-password-file`,
     }),
   ]
 }

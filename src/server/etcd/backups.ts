@@ -38,6 +38,7 @@ const STALL_MS_MAX = 60_000
 const SLICE_MS = 4
 /** After its last byte, a client has so long to verify a backup and to report it. */
 const REPORT_MS_MAX = 600_000
+const CUT_OFF = 'it was not read to its end'
 
 export class Backups {
   readonly record: BackupRecord = new BackupRecord()
@@ -99,11 +100,18 @@ export class Backups {
       sending.stop()
       steps.return(undefined)
       this.#open--
-      if (!isReported) this.ended(error && `it was not read to its end: ${error.message}`)
+      if (!isReported) this.#sent(error)
       // The report of a client that gives up may overtake the end of its stream.
       else if (error === null || this.record.last === before) this.#awaitReport()
     })
     sending.goOn()
+  }
+
+  /** Whether it was saved is not known. So it ends no failure that a client has reported. */
+  #sent(error: RpcError | null): void {
+    const { savedAtMs, failedAtMs, error: before } = this.record.last
+    if (error !== null) this.ended(`${CUT_OFF}: ${error.message}`)
+    else if (failedAtMs <= savedAtMs || before.startsWith(CUT_OFF)) this.ended(null)
   }
 
   #awaitReport(): void {
