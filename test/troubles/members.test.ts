@@ -249,7 +249,7 @@ it('a wiped node that has begun a cluster of its own', async () => {
   await n3.stop('SIGKILL')
   rmSync(n3.dataDir, { recursive: true })
   n3.start({ flags: ['--initial-cluster', `n3=${n3.peerUrl}`] })
-  await statusNames(cluster, { what: /2 clusters/, cause: /in cluster/, next: /stop the node/ })
+  await statusNames(cluster, { what: /2 clusters/, cause: /another has/, next: /stop the node/ })
   await statusNames(cluster, { what: /n3 cannot be reached/, cause: /refused/, next: /compare/ })
   expect(await alertsNow(cluster)).toEqual(['QuoratePeerUnreachable'])
 })

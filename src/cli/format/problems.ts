@@ -2,7 +2,7 @@
 import colors from 'picocolors'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { mergeProblems, problemsIn, type SharedProblem } from '../../replica/problems.js'
-import { answered, MemberNames, type Seen } from '../cluster-view.js'
+import { type Answered, answered, MemberNames, type Seen } from '../cluster-view.js'
 import { escapedFor } from '../output.js'
 
 const PAGE = 'docs/something-is-wrong.md'
@@ -27,20 +27,33 @@ export function problemsSeen(seen: readonly Seen[]): SharedProblem[] {
 
 /** Each cluster may be sound by itself, and cannot know that clients use both. */
 function twoClusters(seen: readonly Seen[]): SharedProblem[] {
-  const clusters = new Map<string, string[]>()
-  for (const { endpoint, status } of answered(seen))
-    if (status.formed)
-      clusters.set(status.clusterId, [...(clusters.get(status.clusterId) ?? []), endpoint])
-  if (clusters.size < 2) return []
+  const clusters: Answered[][] = []
+  for (const one of answered(seen).filter(({ status }) => status.formed)) {
+    const own = clusters.find((all) => all.every((other) => isSameCluster(one, other)))
+    if (own === undefined) clusters.push([one])
+    else own.push(one)
+  }
+  if (clusters.length < 2) return []
+  const groups = clusters.map((all) => all.map(({ endpoint }) => endpoint).join(', '))
   return [
     {
       ...OF_THE_COMMAND,
       kind: TWO_CLUSTERS,
-      what: `the endpoints belong to ${clusters.size} clusters, so their clients see different data`,
-      cause: [...clusters].map(([id, at]) => `${at.join(', ')} in cluster ${id}`).join('; '),
+      what: `the endpoints belong to ${clusters.length} clusters, so their clients see different data`,
+      cause: `one cluster has ${groups.join('; another has ')}`,
       next: 'correct --endpoints, or stop the node that has begun a cluster of its own and compare its settings and data directory',
     },
   ]
+}
+
+/** Equal settings give equal ids. But over Raft, a member has one data directory for life. */
+function isSameCluster({ status: a }: Answered, { status: b }: Answered): boolean {
+  const hasOtherDirectory = (one: { readonly name: string; readonly uid: string }) =>
+    b.configuration?.members.some(
+      ({ name, uid }) => name === one.name && ![uid, one.uid].includes('') && uid !== one.uid,
+    )
+  const differs = a.protocol === 'raft' && a.configuration?.members.some(hasOtherDirectory) === true
+  return a.clusterId === b.clusterId && !differs
 }
 
 /** Each is followed by an empty line. */
