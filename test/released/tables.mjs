@@ -84,7 +84,10 @@ async function write() {
 
 async function resume() {
   const errors = []
-  const onError = (error) => errors.push(error.kind)
+  // From 0.5.0 on, the instance that takes a job over reports that its claim ran out.
+  const onError = ({ kind, key }) => {
+    if (kind !== 'JobFailed' || key !== 'claimed') errors.push(kind)
+  }
   let db = openAfter(1, onError)
   deepEqual(await db.read(({ users }) => users.list()), USERS)
   deepEqual(await db.read(({ orders }) => orders.list({ prefix: ['ada'] })), ORDERS)
