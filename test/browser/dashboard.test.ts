@@ -143,7 +143,7 @@ describe('the dashboard of four PBFT replicas', () => {
     await page.getByText('No replica has contradicted itself').waitFor()
     await cluster.client.setByzantine(cluster.endpoint(await cluster.primary()), ['equivocate'])
     for (let i = 0; i < 5; i++) await cluster.client.put('greeting', `hello ${i}`)
-    await page.getByText('it contradicted itself').waitFor()
+    await page.getByText('two statements that contradict each other').waitFor()
     await page.getByText('Degraded.').waitFor()
     await page.locator('summary').first().click()
     await page.getByText('signature', { exact: true }).first().waitFor()
