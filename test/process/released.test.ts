@@ -15,6 +15,7 @@ import { describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { LocalCluster, type LocalOptions } from '../../src/cli/local/cluster.js'
 import { FEATURES } from '../../src/consensus/features.js'
 import { createNode } from '../../src/index.js'
+import { AUTO_JOIN, loseDisk, runTables, voters } from '../released/clusters.mjs'
 import { appendJournal, embedJournal, readJournal } from '../released/journal.mjs'
 import { dumpLogs, quorate } from './support/cluster.js'
 
@@ -37,6 +38,12 @@ interface MachineSample {
   readonly journal: string
 }
 
+interface HealedSample {
+  readonly files: readonly StoredFile[]
+  readonly basePort: number
+  readonly ids: readonly string[]
+}
+
 /** 0.1.0 had neither users nor changes of members. Embedded nodes wrote its samples. */
 interface FirstSample {
   /** File content in base64, by path. */
@@ -46,6 +53,8 @@ interface FirstSample {
 
 const FOLDER = join(import.meta.dirname, '../released')
 const LATER = readdirSync(FOLDER).filter((name) => /^[0-9.]+$/.test(name) && name !== '0.1.0')
+const WITH_TABLES = LATER.filter((name) => !['0.2.0', '0.3.0'].includes(name))
+const ROOT = join(import.meta.dirname, '../..')
 const NOT_PERMITTED = 6
 
 function sampleOf<T>(release: string, name: string): T {
@@ -192,4 +201,35 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
       for (const node of nodes) expect(await readJournal(node)).toBe(`${journal}new;`)
     },
   )
+
+  it.each(WITH_TABLES)(
+    'the tables of %s keep their rows, and jobs in each state',
+    async (release) => {
+      const { files } = sampleOf<{ files: StoredFile[] }>(release, `${protocol}-tables`)
+      const cluster = await unpack(files, { protocol })
+      for (const node of cluster.nodes) node.start()
+      for (const node of cluster.nodes) await node.ready()
+      await runTables(ROOT, 'resume', cluster.endpoints.join())
+      expect(cluster.failures).toEqual([])
+    },
+  )
+})
+
+describe.each(WITH_TABLES)('of %s', (release) => {
+  it('a lone embedded node keeps its rows, and jobs in each state', async () => {
+    const { files } = sampleOf<{ files: StoredFile[] }>(release, 'raft-lone')
+    const cluster = await unpack(files, {})
+    await runTables(ROOT, 'resume', cluster.node('n1').dataDir)
+  })
+
+  it('a cluster that has healed by auto-join keeps its members, and heals again', async () => {
+    const { files, basePort, ids } = sampleOf<HealedSample>(release, 'raft-healed')
+    expect(ids).not.toContain('n3')
+    const cluster = await unpack(files, { ...AUTO_JOIN, basePort })
+    for (const node of cluster.nodes) node.start()
+    expect(await voters(cluster)).toEqual(ids)
+    expect(await loseDisk(cluster, 'n1', ROOT)).not.toContain('n1')
+    expect(String((await cluster.client.get('count'))?.value)).toBe('30')
+    expect(cluster.failures).toEqual([])
+  })
 })

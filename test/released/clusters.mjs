@@ -154,3 +154,46 @@ export function putAsAnn(cluster, build, key) {
   const login = cluster.protocol === 'raft' ? ['--user', 'ann:secret'] : keys
   return command(cluster, build, 'put', key, 'by ann', ...login)
 }
+
+/** Runs a step of tables.mjs, and throws if one of its checks fails. */
+export async function runTables(build, step, place) {
+  const words = [join(import.meta.dirname, 'tables.mjs'), build, step, place]
+  await promisify(execFile)(process.execPath, words, { timeout: 4 * TIMEOUT_MS })
+}
+
+/** The options of a cluster whose nodes join by themselves. */
+export const AUTO_JOIN = { secret: true, flags: ['--auto-join', '--snapshot-count', '20'] }
+
+/** Forms such a cluster, names its wanted members, and lets n3 replace itself. Returns the ids of the voters. */
+export async function formAndHeal(cluster, build) {
+  for (const node of cluster.nodes) node.start({ flags: ['--bootstrap'] })
+  await voters(cluster)
+  await command(cluster, build, 'scale', '3')
+  for (let i = 1; i <= 30; i++) await cluster.client.put('count', String(i))
+  return await loseDisk(cluster, 'n3', build)
+}
+
+/** Starts the node with an empty directory. Returns the ids of the voters once it is one of them. */
+export async function loseDisk(cluster, name, build) {
+  const node = cluster.node(name)
+  await node.stop('SIGKILL')
+  rmSync(node.dataDir, { recursive: true })
+  node.start({ program: programOf(build) })
+  return await voters(cluster)
+}
+
+/** Waits until exactly the cluster's nodes vote, and have one state. Returns their ids. */
+export async function voters(cluster) {
+  const ids = await cluster.until('all nodes to vote', async () => {
+    const all = await cluster.status()
+    const own = all.map(({ name }) => name)
+    const isSettled = ({ configuration, leader }) =>
+      own.includes(leader) &&
+      configuration?.members.length === own.length &&
+      configuration.votersOutgoing.length === 0 &&
+      own.every((id) => configuration.voters.includes(id))
+    return all.length === cluster.nodes.length && all.every(isSettled) ? own : null
+  })
+  await cluster.converged()
+  return ids
+}

@@ -4,6 +4,9 @@
 //   types              its declarations, for scripts/released-types.mjs
 //   PROTOCOL-store     the files of a cluster with users and changed members, and what clients read there
 //   PROTOCOL-machine   the files of embedded nodes with a machine of their own, and its state
+//   PROTOCOL-tables    the files of a cluster with the rows and jobs of tables.mjs
+//   raft-lone          the same in a lone embedded node
+//   raft-healed        the files of a cluster that has healed by auto-join, and the ids of its voters
 import {
   mkdirSync,
   mkdtempSync,
@@ -17,11 +20,14 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'
 import {
+  AUTO_JOIN,
   changeMembers,
   command,
   createCluster,
   enableUsers,
+  formAndHeal,
   putAsAnn,
+  runTables,
   startAll,
 } from './clusters.mjs'
 import { declarations } from './declarations.mjs'
@@ -83,11 +89,31 @@ async function writeStore(cluster) {
     ...users.map((name) => ['auth/user/get', { name }]),
   ])
     reads.push({ path, request, answer: await post(path, request) })
+  await stopAll(cluster)
+  return { basePort: BASE_PORT, members: cluster.names, reads }
+}
+
+async function writeTables(cluster) {
+  await startAll(cluster)
+  await runTables(build, 'write', cluster.endpoints.join())
+  await stopAll(cluster)
+}
+
+async function writeLone(cluster) {
+  await runTables(build, 'write', cluster.node('n1').dataDir)
+}
+
+async function writeHealed(cluster) {
+  const ids = await formAndHeal(cluster, build)
+  await stopAll(cluster)
+  return { basePort: BASE_PORT, ids }
+}
+
+async function stopAll(cluster) {
   // One log ends as after a crash.
   await cluster.node('n2').stop('SIGKILL')
   await Promise.all(cluster.nodes.map((node) => node.stop('SIGTERM')))
   if (cluster.failures.length > 0) throw new Error(cluster.failures.join('\n'))
-  return { basePort: BASE_PORT, members: cluster.names, reads }
 }
 
 async function writeMachine(cluster) {
@@ -119,12 +145,21 @@ function save(name, content) {
 }
 
 save('types', declarations(build))
-for (const protocol of ['raft', 'pbft'])
-  for (const [kind, write] of Object.entries({ store: writeStore, machine: writeMachine })) {
+const both = { store: writeStore, machine: writeMachine, tables: writeTables }
+const samples = { raft: { ...both, lone: writeLone, healed: writeHealed }, pbft: both }
+for (const [protocol, kinds] of Object.entries(samples))
+  for (const [kind, write] of Object.entries(kinds)) {
     // It stays after a failure, with the nodes' logs.
     const root = mkdtempSync(join(tmpdir(), 'quorate-released-'))
     const flags = ['--snapshot-count', '20', '--bcrypt-cost', '4']
-    const cluster = await createCluster(build, { protocol, root, flags, basePort: BASE_PORT })
+    const options = {
+      protocol,
+      root,
+      flags,
+      basePort: BASE_PORT,
+      ...(kind === 'healed' && AUTO_JOIN),
+    }
+    const cluster = await createCluster(build, options)
     const expected = await write(cluster).finally(() => cluster.close())
     save(`${protocol}-${kind}`, { ...expected, files: filesOf(root) })
     rmSync(root, { recursive: true })

@@ -7,6 +7,7 @@ export const COMMITS = {
   '0.1.0': '7e933eec8527ac7537c01e7f243ae33eec7936ed',
   '0.2.0': 'd861d744cdb781110c85a2d51baefd070e2c74e8',
   '0.3.0': '93c17779fa9eedcd9a0b92dab6415472d2c5de45',
+  '0.4.0': '4c7713bbf7811d0b1623c68c5fd58bb3ff9f652b',
 }
 const ROOT = resolve(import.meta.dirname, '../..')
 

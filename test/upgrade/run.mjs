@@ -5,12 +5,14 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { createCluster } from '../released/clusters.mjs'
+import { AUTO_JOIN, createCluster } from '../released/clusters.mjs'
+import { upgradeHealed } from './auto-join.mjs'
 import { upgradeEmbedded } from './embedded.mjs'
 import { addAfterUpgrade } from './new-members.mjs'
 import { buildRelease, COMMITS } from './releases.mjs'
 import { replaceDuringUpgrade } from './replacement.mjs'
 import { rollingUpgrade } from './rolling.mjs'
+import { upgradeTables } from './tables.mjs'
 import { upgradeWithUsers } from './users.mjs'
 
 const ALL = Object.keys(COMMITS)
@@ -21,6 +23,14 @@ const CASES = [
   { name: 'new-members', work: addAfterUpgrade, versions: ALL.slice(2), protocols: BOTH },
   { name: 'users', work: upgradeWithUsers, versions: ALL.slice(1), protocols: BOTH },
   { name: 'embedded', work: upgradeEmbedded, versions: ALL.slice(1), protocols: BOTH },
+  { name: 'tables', work: upgradeTables, versions: ALL.slice(3), protocols: BOTH },
+  {
+    name: 'auto-join',
+    work: upgradeHealed,
+    versions: ALL.slice(3),
+    protocols: ['raft'],
+    options: AUTO_JOIN,
+  },
 ]
 const ROOT = resolve(import.meta.dirname, '../..')
 /** A node that is down soon needs a snapshot of the other build. */
@@ -44,12 +54,12 @@ const built = new Map(values.built === undefined ? [] : [[values.from, resolve(v
 const checkouts = mkdtempSync(join(tmpdir(), 'quorate-releases-'))
 let failed = 0
 try {
-  for (const { version, name, protocol, work } of runs) {
+  for (const { version, name, protocol, work, options } of runs) {
     if (!built.has(version)) built.set(version, buildRelease(version, checkouts))
     const before = built.get(version)
     const began = performance.now()
     const root = mkdtempSync(join(tmpdir(), 'quorate-upgrade-'))
-    const cluster = await createCluster(before, { protocol, root, flags: FLAGS })
+    const cluster = await createCluster(before, { protocol, root, flags: FLAGS, ...options })
     const faults = []
     await work(cluster, { before, now: ROOT, version }).catch((error) => faults.push(error.stack))
     await cluster.close()
