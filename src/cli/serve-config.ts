@@ -49,7 +49,11 @@ const PBFT_NODES_MIN = 4
 /**
  * Settings for which a node submits requests itself. A PBFT replica needs a client key for them.
  */
-const OWN_REQUESTS = ['quota-backend-bytes', 'auto-compaction-retention'] as const
+const OWN_REQUESTS = [
+  'quota-backend-bytes',
+  'auto-compaction-retention',
+  'compact-when-full',
+] as const
 
 export interface ServeConfig {
   readonly node: NodeConfig

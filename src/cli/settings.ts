@@ -503,6 +503,13 @@ export const SETTINGS = {
     help: 'history to keep: a duration such as 5m, whole hours, or in revision mode a number of revisions; 0: all',
     default: '0',
   },
+  'compact-when-full': {
+    read: flag,
+    help: 'compact all history before a write is rejected for the quota',
+    shown: 'only under the default retention of tables',
+    key: 'limits.compactWhenFull',
+    page: 'operating.md#a-full-store',
+  },
   'watch-progress-notify-interval': {
     read: interval,
     argument: 'duration',

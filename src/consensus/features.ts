@@ -46,6 +46,8 @@ export const FEATURES = {
   machineVersions: '0.4.0',
   /** Configurations with the wanted members, or with a learner that has joined by itself. */
   autoJoin: '0.4.0',
+  /** Commands with the mark of tables pass the alarm NOSPACE. */
+  reserve: '0.5.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES

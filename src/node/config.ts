@@ -247,6 +247,11 @@ export interface NodeLimits {
   readonly quotaBytes: number | null
   /** Automatic compaction. Null: none. */
   readonly autoCompaction: Retention | null
+  /**
+   * Whether all history is compacted before a write is rejected for the quota. Default: only in a
+   * store that tables have begun, and that has no `autoCompaction`.
+   */
+  readonly compactWhenFull?: boolean
   /** Interval of progress reports for idle watches that request them. */
   readonly watchProgressMs: number
   /** Maximum number of client connections. Null: as the limit on open files allows. */

@@ -2,10 +2,12 @@
  * Alarms: a resource that some member has run out of, so that all members reject what would make it
  * worse. Replicated like everything else.
  */
+import type { Features } from '../../consensus/features.js'
 import { AlarmType, type TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { Hasher } from '../hash.js'
 import type { Command } from './commands.js'
 import { KV_ERRORS, type KvError } from './errors.js'
+import { asksForReserve } from './reserve.js'
 import { isReadOnly } from './txn.js'
 
 /** Maximum number of active alarms. More are rejected. */
@@ -66,9 +68,10 @@ export class Alarms {
   }
 
   /** Returns why a command is rejected while these alarms are active, or null. */
-  refusal(command: Command): KvError | null {
+  refusal(command: Command, features?: Features): KvError | null {
     if (this.#active.length === 0) return null
     if (this.list(CORRUPT).length > 0 && changes(command)) return KV_ERRORS.corrupt
+    if (features?.has('reserve') === true && asksForReserve(command)) return null
     return this.list(NOSPACE).length > 0 && needsSpace(command) ? KV_ERRORS.noSpace : null
   }
 

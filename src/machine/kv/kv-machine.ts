@@ -446,10 +446,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     }
   }
 
-  *#applyInSteps(
-    call: Call,
-    context: Pick<ApplyContext, 'index' | 'time' | 'principal'>,
-  ): Steps<Uint8Array> {
+  *#applyInSteps(call: Call, context: ApplyContext): Steps<Uint8Array> {
     const store = this.#store
     const before = store.revision
     const puts = store.alarms.size > 0 || store.auth.enabled ? null : plainPutsOf(call.command)
@@ -459,10 +456,10 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return result
   }
 
-  *#run({ caller, command: bytes }: Call, context: RunContext['context']): Steps<Uint8Array> {
+  *#run({ caller, command: bytes }: Call, context: ApplyContext): Steps<Uint8Array> {
     const command = decodeCommand(bytes)
     const error = checkCommand(command) ?? permit(this.#store, caller, command)
-    const refusal = error ?? this.#store.alarms.refusal(command)
+    const refusal = error ?? this.#store.alarms.refusal(command, context.features)
     if (refusal !== null) return encodeError(refusal)
     return yield* runCommand(this.#store, command, this.#runContext(caller, context, null))
   }

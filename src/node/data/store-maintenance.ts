@@ -3,6 +3,7 @@ import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import { unlessUnreadable } from '../../machine/pages/files.js'
 import { WatchHub } from '../../machine/watch/hub.js'
 import { AutoCompaction } from '../../server/etcd/auto-compaction.js'
+import { SpaceCompaction } from '../../server/etcd/space-compaction.js'
 import { SpaceGuard } from '../../server/etcd/space-guard.js'
 import { defaultQuota, fits, pagesMax } from '../host/memory.js'
 import { etcdMembers } from '../members/etcd-ids.js'
@@ -118,6 +119,16 @@ function autoCompactionOf(
   return new AutoCompaction(compactor, autoCompaction, performance.now())
 }
 
+function spaceCompactionOf({ config, requests, log }: Node, store: KvMachine): SpaceCompaction {
+  const { compactWhenFull, autoCompaction } = config.limits
+  return new SpaceCompaction({
+    backend: requests.ownClient,
+    store,
+    isAllowed: () => compactWhenFull ?? (autoCompaction === null && asksForCompaction(store)),
+    compacted: (revision) => log.info({ revision }, 'compacted all history to make space'),
+  })
+}
+
 function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
   const { config, replica, members, log } = node
   const { limits } = config
@@ -135,8 +146,15 @@ function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
     leads: () => replica.leads,
     isAlone: () => members.list.length === 1,
   }
-  const member = etcdMembers(config).memberOf(config.name)
-  const parts = { store, backend: node.requests.ownClient, member, disk }
+  const { memberOf } = etcdMembers(config)
+  const isThere = (id: string) => id === config.name || members.isConnected(id)
+  const parts = {
+    ...{ store, backend: node.requests.ownClient, member: memberOf(config.name), disk },
+    hasReserve: () => replica.features.has('reserve'),
+    compaction: spaceCompactionOf(node, store),
+    standsInFor: (member: string) =>
+      replica.leads && !members.list.some(({ id }) => memberOf(id) === member && isThere(id)),
+  }
   if (!rules.isStrict)
     return new SpaceGuard({ ...parts, quotaBytes: isDefault ? null : quotaBytes })
   const pages = { bytesMax: pagesMax(memoryBytes), freeBytes: () => memory.freeBytes }

@@ -41,6 +41,7 @@ export const SERVE_OPTIONS: readonly ServeOption[] = [
   {"flag":"max-client-connections","option":"limits.connectionsMax","accepts":{"min":1,"max":1000000}},
   {"flag":"max-concurrent-streams","option":"limits.streamsPerConnectionMax","accepts":{"min":0,"max":4294967295}},
   {"flag":"auto-compaction-retention","option":"limits.autoCompaction"},
+  {"flag":"compact-when-full","option":"limits.compactWhenFull","accepts":{"type":"boolean"}},
   {"flag":"watch-progress-notify-interval","option":"limits.watchProgressMs","accepts":{"min":0,"max":2147483647}},
   {"flag":"corrupt-check-time","option":"stateCheckMs","accepts":{"min":0,"max":2147483647}},
   {"flag":"recorder-bytes","option":"limits.recorderBytes","accepts":{"min":0,"max":134217728}},

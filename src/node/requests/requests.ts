@@ -5,6 +5,7 @@ import type { Request } from '../../consensus/contract.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { machineCalled } from '../../machine/identity.js'
 import { CommandTag, decodeCommand } from '../../machine/kv/commands.js'
+import { KV_ERRORS } from '../../machine/kv/errors.js'
 import type { ReadDone, SubmitDone } from '../../replica/driver/outcomes.js'
 import type { AskOptions } from '../../replica/driver/setup.js'
 import type { UsersParts } from '../../server/etcd/auth-service.js'
@@ -77,7 +78,7 @@ export class Requests implements ServedRequests {
 
   machineRefusal(isKeyValue: boolean, request?: Request): string | null {
     const { kv, machine } = this.#node.replica
-    if (kv !== null) return request === undefined ? null : this.#deletionRefusal(request)
+    if (kv !== null) return request === undefined ? null : this.#spaceRefusal(request)
     if (isKeyValue)
       return `this cluster runs ${machineCalled(machine.identity.name)}, not the key-value store`
     if (request === undefined || request.session === 0 || request.readOnly === true) return null
@@ -89,9 +90,13 @@ export class Requests implements ServedRequests {
     }
   }
 
-  #deletionRefusal({ command }: Request): string | null {
+  #spaceRefusal({ command }: Request): string | null {
+    const space = this.#node.data.store?.space
+    const decode = () => decodeCommand(command)
+    if (space?.exceedsReserve(decode, command.length))
+      return `${REFUSED_BY_CHECK}: ${KV_ERRORS.noSpace.message}`
     if (command[0] !== CommandTag.DELETE_RANGE && command[0] !== CommandTag.TXN) return null
-    const why = this.#node.data.store?.space.deletionRefusal(() => decodeCommand(command)) ?? null
+    const why = space?.deletionRefusal(decode) ?? null
     return why === null ? null : `${REFUSED_BY_CHECK}: ${why}`
   }
 

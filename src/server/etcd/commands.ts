@@ -51,7 +51,8 @@ export function runWrite(
     .raw(request)
     .finish()
   const isPlain = new PutFields().readPlain(command) || plainPutsOf(command) !== null
-  if (!backend.serving() || parts.identity?.enabled === true || !isPlain || space.enforcesAlarm)
+  const mayWait = space.enforcesAlarm || space.needsCompaction(null, command.length)
+  if (!backend.serving() || parts.identity?.enabled === true || !isPlain || mayWait)
     return run(parts, command, caller)
   space.admit(null, command.length)
   const timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
@@ -83,6 +84,7 @@ async function run(
   // The client may have disarmed the alarm through a member that is ahead of this one.
   if (space.enforcesAlarm && needsSpace(decoded))
     await backend.read(Math.min(caller.remainingMs(), backend.commandTimeoutMs))
+  if (space.needsCompaction(decoded, command.length)) await space.makeSpace(decoded, command.length)
   space.admit(decoded, command.length)
   const timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
   // Users may be turned on while a read is confirmed, and then it needs a caller.

@@ -3,6 +3,7 @@
  * quota, if its memory is about to run out or would not suffice to delete the keys, or if it has to
  * lead with a full disk. All members then reject writes that need space. It clears the alarm after
  * there has been space for a while for what was rejected, whereas etcd waits for an operator.
+ * Meanwhile tables free space with the help of a reserve.
  */
 import {
   AlarmRequest,
@@ -11,17 +12,19 @@ import {
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { type Alarm, needsSpace } from '../../machine/kv/alarms.js'
 import { type Command, CommandTag, encodeCommand } from '../../machine/kv/commands.js'
+import { asksForReserve } from '../../machine/kv/reserve.js'
 import type { StoreSpace } from '../../machine/kv/store-space.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { EtcdBackend } from './backend.js'
-import { noSpace } from './errors.js'
+import { etcdError, noSpace } from './errors.js'
+import type { SpaceCompaction } from './space-compaction.js'
+import { reserveBytes, type Sizes, SpaceReserve } from './space-reserve.js'
 
 const { ACTIVATE, DEACTIVATE } = AlarmRequest_AlarmAction
 const { NOSPACE } = AlarmType
 
 export interface SpaceParts {
-  readonly store: {
-    readonly bytesInUse: number
+  readonly store: Sizes & {
     readonly alarms: readonly Alarm[]
     readonly space?: Pick<StoreSpace, 'emptyingBytes' | 'deletionBytes' | 'needsWrite'>
   }
@@ -36,6 +39,11 @@ export interface SpaceParts {
   /** The memory that the pages may take, and what the process has left now. */
   readonly pages?: { readonly bytesMax: number; freeBytes(): number }
   readonly disk?: { isFull(): boolean; leads(): boolean; isAlone(): boolean }
+  /** Whether the cluster has enabled the reserve. */
+  hasReserve?(): boolean
+  readonly compaction?: SpaceCompaction
+  /** Whether this member leads, and the one with this id is down or was removed. */
+  standsInFor?(member: string): boolean
 }
 
 export interface MemoryView {
@@ -59,6 +67,7 @@ const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024
 
 export class SpaceGuard {
   readonly #parts: SpaceParts
+  readonly #reserve: SpaceReserve
   /** The smallest sizes of the store since the start. 0 if it was full then. */
   #least = { inUse: 0, emptying: 0 }
   /** Whether these are known, which they are once the member serves. */
@@ -75,15 +84,18 @@ export class SpaceGuard {
   #rejectedBytes: number
   #looksWithSpace = 0
   #looksLeading = 0
+  #looksStandingIn = 0
   /** Whether the alarm was last raised for the disk alone. */
   #isForDisk = false
   #raises = 0
   #asking = false
   #isConfirming = false
+  #isCompacting = false
 
   constructor(parts: SpaceParts) {
     this.#parts = parts
-    this.#rejectedBytes = Math.min(REQUEST_BYTES_MAX, (parts.quotaBytes ?? 0) / 2)
+    this.#reserve = new SpaceReserve(parts.store)
+    this.#rejectedBytes = this.#anyRequestBytes
   }
 
   get quotaBytes(): number | null {
@@ -100,10 +112,24 @@ export class SpaceGuard {
     return this.#parts.disk?.isFull() === true && this.#isAnyActive()
   }
 
+  /** Whether `makeSpace` has to come before `admit`. */
+  needsCompaction(command: Command | null, bytes: number): boolean {
+    return this.#isShort(command, bytes) && this.#parts.compaction?.helps === true
+  }
+
+  /** Throws if the history could not be compacted in time. That is no reason for an alarm. */
+  async makeSpace(command: Command, bytes: number): Promise<void> {
+    const isDone = await this.#parts.compaction?.makeSpace(() => this.#isShort(command, bytes))
+    if (isDone === false)
+      throw etcdError({ type: 'Overloaded', reason: 'the history is compacted', timedOut: true })
+  }
+
   /** Throws if the command needs space and there is none. `command` is null for Puts. */
   admit(command: Command | null, bytes: number): void {
     if (command !== null && !needsSpace(command)) return this.#admitDeletions(command)
-    if (this.#isOver(bytes)) {
+    if (this.#usesReserve(command)) {
+      if (!this.#isCovered(command, bytes)) throw noSpace()
+    } else if (this.#isOver(bytes)) {
       this.#raise(bytes)
       throw noSpace()
     }
@@ -113,11 +139,15 @@ export class SpaceGuard {
 
   /** To be called twice a second. */
   look(): void {
-    const { memory, disk } = this.#parts
+    const { memory, disk, compaction } = this.#parts
     memory?.look()
     this.#looksLeading = disk?.isFull() === true && disk.leads() ? this.#looksLeading + 1 : 0
     this.#noteLeast()
-    if (this.#isOver(0)) return this.#raise(0)
+    const isOver = this.#isOver(0)
+    if (this.#isSettled) this.#reserve.note(isOver, this.#isAnyActive())
+    compaction?.look(this.#isSettled && this.#isAnyActive())
+    this.#clearForAbsent()
+    if (isOver) return void this.#raiseAfterCompaction()
     if (this.#asking || !this.#isSettled) return
     if (!this.#wasOver) return
     if (!this.#isActive()) void this.#confirmEnd()
@@ -143,6 +173,62 @@ export class SpaceGuard {
     if (!isCurrent || raises !== this.#raises || this.#isActive()) return
     this.#wasOver = false
     this.#rejectedBytes = 0
+  }
+
+  /** Writes that do not pass `admit` go on meanwhile, so this waits only near the quota. */
+  async #raiseAfterCompaction(): Promise<void> {
+    const { store, compaction } = this.#parts
+    const isNear = !this.#exceedsQuota(-reserveBytes(store.bytesInUse))
+    if (!isNear || !this.needsCompaction(null, 0)) return this.#raise(0)
+    if (this.#isCompacting) return
+    this.#isCompacting = true
+    await compaction?.makeSpace(() => this.#isShort(null, 0))
+    this.#isCompacting = false
+    if (this.#isOver(0)) this.#raise(0)
+  }
+
+  /**
+   * A member that is down cannot clear its alarm. In a store that makes its own space, the leader
+   * does that once it has space itself. A member that returns without space raises the alarm again.
+   */
+  #clearForAbsent(): void {
+    const { store, compaction, standsInFor } = this.#parts
+    const absent = store.alarms.find((one) => one.alarm === NOSPACE && standsInFor?.(one.memberID))
+    const isDue = absent !== undefined && this.#isSettled && compaction?.isAllowed === true
+    const hasSpace = isDue && !this.#isOver(this.#anyRequestBytes)
+    this.#looksStandingIn = hasSpace ? this.#looksStandingIn + 1 : 0
+    if (hasSpace && this.#looksStandingIn >= LOOKS_WITH_SPACE)
+      this.#ask(DEACTIVATE, absent.memberID)
+  }
+
+  get #anyRequestBytes(): number {
+    return Math.min(REQUEST_BYTES_MAX, (this.#parts.quotaBytes ?? 0) / 2)
+  }
+
+  /** Whether the command lacks space that a compaction may give it at once. */
+  #isShort(command: Command | null, bytes: number): boolean {
+    if (!this.#isSettled || (command !== null && !needsSpace(command))) return false
+    if (this.#usesReserve(command)) return !this.#isCovered(command, bytes)
+    return this.#exceedsQuota(bytes) && !this.#isAnyActive()
+  }
+
+  #usesReserve(command: Command | null): command is Command {
+    const { hasReserve, disk } = this.#parts
+    if (command === null || !asksForReserve(command)) return false
+    return hasReserve?.() === true && disk?.isFull() !== true
+  }
+
+  #isCovered(command: Command, bytes: number): boolean {
+    const isOver = this.#isOver(0)
+    if (this.#isSettled) this.#reserve.note(isOver, this.#isAnyActive())
+    return this.#reserve.covers(command, bytes)
+  }
+
+  /** For commands that do not pass `admit`, and that only an alarm stops. */
+  exceedsReserve(decode: () => Command, bytes: number): boolean {
+    if (!this.#isAnyActive()) return false
+    const command = decode()
+    return needsSpace(command) && this.#usesReserve(command) && !this.#isCovered(command, bytes)
   }
 
   #raise(rejectedBytes: number): void {
@@ -233,8 +319,8 @@ export class SpaceGuard {
     return store.alarms.some(({ memberID, alarm }) => memberID === member && alarm === NOSPACE)
   }
 
-  #ask(action: typeof ACTIVATE | typeof DEACTIVATE): void {
-    const { backend, member } = this.#parts
+  #ask(action: typeof ACTIVATE | typeof DEACTIVATE, member = this.#parts.member): void {
+    const { backend } = this.#parts
     if (this.#asking || !backend.serving()) return
     this.#asking = true
     const request = AlarmRequest.encode({ action, memberID: member, alarm: NOSPACE }).finish()

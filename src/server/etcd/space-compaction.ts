@@ -1,0 +1,118 @@
+/** Compacts all history when a store runs out of space. Any member does that for its own store. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { CompactionRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
+import { KV_ERRORS } from '../../machine/kv/errors.js'
+import type { KvMachine } from '../../machine/kv/kv-machine.js'
+import type { EtcdBackend } from './backend.js'
+
+/**
+ * Each compaction makes transactions that are under way start again. So one follows another only
+ * after a pause, or once this share of the store's size has been written.
+ */
+const WRITTEN_SHARE = 1 / 16
+const PAUSE_MS = { writeWaits: 1_000, nothingWaits: 5_000 }
+const WAIT_MS_MAX = 2_000
+const POLL_MS = 10
+/** A member whose key may not compact tries again after this time. */
+const DENIED_MS = 60_000
+
+export interface SpaceCompactionParts {
+  readonly backend: EtcdBackend
+  readonly store: Pick<
+    KvMachine,
+    'revision' | 'compactRevision' | 'collectable' | 'bytesInUse' | 'counts'
+  >
+  /** Whether the history may be given up. */
+  isAllowed(): boolean
+  /** Called after each compaction. */
+  compacted?(revision: number): void
+}
+
+export class SpaceCompaction {
+  readonly #parts: SpaceCompactionParts
+  /** When the last compaction of any member was noticed. */
+  #last = { compactRevision: -1, at: Number.NEGATIVE_INFINITY, putBytes: 0 }
+  #deniedUntil = 0
+  #asking = false
+  /** Shared by all who wait. */
+  #poll: Promise<void> | null = null
+
+  constructor(parts: SpaceCompactionParts) {
+    this.#parts = parts
+  }
+
+  get isAllowed(): boolean {
+    return performance.now() >= this.#deniedUntil && this.#parts.isAllowed()
+  }
+
+  /** Whether there is history or garbage that may be freed. */
+  get helps(): boolean {
+    return (this.#hasHistory || this.#parts.store.collectable) && this.isAllowed
+  }
+
+  /**
+   * Resolves with true once `isShort` returns false or the history up to now is freed, and with false
+   * if that takes too long.
+   */
+  async makeSpace(isShort: () => boolean): Promise<boolean> {
+    const { store } = this.#parts
+    const { revision } = store
+    const end = performance.now() + WAIT_MS_MAX
+    const isLeft = () => store.compactRevision < revision || store.collectable || this.#hasGrown
+    while (isShort() && this.helps && isLeft()) {
+      if (performance.now() >= end) return false
+      this.#compact(PAUSE_MS.writeWaits)
+      this.#poll ??= sleep(POLL_MS).then(() => {
+        this.#poll = null
+      })
+      await this.#poll
+      this.#noteLast()
+    }
+    return true
+  }
+
+  /** To be called twice a second. */
+  look(isFull: boolean): void {
+    this.#noteLast()
+    if (isFull && this.helps) this.#compact(PAUSE_MS.nothingWaits)
+  }
+
+  get #hasHistory(): boolean {
+    const { revision, compactRevision } = this.#parts.store
+    return revision > Math.max(1, compactRevision)
+  }
+
+  get #hasGrown(): boolean {
+    const { counts, bytesInUse } = this.#parts.store
+    return counts.putBytes - this.#last.putBytes >= WRITTEN_SHARE * bytesInUse
+  }
+
+  #noteLast(): void {
+    const { compactRevision, counts } = this.#parts.store
+    if (compactRevision !== this.#last.compactRevision)
+      this.#last = { compactRevision, at: performance.now(), putBytes: counts.putBytes }
+  }
+
+  #compact(pauseMs: number): void {
+    const { backend, store, compacted } = this.#parts
+    const isDue = this.#hasGrown || performance.now() - this.#last.at >= pauseMs
+    if (!isDue || this.#asking || !this.#hasHistory || !backend.serving()) return
+    const { revision } = store
+    const request = CompactionRequest.encode({ revision, physical: false }).finish()
+    this.#asking = true
+    void backend
+      .submit(encodeCommand(CommandTag.COMPACT, request), backend.commandTimeoutMs)
+      .then(async (outcome) => {
+        const code = outcome.type === 'Result' ? outcome.result[0] : undefined
+        if (code === 0) compacted?.(revision)
+        else if (code !== undefined && code !== KV_ERRORS.compacted.code)
+          this.#deniedUntil = performance.now() + DENIED_MS
+        // This member may not have applied it yet, or has no leader.
+        if (store.compactRevision < revision) await sleep(10 * POLL_MS)
+      })
+      .finally(() => {
+        this.#asking = false
+      })
+  }
+}
