@@ -29,7 +29,8 @@ x-environment: &environment
   QUORATE_INITIAL_CLUSTER: n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380
   QUORATE_INSECURE: 'true'
   # Without compaction the history grows until the store is full.
-  QUORATE_AUTO_COMPACTION_RETENTION: 1h
+  QUORATE_AUTO_COMPACTION_RETENTION: 5m
+  QUORATE_COMPACT_WHEN_FULL: 'true'
   # From the shell, if it is set there.
   QUORATE_JOIN_TOKEN:
 

@@ -113,9 +113,10 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - { name: QUORATE_ADVERTISE_CLIENT_URLS, value: "http://$(QUORATE_NAME).quorate-peers.$(NAMESPACE).svc:2379" }
             - { name: QUORATE_AUTO_COMPACTION_MODE, value: "periodic" }
-            - { name: QUORATE_AUTO_COMPACTION_RETENTION, value: "1h" }
+            - { name: QUORATE_AUTO_COMPACTION_RETENTION, value: "5m" }
             - { name: QUORATE_AUTO_JOIN, value: "true" }
             - { name: QUORATE_CLUSTER_SECRET_FILE, value: "/etc/quorate/cluster/secret" }
+            - { name: QUORATE_COMPACT_WHEN_FULL, value: "true" }
             - { name: QUORATE_DATA_DIR, value: "/data/quorate" }
             - { name: QUORATE_HOST_WHITELIST, value: "quorate,quorate.$(NAMESPACE),quorate.$(NAMESPACE).svc,quorate.$(NAMESPACE).svc.cluster.local,quorate-peers,quorate-peers.$(NAMESPACE),quorate-peers.$(NAMESPACE).svc,quorate-peers.$(NAMESPACE).svc.cluster.local,$(QUORATE_NAME).quorate-peers,$(QUORATE_NAME).quorate-peers.$(NAMESPACE),$(QUORATE_NAME).quorate-peers.$(NAMESPACE).svc,$(QUORATE_NAME).quorate-peers.$(NAMESPACE).svc.cluster.local" }
             - { name: QUORATE_INSECURE, value: "true" }

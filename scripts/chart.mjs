@@ -24,6 +24,7 @@ function alerts() {
 
 function manifest() {
   const args = ['template', 'quorate', CHART, '--set', 'hooks=false,clusterSecret=quorate-cluster']
+  args.push('--set', 'compaction.retention=5m,compaction.whenFull=true')
   // Versions of helm differ in their empty lines.
   return HEADER + execFileSync('helm', args, { encoding: 'utf8' }).replace(/^(# Source.*)?\n/gm, '')
 }

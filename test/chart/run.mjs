@@ -9,6 +9,7 @@ import { test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
 import { onPath } from '../../scripts/on-path.mjs'
 import { install } from '../kubernetes/launch.mjs'
+import { helmBeside } from './lookup.mjs'
 
 const CHART = 'deploy/helm/quorate'
 const scratch = mkdtempSync(join(tmpdir(), 'quorate-chart-'))
@@ -24,14 +25,22 @@ function run(program, args, env = process.env) {
 }
 
 /** The values go through a file, where helm reads numbers as floats, as it does with `--reuse-values`. */
-function helm(args, values) {
+function argumentsOf(args, values) {
   const file = join(scratch, 'values.json')
   writeFileSync(file, JSON.stringify(values))
-  return run('helm', [...args, CHART, '--namespace', 'shop', '--values', file])
+  return [...args, CHART, '--namespace', 'shop', '--values', file]
 }
 
-function render(values, ...flags) {
-  return parseAllDocuments(helm(['template', ...flags, 'q'], values)).map((document) => {
+const helm = (args, values) => run('helm', argumentsOf(args, values))
+const render = (values, ...flags) => objectsOf(helm(['template', ...flags, 'q'], values))
+
+async function renderBeside(object, values, ...flags) {
+  const args = argumentsOf(['template', ...flags, 'q'], values)
+  return objectsOf(await helmBeside(object, scratch, args))
+}
+
+function objectsOf(text) {
+  return parseAllDocuments(text).map((document) => {
     assert.deepEqual(document.errors, [])
     return document.toJS()
   })
@@ -164,9 +173,33 @@ test('only a hook of the installation lets members form or restore a cluster', (
   assert.deepEqual(permitting(VARIANTS['a take-over']), [])
 })
 
-test('scaling tells the cluster first, and changes neither pods nor the certificate', () => {
+test('only a new release gets the short retention', async () => {
+  const of = (objects) => {
+    const all = variablesOf(objects)
+    return [all.QUORATE_AUTO_COMPACTION_RETENTION, all.QUORATE_COMPACT_WHEN_FULL]
+  }
+  assert.deepEqual(of(render({})), ['5m', 'true'])
+  assert.deepEqual(of(render({ compaction: { whenFull: false } })), ['5m', 'false'])
+  assert.deepEqual(of(render({ compaction: { retention: 0 } })), ['0', undefined])
+  assert.deepEqual(of(render({}, '--is-upgrade')), ['1h', undefined])
+  assert.deepEqual(of(render(VARIANTS['no hooks'])), ['1h', undefined])
+
+  const upgraded = async (before, values = {}) =>
+    of(await renderBeside(find(render(before), 'StatefulSet'), values, '--is-upgrade'))
+  assert.deepEqual(await upgraded({}), ['5m', 'true'])
+  assert.deepEqual(await upgraded({ compaction: { retention: '1h' } }), ['1h', undefined])
+  assert.deepEqual(await upgraded({ compaction: { retention: 0 } }), ['0', undefined])
+  assert.deepEqual(await upgraded(VARIANTS.tuned), ['1h', undefined])
+  assert.deepEqual(await upgraded({}, { compaction: { retention: '2h' } }), ['2h', undefined])
+  const volume = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'data-q-0' } }
+  assert.deepEqual(of(await renderBeside(volume, {})), ['1h', undefined])
+})
+
+test('scaling tells the cluster first, and changes neither pods nor the certificate', async () => {
   const values = VARIANTS['cert-manager']
-  const [three, five] = [render(values), render({ ...values, replicas: 5 }, '--is-upgrade')]
+  const three = render(values)
+  const installed = find(three, 'StatefulSet')
+  const five = await renderBeside(installed, { ...values, replicas: 5 }, '--is-upgrade')
   assert.deepEqual(podOf(find(five, 'StatefulSet')), podOf(find(three, 'StatefulSet')))
   assert.deepEqual(find(five, 'Certificate'), find(three, 'Certificate'))
   assert.equal(hookOf(find(five, 'Job')), 'pre-upgrade,pre-rollback')

@@ -25,7 +25,10 @@ compaction:
   # periodic or revision
   mode: periodic
   # The history to keep: a duration, or a number of revisions. 0 keeps all of it.
-  retention: 1h
+  # Default: an installed release keeps its own. A new one gets 5m, or 1h with hooks=false.
+  retention: ''
+  # Compacts all history before a write is refused. Default: on for a release that was installed without a retention.
+  whenFull: null
 
 # A Secret whose key `secret` the members share. Default: the chart generates one.
 clusterSecret: ''

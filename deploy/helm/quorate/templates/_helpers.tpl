@@ -35,6 +35,34 @@ http{{ if include "quorate.tlsSecret" . }}s{{ end }}
 {{ $pod }}.{{ include "quorate.domain" $ }}:2379{{ end }}
 {{- end }}
 
+{{/*
+The variables of compaction, as JSON. A shorter retention deletes history, so only a release that is known to be new
+gets the short default.
+*/}}
+{{- define "quorate.compaction" -}}
+{{- $given := .Values.compaction }}
+{{- $retention := kindIs "string" $given.retention | ternary $given.retention (toString (int64 $given.retention)) }}
+{{- $whenFull := "" }}
+{{- if not $retention }}
+{{- $installed := dict }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) }}
+{{- range dig "spec" "template" "spec" "containers" list $set }}
+{{- range .env }}{{ $_ := set $installed .name .value }}{{ end }}
+{{- end }}
+{{- if eq (get $installed "QUORATE_AUTO_COMPACTION_MODE") "periodic" }}
+{{- $retention = get $installed "QUORATE_AUTO_COMPACTION_RETENTION" }}
+{{- $whenFull = get $installed "QUORATE_COMPACT_WHEN_FULL" }}
+{{- else if and .Release.IsInstall .Values.hooks (not (int (include "quorate.keptVolumes" .))) }}
+{{- $retention = "5m" }}
+{{- $whenFull = "true" }}
+{{- end }}
+{{- end }}
+{{- if kindIs "bool" $given.whenFull }}{{ $whenFull = toString $given.whenFull }}{{ end }}
+{{- $env := dict "QUORATE_AUTO_COMPACTION_MODE" $given.mode "QUORATE_AUTO_COMPACTION_RETENTION" ($retention | default "1h") }}
+{{- if $whenFull }}{{ $_ := set $env "QUORATE_COMPACT_WHEN_FULL" $whenFull }}{{ end }}
+{{- toJson $env }}
+{{- end }}
+
 {{/* One more than the highest number of a member's volume that exists, or 0. The schema allows 9 members. */}}
 {{- define "quorate.keptVolumes" -}}
 {{- $count := 0 }}

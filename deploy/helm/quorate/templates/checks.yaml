@@ -9,7 +9,7 @@
 {{- if not (or .Values.hooks .Values.clusterSecret) }}
 {{- fail "hooks=false needs clusterSecret: a generated secret would change each time that the chart is rendered" }}
 {{- end }}
-{{- if and (eq .Values.compaction.mode "revision") (regexMatch "[hms]" (toString .Values.compaction.retention)) }}
+{{- if and (eq .Values.compaction.mode "revision") (regexMatch "[hms]|^$" (toString .Values.compaction.retention)) }}
 {{- fail "compaction.retention must be a number of revisions with compaction.mode=revision" }}
 {{- end }}
 {{- if and (eq .Values.peerAuth "optional") (or (include "quorate.tlsSecret" .) .Values.restore.from) }}

@@ -6,8 +6,7 @@
 {{- $long := print . ".$(NAMESPACE).svc" }}
 {{- $hosts = concat $hosts (list . (print . ".$(NAMESPACE)") $long (print $long "." $.Values.clusterDomain)) }}
 {{- end }}
-{{- $retention := .Values.compaction.retention }}
-{{- $env := dict
+{{- $env := merge (include "quorate.compaction" . | fromJson) (dict
   "QUORATE_DATA_DIR" "/data/quorate"
   "QUORATE_AUTO_JOIN" "true"
   "QUORATE_CLUSTER_SECRET_FILE" "/etc/quorate/cluster/secret"
@@ -16,9 +15,7 @@
   "QUORATE_LISTEN_METRICS_URLS" "http://0.0.0.0:2381"
   "QUORATE_ADVERTISE_CLIENT_URLS" (print $scheme "://$(QUORATE_NAME)." $name "-peers.$(NAMESPACE).svc:2379")
   "QUORATE_HOST_WHITELIST" (join "," $hosts)
-  "QUORATE_AUTO_COMPACTION_MODE" .Values.compaction.mode
-  "QUORATE_AUTO_COMPACTION_RETENTION" (kindIs "string" $retention | ternary $retention (int64 $retention))
-}}
+) }}
 {{- if $tls }}
 {{- /* DNS learns a new pod's address late, so the cluster's secret proves a member instead of that address. */}}
 {{- $env = merge $env (dict
