@@ -84,7 +84,10 @@ export interface Jobs {
 }
 
 export interface AddOptions {
-  /** A job that waits or runs with this id is replaced. Default: a new UUID. */
+  /**
+   * A job that waits or runs with this id is replaced. The new one starts after the handler of the
+   * old one has ended. Default: a new UUID.
+   */
   readonly id?: string | undefined
   /** When the job is due. Default: now. */
   readonly at?: Date | undefined
@@ -95,7 +98,7 @@ export interface WritableJobs<Data> extends Jobs {
   add(data: Json<Data>, options?: AddOptions): string
   /** Removes a job that waits, runs or is dead. One that runs can no longer `finish`. */
   cancel(id: string): void
-  /** Gives a dead job new attempts. Returns false if there is none with this id. */
+  /** Gives a dead job new attempts. Returns false if there is none, or a job with this id waits or runs. */
   retry(id: string): Promise<boolean>
 }
 
@@ -124,10 +127,12 @@ export interface CallOptions {
 
 export interface WriteOptions extends CallOptions {
   /**
-   * The id of a request. For a day after it has committed, a write with the same id returns the
-   * first result and changes nothing. The result must be JSON or undefined.
+   * The id of a request. For `onceTtlMs` after it has committed, a write with the same id returns
+   * the first result and changes nothing. The result must be JSON or undefined.
    */
   readonly once?: string | undefined
+  /** How long the result of `once` is stored. Default: a day. */
+  readonly onceTtlMs?: number | undefined
 }
 
 export interface ReadOptions extends CallOptions {
@@ -149,7 +154,10 @@ export interface Job<L> {
   readonly id: string
   /** Counts from 1. */
   readonly attempt: number
-  /** Aborted when this worker may no longer have the job. */
+  /**
+   * Aborted when this worker may no longer have the job. If the handler uses the signal and resolves
+   * after that, the job is not done, unless it calls `finish`.
+   */
   readonly signal: AbortSignal
   /**
    * Ends the job and commits these changes in one transaction, so they happen exactly once. Rejects
@@ -158,9 +166,14 @@ export interface Job<L> {
   finish(change: (tx: Tx<L>) => unknown): Promise<void>
 }
 
+export interface CloseOptions {
+  /** Jobs that run get so long. Then their signals are aborted, and they are handed back. Default 5,000. */
+  readonly graceMs?: number | undefined
+}
+
 export interface Worker extends AsyncDisposable {
-  /** Claims no more jobs. Those that run get five seconds, and then their signals are aborted. */
-  close(): Promise<void>
+  /** Claims no more jobs, and waits for those that run. */
+  close(options?: CloseOptions): Promise<void>
 }
 
 export interface TablesOptions {
@@ -207,7 +220,7 @@ export interface Tables<L> extends AsyncDisposable {
   /** The time by which rows expire and jobs are due: `Date.now()`, unless a test has advanced it. */
   now(): number
   /** Ends workers and live queries, and waits for open calls. The node or client stays open. */
-  close(): Promise<void>
+  close(options?: CloseOptions): Promise<void>
 }
 
 export interface TestTables<L> extends Tables<L> {

@@ -1,9 +1,10 @@
 /** A `read` or `write` of a program over all its attempts, until its deadline. */
 import { TIMER_MS_MAX } from '../base/timers.js'
+import { onAbort } from '../client/abort.js'
 import type { CallOptions } from './api.js'
 import { messageOf, requirePositive, TablesError } from './errors.js'
 
-const TIMEOUT_MS = 15_000
+export const TIMEOUT_MS = 15_000
 
 export class Call {
   /** The caller has its answer, so nothing more may be sent for it. */
@@ -12,6 +13,8 @@ export class Call {
   mayCommit = false
   /** Why the last attempt failed. */
   obstacle: unknown
+  /** By `performance.now`. */
+  endsAt = 0
 
   /** Settles as `work` does, unless the deadline or the signal comes first. */
   static within<R>(options: CallOptions, work: (call: Call) => Promise<R>): Promise<R> {
@@ -20,19 +23,17 @@ export class Call {
       requirePositive('timeoutMs', timeoutMs)
       signal?.throwIfAborted()
       const call = new Call()
+      call.endsAt = performance.now() + timeoutMs
       const end = <T>(settle: (value: T) => void, value: T): void => {
         call.isOver = true
         clearTimeout(timer)
-        signal?.removeEventListener('abort', abort)
+        forget()
         settle(value)
       }
       const giveUp = (error: unknown) => end(reject, call.mayCommit ? indeterminate(error) : error)
-      const abort = () => giveUp(signal?.reason)
-      const timer = setTimeout(
-        () => giveUp(call.#late(timeoutMs)),
-        Math.min(timeoutMs, TIMER_MS_MAX),
-      )
-      signal?.addEventListener('abort', abort)
+      const late = () => giveUp(call.#late(timeoutMs))
+      const timer = timeoutMs > TIMER_MS_MAX ? undefined : setTimeout(late, timeoutMs)
+      const forget = onAbort(signal, () => giveUp(signal?.reason))
       work(call).then(
         (value) => end(resolve, value),
         (error) => end(reject, error),

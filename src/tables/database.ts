@@ -1,20 +1,27 @@
 /** Connects a program's layout and functions with the engine, and owns what runs in the background. */
-import { AsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import { onAbort } from '../client/abort.js'
 import type { EtcdClient } from '../client/etcd/client.js'
 import type * as api from './api.js'
 import { Engine } from './engine.js'
-import { TablesError } from './errors.js'
-import { checkLayout, rowsOf, txOf } from './layout.js'
+import { requirePositive, TablesError } from './errors.js'
+import { expirySchedule } from './expiry.js'
+import { checkLayout, rowsOf, type Scope, txOf } from './layout.js'
 import { live } from './live.js'
-import { EXPIRY, ONCE, placeOf } from './paths.js'
-import { Schedule } from './schedule.js'
+import { optionCheck } from './options.js'
+import { ONCE } from './paths.js'
+import { RULE, type Run } from './run.js'
+import type { Schedule } from './schedule.js'
 import { type Source, Store } from './store.js'
-import type { Change } from './transaction.js'
+import type { Change, Transaction } from './transaction.js'
 import { decode } from './values.js'
 import { QueueWorker } from './worker.js'
 
 const ONCE_MS = 24 * 3_600_000
+const GRACE_MS = 5_000
 const PREFIX_BYTES_MAX = 256
+/** The run of the program's function from which the current code was called. */
+const CALLING = new AsyncLocalStorage<Run>()
 
 /**
  * Opens tables on an embedded node, or on a client of Quorate or etcd. Close them before their
@@ -41,9 +48,17 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   protected readonly workers = new Set<QueueWorker>()
   readonly #layout: L
   readonly #liveQueries = new Set<AbortController>()
+  readonly #checkOptions = optionCheck()
   #closed: Promise<void> | null = null
 
-  constructor(source: Source, layout: L, options: api.TablesOptions, now: () => number) {
+  constructor(
+    source: Source,
+    layout: L,
+    options: api.TablesOptions,
+    now: () => number,
+    isAlone = false,
+  ) {
+    this.#checkOptions('openTables', options)
     const { prefix = '/tables/', onError = (error) => console.error(error) } = options
     if (!String(prefix).endsWith('/') || Buffer.byteLength(prefix) > PREFIX_BYTES_MAX) {
       const message = `prefix must end with a slash, and have at most ${PREFIX_BYTES_MAX} bytes`
@@ -52,44 +67,45 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     checkLayout(layout)
     this.#layout = layout
     this.now = now
-    this.engine = new Engine(new Store(source, prefix), now, onError)
-    this.expiry = new Schedule(this.engine, EXPIRY, {
-      capacity: () => Number.POSITIVE_INFINITY,
-      take: (transaction, path) => transaction.set(path, undefined),
-    })
+    this.engine = new Engine(new Store(source, prefix), now, onError, isAlone)
+    this.expiry = expirySchedule(this.engine)
     void this.expiry.follow()
   }
 
   write<R>(change: (tx: api.Tx<L>) => R | Promise<R>, options: api.WriteOptions = {}): Promise<R> {
-    const { once } = options
+    if (isNested()) return refuseNested('write')
+    this.#checkOptions('write', options)
+    const { once, onceTtlMs = ONCE_MS } = options
     const bound = this.bind(change)
-    return this.engine.write(once === undefined ? bound : this.#once(once, bound), options)
+    return this.engine.write(
+      once === undefined ? bound : this.#once(once, onceTtlMs, bound),
+      options,
+    )
   }
 
   read<R>(query: (view: api.View<L>) => R | Promise<R>, options?: api.ReadOptions): Promise<R> {
+    if (isNested()) return refuseNested('read')
+    this.#checkOptions('read', options)
     return this.engine.read(this.#readOnly(query), options)
   }
 
-  async *watch<R>(
+  watch<R>(
     query: (view: api.View<L>) => R | Promise<R>,
-    { signal }: api.CallOptions = {},
+    options: Pick<api.CallOptions, 'signal'> = {},
   ): AsyncGenerator<R, void> {
-    if (signal?.aborted || this.#closed !== null) return
+    this.#checkOptions('watch', options)
     const stop = new AbortController()
-    const end = (): void => {
-      stop.abort()
-      this.#liveQueries.delete(stop)
-      signal?.removeEventListener('abort', end)
-    }
-    signal?.addEventListener('abort', end)
-    this.#liveQueries.add(stop)
-    try {
-      yield* live(this.engine, this.#readOnly(query), stop.signal)
-    } catch (error) {
-      if (!stop.signal.aborted) throw error
-    } finally {
-      end()
-    }
+    const results = this.#watch(query, options.signal, stop)
+    // A generator would handle these only after the `next` that is waiting.
+    const stopping =
+      <T, U>(end: (value: T) => U) =>
+      (value: T): U => {
+        stop.abort()
+        return end.call(results, value)
+      }
+    results.return = stopping(results.return)
+    results.throw = stopping(results.throw)
+    return results
   }
 
   work<N extends api.QueueName<L>>(
@@ -101,24 +117,31 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const part = this.#layout[queue]
     if (part?.kind !== 'queue' || typeof handler !== 'function')
       throw new TablesError('Invalid', 'expected a queue and a function', { table: queue })
+    this.#checkOptions('work', options)
     const worker = new QueueWorker(
       this.engine,
       queue,
-      (text, job, finish) => {
+      (text, job, end) => {
         const data = decode(text, 'data', part.schema, { table: queue, key: job.id })
-        return handler(data as api.DataOf<L[N]>, { ...job, finish: (fn) => finish(this.bind(fn)) })
+        const finish: api.Job<L>['finish'] = (change) =>
+          isNested() ? refuseNested('finish') : end(this.bind(change))
+        return handler(data as api.DataOf<L[N]>, Object.assign(job, { finish }))
       },
       options,
     )
     this.workers.add(worker)
-    const close = () => worker.close().then(() => void this.workers.delete(worker))
-    return { close, [Symbol.asyncDispose]: close }
+    const close = async (options?: api.CloseOptions): Promise<void> => {
+      await worker.close(this.#graceMsOf(options))
+      this.workers.delete(worker)
+    }
+    return { close, [Symbol.asyncDispose]: () => close() }
   }
 
-  close(): Promise<void> {
+  async close(options?: api.CloseOptions): Promise<void> {
+    const graceMs = this.#graceMsOf(options)
     this.expiry.stop()
     for (const query of this.#liveQueries) query.abort()
-    const workers = Array.from(this.workers, (worker) => worker.close())
+    const workers = Array.from(this.workers, (worker) => worker.close(graceMs))
     this.#closed ??= Promise.all(workers).then(() => this.engine.close())
     return this.#closed
   }
@@ -130,30 +153,73 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   protected bind<R>(change: (tx: api.Tx<L>) => R | Promise<R>): Change<R> {
     // Otherwise it would see the AsyncLocalStorage of the first caller in the line.
     const caller = new AsyncResource('quorate.tables')
-    return (transaction) =>
-      caller.runInAsyncScope(change, null, txOf(this.#layout, { transaction, now: this.now }))
+    return (transaction) => {
+      const tx = txOf(this.#layout, this.#scopeOf(transaction))
+      return caller.runInAsyncScope(() => CALLING.run(transaction.run, change, tx))
+    }
+  }
+
+  #scopeOf(transaction: Transaction): Scope {
+    return { transaction, now: this.now, checkOptions: this.#checkOptions }
+  }
+
+  /** `close` may be the listener of an event, and then gets a signal's name or an event. */
+  #graceMsOf(options: api.CloseOptions | undefined): number {
+    if (options?.constructor?.name === 'Object') this.#checkOptions('close', options)
+    const graceMs = options?.graceMs ?? GRACE_MS
+    if (graceMs !== 0) requirePositive('graceMs', graceMs)
+    return graceMs
+  }
+
+  async *#watch<R>(
+    query: (view: api.View<L>) => R | Promise<R>,
+    signal: AbortSignal | undefined,
+    stop: AbortController,
+  ): AsyncGenerator<R, void> {
+    if (signal?.aborted || this.#closed !== null) return
+    const end = (): void => {
+      stop.abort()
+      this.#liveQueries.delete(stop)
+      forget()
+    }
+    const forget = onAbort(signal, end)
+    this.#liveQueries.add(stop)
+    try {
+      yield* live(this.engine, this.#readOnly(query), stop.signal)
+    } catch (error) {
+      if (!stop.signal.aborted) throw error
+    } finally {
+      end()
+    }
   }
 
   #readOnly<R>(query: (view: api.View<L>) => R | Promise<R>): Change<R> {
     const bound = this.bind((tx) => query(tx as api.View<L>))
-    return async (transaction) => {
-      const result = await bound(transaction)
-      const [path] = transaction.run.writes.keys()
-      if (path !== undefined) throw new TablesError('Invalid', 'a read cannot write', placeOf(path))
-      return result
+    return (transaction) => {
+      transaction.run.isReadOnly = true
+      return bound(transaction)
     }
   }
 
-  #once<R>(id: string, change: Change<R>): Change<R> {
+  #once<R>(id: string, ttlMs: number, change: Change<R>): Change<R> {
     return async (transaction) => {
       // An empty header would make all requests one.
       if (id === '') throw new TablesError('Invalid', '`once` must not be empty')
-      const results = rowsOf({ transaction, now: this.now }, ONCE)
+      requirePositive('onceTtlMs', ttlMs)
+      const results = rowsOf(this.#scopeOf(transaction), ONCE)
       const known = (await results.get(id)) as { result: R } | undefined
       if (known !== undefined) return known.result
       const result = await change(transaction)
-      results.set(id, { result }, { ttlMs: ONCE_MS })
+      results.set(id, { result }, { ttlMs })
       return result
     }
   }
+}
+
+const isNested = (): boolean => CALLING.getStore()?.isCalling === true
+
+/** The inner call would commit whatever becomes of the outer one, and again in each of its runs. */
+async function refuseNested(call: string): Promise<never> {
+  const message = `\`${call}\` was called by the function of another call, so pass its tables on: ${RULE}`
+  throw new TablesError('Invalid', message)
 }

@@ -1,50 +1,83 @@
 /** Runs transactions to their end: through outages, conflicts and overdue rows. */
 import type { CallOptions, ReadOptions } from './api.js'
-import { Call } from './call.js'
-import { hasKind, TablesError } from './errors.js'
+import type { LaneName } from './backlog.js'
+import { Call, TIMEOUT_MS } from './call.js'
+import { forCaller, hasKind, messageOf, TablesError } from './errors.js'
+import { fitting } from './expiry.js'
 import { Feed } from './feed.js'
 import { Line } from './line.js'
+import { placeOf } from './paths.js'
 import { type Body, type Outcome, Run } from './run.js'
+import { Running } from './running.js'
+import { Slices } from './slices.js'
 import { Snapshot } from './snapshot.js'
-import type { Store } from './store.js'
-import { isOverdue } from './timers.js'
+import { isFull, type Store } from './store.js'
+import { parseTimer } from './timers.js'
 import { type Change, Overdue, Transaction } from './transaction.js'
-import { pause, Sleeper } from './waiting.js'
-
-/** So many rows or jobs fit into one transaction, with their timers and marks. */
-export const BATCH_MAX = 36
+import { Turns } from './turns.js'
+import { nextTurn, pause, Sleeper } from './waiting.js'
 
 export class Engine {
   readonly feed: Feed
+  readonly running = new Running()
   /** The wall clock, in ms. */
   readonly now: () => number
   /** Takes the errors that have no caller. */
   readonly onError: (error: Error) => void
+  /** No other instance has this store, so nothing is left to others. */
+  readonly isAlone: boolean
   openCalls = 0
   readonly #store: Store
   readonly #line: Line
+  /** For renewals and ends of jobs, which must wait for nothing else. */
+  readonly #claims: Line
+  /** Live queries have their own, as hundreds of them wake at once. */
+  readonly #slices = { calls: new Slices(), live: new Slices() }
   readonly #closing = new Sleeper()
+  readonly #closed = new AbortController()
   /** Shared by the reads that begin before its first request. */
   #snapshot: Snapshot | null = null
-  #isClosed = false
+  #refusing: Promise<void> | null = null
 
-  constructor(store: Store, now: Engine['now'], onError: Engine['onError']) {
+  constructor(store: Store, now: Engine['now'], onError: Engine['onError'], isAlone: boolean) {
     this.feed = new Feed(store)
     this.now = now
     this.onError = onError
+    this.isAlone = isAlone
     this.#store = store
-    this.#line = new Line(store, this.feed)
+    this.#line = new Line(store, new Turns(store, this.feed))
+    this.#claims = new Line(store, null)
+  }
+
+  get closed(): AbortSignal {
+    return this.#closed.signal
   }
 
   write<R>(change: Change<R>, options: CallOptions = {}): Promise<R> {
-    return this.#call(change, options, (call, body) => this.#line.write(call, body))
+    const { timeoutMs = TIMEOUT_MS } = options
+    const refusal = timeoutMs > 0 ? this.#line.backlog.refusal(timeoutMs) : null
+    if (refusal !== null) return this.#refuse(refusal)
+    return this.#call(change, options, (call, body) => this.#line.write(call, body, 'calls'))
   }
 
-  read<R>(query: Change<R>, options: ReadOptions = {}): Promise<R> {
+  /** A write of the tables themselves. It waits through outages, until the signal is aborted. */
+  background<R>(lane: LaneName | 'claims', signal: AbortSignal, change: Change<R>): Promise<R> {
+    return this.#call(change, { signal, timeoutMs: Number.POSITIVE_INFINITY }, (call, body) =>
+      lane === 'claims'
+        ? this.#claims.write(call, body, 'jobs')
+        : this.#line.write(call, body, lane),
+    )
+  }
+
+  read<R>(query: Change<R>, options: ReadOptions = {}, of: 'calls' | 'live' = 'calls'): Promise<R> {
     const isStale = options.consistency === 'stale'
-    return this.#call(query, options, (_call, body) => {
+    const slices = this.#slices[of]
+    return this.#call(query, options, async (call, body) => {
+      // Reads that begin one after the other gather here, and then share a snapshot.
+      await slices.next()
       if (this.#snapshot?.hasBegun !== false) this.#snapshot = new Snapshot(this.#store)
-      return new Run(isStale ? new Snapshot(this.#store, true) : this.#snapshot).execute(body)
+      const snapshot = isStale ? new Snapshot(this.#store, true) : this.#snapshot
+      return new Run(snapshot, slices, call).execute(body)
     })
   }
 
@@ -55,9 +88,18 @@ export class Engine {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true
+    this.#closed.abort(new TablesError('Closed', 'the tables are closed'))
     if (this.openCalls > 0) await this.#closing.sleep()
     this.feed.close()
+  }
+
+  /** Waits for a turn, or a caller that tries again at once would never let a commit happen. */
+  async #refuse(message: string): Promise<never> {
+    this.#refusing ??= nextTurn().then(() => {
+      this.#refusing = null
+    })
+    await this.#refusing
+    throw new TablesError('Unavailable', message)
   }
 
   async #call<R>(
@@ -65,9 +107,9 @@ export class Engine {
     options: CallOptions,
     attempt: (call: Call, body: Body<R>) => Promise<Outcome<R>>,
   ): Promise<R> {
-    if (this.#isClosed) throw new TablesError('Closed', 'the tables are closed')
-    const calledAt = this.now()
-    const body = Transaction.body(change, calledAt)
+    if (this.closed.aborted) throw new TablesError('Closed', 'the tables are closed')
+    const body = Transaction.body(change, this.now())
+    let thrown: unknown
     this.openCalls++
     try {
       return await Call.within(options, async (call) => {
@@ -75,35 +117,47 @@ export class Engine {
           const outcome = await attempt(call, body)
           if (outcome.type === 'Returned') return outcome.value
           const { type, error } = outcome
-          if (error instanceof Overdue) await this.#expire(call, error.paths, calledAt)
-          else if (type === 'Threw') throw error
-          else {
+          if (type === 'Threw') thrown = error
+          if (error instanceof Overdue) await this.#expire(call, error.timers)
+          else if (type !== 'Interrupted') throw error
+          else if (!call.isOver) {
             call.failed(error)
             await pause(failures++)
           }
         }
         throw call.obstacle
       })
+    } catch (error) {
+      if (!(error instanceof TablesError) || error === options.signal?.reason) throw error
+      throw forCaller(error, error === thrown)
     } finally {
       if (--this.openCalls === 0) this.#closing.wake()
     }
   }
 
   /** The deletions are calls of their own, since they cannot make the caller's indeterminate. */
-  async #expire(call: Call, paths: readonly string[], now: number): Promise<void> {
+  async #expire(call: Call, timers: readonly string[]): Promise<void> {
     call.failed(new Error('expired rows have to be deleted first'))
-    const expire = async (transaction: Transaction, path: string): Promise<void> => {
-      if (isOverdue(await transaction.run.get(path), now)) transaction.set(path, undefined)
-    }
-    try {
-      for (let at = 0; at < paths.length && !call.isOver; at += BATCH_MAX) {
-        const batch = paths.slice(at, at + BATCH_MAX)
-        await this.write((transaction) => Promise.all(batch.map((one) => expire(transaction, one))))
+    for (let at = 0; at < timers.length && !call.isOver; ) {
+      const batch = fitting(timers.slice(at))
+      const expire: Change = ({ run }) => run.expired.push(...batch)
+      try {
+        await this.#call(expire, {}, (own, body) => this.#line.write(own, body, 'expiry'))
+      } catch (cause) {
+        if (hasKind(cause, 'Refused')) {
+          const why = isFull(cause) ? `the store is full: ${messageOf(cause)}` : messageOf(cause)
+          const about = { ...placeOf(parseTimer(timers[at] ?? '').path), cause }
+          throw new TablesError(
+            'Refused',
+            `the row has expired, and cannot be deleted: ${why}`,
+            about,
+          )
+        }
+        if (!hasKind(cause, 'Unavailable', 'Indeterminate')) throw cause
+        call.failed(cause)
+        return pause(1)
       }
-    } catch (error) {
-      if (!hasKind(error, 'Unavailable', 'Indeterminate')) throw error
-      call.failed(error)
-      await pause(1)
+      at += batch.length
     }
   }
 }

@@ -13,7 +13,7 @@ export type TablesErrorKind =
   | 'Indeterminate'
   /** The store is full, the user lacks a permission, or the tables have a newer format. */
   | 'Refused'
-  /** The job was finished, cancelled, replaced or taken over. */
+  /** The job was finished, cancelled, replaced or taken over. For `onError`: a claim ran out. */
   | 'ClaimLost'
   /** For `onError`: an attempt has failed, and another follows. */
   | 'JobFailed'
@@ -45,6 +45,17 @@ export class TablesError extends Error {
     this.table = table
     this.key = key
   }
+}
+
+/**
+ * Returns the error with the lines that await the current function in its stack. One that is not
+ * the call's own is copied, since a whole group may get it.
+ */
+export function forCaller(error: TablesError, isOwn: boolean): TablesError {
+  const copy = new TablesError(error.kind, error.message, { cause: error.cause })
+  if (!isOwn) return Object.assign(copy, error)
+  error.stack += copy.stack?.match(/\n\s+at async .*/g)?.join('') ?? ''
+  return error
 }
 
 export function hasKind(error: unknown, ...kinds: TablesErrorKind[]): boolean {

@@ -1,14 +1,11 @@
 /** Runs on one snapshot that commit as one Txn: if nothing that they read has changed, they write. */
 import { compare } from '../client/etcd/txn.js'
-import type { Compare } from '../gen/etcd/api/etcdserverpb/rpc.js'
+import type { Compare, RequestOp } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { TablesError } from './errors.js'
-import { deletionMarkOf, folderOf, placeOf, type Span, successorOf } from './paths.js'
-import type { Run, Writes } from './run.js'
-import type { Store } from './store.js'
-
-/** A Txn has 128 operations and 1.5 MiB. The rest is for prefixes, the receipt and the ticket. */
-export const OPERATIONS_MAX = 120
-const BYTES_MAX = 1_400_000
+import { expiryOperations, fitting } from './expiry.js'
+import { deletionMarkOf, folderOf, ONCE, placeOf, type Span, successorOf } from './paths.js'
+import { BYTES_MAX, OPERATIONS_MAX, type Run, type Writes } from './run.js'
+import { nested, type Store } from './store.js'
 
 /** A path still has this revision, or no key of a span is newer than the snapshot. */
 type Condition =
@@ -18,7 +15,28 @@ type Condition =
 export class Group {
   readonly writes: Writes = new Map()
   readonly #conditions = new Map<string, Condition>()
+  /** The timers of rows that expire. A group that has any has no other writes. */
+  #expired: string[] = []
   #bytes = 0
+  #readAt = 0
+
+  /** Returns for each run the first thing that it read and that has changed, or ''. */
+  static async causesOfConflict(store: Store, runs: readonly Run[]): Promise<string[]> {
+    const ofRuns = runs.map(conditionsOf)
+    const all = [...new Map(ofRuns.flatMap((conditions) => [...conditions]))]
+    const readAt = runs[0]?.snapshot.revision ?? 0
+    const success = all.map(([, one]) => nested({ compare: [comparisonOf(store, one, readAt)] }))
+    const { responses } = success.length === 0 ? { responses: [] } : await store.txn({ success })
+    const failed = all.filter((_, at) => {
+      const answer = responses[at]?.response
+      return answer?.$case === 'responseTxn' && !answer.value.succeeded
+    })
+    return ofRuns.map((conditions) => failed.find(([name]) => conditions.has(name))?.[0] ?? '')
+  }
+
+  get isEmpty(): boolean {
+    return this.writes.size + this.#expired.length === 0
+  }
 
   /** Whether the run has read something that the group writes. */
   outdates(run: Run): boolean {
@@ -41,9 +59,15 @@ export class Group {
     if (keys > OPERATIONS_MAX)
       return tooLarge(`writes ${keys} keys, and the limit is ${OPERATIONS_MAX}`, run)
     if (bytes > BYTES_MAX) return tooLarge(`has ${bytes} bytes, and the limit is ${BYTES_MAX}`, run)
+    if (run.expired.length > 0) {
+      const expired = [...new Set([...this.#expired, ...run.expired])]
+      if (fitting(expired).length < expired.length) return tooLarge('expires too many rows', run)
+      this.#expired = expired
+    }
     for (const [name, condition] of conditions) this.#conditions.set(name, condition)
     for (const [path, text] of run.writes) this.writes.set(path, text)
     this.#bytes = bytes
+    this.#readAt = run.snapshot.revision
     return null
   }
 
@@ -51,13 +75,31 @@ export class Group {
     return [...this.#conditions.values()].some(({ revision = 0 }) => revision > known)
   }
 
-  comparisons(store: Store, readAt: number): Compare[] {
-    return Array.from(this.#conditions.values(), ({ from, to, revision }) =>
-      to === undefined
-        ? compare.modRevision(store.keyOf(from), '=', revision)
-        : compare.modRevision(store.keyOf(from), '<', readAt + 1, { rangeEnd: store.keyOf(to) }),
-    )
+  comparisons(store: Store): Compare[] {
+    return Array.from(this.#conditions.values(), (one) => comparisonOf(store, one, this.#readAt))
   }
+
+  operations(store: Store): RequestOp[] {
+    const writes = Array.from(this.writes, ([path, text]) => store.set(path, text))
+    return [...writes, ...expiryOperations(store, this.#expired)]
+  }
+}
+
+/** Marks, and most timers, are empty. */
+export function storesValues({ writes }: Run): boolean {
+  return [...writes.values()].some(Boolean)
+}
+
+/** The result of `once` does not count. */
+export function onlyDeletes({ writes }: Run): boolean {
+  const own = [...writes].filter(([path]) => !path.startsWith(ONCE))
+  return own.some(([, text]) => text === undefined) && own.every(([, text]) => !text)
+}
+
+function comparisonOf(store: Store, { from, to, revision }: Condition, readAt: number): Compare {
+  return to === undefined
+    ? compare.modRevision(store.keyOf(from), '=', revision)
+    : compare.modRevision(store.keyOf(from), '<', readAt + 1, { rangeEnd: store.keyOf(to) })
 }
 
 /** If there are too many, each table gets one span around all that was read of it. */

@@ -13,6 +13,7 @@ import type {
   WritableRows,
 } from './api.js'
 import { requireCount, requirePositive, TablesError } from './errors.js'
+import type { CheckOptions } from './options.js'
 import { deadOf, pathOf, placeOf, spanOf } from './paths.js'
 import { dateOf } from './timers.js'
 import type { Transaction } from './transaction.js'
@@ -51,6 +52,7 @@ export function checkLayout(layout: Layout): void {
 export interface Scope {
   readonly transaction: Transaction
   readonly now: () => number
+  readonly checkOptions: CheckOptions
 }
 
 export function txOf<L extends Layout>(layout: L, scope: Scope): Tx<L> {
@@ -61,20 +63,24 @@ export function txOf<L extends Layout>(layout: L, scope: Scope): Tx<L> {
 }
 
 export function rowsOf(
-  { transaction, now }: Scope,
+  scope: Scope,
   table: string,
   schema?: Schema<unknown>,
 ): WritableRows<unknown, Key> {
+  const { transaction, now, checkOptions } = scope
   return {
     async get(key) {
       const text = await transaction.get(pathOf(table, key))
       return text === undefined ? undefined : decode(text, 'row', schema, { table, key })
     },
-    async list(options) {
-      const rows = await list(transaction, table, options)
-      return rows.map(([key, text]) => [key, decode(text, 'row', schema, { table, key })])
-    },
-    set(key, row, { ttlMs } = {}) {
+    list: (options) =>
+      list(scope, table, options, (key, text) => [
+        key,
+        decode(text, 'row', schema, { table, key }),
+      ]),
+    set(key, row, options = {}) {
+      checkOptions('set', options)
+      const { ttlMs } = options
       const path = pathOf(table, key)
       if (ttlMs !== undefined) requirePositive('ttlMs', ttlMs, { table, key })
       const expires = ttlMs === undefined ? '' : `"expires":"${dateOf(now() + ttlMs)}",`
@@ -84,13 +90,12 @@ export function rowsOf(
   }
 }
 
-function jobsOf(
-  { transaction, now }: Scope,
-  queue: string,
-  schema?: Schema<unknown>,
-): WritableJobs<unknown> {
+function jobsOf(scope: Scope, queue: string, schema?: Schema<unknown>): WritableJobs<unknown> {
+  const { transaction, now, checkOptions } = scope
   return {
-    add(data, { id, at = new Date(now()) } = {}) {
+    add(data, options = {}) {
+      checkOptions('add', options)
+      const { id, at = new Date(now()) } = options
       const key = id ?? randomUUID()
       if (typeof key !== 'string')
         throw new TablesError('Invalid', 'the id of a job is a text', { table: queue })
@@ -98,7 +103,7 @@ function jobsOf(
       if (!types.isDate(at) || Number.isNaN(at.getTime()))
         throw new TablesError('Invalid', '`at` must be a valid Date', place)
       const text = `{"due":"${dateOf(at.getTime())}","data":${encode(data, schema, place)}}`
-      transaction.set(pathOf(queue, key), text, key !== id)
+      transaction.add(pathOf(queue, key), text, key !== id)
       return key
     },
     cancel(id) {
@@ -106,36 +111,39 @@ function jobsOf(
       transaction.set(pathOf(deadOf(queue), id), undefined)
     },
     has: async (id) => (await transaction.get(pathOf(queue, id))) !== undefined,
-    async dead(options) {
-      return (await list(transaction, deadOf(queue), options)).map(([id, text]) => {
+    dead(options) {
+      return list(scope, deadOf(queue), options, (id, text) => {
         const { data, attempts, error } = membersOf(text)
         return { id: String(id), data, attempts: Number(attempts), error: String(error) }
       })
     },
     async retry(id) {
-      const text = await transaction.get(pathOf(deadOf(queue), id))
-      if (text === undefined) return false
+      const paths = [pathOf(deadOf(queue), id), pathOf(queue, id)]
+      const [text, newer] = await Promise.all(paths.map((path) => transaction.get(path)))
+      if (text === undefined || newer !== undefined) return false
       const job = { due: dateOf(now()), data: membersOf(text).data }
       transaction.set(pathOf(deadOf(queue), id), undefined)
-      transaction.set(pathOf(queue, id), JSON.stringify(job))
+      transaction.add(pathOf(queue, id), JSON.stringify(job), false)
       return true
     },
   }
 }
 
-async function list(
-  transaction: Transaction,
+async function list<T>(
+  { transaction, checkOptions }: Scope,
   table: string,
   options: ListOptions<Key> = {},
-): Promise<[Key, string][]> {
+  convert: (key: Key, text: string) => T,
+): Promise<T[]> {
+  checkOptions('list', options)
   const { limit = Number.POSITIVE_INFINITY, reverse } = options
   requireCount('limit', limit, 0, { table })
   const rows = await transaction.list(spanOf(table, options), { limit, reverse: Boolean(reverse) })
-  return rows.map(([path, text]) => {
+  return transaction.run.convert(rows, ([path, text]) => {
     const { key } = placeOf(path)
     // No `get` or `delete` would find it.
     if (pathOf(table, key) !== path)
       throw new TablesError('Invalid', 'another tool has stored this key unescaped', { table, key })
-    return [key, text]
+    return convert(key, text)
   })
 }

@@ -1,141 +1,224 @@
 /**
- * The writes of a process wait in one line, and those at its head commit together. So they never
- * conflict with each other, and a hot row costs one Txn for a whole group.
+ * The writes of a process wait in a line, and those at its head commit together. So they never
+ * conflict with each other, and a hot row costs one Txn for a whole group. Yet no write shares the
+ * fate of another: one that is over, slow, refused or in conflict leaves the group.
  */
+import { randomUUID } from 'node:crypto'
+import { Backlog, type Lane, type LaneName, Write } from './backlog.js'
 import type { Call } from './call.js'
-import { hasKind, TablesError } from './errors.js'
-import type { Feed } from './feed.js'
-import { Group, OPERATIONS_MAX } from './group.js'
+import { hasKind } from './errors.js'
+import { Group, onlyDeletes, storesValues } from './group.js'
 import { type Body, type Outcome, Run } from './run.js'
+import { Slices } from './slices.js'
 import { Snapshot } from './snapshot.js'
-import type { Store } from './store.js'
-import { Turns } from './turns.js'
+import { isFull, type Store } from './store.js'
+import type { Turns } from './turns.js'
 import { nextTurn, pause } from './waiting.js'
 import { Writer } from './writer.js'
 
-const WAITING_MAX = 10_000
-const CONFLICT = new Error('other processes keep changing what the function reads')
+/** A function is slow once it has waited so often for reads, and has taken so long. */
+const SLOW_STEPS = 8
+const SLOW_MS = 100
+/** Taking turns ends most first conflicts. A write that fails again leaves its group. */
+const SHARED_CONFLICTS_MAX = 1
+export const CONFLICT = 'other processes keep changing what the function reads'
 
-interface Write<R = unknown> {
-  readonly call: Call
-  readonly body: Body<R>
-  /** Its group was refused, perhaps because of it. */
-  isAlone: boolean
-  isSettled: boolean
-  resolve(outcome: Outcome<R>): void
+interface Ran {
+  readonly write: Write
+  readonly run: Run
+  readonly outcome: Outcome
 }
 
 export class Line {
+  readonly backlog = new Backlog()
   readonly #store: Store
-  readonly #turns: Turns
+  readonly #turns: Turns | null
+  readonly #slices = new Slices()
   #writer: Writer | null = null
-  #waiting: Write[] = []
   #isWorking = false
-  /** Follows the size of the groups, so that few functions run in vain. */
-  #headLength = OPERATIONS_MAX
 
-  constructor(store: Store, feed: Feed) {
+  /** Without turns it never waits for another process. */
+  constructor(store: Store, turns: Turns | null) {
     this.#store = store
-    this.#turns = new Turns(store, feed)
+    this.#turns = turns
   }
 
   /** Resolves with the outcome of the run that has committed, or never if the call is over before. */
-  write<R>(call: Call, body: Body<R>): Promise<Outcome<R>> {
+  write<R>(call: Call, body: Body<R>, lane: LaneName): Promise<Outcome<R>> {
     return new Promise((resolve) => {
-      if (this.#waiting.length >= WAITING_MAX)
-        throw new TablesError('Unavailable', `${WAITING_MAX} writes are waiting, the most allowed`)
-      const write: Write<R> = { call, body, isAlone: false, isSettled: false, resolve }
-      this.#waiting.push(write)
-      if (!this.#isWorking) void this.#work()
+      this.backlog.add(new Write(call, body, lane, resolve as (outcome: Outcome) => void))
+      void this.#work()
     })
   }
 
   async #work(): Promise<void> {
+    if (this.#isWorking) return
     this.#isWorking = true
-    for (let failures = 0; await this.#hasWork(); ) {
-      await this.#turns.wait()
-      const head = this.#waiting.slice(0, this.#waiting[0]?.isAlone ? 1 : this.#headLength)
+    for (let failures = 0; ; ) {
+      // The callers that were just answered may have more.
+      await nextTurn()
+      if (this.backlog.isReady) await this.#turns?.wait()
+      const next = this.backlog.next()
+      if (next === null) break
       try {
-        await this.#attempt(head)
+        await this.#attempt(next.lane, next.head)
         failures = 0
       } catch (error) {
-        if (hasKind(error, 'Unavailable')) {
-          for (const { call } of this.#waiting) call.obstacle = error
-          await pause(failures++)
-        } else if (head.length > 1) for (const write of head) write.isAlone = true
-        else for (const write of head) settle(write, { type: 'Threw', error })
+        for (const { call } of this.backlog.writes) call.obstacle = error
+        next.lane.interrupted()
+        await pause(failures++)
       }
     }
+    this.#isWorking = false
+    this.#turns?.pass()
   }
 
-  async #hasWork(): Promise<boolean> {
-    // The callers that were just answered may have more.
-    await nextTurn()
-    this.#waiting = this.#waiting.filter(({ isSettled, call }) => !isSettled && !call.isOver)
-    this.#isWorking = this.#waiting.length > 0
-    if (!this.#isWorking) this.#turns.pass()
-    return this.#isWorking
+  /** Throws if the store is unavailable. */
+  async #attempt(lane: Lane, head: readonly Write[]): Promise<void> {
+    const snapshot = new Snapshot(this.#store)
+    // The functions first run side by side, so that their reads share requests.
+    const firsts = head.map((write) => this.#runFirst(write, snapshot))
+    for (;;) {
+      const { group, members } = await this.#gather(lane, snapshot, firsts)
+      try {
+        const writer = group.isEmpty ? null : await this.#usableWriter()
+        // Its caller was told that nothing is changed, and the others may have read what it wrote.
+        if (members.some(({ write }) => !write.isWaiting)) continue
+        // The snapshot is newer than all these calls, so without writes there is nothing to check.
+        if (writer === null) this.#turns?.pass()
+        else if (!(await this.#commit(writer, group, members)))
+          return await this.#conflicted(lane, members)
+        // Exceptions have waited as well, since they may rest on the writes before them.
+        for (const { write, outcome } of members) write.settle(outcome)
+      } catch (error) {
+        if (hasKind(error, 'Unavailable')) throw error
+        this.#failed(lane, members, error)
+      }
+      return
+    }
   }
 
   /**
-   * The functions first run side by side, so that their reads share requests. Then they join the
-   * group in order, and one that has read what the group writes runs again on top of it.
+   * Resolves with null if the function is slow while others wait. It then goes on outside the line,
+   * only to learn what it reads. That makes its next run quick.
    */
-  async #attempt(head: readonly Write[]): Promise<void> {
-    const snapshot = new Snapshot(this.#store)
-    const group = new Group()
-    const members = new Map<Write, Outcome>()
-    const execute = async (write: Write, run: Run) => {
-      return { write, run, outcome: await run.execute(write.body) }
-    }
-    for (const first of head.map((write) => execute(write, new Run(snapshot)))) {
-      let ran = await first
-      if (group.outdates(ran.run)) ran = await execute(ran.write, new Run(snapshot, group.writes))
-      const { write, run, outcome } = ran
-      if (outcome.type === 'Interrupted') throw outcome.error
-      const error = group.add(run)
-      if (error === null) members.set(write, outcome)
-      else if (members.size === 0) settle(write, { type: 'Threw', error })
-      else break
-    }
-    const fitting = members.size < head.length ? members.size + 1 : 2 * this.#headLength
-    this.#headLength = Math.min(fitting, OPERATIONS_MAX)
-    // The snapshot is newer than all these calls, so without writes there is nothing to check.
-    if (group.writes.size === 0) this.#turns.pass()
-    else if (!(await this.#commit(group, snapshot, [...members.keys()]))) return
-    // Exceptions have waited as well, since they may rest on the writes before them.
-    for (const [write, outcome] of members) settle(write, outcome)
+  #runFirst(write: Write, snapshot: Snapshot): Promise<Ran | null> {
+    const slowAt = write.last === null ? performance.now() + SLOW_MS : Number.POSITIVE_INFINITY
+    write.last?.prefetch(snapshot)
+    return new Promise((resolve) => {
+      const run = new Run(snapshot, this.#slices, write.call)
+      run.onStep = () => {
+        if (write.isAside || run.steps < SLOW_STEPS || performance.now() < slowAt) return
+        write.isAside = this.backlog.hasOtherThan(write)
+        if (write.isAside) resolve(null)
+      }
+      void this.#slices.next().then(async () => {
+        const outcome = await run.execute(write.body)
+        resolve({ write, run, outcome })
+        run.onStep = null
+        if (run.steps >= SLOW_STEPS) write.last = run
+        if (write.isAside) void this.#work()
+        write.isAside = false
+      })
+    })
   }
 
-  /** Returns whether the group has committed. If it throws, the group certainly has not. */
-  async #commit(group: Group, snapshot: Snapshot, members: readonly Write[]): Promise<boolean> {
-    const store = this.#store
-    if (!this.#writer?.isUsable) this.#writer = await Writer.open(store)
-    const calls = members.map(({ call }) => call)
-    // Its caller was told that nothing is changed.
-    if (calls.some(({ isOver }) => isOver)) return false
-    const { success, failure } = this.#turns.operations(group, this.#writer.lease)
-    const writes = Array.from(group.writes, ([path, text]) => store.set(path, text))
-    const compare = group.comparisons(store, snapshot.revision)
-    const txn = { compare, success: [...writes, ...success], failure }
+  /** The runs join in order, and one that has read what the group writes runs again on top of it. */
+  async #gather(lane: Lane, snapshot: Snapshot, firsts: readonly Promise<Ran | null>[]) {
+    const group = new Group()
+    const members: Ran[] = []
+    let [isFull, waits] = [false, 0]
+    const slowAt = performance.now() + SLOW_MS
+    for (const first of firsts) {
+      let ran = await first
+      if (ran === null || !ran.write.isWaiting) continue
+      const { write } = ran
+      if (group.outdates(ran.run)) {
+        // Each of these runs may read something new, one after the other.
+        isFull = waits >= SLOW_STEPS && performance.now() > slowAt
+        if (isFull) break
+        const { requests } = snapshot
+        const run = new Run(snapshot, this.#slices, write.call, group.writes)
+        ran = { write, run, outcome: await run.execute(write.body) }
+        waits += snapshot.requests - requests
+        if (!write.isWaiting) continue
+      }
+      if (ran.outcome.type === 'Interrupted') {
+        if (members.length > 0) break
+        // The store has answered other reads, so those of this write may never succeed.
+        if (snapshot.revision > 0 && write.last !== null) this.#isolate(lane, [write])
+        throw ran.outcome.error
+      }
+      const error = group.add(ran.run)
+      isFull = error !== null && members.length > 0
+      if (isFull) break
+      if (error === null) members.push(ran)
+      else write.settle({ type: 'Failed', error })
+    }
+    lane.fitted(members.length, isFull)
+    return { group, members }
+  }
+
+  async #usableWriter(): Promise<Writer> {
+    if (!this.#writer?.isUsable) this.#writer = await Writer.open(this.#store)
+    return this.#writer
+  }
+
+  /** Returns whether the group has committed. */
+  async #commit(writer: Writer, group: Group, members: readonly Ran[]): Promise<boolean> {
+    const { success = [], failure = [] } = this.#turns?.operations(group, writer.lease) ?? {}
+    const compare = group.comparisons(this.#store)
+    const txn = { compare, success: [...group.operations(this.#store), ...success], failure }
+    const calls = members.map(({ write }) => write.call)
+    const isAwaited = () => calls.some(({ isOver }) => !isOver)
     for (const call of calls) call.mayCommit = true
     try {
-      const receipt = await this.#writer.commit(txn, () => calls.some(({ isOver }) => !isOver))
-      this.#turns.answered(receipt)
-      if (receipt.succeeded) return true
-      for (const call of calls) call.failed(CONFLICT)
+      const receipt = await writer.commit(txn, !members.some(addsData), isAwaited)
+      this.#turns?.answered(receipt)
+      if (!receipt.succeeded) for (const call of calls) call.failed(CONFLICTED)
+      return receipt.succeeded
     } catch (error) {
-      if (!hasKind(error, 'Indeterminate')) {
-        for (const call of calls) call.failed(error)
-        throw error
-      }
-      for (const write of members) settle(write, { type: 'Threw', error })
+      if (!hasKind(error, 'Indeterminate')) for (const call of calls) call.failed(error)
+      throw error
     }
-    return false
+  }
+
+  async #conflicted(lane: Lane, members: readonly Ran[]): Promise<void> {
+    const parting = members.filter(({ write }) => ++write.conflicts > SHARED_CONFLICTS_MAX)
+    if (parting.length === 0) return
+    const runs = parting.map(({ run }) => run)
+    const causes = await Group.causesOfConflict(this.#store, runs).catch(() => null)
+    if (causes === null) return
+    this.backlog.part(lane, new Map(parting.map(({ write }, at) => [write, causes[at] ?? ''])))
+  }
+
+  #failed(lane: Lane, members: readonly Ran[], error: unknown): void {
+    const writesOf = (some: readonly Ran[]) => some.map(({ write }) => write)
+    let failing = members
+    if (hasKind(error, 'Refused') && isFull(error)) failing = needingMostSpace(members)
+    else if (members.length > 1 && !hasKind(error, 'Indeterminate', 'Closed'))
+      return this.#isolate(lane, writesOf(members))
+    for (const write of writesOf(failing)) write.settle({ type: 'Failed', error })
+  }
+
+  #isolate(lane: Lane, writes: readonly Write[]): void {
+    this.backlog.part(lane, new Map(writes.map((write) => [write, randomUUID()])))
   }
 }
 
-function settle(write: Write, outcome: Outcome): void {
-  write.isSettled = true
-  write.resolve(outcome)
+const CONFLICTED = new Error(CONFLICT)
+
+/** All other writes free space sooner or later, and may use the reserve of a full store. */
+function addsData({ write, run }: Ran): boolean {
+  return write.lane === 'calls' && storesValues(run) && !onlyDeletes(run)
+}
+
+/** A full store may still take the other members. */
+function needingMostSpace(members: readonly Ran[]): readonly Ran[] {
+  const levels = [
+    members.filter(addsData),
+    members.filter(({ run }) => storesValues(run)),
+    members.filter(({ run }) => run.writes.size > 0),
+  ]
+  return levels.find((some) => some.length > 0) ?? members
 }

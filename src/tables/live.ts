@@ -21,6 +21,7 @@ export async function* live<R>(
   const kept: Notice[] = []
   let isOutdated = false
   const listener: Listener = (notice) => {
+    if (isOutdated) return
     if (last === null && kept.length < NOTICES_MAX) kept.push(notice)
     else if (last === null || outdates(notice, last)) {
       isOutdated = true
@@ -31,33 +32,26 @@ export async function* live<R>(
     engine.feed.forget(listener)
     sleeper.wake()
   })
-  for (let shown: string | null = null; !signal.aborted; ) {
+  for (let shown: Run | null = null; !signal.aborted; ) {
     last = null
     isOutdated = false
     const { value, run } = await engine.read(
       async (transaction) => ({ value: await query(transaction), run: transaction.run }),
       { signal, timeoutMs: Number.POSITIVE_INFINITY },
+      'live',
     )
     if (signal.aborted) return
     last = run
     for (const notice of kept.splice(0)) listener(notice)
     for (const path of [...run.reads.keys(), ...run.listings.map(({ from }) => from)])
       engine.feed.listen(folderOf(path), listener)
-    const versions = versionsOf(run)
-    if (versions !== shown) yield value
-    shown = versions
+    const isNew = shown === null || !run.hasReadTheSameAs(shown)
+    shown = run
+    if (isNew) yield value
     if (!isOutdated && !signal.aborted) await sleeper.sleep()
   }
 }
 
 function outdates({ path, revision }: Notice, run: Run): boolean {
   return revision > run.snapshot.revision && (path === null || run.hasRead(path))
-}
-
-/** Equal for two runs that have read the same. */
-function versionsOf({ reads, listings }: Run): string {
-  const listed = listings.map(({ entries }) =>
-    entries.map(({ path, revision }) => [path, revision]),
-  )
-  return JSON.stringify([...reads, ...listed])
 }

@@ -17,6 +17,8 @@ export const deadOf = (queue: string): string => `${queue}~dead`
 /** Each deletion puts it, since a comparison of a range sees only the keys that exist. */
 export const deletionMarkOf = (folder: string): string => `${folder}~deleted`
 export const folderOf = (path: string): string => path.slice(0, path.indexOf('/'))
+export const deadPathOf = (path: string): string =>
+  deadOf(folderOf(path)) + path.slice(path.indexOf('/'))
 
 const KEY_BYTES_MAX = 2_048
 const DIGITS = 16
@@ -38,6 +40,12 @@ export function pathOf(table: string, key: Key): string {
   if (parts.length === 0 || !parts.every(isPart)) {
     const message = `a key is a text, a safe integer or a tuple of them, not ${inspect(key)}`
     throw new TablesError('Invalid', message, { table })
+  }
+  // Escaping only makes a key longer.
+  const length = parts.reduce<number>((sum, part) => sum + String(part).length, 0)
+  if (length > 8 * KEY_BYTES_MAX) {
+    const message = `the key has ${length} characters, and the limit is ${KEY_BYTES_MAX} bytes`
+    throw new TablesError('TooLarge', message, { table })
   }
   const encoded = parts.map(encodePart).join('#')
   if (encoded.length > KEY_BYTES_MAX) {

@@ -1,12 +1,20 @@
 /** One run of a function on a snapshot: what it read, what it wants to write, and how it ended. */
+import type { Call } from './call.js'
 import { hasKind, TablesError } from './errors.js'
 import { contains, placeOf, type Span, successorOf } from './paths.js'
+import type { Slices } from './slices.js'
 import type { Snapshot } from './snapshot.js'
 import type { Entry } from './store.js'
+import { afterMicrotasks } from './waiting.js'
 
+/** A Txn has 128 operations and 1.5 MiB. The rest is for prefixes, the receipt and the ticket. */
+export const OPERATIONS_MAX = 120
+export const BYTES_MAX = 1_400_000
 /** Ends a function that polls a row, which cannot change while it runs. */
 const READS_MAX = 10_000
-const RULE = 'inside a transaction, await only the tables, and touch nothing else'
+/** So many rows of a list are converted in one step. */
+const ROWS_PER_STEP = 500
+export const RULE = 'inside a transaction, await only the tables, and touch nothing else'
 
 /** Texts by path. Undefined deletes. */
 export type Writes = Map<string, string | undefined>
@@ -16,13 +24,20 @@ export type Body<R = unknown> = (run: Run) => Promise<R>
 export type Outcome<R = unknown> =
   | { readonly type: 'Returned'; readonly value: R }
   | { readonly type: 'Threw'; readonly error: unknown }
+  /** The tables have ended it, and not the function. */
+  | { readonly type: 'Failed'; readonly error: unknown }
   /** The store was unavailable for a read. */
   | { readonly type: 'Interrupted'; readonly error: unknown }
 
 interface Listing extends Span {
-  readonly entries: readonly Entry[]
   /** Whether the commit depends on it. */
   readonly isCompared: boolean
+}
+
+/** One read of the snapshot. */
+interface Request {
+  readonly send: (snapshot: Snapshot) => Promise<readonly Entry[]>
+  entries?: readonly Entry[]
 }
 
 export interface Page {
@@ -37,16 +52,32 @@ export class Run {
   readonly reads = new Map<string, number>()
   readonly listings: Listing[] = []
   readonly writes: Writes = new Map()
+  /** The timers of the rows that it deletes if they still have that time. */
+  readonly expired: string[] = []
+  isReadOnly = false
+  /** The function has not ended, though the run may have. */
+  isCalling = true
+  /** How often it has begun to wait for reads. */
+  steps = 0
+  onStep: (() => void) | null = null
+  readonly #slices: Slices
+  readonly #call: Call
   /** Of the functions before it in the same commit. */
   readonly #earlier: Writes
+  readonly #requests: Request[] = []
   #end: ((outcome: Outcome<never>) => void) | null = null
-  #watchdog: NodeJS.Immediate | undefined
+  /** Why the tables have ended it. */
+  #failure: TablesError | null = null
   #openReads = 0
   #readsLeft = READS_MAX
+  /** Of `writes`, without the deletions. */
+  #stored = { keys: 0, length: 0 }
   #lastPath: string | null = null
 
-  constructor(snapshot: Snapshot, earlier: Writes = new Map()) {
+  constructor(snapshot: Snapshot, slices: Slices, call: Call, earlier: Writes = new Map()) {
     this.snapshot = snapshot
+    this.#slices = slices
+    this.#call = call
     this.#earlier = earlier
   }
 
@@ -55,14 +86,17 @@ export class Run {
       const end = (outcome: Outcome<R>): void => {
         if (this.#end === null) return
         this.#end = null
-        clearImmediate(this.#watchdog)
         if (outcome.type !== 'Returned') this.writes.clear()
         resolve(outcome)
       }
       this.#end = end
+      const ended = (outcome: Outcome<R>): void => {
+        this.isCalling = false
+        end(outcome)
+      }
       body(this).then(
-        (value) => end({ type: 'Returned', value }),
-        (error) => end({ type: 'Threw', error }),
+        (value) => ended({ type: 'Returned', value }),
+        (error) => ended({ type: 'Threw', error }),
       )
       this.#expectProgress()
     })
@@ -77,7 +111,7 @@ export class Run {
   before(path: string): Promise<string | undefined> {
     return this.#read(path, async () => {
       if (this.#earlier.has(path)) return this.#earlier.get(path)
-      const [entry] = await this.snapshot.get(path)
+      const [entry] = await this.#fetch((snapshot) => snapshot.get(path))
       if (this.#end !== null) this.reads.set(path, entry?.revision ?? 0)
       return entry?.text
     })
@@ -89,24 +123,67 @@ export class Run {
       if (limit === 0 || span.from >= span.to) return []
       const written = [...this.#earlier, ...this.writes].filter(([path]) => contains(span, path))
       const deletions = written.filter(([, text]) => text === undefined).length
-      const entries = await this.snapshot.list(span, limit + deletions, reverse)
-      const texts = new Map(entries.map(({ path, text }) => [path, text]))
-      for (const [path, text] of written)
-        if (text === undefined) texts.delete(path)
-        else texts.set(path, text)
-      const rows = [...texts].sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit)
+      const entries = await this.#fetch((snapshot) =>
+        snapshot.list(span, limit + deletions, reverse),
+      )
+      let rows = entries.map(({ path, text }): [string, string] => [path, text])
+      if (written.length > 0) {
+        const changed = new Map(written)
+        rows = rows.filter(([path]) => !changed.has(path))
+        for (const [path, text] of changed) if (text !== undefined) rows.push([path, text])
+        rows = rows.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit)
+      }
       // What lies beyond a full page has no effect on it.
       const [last] = rows[limit - 1] ?? []
       const cut = last === undefined ? {} : reverse ? { from: last } : { to: successorOf(last) }
-      if (this.#end !== null) this.listings.push({ ...span, ...cut, entries, isCompared })
+      if (this.#end !== null) this.listings.push({ ...span, ...cut, isCompared })
       return rows
     })
   }
 
-  /** Undefined deletes. */
+  /** As `Array.map`, in steps. */
+  async convert<T, U>(items: readonly T[], convert: (item: T) => U): Promise<U[]> {
+    const results: U[] = []
+    for (const item of items)
+      if (results.push(convert(item)) % ROWS_PER_STEP === 0)
+        await this.#waitFor(this.#slices.next())
+    return results
+  }
+
+  /** Undefined deletes. The limits are checked exactly at the commit, and here to end it early. */
   set(path: string, text: string | undefined): void {
     this.#use(path)
+    if (this.isReadOnly) throw this.#fail('Invalid', 'a read cannot write')
+    const [stored, old] = [this.#stored, this.writes.get(path)]
+    stored.keys += Number(text !== undefined) - Number(old !== undefined)
+    stored.length += (text?.length ?? 0) - (old?.length ?? 0)
     this.writes.set(path, text)
+    const over = (what: string, limit: number) =>
+      this.#fail('TooLarge', `the transaction ${what}, and the limit is ${limit}`)
+    if (stored.keys > OPERATIONS_MAX)
+      throw over(`writes at least ${stored.keys} keys`, OPERATIONS_MAX)
+    if (stored.length > BYTES_MAX) throw over(`has at least ${stored.length} bytes`, BYTES_MAX)
+    // Deleting a row that is absent writes nothing, but reads it.
+    if (this.writes.size > READS_MAX + OPERATIONS_MAX)
+      throw over(`deletes over ${READS_MAX} keys`, OPERATIONS_MAX)
+  }
+
+  /** Asks another snapshot for all that this run has read. */
+  prefetch(snapshot: Snapshot): void {
+    for (const { send } of this.#requests) send(snapshot).catch(() => {})
+  }
+
+  /** After a restore, one revision may stand for two values. */
+  hasReadTheSameAs(other: Run): boolean {
+    const isSame = (a: Entry, b: Entry | undefined) =>
+      a.revision === b?.revision && a.path === b.path && a.text === b.text
+    return (
+      this.#requests.length === other.#requests.length &&
+      this.#requests.every(({ entries = [] }, nth) => {
+        const others = other.#requests[nth]?.entries ?? []
+        return entries.length === others.length && entries.every((a, at) => isSame(a, others[at]))
+      })
+    )
   }
 
   hasRead(path: string): boolean {
@@ -127,52 +204,73 @@ export class Run {
       () => {},
     )
     this.writes.clear()
+    this.#stored = { keys: 0, length: 0 }
     for (const [path, text] of before) this.set(path, text)
     this.#readsLeft = READS_MAX
+  }
+
+  async #fetch(send: Request['send']): Promise<readonly Entry[]> {
+    const request: Request = { send }
+    this.#requests.push(request)
+    request.entries = await send(this.snapshot)
+    // One answer may let hundreds of functions go on.
+    await this.#slices.next()
+    return request.entries
+  }
+
+  #read<T>(path: string, fetch: () => Promise<T>): Promise<T> {
+    this.#use(path)
+    if (this.#readsLeft-- === 0)
+      throw this.#fail('TooLarge', `the function reads more than ${READS_MAX} times`)
+    if (this.#openReads === 0) this.steps++
+    this.onStep?.()
+    return this.#waitFor(fetch())
   }
 
   /**
    * If the store fails, the run ends and the promise never settles. So a function cannot catch the
    * error, take the row for absent, and commit.
    */
-  #read<T>(path: string, fetch: () => Promise<T>): Promise<T> {
-    this.#use(path)
-    if (this.#readsLeft-- === 0)
-      this.#fail('TooLarge', `the function reads more than ${READS_MAX} times`)
+  #waitFor<T>(read: Promise<T>): Promise<T> {
     this.#openReads++
     return new Promise((resolve) => {
-      fetch().then(
+      read.then(
         (result) => {
           this.#openReads--
+          if (this.#call.isOver) this.#end?.({ type: 'Interrupted', error: this.#call.obstacle })
           this.#expectProgress()
           if (this.#end !== null) resolve(result)
         },
         (error) => {
-          this.#end?.({ type: hasKind(error, 'Unavailable') ? 'Interrupted' : 'Threw', error })
+          this.#end?.({ type: hasKind(error, 'Unavailable') ? 'Interrupted' : 'Failed', error })
         },
       )
     })
   }
 
   #use(path: string): void {
+    if (this.#failure !== null) throw this.#failure
     if (this.#end === null)
       throw new TablesError('Invalid', `the transaction has ended: ${RULE}`, placeOf(path))
     this.#lastPath = path
   }
 
-  /** A function that waits for anything but a read would hold up all others of its process. */
+  /**
+   * A function that waits for anything but a read would hold up all others of its process. The
+   * check comes before any I/O, so it does not depend on how quick that is.
+   */
   #expectProgress(): void {
     if (this.#openReads > 0 || this.#end === null) return
-    this.#watchdog ??= setImmediate(() => {
-      this.#watchdog = undefined
-      if (this.#openReads === 0) this.#fail('Invalid', `the function hangs: ${RULE}`)
+    afterMicrotasks(() => {
+      if (this.#openReads === 0 && this.#end !== null)
+        this.#fail('Invalid', `the function hangs: ${RULE}`)
     })
   }
 
   #fail(kind: 'Invalid' | 'TooLarge', message: string): TablesError {
     const place = this.#lastPath === null ? {} : placeOf(this.#lastPath)
-    const error = new TablesError(kind, message, place)
-    this.#end?.({ type: 'Threw', error })
-    return error
+    this.#failure = new TablesError(kind, message, place)
+    this.#end?.({ type: 'Failed', error: this.#failure })
+    return this.#failure
   }
 }

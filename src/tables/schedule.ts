@@ -1,71 +1,109 @@
 /**
- * Follows one folder of timers, and hands rows or jobs to a consumer when they are due.
+ * Follows one folder of timers, and calls its consumer when one is due.
  *
- * A range passes over deleted keys until they are compacted, and a busy queue leaves many. So the
- * schedule remembers where the timers begin and when the next is due, and a watch corrects both.
+ * It knows the earliest timers from one read and from a watch, and never reads on a hunch. The
+ * invariant is that each timer before the horizon is known, or its notice is on the way. Knowing a
+ * timer that is already deleted only costs a read.
+ *
+ * All instances follow the same timers. The one that took the last goes first, and the others wait
+ * a random moment, in which they usually see the timer deleted.
  */
-import { BATCH_MAX, type Engine } from './engine.js'
+import type { Engine } from './engine.js'
 import { hasKind } from './errors.js'
 import type { Listener } from './feed.js'
-import { startingWith } from './paths.js'
-import { dateOf, parseTimer, timerOf } from './timers.js'
+import { type Span, startingWith, successorOf } from './paths.js'
+import { dateOf, parseTimer } from './timers.js'
 import type { Transaction } from './transaction.js'
 import { Sleeper } from './waiting.js'
 
-/** It forgets what it knows so often, as the clock may have been set or a backup restored. */
-const RESCAN_MS = 60_000
+const PAGE_LENGTH = 128
+const KNOWN_MAX = 1_024
+/** The longest wait of an instance that does not go first. It grows while such instances collide. */
+const SPREAD_MS = { min: 20, first: 160, max: 640 }
+/** The waits are drawn so that, of up to so many instances, one is well ahead of the others. */
+const INSTANCES = 64
+/** While it waits for a timer, it looks at the clock so often, as that may have been set. */
+const CLOCK_MS = 60_000
 const RETRY_MS = 1_000
 const STOP_MS = 2_000
-/** A batch ends after so many bytes, which leaves space for one job of the largest size. */
-const BATCH_BYTES = 100_000
 
-export interface Consumer<T> {
-  /** How many more it can take now. */
-  capacity(): number
-  /** Must delete the value or change its time. Like any transaction, it may run again. */
-  take(transaction: Transaction, path: string, text: string): T
-  /** Called after the commit. */
-  taken?(item: T): void
+export interface Taken {
+  /** The timers of the span before this path are gone. */
+  readonly rest: string
+  /** Its commit has conflicted with that of an instance which took the same timers. */
+  readonly isBeaten: boolean
 }
 
-export class Schedule<T = unknown> {
+export interface Consumer {
+  /** After it has taken all that was due, it is not called for so long. */
+  readonly gatherMs: number
+  /** Is told the earliest timer before each step. */
+  onEarliest?(timer: string | undefined): void
+  /** When this becomes true, the consumer has to wake the schedule. */
+  isReady(): boolean
+  take(due: Span, signal: AbortSignal): Promise<Taken>
+}
+
+interface Timer {
+  readonly path: string
+  readonly time: number
+  /** Counts the timers in the order in which they became known. */
+  readonly nth: number
+  /** The part of the spread for which this instance leaves it to others. */
+  readonly share: number
+  /** When the instances could first take it, by `performance.now`. */
+  openAt: number
+}
+
+export class Schedule {
   readonly sleeper = new Sleeper()
-  /** No timer is due before this time, except those that `#hasDue` stands for. */
-  nextAt = 0
   readonly #engine: Engine
   readonly #folder: string
-  readonly #consumer: Consumer<T>
+  readonly #all: Span
+  readonly #consumer: Consumer
   readonly #stop = new AbortController()
   readonly #giveUp = new AbortController()
-  /** No timer is before this path. */
-  #from = ''
-  #hasDue = false
-  #rescanAt = 0
+  /** In the order of their paths. */
+  #timers: Timer[] = []
+  #horizon: string
+  #noted = 0
+  #goesFirst = false
+  #spreadMs = SPREAD_MS.first
+  #gatheredAt = 0
 
-  constructor(engine: Engine, folder: string, consumer: Consumer<T>) {
+  constructor(engine: Engine, folder: string, consumer: Consumer) {
     this.#engine = engine
     this.#folder = folder
+    this.#all = startingWith(`${folder}/`)
     this.#consumer = consumer
+    this.#horizon = this.#all.from
+  }
+
+  /** When the earliest timer is due. */
+  get nextAt(): number {
+    return (this.#stop.signal.aborted ? null : this.#timers[0]?.time) ?? Number.POSITIVE_INFINITY
   }
 
   /** Resolves after `stop`, or when the client is closed. */
   async follow(): Promise<void> {
     const engine = this.#engine
     const { signal } = this.#stop
+    let reported = ''
     engine.feed.listen(this.#folder, this.#onChange)
     while (!signal.aborted) {
       try {
-        await this.#step()
+        if (await this.#step()) reported = ''
       } catch (error) {
         if (signal.aborted || hasKind(error, 'Closed')) break
-        engine.report(error)
-        this.#rescanAt = 0
-        const until = performance.now() + (hasKind(error, 'Refused') ? 10 * RETRY_MS : RETRY_MS)
-        while (!signal.aborted && performance.now() < until) await this.sleeper.sleep(RETRY_MS)
+        if (String(error) !== reported) engine.report(error)
+        reported = String(error)
+        const until = performance.now() + RETRY_MS
+        while (!signal.aborted && performance.now() < until)
+          await this.sleeper.sleep(until - performance.now())
       }
     }
     engine.feed.forget(this.#onChange)
-    this.nextAt = Number.POSITIVE_INFINITY
+    this.#timers = []
   }
 
   stop(): void {
@@ -75,70 +113,93 @@ export class Schedule<T = unknown> {
     this.sleeper.wake()
   }
 
-  #step(): Promise<unknown> {
-    if (performance.now() >= this.#rescanAt) {
-      this.#rescanAt = performance.now() + RESCAN_MS
-      this.#from = `${this.#folder}/`
-      this.nextAt = 0
-    }
-    const now = this.#engine.now()
-    if (this.nextAt <= now) return this.#findNext(now)
-    const limit = Math.min(this.#consumer.capacity(), BATCH_MAX)
-    if (this.#hasDue && limit > 0) return this.#takeDue(now, limit)
+  /** Returns whether the consumer has had its turn. */
+  async #step(): Promise<boolean> {
+    const [first] = this.#timers
+    if ((first?.path ?? this.#all.to) >= this.#horizon && this.#horizon < this.#all.to)
+      return this.#readOn().then(() => false)
+    this.#consumer.onEarliest?.(first?.path)
+    const waitMs = first === undefined ? 0 : this.#waitMs(first)
     // The node or the watch keeps the process alive. The tables of a test must not.
-    return this.sleeper.sleep(Math.min(this.nextAt - now, RESCAN_MS), { ref: false })
+    if (waitMs > 0) await this.sleeper.sleep(Math.min(waitMs, CLOCK_MS), { ref: false })
+    else if (first === undefined || !this.#consumer.isReady()) await this.sleeper.sleep()
+    else return this.#take(first).then(() => true)
+    return false
   }
 
-  async #findNext(now: number): Promise<void> {
-    this.#hasDue = true
-    this.nextAt = Number.POSITIVE_INFINITY
-    const later = { ...startingWith(`${this.#folder}/`), from: this.#after(now) }
-    const [next] = await this.#engine.read(({ run }) => run.list(later, { limit: 1 }), this.#stop)
-    if (next !== undefined) this.#note(next[0])
+  #waitMs(timer: Timer): number {
+    const earlyMs = timer.time - this.#engine.now()
+    if (earlyMs > 0 || this.#engine.isAlone) return earlyMs
+    const now = performance.now()
+    timer.openAt = Math.min(timer.openAt, now)
+    if (this.#goesFirst) return this.#gatheredAt - now
+    return timer.openAt + 2 * this.#consumer.gatherMs + timer.share * this.#spreadMs - now
   }
 
-  async #takeDue(now: number, limit: number): Promise<void> {
-    const span = { from: this.#from, to: this.#after(now) }
-    this.#from = span.to
-    this.#hasDue = false
-    const { items, rest } = await this.#engine.write(async (transaction) => {
-      const { run } = transaction
-      // Only what is taken is compared, so new timers cause no conflict.
-      const listed = await run.list(span, { limit: limit + 1, isCompared: false })
-      const timers = listed.map(([timer]) => timer)
-      const paths = timers.slice(0, limit).map((timer) => parseTimer(timer).path)
-      const texts = await Promise.all(paths.map((path) => run.get(path)))
-      const items: T[] = []
-      let bytes = 0
-      for (const [at, timer] of timers.entries()) {
-        const [path, text = ''] = [paths[at], texts[at]]
-        if (path === undefined || bytes > BATCH_BYTES) return { items, rest: timer }
-        if (timerOf(path, text) !== timer) transaction.dropTimer(timer)
-        else items.push(this.#consumer.take(transaction, path, text))
-        bytes += timer.length + Buffer.byteLength(text)
-      }
-      return { items, rest: null }
-    }, this.#giveUp)
-    if (rest !== null) this.#note(rest)
-    for (const item of items) this.#consumer.taken?.(item)
+  /** The horizon moves out first and only comes back, so a notice during the read is not lost. */
+  async #readOn(): Promise<void> {
+    const span = { from: this.#horizon, to: this.#all.to }
+    this.#horizon = span.to
+    try {
+      const query = ({ run }: Transaction) => run.list(span, { limit: PAGE_LENGTH })
+      const page = await this.#engine.read(query, this.#stop)
+      const [last] = page[PAGE_LENGTH - 1] ?? []
+      if (last !== undefined) this.#lowerHorizon(successorOf(last))
+      for (const [path] of page) this.#note(path, Number.NEGATIVE_INFINITY)
+    } catch (error) {
+      this.#lowerHorizon(span.from)
+      throw error
+    }
+  }
+
+  async #take(first: Timer): Promise<void> {
+    const noted = this.#noted
+    const end = `${this.#folder}/${dateOf(this.#engine.now() + 1)}`
+    // Another tool may have put a key without a time, which counts as due.
+    const span = { from: first.path, to: first.path < end ? end : successorOf(first.path) }
+    const { rest, isBeaten } = await this.#consumer.take(span, this.#giveUp.signal)
+    // A timer that became known meanwhile may be newer than what the consumer has read.
+    this.#timers = this.#timers.filter(({ path, nth }) => path >= rest || nth > noted)
+    if (rest === span.to) this.#gatheredAt = performance.now() + this.#consumer.gatherMs
+    if (!isBeaten) this.#spreadMs = Math.max(SPREAD_MS.min, this.#spreadMs / 2)
+    else if (!this.#goesFirst) this.#spreadMs = Math.min(SPREAD_MS.max, 2 * this.#spreadMs)
+    this.#goesFirst = !isBeaten
   }
 
   readonly #onChange: Listener = ({ path, isDeletion }) => {
-    if (isDeletion) return
-    if (path === null) this.#rescanAt = 0
-    else this.#note(path)
-    this.sleeper.wake()
+    const [first] = this.#timers
+    if (path === null) {
+      this.#timers = []
+      this.#horizon = this.#all.from
+    } else if (isDeletion) this.#replace(path)
+    else this.#note(path, 0)
+    if (path === null || this.#timers[0] !== first) this.sleeper.wake()
   }
 
-  #note(timer: string): void {
-    if (timer < this.#from) this.#from = timer
-    const { time } = parseTimer(timer)
-    if (time > this.#engine.now()) this.nextAt = Math.min(this.nextAt, time)
-    else this.#hasDue = true
+  /** `earlyMsMin` is 0 for a new timer, which nobody could take before now, whatever its time is. */
+  #note(path: string, earlyMsMin: number): void {
+    if (path >= this.#horizon) return
+    const time = Date.parse(parseTimer(path).date) || 0
+    const openAt = performance.now() + Math.max(earlyMsMin, time - this.#engine.now())
+    // Few draws are small, and none is below a third.
+    const share = Math.max(1 / 3, 1 + ((2 / 3) * Math.log(Math.random())) / Math.log(INSTANCES))
+    this.#replace(path, { path, time, nth: ++this.#noted, share, openAt })
+    const beyond = this.#timers.length > KNOWN_MAX ? this.#timers.pop() : undefined
+    if (beyond !== undefined) this.#lowerHorizon(beyond.path)
   }
 
-  /** Returns the path that separates the timers up to this time from the later ones. */
-  #after(time: number): string {
-    return `${this.#folder}/${dateOf(time + 1)}`
+  #replace(path: string, ...timer: [Timer] | []): void {
+    const timers = this.#timers
+    let at = 0
+    for (let end = timers.length; at < end; ) {
+      const middle = (at + end) >> 1
+      if ((timers[middle]?.path ?? path) < path) at = middle + 1
+      else end = middle
+    }
+    timers.splice(at, timers[at]?.path === path ? 1 : 0, ...timer)
+  }
+
+  #lowerHorizon(path: string): void {
+    if (path < this.#horizon) this.#horizon = path
   }
 }

@@ -2,12 +2,15 @@
  * The store at one revision, which its first request determines. The reads of one turn of the event
  * loop share a request, and none is sent twice.
  */
+import { AsyncResource } from 'node:async_hooks'
 import type { RequestOp } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind } from './errors.js'
 import { FORMAT, type Span } from './paths.js'
 import { type Entry, requireFormat, type Store } from './store.js'
 
 const READS_PER_REQUEST_MAX = 120
+/** At a time, once the revision is known. */
+const REQUESTS_MAX = 4
 
 interface Read {
   readonly op: RequestOp
@@ -16,6 +19,8 @@ interface Read {
 }
 
 export class Snapshot {
+  /** How many it has sent. */
+  requests = 0
   /** 0 until the first answer. */
   revision = 0
   /** From then on it may miss what was committed before a new call. */
@@ -24,6 +29,8 @@ export class Snapshot {
   readonly #isStale: boolean
   readonly #known = new Map<string, Promise<readonly Entry[]>>()
   readonly #waiting: Read[] = []
+  /** Otherwise all that a request sets off would count as a part of the function that read first. */
+  readonly #scope = new AsyncResource('quorate.tables')
   #isFetching = false
 
   constructor(store: Store, isStale = false) {
@@ -47,15 +54,19 @@ export class Snapshot {
       this.#waiting.push({ op, resolve, reject })
     })
     this.#known.set(name, entries)
-    if (!this.#isFetching) setImmediate(() => this.#fetchAll())
+    if (!this.#isFetching) this.#scope.runInAsyncScope(setImmediate, null, () => this.#fetchAll())
     this.#isFetching = true
     return entries
   }
 
   async #fetchAll(): Promise<void> {
     this.hasBegun = true
-    while (this.#waiting.length > 0)
-      await this.#fetch(this.#waiting.splice(0, READS_PER_REQUEST_MAX))
+    while (this.#waiting.length > 0) {
+      const needed = Math.ceil(this.#waiting.length / READS_PER_REQUEST_MAX)
+      const length = this.revision === 0 ? 1 : Math.min(needed, REQUESTS_MAX)
+      const fetch = () => this.#fetch(this.#waiting.splice(0, READS_PER_REQUEST_MAX))
+      await Promise.all(Array.from({ length }, fetch))
+    }
     this.#isFetching = false
   }
 
@@ -63,6 +74,7 @@ export class Snapshot {
   async #fetch(reads: Read[], serializable = this.#isStale || this.revision > 0): Promise<void> {
     const store = this.#store
     const { revision } = this
+    this.requests++
     const success = reads.map(({ op }) => op)
     if (revision === 0) success.push(store.get(FORMAT.path))
     for (const { request } of success)

@@ -1,6 +1,6 @@
 /** All that tables need of a cluster, in terms of paths. Its requests reject with a TablesError. */
 import type { EtcdClient } from '../client/etcd/client.js'
-import { op } from '../client/etcd/txn.js'
+import { isSerializable, op } from '../client/etcd/txn.js'
 import type { Watch } from '../client/etcd/watch.js'
 import type { RangeOptions } from '../client/kv.js'
 import type {
@@ -17,7 +17,7 @@ import { FORMAT, type Span } from './paths.js'
 export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
   watch(
     key: Uint8Array,
-    options: { readonly prefix: true; readonly signal: AbortSignal },
+    options: { readonly prefix: true; readonly signal: AbortSignal; onDisconnect(): void },
   ): Pick<Watch, 'created' | typeof Symbol.asyncIterator>
 }
 
@@ -30,7 +30,10 @@ export interface Entry {
 
 export class Store {
   readonly source: Source
+  /** Called when the revision has gone back, as after a restore. */
+  onRestore = (): void => {}
   readonly #prefix: string
+  #revision = 0
 
   constructor(source: Source, prefix: string) {
     this.source = source
@@ -69,15 +72,34 @@ export class Store {
     { compare = [], success = [], failure = [] }: Partial<TxnRequest>,
     options: { readonly timeoutMs?: number } = {},
   ): Promise<TxnResponse & { readonly revision: number }> {
+    const known = this.#revision
     const txn = this.source.txn(options).if(...compare)
     const branched = txn.success(...success).failure(...failure)
     const response = await branched.commit().catch(translate)
-    return { ...response, revision: response.header?.revision ?? 0 }
+    const revision = response.header?.revision ?? 0
+    if (revision < known && !isSerializable(branched.request)) {
+      this.#revision = revision
+      this.onRestore()
+    }
+    this.noteRevision(revision)
+    return { ...response, revision }
   }
 
-  async grant(seconds: number): Promise<string> {
-    return (await this.source.grant(seconds).catch(translate)).ID
+  noteRevision(revision: number): void {
+    this.#revision = Math.max(this.#revision, revision)
   }
+
+  async grant(seconds: number, id: string): Promise<string> {
+    return (await this.source.grant(seconds, id).catch(translate)).ID
+  }
+}
+
+export function nested({
+  compare = [],
+  success = [],
+  failure = [],
+}: Partial<TxnRequest>): RequestOp {
+  return { request: { $case: 'requestTxn', value: { compare, success, failure } } }
 }
 
 export function requireFormat([stored]: readonly Entry[]): void {
@@ -88,6 +110,9 @@ export function requireFormat([stored]: readonly Entry[]): void {
 
 export const isFull = (error: unknown): boolean =>
   messageOf(error).endsWith(KV_ERRORS.noSpace.message)
+
+export const hasLostLease = (error: unknown): boolean =>
+  messageOf(error).endsWith(KV_ERRORS.leaseNotFound.message)
 
 /** By the kind of a ClientError. Any other is `Refused`. */
 const KINDS: Readonly<Record<string, TablesErrorKind>> = {

@@ -25,7 +25,7 @@ class TestDatabase<L extends Layout> extends Database<L> {
 
   constructor(layout: L, options: TablesOptions) {
     const clock = { aheadMs: 0 }
-    super(new MemorySource(), layout, options, () => Date.now() + clock.aheadMs)
+    super(new MemorySource(), layout, options, () => Date.now() + clock.aheadMs, true)
     this.#clock = clock
   }
 
@@ -57,6 +57,6 @@ class TestDatabase<L extends Layout> extends Database<L> {
   async #settle(): Promise<void> {
     for (const { sleeper } of this.#schedules) sleeper.wake()
     do await nextTurn()
-    while (this.engine.openCalls > 0 || [...this.workers].some(({ running }) => running.size > 0))
+    while (this.engine.openCalls > 0 || [...this.workers].some(({ attempts }) => attempts.size > 0))
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Times in the stored format. The value of a row that expires, or of a job, begins with its time.
- * A timer is an empty key `FOLDER/TIME/PATH` by which it is found when that time has come.
+ * A timer is a key `FOLDER/TIME/PATH` by which it is found when that time has come.
  */
 import { dueOf, EXPIRY, folderOf } from './paths.js'
 
@@ -25,7 +25,7 @@ export function timerOf(path: string, text: string | undefined): string | undefi
   return `${field === 'due' ? dueOf(folderOf(path)) : EXPIRY}/${date}/${path}`
 }
 
-export function parseTimer(timer: string): { readonly time: number; readonly path: string } {
+export function parseTimer(timer: string): { readonly date: string; readonly path: string } {
   const rest = timer.slice(timer.indexOf('/') + 1)
-  return { time: Date.parse(rest.slice(0, DATE_LENGTH)), path: rest.slice(DATE_LENGTH + 1) }
+  return { date: rest.slice(0, DATE_LENGTH), path: rest.slice(DATE_LENGTH + 1) }
 }

@@ -1,17 +1,22 @@
 /** Rows and jobs on top of a run. It keeps their timers and deletion marks, and notices expiry. */
+import { EXPIRIES_MAX } from './expiry.js'
+import { replacing } from './jobs.js'
 import { deletionMarkOf, folderOf, type Span } from './paths.js'
 import type { Body, Page, Run } from './run.js'
-import { isOverdue, timerOf } from './timers.js'
+import { isOverdue, parseTimer, timerOf } from './timers.js'
+
+/** A page that has overdue rows is read again with so many more bytes. */
+const AHEAD_BYTES = 1_000_000
 
 /**
  * Takes the place of a result that rests on rows whose time is over. They are deleted, and the
  * function runs again. If they were only hidden, a process with a slower clock would still see them.
  */
 export class Overdue {
-  readonly paths: readonly string[]
+  readonly timers: readonly string[]
 
-  constructor(paths: Iterable<string>) {
-    this.paths = [...paths]
+  constructor(timers: Iterable<string>) {
+    this.timers = [...timers]
   }
 }
 
@@ -19,10 +24,15 @@ export type Change<R = unknown> = (transaction: Transaction) => R | Promise<R>
 
 export class Transaction {
   readonly run: Run
+  /** The jobs that it adds in the place of one that may be running. */
+  readonly replaced = new Set<string>()
   readonly #calledAt: number
+  /** The timers of the overdue rows that it has met. */
   readonly #overdue = new Set<string>()
   /** Paths that cannot have existed before. */
   readonly #created = new Set<string>()
+  /** The jobs that it adds, in order. */
+  readonly #added = new Set<string>()
   readonly #staleTimers: string[] = []
 
   /** Expiry is judged at `calledAt` in all runs, or a busy table would always have an overdue row. */
@@ -37,20 +47,30 @@ export class Transaction {
 
   async get(path: string): Promise<string | undefined> {
     const text = await this.run.get(path)
-    if (isOverdue(text, this.#calledAt)) this.#overdue.add(path)
+    this.#isOverdue(path, text)
     return text
   }
 
   async list(span: Span, page: Page): Promise<[path: string, text: string][]> {
     const rows = await this.run.list(span, page)
-    for (const [path, text] of rows) if (isOverdue(text, this.#calledAt)) this.#overdue.add(path)
+    const overdue = await this.run.convert(rows, ([path, text]) => this.#isOverdue(path, text))
+    if (rows.length === page.limit && overdue.includes(true))
+      await this.#lookAhead(span, page, rows)
     return rows
   }
 
-  /** Undefined deletes. `isNew` saves a read. */
-  set(path: string, text: string | undefined, isNew = false): void {
+  /** Undefined deletes. */
+  set(path: string, text: string | undefined): void {
     this.run.set(path, text)
+  }
+
+  /** Sets a job. `isNew` saves a read. */
+  add(path: string, text: string, isNew: boolean): void {
+    this.run.set(path, text)
+    this.#added.delete(path)
+    this.#added.add(path)
     if (isNew) this.#created.add(path)
+    else this.replaced.add(path)
   }
 
   /** For a timer whose row was replaced without being read. */
@@ -71,19 +91,53 @@ export class Transaction {
     const writes = [...run.writes]
     for (const timer of this.#staleTimers) run.set(timer, undefined)
     await Promise.all(writes.map(([path, text]) => this.#complete(path, text)))
+    this.#keepOrder()
     return result
   }
 
-  async #complete(path: string, text: string | undefined): Promise<void> {
+  #isOverdue(path: string, text: string | undefined): boolean {
+    const timer = isOverdue(text, this.#calledAt) ? timerOf(path, text) : undefined
+    if (timer !== undefined) this.#overdue.add(timer)
+    return timer !== undefined
+  }
+
+  /** Finds the overdue rows that would move into the page, so that one commit deletes them all. */
+  async #lookAhead(span: Span, page: Page, rows: readonly [string, string][]): Promise<void> {
+    const rowBytes = rows.reduce((sum, [, text]) => sum + text.length, 0) / rows.length
+    const limit = Math.min(EXPIRIES_MAX, Math.floor(AHEAD_BYTES / rowBytes))
+    if (limit <= page.limit) return
+    let missing = page.limit
+    for (const [path, text] of await this.run.list(span, { ...page, limit, isCompared: false }))
+      if (!this.#isOverdue(path, text) && --missing === 0) return
+  }
+
+  async #complete(path: string, written: string | undefined): Promise<void> {
     const { run } = this
-    const timer = timerOf(path, text)
-    const isWorthRead = text === undefined || timer !== undefined || run.reads.has(path)
+    const isWorthRead =
+      written === undefined || timerOf(path, written) !== undefined || run.reads.has(path)
     const before = isWorthRead && !this.#created.has(path) ? await run.before(path) : undefined
-    const timerBefore = timerOf(path, before)
+    const text = written && this.replaced.has(path) ? replacing(before, written) : written
+    if (text !== written) run.set(path, text)
+    const [timerBefore, timer] = [timerOf(path, before), timerOf(path, text)]
     if (timerBefore !== undefined) run.set(timerBefore, undefined)
     if (timer !== undefined) run.set(timer, '')
     if (text !== undefined) return
     if (before === undefined) run.writes.delete(path)
     else run.set(deletionMarkOf(folderOf(path)), '')
+  }
+
+  /** Timers of one millisecond sort by id. Where that is not the order of the jobs, they get places. */
+  #keepOrder(): void {
+    const { run } = this
+    const lasts = new Map<string, { path: string; place: number }>()
+    for (const path of this.#added) {
+      const timer = timerOf(path, run.writes.get(path))
+      if (timer === undefined) continue
+      const moment = `${folderOf(path)} ${parseTimer(timer).date}`
+      const last = lasts.get(moment)
+      const place = last === undefined ? 0 : last.place + Number(path < last.path)
+      lasts.set(moment, { path, place })
+      if (place > 0) run.set(timer, String(place))
+    }
   }
 }

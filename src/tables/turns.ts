@@ -15,6 +15,7 @@ import type { Receipt } from './writer.js'
 
 /** A ticket that does not move for so long is deleted. */
 const TURN_MS = 500
+const TURN_MS_MIN = 4
 /** A process gives up its ticket after so many commits that read nothing new of others. */
 const QUIET_COMMITS = 4
 /** A process has failed in its own turn, so those without a ticket have to wait as well. */
@@ -40,10 +41,15 @@ export class Turns {
     this.#feed = feed
   }
 
+  /** Each long wait halves the next, so the tickets of many failed processes cost little more than one. */
   async wait(): Promise<void> {
+    let turnMs = TURN_MS
     for (let [first] = this.#ahead; first !== undefined; [first] = this.#ahead) {
       this.#feed.listen(TURNS, this.#onChange)
-      if (await this.#sleeper.sleep(TURN_MS)) continue
+      const began = performance.now()
+      const hasMoved = await this.#sleeper.sleep(turnMs)
+      if (performance.now() - began > turnMs / 2) turnMs = Math.max(TURN_MS_MIN, turnMs / 2)
+      if (hasMoved) continue
       this.#ahead.shift()
       this.#delete(first.path, first.revision)
     }

@@ -7,7 +7,14 @@ const DEPTH_MAX = 100
 
 /** Returns a row, or the data of a job, as JSON. Throws unless it can be read again as it is. */
 export function encode(value: unknown, schema: Schema<unknown> | undefined, place: Place): string {
-  const flaw = flawOf(value, 0)
+  const budget = { left: ROW_BYTES_MAX }
+  const flaw = flawOf(value, 0, budget)
+  if (budget.left < 0)
+    throw new TablesError(
+      'TooLarge',
+      `the value is over the limit of ${ROW_BYTES_MAX} bytes`,
+      place,
+    )
   if (flaw !== null) throw new TablesError('Invalid', `JSON cannot keep value${flaw}`, place)
   const json = JSON.stringify(value)
   const bytes = Buffer.byteLength(json)
@@ -61,8 +68,13 @@ function validate(value: unknown, schema: Schema<unknown>, place: Place): unknow
   throw invalid(`the schema rejects ${issues.join('; ')}`, result.issues)
 }
 
-/** Returns where and why JSON would change the value, such as `.total, which is NaN`, or null. */
-function flawOf(value: unknown, depth: number): string | null {
+/**
+ * Returns where and why JSON would change the value, such as `.total, which is NaN`, or null. It
+ * stops when the budget, from which it takes no more than the bytes of the JSON, is used up.
+ */
+function flawOf(value: unknown, depth: number, budget: { left: number }): string | null {
+  budget.left -= typeof value === 'string' ? value.length + 2 : 1
+  if (budget.left < 0) return ''
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return null
   if (typeof value === 'number' || value === undefined)
     return Number.isFinite(value) ? null : `, which is ${value}`
@@ -75,7 +87,7 @@ function flawOf(value: unknown, depth: number): string | null {
     return `, which is an instance of ${value.constructor?.name}`
   for (const [name, member] of isArray ? value.entries() : Object.entries(value)) {
     // A property that is left out reads as undefined again.
-    const flaw = member === undefined && !isArray ? null : flawOf(member, depth + 1)
+    const flaw = member === undefined && !isArray ? null : flawOf(member, depth + 1, budget)
     if (flaw !== null) return `.${name}${flaw}`
   }
   return null

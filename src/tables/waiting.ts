@@ -1,3 +1,4 @@
+import { nextTick } from 'node:process'
 import { backoffMs } from '../consensus/client/retry.js'
 
 const PAUSE_MS_MIN = 10
@@ -5,6 +6,11 @@ const PAUSE_MS_MAX = 500
 
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
+}
+
+/** Calls back when no promise can go on, and before any timer or I/O is handled. */
+export function afterMicrotasks(callback: () => void): void {
+  void Promise.resolve().then(() => nextTick(callback))
 }
 
 /** Waits before another attempt. */

@@ -1,188 +1,200 @@
 /**
- * Runs the jobs of a queue. A claim writes a random token into the job and makes it due again a
- * little later. The worker postpones that while the handler runs, so the job of a failed process
- * returns by itself. Whatever ends an attempt requires the token.
+ * Claims the jobs of a queue. A claim writes a random token into the job and makes it due again a
+ * little later. The attempt postpones that while the handler runs, so the job of a failed process
+ * returns by itself.
  */
 import { randomUUID } from 'node:crypto'
 import { TIMER_MS_MAX } from '../base/timers.js'
-import { backoffMs } from '../consensus/client/retry.js'
-import type { Job, WorkOptions } from './api.js'
+import type { WorkOptions } from './api.js'
+import { Attempt, bury, type Claim, type Handler, type Rules } from './attempt.js'
 import type { Engine } from './engine.js'
-import { hasKind, messageOf, requireCount, requirePositive, TablesError } from './errors.js'
-import { deadOf, dueOf, placeOf } from './paths.js'
-import { Schedule } from './schedule.js'
-import { dateOf } from './timers.js'
-import type { Change, Transaction } from './transaction.js'
-import { membersOf } from './values.js'
+import { requireCount, requirePositive, TablesError } from './errors.js'
+import { holderOf, jobOf, renewed, textOf } from './jobs.js'
+import { dueOf, folderOf, placeOf, type Span, startingWith } from './paths.js'
+import type { Run } from './run.js'
+import type { Running } from './running.js'
+import { Schedule, type Taken } from './schedule.js'
+import { dateOf, parseTimer, timerOf } from './timers.js'
+import type { Transaction } from './transaction.js'
 import { Sleeper } from './waiting.js'
 
-const PAUSE_MS_MIN = 1_000
-const PAUSE_MS_MAX = 3_600_000
-const CLOSE_MS = 5_000
-const ERROR_LENGTH_MAX = 1_000
+/** So many jobs fit into one transaction, with their timers and marks. */
+const BATCH_MAX = 36
+/** A batch ends after so many bytes, which leaves space for one job of the largest size. */
+const BATCH_BYTES = 100_000
+/** So many jobs of one millisecond are put into the order in which they were added. */
+const ORDERED_MAX = 256
+const ALONE_MS_MAX = 3_600_000
+/** After the grace time, handlers get so long to obey their signals. */
+const HAND_BACK_MS = 1_000
+const RAN_OUT = 'its claim ran out'
 
-type Handler = (
-  text: string,
-  job: Omit<Job<unknown>, 'finish'>,
-  finish: (change: Change) => Promise<void>,
-) => unknown
-
-interface Claim {
-  readonly path: string
-  readonly text: string
-  readonly token: string
-  readonly attempt: number
-  /** When it ends unless it is renewed. */
-  readonly until: number
+/** What one transaction has done with the jobs that are due. */
+interface Batch {
+  readonly claims: Claim[]
+  readonly reports: TablesError[]
+  /** The timers that it has dealt with. */
+  readonly taken: Set<string>
+  /** The timer of a job that has to run alone, and has ended the batch. */
+  blocked: string | null
+  rest: string
 }
 
 export class QueueWorker {
-  readonly schedule: Schedule<Claim | TablesError>
-  /** Has the signal of each job that runs. */
-  readonly running = new Set<AbortController>()
+  readonly schedule: Schedule
+  readonly attempts = new Set<Attempt>()
   readonly #engine: Engine
-  readonly #queue: string
+  readonly #running: Running
   readonly #handler: Handler
-  readonly #attempts: number
-  readonly #claimMs: number
+  readonly #rules: Rules
+  readonly #concurrency: number
   readonly #followed: Promise<void>
   readonly #closing = new Sleeper()
   #closed: Promise<void> | null = null
+  /** Follows the size of the jobs, so that few are read in vain. */
+  #batchLength = 4
+  #blocked: string | null = null
 
   constructor(engine: Engine, queue: string, handler: Handler, options: WorkOptions) {
     const { concurrency = 1, attempts = 20, claimMs = 15_000 } = options
     requireCount('concurrency', concurrency, 1, { table: queue })
     requireCount('attempts', attempts, 1, { table: queue })
     requirePositive('claimMs', claimMs, { table: queue })
+    const { running } = engine
     this.#engine = engine
-    this.#queue = queue
+    this.#running = running
     this.#handler = handler
-    this.#attempts = attempts
-    this.#claimMs = Math.min(claimMs, TIMER_MS_MAX)
+    this.#rules = { attempts, claimMs: Math.min(claimMs, TIMER_MS_MAX) }
+    this.#concurrency = concurrency
     this.schedule = new Schedule(engine, dueOf(queue), {
-      capacity: () => concurrency - this.running.size,
-      take: (transaction, path, text) => this.#claim(transaction, path, text),
-      taken: (claim) => (claim instanceof Error ? engine.report(claim) : void this.#run(claim)),
+      gatherMs: 0,
+      onEarliest: (timer) => {
+        // Another instance has taken the job for which this one lets its other jobs end.
+        if (timer === undefined || timer > (this.#blocked ?? '')) running.stopWaiting(this.#wake)
+      },
+      isReady: () => this.attempts.size < concurrency && running.allows(this.#wake),
+      take: (due, signal) =>
+        running.claiming(this.#wake, (isQuiet) => this.#take(due, signal, isQuiet)),
     })
-    this.#followed = this.schedule.follow()
+    running.workers.add(this.#wake)
+    this.#followed = this.schedule.follow().then(() => {
+      running.workers.delete(this.#wake)
+      running.stopWaiting(this.#wake)
+    })
   }
 
-  close(): Promise<void> {
+  close(graceMs: number): Promise<void> {
     this.schedule.stop()
     this.#closed ??= this.#followed.then(async () => {
-      if (this.running.size > 0) await this.#closing.sleep(CLOSE_MS)
-      for (const job of this.running) job.abort(new TablesError('Closed', 'the worker is closed'))
+      if (this.attempts.size > 0) await this.#closing.sleep(Math.min(graceMs, TIMER_MS_MAX))
+      for (const attempt of this.attempts) attempt.cutOff()
+      if (this.attempts.size > 0) await this.#closing.sleep(HAND_BACK_MS)
     })
     return this.#closed
   }
 
-  /** Attempts are counted here, so that a job which kills its process ends as dead, too. */
-  #claim(transaction: Transaction, path: string, text: string): Claim | TablesError {
-    const made = Number(membersOf(text).attempts) || 0
-    const until = this.#engine.now() + this.#claimMs
-    const claim = { path, text, token: randomUUID(), attempt: made + 1, until }
-    if (made >= this.#attempts)
-      return this.#fail(transaction, { ...claim, attempt: made }, new Error('its claim ran out'))
-    transaction.set(path, jobText(claim, until, { claim: claim.token }))
-    return claim
+  readonly #wake = (): void => this.schedule.sleeper.wake()
+
+  async #take(due: Span, signal: AbortSignal, isQuiet: boolean): Promise<Taken> {
+    const free = isQuiet ? 1 : this.#concurrency - this.attempts.size
+    let runs = 0
+    const batch = await this.#engine.background('jobs', signal, (transaction) => {
+      runs++
+      return this.#claimSome(transaction, due, Math.min(free, this.#batchLength), isQuiet)
+    })
+    this.#blocked = batch.blocked
+    if (batch.blocked !== null) this.#running.waitForQuiet(this.#wake)
+    for (const claim of batch.claims) void this.#run(claim)
+    for (const report of batch.reports) this.#engine.report(report)
+    return { rest: batch.rest, isBeaten: runs > 1 && batch.taken.size === 0 }
+  }
+
+  async #claimSome(transaction: Transaction, due: Span, limit: number, isQuiet: boolean) {
+    const { run } = transaction
+    const { listed, next } = await dueTimers(run, due, limit)
+    const paths = next.map((timer) => parseTimer(timer).path)
+    const texts = await Promise.all(paths.map((path) => run.get(path)))
+    const batch: Batch = { claims: [], reports: [], taken: new Set(), blocked: null, rest: due.to }
+    let bytes = 0
+    for (const [at, timer] of next.entries()) {
+      const [path = '', text = ''] = [paths[at], texts[at]]
+      if (bytes > BATCH_BYTES) break
+      if (timerOf(path, text) !== timer) transaction.dropTimer(timer)
+      else if (!this.#claim(transaction, path, text, batch, isQuiet)) batch.blocked = timer
+      if (batch.blocked !== null) break
+      batch.taken.add(timer)
+      bytes += timer.length + Buffer.byteLength(text)
+    }
+    if (bytes > 0)
+      this.#batchLength = Math.min(BATCH_MAX, Math.ceil((BATCH_BYTES * batch.taken.size) / bytes))
+    batch.rest = listed.find((timer) => !batch.taken.has(timer)) ?? due.to
+    return batch
+  }
+
+  /**
+   * Returns false if the job has to run alone, and cannot now. Attempts are counted here, so that
+   * a job which kills its process ends as dead, too.
+   */
+  #claim(transaction: Transaction, path: string, text: string, batch: Batch, isQuiet: boolean) {
+    const job = jobOf(text)
+    const until = this.#engine.now() + this.#rules.claimMs
+    const made = Number(job.attempts) || 0
+    const hasRunOut = job.claim !== undefined && !job.cutOff
+    // Its handler still runs here, as after an outage.
+    if (this.#running.jobs.has(holderOf(job) ?? ''))
+      transaction.set(path, textOf(renewed(job, until)))
+    else if (made >= this.#rules.attempts)
+      batch.reports.push(bury(transaction, path, { ...job, attempts: made }, new Error(RAN_OUT)))
+    else if (hasRunOut && !isQuiet) return false
+    else {
+      const [token, attempt] = [randomUUID(), made + 1]
+      const lost = hasRunOut ? (Number(job.lost) || 0) + 1 : undefined
+      const claimed = { due: dateOf(until), data: job.data, attempts: attempt, claim: token, lost }
+      transaction.set(path, textOf(claimed))
+      batch.claims.push({ path, text, token, attempt, until, due: job.due, lost: lost ?? 0 })
+      const message = `attempt ${made} failed: ${RAN_OUT}`
+      if (hasRunOut) batch.reports.push(new TablesError('JobFailed', message, placeOf(path)))
+    }
+    return true
   }
 
   async #run(claim: Claim): Promise<void> {
-    const lost = new AbortController()
-    this.running.add(lost)
-    try {
-      await this.#attempt(claim, lost)
-    } catch (error) {
-      const failed = this.#holding(claim, (transaction) => this.#fail(transaction, claim, error))
-      // If the job is over or belongs to another worker, the handler's error is still reported.
-      const report = await failed.catch(() => error)
-      if (!hasKind(report, 'ClaimLost')) this.#engine.report(report)
-    } finally {
-      this.running.delete(lost)
-      this.schedule.sleeper.wake()
-      if (this.running.size === 0) this.#closing.wake()
-    }
-  }
-
-  async #attempt(claim: Claim, lost: AbortController): Promise<void> {
-    const { path, text, attempt } = claim
-    const stopRenewing = this.#renew(claim, lost)
-    let finished: Promise<void> | undefined
-    const finish = (change: Change): Promise<void> => {
-      finished = this.#holding(claim, (transaction) => {
-        // First, so that the change can add a successor with the same id.
-        transaction.set(path, undefined)
-        return change(transaction)
-      }).then(stopRenewing)
-      finished.catch(() => {})
-      return finished
-    }
-    try {
-      const id = String(placeOf(path).key)
-      await this.#handler(text, { id, attempt, signal: lost.signal }, finish)
-      // A `finish` that failed fails the attempt, even if the handler has not noticed.
-      await (finished ?? finish(() => {}))
-    } finally {
-      stopRenewing()
-    }
-  }
-
-  /** Keeps the claim until the returned function is called, or aborts `lost`. */
-  #renew(claim: Claim, lost: AbortController): () => void {
-    const { now } = this.#engine
-    const lose = () => lost.abort(claimLost(claim))
-    let deadline = setTimeout(lose, Math.max(0, claim.until - now()))
-    let isStopped = false
-    const renewals = setInterval(async () => {
-      const until = now() + this.#claimMs
-      const text = jobText(claim, until, { claim: claim.token })
-      try {
-        await this.#holding(claim, (transaction) => transaction.set(claim.path, text))
-        clearTimeout(deadline)
-        if (!isStopped) deadline = setTimeout(lose, Math.max(0, until - now()))
-      } catch (error) {
-        if (!isStopped && hasKind(error, 'ClaimLost', 'Closed')) lose()
-      }
-    }, this.#claimMs / 3)
-    const stop = (): void => {
-      isStopped = true
-      clearTimeout(deadline)
-      clearInterval(renewals)
-    }
-    lost.signal.addEventListener('abort', stop)
-    return stop
-  }
-
-  #holding<R>(claim: Claim, change: Change<R>): Promise<R> {
-    return this.#engine.write(async (transaction) => {
-      const stored = membersOf(await transaction.get(claim.path))
-      if (stored.claim !== claim.token) throw claimLost(claim)
-      return change(transaction)
+    const attempt = new Attempt(this.#engine, claim, this.#rules)
+    const quietMs = Math.min(this.#rules.claimMs * 2 ** claim.lost, ALONE_MS_MAX)
+    this.attempts.add(attempt)
+    this.#running.started(claim.token, {
+      isAlone: claim.lost > 0,
+      quietAt: performance.now() + quietMs,
     })
-  }
-
-  /** Postpones the job or keeps it as dead. Returns what to report. */
-  #fail(transaction: Transaction, claim: Claim, cause: unknown): TablesError {
-    const { path, attempt } = claim
-    const error = messageOf(cause).slice(0, ERROR_LENGTH_MAX)
-    const about = { ...placeOf(path), cause }
-    if (attempt < this.#attempts) {
-      const due = this.#engine.now() + backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, attempt - 1)
-      transaction.set(path, jobText(claim, due, { error }))
-      return new TablesError('JobFailed', `attempt ${attempt} failed: ${error}`, about)
+    try {
+      await attempt.run(this.#handler)
+    } finally {
+      this.attempts.delete(attempt)
+      this.#running.ended(claim.token)
+      this.#wake()
+      if (this.attempts.size === 0) this.#closing.wake()
     }
-    const dead = deadOf(this.#queue) + path.slice(this.#queue.length)
-    transaction.set(path, undefined)
-    transaction.set(dead, jobText(claim, null, { error }))
-    return new TablesError('JobDead', `the job is dead after attempt ${attempt}: ${error}`, about)
   }
 }
 
-function jobText({ text, attempt }: Claim, due: number | null, more: object): string {
-  const time = due === null ? {} : { due: dateOf(due) }
-  return JSON.stringify({ ...time, data: membersOf(text).data, attempts: attempt, ...more })
-}
-
-function claimLost({ path }: Claim): TablesError {
-  return new TablesError('ClaimLost', 'this worker no longer has the job', placeOf(path))
+/**
+ * Returns the timers to take next, and all that it has listed: these go on beyond them unless no
+ * more are due. Only what is taken is compared, so new timers cause no conflict.
+ */
+async function dueTimers(run: Run, due: Span, limit: number) {
+  let page = await run.list(due, { limit: limit + 1, isCompared: false })
+  const dateAt = (at: number) => parseTimer(page[at]?.[0] ?? '').date
+  const date = dateAt(limit - 1)
+  // The job before one that has a place may be anywhere in that millisecond.
+  if (page.length > limit && dateAt(limit) === date && page.some(([, place]) => place !== '')) {
+    const { to } = startingWith(`${folderOf(due.from)}/${date}`)
+    page = await run.list({ ...due, to }, { limit: limit + ORDERED_MAX, isCompared: false })
+  }
+  const ordered = page
+    .map(([timer, place]) => ({ timer, date: parseTimer(timer).date, place: Number(place) || 0 }))
+    .sort((a, b) => (a.date === b.date ? a.place - b.place : a.date < b.date ? -1 : 1))
+  return {
+    listed: page.map(([timer]) => timer),
+    next: ordered.slice(0, limit).map(({ timer }) => timer),
+  }
 }

@@ -3,13 +3,15 @@
  * Txn requires the receipt's version and raises it in both branches, so a copy only reads what the
  * first has done. The receipt ends with a lease, and a copy cannot put it again without that lease.
  */
+import { randomInt } from 'node:crypto'
 import { compare, op } from '../client/etcd/txn.js'
 import type { ResponseOp, TxnRequest } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { COMPACTION_KEY } from '../machine/kv/default-compaction.js'
+import { reserveLeaseId, reserveMark } from '../machine/kv/reserve.js'
 import { indeterminate } from './call.js'
 import { hasKind, messageOf, TablesError } from './errors.js'
 import { FORMAT, WRITERS } from './paths.js'
-import { isFull, requireFormat, type Store } from './store.js'
+import { hasLostLease, isFull, nested, requireFormat, type Store } from './store.js'
 import { pause } from './waiting.js'
 
 /** The lease is never renewed. Another writer takes over after half of it. */
@@ -34,7 +36,9 @@ export class Writer {
   static async open(store: Store): Promise<Writer> {
     try {
       await declareFormat(store)
-      return new Writer(store, await store.grant(LEASE_SECONDS))
+      // Without a receipt, a process could not free space in a full store.
+      const id = reserveLeaseId(randomInt(2 ** 40))
+      return new Writer(store, await store.grant(LEASE_SECONDS, id))
     } catch (cause) {
       // Nothing of a caller was sent.
       if (!hasKind(cause, 'Indeterminate')) throw cause
@@ -53,13 +57,14 @@ export class Writer {
   }
 
   /** Sends the Txn until its outcome is known, or nobody waits for it. One at a time. */
-  async commit(txn: TxnRequest, isAwaited: () => boolean): Promise<Receipt> {
+  async commit(txn: TxnRequest, usesReserve: boolean, isAwaited: () => boolean): Promise<Receipt> {
     let isInDoubt = false
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#send(txn, attempt * ATTEMPT_MS)
+        return await this.#send(txn, usesReserve, attempt * ATTEMPT_MS)
       } catch (error) {
         isInDoubt ||= hasKind(error, 'Indeterminate')
+        if (hasLostLease(error)) this.#usableUntil = 0
         const mayPass = hasKind(error, 'Indeterminate', 'Unavailable') && !isFull(error)
         if (isInDoubt && mayPass && this.#usableUntil > 0 && isAwaited()) await pause(attempt)
         else {
@@ -71,7 +76,7 @@ export class Writer {
     }
   }
 
-  async #send(txn: TxnRequest, timeoutMs: number): Promise<Receipt> {
+  async #send(txn: TxnRequest, usesReserve: boolean, timeoutMs: number): Promise<Receipt> {
     const store = this.#store
     const [committed, failed] = [`${this.#version + 1} committed`, `${this.#version + 1} failed`]
     const value = {
@@ -79,10 +84,12 @@ export class Writer {
       success: [store.set(this.#path, committed, this.lease), ...txn.success],
       failure: [store.set(this.#path, failed, this.lease), ...txn.failure],
     }
+    const key = store.keyOf(this.#path)
+    const marks = usesReserve ? [reserveMark(key)] : []
     const { responses, revision } = await store.txn(
       {
-        compare: [compare.version(store.keyOf(this.#path), '=', this.#version)],
-        success: [{ request: { $case: 'requestTxn', value } }],
+        compare: [compare.version(key, '=', this.#version), ...marks],
+        success: [nested(value)],
         failure: [store.get(this.#path)],
       },
       { timeoutMs },

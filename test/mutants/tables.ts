@@ -25,8 +25,8 @@ export const BUGS: Bugs = {
   },
   'tables-resent-commit-runs-twice': {
     file: 'tables/writer.ts',
-    find: "compare: [compare.version(store.keyOf(this.#path), '=', this.#version)],",
-    replace: 'compare: [],',
+    find: "compare: [compare.version(key, '=', this.#version), ...marks],",
+    replace: 'compare: marks,',
     why: 'A commit whose answer was lost conflicts with itself, and its functions commit again.',
     caughtBy: {
       mode: 'raft-tables',
@@ -34,9 +34,9 @@ export const BUGS: Bugs = {
     },
   },
   'tables-job-finished-twice': {
-    file: 'tables/worker.ts',
-    find: 'finished = this.#holding(claim, (transaction) => {',
-    replace: 'finished = this.#engine.write((transaction) => {',
+    file: 'tables/attempt.ts',
+    find: 'const isOwn = job.claim === token',
+    replace: 'const isOwn = token !== undefined',
     why: 'A worker finishes a job that another has taken over.',
     caughtBy: { mode: 'raft-tables' },
   },

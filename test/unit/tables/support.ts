@@ -20,7 +20,8 @@ export class SharedStore extends MemorySource {
 
   override txn(): Txn {
     return new Txn(async (request) => {
-      const isCommit = request.success[0]?.request?.$case === 'requestTxn'
+      const isCommit =
+        request.compare.length > 0 && request.success[0]?.request?.$case === 'requestTxn'
       if (isCommit) this.commits++
       const hook = (isCommit ? this.commitHooks.shift() : undefined) ?? this.onRequest
       return hook(() => this.execute(request), request)

@@ -127,10 +127,11 @@ describe('a job', () => {
       const signal = await began.promise
       now = HOUR
       vi.advanceTimersByTime(HOUR)
-      await db.write(() => {})
-      expect(await store.dump('jobs~due')).toEqual({
-        'jobs~due/1970-01-01T04:00:00.000Z/jobs/a': '',
-      })
+      await expect
+        .poll(() => store.dump('jobs~due'))
+        .toEqual({
+          'jobs~due/1970-01-01T04:00:00.000Z/jobs/a': '',
+        })
       await db.write(({ jobs }) => jobs.cancel('a'))
       vi.advanceTimersByTime(HOUR)
       await once(signal, 'abort')

@@ -1,0 +1,33 @@
+/** Warns of options that tables do not know. Programs have run with them, so they are not refused. */
+
+const KNOWN = {
+  openTables: ['prefix', 'onError'],
+  write: ['signal', 'timeoutMs', 'once', 'onceTtlMs'],
+  read: ['signal', 'timeoutMs', 'consistency'],
+  watch: ['signal'],
+  work: ['concurrency', 'attempts', 'claimMs'],
+  close: ['graceMs'],
+  set: ['ttlMs'],
+  list: ['prefix', 'after', 'limit', 'reverse'],
+  add: ['id', 'at'],
+}
+const WARNINGS_MAX = 100
+
+export type CheckOptions = (call: keyof typeof KNOWN, options: unknown) => void
+
+/** Returns a check that warns once of each name. */
+export function optionCheck(): CheckOptions {
+  const warned = new Set<string>()
+  return (call, options) => {
+    if (options === undefined || options === null) return
+    const known = KNOWN[call]
+    for (const name of typeof options === 'object' ? Object.keys(options) : [null]) {
+      if (name !== null && known.includes(name)) continue
+      const what = name === null ? 'options that are not an object' : `the unknown option "${name}"`
+      const text = `tables: ${call} ignores ${what}. It knows ${known.join(', ')}`
+      if (warned.has(text) || warned.size === WARNINGS_MAX) continue
+      warned.add(text)
+      process.emitWarning(text, 'QuorateWarning')
+    }
+  }
+}

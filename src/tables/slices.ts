@@ -1,0 +1,39 @@
+/** Spreads work over turns of the event loop, so that an embedded node keeps its heartbeats. */
+import { afterMicrotasks } from './waiting.js'
+
+const SLICE_MS = 4
+
+export class Slices {
+  /** Two stacks make a queue. */
+  #arrived: (() => void)[] = []
+  #leaving: (() => void)[] = []
+  #isActive = false
+  #isPaused = false
+  /** Null until a step runs in this turn. */
+  #endsAt: number | null = null
+
+  /** Resolves when the caller may do its next step. One step runs at a time, in order. */
+  next(): Promise<void> {
+    if (!this.#isActive) afterMicrotasks(this.#step)
+    this.#isActive = true
+    return new Promise((resolve) => this.#arrived.push(resolve))
+  }
+
+  readonly #step = (): void => {
+    if (this.#leaving.length === 0)
+      [this.#leaving, this.#arrived] = [this.#arrived.reverse(), this.#leaving]
+    this.#isActive = this.#leaving.length > 0
+    if (!this.#isActive) return
+    if (this.#endsAt === null) setImmediate(this.#nextTurn)
+    this.#endsAt ??= performance.now() + SLICE_MS
+    this.#isPaused = performance.now() > this.#endsAt
+    if (this.#isPaused) return
+    this.#leaving.pop()?.()
+    afterMicrotasks(this.#step)
+  }
+
+  readonly #nextTurn = (): void => {
+    this.#endsAt = null
+    if (this.#isPaused) this.#step()
+  }
+}
