@@ -5,6 +5,7 @@
 import type { Call } from './call.js'
 import { TablesError } from './errors.js'
 import { type Body, OPERATIONS_MAX, type Outcome, type Run } from './run.js'
+import { median } from './waiting.js'
 
 const WAITING_MAX = 10_000
 /** The pace of a lane is the median of so many heads in a row that were full. */
@@ -84,7 +85,7 @@ export class Lane {
     const isBehind = this.writes.length >= this.headLength
     const times = isBehind ? [...this.#takenAt.slice(-SAMPLES), performance.now()] : []
     const gaps = times.slice(1).map((time, at) => time - (times[at] ?? 0))
-    this.paceMs = gaps.length < SAMPLES ? 0 : (gaps.sort((a, b) => a - b)[SAMPLES >> 1] ?? 0)
+    this.paceMs = gaps.length < SAMPLES ? 0 : median(gaps)
     this.#takenAt = times
   }
 }

@@ -49,6 +49,10 @@ export class Engine {
     this.#claims = new Line(store, null)
   }
 
+  get roundTripMs(): number {
+    return this.#store.roundTripMs
+  }
+
   get closed(): AbortSignal {
     return this.#closed.signal
   }

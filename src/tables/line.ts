@@ -166,7 +166,10 @@ export class Line {
 
   /** Returns whether the group has committed. */
   async #commit(writer: Writer, group: Group, members: readonly Ran[]): Promise<boolean> {
-    const { success = [], failure = [] } = this.#turns?.operations(group, writer.lease) ?? {}
+    // Whoever loses a claim or an expiry usually has nothing left to do, and needs no turn.
+    const wantsTurn = members.some(({ write }) => write.lane === 'calls' || write.conflicts > 0)
+    const { success = [], failure = [] } =
+      this.#turns?.operations(group, writer.lease, wantsTurn) ?? {}
     const compare = group.comparisons(this.#store)
     const txn = { compare, success: [...group.operations(this.#store), ...success], failure }
     const calls = members.map(({ write }) => write.call)
@@ -174,7 +177,7 @@ export class Line {
     for (const call of calls) call.mayCommit = true
     try {
       const receipt = await writer.commit(txn, !members.some(addsData), isAwaited)
-      this.#turns?.answered(receipt)
+      if (receipt.succeeded || failure.length > 0) this.#turns?.answered(receipt)
       if (!receipt.succeeded) for (const call of calls) call.failed(CONFLICTED)
       return receipt.succeeded
     } catch (error) {

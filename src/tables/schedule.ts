@@ -20,6 +20,9 @@ const PAGE_LENGTH = 128
 const KNOWN_MAX = 1_024
 /** The longest wait of an instance that does not go first. It grows while such instances collide. */
 const SPREAD_MS = { min: 20, first: 160, max: 640 }
+/** A slow store needs more. Taking needs three round trips, and the shortest wait is twice that. */
+const SPREAD_ROUND_TRIPS = 18
+const SLOW_SPREAD_MS_MAX = 2_000
 /** The waits are drawn so that, of up to so many instances, one is well ahead of the others. */
 const INSTANCES = 64
 /** While it waits for a timer, it looks at the clock so often, as that may have been set. */
@@ -133,7 +136,9 @@ export class Schedule {
     const now = performance.now()
     timer.openAt = Math.min(timer.openAt, now)
     if (this.#goesFirst) return this.#gatheredAt - now
-    return timer.openAt + 2 * this.#consumer.gatherMs + timer.share * this.#spreadMs - now
+    const slowMs = Math.min(SPREAD_ROUND_TRIPS * this.#engine.roundTripMs, SLOW_SPREAD_MS_MAX)
+    const leftToOthersMs = timer.share * Math.max(this.#spreadMs, slowMs)
+    return timer.openAt + 2 * this.#consumer.gatherMs + leftToOthersMs - now
   }
 
   /** The horizon moves out first and only comes back, so a notice during the read is not lost. */
@@ -162,7 +167,7 @@ export class Schedule {
     this.#timers = this.#timers.filter(({ path, nth }) => path >= rest || nth > noted)
     if (rest === span.to) this.#gatheredAt = performance.now() + this.#consumer.gatherMs
     if (!isBeaten) this.#spreadMs = Math.max(SPREAD_MS.min, this.#spreadMs / 2)
-    else if (!this.#goesFirst) this.#spreadMs = Math.min(SPREAD_MS.max, 2 * this.#spreadMs)
+    else if (!this.#goesFirst) this.#spreadMs = Math.min(SPREAD_MS.max, 4 * this.#spreadMs)
     this.#goesFirst = !isBeaten
   }
 

@@ -12,6 +12,9 @@ import type {
 import { KV_ERRORS } from '../machine/kv/errors.js'
 import { messageOf, TablesError, type TablesErrorKind } from './errors.js'
 import { FORMAT, type Span } from './paths.js'
+import { median } from './waiting.js'
+
+const SAMPLES = 5
 
 /** The part of an EtcdClient that is used. */
 export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
@@ -34,10 +37,16 @@ export class Store {
   onRestore = (): void => {}
   readonly #prefix: string
   #revision = 0
+  #roundTripsMs: number[] = []
 
   constructor(source: Source, prefix: string) {
     this.source = source
     this.#prefix = Buffer.from(prefix).toString('latin1')
+  }
+
+  /** The median of the last requests. */
+  get roundTripMs(): number {
+    return median(this.#roundTripsMs)
   }
 
   keyOf(path: string): Uint8Array {
@@ -72,10 +81,11 @@ export class Store {
     { compare = [], success = [], failure = [] }: Partial<TxnRequest>,
     options: { readonly timeoutMs?: number } = {},
   ): Promise<TxnResponse & { readonly revision: number }> {
-    const known = this.#revision
+    const [known, sentAt] = [this.#revision, performance.now()]
     const txn = this.source.txn(options).if(...compare)
     const branched = txn.success(...success).failure(...failure)
     const response = await branched.commit().catch(translate)
+    this.#roundTripsMs = [...this.#roundTripsMs.slice(1 - SAMPLES), performance.now() - sentAt]
     const revision = response.header?.revision ?? 0
     if (revision < known && !isSerializable(branched.request)) {
       this.#revision = revision

@@ -56,15 +56,20 @@ export class Turns {
   }
 
   /** Returns the last operations of both branches of a commit. */
-  operations(group: Group, lease: string): Pick<TxnRequest, 'success' | 'failure'> {
+  operations(
+    group: Group,
+    lease: string,
+    wantsTurn: boolean,
+  ): Pick<TxnRequest, 'success' | 'failure'> {
     const store = this.#store
     if (this.#commitsLeft > 0 && group.hasReadNewerThan(this.#committedAt))
       this.#commitsLeft = QUIET_COMMITS
     this.#moved = new Map()
     const all = store.get(startingWith(`${TURNS}/`))
+    const ticket = store.set(this.#path, this.#ticket > 0 ? URGENT : '', lease)
     return {
       success: [store.set(this.#path, this.#commitsLeft > 1 ? '' : undefined, lease), all],
-      failure: [store.set(this.#path, this.#ticket > 0 ? URGENT : '', lease), all],
+      failure: wantsTurn || this.#ticket > 0 ? [ticket, all] : [],
     }
   }
 

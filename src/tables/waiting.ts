@@ -19,6 +19,11 @@ export function pause(failures: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
+/** The lower one of an even number, and 0 of none. */
+export function median(times: readonly number[]): number {
+  return [...times].sort((a, b) => a - b)[(times.length - 1) >> 1] ?? 0
+}
+
 /** Lets one loop sleep until its condition may have changed. */
 export class Sleeper {
   #wake: (() => void) | null = null
