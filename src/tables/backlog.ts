@@ -51,6 +51,8 @@ export class Lane {
   writes: Write[] = []
   /** Follows the size of the groups, so that few functions run in vain. */
   headLength = OPERATIONS_MAX
+  /** How many writes of a full head commit. */
+  groupLength = OPERATIONS_MAX
   /** The ms from one head to the next, or 0 unless the lane is steadily behind. */
   paceMs = 0
   #takenAt: number[] = []
@@ -79,6 +81,7 @@ export class Lane {
 
   fitted(count: number, isFull: boolean): void {
     this.headLength = Math.min(isFull ? count + 1 : 2 * this.headLength, OPERATIONS_MAX)
+    this.groupLength = isFull ? count : this.headLength
   }
 
   #measure(): void {
@@ -104,10 +107,10 @@ export class Backlog {
 
   /** Returns why a call with so much time is not admitted, or null. */
   refusal(timeoutMs: number): string | null {
-    const { writes, headLength, paceMs } = this.#lanes.calls
+    const { writes, groupLength, paceMs } = this.#lanes.calls
     if (writes.length + this.#lanes.parted.writes.length >= WAITING_MAX)
       return `${WAITING_MAX} writes are waiting, the most allowed`
-    const waitMs = Math.floor(writes.length / headLength) * paceMs
+    const waitMs = Math.floor(writes.length / groupLength) * paceMs
     return waitMs > WAITING_SHARE * timeoutMs ? BEHIND : null
   }
 

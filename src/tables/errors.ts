@@ -54,7 +54,11 @@ export class TablesError extends Error {
 export function forCaller(error: TablesError, isOwn: boolean): TablesError {
   const copy = new TablesError(error.kind, error.message, { cause: error.cause })
   if (!isOwn) return Object.assign(copy, error)
-  error.stack += copy.stack?.match(/\n\s+at async .*/g)?.join('') ?? ''
+  error.stack +=
+    copy.stack
+      ?.match(/\n\s+at (?!.*node:).*/g)
+      ?.slice(1)
+      .join('') ?? ''
   return error
 }
 

@@ -159,7 +159,11 @@ export class Run {
     stored.length += (text?.length ?? 0) - (old?.length ?? 0)
     this.writes.set(path, text)
     const over = (what: string, limit: number) =>
-      this.#fail('TooLarge', `the transaction ${what}, and the limit is ${limit}`)
+      this.#fail(
+        'TooLarge',
+        `the transaction ${what}, and the limit is ${limit}`,
+        [...this.writes.keys()][0],
+      )
     if (stored.keys > OPERATIONS_MAX)
       throw over(`writes at least ${stored.keys} keys`, OPERATIONS_MAX)
     if (stored.length > BYTES_MAX) throw over(`has at least ${stored.length} bytes`, BYTES_MAX)
@@ -267,8 +271,8 @@ export class Run {
     })
   }
 
-  #fail(kind: 'Invalid' | 'TooLarge', message: string): TablesError {
-    const place = this.#lastPath === null ? {} : placeOf(this.#lastPath)
+  #fail(kind: 'Invalid' | 'TooLarge', message: string, path = this.#lastPath): TablesError {
+    const place = path === null ? {} : placeOf(path)
     this.#failure = new TablesError(kind, message, place)
     this.#end?.({ type: 'Failed', error: this.#failure })
     return this.#failure

@@ -106,7 +106,7 @@ describe('bad input fails its call alone', () => {
     [(tx) => tx.mail.add('', { at: new Date('') }), /valid Date/],
     [(tx) => tx.users.set('u', JSON.parse('{}')), /^users "u": the schema rejects value.name/],
     [(tx) => tx.slow.set('s', ''), /must be synchronous/],
-    [(tx) => upTo(121).map((n) => tx.any.set(n, 0)), /^any 120: .* 121 keys, and the limit is 120/],
+    [(tx) => upTo(121).map((n) => tx.any.set(n, 0)), /^any 0: .* 121 keys, and the limit is 120/],
     [(tx) => upTo(2).map((n) => tx.any.set(n, 'x'.repeat(800_000))), /limit is 1400000/],
     [(tx) => new Promise(() => tx.any.set('k', 0)), /^any "k": the function hangs/],
     [(tx) => void tx.any.get('k').then(() => tx.any.set('k', 0)), /returned before a read/],

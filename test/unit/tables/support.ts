@@ -1,4 +1,4 @@
-import { onTestFinished } from 'vitest'
+import { onTestFinished, vi } from 'vitest'
 import { Txn } from '../../../src/client/index.js'
 import type { TxnRequest, TxnResponse } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { Database } from '../../../src/tables/database.js'
@@ -6,8 +6,12 @@ import type { Layout } from '../../../src/tables/index.js'
 import { MemorySource } from '../../../src/tables/memory-source.js'
 import { startingWith } from '../../../src/tables/paths.js'
 import { Store } from '../../../src/tables/store.js'
+import { nextTurn } from '../../../src/tables/waiting.js'
 
 type Hook = (execute: () => TxnResponse, request: TxnRequest) => TxnResponse | Promise<TxnResponse>
+
+export const isCommit = ({ compare, success }: TxnRequest): boolean =>
+  compare.length > 0 && success[0]?.request?.$case === 'requestTxn'
 
 /** A store for several instances, whose requests a test can delay, repeat or fail. */
 export class SharedStore extends MemorySource {
@@ -15,22 +19,26 @@ export class SharedStore extends MemorySource {
   readonly commitHooks: Hook[] = []
   readonly errors: Error[] = []
   onRequest: Hook = (execute) => execute()
+  requests = 0
   commits = 0
   readonly #store = new Store(this, '/tables/')
 
   override txn(): Txn {
     return new Txn(async (request) => {
-      const isCommit =
-        request.compare.length > 0 && request.success[0]?.request?.$case === 'requestTxn'
-      if (isCommit) this.commits++
-      const hook = (isCommit ? this.commitHooks.shift() : undefined) ?? this.onRequest
+      this.requests++
+      if (isCommit(request)) this.commits++
+      const hook = (isCommit(request) ? this.commitHooks.shift() : undefined) ?? this.onRequest
       return hook(() => this.execute(request), request)
     })
   }
 
   open<L extends Layout>(layout: L, now = () => Date.now()): Database<L> {
     const db = new Database(this, layout, { onError: (error) => this.errors.push(error) }, now)
-    onTestFinished(() => db.close())
+    onTestFinished(async () => {
+      const closed = db.close({ graceMs: 0 })
+      if (vi.isFakeTimers()) await pass(20_000, 5_000)
+      await closed
+    })
     return db
   }
 
@@ -52,4 +60,25 @@ export function deferred<T = void>() {
     resolve = settle
   })
   return { promise, resolve }
+}
+
+/** Stops the clocks and timers for this test. The event loop keeps turning. */
+export function stopTime(): void {
+  const timers = ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] as const
+  vi.useFakeTimers({ toFake: [...timers, 'performance', 'Date'] })
+  onTestFinished(() => void vi.useRealTimers())
+}
+
+/** Lets tables in memory do all that they can do without time passing. */
+export async function settle(): Promise<void> {
+  for (let turn = 0; turn < 40; turn++) await nextTurn()
+}
+
+/** Moves stopped time on in steps, and settles after each. */
+export async function pass(ms: number, stepMs = ms): Promise<void> {
+  await settle()
+  for (let left = ms; left > 0; left -= stepMs) {
+    vi.advanceTimersByTime(Math.min(left, stepMs))
+    await settle()
+  }
 }
