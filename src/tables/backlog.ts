@@ -8,10 +8,11 @@ import { type Body, OPERATIONS_MAX, type Outcome, type Run } from './run.js'
 import { median } from './waiting.js'
 
 const WAITING_MAX = 10_000
-/** The pace of a lane is the median of so many heads in a row that were full. */
+/** The pace of a lane is the median of so many heads. */
 const SAMPLES = 5
 /** A write is admitted if it is expected to wait for at most this part of its time. */
 const WAITING_SHARE = 0.75
+const TOO_MANY = `${WAITING_MAX} writes are waiting, the most allowed`
 const BEHIND = 'more writes are waiting in this process than it can commit in time'
 
 /** Only the writes of a program's calls are ever refused. The others are bounded by their makers. */
@@ -21,6 +22,7 @@ export class Write {
   readonly call: Call
   readonly body: Body
   readonly lane: LaneName
+  readonly addedAt = performance.now()
   /** It commits only with writes of the same party. */
   party = ''
   conflicts = 0
@@ -50,46 +52,54 @@ export class Write {
 export class Lane {
   writes: Write[] = []
   /** Follows the size of the groups, so that few functions run in vain. */
-  headLength = OPERATIONS_MAX
+  #headLength = OPERATIONS_MAX
   /** How many writes of a full head commit. */
-  groupLength = OPERATIONS_MAX
-  /** The ms from one head to the next, or 0 unless the lane is steadily behind. */
-  paceMs = 0
-  #takenAt: number[] = []
+  #groupLength = OPERATIONS_MAX
+  /** The ms from one head to the next, and their median. */
+  #gapsMs: number[] = []
+  #paceMs = 0
+  #takenAt: number | null = null
 
   /** Returns the writes to try next, if any. They stay in the lane until they are settled. */
   head(): Write[] {
+    const now = performance.now()
     this.writes = this.writes.filter(({ isWaiting }) => isWaiting)
-    this.#measure()
+    if (this.#takenAt !== null) {
+      this.#gapsMs = [...this.#gapsMs.slice(1 - SAMPLES), now - this.#takenAt]
+      this.#paceMs = median(this.#gapsMs)
+    }
     const head: Write[] = []
-    const tooLate = performance.now() + 2 * this.paceMs
+    let error: TablesError | undefined
     for (const [at, write] of this.writes.entries()) {
       if (write.isAside || write.party !== (head[0] ?? write).party) continue
       // Otherwise the head of a long lane would always consist of calls that are about to end.
-      const isDoomed = write.call.endsAt < tooLate && this.writes.length - at > this.headLength
-      if (isDoomed) write.settle({ type: 'Failed', error: new TablesError('Unavailable', BEHIND) })
-      else if (head.push(write) === this.headLength) break
+      const isLate = write.call.endsAt - now < Math.min(2 * this.#paceMs, now - write.addedAt)
+      if (isLate && this.writes.length - at > this.#headLength) {
+        error ??= new TablesError('Unavailable', BEHIND)
+        write.settle({ type: 'Failed', error })
+      } else if (head.push(write) === this.#headLength) break
     }
+    this.#takenAt = head.length > 0 ? now : null
     return head
+  }
+
+  /** Whether a write with so much time would wait for too much of it. */
+  isTooLongFor(timeoutMs: number): boolean {
+    const waitMs = Math.floor(this.writes.length / this.#groupLength) * this.#paceMs
+    if (waitMs <= WAITING_SHARE * timeoutMs) return false
+    // The pace may be that of other writes. So a burst is admitted until it has shown its own.
+    const behindMs = performance.now() - (this.writes[0]?.addedAt ?? 0)
+    return behindMs > Math.min(SAMPLES * this.#paceMs, timeoutMs / 2)
   }
 
   /** An outage says nothing about the pace. */
   interrupted(): void {
-    this.#takenAt = []
-    this.paceMs = 0
+    this.#takenAt = null
   }
 
   fitted(count: number, isFull: boolean): void {
-    this.headLength = Math.min(isFull ? count + 1 : 2 * this.headLength, OPERATIONS_MAX)
-    this.groupLength = isFull ? count : this.headLength
-  }
-
-  #measure(): void {
-    const isBehind = this.writes.length >= this.headLength
-    const times = isBehind ? [...this.#takenAt.slice(-SAMPLES), performance.now()] : []
-    const gaps = times.slice(1).map((time, at) => time - (times[at] ?? 0))
-    this.paceMs = gaps.length < SAMPLES ? 0 : median(gaps)
-    this.#takenAt = times
+    this.#headLength = Math.min(isFull ? count + 1 : 2 * this.#headLength, OPERATIONS_MAX)
+    this.#groupLength = isFull ? count : this.#headLength
   }
 }
 
@@ -107,11 +117,9 @@ export class Backlog {
 
   /** Returns why a call with so much time is not admitted, or null. */
   refusal(timeoutMs: number): string | null {
-    const { writes, groupLength, paceMs } = this.#lanes.calls
-    if (writes.length + this.#lanes.parted.writes.length >= WAITING_MAX)
-      return `${WAITING_MAX} writes are waiting, the most allowed`
-    const waitMs = Math.floor(writes.length / groupLength) * paceMs
-    return waitMs > WAITING_SHARE * timeoutMs ? BEHIND : null
+    const { calls, parted } = this.#lanes
+    if (calls.writes.length + parted.writes.length >= WAITING_MAX) return TOO_MANY
+    return calls.isTooLongFor(timeoutMs) ? BEHIND : null
   }
 
   add(write: Write): void {

@@ -75,6 +75,8 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   write<R>(change: (tx: api.Tx<L>) => R | Promise<R>, options: api.WriteOptions = {}): Promise<R> {
     if (isNested()) return refuseNested('write')
     this.#checkOptions('write', options)
+    const refusal = this.engine.refusal(options)
+    if (refusal !== null) return refusal
     const { once, onceTtlMs = ONCE_MS } = options
     const bound = this.bind(change)
     return this.engine.write(

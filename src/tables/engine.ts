@@ -37,7 +37,7 @@ export class Engine {
   readonly #closed = new AbortController()
   /** Shared by the reads that begin before its first request. */
   #snapshot: Snapshot | null = null
-  #refusing: Promise<void> | null = null
+  #refusal: Promise<never> | null = null
 
   constructor(store: Store, now: Engine['now'], onError: Engine['onError'], isAlone: boolean) {
     this.feed = new Feed(store)
@@ -57,10 +57,22 @@ export class Engine {
     return this.#closed.signal
   }
 
+  /**
+   * Returns null if a write may wait in the line. All refusals of a turn share one error, since
+   * making it is most of their cost. It comes in the next turn, or a caller that tries
+   * again at once would never let a commit happen.
+   */
+  refusal({ timeoutMs = TIMEOUT_MS }: CallOptions): Promise<never> | null {
+    const message = timeoutMs > 0 ? this.#line.backlog.refusal(timeoutMs) : null
+    if (message === null) return null
+    this.#refusal ??= nextTurn().then(() => {
+      this.#refusal = null
+      throw new TablesError('Unavailable', message)
+    })
+    return this.#refusal.then()
+  }
+
   write<R>(change: Change<R>, options: CallOptions = {}): Promise<R> {
-    const { timeoutMs = TIMEOUT_MS } = options
-    const refusal = timeoutMs > 0 ? this.#line.backlog.refusal(timeoutMs) : null
-    if (refusal !== null) return this.#refuse(refusal)
     return this.#call(change, options, (call, body) => this.#line.write(call, body, 'calls'))
   }
 
@@ -95,15 +107,6 @@ export class Engine {
     this.#closed.abort(new TablesError('Closed', 'the tables are closed'))
     if (this.openCalls > 0) await this.#closing.sleep()
     this.feed.close()
-  }
-
-  /** Waits for a turn, or a caller that tries again at once would never let a commit happen. */
-  async #refuse(message: string): Promise<never> {
-    this.#refusing ??= nextTurn().then(() => {
-      this.#refusing = null
-    })
-    await this.#refusing
-    throw new TablesError('Unavailable', message)
   }
 
   async #call<R>(
