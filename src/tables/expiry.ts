@@ -34,6 +34,7 @@ export function expirySchedule(engine: Engine): Schedule {
         await run.get(first)
         run.expired.push(...timers)
         const isAll = timers.length === listed.length && listed.length < EXPIRIES_MAX
+        run.isRace = isAll
         return { rest: isAll ? span.to : successorOf(last), isBeaten }
       })
     },

@@ -19,8 +19,8 @@ import { Writer } from './writer.js'
 /** A function is slow once it has waited so often for reads, and has taken so long. */
 const SLOW_STEPS = 8
 const SLOW_MS = 100
-/** Taking turns ends most first conflicts. A write that fails again leaves its group. */
-const SHARED_CONFLICTS_MAX = 1
+/** Its process then has an urgent ticket. A write that fails even so leaves its group. */
+const SHARED_CONFLICTS_MAX = 2
 export const CONFLICT = 'other processes keep changing what the function reads'
 
 interface Ran {
@@ -166,8 +166,7 @@ export class Line {
 
   /** Returns whether the group has committed. */
   async #commit(writer: Writer, group: Group, members: readonly Ran[]): Promise<boolean> {
-    // Whoever loses a claim or an expiry usually has nothing left to do, and needs no turn.
-    const wantsTurn = members.some(({ write }) => write.lane === 'calls' || write.conflicts > 0)
+    const wantsTurn = members.some(({ write, run }) => !run.isRace || write.conflicts > 0)
     const { success = [], failure = [] } =
       this.#turns?.operations(group, writer.lease, wantsTurn) ?? {}
     const compare = group.comparisons(this.#store)
@@ -188,7 +187,8 @@ export class Line {
 
   async #conflicted(lane: Lane, members: readonly Ran[]): Promise<void> {
     const parting = members.filter(({ write }) => ++write.conflicts > SHARED_CONFLICTS_MAX)
-    if (parting.length === 0) return
+    const isAlone = members.length === 1 && members[0]?.write.party === ''
+    if (parting.length === 0 || isAlone) return
     const runs = parting.map(({ run }) => run)
     const causes = await Group.causesOfConflict(this.#store, runs).catch(() => null)
     if (causes === null) return

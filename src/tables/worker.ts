@@ -96,10 +96,10 @@ export class QueueWorker {
   readonly #wake = (): void => this.schedule.sleeper.wake()
 
   async #take(due: Span, signal: AbortSignal, isQuiet: boolean): Promise<Taken> {
-    const free = isQuiet ? 1 : this.#concurrency - this.attempts.size
     let runs = 0
     const batch = await this.#engine.background('jobs', signal, (transaction) => {
       runs++
+      const free = isQuiet ? 1 : this.#concurrency - this.attempts.size
       return this.#claimSome(transaction, due, Math.min(free, this.#batchLength), isQuiet)
     })
     this.#blocked = batch.blocked
@@ -128,6 +128,7 @@ export class QueueWorker {
     if (bytes > 0)
       this.#batchLength = Math.min(BATCH_MAX, Math.ceil((BATCH_BYTES * batch.taken.size) / bytes))
     batch.rest = listed.find((timer) => !batch.taken.has(timer)) ?? due.to
+    run.isRace = batch.rest === due.to
     return batch
   }
 

@@ -53,7 +53,7 @@ describe('a group', () => {
     }
     const first = db.write(hopeless, stop).catch(() => 'aborted')
     await db.write(async ({ others }) => others.set(0, (await others.get(0)) ?? 1))
-    expect(store.commits).toBeLessThan(6)
+    expect(store.commits).toBe(4)
     stop.abort()
     expect(await first).toBe('aborted')
   })
