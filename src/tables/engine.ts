@@ -93,6 +93,7 @@ export class Engine {
       await slices.next()
       if (this.#snapshot?.hasBegun !== false) this.#snapshot = new Snapshot(this.#store)
       const snapshot = isStale ? new Snapshot(this.#store, true) : this.#snapshot
+      snapshot.endsAt = Math.max(snapshot.endsAt, call.endsAt)
       return new Run(snapshot, slices, call).execute(body)
     })
   }

@@ -76,6 +76,8 @@ export class Line {
   /** Throws if the store is unavailable. */
   async #attempt(lane: Lane, head: readonly Write[]): Promise<void> {
     const snapshot = new Snapshot(this.#store)
+    // A request of the background gets the client's timeout, and is then sent again.
+    snapshot.endsAt = Math.max(0, ...head.map(({ call }) => call.endsAt).filter(Number.isFinite))
     // The functions first run side by side, so that their reads share requests.
     const firsts = head.map((write) => this.#runFirst(write, snapshot))
     for (;;) {
@@ -103,7 +105,8 @@ export class Line {
    * only to learn what it reads. That makes its next run quick.
    */
   #runFirst(write: Write, snapshot: Snapshot): Promise<Ran | null> {
-    const slowAt = write.last === null ? performance.now() + SLOW_MS : Number.POSITIVE_INFINITY
+    const isKnown = write.last?.isCalling === false
+    const slowAt = isKnown ? Number.POSITIVE_INFINITY : performance.now() + SLOW_MS
     write.last?.prefetch(snapshot)
     return new Promise((resolve) => {
       const run = new Run(snapshot, this.#slices, write.call)

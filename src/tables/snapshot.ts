@@ -5,12 +5,16 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { RequestOp } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind } from './errors.js'
-import { FORMAT, type Span } from './paths.js'
+import { FORMAT, type Span, successorOf } from './paths.js'
 import { type Entry, requireFormat, type Store } from './store.js'
 
 const READS_PER_REQUEST_MAX = 120
+/** A request ends this long before its last caller does, which can then report the cause. */
+const MARGIN_MS = 100
 /** At a time, once the revision is known. */
 const REQUESTS_MAX = 4
+/** An answer is encoded and decoded in one piece, so a long list takes several. */
+const PAGE_LENGTH = 5_000
 
 interface Read {
   readonly op: RequestOp
@@ -25,6 +29,8 @@ export class Snapshot {
   revision = 0
   /** From then on it may miss what was committed before a new call. */
   hasBegun = false
+  /** When the last of its callers gives up, by `performance.now`. */
+  endsAt = 0
   readonly #store: Store
   readonly #isStale: boolean
   readonly #known = new Map<string, Promise<readonly Entry[]>>()
@@ -43,9 +49,30 @@ export class Snapshot {
   }
 
   list(span: Span, limit: number, reverse = false): Promise<readonly Entry[]> {
+    if (limit <= PAGE_LENGTH) return this.#page(span, limit, reverse)
     const name = JSON.stringify([span.from, span.to, limit, reverse])
-    const sortOrder = reverse ? 'descend' : 'none'
-    const options = { limit: Number.isSafeInteger(limit) ? limit : 0, sortOrder } as const
+    const entries = this.#known.get(name) ?? this.#pages(span, limit, reverse)
+    this.#known.set(name, entries)
+    return entries
+  }
+
+  async #pages(span: Span, limit: number, reverse: boolean): Promise<readonly Entry[]> {
+    let page = await this.#page(span, PAGE_LENGTH, reverse)
+    const pages = [page]
+    for (let left = limit - PAGE_LENGTH; left > 0; left -= PAGE_LENGTH) {
+      const last = page[PAGE_LENGTH - 1]?.path
+      if (last === undefined) break
+      const rest = reverse ? { ...span, to: last } : { ...span, from: successorOf(last) }
+      if (rest.from >= rest.to) break
+      page = await this.#page(rest, Math.min(left, PAGE_LENGTH), reverse)
+      pages.push(page)
+    }
+    return pages.length === 1 ? page : pages.flat()
+  }
+
+  #page(span: Span, limit: number, reverse: boolean): Promise<readonly Entry[]> {
+    const name = JSON.stringify([span.from, span.to, limit, reverse])
+    const options = { limit, sortOrder: reverse ? 'descend' : 'none' } as const
     return this.#known.get(name) ?? this.#read(name, this.#store.get(span, options))
   }
 
@@ -80,7 +107,8 @@ export class Snapshot {
     for (const { request } of success)
       Object.assign(request?.value ?? {}, { revision, serializable })
     try {
-      const answer = await store.txn({ success })
+      const timeoutMs = this.endsAt - MARGIN_MS - performance.now()
+      const answer = await store.txn({ success }, timeoutMs > MARGIN_MS ? { timeoutMs } : {})
       if (revision === 0) requireFormat(store.entriesOf(answer.responses.at(-1)))
       this.revision ||= answer.revision
       for (const [at, read] of reads.entries()) read.resolve(store.entriesOf(answer.responses[at]))

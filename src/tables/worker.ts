@@ -42,7 +42,8 @@ interface Batch {
 
 export class QueueWorker {
   readonly schedule: Schedule
-  readonly attempts = new Set<Attempt>()
+  /** By the token of their claim. */
+  readonly attempts = new Map<string, Attempt>()
   readonly #engine: Engine
   readonly #running: Running
   readonly #handler: Handler
@@ -87,8 +88,10 @@ export class QueueWorker {
     this.schedule.stop()
     this.#closed ??= this.#followed.then(async () => {
       if (this.attempts.size > 0) await this.#closing.sleep(Math.min(graceMs, TIMER_MS_MAX))
-      for (const attempt of this.attempts) attempt.cutOff()
+      for (const attempt of this.attempts.values()) attempt.cutOff()
       if (this.attempts.size > 0) await this.#closing.sleep(HAND_BACK_MS)
+      // Other workers of this instance no longer wait for these, or keep their claims.
+      for (const token of this.attempts.keys()) this.#running.ended(token)
     })
     return this.#closed
   }
@@ -162,7 +165,7 @@ export class QueueWorker {
   async #run(claim: Claim): Promise<void> {
     const attempt = new Attempt(this.#engine, claim, this.#rules)
     const quietMs = Math.min(this.#rules.claimMs * 2 ** claim.lost, ALONE_MS_MAX)
-    this.attempts.add(attempt)
+    this.attempts.set(claim.token, attempt)
     this.#running.started(claim.token, {
       isAlone: claim.lost > 0,
       quietAt: performance.now() + quietMs,
@@ -170,7 +173,7 @@ export class QueueWorker {
     try {
       await attempt.run(this.#handler)
     } finally {
-      this.attempts.delete(attempt)
+      this.attempts.delete(claim.token)
       this.#running.ended(claim.token)
       this.#wake()
       if (this.attempts.size === 0) this.#closing.wake()

@@ -55,4 +55,89 @@ export const BUGS: Bugs = {
     why: 'An overdue row is left out but not deleted, so an instance with a slower clock sees it again.',
     caughtBy: { test: { file: 'tables/time.test.ts', title: 'is committed before a read' } },
   },
+  'tables-hull-forgets-its-end': {
+    file: 'tables/group.ts',
+    find: 'to: to > span.to ? to : span.to',
+    replace: 'to: from < span.from && to > span.to ? to : span.to',
+    why: 'A write with many reads forgets its highest key, and commits although that has changed.',
+    caughtBy: {
+      test: {
+        file: 'tables/commits.test.ts',
+        title: 'changes the first of many rows that descend',
+      },
+    },
+  },
+  'tables-expiry-ignores-the-row': {
+    file: 'tables/expiry.ts',
+    find: "compare.value(key, '<', ",
+    replace: "compare.value(key, '!=', ",
+    why: 'A row that was set again just before its time is deleted all the same.',
+    caughtBy: {
+      test: { file: 'tables/schedule.test.ts', title: 'leaves a row that is set again meanwhile' },
+    },
+  },
+  'tables-expiry-leaves-no-mark': {
+    file: 'tables/expiry.ts',
+    find: "Array.from(marks, (mark) => store.set(mark, ''))",
+    replace: "Array.from(marks, (mark) => store.set(mark.slice(0, -1), ''))",
+    why: 'A write that has listed a row commits although the row has expired meanwhile.',
+    caughtBy: {
+      test: {
+        file: 'tables/schedule.test.ts',
+        title: 'makes a write conflict that has listed the row',
+      },
+    },
+  },
+  'tables-doomed-writes-fill-the-head': {
+    file: 'tables/backlog.ts',
+    find: 'if (isLate && ',
+    replace: 'if (isLate && at < 0 && ',
+    why: 'A long line commits little, since the calls at its head end before their commit.',
+    caughtBy: {
+      test: {
+        file: 'tables/line.test.ts',
+        title: 'keeps committing if all its writes were admitted',
+      },
+    },
+  },
+  'tables-stopped-handler-ends-its-job': {
+    file: 'tables/attempt.ts',
+    find: '&& this.#knowsSignal) signal',
+    replace: '&& this.#knowsSignal && !this.#isCutOff) signal',
+    why: 'A handler that returns because its worker is closed has its job deleted half done.',
+    caughtBy: {
+      test: {
+        file: 'tables/jobs.test.ts',
+        title: 'costs no attempt of a job whose handler returns',
+      },
+    },
+  },
+  'tables-suspect-has-neighbours': {
+    file: 'tables/running.ts',
+    find: 'if (job.isAlone) this.#alone = job',
+    replace: 'if (job.isAlone) this.#alone = null',
+    why: 'Other jobs start beside one that has killed its process, and die with it.',
+    caughtBy: { test: { file: 'tables/jobs.test.ts', title: 'runs alone' } },
+  },
+  'tables-late-claim-starts-its-job': {
+    file: 'tables/attempt.ts',
+    find: 'if (this.#leftMs < this.#rules.claimMs / 2) await',
+    replace: 'if (this.#leftMs > this.#rules.claimMs) await',
+    why: 'A job starts with a claim that another worker has taken over.',
+    caughtBy: {
+      test: {
+        file: 'tables/jobs.test.ts',
+        title: 'does not start a job whose claim was answered after',
+      },
+    },
+  },
+  'tables-watch-survives-a-restore': {
+    file: 'tables/feed.ts',
+    find: 'isCreated && stream.abort()',
+    replace: 'isCreated && stream.signal',
+    why: 'A watch waits for a revision that the restored store does not reach, so live queries and workers stop.',
+    caughtBy: {
+      test: { file: 'tables/schedule.test.ts', title: 'its watches lose their streams' },
+    },
+  },
 }

@@ -81,6 +81,19 @@ export function tablesContract(open: Open): void {
     )
   })
 
+  it('expires many rows together, and only those whose time is over', async () => {
+    const db = instances()
+    const fill = (n: number) =>
+      db(0).write(({ texts }) => upTo(50).map((at) => texts.set(`${n} ${at}`, '', { ttlMs: 1 })))
+    await Promise.all(upTo(3).map(fill))
+    await db(0).write(({ texts }) => texts.set('2 49', 'kept'))
+    for await (const rows of db(1).watch(({ texts }) => texts.list())) {
+      if (rows.length > 1) continue
+      expect(rows).toEqual([['2 49', 'kept']])
+      break
+    }
+  })
+
   it('finishes each job once among several workers', async () => {
     const db = instances()
     for (const n of upTo(3))

@@ -26,6 +26,7 @@ describe('tables in memory', () => {
 
 describe('a write of another instance between read and commit', () => {
   const many: Change = ({ rows }) => Promise.all(upTo(200).map((n) => rows.get(n)))
+  const descending: Change = ({ rows }) => Promise.all(upTo(200).map((n) => rows.get(199 - n)))
   const last: Change = ({ rows }) => rows.list({ limit: 1, reverse: true })
   it.each<[string, Change, Change, number]>([
     ['changes a row', ({ rows }) => rows.get(2), ({ rows }) => rows.set(2, 1), 2],
@@ -36,6 +37,7 @@ describe('a write of another instance between read and commit', () => {
     ['changes the end of a page', (tx) => tx.rows.list({ limit: 1 }), (tx) => tx.rows.set(2, 1), 2],
     ['changes the end of a reverse page', last, ({ rows }) => rows.set(4, 1), 2],
     ['adds one of many rows', many, ({ rows }) => rows.set(199, 1), 2],
+    ['changes the first of many rows that descend', descending, ({ rows }) => rows.set(199, 1), 2],
     ['deletes one of many rows', many, ({ rows }) => rows.delete(2), 2],
     ['changes another row', ({ rows }) => rows.get(2), ({ rows }) => rows.set(4, 1), 1],
     ['adds beyond a page', ({ rows }) => rows.list({ limit: 1 }), ({ rows }) => rows.set(3, 1), 1],

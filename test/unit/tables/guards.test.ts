@@ -192,11 +192,31 @@ describe('a turn of the event loop', () => {
     expect(await measure(calls)).toBeLessThan(20)
   })
 
-  it('has a part of a long list', async () => {
+  it('has a part of a long list', { tags: 'slow' }, async () => {
     const { db, measure } = costly(0.01)
     const fill = (n: number) =>
       db.write(({ rows }) => upTo(100).map((i) => rows.set(100 * n + i, 0)))
     await Promise.all(upTo(20).map(fill))
     expect(await measure(() => db.read(({ rows }) => rows.list()))).toBeLessThan(11)
   })
+})
+
+it('reads a very long list in several answers', { tags: 'slow' }, async () => {
+  const store = new SharedStore()
+  const db = store.open(layout)
+  const keys = upTo(10_000)
+  const fill = (n: number) => db.write(({ rows }) => upTo(100).map((i) => rows.set(100 * n + i, 0)))
+  await Promise.all(upTo(100).map(fill))
+  let most = 0
+  store.onRequest = (execute) => {
+    const answer = execute()
+    for (const { response } of answer.responses)
+      if (response?.$case === 'responseRange') most = Math.max(most, response.value.kvs.length)
+    return answer
+  }
+  const list = async (options = {}) =>
+    (await db.read(({ rows }) => rows.list(options))).map(([key]) => key)
+  expect(await list()).toEqual(keys)
+  expect(await list({ reverse: true, limit: 5_001 })).toEqual(keys.slice(4_999).reverse())
+  expect(most).toBe(5_000)
 })

@@ -77,6 +77,16 @@ describe('closing', () => {
     expect([starts, kindsOf(store)]).toEqual([[], ['JobDead']])
   })
 
+  it('lets another worker of the instance take a job whose handler goes on', async () => {
+    const { db } = instance()
+    const worker = db.work('jobs', never)
+    await add(db, 'cut')
+    const starts = work(db, () => {})
+    void worker.close({ graceMs: 0 })
+    await pass(17_000, 1_000)
+    expect(starts).toEqual(['cut 1'])
+  })
+
   it('rejects a grace time that is no time', () =>
     expect(testTables(layout).close({ graceMs: -1 })).rejects.toThrow('graceMs must be'))
 })

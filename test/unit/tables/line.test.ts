@@ -97,7 +97,9 @@ describe('a process above its capacity', () => {
     (tx) =>
       upTo(30).map((n) => tx.rows.set(30 * id + n, 0))
 
-  it('commits at its capacity after a stall, and refuses the rest at once', async () => {
+  it('commits at its capacity after a stall, and refuses the rest at once', {
+    tags: 'slow',
+  }, async () => {
     const { store, db } = instance()
     const ended: { result: string; ms: number }[] = []
     let offered = 0

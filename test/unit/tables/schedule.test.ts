@@ -31,8 +31,9 @@ describe('a schedule', () => {
       delays.map((ms) => jobs.add(ms, { at: new Date(Date.now() + ms) })),
     )
     const ran = worker(db)
+    await settle()
     store.onRequest = (execute) => vi.advanceTimersByTime(1) && execute()
-    await pass(6_000, 250)
+    await pass(6_000, 1_000)
     expect(ran).toEqual(delays)
   })
 
@@ -129,7 +130,7 @@ describe('expiry', () => {
     await Promise.all(upTo(length).map(set))
   }
 
-  it('deletes hundreds of rows in a commit', async () => {
+  it('deletes hundreds of rows in a commit', { tags: 'slow' }, async () => {
     const { store, db } = instance()
     await fill(db, 600, () => 1_000)
     const before = store.commits
