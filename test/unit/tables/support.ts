@@ -10,8 +10,8 @@ import { nextTurn } from '../../../src/tables/waiting.js'
 
 type Hook = (execute: () => TxnResponse, request: TxnRequest) => TxnResponse | Promise<TxnResponse>
 
-export const isCommit = ({ compare, success }: TxnRequest): boolean =>
-  compare.length > 0 && success[0]?.request?.$case === 'requestTxn'
+export const isCommit = ({ success, failure }: TxnRequest): boolean =>
+  failure.length > 0 && success[0]?.request?.$case === 'requestTxn'
 
 /** A store for several instances, whose requests a test can delay, repeat or fail. */
 export class SharedStore extends MemorySource {
