@@ -15,12 +15,16 @@ import type {
 import type { KeyValue } from '../gen/etcd/api/mvccpb/kv.js'
 import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import type { StoredIncident } from '../gen/quorate/v1/incidents.js'
-import { Consistency, type StatusResponse } from '../gen/quorate/v1/quorate.js'
+import {
+  Consistency,
+  type DiagnoseResponse,
+  type StatusResponse,
+} from '../gen/quorate/v1/quorate.js'
 import { decodeAnswer } from '../machine/answers.js'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import type { UnaryMethod } from '../rpc/types.js'
 import { duration } from './arguments.js'
-import { Attempts, asRpcError } from './attempts.js'
+import { type AttemptOptions, Attempts, asRpcError } from './attempts.js'
 import { Channels } from './channels.js'
 import { publish, traced } from './diagnostics.js'
 import { dialWith } from './dial.js'
@@ -35,6 +39,7 @@ import { markOf } from './key-value-mark.js'
 import * as kv from './kv.js'
 import {
   CAPTURE_INCIDENT,
+  DIAGNOSE,
   GET_FAULTS,
   LIST_INCIDENTS,
   QUERY,
@@ -226,6 +231,14 @@ export class Client {
     return this.#ask(endpoint, STATUS, {}, options)
   }
 
+  /**
+   * Returns why the node at `endpoint` has no quorum or is in no cluster, if so. Unlike `status` it
+   * needs no login, which such a node cannot give.
+   */
+  diagnose(endpoint: string, options: CallTimeout = {}): Promise<DiagnoseResponse> {
+    return this.#ask(endpoint, DIAGNOSE, {}, options)
+  }
+
   /** Returns the incidents that the node at `endpoint` has written, newest first. */
   async incidents(endpoint: string, options: CallTimeout = {}): Promise<readonly StoredIncident[]> {
     return (await this.#ask(endpoint, LIST_INCIDENTS, {}, options)).incidents
@@ -372,9 +385,12 @@ export class Client {
       if (node === undefined) return null
       tried.add(node)
       return {
-        isLast: open.every((one) => tried.has(one)),
-        send: (ms) =>
-          this.#channels.call(this.#channels.to(node), method, request, { timeoutMs: ms }),
+        endpoint: node,
+        send: (ms, observer) =>
+          this.#channels.call(this.#channels.to(node), method, request, {
+            timeoutMs: ms,
+            observer,
+          }),
         failureOf: (thrown) => {
           const verdict = this.#failed(node, thrown)
           const leader = verdict.type === 'NotLeader' ? verdict.leader : null
@@ -429,8 +445,8 @@ export class Client {
       const node = open.shift()
       if (node === undefined) return null
       return {
-        isLast: open.length === 0,
-        send: (ms) => this.#attempt(node, QUERY, request, ms),
+        endpoint: node,
+        send: (ms, observer) => this.#attempt(node, QUERY, request, { timeoutMs: ms, observer }),
         failureOf: (error): Failure => {
           if (!(error instanceof ClientError)) throw error
           return {
@@ -465,7 +481,7 @@ export class Client {
   ): Promise<Res> {
     const timeoutMs = this.#timeoutOf(options)
     return traced(method.path, options.signal, () =>
-      this.#attempt(endpoint, method, request, timeoutMs),
+      this.#attempt(endpoint, method, request, { timeoutMs }),
     )
   }
 
@@ -473,11 +489,11 @@ export class Client {
     endpoint: string,
     method: UnaryMethod<Req, Res>,
     request: Req,
-    timeoutMs: number,
+    options: AttemptOptions,
   ): Promise<Res> {
     const channel = this.#channels.to(endpointOf(endpoint, this.#secure))
     try {
-      return await this.#channels.call(channel, method, request, { timeoutMs })
+      return await this.#channels.call(channel, method, request, options)
     } catch (error) {
       throw errorOf(this.#failed(endpoint, error), endpoint)
     }

@@ -1,4 +1,5 @@
 /** The methods that the client calls. */
+import { withKind } from '../base/error-kind.js'
 import { FaultInjectionDefinition } from '../gen/quorate/v1/faults.js'
 import { IncidentsDefinition } from '../gen/quorate/v1/incidents.js'
 import { QuorateDefinition } from '../gen/quorate/v1/quorate.js'
@@ -18,6 +19,7 @@ export const SUBMIT_COMMANDS = streamMethod(QuorateDefinition, methods.submitCom
 })
 export const QUERY = unaryMethod(QuorateDefinition, methods.query)
 export const STATUS = unaryMethod(QuorateDefinition, methods.status)
+export const DIAGNOSE = unaryMethod(QuorateDefinition, methods.diagnose)
 export const TRANSFER_LEADERSHIP = unaryMethod(QuorateDefinition, methods.transferLeadership)
 export const REPLACE_MEMBER = unaryMethod(QuorateDefinition, methods.replaceMember)
 export const SET_JOIN_TOKEN = unaryMethod(QuorateDefinition, methods.setJoinToken)
@@ -51,7 +53,8 @@ export function scaleRequest(wanted: number | readonly string[]): {
 } {
   if (Array.isArray(wanted)) return { size: 0, names: wanted.map(String) }
   if (typeof wanted === 'number' && wanted === wanted >>> 0) return { size: wanted, names: [] }
-  throw new TypeError(
-    `expected a number of members or a list of names, got ${JSON.stringify(wanted)}`,
+  throw withKind(
+    'Invalid',
+    new TypeError(`expected a number of members or a list of names, got ${JSON.stringify(wanted)}`),
   )
 }

@@ -130,6 +130,8 @@ export interface NodeConfig {
    * Interval between two comparisons of the members' states; 0 for none. Default: STATE_CHECK_MS.
    */
   readonly stateCheckMs?: number
+  /** The node warns if no member has saved a backup for so long. Absent or 0: it never does. */
+  readonly backupMaxAgeMs?: number
   readonly http: HttpCallers
   readonly dashboard: DashboardMode
   /** TLS for the client and metrics ports. */
@@ -189,6 +191,8 @@ export interface PeerAuth {
    * member can run 0.1.0 any more.
    */
   readonly mode: 'required' | 'optional' | null
+  /** About the file of the secret. */
+  readonly warning?: string | null
 }
 
 /** The keys of a PBFT cluster and of this node. */

@@ -1,9 +1,11 @@
 import { setMaxListeners } from 'node:events'
-import { types } from 'node:util'
+import { inspect, types } from 'node:util'
+import { isQuorateError, withKind } from '../base/error-kind.js'
 import type { EtcdClient } from '../client/etcd/client.js'
 import { identityOf, identityProblem } from '../machine/identity.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import { NodeError } from '../replica/errors.js'
+import { warningOf } from '../replica/problems.js'
 import type { EmbeddedNode, QuorateNodeStatus } from './embedded/api.js'
 import { backupOf } from './embedded/backup.js'
 import { commandsOf } from './embedded/commands.js'
@@ -24,6 +26,7 @@ import { startNode } from './start-node.js'
 export async function createNode(options: NodeOptions | SoleNodeOptions): Promise<EmbeddedNode> {
   const config = isSole(options) ? soleConfig(options) : toConfig(options)
   const { machine, log } = options
+  if (config.peerAuth.warning) warnProgram(log, config.peerAuth.warning)
   if (machine !== undefined) take(machine)
   const parts = {
     signal: options.signal,
@@ -37,22 +40,22 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
     // The node never ran, so the machine is still unused and can be passed to the next attempt.
     if (machine !== undefined) taken.delete(machine)
     nameOptionsIn(error)
-    throw error
+    const isKnown = isQuorateError(error) || error === options.signal?.reason
+    throw isKnown || !types.isNativeError(error) ? error : withKind('NodeFailed', error)
   })
   node.closed.catch(nameOptionsIn)
   node.status.notices.isEmbedded = true
   let isHeard = log !== undefined
   node.closed.catch((error: Error) => isHeard || reportFailure(node, error))
-  if (log === undefined) {
-    node.status.onWarning = (warning) => warnProgram(log, `${options.name}: ${warning}`)
-    for (const warning of node.status.warnings.values()) node.status.onWarning(warning)
-  }
+  if (log === undefined)
+    node.status.problems.follow((warning) => warnProgram(log, `${config.name}: ${warning}`))
   const closing = new AbortController()
   setMaxListeners(0, closing.signal)
   const end = (): void => closing.abort()
   node.closed.then(end, end)
   const requireOpen = (): void => {
-    if (closing.signal.aborted) throw withFailure(node, new NodeError(2, 'this node is closed'))
+    if (closing.signal.aborted)
+      throw withFailure(node, new NodeError(2, 'this node is closed', 'Closed'))
   }
   const close = (): Promise<void> => {
     end()
@@ -68,7 +71,8 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
     },
     async whileLeading(task, { signal } = {}) {
       requireOpen()
-      if (typeof task !== 'function') throw new TypeError('whileLeading needs a function')
+      if (typeof task !== 'function')
+        throw withKind('Invalid', new TypeError('whileLeading needs a function'))
       await whileLeading(
         node,
         task,
@@ -93,23 +97,26 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
 
 function statusOf({ replica, protocol, members, status }: Node): QuorateNodeStatus {
   const { core, leader, term } = replica
+  const appliedIndex = replica.appliedIndex()
   // The store keeps its hash up to date. Another machine may have to read all of its state.
   let stateHash = replica.kv === null ? undefined : (replica.stateHash() ?? '')
-  return {
+  const result = {
     role: core?.role ?? protocol.firstRole,
     term,
     leader: leader === null ? null : members.nameOf(leader),
     commitIndex: core?.commitIndex ?? 0,
-    appliedIndex: replica.appliedIndex(),
+    appliedIndex,
     get stateHash() {
-      stateHash ??=
-        core !== undefined && replica.machine.isBetweenEntries ? replica.machine.hash() : ''
+      const isSameState = core !== undefined && replica.appliedIndex() === appliedIndex
+      stateHash ??= isSameState ? (replica.stateHash() ?? '') : ''
       return stateHash
     },
     formed: core !== undefined,
     machineVersion: members.machines.version,
-    warnings: [...status.warnings.values()],
+    warnings: status.problems.list().map(warningOf),
   }
+  // Otherwise `console.log` prints "[Getter]" in place of the hash.
+  return Object.defineProperty(result, inspect.custom, { value: () => ({ ...result }) })
 }
 
 const taken = new WeakSet<StateMachine>()

@@ -28,7 +28,7 @@ export class StoreMaintenance {
   /** Frees what no compaction is at work on. */
   readonly #surplus: RevisionCollector
   /** The size above which a store without a quota is reported. */
-  readonly #reportedBytes: number
+  readonly reportedBytes: number
   /** The count of collected events at the last check. */
   #collected = 0
   #checkAt = 0
@@ -46,7 +46,7 @@ export class StoreMaintenance {
     this.#reserve = new PageReserve(kv)
     this.#surplus = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock)
     const isReported = !rules.isStrict && config.limits.quotaBytes === 0
-    this.#reportedBytes = isReported ? defaultQuota(memory.maxBytes) : Number.POSITIVE_INFINITY
+    this.reportedBytes = isReported ? defaultQuota(memory.maxBytes) : Number.POSITIVE_INFINITY
     this.defragmenter = new Defragmenter({
       ...{ node, kv, memory, disk: rules.disk, backend: node.requests.ownClient },
       collect: () => {
@@ -83,21 +83,10 @@ export class StoreMaintenance {
     const isLeft = kv.collectable && kv.counts.collected === this.#collected
     this.#collected = kv.counts.collected
     if (this.#reserve.adjust(now, host.memory.isTight) || isLeft) this.#surplus.start()
-    this.#reportSize()
     if (protocol.submitting.refusal !== undefined) return
     this.space.look()
     this.defragmenter.tick(now)
     this.#compaction.tick(now)
-  }
-
-  #reportSize(): void {
-    const quotaBytes = this.#reportedBytes
-    this.#node.status.warn(
-      'quota',
-      this.kv.bytesInUse <= quotaBytes
-        ? null
-        : `the store exceeds the ${Math.round(quotaBytes / 1e6)} MB that fit into the memory, and no quota stops it: delete and compact, or set a quota`,
-    )
   }
 }
 
@@ -150,6 +139,7 @@ function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
   const isThere = (id: string) => id === config.name || members.isConnected(id)
   const parts = {
     ...{ store, backend: node.requests.ownClient, member: memberOf(config.name), disk },
+    outcomes: node.requests.client.outcomes,
     hasReserve: () => replica.features.has('reserve'),
     compaction: spaceCompactionOf(node, store),
     standsInFor: (member: string) =>

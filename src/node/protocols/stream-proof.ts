@@ -15,9 +15,6 @@ import type { NodeConfig, PeerAuth } from '../config.js'
 
 const USAGE = 2
 
-export const PROOF_IS_OPTIONAL =
-  'members without the secret are accepted (--peer-auth=optional); remove this flag after the upgrade'
-
 /** Throws NodeError if the secret cannot be read or the protocol does not use one. */
 export function readPeerAuth(
   protocol: ProtocolName,
@@ -35,7 +32,7 @@ export function readPeerAuth(
       `${secretFile}: PBFT members authenticate with their keys; omit --cluster-secret-file`,
     )
   try {
-    return { secret: readSecretFile(secretFile), mode }
+    return { ...readSecretFile(secretFile), mode }
   } catch (error) {
     if (error instanceof KeyFileError) throw new NodeError(USAGE, error.message)
     throw error

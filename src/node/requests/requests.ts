@@ -1,6 +1,7 @@
 /** Takes commands, reads and queries to the replica, whichever way they have come into the node. */
 
 import { messageOf } from '../../base/error-code.js'
+import { withKind } from '../../base/error-kind.js'
 import type { Request } from '../../consensus/contract.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { machineCalled } from '../../machine/identity.js'
@@ -49,6 +50,7 @@ export class Requests implements ServedRequests {
       ...protocol.submitting,
       forward: true,
       sessions: SESSIONS,
+      ...(kv === null ? {} : { isRefusal: isRefusedForAlarm }),
     })
     const canSubmit = protocol.submitting.refusal === undefined
     this.users = kv !== null && canSubmit ? usersOf(node, kv, this.client) : null
@@ -148,7 +150,8 @@ export class Requests implements ServedRequests {
 
   query(query: Uint8Array, principal?: Uint8Array): Uint8Array | Promise<Uint8Array> {
     const { running, why } = this.#node.replica
-    if (running === null) throw new Error(why)
+    if (running === null)
+      throw withKind(this.#node.replica.hasStopped ? 'Closed' : 'Unavailable', new Error(why))
     const answer = running.queue.query(query, principal === undefined ? {} : { principal })
     return ArrayBuffer.isView(answer) ? answer : new Promise(answer)
   }
@@ -158,4 +161,9 @@ export class Requests implements ServedRequests {
     const forward = (way?.forward ?? false) || this.signed !== null
     return { deadline: this.#node.life.clock.now() + timeoutMs, forward }
   }
+}
+
+/** The first byte of the store's result is its status. */
+function isRefusedForAlarm(result: Uint8Array): boolean {
+  return result[0] === KV_ERRORS.noSpace.code || result[0] === KV_ERRORS.corrupt.code
 }

@@ -44,6 +44,8 @@ export interface SpaceParts {
   readonly compaction?: SpaceCompaction
   /** Whether this member leads, and the one with this id is down or was removed. */
   standsInFor?(member: string): boolean
+  /** Counts the commands that are refused here. */
+  readonly outcomes?: { proposalsFailed: number }
 }
 
 export interface MemoryView {
@@ -128,13 +130,19 @@ export class SpaceGuard {
   admit(command: Command | null, bytes: number): void {
     if (command !== null && !needsSpace(command)) return this.#admitDeletions(command)
     if (this.#usesReserve(command)) {
-      if (!this.#isCovered(command, bytes)) throw noSpace()
+      if (!this.#isCovered(command, bytes)) throw this.#refusal()
     } else if (this.#isOver(bytes)) {
       this.#raise(bytes)
-      throw noSpace()
+      throw this.#refusal()
     }
-    if (this.enforcesAlarm) throw noSpace()
+    if (this.enforcesAlarm) throw this.#refusal()
     if (command !== null) this.#admitDeletions(command)
+  }
+
+  /** Returns what this member lacks for the writes that it has refused, apart from its disk. */
+  lack(): 'quota' | 'memory' | null {
+    if (this.#exceedsQuota(this.#rejectedBytes)) return 'quota'
+    return this.#lacksMemory(0) ? 'memory' : null
   }
 
   /** To be called twice a second. */
@@ -229,6 +237,11 @@ export class SpaceGuard {
     if (!this.#isAnyActive()) return false
     const command = decode()
     return needsSpace(command) && this.#usesReserve(command) && !this.#isCovered(command, bytes)
+  }
+
+  #refusal(): RpcError {
+    if (this.#parts.outcomes !== undefined) this.#parts.outcomes.proposalsFailed++
+    return noSpace()
   }
 
   #raise(rejectedBytes: number): void {

@@ -23,7 +23,7 @@ import type { Atlas } from '../atlas.js'
 import { check } from '../checkers/violation.js'
 import type { FaultKind } from '../faults.js'
 import type { World } from '../world.js'
-import { type Corruption, corrupt } from './corruption.js'
+import { type Corruption, corrupt, flipBits } from './corruption.js'
 import { FakeHasher } from './fake-hasher.js'
 import { MediumFaults } from './medium-faults.js'
 import { type DurableSegment, damageable, durableRecords } from './records.js'
@@ -186,6 +186,7 @@ export class SimDisk {
             done(batch)
           }),
         release: (through) => wal.release(through),
+        written: () => wal.written(),
         keepAll: () => wal.keepAll(),
         mark: (done) => wal.mark(done),
         close: (done) => wal.close(done),
@@ -263,6 +264,26 @@ export class SimDisk {
   rotFilesOf(snapshot: SnapshotFile | undefined, random: RandomState): string[] {
     const some = shuffled(random, this.filesOf(snapshot)).slice(0, pick(random, [1, 1, 2, 8]))
     return some.flatMap(({ path }) => rotFile(this.#fs, path, random) ?? [])
+  }
+
+  /** Damages any record of the log, also the last one. Returns null if there is none. */
+  rotLog(random: RandomState): { readonly path: string; remains(): boolean } | null {
+    const fs = this.#fs
+    const all = durableRecords(this.#segments(), this.#identity)
+    // A start does not need the seals.
+    const records = all.filter(({ kind }) => kind !== 'seal')
+    if (records.length === 0) return null
+    const record = pick(random, records)
+    const { path } = record
+    if (pick(random, ['bits', 'bits', 'sector']) === 'bits') {
+      flipBits(fs, record, random)
+      // A deleted file returns after a power loss, until its directory is synced.
+      return { path, remains: () => fs.durableContent(path) !== null }
+    }
+    fs.spoil(path, record.at, 1)
+    // The next record may be written to the same sector, which mends it.
+    const isMended = () => fs.content(path) !== null && !fs.isSpoiled(path)
+    return { path, remains: () => !isMended() && fs.durableContent(path) !== null }
   }
 
   /**
