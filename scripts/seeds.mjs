@@ -57,7 +57,8 @@ function passes(name) {
   return status === 0 && (values.sample || !/^checks rarely applied:/m.test(stdout))
 }
 
-function flagsOf({ protocol, forMs, machine, faults, smallLimits, wholeNodes, tables }) {
+function flagsOf(mode) {
+  const { protocol, forMs, machine, faults, smallLimits, wholeNodes, tables, progress } = mode
   return [
     ...['--protocol', protocol, '--for', `${forMs / 1000}s`],
     ...(machine === 'ledger' ? [] : ['--machine', machine]),
@@ -65,5 +66,6 @@ function flagsOf({ protocol, forMs, machine, faults, smallLimits, wholeNodes, ta
     ...(smallLimits ? ['--small-limits'] : []),
     ...(wholeNodes ? ['--whole-nodes'] : []),
     ...(tables ? ['--tables'] : []),
+    ...(progress ? ['--progress'] : []),
   ]
 }

@@ -35,6 +35,8 @@ export interface Job {
   readonly wholeNodes?: boolean
   /** With `wholeNodes`: the clients use `quorate/tables`. */
   readonly tables?: boolean
+  /** With `tables`: calls arrive without waiting for answers, and work has deadlines. */
+  readonly progress?: boolean
 }
 
 /** For a single run, as the state machine's checks keep data of it. */

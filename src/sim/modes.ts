@@ -47,6 +47,7 @@ const TABLE = {
     ],
   },
   'raft-tables': { ...RAFT_NODES, tables: true, forMs: 10_000 },
+  'raft-progress': { ...RAFT_NODES, tables: true, progress: true, forMs: 5_000 },
   'raft-deploys': { ...RAFT_NODES, faults: DEPLOYS },
   pbft: PBFT,
   'pbft-small': { ...PBFT, smallLimits: true },
@@ -54,6 +55,7 @@ const TABLE = {
   'pbft-etcd': { ...PBFT, machine: 'etcd', forMs: 5_000 },
   'pbft-nodes': { ...PBFT, wholeNodes: true, forMs: 8_000 },
   'pbft-tables': { ...PBFT, wholeNodes: true, tables: true, forMs: 10_000 },
+  'pbft-progress': { ...PBFT, wholeNodes: true, tables: true, progress: true, forMs: 5_000 },
   'pbft-deploys': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: DEPLOYS },
 } satisfies Record<string, Mode>
 

@@ -9,6 +9,7 @@ import {
   AUTO_JOIN_MARKS,
   DEPLOY_MARKS,
   PBFT_NODE_MARKS,
+  PROGRESS_MARKS,
   RAFT_NODE_MARKS,
   TABLES_MARKS,
 } from '../../node/sim/marks.js'
@@ -58,6 +59,7 @@ export interface SimFlags {
   readonly memberChanges?: boolean
   readonly wholeNodes?: boolean
   readonly tables?: boolean
+  readonly progress?: boolean
   readonly jobs?: number
   readonly trace?: boolean
   readonly open?: boolean
@@ -85,6 +87,8 @@ export async function sim(flags: SimFlags): Promise<number> {
   const isWhole = flags.wholeNodes === true
   if (isWhole) requireFlagsOfWholeNodes(flags)
   else if (flags.tables === true) throw usageError('--tables: needs --whole-nodes')
+  if (flags.progress === true && flags.tables !== true)
+    throw usageError('--progress: needs --tables')
   const ownLoad = ([DEPLOY, AUTO_JOIN] as const).find((kind) => flags.faults?.includes(kind))
   if (flags.tables === true && ownLoad !== undefined)
     throw usageError(`--tables: not together with the fault ${ownLoad}`)
@@ -93,7 +97,8 @@ export async function sim(flags: SimFlags): Promise<number> {
   const plan = planned(flags)
   if (flags.open === true) return (await import('../sim/open.js')).openJob(plan.job(plan.first))
   const ofNodes = plan.protocol === 'raft' ? RAFT_NODE_MARKS : PBFT_NODE_MARKS
-  const ofStore = flags.tables === true ? TABLES_MARKS : ofNodes
+  const ofTables = flags.progress === true ? PROGRESS_MARKS : TABLES_MARKS
+  const ofStore = flags.tables === true ? ofTables : ofNodes
   const marks =
     ownLoad === undefined
       ? ofStore
@@ -222,6 +227,7 @@ function planned(flags: SimFlags): Plan {
       memberChanges: flags.memberChanges === true,
       ...(wholeNodes ? { wholeNodes } : {}),
       ...(flags.tables === true ? { tables: true } : {}),
+      ...(flags.progress === true ? { progress: true } : {}),
     }),
   }
 }
@@ -316,7 +322,7 @@ function seedLine({ seed }: SeedReport, flags: SimFlags): string {
   const limits = flags.smallLimits === true ? ' --small-limits' : ''
   const members = flags.memberChanges === true ? ' --member-changes' : ''
   const whole = flags.wholeNodes === true ? ' --whole-nodes' : ''
-  const tables = flags.tables === true ? ' --tables' : ''
+  const tables = flags.tables === true ? ` --tables${flags.progress ? ' --progress' : ''}` : ''
   return `quorate sim --protocol ${flags.protocol}${whole}${tables}${machine} --seed ${seed}${nodes}${forMs}${faults}${liars}${limits}${members}`
 }
 

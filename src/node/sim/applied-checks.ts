@@ -11,6 +11,12 @@ export function appliedChecks(
   if (load === 'bulk') return { 'keeps-writing': saw('slowed-down') }
   if (load === 'tables')
     return { 'finished-once': saw('claim-lost'), 'stays-expired': saw('row-expired') }
+  if (load === 'progress')
+    return {
+      drains: saw('scene-backlog'),
+      'job-runs-once': saw('write-starved', 'scene-burst'),
+      'job-survives': saw('scene-poison', 'scene-deploys'),
+    }
   if (load === 'quota') return { 'no-space': saw('no-space') }
   if (load === 'emptied') return { 'space-back': saw('store-emptied', 'disk-emptied') }
   if (load === 'journal')

@@ -57,6 +57,8 @@ export class Cluster {
   readonly clientMachines: Set<string> = new Set()
   /** When the faults ended. Clients finish what they have begun. */
   healedAt: number | null = null
+  /** The last fault may outlast that. */
+  faultsEndAt = 0
   /** For each start of a member. */
   newMachine: (member: Member) => StateMachine = () =>
     new KvMachine({ ...KV_LIMITS, ...(this.plan.load === 'mixed' ? SMALL_PAGES : {}) })

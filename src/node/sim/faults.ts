@@ -65,6 +65,7 @@ export async function strikeUntilHealed(
     const ms = world.int(10, cluster.one(300, 2_000, LASTS_MS_MAX))
     world.tell(() => `fault: ${kind} at ${member.label} for ${ms} ms`)
     struck.set(kind, (struck.get(kind) ?? 0) + 1)
+    cluster.faultsEndAt = Math.max(cluster.faultsEndAt, world.now + ms)
     FAULTS[kind]({ cluster, member, ms })
   }
 }

@@ -54,6 +54,20 @@ export const TABLES_MARKS = {
   'dead-job-retried': 'a job used up its attempts, and got new ones',
 } as const
 
+export const PROGRESS_MARKS = {
+  embedded: TABLES_MARKS.embedded,
+  'answer-lost': TABLES_MARKS['answer-lost'],
+  'no-space': RAFT_NODE_MARKS['no-space'],
+  'write-starved': 'a write conflicted until its deadline',
+  'scene-timers': 'delayed jobs came due on idle workers',
+  'scene-stall': 'the store stood still under dense arrivals',
+  'scene-conflict': 'another tool kept changing what a write read',
+  'scene-burst': 'thousands of writes arrived at once',
+  'scene-backlog': 'a backlog filled the store, and was worked off',
+  'scene-poison': 'a job killed its processes',
+  'scene-deploys': 'deploys cut a job off',
+} as const
+
 export const DEPLOY_MARKS = {
   'version-raised': 'the version of the machine has risen',
   'past-replayed': 'newer code applied an entry of a former version',
@@ -78,5 +92,6 @@ export type NodeMark =
   | keyof typeof AUTO_JOIN_MARKS
   | keyof typeof DEPLOY_MARKS
   | keyof typeof TABLES_MARKS
+  | keyof typeof PROGRESS_MARKS
   | keyof typeof RAFT_NODE_MARKS
   | keyof typeof PBFT_NODE_MARKS

@@ -35,8 +35,17 @@ export interface Plan {
    * `quota`: a client fills the store. `emptied`: it also gets the space back. `bulk`: clients
    * write large values while snapshots are slow, and nothing else goes wrong. `journal`: a program's
    * machine instead of the store. `light`: one client, while nodes join by themselves.
+   * `progress`: tables that have to get their work done in time.
    */
-  readonly load: 'mixed' | 'quota' | 'emptied' | 'bulk' | 'tables' | 'journal' | 'light'
+  readonly load:
+    | 'mixed'
+    | 'quota'
+    | 'emptied'
+    | 'bulk'
+    | 'tables'
+    | 'progress'
+    | 'journal'
+    | 'light'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -105,6 +114,12 @@ export function drawPlan(random: RandomState, wishes: Wishes): Plan {
     },
     hasPriorities: isRaft && chance(random, 0.3),
   }
+}
+
+export function withProgress(plan: Plan): Plan {
+  // Small buffers would make the store itself too slow for the deadlines.
+  const network = { ...plan.network, bufferBytes: 256 * 1024, splitRate: 0 }
+  return { ...plan, load: 'progress', network, timing: { ...plan.timing, tickMs: 50 } }
 }
 
 export function withAutoJoin(plan: Plan, wished: readonly string[]): Plan {

@@ -28,10 +28,11 @@ import { strikeUntilHealed } from './faults.js'
 import { FIRST_START_FAULTS, FirstStart, withFirstStart } from './first-start.js'
 import { replaceGlobals } from './globals.js'
 import { Operator } from './operator.js'
-import { AUTO_JOIN, DEPLOY, drawPlan, FIRST_START, withAutoJoin } from './plan.js'
+import { AUTO_JOIN, DEPLOY, drawPlan, FIRST_START, withAutoJoin, withProgress } from './plan.js'
 import { ReplicaOperator } from './replica-operator.js'
 import { Runtime } from './runtime.js'
 import { useTables } from './tables/instances.js'
+import { checkProgress } from './tables/progress/run.js'
 
 /** Keeps the plan and the nodes' entropy apart from the draws of the world. */
 const PLAN_STREAM = 0x706c_616e
@@ -48,6 +49,8 @@ export interface NodesOptions {
   readonly faults?: readonly string[] | null
   /** The clients are instances of a service on `quorate/tables`. */
   readonly tables?: boolean
+  /** With `tables`: calls arrive without waiting for answers, and work has deadlines. */
+  readonly progress?: boolean
   /** Receives the nodes' logs, the faults and the writes. */
   readonly trace?: (line: string) => void
 }
@@ -60,7 +63,8 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   const isFirstStart = faults?.includes(FIRST_START) === true
   const isAutoJoin = faults?.includes(AUTO_JOIN) === true
   const usual = isFirstStart ? withFirstStart(drawn) : drawn
-  const plan = isAutoJoin ? withAutoJoin(drawn, faults) : usual
+  const loaded = options.progress === true ? withProgress(usual) : usual
+  const plan = isAutoJoin ? withAutoJoin(drawn, faults) : loaded
   const kinds = [
     ...plan.faults,
     ...(isFirstStart ? FIRST_START_FAULTS : []),
@@ -107,7 +111,9 @@ async function direct(cluster: Cluster, { forMs, struck, starter }: Direction): 
     const start = () => member.isSupervised && member.start()
     void cluster.sleep(world.int(0, plan.lateMsMax)).then(start)
   }
-  if (deploys === null) void observe(cluster, cluster.etcd('observer'))
+  // A store that compacts itself does not wait for the observer.
+  const isObserved = deploys === null && plan.load !== 'progress'
+  if (isObserved) void observe(cluster, cluster.etcd('observer'))
   const clients = Promise.all([starter?.run(), deploys?.work(), ...clientsOf(cluster)])
   clients.catch(runtime.fail)
   void strikeUntilHealed(cluster, struck)
@@ -116,7 +122,7 @@ async function direct(cluster: Cluster, { forMs, struck, starter }: Direction): 
   cluster.healedAt = world.now
   network.heal()
   await clients
-  await (deploys?.judge() ?? compareMembers(cluster, cluster.etcd('judge')))
+  await (isObserved ? compareMembers(cluster, cluster.etcd('judge')) : deploys?.judge())
   for (const member of members) {
     // A fault may still be about to start it again.
     member.isSupervised = false
@@ -129,6 +135,7 @@ function clientsOf(cluster: Cluster): Promise<void>[] {
   const { plan, world } = cluster
   if (plan.load === 'bulk') return [writeInBulk(cluster)]
   if (plan.load === 'tables') return [useTables(cluster)]
+  if (plan.load === 'progress') return [checkProgress(cluster)]
   if (plan.load === 'light') return [useKeys(cluster, cluster.etcd('c1'))]
   const probes = cluster.members.map((member) => probe(cluster, member))
   const operate = () => new (plan.protocol === 'raft' ? Operator : ReplicaOperator)(cluster).work()

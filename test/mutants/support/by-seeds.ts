@@ -51,6 +51,7 @@ function replayCommand(job: Job): string {
     job.machine === 'etcd' && '--machine etcd',
     job.wholeNodes && '--whole-nodes',
     job.tables && '--tables',
+    job.progress && '--progress',
     job.smallLimits && '--small-limits',
     job.memberChanges && '--member-changes',
     job.faults && `--faults ${job.faults.join()}`,
