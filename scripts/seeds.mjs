@@ -17,13 +17,15 @@ const COUNTS = {
   'raft-nodes': [50, 300],
   'raft-first-start': [10, 60],
   'raft-auto-join': [20, 300],
-  'raft-tables': [5, 400],
+  'raft-tables': [3, 400],
+  'raft-progress': [2, 200],
   'raft-deploys': [10, 100],
   pbft: [150, 2_000],
   'pbft-small': [10, 200],
   'pbft-etcd': [10, 60],
   'pbft-nodes': [10, 40],
   'pbft-tables': [1, 100],
+  'pbft-progress': [1, 40],
   'pbft-deploys': [4, 30],
 }
 const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')
