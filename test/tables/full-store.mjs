@@ -2,7 +2,7 @@
 // have to work it off and accept writes again, five times, without a command or a restart.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { member, Orders, QUOTA_BYTES, start, THIS_BUILD, until } from './service.mjs'
+import { failureOf, member, Orders, QUOTA_BYTES, start, THIS_BUILD, until } from './service.mjs'
 
 const ROUNDS = 5
 const HOLD_MS = 8_000
@@ -25,16 +25,16 @@ for (let round = 1; round <= ROUNDS; round++) {
   await other.call('release', 'lasting')
   await expired
   assert.deepEqual(await all('isHeld', 'expiring'), [false, false, false])
-  assert.equal(await one.call('count', 'holds'), 0)
+  assert.equal(await one.call('isHeld', 'lasting'), false)
 
   // Users do not stop trying.
-  const trying = setInterval(() => void orders.add(other, 1, 100), 50)
+  const trying = setInterval(() => failureOf(other.call('hold', 'more'), 'Refused'), 100)
   const began = performance.now()
   const seconds = () => ((performance.now() - began) / 1000).toFixed(1)
   await all('work')
-  await until('the backlog is gone', async () => (await one.call('count', 'mail')) < 20)
+  await until('the backlog is gone', async () => (await one.call('count', 'mail')) === 0)
   const drained = seconds()
-  await until('writes are accepted', async () => (await orders.add(one, 1, 100)) === null)
+  await until('the alarm ends', async () => (await one.call('alarms')) === 0)
   console.log(`round ${round}: ${backlog} jobs ended in ${drained} s, writes after ${seconds()} s`)
   clearInterval(trying)
   for (const instance of instances) assert.equal(await orders.add(instance, 1, 100), null)

@@ -8,7 +8,7 @@ import { reservePorts } from '../../dist/cli/local/ports.js'
 import { LocalProcess } from '../../dist/cli/local/process.js'
 
 export const THIS_BUILD = resolve(import.meta.dirname, '../..')
-export const QUOTA_BYTES = 8 * 1024 * 1024
+export const QUOTA_BYTES = 6 * 1024 * 1024
 export const scratch = mkdtempSync(join(tmpdir(), 'quorate-tables-'))
 
 const WAIT_MS_MAX = 120_000

@@ -117,8 +117,8 @@ export function drawPlan(random: RandomState, wishes: Wishes): Plan {
 }
 
 export function withProgress(plan: Plan): Plan {
-  // Small buffers would make the store itself too slow for the deadlines.
-  const network = { ...plan.network, bufferBytes: 256 * 1024, splitRate: 0 }
+  // With small buffers or a megabyte a second, the store itself would be too slow for the deadlines.
+  const network = { ...plan.network, bytesPerMs: 100_000, bufferBytes: 256 * 1024, splitRate: 0 }
   return { ...plan, load: 'progress', network, timing: { ...plan.timing, tickMs: 50 } }
 }
 

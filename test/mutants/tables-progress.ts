@@ -1,0 +1,57 @@
+/** Bugs with which `quorate/tables` do nothing wrong, but stop. */
+import type { Bugs } from './support/mutant.js'
+
+export const BUGS: Bugs = {
+  'tables-forget-later-timers': {
+    file: 'tables/schedule.ts',
+    find: 'path >= rest || nth > noted',
+    replace: 'path >= rest && nth > noted',
+    why: 'After it has taken what is due, a schedule forgets the later timers.',
+    caughtBy: { mode: 'raft-progress' },
+  },
+  'tables-late-call-drops-its-group': {
+    file: 'tables/line.ts',
+    find: 'if (members.some(({ write }) => !write.isWaiting)) continue',
+    replace: 'if (head.some((write) => write.call.isOver)) return',
+    why: 'One call that has timed out drops its group, and after a stall the head always has one.',
+    caughtBy: { mode: 'raft-progress' },
+  },
+  'tables-conflict-stays-in-its-group': {
+    file: 'tables/line.ts',
+    find: '++write.conflicts > SHARED_CONFLICTS_MAX',
+    replace: '++write.conflicts > 1_000 * SHARED_CONFLICTS_MAX',
+    why: 'One write that keeps conflicting fails every commit of its process.',
+    caughtBy: { mode: 'raft-progress' },
+  },
+  'tables-renewals-wait-behind-calls': {
+    file: 'tables/engine.ts',
+    find: "this.#claims.write(call, body, 'jobs')",
+    replace: "(this.#claims && this.#line).write(call, body, 'calls')",
+    why: 'A burst of writes delays the renewal of claims, so a sound job runs twice.',
+    caughtBy: { mode: 'raft-progress' },
+  },
+  'tables-jobs-without-reserve': {
+    file: 'tables/line.ts',
+    find: '!members.some(addsData), isAwaited',
+    replace: 'members.every(({ run }) => !storesValues(run)), isAwaited',
+    why: 'Claims do not ask for the reserve, so a full store never drains.',
+    caughtBy: { mode: 'raft-progress' },
+  },
+  'tables-live-query-misses-a-change': {
+    file: 'tables/live.ts',
+    find: 'of kept.splice(0))',
+    replace: 'of kept.splice(0).slice(0, 0))',
+    why: 'A change that arrives while a live query runs is not shown until the next one.',
+    caughtBy: { mode: 'raft-progress' },
+  },
+  'full-store-keeps-its-history': {
+    file: 'server/etcd/space-guard.ts',
+    find: 'compaction?.look(this.#isSettled && this.#isAnyActive())',
+    replace: 'compaction?.look(false)',
+    why: 'A full store does not compact what its workers have deleted, so the alarm stays.',
+    caughtBy: {
+      mode: 'raft-progress',
+      test: { file: 'server/etcd/space-reserve.test.ts', title: 'ends its alarm after deletions' },
+    },
+  },
+}
