@@ -1,5 +1,6 @@
 // `node test/tables/full-store.mjs`, after a build: a backlog fills three embedded nodes while their workers rest. They
-// have to work it off and accept writes again, five times, without a command or a restart.
+// have to work it off and accept writes again, five times, without a command or a restart. Then two of
+// them have to do that without the third.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { failureOf, member, Orders, QUOTA_BYTES, start, THIS_BUILD, until } from './service.mjs'
@@ -41,6 +42,15 @@ for (let round = 1; round <= ROUNDS; round++) {
   await orders.awaitDeliveries(one)
   await all('rest')
 }
+
+// The node that has raised the alarm cannot clear it any more.
+const [first, second, last] = instances
+await orders.fill([last])
+await until('the alarm is raised', async () => (await first.call('alarms')) > 0)
+await last.kill()
+for (const instance of [first, second]) await instance.call('work')
+await until('two accept writes', async () => (await orders.add(first, 1, 100)) === null)
+await orders.awaitDeliveries(second)
 console.log(`${orders.acknowledged.size} jobs have ended once each`)
 console.log('full-store: 1 passed, 0 failed')
 process.exit()

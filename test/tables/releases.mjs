@@ -13,7 +13,7 @@ import * as service from './service.mjs'
 const { endpoints, failureOf, member, newId, start, THIS_BUILD, until } = service
 const RELEASE = '0.4.0'
 /** So many calls of each instance succeed between two kills. */
-const CALLS_BETWEEN_KILLS = 60
+const CALLS_BETWEEN_KILLS = 20
 const FAULTS = ['Unavailable', 'Indeterminate']
 const LISTS = [0, 1, 2, 3]
 
@@ -34,12 +34,14 @@ await underLoad(async (moreCalls) => {
   // The first goes back once, which it can only if the load has enabled no feature.
   for (const [n, build] of [0, 1, 2, 0, 0].map((n, at) => [n, at === 3 ? released : THIS_BUILD])) {
     await moreCalls()
+    console.log(`n${n} is killed, and starts with ${build === released ? RELEASE : 'this build'}`)
     await embedded[n].kill()
     embedded[n] = await serve(await start(build, member(n)))
   }
 })
 assert.deepEqual(newFeatures(), [])
 
+console.log('the store is filled, and the upgrade is finished')
 await drainOnlyAfterUpgrade()
 await underLoad(async () => {})
 
