@@ -7,35 +7,53 @@ export const BUGS: Bugs = {
     find: 'path >= rest || nth > noted',
     replace: 'path >= rest && nth > noted',
     why: 'After it has taken what is due, a schedule forgets the later timers.',
-    caughtBy: { mode: 'raft-progress', test: { file: 'tables/schedule.test.ts', title: 'keeps the later timers if one comes due' } },
+    caughtBy: {
+      mode: 'raft-progress',
+      test: { file: 'tables/schedule.test.ts', title: 'keeps the later timers if one comes due' },
+    },
   },
   'tables-late-call-drops-its-group': {
     file: 'tables/line.ts',
     find: 'if (members.some(({ write }) => !write.isWaiting)) continue',
     replace: 'if (head.some((write) => write.call.isOver)) return lane.interrupted()',
     why: 'One call that has timed out drops its group, and after a stall the head always has one.',
-    caughtBy: { mode: 'raft-progress', test: { file: 'tables/line.test.ts', title: 'commits without a call that has ended' } },
+    caughtBy: {
+      mode: 'raft-progress',
+      test: { file: 'tables/line.test.ts', title: 'commits without a call that has ended' },
+    },
   },
   'tables-conflict-stays-in-its-group': {
     file: 'tables/line.ts',
     find: '++write.conflicts > SHARED_CONFLICTS_MAX',
     replace: '++write.conflicts > 1_000 * SHARED_CONFLICTS_MAX',
     why: 'One write that keeps conflicting fails every commit of its process.',
-    caughtBy: { mode: 'raft-progress' },
+    caughtBy: {
+      mode: 'raft-progress',
+      test: { file: 'tables/line.test.ts', title: 'commits without writes that always conflict' },
+    },
   },
   'tables-renewals-wait-behind-calls': {
     file: 'tables/engine.ts',
     find: "this.#claims.write(call, body, 'jobs')",
     replace: "(this.#claims && this.#line).write(call, body, 'calls')",
     why: 'A burst of writes delays the renewal of claims, so a sound job runs twice.',
-    caughtBy: { mode: 'raft-progress', test: { file: 'tables/line.test.ts', title: 'renews and ends a job while the commit of a call hangs' } },
+    caughtBy: {
+      mode: 'raft-progress',
+      test: {
+        file: 'tables/line.test.ts',
+        title: 'renews and ends a job while the commit of a call hangs',
+      },
+    },
   },
   'tables-jobs-without-reserve': {
     file: 'tables/line.ts',
     find: '!members.some(addsData), isAwaited',
     replace: 'members.every(({ run }) => !storesValues(run)), isAwaited',
     why: 'Claims do not ask for the reserve, so a full store never drains.',
-    caughtBy: { mode: 'raft-progress', test: { file: 'tables/line.test.ts', title: 'runs jobs and expires rows in its reserve' } },
+    caughtBy: {
+      mode: 'raft-progress',
+      test: { file: 'tables/line.test.ts', title: 'runs jobs and expires rows in its reserve' },
+    },
   },
   'tables-live-query-misses-a-change': {
     file: 'tables/live.ts',

@@ -16,7 +16,7 @@ const QUOTA = MIB
 const CALL = {
   remainingMs: () => 5_000,
   yieldTurn: async () => {},
-  metadata: {},
+  metadata: () => undefined,
   certificate: null,
 }
 

@@ -41,8 +41,10 @@ export class Arrivals {
   /** A sound handler. */
   readonly handle = async ({ ms }: Task, job: Job<typeof LAYOUT>): Promise<void> => {
     // The worker would take a violation for a failed attempt.
-    this.#cluster.runtime.outside.after(0, () => this.#deadlines.jobStarted(job.id))
+    const { outside } = this.#cluster.runtime
+    outside.after(0, () => this.#deadlines.jobStarted(job.id))
     await sleep(ms)
+    if (job.signal.aborted) outside.after(0, () => this.#deadlines.jobInterrupted(job.id))
   }
 
   /** Returns a change that adds a job. */

@@ -99,10 +99,14 @@ export class Deadlines {
   }
 
   jobStarted(id: string): void {
-    const before = this.#startedAt.get(id) ?? Number.NEGATIVE_INFINITY
-    const message = () => `job ${id} starts again, and its handler began at ${before} ms`
-    check(before < this.#from('job-runs-once'), 'job-runs-once', message)
+    this.jobInterrupted(id)
     this.#startedAt.set(id, this.#cluster.world.now)
+  }
+
+  jobInterrupted(id: string): void {
+    const before = this.#startedAt.get(id) ?? Number.NEGATIVE_INFINITY
+    const message = () => `job ${id} has lost the claim that it got at ${before} ms`
+    check(before < this.#from('job-runs-once'), 'job-runs-once', message)
   }
 
   /** Runs until the run ends. */
