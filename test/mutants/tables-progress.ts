@@ -15,7 +15,11 @@ export const BUGS: Bugs = {
   'tables-late-call-drops-its-group': {
     file: 'tables/line.ts',
     find: 'if (members.some(({ write }) => !write.isWaiting)) continue',
-    replace: 'if (head.some((write) => write.call.isOver)) return lane.interrupted()',
+    replace: 'if (head.some((write) => write.call.isOver)) return',
+    // Without a pace the line refuses no call early.
+    also: [
+      { find: 'await this.#attempt(', replace: 'next.lane.interrupted(); await this.#attempt(' },
+    ],
     why: 'One call that has timed out drops its group, and after a stall the head always has one.',
     caughtBy: {
       mode: 'raft-progress',

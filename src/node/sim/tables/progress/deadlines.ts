@@ -12,7 +12,8 @@ import type { Instance, Task } from './instance.js'
 const RECOVERY_MS = 3_000
 /** The jobs that a fault has met may have to wait for their claims and pauses. */
 const OLD_JOBS_MS = 30_000
-const START_MS = 2_000
+/** An instance far from the store leaves a job to others for up to 2 s, and then has to claim it. */
+const START_MS = 3_000
 const OVERDUE_MS = 3_000
 const LIVE_MS = 2_000
 const LOOK_MS = 250

@@ -183,15 +183,19 @@ async function judgeDead({ deadlines }: Stage, poisoned: number): Promise<void> 
 
 /** The far instance gets jobs that it has to renew and to end during the scene. */
 async function addLongJobs({ cluster, arrivals, far, instances }: Stage): Promise<void> {
-  // The others take over if a claim runs out.
-  const work = ({ db }: Life) =>
-    db.work('extra', arrivals.handle, { concurrency: 4, claimMs: CLAIM_MS })
+  let started = 0
+  const handle: Arrivals['handle'] = (task, job) => {
+    started++
+    return arrivals.handle(task, job)
+  }
+  const work = ({ db }: Life) => db.work('extra', handle, { concurrency: 4, claimMs: CLAIM_MS })
   await far.call(({ db }) => {
     const jobs = [2_000, 2 * CLAIM_MS].map((ms) => arrivals.job('extra', 0, ms))
     return arrivals.write(far, db, (tx) => jobs.map((add) => add(tx)))
   })
   await far.call(work)
-  await cluster.sleep(1_000)
+  await cluster.until('the long jobs start', () => started === 2)
+  // The others take over if a claim runs out.
   for (const instance of instances) if (instance !== far) await instance.call(work)
 }
 
