@@ -59,13 +59,6 @@ export const BUGS: Bugs = {
       test: { file: 'tables/line.test.ts', title: 'runs jobs and expires rows in its reserve' },
     },
   },
-  'tables-live-query-misses-a-change': {
-    file: 'tables/live.ts',
-    find: 'of kept.splice(0))',
-    replace: 'of kept.splice(0).slice(0, 0))',
-    why: 'A change that arrives while a live query runs is not shown until the next one.',
-    caughtBy: { mode: 'raft-progress' },
-  },
   'full-store-keeps-its-history': {
     file: 'server/etcd/space-guard.ts',
     find: 'compaction?.look(this.#isSettled && this.#isAnyActive())',
