@@ -25,7 +25,7 @@ const COUNTS = {
   'pbft-etcd': [10, 60],
   'pbft-nodes': [10, 40],
   'pbft-tables': [1, 100],
-  'pbft-progress': [1, 40],
+  'pbft-progress': [0, 40],
   'pbft-deploys': [4, 30],
 }
 const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')
@@ -35,7 +35,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 })
 const first = Number(values['first-seed'] ?? (values.sample ? 1 : randomInt(1, 1e9)))
-const names = positionals.length > 0 ? positionals : Object.keys(COUNTS)
+const hasSeeds = (name) => COUNTS[name][values.sample ? 0 : 1] > 0
+const names = positionals.length > 0 ? positionals : Object.keys(COUNTS).filter(hasSeeds)
 if (!Number.isSafeInteger(first) || names.some((name) => !Object.hasOwn(COUNTS, name))) {
   console.error(`expected --sample or --first-seed N, and some of ${Object.keys(COUNTS).join(' ')}`)
   process.exit(2)

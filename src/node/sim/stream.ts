@@ -75,7 +75,7 @@ export class SimStream implements ByteStream {
 
   /** Whether it is open, and will never receive anything. */
   get isDead(): boolean {
-    return this.#peer !== null && this.#peer.#isDropped
+    return (this.#peer ?? this).#isDropped
   }
 
   connectTo(peer: SimStream): void {
