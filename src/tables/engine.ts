@@ -17,6 +17,8 @@ import { type Change, Overdue, Transaction } from './transaction.js'
 import { Turns } from './turns.js'
 import { nextTurn, pause, Sleeper } from './waiting.js'
 
+const SLICE_MS = 4
+
 export class Engine {
   readonly feed: Feed
   readonly running = new Running()
@@ -32,7 +34,7 @@ export class Engine {
   /** For renewals and ends of jobs, which must wait for nothing else. */
   readonly #claims: Line
   /** Live queries have their own, as hundreds of them wake at once. */
-  readonly #slices = { calls: new Slices(), live: new Slices() }
+  readonly #slices = { calls: new Slices(SLICE_MS), live: new Slices(SLICE_MS) }
   readonly #closing = new Sleeper()
   readonly #closed = new AbortController()
   /** Shared by the reads that begin before its first request. */

@@ -21,6 +21,8 @@ const SLOW_STEPS = 8
 const SLOW_MS = 100
 /** Its process then has an urgent ticket. A write that fails even so leaves its group. */
 const SHARED_CONFLICTS_MAX = 2
+/** Longer than for reads, or a process that is busy with arrivals would leave its commits little time. */
+const SLICE_MS = 20
 export const CONFLICT = 'other processes keep changing what the function reads'
 
 interface Ran {
@@ -33,7 +35,7 @@ export class Line {
   readonly backlog = new Backlog()
   readonly #store: Store
   readonly #turns: Turns | null
-  readonly #slices = new Slices()
+  readonly #slices = new Slices(SLICE_MS)
   #writer: Writer | null = null
   #isWorking = false
 

@@ -20,7 +20,7 @@ const PAGE_LENGTH = 128
 const KNOWN_MAX = 1_024
 /** The longest wait of an instance that does not go first. It grows while such instances collide. */
 const SPREAD_MS = { min: 20, first: 160, max: 640 }
-/** A slow store needs more. Taking needs three round trips, and the shortest wait is twice that. */
+/** Rivals on a slow store need more. Taking has three round trips, and the shortest wait is twice that. */
 const SPREAD_ROUND_TRIPS = 18
 const SLOW_SPREAD_MS_MAX = 2_000
 /** The waits are drawn so that, of up to so many instances, one is well ahead of the others. */
@@ -71,6 +71,7 @@ export class Schedule {
   #horizon: string
   #noted = 0
   #goesFirst = false
+  #wasBeaten = false
   #spreadMs = SPREAD_MS.first
   #gatheredAt = 0
 
@@ -137,7 +138,7 @@ export class Schedule {
     timer.openAt = Math.min(timer.openAt, now)
     if (this.#goesFirst) return this.#gatheredAt - now
     const slowMs = Math.min(SPREAD_ROUND_TRIPS * this.#engine.roundTripMs, SLOW_SPREAD_MS_MAX)
-    const leftToOthersMs = timer.share * Math.max(this.#spreadMs, slowMs)
+    const leftToOthersMs = timer.share * Math.max(this.#spreadMs, this.#wasBeaten ? slowMs : 0)
     return timer.openAt + 2 * this.#consumer.gatherMs + leftToOthersMs - now
   }
 
@@ -169,6 +170,7 @@ export class Schedule {
     if (!isBeaten) this.#spreadMs = Math.max(SPREAD_MS.min, this.#spreadMs / 2)
     else if (!this.#goesFirst) this.#spreadMs = Math.min(SPREAD_MS.max, 4 * this.#spreadMs)
     this.#goesFirst = !isBeaten
+    this.#wasBeaten ||= isBeaten
   }
 
   readonly #onChange: Listener = ({ path, isDeletion }) => {

@@ -1,9 +1,8 @@
 /** Spreads work over turns of the event loop, so that an embedded node keeps its heartbeats. */
 import { afterMicrotasks } from './waiting.js'
 
-const SLICE_MS = 4
-
 export class Slices {
+  readonly #sliceMs: number
   /** Two stacks make a queue. */
   #arrived: (() => void)[] = []
   #leaving: (() => void)[] = []
@@ -11,6 +10,10 @@ export class Slices {
   #isPaused = false
   /** Null until a step runs in this turn. */
   #endsAt: number | null = null
+
+  constructor(sliceMs: number) {
+    this.#sliceMs = sliceMs
+  }
 
   /** Resolves when the caller may do its next step. One step runs at a time, in order. */
   next(): Promise<void> {
@@ -25,7 +28,7 @@ export class Slices {
     this.#isActive = this.#leaving.length > 0
     if (!this.#isActive) return
     if (this.#endsAt === null) setImmediate(this.#nextTurn)
-    this.#endsAt ??= performance.now() + SLICE_MS
+    this.#endsAt ??= performance.now() + this.#sliceMs
     this.#isPaused = performance.now() > this.#endsAt
     if (this.#isPaused) return
     this.#leaving.pop()?.()

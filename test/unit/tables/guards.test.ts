@@ -189,7 +189,7 @@ describe('a turn of the event loop', () => {
     const { db, measure } = costly(1)
     await db.write(({ rows }) => rows.set(0, 0))
     const calls = () => Promise.all(upTo(100).map(() => db[call](({ rows }) => rows.get(0))))
-    expect(await measure(calls)).toBeLessThan(20)
+    expect(await measure(calls)).toBeLessThan(call === 'read' ? 10 : 25)
   })
 
   it('has a part of a long list', { tags: 'slow' }, async () => {

@@ -48,6 +48,16 @@ describe('a schedule', () => {
     expect(ran).toEqual([1, 2])
   })
 
+  it('starts the first job of an only worker soon on a slow store', async () => {
+    const { store, db } = instance()
+    store.onRequest = (execute) => vi.advanceTimersByTime(100) && execute()
+    const ran = worker(db)
+    await settle()
+    await db.write(({ jobs }) => jobs.add(1))
+    await pass(160)
+    expect(ran).toEqual([1])
+  })
+
   it('reads nothing while nothing is due', async () => {
     const { store, db } = instance()
     const ran = worker(db)
