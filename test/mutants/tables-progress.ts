@@ -41,13 +41,7 @@ export const BUGS: Bugs = {
     find: "this.#claims.write(call, body, 'jobs')",
     replace: "(this.#claims && this.#line).write(call, body, 'calls')",
     why: 'A burst of writes delays the renewal of claims, so a sound job runs twice.',
-    caughtBy: {
-      mode: 'raft-progress',
-      test: {
-        file: 'tables/line.test.ts',
-        title: 'renews and ends a job while the commit of a call hangs',
-      },
-    },
+    caughtBy: { mode: 'raft-progress' },
   },
   'tables-jobs-without-reserve': {
     file: 'tables/line.ts',
