@@ -13,7 +13,7 @@ const SAMPLES = 5
 /** A write is admitted if it is expected to wait for at most this part of its time. */
 const WAITING_SHARE = 0.75
 const TOO_MANY = `${WAITING_MAX} writes are waiting, the most allowed`
-const BEHIND = 'more writes are waiting in this process than it can commit in time'
+export const BEHIND = 'more writes are waiting in this process than it can commit in time'
 
 /** Only the writes of a program's calls are ever refused. The others are bounded by their makers. */
 export type LaneName = 'calls' | 'jobs' | 'expiry'
@@ -85,11 +85,14 @@ export class Lane {
 
   /** Whether a write with so much time would wait for too much of it. */
   isTooLongFor(timeoutMs: number): boolean {
-    const waitMs = Math.floor(this.writes.length / this.#groupLength) * this.#paceMs
+    const now = performance.now()
+    // Until the first head has ended, it is all that is known.
+    const paceMs = this.#gapsMs.length > 0 ? this.#paceMs : now - (this.#takenAt ?? now)
+    const waitMs = Math.floor(this.writes.length / this.#groupLength) * paceMs
     if (waitMs <= WAITING_SHARE * timeoutMs) return false
     // The pace may be that of other writes. So a burst is admitted until it has shown its own.
-    const behindMs = performance.now() - (this.writes[0]?.addedAt ?? 0)
-    return behindMs > Math.min(SAMPLES * this.#paceMs, timeoutMs / 2)
+    const behindMs = now - (this.writes[0]?.addedAt ?? 0)
+    return behindMs > Math.min(SAMPLES * paceMs, timeoutMs / 2)
   }
 
   /** An outage says nothing about the pace. */

@@ -22,6 +22,8 @@ const GRACE_MS = 5_000
 const PREFIX_BYTES_MAX = 256
 /** The run of the program's function from which the current code was called. */
 const CALLING = new AsyncLocalStorage<Run>()
+/** The same for the handler of a job. */
+const HANDLING = new AsyncLocalStorage<{ isRunning: boolean }>()
 
 /**
  * Opens tables on an embedded node, or on a client of Quorate or etcd. Close them before their
@@ -78,7 +80,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const refusal = this.engine.refusal(options)
     if (refusal !== null) return refusal
     const { once, onceTtlMs = ONCE_MS } = options
-    const bound = this.bind(change)
+    const bound = HANDLING.getStore()?.isRunning ? ofJob(this.bind(change)) : this.bind(change)
     return this.engine.write(
       once === undefined ? bound : this.#once(once, onceTtlMs, bound),
       options,
@@ -123,11 +125,21 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const worker = new QueueWorker(
       this.engine,
       queue,
-      (text, job, end) => {
+      async (text, job, end) => {
         const data = decode(text, 'data', part.schema, { table: queue, key: job.id })
         const finish: api.Job<L>['finish'] = (change) =>
           isNested() ? refuseNested('finish') : end(this.bind(change))
-        return handler(data as api.DataOf<L[N]>, Object.assign(job, { finish }))
+        const handling = { isRunning: true }
+        try {
+          await HANDLING.run(
+            handling,
+            handler,
+            data as api.DataOf<L[N]>,
+            Object.assign(job, { finish }),
+          )
+        } finally {
+          handling.isRunning = false
+        }
       },
       options,
     )
@@ -215,6 +227,14 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
       results.set(id, { result }, { ttlMs })
       return result
     }
+  }
+}
+
+/** A full store would never drain if it refused what its jobs write. */
+function ofJob<R>(change: Change<R>): Change<R> {
+  return (transaction) => {
+    transaction.run.freesSpace = true
+    return change(transaction)
   }
 }
 

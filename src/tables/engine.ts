@@ -1,6 +1,6 @@
 /** Runs transactions to their end: through outages, conflicts and overdue rows. */
 import type { CallOptions, ReadOptions } from './api.js'
-import type { LaneName } from './backlog.js'
+import { BEHIND, type LaneName } from './backlog.js'
 import { Call, TIMEOUT_MS } from './call.js'
 import { forCaller, hasKind, messageOf, TablesError } from './errors.js'
 import { fitting } from './expiry.js'
@@ -139,6 +139,8 @@ export class Engine {
       })
     } catch (error) {
       if (!(error instanceof TablesError) || error === options.signal?.reason) throw error
+      // Thousands of stacks would take the time that an overloaded process needs for its commits.
+      if (error.message === BEHIND) throw error
       throw forCaller(error, error === thrown)
     } finally {
       if (--this.openCalls === 0) this.#closing.wake()

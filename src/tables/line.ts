@@ -218,7 +218,7 @@ const CONFLICTED = new Error(CONFLICT)
 
 /** All other writes free space sooner or later, and may use the reserve of a full store. */
 function addsData({ write, run }: Ran): boolean {
-  return write.lane === 'calls' && storesValues(run) && !onlyDeletes(run)
+  return write.lane === 'calls' && !run.freesSpace && storesValues(run) && !onlyDeletes(run)
 }
 
 /** A full store may still take the other members. */

@@ -55,6 +55,8 @@ export class Run {
   /** The timers of the rows that it deletes if they still have that time. */
   readonly expired: string[] = []
   isReadOnly = false
+  /** It makes rows much smaller, or a job needs it in order to end. */
+  freesSpace = false
   /** Other instances try the same, and if one of them is first, nothing is left to do. */
   isRace = false
   /** The function has not ended, though the run may have. */

@@ -90,7 +90,9 @@ export class Transaction {
     run.requireNoOpenRead()
     const writes = [...run.writes]
     for (const timer of this.#staleTimers) run.set(timer, undefined)
-    await Promise.all(writes.map(([path, text]) => this.#complete(path, text)))
+    const sizes = await Promise.all(writes.map(([path, text]) => this.#complete(path, text)))
+    const stored = writes.reduce((sum, [path, text]) => sum + sizeOf(path, text), 0)
+    run.freesSpace ||= sizes.reduce((sum, size) => sum + size, 0) >= 2 * stored
     this.#keepOrder()
     return result
   }
@@ -111,7 +113,8 @@ export class Transaction {
       if (!this.#isOverdue(path, text) && --missing === 0) return
   }
 
-  async #complete(path: string, written: string | undefined): Promise<void> {
+  /** Returns the size of what it replaces, as far as that is known. */
+  async #complete(path: string, written: string | undefined): Promise<number> {
     const { run } = this
     const isWorthRead =
       written === undefined || timerOf(path, written) !== undefined || run.reads.has(path)
@@ -121,9 +124,9 @@ export class Transaction {
     const [timerBefore, timer] = [timerOf(path, before), timerOf(path, text)]
     if (timerBefore !== undefined) run.set(timerBefore, undefined)
     if (timer !== undefined) run.set(timer, '')
-    if (text !== undefined) return
-    if (before === undefined) run.writes.delete(path)
-    else run.set(deletionMarkOf(folderOf(path)), '')
+    if (text === undefined && before === undefined) run.writes.delete(path)
+    else if (text === undefined) run.set(deletionMarkOf(folderOf(path)), '')
+    return sizeOf(path, before)
   }
 
   /** Timers of one millisecond sort by id. Where that is not the order of the jobs, they get places. */
@@ -141,3 +144,6 @@ export class Transaction {
     }
   }
 }
+
+const sizeOf = (path: string, text: string | undefined): number =>
+  text === undefined ? 0 : path.length + text.length

@@ -51,6 +51,7 @@ export class QueueWorker {
   readonly #concurrency: number
   readonly #followed: Promise<void>
   readonly #closing = new Sleeper()
+  #graceEndsAt = Number.POSITIVE_INFINITY
   #closed: Promise<void> | null = null
   /** Follows the size of the jobs, so that few are read in vain. */
   #batchLength = 4
@@ -71,9 +72,12 @@ export class QueueWorker {
       gatherMs: 0,
       onEarliest: (timer) => {
         // Another instance has taken the job for which this one lets its other jobs end.
-        if (timer === undefined || timer > (this.#blocked ?? '')) running.stopWaiting(this.#wake)
+        if (timer !== undefined && timer <= (this.#blocked ?? '')) return
+        this.#blocked = null
+        running.stopWaiting(this.#wake)
       },
-      isReady: () => this.attempts.size < concurrency && running.allows(this.#wake),
+      isReady: () =>
+        this.attempts.size < concurrency && running.allows(this.#wake, this.#blocked !== null),
       take: (due, signal) =>
         running.claiming(this.#wake, (isQuiet) => this.#take(due, signal, isQuiet)),
     })
@@ -84,10 +88,17 @@ export class QueueWorker {
     })
   }
 
+  /** A further call can only shorten the grace time. */
   close(graceMs: number): Promise<void> {
     this.schedule.stop()
+    const endsAt = performance.now() + graceMs
+    if (endsAt < this.#graceEndsAt && this.#graceEndsAt > performance.now()) {
+      this.#graceEndsAt = endsAt
+      this.#closing.wake()
+    }
     this.#closed ??= this.#followed.then(async () => {
-      if (this.attempts.size > 0) await this.#closing.sleep(Math.min(graceMs, TIMER_MS_MAX))
+      while (this.attempts.size > 0 && performance.now() < this.#graceEndsAt)
+        await this.#closing.sleep(Math.min(this.#graceEndsAt - performance.now(), TIMER_MS_MAX))
       for (const attempt of this.attempts.values()) attempt.cutOff()
       if (this.attempts.size > 0) await this.#closing.sleep(HAND_BACK_MS)
       // Other workers of this instance no longer wait for these, or keep their claims.
@@ -167,6 +178,7 @@ export class QueueWorker {
     const quietMs = Math.min(this.#rules.claimMs * 2 ** claim.lost, ALONE_MS_MAX)
     this.attempts.set(claim.token, attempt)
     this.#running.started(claim.token, {
+      worker: this.#wake,
       isAlone: claim.lost > 0,
       quietAt: performance.now() + quietMs,
     })

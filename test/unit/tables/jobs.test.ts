@@ -87,6 +87,16 @@ describe('closing', () => {
     expect(starts).toEqual(['cut 1'])
   })
 
+  it('can shorten the grace time of an earlier call', async () => {
+    const { db } = instance()
+    const aborted = deferred<unknown>()
+    work(db, ({ signal }) => once(signal, 'abort').then(aborted.resolve))
+    await add(db, 'long')
+    void db.close({ graceMs: 25_000 })
+    await pass(1_000)
+    await Promise.all([db.close({ graceMs: 0 }), aborted.promise])
+  })
+
   it('rejects a grace time that is no time', () =>
     expect(testTables(layout).close({ graceMs: -1 })).rejects.toThrow('graceMs must be'))
 })
@@ -115,11 +125,24 @@ describe('a job whose claim has run out', () => {
     work(db, handler, { concurrency: 8 })
     await pass(300, 100)
     for (const id of ['x', 'y', 'z']) await abandon(store, id)
-    await pass(4_000, 100)
+    await pass(6_000, 100)
     expect(neighbours).toEqual([0, 0, 0])
     expect(kindsOf(store)).toEqual(['JobFailed', 'JobFailed', 'JobFailed'])
     await pass(8_000, 500)
     expect(await store.dump('others/')).toEqual({})
+  })
+
+  it('lets the other queues catch up before the next such job', async () => {
+    const { store, db } = instance()
+    for (const id of ['x', 'y', 'z']) await abandon(store, id)
+    const starts = work(db, () => sleep(3_000), { concurrency: 8 })
+    db.work('others', () => sleep(50))
+    await pass(500, 250)
+    await db.write(({ others }) => upTo(5).map(() => others.add('')))
+    await pass(4_000, 100)
+    expect([starts.length, await store.dump('others/')]).toEqual([1, {}])
+    await pass(8_000, 500)
+    expect(await store.dump('jobs/')).toEqual({})
   })
 
   it('neither waits for ever for a job that never ends, nor makes others wait', async () => {

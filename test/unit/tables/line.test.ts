@@ -226,6 +226,25 @@ describe('a full store', () => {
     expect(store.errors).toEqual([])
   })
 
+  it('takes the writes of a handler, but only while that runs', async () => {
+    const { store, db } = await filled(isMarked)
+    const [ended, late] = [deferred(), deferred<unknown>()]
+    db.work('jobs', () => {
+      late.resolve(ended.promise.then(() => db.write(increment)).catch((error) => error.kind))
+      return db.write(increment)
+    })
+    await pass(500, 250)
+    ended.resolve()
+    expect([await store.dump('jobs/'), await late.promise]).toEqual([{}, 'Refused'])
+  })
+
+  it('takes a write that stores much less than it deletes', async () => {
+    const { store, db } = await filled(isMarked)
+    await store.set('others/$0000000000000002', JSON.stringify({ row: 'x'.repeat(1_000) }))
+    await db.write(async (tx) => [await increment(tx), tx.others.delete(2)])
+    await expect(db.write(increment)).rejects.toMatchObject({ kind: 'Refused' })
+  })
+
   it('commits a plain deletion if the reserve has no space for values', async () => {
     const { db } = await filled((request) => isMarked(request) && !storesValues(request))
     const once = db.write(({ others }) => others.delete(1), { once: 'request' })
