@@ -19,6 +19,7 @@ const HEADER = `# Written by \`node scripts/chart.mjs\` from ${CHART}.
 
 function manifest() {
   const args = ['template', 'quorate', CHART, '--set', 'hooks=false,clusterSecret=quorate-cluster']
+  args.push('--set', 'compaction.retention=5m,compaction.whenFull=true')
   // Versions of helm differ in their empty lines.
   return HEADER + execFileSync('helm', args, { encoding: 'utf8' }).replace(/^(# Source.*)?\n/gm, '')
 }

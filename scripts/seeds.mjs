@@ -17,13 +17,15 @@ const COUNTS = {
   'raft-nodes': [50, 300],
   'raft-first-start': [10, 60],
   'raft-auto-join': [20, 300],
-  'raft-tables': [5, 400],
+  'raft-tables': [3, 400],
+  'raft-progress': [2, 200],
   'raft-deploys': [10, 100],
   pbft: [150, 2_000],
   'pbft-small': [10, 200],
   'pbft-etcd': [10, 60],
   'pbft-nodes': [10, 40],
   'pbft-tables': [1, 100],
+  'pbft-progress': [0, 40],
   'pbft-deploys': [4, 30],
 }
 const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')
@@ -33,7 +35,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 })
 const first = Number(values['first-seed'] ?? (values.sample ? 1 : randomInt(1, 1e9)))
-const names = positionals.length > 0 ? positionals : Object.keys(COUNTS)
+const hasSeeds = (name) => COUNTS[name][values.sample ? 0 : 1] > 0
+const names = positionals.length > 0 ? positionals : Object.keys(COUNTS).filter(hasSeeds)
 if (!Number.isSafeInteger(first) || names.some((name) => !Object.hasOwn(COUNTS, name))) {
   console.error(`expected --sample or --first-seed N, and some of ${Object.keys(COUNTS).join(' ')}`)
   process.exit(2)
@@ -57,7 +60,8 @@ function passes(name) {
   return status === 0 && (values.sample || !/^checks rarely applied:/m.test(stdout))
 }
 
-function flagsOf({ protocol, forMs, machine, faults, smallLimits, wholeNodes, tables }) {
+function flagsOf(mode) {
+  const { protocol, forMs, machine, faults, smallLimits, wholeNodes, tables, progress } = mode
   return [
     ...['--protocol', protocol, '--for', `${forMs / 1000}s`],
     ...(machine === 'ledger' ? [] : ['--machine', machine]),
@@ -65,5 +69,6 @@ function flagsOf({ protocol, forMs, machine, faults, smallLimits, wholeNodes, ta
     ...(smallLimits ? ['--small-limits'] : []),
     ...(wholeNodes ? ['--whole-nodes'] : []),
     ...(tables ? ['--tables'] : []),
+    ...(progress ? ['--progress'] : []),
   ]
 }

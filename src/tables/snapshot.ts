@@ -2,14 +2,19 @@
  * The store at one revision, which its first request determines. The reads of one turn of the event
  * loop share a request, and none is sent twice.
  */
+import { AsyncResource } from 'node:async_hooks'
 import type { RequestOp } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind } from './errors.js'
-import { FORMAT, type Span } from './paths.js'
+import { FORMAT, type Span, successorOf } from './paths.js'
 import { type Entry, requireFormat, type Store } from './store.js'
 
 const READS_PER_REQUEST_MAX = 120
 /** A request ends this long before its last caller does, which can then report the cause. */
 const MARGIN_MS = 100
+/** At a time, once the revision is known. */
+const REQUESTS_MAX = 4
+/** An answer is encoded and decoded in one piece, so a long list takes several. */
+const PAGE_LENGTH = 5_000
 
 interface Read {
   readonly op: RequestOp
@@ -18,6 +23,8 @@ interface Read {
 }
 
 export class Snapshot {
+  /** How many it has sent. */
+  requests = 0
   /** 0 until the first answer. */
   revision = 0
   /** From then on it may miss what was committed before a new call. */
@@ -28,6 +35,8 @@ export class Snapshot {
   readonly #isStale: boolean
   readonly #known = new Map<string, Promise<readonly Entry[]>>()
   readonly #waiting: Read[] = []
+  /** Otherwise all that a request sets off would count as a part of the function that read first. */
+  readonly #scope = new AsyncResource('quorate.tables')
   #isFetching = false
 
   constructor(store: Store, isStale = false) {
@@ -40,9 +49,30 @@ export class Snapshot {
   }
 
   list(span: Span, limit: number, reverse = false): Promise<readonly Entry[]> {
+    if (limit <= PAGE_LENGTH) return this.#page(span, limit, reverse)
     const name = JSON.stringify([span.from, span.to, limit, reverse])
-    const sortOrder = reverse ? 'descend' : 'none'
-    const options = { limit: Number.isSafeInteger(limit) ? limit : 0, sortOrder } as const
+    const entries = this.#known.get(name) ?? this.#pages(span, limit, reverse)
+    this.#known.set(name, entries)
+    return entries
+  }
+
+  async #pages(span: Span, limit: number, reverse: boolean): Promise<readonly Entry[]> {
+    let page = await this.#page(span, PAGE_LENGTH, reverse)
+    const pages = [page]
+    for (let left = limit - PAGE_LENGTH; left > 0; left -= PAGE_LENGTH) {
+      const last = page[PAGE_LENGTH - 1]?.path
+      if (last === undefined) break
+      const rest = reverse ? { ...span, to: last } : { ...span, from: successorOf(last) }
+      if (rest.from >= rest.to) break
+      page = await this.#page(rest, Math.min(left, PAGE_LENGTH), reverse)
+      pages.push(page)
+    }
+    return pages.length === 1 ? page : pages.flat()
+  }
+
+  #page(span: Span, limit: number, reverse: boolean): Promise<readonly Entry[]> {
+    const name = JSON.stringify([span.from, span.to, limit, reverse])
+    const options = { limit, sortOrder: reverse ? 'descend' : 'none' } as const
     return this.#known.get(name) ?? this.#read(name, this.#store.get(span, options))
   }
 
@@ -51,15 +81,19 @@ export class Snapshot {
       this.#waiting.push({ op, resolve, reject })
     })
     this.#known.set(name, entries)
-    if (!this.#isFetching) setImmediate(() => this.#fetchAll())
+    if (!this.#isFetching) this.#scope.runInAsyncScope(setImmediate, null, () => this.#fetchAll())
     this.#isFetching = true
     return entries
   }
 
   async #fetchAll(): Promise<void> {
     this.hasBegun = true
-    while (this.#waiting.length > 0)
-      await this.#fetch(this.#waiting.splice(0, READS_PER_REQUEST_MAX))
+    while (this.#waiting.length > 0) {
+      const needed = Math.ceil(this.#waiting.length / READS_PER_REQUEST_MAX)
+      const length = this.revision === 0 ? 1 : Math.min(needed, REQUESTS_MAX)
+      const fetch = () => this.#fetch(this.#waiting.splice(0, READS_PER_REQUEST_MAX))
+      await Promise.all(Array.from({ length }, fetch))
+    }
     this.#isFetching = false
   }
 
@@ -67,6 +101,7 @@ export class Snapshot {
   async #fetch(reads: Read[], serializable = this.#isStale || this.revision > 0): Promise<void> {
     const store = this.#store
     const { revision } = this
+    this.requests++
     const success = reads.map(({ op }) => op)
     if (revision === 0) success.push(store.get(FORMAT.path))
     for (const { request } of success)

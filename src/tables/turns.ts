@@ -15,6 +15,7 @@ import type { Receipt } from './writer.js'
 
 /** A ticket that does not move for so long is deleted. */
 const TURN_MS = 500
+const TURN_MS_MIN = 4
 /** A process gives up its ticket after so many commits that read nothing new of others. */
 const QUIET_COMMITS = 4
 /** A process has failed in its own turn, so those without a ticket have to wait as well. */
@@ -40,25 +41,35 @@ export class Turns {
     this.#feed = feed
   }
 
+  /** Each long wait halves the next, so the tickets of many failed processes cost little more than one. */
   async wait(): Promise<void> {
+    let turnMs = TURN_MS
     for (let [first] = this.#ahead; first !== undefined; [first] = this.#ahead) {
       this.#feed.listen(TURNS, this.#onChange)
-      if (await this.#sleeper.sleep(TURN_MS)) continue
+      const began = performance.now()
+      const hasMoved = await this.#sleeper.sleep(turnMs)
+      if (performance.now() - began > turnMs / 2) turnMs = Math.max(TURN_MS_MIN, turnMs / 2)
+      if (hasMoved) continue
       this.#ahead.shift()
       this.#delete(first.path, first.revision)
     }
   }
 
   /** Returns the last operations of both branches of a commit. */
-  operations(group: Group, lease: string): Pick<TxnRequest, 'success' | 'failure'> {
+  operations(
+    group: Group,
+    lease: string,
+    wantsTurn: boolean,
+  ): Pick<TxnRequest, 'success' | 'failure'> {
     const store = this.#store
     if (this.#commitsLeft > 0 && group.hasReadNewerThan(this.#committedAt))
       this.#commitsLeft = QUIET_COMMITS
     this.#moved = new Map()
     const all = store.get(startingWith(`${TURNS}/`))
+    const ticket = store.set(this.#path, this.#ticket > 0 ? URGENT : '', lease)
     return {
       success: [store.set(this.#path, this.#commitsLeft > 1 ? '' : undefined, lease), all],
-      failure: [store.set(this.#path, this.#ticket > 0 ? URGENT : '', lease), all],
+      failure: wantsTurn || this.#ticket > 0 ? [ticket, all] : [],
     }
   }
 

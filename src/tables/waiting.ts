@@ -1,3 +1,4 @@
+import { nextTick } from 'node:process'
 import { backoffMs } from '../consensus/client/retry.js'
 
 const PAUSE_MS_MIN = 10
@@ -7,10 +8,20 @@ export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
+/** Calls back when no promise can go on, and before any timer or I/O is handled. */
+export function afterMicrotasks(callback: () => void): void {
+  void Promise.resolve().then(() => nextTick(callback))
+}
+
 /** Waits before another attempt. */
 export function pause(failures: number): Promise<void> {
   const ms = backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, failures)
   return new Promise((resolve) => setTimeout(resolve, ms))
+}
+
+/** The lower one of an even number, and 0 of none. */
+export function median(times: readonly number[]): number {
+  return [...times].sort((a, b) => a - b)[(times.length - 1) >> 1] ?? 0
 }
 
 /** Lets one loop sleep until its condition may have changed. */

@@ -80,7 +80,7 @@ export class Requests implements ServedRequests {
 
   machineRefusal(isKeyValue: boolean, request?: Request): string | null {
     const { kv, machine } = this.#node.replica
-    if (kv !== null) return request === undefined ? null : this.#deletionRefusal(request)
+    if (kv !== null) return request === undefined ? null : this.#spaceRefusal(request)
     if (isKeyValue)
       return `this cluster runs ${machineCalled(machine.identity.name)}, not the key-value store`
     if (request === undefined || request.session === 0 || request.readOnly === true) return null
@@ -92,9 +92,13 @@ export class Requests implements ServedRequests {
     }
   }
 
-  #deletionRefusal({ command }: Request): string | null {
+  #spaceRefusal({ command }: Request): string | null {
+    const space = this.#node.data.store?.space
+    const decode = () => decodeCommand(command)
+    if (space?.exceedsReserve(decode, command.length))
+      return `${REFUSED_BY_CHECK}: ${KV_ERRORS.noSpace.message}`
     if (command[0] !== CommandTag.DELETE_RANGE && command[0] !== CommandTag.TXN) return null
-    const why = this.#node.data.store?.space.deletionRefusal(() => decodeCommand(command)) ?? null
+    const why = space?.deletionRefusal(decode) ?? null
     return why === null ? null : `${REFUSED_BY_CHECK}: ${why}`
   }
 
