@@ -84,6 +84,7 @@ it('a store that fills', async () => {
   expect(await alertsNow(cluster)).toEqual(['QuorateStoreFull'])
 
   await client.compact((await client.delete('key')).header!.revision)
+  await statusNames(cluster, { what: /NOSPACE/, cause: /has some again/, next: /wait/ })
   await recovers(cluster)
 })
 

@@ -89,6 +89,10 @@ function whyNoSpace(node: Node, ids: readonly (string | null)[]): Omit<Finding, 
     const next = `delete keys and run \`quorate compaction REVISION\`, or give ${member} more memory`
     return { cause: `${member} is short of memory`, next }
   }
+  if (lack === 'ended') {
+    const cause = `${members.nameOf(name)} was short of space, and has some again`
+    return { cause, next: 'wait: the alarm ends after ten seconds with space' }
+  }
   const others = raisers.filter((id) => id !== name).map((id) => members.nameOf(id))
   const disarm = 'run `quorate alarm disarm` if there is space again'
   return { next: others.length === 0 ? disarm : `ask ${others.join(' and ')} why, and ${disarm}` }

@@ -140,9 +140,10 @@ export class SpaceGuard {
   }
 
   /** Returns what this member lacks for the writes that it has refused, apart from its disk. */
-  lack(): 'quota' | 'memory' | null {
+  lack(): 'quota' | 'memory' | 'ended' | null {
     if (this.#exceedsQuota(this.#rejectedBytes)) return 'quota'
-    return this.#lacksMemory(0) ? 'memory' : null
+    if (this.#lacksMemory(0)) return 'memory'
+    return this.#raises > 0 && this.#wasOver && this.#isActive() ? 'ended' : null
   }
 
   /** To be called twice a second. */
