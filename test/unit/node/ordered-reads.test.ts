@@ -27,7 +27,8 @@ it('an ordered read leaves nothing in its session', async () => {
   }
   const backend = new SessionClient(nodeOf(replica as never))
   const headers = new Headers({ cluster: '1', member: '1' }, () => 1)
-  const routes = kvRoutes({ backend, headers, space: { admit() {} } } as never)
+  const space = { admit() {}, needsCompaction: () => false }
+  const routes = kvRoutes({ backend, headers, space } as never)
   const route = routes.find(({ method }) => method.path.endsWith('KV/Range'))
   if (route?.kind !== 'unary') throw new Error('no such method')
   const request = command.range(range({ key: 'k' })).subarray(1)
