@@ -20,7 +20,7 @@ const ROOT = resolve(import.meta.dirname, '..')
 const RELEASED = join(ROOT, 'test/released')
 const typesOf = (release) => join(RELEASED, release, 'types.json.br')
 /** TypeScript cannot compare conditional types of an unknown layout, so these are compared for one example. */
-const TAKES_LAYOUT = ['openTables', 'testTables']
+const TAKES_LAYOUT = ['openTables', 'simulateTables', 'testTables']
 const layoutOf = (module) =>
   `<{ rows: ${module}.Table<{ n: number }, [string, number]>; jobs: ${module}.Queue<{ to: string }> }>`
 

@@ -15,7 +15,14 @@ import { describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { LocalCluster, type LocalOptions } from '../../src/cli/local/cluster.js'
 import { FEATURES } from '../../src/consensus/features.js'
 import { createNode } from '../../src/index.js'
-import { AUTO_JOIN, loseDisk, runTables, voters } from '../released/clusters.mjs'
+import {
+  AUTO_JOIN,
+  isBefore,
+  loseDisk,
+  runIndexes,
+  runTables,
+  voters,
+} from '../released/clusters.mjs'
 import { appendJournal, embedJournal, readJournal } from '../released/journal.mjs'
 import { runHere } from '../unit/cli/run.js'
 import { dumpLogs, quorate } from './support/cluster.js'
@@ -54,7 +61,8 @@ interface FirstSample {
 
 const FOLDER = join(import.meta.dirname, '../released')
 const LATER = readdirSync(FOLDER).filter((name) => /^[0-9.]+$/.test(name) && name !== '0.1.0')
-const WITH_TABLES = LATER.filter((name) => !['0.2.0', '0.3.0'].includes(name))
+const WITH_TABLES = LATER.filter((name) => !isBefore(name, '0.4.0'))
+const WITH_INDEXES = LATER.filter((name) => !isBefore(name, '0.5.0'))
 const ROOT = join(import.meta.dirname, '../..')
 const NOT_PERMITTED = 6
 
@@ -178,12 +186,12 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
       expect(await put('config/0')).toMatchObject({ code: NOT_PERMITTED })
       expect(cluster.failures).toEqual([])
 
-      // Ordinary load leaves the way back to the last release open.
+      // Ordinary load leaves the way back to that release open.
       for (const node of cluster.nodes) await node.stop('SIGTERM')
-      const unreleased = Object.entries(FEATURES).filter(([, since]) => !LATER.includes(since))
+      const newer = Object.entries(FEATURES).filter(([, since]) => isBefore(release, since))
       for (const { dataDir } of cluster.nodes) {
         const { enabled } = JSON.parse(readFileSync(join(dataDir, 'node.json'), 'utf8'))
-        expect(unreleased.filter(([name]) => name in enabled)).toEqual([])
+        expect(newer.filter(([name]) => name in enabled)).toEqual([])
       }
     },
   )
@@ -245,5 +253,30 @@ describe.each(WITH_TABLES)('of %s', (release) => {
     expect(await loseDisk(cluster, 'n1', ROOT)).not.toContain('n1')
     expect(String((await cluster.client.get('count'))?.value)).toBe('30')
     expect(cluster.failures).toEqual([])
+  })
+})
+
+describe.each(WITH_INDEXES)('the indexes, dates and cron of %s', (release) => {
+  const unpacked = () =>
+    unpack(sampleOf<{ files: StoredFile[] }>(release, 'raft-indexes').files, {})
+
+  it('are in its directory', async () => {
+    const { dataDir } = (await unpacked()).node('n1')
+    await runIndexes(ROOT, 'resume', { dataDir })
+  })
+
+  it('are restored from its archive', async () => {
+    const { root } = await unpacked()
+    const options = { dataDir: join(root, 'new'), restoreFrom: join(root, 'archive') }
+    await runIndexes(ROOT, 'resume', options)
+  })
+
+  it('are imported from its export', async () => {
+    const { root } = await unpacked()
+    const dataDir = join(root, 'new')
+    await (await createNode({ dataDir })).close()
+    const args = ['tables', 'import', join(root, 'all.jsonl'), '--data-dir', dataDir]
+    expect(await runHere(args)).toMatchObject({ code: 0 })
+    await runIndexes(ROOT, 'resume', { dataDir })
   })
 })

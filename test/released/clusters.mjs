@@ -161,6 +161,12 @@ export async function runTables(build, step, place) {
   await promisify(execFile)(process.execPath, words, { timeout: 4 * TIMEOUT_MS })
 }
 
+/** Runs a step of the service in indexes.mjs, on a lone node with these options. */
+export async function runIndexes(build, step, options) {
+  const words = [join(import.meta.dirname, 'indexes.mjs'), build, step, JSON.stringify(options)]
+  await promisify(execFile)(process.execPath, words, { timeout: 4 * TIMEOUT_MS })
+}
+
 /** The options of a cluster whose nodes join by themselves. */
 export const AUTO_JOIN = { secret: true, flags: ['--auto-join', '--snapshot-count', '20'] }
 

@@ -6,6 +6,7 @@
 //   PROTOCOL-machine   the files of embedded nodes with a machine of their own, and its state
 //   PROTOCOL-tables    the files of a cluster with the rows and jobs of tables.mjs
 //   raft-lone          the same in a lone embedded node
+//   raft-indexes       a lone node with the rows, indexes and cron of indexes.mjs, its archive, and an export
 //   raft-healed        the files of a cluster that has healed by auto-join, and the ids of its voters
 import {
   mkdirSync,
@@ -27,6 +28,8 @@ import {
   enableUsers,
   formAndHeal,
   putAsAnn,
+  quorate,
+  runIndexes,
   runTables,
   startAll,
 } from './clusters.mjs'
@@ -103,6 +106,12 @@ async function writeLone(cluster) {
   await runTables(build, 'write', cluster.node('n1').dataDir)
 }
 
+async function writeIndexes(cluster) {
+  const { dataDir } = cluster.node('n1')
+  await runIndexes(build, 'write', { dataDir, archive: join(cluster.root, 'archive') })
+  await quorate(build, 'tables', 'export', join(cluster.root, 'all.jsonl'), '--data-dir', dataDir)
+}
+
 async function writeHealed(cluster) {
   const ids = await formAndHeal(cluster, build)
   await stopAll(cluster)
@@ -146,8 +155,8 @@ function save(name, content) {
 
 save('types', declarations(build))
 const both = { store: writeStore, machine: writeMachine, tables: writeTables }
-const samples = { raft: { ...both, lone: writeLone, healed: writeHealed }, pbft: both }
-for (const [protocol, kinds] of Object.entries(samples))
+const raft = { ...both, lone: writeLone, indexes: writeIndexes, healed: writeHealed }
+for (const [protocol, kinds] of Object.entries({ raft, pbft: both }))
   for (const [kind, write] of Object.entries(kinds)) {
     // It stays after a failure, with the nodes' logs.
     const root = mkdtempSync(join(tmpdir(), 'quorate-released-'))
