@@ -178,7 +178,8 @@ function rivals([rows]) {
         that adds it. The rivals are ${new Intl.ListFormat('en-GB').format(versions)}.`),
     ],
     headline: `A read of tables on a lone embedded node takes ${number(ratio('read-1', 'alone', 'redis'))} times the CPU
-      of a GET from Redis. Beside Postgres with a synchronous standby, three embedded nodes take
+      of a GET from Redis with one caller, and ${number(ratio('read-32', 'alone', 'redis'))} times with 32. Beside
+      Postgres with a synchronous standby, three embedded nodes take
       ${replicated('update-32')} times the CPU for an update and ${replicated('jobs-32')} times for a job, with 32 at a
       time. With one at a time, they take ${replicated('update-1')} and ${replicated('jobs-1')} times.`,
   }
