@@ -44,8 +44,11 @@ export function codeOf(code: number): Code {
   return Object.values(Code).find((one) => one === code) ?? Code.UNKNOWN
 }
 
-/** For requests to a node that is starting or stopping. `why`: as a text for people. */
-export function notServing(why = 'etcdserver: server is likely overloaded'): RpcError {
+/** Clients know it by its beginning, if a proxy has dropped the trailers. */
+const NOT_SERVING = 'the node is starting or stopping, or has had no quorum since its start'
+
+/** For requests to a node that is starting or stopping. `why` is for people. */
+export function notServing(why = NOT_SERVING): RpcError {
   return notExecuted(Code.UNAVAILABLE, why)
 }
 

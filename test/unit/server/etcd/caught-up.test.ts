@@ -10,7 +10,7 @@ const at = servedMember((member) => {
   member.caughtUp = false
 })
 
-const UNAVAILABLE = '14 etcdserver: server is likely overloaded'
+const UNAVAILABLE = '14 the node is starting or stopping, or has had no quorum since its start'
 
 function rangeOf(serializable: boolean): RangeRequest {
   return { ...RangeRequest.decode(new Uint8Array(0)), key: Uint8Array.of(107), serializable }

@@ -82,7 +82,9 @@ it('before the member has started, a stream without a leader ends with an error 
   }
   const early = watch()
   // After "no leader" they would end the watch instead.
-  await expect.poll(() => early.heard).toEqual(['etcdserver: server is likely overloaded'])
+  await expect
+    .poll(() => early.heard)
+    .toEqual(['the node is starting or stopping, or has had no quorum since its start'])
   member.leader = true
   const later = watch()
   await expect.poll(() => later.heard).toMatchObject([{ created: true, watchId: 5 }])
