@@ -181,20 +181,20 @@ export function toConfig(options: NodeOptions, hasPeerPort = true): NodeConfig {
 function askedOf(options: NodeOptions): Asked {
   for (const option of ['dataDir', 'listenPeer', 'peers'] as const)
     if (options[option] === undefined) throw refusal(`${option}: it is missing`)
-  const { tls, name, peers } = options
+  const { tls, name, peers, log } = options
   if (typeof name !== 'string')
     throw refusal(`name: expected a key of peers (${Object.keys(peers).join(', ')}), got ${name}`)
   return {
     name,
     // Resolved now because the program may change its working directory later.
     dataDir: absolute(options.dataDir),
-    listenPeers: listenedAs(parse(options.listenPeer, 'listenPeer'), tls),
+    listenPeers: listenedAs(parse(options.listenPeer, 'listenPeer', log), tls),
     ...clientPortsOf(options),
     initialCluster: Object.entries(peers).map(([name, text]) => {
       if (!isNodeId(name)) throw refusal(`${JSON.stringify(name)} is no node name`)
       const secure =
         tls === undefined || tls.plaintext === 'prefer' ? {} : { secure: true as const }
-      return { name, address: { ...parse(text, `peers.${name}`), ...secure } }
+      return { name, address: { ...parse(text, `peers.${name}`, log), ...secure } }
     }),
     clusterState: options.clusterState,
     clusterToken: options.clusterToken,
@@ -235,7 +235,7 @@ function clientPortsOf(
     const text = options[option]
     if (text === undefined) return []
     if (options.listenClient === undefined) throw refusal(`${option}: it needs listenClient`)
-    return listenedAs(parse(text, option), options.tls)
+    return listenedAs(parse(text, option, options.log), options.tls)
   }
   return {
     listenClients: addresses('listenClient'),
@@ -290,10 +290,16 @@ function keyFilesOf({ protocol = 'raft', pbft }: NodeOptions): Asked['pbft'] {
   return { ...pbft, clientKeyFile: pbft.clientKeyFile ?? pbft.frontDoorKeyFile }
 }
 
-function parse(text: string, what: string): Address {
+function parse(text: string, what: string, log: NodeOptions['log']): Address {
   const match = /^(.+):([0-9]{1,5})$/.exec(text)
   const port = Number(match?.[2])
   if (match?.[1] === undefined || port > 65_535)
     throw refusal(`${what}: expected host:port, got ${JSON.stringify(text)}`)
+  if (match[1].includes('://')) {
+    const mistake = `${what}: expected host:port without a scheme, got ${JSON.stringify(text)}`
+    // A program of an earlier release may run with such an address, if it does not listen on it.
+    if (what.startsWith('listen')) throw refusal(mistake)
+    warnProgram(log, mistake)
+  }
   return { host: match[1].replace(/^\[(.*)\]$/, '$1'), port }
 }

@@ -90,6 +90,21 @@ it('a survivor goes on alone, and grows again', async () => {
   expect(await read(await start('n3', await alone.members.add('n3', address('n3'))))).toBe('a')
 })
 
+it('a program without a log is warned that it cannot force a new cluster twice', async () => {
+  const { start } = await embedded(1)
+  const first = await start('n1')
+  await write(first, 'a')
+  await first.close()
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  const warnings = async () => {
+    await (await start('n1', { forceNewCluster: true, log: undefined })).close()
+    return warn.mock.calls.join()
+  }
+  expect(await warnings()).not.toContain('has no effect')
+  expect(await warnings()).toContain('forceNewCluster has no effect')
+})
+
 it('the commands work through a follower if the leader has no client port', async () => {
   const { start, address, peers } = await embedded(1)
   const n1 = await start('n1', { leaderPriority: 1 })

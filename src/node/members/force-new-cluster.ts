@@ -15,6 +15,7 @@ import { etcdIds } from '../../server/etcd/ids.js'
 import type { NodeConfig } from '../config.js'
 import { clusterOf, type NewCluster } from '../data/data-dir.js'
 import { openDirectory, openFiles, recoverCore } from '../data/storage.js'
+import { warnProgram, withOptionNames } from '../embedded/option-check.js'
 import type { Disk } from '../host/disk.js'
 import { Life } from '../life.js'
 import { raftOf } from '../protocols/raft.js'
@@ -55,10 +56,10 @@ async function beginAlone(
   const { newCluster: last } = dataDir.identity
   const before = last?.isCopy === true ? undefined : last
   if (before?.isComplete === true) {
-    log.warn(
-      { cluster: before.id },
-      '--force-new-cluster has no effect: this directory has begun a new cluster before. Remove the flag',
-    )
+    const text =
+      '--force-new-cluster has no effect: this directory has begun a new cluster before. Remove the flag'
+    if (log === SILENT) warnProgram(undefined, withOptionNames(text))
+    else log.warn({ cluster: before.id }, text)
     return await readMembers(path, disk)
   }
   const consensus = raftOf(config)

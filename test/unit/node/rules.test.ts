@@ -273,6 +273,16 @@ it.each([1_000, '1s', { mode: 'revision', ms: 5 }, { mode: 'periodic', ms: -1 }]
   },
 )
 
+it('an address with a scheme is refused for a port, and otherwise causes a warning', () => {
+  const url = 'http://127.0.0.1:7009'
+  const mistake = `expected host:port without a scheme, got "${url}"`
+  const withOptions = (options: object) => created(all(BASE, [{}, options]))
+  for (const option of ['listenPeer', 'listenClient'])
+    expect(() => withOptions({ [option]: url })).toThrow(`${option}: ${mistake}`)
+  const peers = { n1: '127.0.0.1:2380', n2: url, n3: '127.0.0.1:7010' }
+  expect(withOptions({ peers }).warnings).toContain(`peers.n2: ${mistake}`)
+})
+
 it('a node without peers may have its client port at the address that it gives itself as a member', () => {
   const options = { dataDir: at('data'), listenClient: '127.0.0.1:2380' }
   expect(created([{}, options], soleConfig)).toMatchObject({
