@@ -28,7 +28,8 @@ export type DirectoryOptions = Omit<NodeOptions, 'machine'> | Omit<SoleNodeOptio
 export interface OpenedTables<L> extends api.Tables<L> {
   /**
    * Opens the tables now instead of at their first use. A member of a cluster calls this when it starts,
-   * since the others need it. It does not wait for them. Rejects as `Refused` if the node cannot start.
+   * since the others need it. It does not wait for them, unless its directory is empty and it has yet to
+   * join or, with `autoJoin`, to find a cluster. Rejects as `Refused` if the node cannot start.
    */
   open(): Promise<void>
 }
