@@ -30,12 +30,13 @@ try {
   await page.getByLabel('Speed').selectOption('Fast')
   await page.getByLabel('Lesson', { exact: true }).selectOption('stale-leader')
   const next = page.getByRole('button', { name: 'Next', exact: true })
-  await next.click()
-  await page.getByText('2 of 4', { exact: true }).waitFor()
+  for (const step of [2, 3]) {
+    await next.click()
+    await page.getByText(`${step} of 5`, { exact: true }).waitFor()
+  }
   await next.waitFor()
-  const { y: top } = await page.locator('.stage').boundingBox()
-  const { y, height } = await page.locator('.columns').boundingBox()
-  const clip = { x: 0, y: top - 10, width: 1_100, height: y + height - top + 20 }
+  const { y, height } = await page.locator('.stage').boundingBox()
+  const clip = { x: 0, y: y - 5, width: 1_100, height: height + 15 }
   await page.screenshot({ path: join(ROOT, 'docs/playground.png'), clip })
 } finally {
   await browser.close()

@@ -111,14 +111,45 @@ describe('the playground', () => {
     await page.close()
   })
 
-  it('plays a lesson to its end, with a run that it searches for', async () => {
+  it('plays a lesson by keyboard on a small screen, and keeps its step over a reload', async () => {
     const { page, errors } = await openPlayground('protocol=raft&seed=1&nodes=3')
+    await page.setViewportSize({ width: 1_366, height: 768 })
     await page.getByLabel('Lesson', { exact: true }).selectOption('figure-8')
+    const next = page.getByRole('button', { name: 'Next', exact: true })
+    await next.focus()
     for (let part = 1; part < 6; part++) {
       await page.getByText(`${part} of 6`, { exact: true }).waitFor()
-      await page.getByRole('button', { name: 'Next', exact: true }).click()
+      await next.waitFor()
+      if (part === 4) {
+        await page.waitForURL(/step=4&done/)
+        await page.reload()
+        await page.getByRole('row', { name: /^n3 down.*empty, of 3/ }).waitFor()
+        const { y = 0, height = 0 } = (await page.getByRole('table').boundingBox()) ?? {}
+        expect(y + height).toBeLessThan(768)
+        await page.getByLabel('Speed').selectOption('Fast')
+        await next.focus()
+      }
+      await page.keyboard.press('Enter')
     }
     await page.getByText('This is the end.').waitFor()
+    await page.goBack()
+    await expect.poll(() => page.getByLabel('Nodes', { exact: true }).inputValue()).toBe('3')
+    expect(errors).toEqual([])
+    await page.close()
+  })
+
+  it('keeps the focus after a kill, and opens the link of a paused run at its moment', async () => {
+    const { page, errors } = await openPlayground('protocol=raft&seed=1&nodes=1')
+    await page.getByRole('option', { name: '1 node', exact: true }).waitFor({ state: 'attached' })
+    await nodeNamed(page, /: leader/).click()
+    await page.getByRole('button', { name: 'Pause', exact: true }).click()
+    await page.getByRole('button', { name: 'Kill' }).press('Enter')
+    await expect.poll(() => page.locator(':focus').allTextContents()).toEqual(['Start'])
+    await page.waitForURL(/acted/)
+    const footer = await page.locator('footer').textContent()
+    await page.reload()
+    await nodeNamed(page, /^n1: down/).waitFor()
+    expect(await settled(page.locator('footer'))).toBe(footer)
     expect(errors).toEqual([])
     await page.close()
   })

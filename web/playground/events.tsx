@@ -1,6 +1,7 @@
 /** What happened, the last on top, with the rule of the paper that fired. A click leads back there. */
 import { useState } from 'preact/hooks'
 import type { Happening } from '../../src/sim/play/scene.js'
+import { plainEvents } from './plain-events.js'
 
 const SHOWN = 80
 
@@ -12,7 +13,7 @@ export function Events(props: {
 }) {
   const { timeOf = (atMs) => `${atMs.toFixed(0)} ms` } = props
   const [details, setDetails] = useState(false)
-  const some = props.happenings.filter(({ isDetail }) => details || !isDetail)
+  const some = plainEvents(props.happenings).filter(({ isDetail }) => details || !isDetail)
   const shown = some.slice(-SHOWN).reverse()
   return (
     <>

@@ -1,6 +1,7 @@
 /** Plays a lesson part by part: each does something, then time passes until there is something to see. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
-import type { Lesson } from './lessons.js'
+import { LinkError, type Story } from '../../src/sim/play/story.js'
+import type { Lesson, Part } from './lessons.js'
 import type { LessonView } from './messages.js'
 
 /** A part that takes longer does not go as its text says (ms of simulated time). */
@@ -14,34 +15,50 @@ const SEEDS_MAX = 200
  */
 export function openLesson(lesson: Lesson, build: string): LessonRun {
   for (let seed = 1; seed <= SEEDS_MAX; seed++) {
-    const start = () =>
-      new LessonRun(lesson, newPlayer({ ...lesson.story, build, seed, actions: [] }))
+    const start = () => new LessonRun(lesson, playerOf(lesson, { build, seed }))
     if (start().playToEnd()) return start()
   }
   throw new Error(`the lesson ${lesson.id} reaches its end with none of ${SEEDS_MAX} seeds`)
 }
 
+function playerOf({ story }: Lesson, { build, seed }: Pick<Story, 'build' | 'seed'>): Player {
+  return newPlayer({ ...story, build, seed, actions: [] })
+}
+
 export class LessonRun {
   readonly player: Player
   readonly #lesson: Lesson
-  #part = 0
-  #isOver = true
+  #part: number
+  #isOver: boolean
   /** The event at which `advanceTo` has left the current part. */
   #leftAtEvent: number | null = null
 
-  constructor(lesson: Lesson, player: Player) {
+  /** A link gives a player that is within the lesson, and how far it has come. */
+  constructor(lesson: Lesson, player: Player, { part, isOver } = { part: 0, isOver: true }) {
     this.#lesson = lesson
     this.player = player
+    this.#part = part
+    this.#isOver = isOver
   }
 
   get view(): LessonView {
     return { id: this.#lesson.id, part: this.#part, isOver: this.#isOver }
   }
 
-  /** The next part; none is left: nothing. */
-  begin(): void {
+  /**
+   * Returns a run in which the next part has begun. The user may have moved in time or interfered, and the next text
+   * would then be false. So the earlier parts are played again.
+   */
+  next(): LessonRun {
     const part = this.#lesson.parts[this.#part]
-    if (part === undefined || !this.#isOver) return
+    if (part === undefined || !this.#isOver) return this
+    const run = new LessonRun(this.#lesson, playerOf(this.#lesson, this.player.story))
+    if (!run.playToEnd(this.#part)) throw new LinkError('the lesson does not work with its seed')
+    run.#begin(part)
+    return run
+  }
+
+  #begin(part: Part): void {
     this.#part++
     this.#isOver = false
     this.#leftAtEvent = null
@@ -52,7 +69,7 @@ export class LessonRun {
     const part = this.#lesson.parts[this.#part - 1]
     if (part === undefined || this.#isOver) return this.player.advanceTo(ms)
     const check = () => {
-      this.#isOver = part.until(this.player.scene)
+      this.#isOver = part.until(this.player.scene, this.player)
       return this.#isOver
     }
     // The part has just begun, or the user has stepped. In a quiet cluster no happening may follow.
@@ -64,12 +81,14 @@ export class LessonRun {
     if (hasEnded) check()
   }
 
-  /** Returns false if a part does not end in time. */
-  playToEnd(): boolean {
-    while (this.#isOver && this.#part < this.#lesson.parts.length) {
-      this.begin()
-      this.advanceTo(this.player.scene.atMs + PART_MS_MAX)
+  /** Returns false if a part does not end in time, or not as its text says. */
+  playToEnd(parts = this.#lesson.parts.length): boolean {
+    const { player } = this
+    for (const part of this.#lesson.parts.slice(this.#part, parts)) {
+      this.#begin(part)
+      this.advanceTo(player.scene.atMs + PART_MS_MAX)
+      if (!this.#isOver || part.claim?.(player.scene, player) === false) return false
     }
-    return this.#isOver
+    return true
   }
 }

@@ -1,6 +1,6 @@
 /** Situations that everybody should have seen once, played by the real code. `scenarios/` has them with every message. */
 import type { Player } from '../../src/sim/play/player.js'
-import type { NodeScene, Scene } from '../../src/sim/play/scene.js'
+import type { CoreScene, EntryScene, NodeScene, Scene } from '../../src/sim/play/scene.js'
 import type { Story } from '../../src/sim/play/story.js'
 
 export interface Lesson {
@@ -12,10 +12,13 @@ export interface Lesson {
 }
 
 export interface Part {
+  /** What happens in this part. It stays on the page when time stands still, so it tells nothing of the next. */
   readonly text: string
   act?(player: Player): void
-  /** Time stands still when there is something to see. */
-  until(scene: Scene): boolean
+  /** Time stands still when there is something to see. It is asked after each happening. */
+  until(scene: Scene, player: Player): boolean
+  /** What else the text says of that moment. A seed with which it is false is not used. */
+  claim?(scene: Scene, player: Player): boolean
 }
 
 const raft = (nodes: number, hasClient = false): Lesson['story'] => ({
@@ -32,30 +35,39 @@ export const LESSONS: readonly Lesson[] = [
     id: 'election',
     title: 'A leader is elected, and replaced',
     about:
-      'Raft lets one leader order everything. Each other node has a timer that starts again whenever it hears from the leader. When the timer runs out, the node asks the others for their votes.',
+      'Raft lets one leader order everything. Each other node has a timer (the grey arc) that starts again whenever it hears from the leader. When the timer runs out, the node asks the others for their votes.',
     story: raft(5, true),
     parts: [
       {
-        text: 'Five nodes start, and none leads. The first whose timer runs out asks whether it could win, then for votes. Three of five are a majority.',
+        text: 'Five nodes start without a leader. The first whose timer runs out asks whether it could win, then for votes. With three of five, its own included, it has a majority and leads.',
         until: (scene) => leaderOf(scene) !== null,
+        claim: (scene, player) => askersFor(player, 2)[0] === leaderOf(scene)?.id,
       },
       {
-        text: 'There is a leader. A client writes to it, and it sends each entry to the others. An entry is committed (filled) as soon as a majority has it on disk.',
-        until: (scene) => commitOf(leaderOf(scene)) >= 5,
+        text: 'The leader begins its term with an empty entry. A client opens a session and writes. The leader sends each entry to the others, and commits it (filled) as soon as a majority has it on disk.',
+        until: (scene) => allHaveCommitted(scene, 4),
       },
       {
-        text: 'Now the leader is killed. Watch the arcs: nobody starts the timers again.',
-        act: (player) => player.act('kill', [idOf(leaderOf(player.scene))]),
-        until: (scene) => leaderOf(scene) !== null,
+        text: 'The leader is paused, as if its machine hung. Watch the arcs: nothing starts the timers again. The first runs out, and its node asks whether it could win.',
+        // A killed leader's connections close, and the others would not wait for their timers (PROTOCOL 14).
+        act: (player) => player.act('pause', [leaderOf(player.scene)?.id ?? 'n1']),
+        until: (_, player) => askersFor(player, 3).length > 0,
       },
       {
-        text: 'Another node leads, in a later term. It has every committed entry: nobody votes for a node whose log is behind its own (§5.4.1). The killed node starts again, and follows.',
+        text: 'That node is elected, in a later term. It has every committed entry: nobody votes for a node whose log is behind its own (§5.4.1).',
+        until: (scene) => leaderOf(scene)?.core?.term === 3,
+        claim: (scene, player) => askersFor(player, 3)[0] === leaderOf(scene)?.id,
+      },
+      {
+        text: 'The old leader goes on. It hears of the later term, follows, and gets the entries that it has missed.',
         act: (player) => {
           for (const { id, life } of player.scene.nodes)
-            if (life === 'down') player.act('start', [id])
+            if (life === 'paused') player.act('resume', [id])
         },
-        until: (scene) =>
-          scene.nodes.every(({ core }) => commitOf(leaderOf(scene)) === core?.commitIndex),
+        until: ({ nodes }) =>
+          nodes.every(({ core }) =>
+            core?.log.some(({ term, stage }) => term === 3 && stage === 'committed'),
+          ),
       },
     ],
   },
@@ -67,21 +79,29 @@ export const LESSONS: readonly Lesson[] = [
     story: raft(4),
     parts: [
       {
-        text: 'Four nodes, so a majority is three. The timers of n1 and n4 run out at the same moment.',
+        text: 'Four nodes, so a majority is three. The timers of n1 and n4 run out at the same moment. Each votes for itself, and gets one more vote. A node votes once in a term, so term 2 will never have a leader (§5.2).',
         act: (player) => {
           player.advanceTo(20)
           player.act('timeout', ['n1'])
           player.act('timeout', ['n4'])
         },
-        until: isSplit,
+        until: ({ nodes }) => nodes.every(({ core }) => core?.votedFor != null),
+        claim: ({ nodes }) =>
+          ['n1', 'n4'].every(
+            (id) =>
+              nodes.filter(({ core }) => core?.term === 2 && core.votedFor === id).length === 2,
+          ),
       },
       {
-        text: 'Two votes for n1 and two for n4. A node votes once in a term, so this term will never have a leader (§5.2). The next election begins when the first new timer runs out.',
-        until: (scene) => leaderOf(scene)?.core?.term === 3,
+        text: 'Both candidates are denied the other votes, and give up. The new timers have different lengths, so one runs out before the others.',
+        until: (_, player) => askersFor(player, 3).length > 0,
+        claim: (_, player) => ['n1', 'n4'].every((id) => did(player, id, 'follows in term 2')),
       },
       {
-        text: 'One of them timed out first, and won the next term before the others asked.',
-        until: () => true,
+        text: 'That node wins term 3 before another one asks.',
+        until: (scene) => leaderOf(scene) !== null,
+        claim: (scene, player) =>
+          leaderOf(scene)?.core?.term === 3 && askersFor(player, 3).length === 1,
       },
     ],
   },
@@ -93,33 +113,32 @@ export const LESSONS: readonly Lesson[] = [
     story: raft(5),
     parts: [
       {
-        text: 'A leader is elected, and a client writes to it.',
-        act: (player) => {
-          player.advanceTo(2_000, () => leaderOf(player.scene) !== null)
-          player.act('write')
-        },
-        until: (scene) => scene.nodes.every(({ core }) => (core?.commitIndex ?? 0) >= 4),
+        text: 'n1 has been elected. A client opens a session and writes "add 1", which all five commit.',
+        act: electAndWrite,
+        until: (scene) => allHaveCommitted(scene, 4),
+        claim: (scene) => leaderOf(scene)?.id === 'n1',
       },
       {
-        text: 'The network splits: the leader and one follower here, three nodes there. The client still writes to the old leader, which sends the entry to its one follower. Two of five are no majority: the entry stays uncommitted (hollow).',
-        act: (player) => {
-          const leader = idOf(leaderOf(player.scene))
-          const [other = '', ...rest] = othersOf(player.scene, leader)
-          player.act('partition', [`${leader}+${other}`, rest.join('+')])
-          player.act('write')
-        },
-        until: (scene) => leadersOf(scene).length === 1 && (leaderOf(scene)?.core?.term ?? 0) > 2,
+        text: 'The network splits: n1 and n2 here, three nodes there. The client writes "add 2" to n1, which sends it to n2. Two of five are no majority: entry 5 stays uncommitted (hollow).',
+        act: splitAndWrite,
+        until: (scene) => entryOf(coreOf(scene, 'n2'), 5) !== undefined,
       },
       {
-        text: 'The three have elected a leader of a later term. The old one has heard no majority for an election timeout, and steps down by itself, so that its clients look for another node.',
-        act: (player) => player.act('write'),
-        until: (scene) => commitOf(leaderOf(scene)) >= 6,
+        text: 'The three hear no leader, and elect one of a later term. n1 knows nothing of that, so two nodes call themselves leader.',
+        until: (scene) => leaderOf(scene)?.core?.term === 3,
+        claim: (scene) => coreOf(scene, 'n1')?.role === 'leader',
       },
       {
-        text: 'The links work again. The old leader hears of the later term. Its uncommitted entry is replaced by what was committed meanwhile (§5.3). Its client had never been told that it was written.',
+        text: 'n1 has heard no majority for an election timeout, and steps down by itself. The client sends "add 2" again and finds the new leader, which commits it as entry 6.',
+        until: (_, player) => did(player, null, 'add 2: the client has its answer'),
+        claim: (scene, player) =>
+          did(player, 'n1', 'heard no majority') &&
+          entryOf(leaderOf(scene)?.core, 6)?.label === 'add 2',
+      },
+      {
+        text: 'The links work again, and n1 and n2 hear of the later term. Their uncommitted entry 5 is replaced by that of the new leader (§5.3). No acknowledged write is lost: the client had its answer only for entry 6.',
         act: (player) => player.act('heal'),
-        until: (scene) =>
-          scene.nodes.every(({ core }) => commitOf(leaderOf(scene)) === core?.commitIndex),
+        until: (scene) => allHaveCommitted(scene, 6),
       },
     ],
   },
@@ -127,77 +146,73 @@ export const LESSONS: readonly Lesson[] = [
     id: 'figure-8',
     title: 'Figure 8: on a majority, and still not committed',
     about:
-      'The subtlest rule of Raft. An entry of an earlier term may be on a majority of disks and still be overwritten. So a leader counts copies only for entries of its own term; older ones are committed with the first of these (§5.4.2).',
+      'An entry of an earlier term may be on a majority of disks and still be overwritten. So a leader counts copies only for entries of its own term; older ones are committed with the first of these (§5.4.2).',
     story: raft(5),
     parts: [
       {
-        text: '(a) A leader writes an entry that reaches one other node.',
+        text: '(a) n1 leads term 2, and four entries are committed. The network splits, and a client writes "add 2". This entry 5 reaches only n2.',
         act: (player) => {
-          player.advanceTo(2_000, () => leaderOf(player.scene) !== null)
-          player.advanceTo(player.scene.atMs + 200)
-          const leader = idOf(leaderOf(player.scene))
-          const [other = '', ...rest] = othersOf(player.scene, leader)
-          player.act('partition', [`${leader}+${other}`, rest.join('+')])
-          player.act('write')
+          electAndWrite(player)
+          player.advanceTo(2_000, () => allHaveCommitted(player.scene, 4))
+          splitAndWrite(player)
         },
-        until: (scene) => scene.nodes.filter(({ core }) => lastIndex(core) === 3).length === 2,
+        until: (scene) => entryOf(coreOf(scene, 'n2'), 5) !== undefined,
+        claim: (scene) => leaderOf(scene)?.id === 'n1',
       },
       {
-        text: '(b) That leader is killed. Another node is elected in a later term. Its first entry reaches nobody, because it is killed too.',
-        act: (player) => player.act('kill', [idOf(leaderOf(player.scene))]),
+        text: '(b) n1 is killed. n4 and n5 elect n3 in term 3. It begins its term with an empty entry: another entry 5.',
+        act: (player) => player.act('kill', ['n1']),
         until: (scene) => leaderOf(scene) !== null,
+        claim: (scene) => entryOf(coreOf(scene, 'n3'), 5)?.term === 3,
       },
       {
-        text: 'That second leader is killed before anybody has heard of its first entry, which is an entry 3 of a later term. (c) The first leader comes back, and one of the two that have its entry is elected.',
+        text: '(c) n3 is cut off and killed, so its entry 5 is only on its own disk. n1 starts again, and n2 and n4 elect it in term 4. Its empty entry is number 6.',
         act: (player) => {
-          const { scene } = player
-          const second = idOf(leaderOf(scene))
-          const first = scene.nodes.find(({ life }) => life === 'down')?.id ?? ''
-          const [far = '', ...near] = othersOf(scene, second).filter(
-            (id) => id !== first && lastIndex(coreOf(scene, id)) < 3,
-          )
-          const holders = othersOf(scene, second).filter((id) => id !== far && !near.includes(id))
-          player.act('partition', [[...holders, ...near].join('+'), far, second])
+          player.act('partition', ['n1+n2+n4', 'n3', 'n5'])
           // Its entry gets to its own disk.
-          player.advanceTo(scene.atMs + 30)
-          player.act('kill', [second])
-          player.act('start', [first])
+          player.advanceTo(player.scene.atMs + 30)
+          player.act('kill', ['n3'])
+          player.act('start', ['n1'])
         },
         until: (scene) => leaderOf(scene) !== null,
+        claim: (scene) =>
+          entryOf(coreOf(scene, 'n1'), 6)?.term === 4 && holdersOf(scene) === 'n1 n2',
       },
       {
-        text: 'The new leader goes on to send entry 3 of the old term to a third node. Its own first entry, number 4, reaches nobody yet.',
-        act: (player) => {
-          const leader = idOf(leaderOf(player.scene))
-          for (const { id } of holdersOf(player.scene))
-            if (id !== leader) player.act('cut', [leader, id])
-        },
-        until: (scene) => holdersOf(scene).length === 3,
+        text: 'n1 copies "add 2" to n4. Now it is on three of five disks, and n1 knows it: n2 and n4 have answered. Yet n1 does not commit it (hollow), because it is of term 2. Entry 6 would commit it, but has not reached n4.',
+        // A leader streams to a follower from its first acknowledgement on.
+        until: (_, player) => did(player, 'n1', 'streams to n4 from 6'),
+        claim: (scene, player) =>
+          did(player, 'n1', 'streams to n2 from 7') &&
+          holdersOf(scene) === 'n1 n2 n4' &&
+          coreOf(scene, 'n1')?.commitIndex === 4,
       },
       {
-        text: 'Entry 3 of the old term is on three of five disks, and the leader knows it. It does not commit it (hollow): it is of an earlier term. (d) That is right, because this leader is killed too, and the second one comes back. Its last entry is of a later term than that of the others, so they vote for it.',
+        text: '(d) n1 is killed before entry 6 arrives, and n3 starts again. Its last entry is of term 3, later than those of n4 and n5, so they elect it.',
         act: (player) => {
-          const leader = idOf(leaderOf(player.scene))
-          const second = player.scene.nodes.find(({ life }) => life === 'down')?.id ?? ''
-          const others = othersOf(player.scene, leader)
           // Nobody votes before it has missed its leader for an election timeout: until then all stay apart.
-          player.act('partition', [leader, ...others])
-          player.act('kill', [leader])
-          player.act('start', [second])
+          player.act('partition', ['n1', 'n2', 'n3', 'n4', 'n5'])
+          player.act('kill', ['n1'])
+          player.act('start', ['n3'])
           player.advanceTo(player.scene.atMs + 500)
-          player.act('partition', [leader, others.join('+')])
+          player.act('partition', ['n1', 'n2', 'n3+n4+n5'])
           // It learns of the others' term first.
-          player.act('timeout', [second])
+          player.act('timeout', ['n3'])
           player.advanceTo(player.scene.atMs + 40)
-          player.act('timeout', [second])
+          player.act('timeout', ['n3'])
         },
-        until: (scene) =>
-          scene.nodes.every(({ life, core }) => life === 'down' || termAt(core, 3) > 2) &&
-          commitOf(leaderOf(scene)) >= 4,
+        until: (scene) => leaderOf(scene) !== null,
+        claim: (scene) => leaderOf(scene)?.id === 'n3' && holdersOf(scene) === 'n2 n4',
       },
       {
-        text: 'Entry 3 of the old term is gone from a majority of disks. No client had been told that it was written. Had the leader in (c) committed it by counting copies, it would have lost an acknowledged write.',
-        until: () => true,
+        text: 'The links work again. n3 replaces "add 2" by its own entry 5 on n2 and n4, and commits that. The client has had no answer. Had n1 counted the copies and answered, an acknowledged write would now be lost.',
+        act: (player) => player.act('heal'),
+        until: ({ nodes }) =>
+          nodes.every(({ life, core }) => life === 'down' || (core?.commitIndex ?? 0) >= 5),
+        claim: (scene) =>
+          entryOf(coreOf(scene, 'n2'), 5)?.term === 3 &&
+          // The client may already have sent its write again.
+          entryOf(coreOf(scene, 'n3'), 7) === undefined,
       },
     ],
   },
@@ -205,29 +220,35 @@ export const LESSONS: readonly Lesson[] = [
     id: 'view-change',
     title: 'PBFT: a silent primary',
     about:
-      'PBFT works although one of four replicas is faulty in any way. The primary proposes, the others check each other in two rounds. If a request waits too long, they change the view, and another replica is the primary.',
+      'PBFT works although one of four replicas is faulty in any way. The primary proposes, and the replicas check each other in two rounds. If a request waits too long, they change the view, and another replica is the primary.',
     story: PBFT,
     parts: [
       {
-        text: 'n1 is the primary of view 0. Each request takes three steps: PRE-PREPARE from the primary, then PREPARE and COMMIT from everybody to everybody.',
-        until: (scene) => scene.nodes.every(({ core }) => (core?.commitIndex ?? 0) >= 4),
+        text: 'n1 is the primary of view 0. Each request takes three phases: PRE-PREPARE from the primary, PREPARE from each backup to all, and COMMIT from all to all.',
+        until: (scene) => allHaveCommitted(scene, 3),
       },
       {
-        text: 'The primary falls silent. A request waits at the others, and their timers run.',
-        act: (player) => player.act('behave', ['n1', 'silent']),
-        until: (scene) =>
-          scene.nodes.some(({ id, core }) => id !== 'n1' && core?.role === 'view-change'),
+        text: 'n1 falls silent, and a client writes. Nobody hears what n1 proposes or asks for. The client gets no answer, and sends its request to the backups as well. Their timers (the grey arcs) start, and the first runs out.',
+        act: (player) => {
+          player.act('behave', ['n1', 'silent'])
+          player.act('write')
+        },
+        until: (scene) => backupsOf(scene).some((core) => core?.role === 'view-change'),
+        claim: (scene) =>
+          entryOf(coreOf(scene, 'n1'), 4) !== undefined &&
+          backupsOf(scene).every((core) => entryOf(core, 4) === undefined),
       },
       {
-        text: 'A timer has run out. Replicas ask for view 1, and show what was prepared, so that nothing committed is lost (§4.4).',
+        text: 'The backups ask for view 1, and show what they have prepared, so that nothing committed is lost (§4.4). With three such messages n2 opens the view as its primary, and the others enter it.',
         until: (scene) =>
-          scene.nodes.filter(({ core }) => core?.term === 1 && core.role !== 'view-change')
-            .length >= 3,
+          backupsOf(scene).every((core) => core?.term === 1 && core.role !== 'view-change'),
       },
       {
-        text: 'n2 has opened view 1, and requests are executed again. n1 is still faulty, and nobody needs it.',
-        until: (scene) =>
-          scene.nodes.filter(({ core }) => (core?.commitIndex ?? 0) >= 6).length >= 3,
+        text: 'The write that waited is executed in view 1, and the client has its answer. n1 is still silent, and nobody needs it: three replicas are a quorum.',
+        until: (scene, player) =>
+          backupsOf(scene).every((core) => (core?.commitIndex ?? 0) >= 4) &&
+          did(player, null, 'add 3: the client has its answer'),
+        claim: (scene) => backupsOf(scene).every((core) => core?.term === 1),
       },
     ],
   },
@@ -239,68 +260,85 @@ export const LESSONS: readonly Lesson[] = [
     story: PBFT,
     parts: [
       {
-        text: 'n1 sends different replicas different batches. The honest three compare what they received, and agree nevertheless.',
+        text: 'The primary n1 equivocates: it sends n3 another batch than n2 and n4. The two batches have the same request, but different times and so different digests (red).',
         act: (player) => player.act('behave', ['n1', 'equivocate']),
-        until: (scene) => scene.nodes.every(({ core }) => (core?.commitIndex ?? 0) >= 4),
+        until: (scene) => backupsOf(scene).every((core) => entryOf(core, 1) !== undefined),
+        claim: (scene) => {
+          const [n2, n3, n4] = backupsOf(scene).map((core) => entryOf(core, 1)?.digest)
+          return n2 === n4 && n2 !== n3
+        },
       },
       {
-        text: 'n2 joins it. Together they can give each of the two honest replicas a quorum for a different batch.',
+        text: 'Only one of the batches gets a quorum of three. n3 cannot commit its own, and later takes the other from a peer, with the commits that prove it. So the honest replicas commit the same at index 1. n1 goes on equivocating.',
+        until: (scene) => allHaveCommitted(scene, 1),
+        claim: (_, player) => did(player, 'n3', 'accepts Q commits for 1 '),
+      },
+      {
+        text: 'n2 equivocates too. Together they give each of the two honest replicas a quorum for a different batch. n3 and n4 commit different batches at one index (red): agreement is broken.',
         act: (player) => player.act('behave', ['n2', 'equivocate']),
         until: (scene) => scene.failure !== null,
+        claim: (scene) =>
+          coreOf(scene, 'n3')?.log.some(({ index, stage, digest }) => {
+            const other = entryOf(coreOf(scene, 'n4'), index)
+            return stage === 'committed' && other?.stage === stage && other.digest !== digest
+          }) === true,
       },
     ],
   },
 ]
 
-function leadersOf(scene: Scene): NodeScene[] {
-  return scene.nodes.filter(({ core }) => core?.role === 'leader' || core?.role === 'primary')
+/** n1 is elected unseen, so that a text can name the nodes. */
+function electAndWrite(player: Player): void {
+  player.advanceTo(20)
+  player.act('timeout', ['n1'])
+  player.advanceTo(2_000, () => leaderOf(player.scene) !== null)
+  player.act('write')
+}
+
+function splitAndWrite(player: Player): void {
+  player.act('partition', ['n1+n2', 'n3+n4+n5'])
+  player.act('write')
 }
 
 /** Of the latest term. */
-export function leaderOf(scene: Scene): NodeScene | null {
-  const latest = Math.max(...scene.nodes.map(({ core }) => core?.term ?? 0))
-  return leadersOf(scene).find(({ core }) => core?.term === latest) ?? null
+function leaderOf({ nodes }: Scene): NodeScene | null {
+  const latest = Math.max(...nodes.map(({ core }) => core?.term ?? 0))
+  return nodes.find(({ core }) => core?.role === 'leader' && core.term === latest) ?? null
 }
 
-function othersOf({ nodes }: Scene, id: string): string[] {
-  return nodes.map((node) => node.id).filter((other) => other !== id)
-}
-
-function idOf(node: NodeScene | null): string {
-  return node?.id ?? 'n1'
-}
-
-function coreOf({ nodes }: Scene, id: string): NodeScene['core'] {
+function coreOf({ nodes }: Scene, id: string): CoreScene | null {
   return nodes.find((node) => node.id === id)?.core ?? null
 }
 
-/** Of the entry at an index; 0: there is none. */
-function termAt(core: NodeScene['core'], index: number): number {
-  return core?.log.find((entry) => entry.index === index)?.term ?? 0
+/** Those of view 0. */
+function backupsOf({ nodes }: Scene): (CoreScene | null)[] {
+  return nodes.slice(1).map(({ core }) => core)
 }
 
-/** Who has the first leader's entry 3. Nobody has committed it. */
-function holdersOf({ nodes }: Scene): NodeScene[] {
-  return nodes.filter(({ core }) =>
-    core?.log.some(({ index, term }) => index === 3 && term === 2 && core.commitIndex < 3),
-  )
+function entryOf(core: CoreScene | null | undefined, index: number): EntryScene | undefined {
+  return core?.log.find((entry) => entry.index === index)
 }
 
-function commitOf(node: NodeScene | null): number {
-  return node?.core?.commitIndex ?? 0
+function allHaveCommitted({ nodes }: Scene, index: number): boolean {
+  return nodes.every(({ core }) => (core?.commitIndex ?? 0) >= index)
 }
 
-function lastIndex(core: NodeScene['core']): number {
-  return core?.log.at(-1)?.index ?? 0
+/** The running nodes that have the first leader's entry 5 on disk, uncommitted. */
+function holdersOf({ nodes }: Scene): string {
+  const holders = nodes.filter(({ core }) => {
+    const entry = entryOf(core, 5)
+    return entry?.term === 2 && entry.stage === 'stored'
+  })
+  return holders.map(({ id }) => id).join(' ')
 }
 
-/** Each of two candidates has half of the votes of a term. */
-function isSplit({ nodes }: Scene): boolean {
-  const candidates = nodes.filter(({ core }) => core?.role === 'candidate')
-  return (
-    candidates.length === 2 &&
-    candidates.every(
-      ({ id }) => nodes.filter(({ core }) => core?.votedFor === id).length === nodes.length / 2,
-    )
-  )
+/** Whether an event of this node began with these words. Null: an event of the client. */
+function did(player: Player, id: string | null, words: string): boolean {
+  return player.happeningsFrom(0).some(({ node, text }) => node === id && text.startsWith(words))
+}
+
+/** The nodes that have asked whether they could win a term, in that order. */
+function askersFor(player: Player, term: number): string[] {
+  const words = `asks whether it could win term ${term}`
+  return player.happeningsFrom(0).flatMap(({ node, text }) => (text === words ? (node ?? []) : []))
 }

@@ -1,11 +1,18 @@
 /** The log of each node as a strip: one colour a term, filled where it is committed. */
 import { useEffect, useRef } from 'preact/hooks'
-import type { EntryScene, Scene } from '../../src/sim/play/scene.js'
+import type { EntryScene, NodeScene, Scene } from '../../src/sim/play/scene.js'
+import type { LogsById } from './down-logs.js'
 import { hueOf, roleWords } from './words.js'
 
-export function Logs({ scene, protocol }: { scene: Scene; protocol: 'raft' | 'pbft' }) {
-  const first = Math.min(...scene.nodes.flatMap(({ core }) => core?.log[0]?.index ?? []))
-  const last = Math.max(0, ...scene.nodes.flatMap(({ core }) => core?.log.at(-1)?.index ?? []))
+export function Logs(props: {
+  readonly scene: Scene
+  readonly protocol: 'raft' | 'pbft'
+  readonly downLogs?: LogsById
+}) {
+  const { scene, protocol, downLogs = {} } = props
+  const logOf = ({ id, core }: NodeScene) => core?.log ?? downLogs[id] ?? []
+  const first = Math.min(...scene.nodes.flatMap((node) => logOf(node)[0]?.index ?? []))
+  const last = Math.max(0, ...scene.nodes.flatMap((node) => logOf(node).at(-1)?.index ?? []))
   const indices = Array.from({ length: Math.max(0, last - first + 1) }, (_, i) => first + i)
   const disputed = new Set(indices.filter((index) => digestsAt(scene, index).size > 1))
   const strip = useRef<HTMLDivElement>(null)
@@ -29,14 +36,14 @@ export function Logs({ scene, protocol }: { scene: Scene; protocol: 'raft' | 'pb
           </thead>
           <tbody>
             {scene.nodes.map((node) => (
-              <tr key={node.id}>
+              <tr key={node.id} class={node.life}>
                 <th scope="row">
                   {node.id} <span class="muted">{roleWords(node)}</span>
                 </th>
                 {indices.map((index) => (
                   <td key={index}>
                     <Entry
-                      entry={node.core?.log.find((one) => one.index === index)}
+                      entry={logOf(node).find((one) => one.index === index)}
                       isDisputed={disputed.has(index)}
                     />
                   </td>
@@ -60,6 +67,7 @@ export function Logs({ scene, protocol }: { scene: Scene; protocol: 'raft' | 'pb
           </>
         )}
         · one colour for each {protocol === 'raft' ? 'term' : 'view'}
+        {Object.keys(downLogs).length > 0 && ' · faded: as it was when the node went down'}
         {disputed.size > 0 &&
           ' · red: the replicas have different batches, so their digest is shown'}
       </p>

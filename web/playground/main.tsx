@@ -5,16 +5,20 @@ import { messageArguments } from '../../src/sim/play/actions.js'
 import '../shared/base.css'
 import { Badge, Panel } from '../shared/components.js'
 import { applyTheme, ThemeButton } from '../shared/theme.js'
+import { hasMoment, keepInHistory, useAddress } from './address.js'
 import { type Act, MessageControls, NetworkControls, NodeControls } from './controls.js'
 import { Engine, merged } from './engine.js'
 import { Events } from './events.js'
+import { useKeptFocus } from './focus.js'
 import { Invariants } from './invariants.js'
+import { LessonCard } from './lesson-card.js'
 import { LESSONS } from './lessons.js'
 import { Logs } from './logs.js'
 import type { Order, Report, View } from './messages.js'
 import './playground.css'
 import { Ring } from './ring.js'
 import { FRAME_MS_MAX, SPEEDS, type Speed, Time, useKeys } from './time.js'
+import { nodesWords } from './words.js'
 
 const FIRST = 'protocol=raft&seed=1&nodes=5'
 
@@ -29,6 +33,16 @@ function App() {
   const goesOn = useRef(true)
   const send = (order: Order) => engine.current?.send(order)
 
+  useAddress(view, isPlaying)
+  useKeptFocus()
+
+  const show = (link: string) => {
+    setSelected(null)
+    send({ type: 'open', link })
+    goesOn.current = !hasMoment(link)
+    setPlaying(goesOn.current)
+  }
+
   const onReport = (report: Report) => {
     if (report.type === 'refused') {
       latest.current = null
@@ -41,8 +55,6 @@ function App() {
     latest.current = now
     setView(now)
     setRefused(null)
-    if (now.link !== before?.link && location.hash !== `#${now.link}`)
-      history.replaceState(null, '', `#${now.link}`)
     const isOver = now.lesson?.isOver === true && before?.lesson?.isOver === false
     if (!isOver && !now.scene.hasEnded) return
     // At once: the next frame may come before the next render.
@@ -52,7 +64,11 @@ function App() {
 
   useEffect(() => {
     engine.current = new Engine(onReport, (message) => setRefused(`the page failed: ${message}`))
-    const open = () => send({ type: 'open', link: location.hash.slice(1) || FIRST })
+    const open = () => {
+      // Otherwise the previous run would write its address over the new one.
+      setView(null)
+      if (!location.hash.startsWith('#incident')) show(location.hash.slice(1) || FIRST)
+    }
     open()
     addEventListener('hashchange', open)
     return () => removeEventListener('hashchange', open)
@@ -84,15 +100,14 @@ function App() {
     ArrowLeft: () => still({ type: 'back' }),
   })
   const open = (link: string) => {
-    setSelected(null)
-    send({ type: 'open', link })
-    setPlaying(true)
+    keepInHistory()
+    show(link)
   }
   const act: Act = (name, ...on) => send({ type: 'act', name, on })
   const startLesson = (id: string) => {
+    keepInHistory()
     setSelected(null)
     send({ type: 'lesson', id })
-    send({ type: 'continue' })
     setPlaying(true)
   }
 
@@ -127,15 +142,16 @@ function App() {
         title={nodes === null ? `Seed ${seed} of quorate sim` : 'Cluster'}
         aside={<Choice view={view} open={open} startLesson={startLesson} />}
       >
-        <Lesson
-          view={view}
-          onNext={() => {
-            send({ type: 'continue' })
-            setPlaying(true)
-          }}
-        />
-        <div class="stage">
-          <div>
+        <div class="stage played">
+          <LessonCard
+            {...{ view, isPlaying }}
+            onNext={() => {
+              send({ type: 'continue' })
+              setPlaying(true)
+            }}
+            onRepeat={startLesson}
+          />
+          <div class="cluster">
             <Ring
               scene={scene}
               selected={selected}
@@ -146,6 +162,9 @@ function App() {
                 act('lose', ...messageArguments(key))
               }}
             />
+            <section aria-label="Logs">
+              <Logs scene={scene} protocol={protocol} downLogs={view.downLogs} />
+            </section>
           </div>
           <div class="side">
             <Time
@@ -164,7 +183,7 @@ function App() {
               />
             )}
             {node === null ? (
-              <p class="muted">
+              <p class="muted" hidden={view.lesson !== null}>
                 Choose a node to kill, pause or isolate it. Draw a line across the ring to split the
                 network. Click a message to lose it.
               </p>
@@ -183,21 +202,16 @@ function App() {
           </div>
         </div>
       </Panel>
-      <div class="columns">
-        <Panel title="Logs">
-          <Logs scene={scene} protocol={protocol} />
-        </Panel>
-        <Panel
-          title="What must always hold"
-          aside={
-            <Badge tone={scene.failure === null ? 'good' : 'bad'}>
-              {scene.failure === null ? 'all hold' : 'broken'}
-            </Badge>
-          }
-        >
-          <Invariants scene={scene} protocol={protocol} />
-        </Panel>
-      </div>
+      <Panel
+        title="What must always hold"
+        aside={
+          <Badge tone={scene.failure === null ? 'good' : 'bad'}>
+            {scene.failure === null ? 'all hold' : 'broken'}
+          </Badge>
+        }
+      >
+        <Invariants scene={scene} protocol={protocol} />
+      </Panel>
       <footer class="muted">
         <p>
           Consensus, log and recovery are those of <code>quorate serve</code>; clock, network and
@@ -267,10 +281,10 @@ function Choice(props: {
         value={nodes ?? ''}
         onChange={({ currentTarget: { value } }) => anew(protocol, Number(value))}
       >
-        {nodes === null && <option value="">{view.scene.nodes.length} nodes</option>}
+        {nodes === null && <option value="">{nodesWords(view.scene.nodes.length)}</option>}
         {(protocol === 'raft' ? [1, 2, 3, 4, 5, 7] : [4, 5, 6, 7]).map((size) => (
           <option key={size} value={size}>
-            {size} nodes
+            {nodesWords(size)}
           </option>
         ))}
       </select>
@@ -278,36 +292,6 @@ function Choice(props: {
         New run
       </button>
     </div>
-  )
-}
-
-function Lesson({ view, onNext }: { view: View; onNext(): void }) {
-  const chosen = LESSONS.find(({ id }) => id === view.lesson?.id)
-  if (chosen === undefined || view.lesson === null) return null
-  const { part, isOver } = view.lesson
-  const isLast = part === chosen.parts.length
-  return (
-    <section class="lesson" aria-label={`Lesson: ${chosen.title}`}>
-      <h3>{chosen.title}</h3>
-      <p class="muted">{chosen.about}</p>
-      <p aria-live="polite">{chosen.parts[part - 1]?.text}</p>
-      <p class="buttons">
-        {isLast && isOver ? (
-          <span class="muted">
-            {view.scene.hasEnded
-              ? 'This is the end. Step back to see how it came to this.'
-              : 'This is the end. The cluster is yours: go on and break it.'}
-          </span>
-        ) : (
-          <button type="button" class="primary" disabled={!isOver} onClick={onNext}>
-            {isOver ? 'Next' : 'Watch …'}
-          </button>
-        )}
-        <span class="muted">
-          {part} of {chosen.parts.length}
-        </span>
-      </p>
-    </section>
   )
 }
 

@@ -1,10 +1,12 @@
 /** What the page and the worker that runs the cluster say to each other. */
 import type { ActionName } from '../../src/sim/play/actions.js'
 import type { Happening, Scene } from '../../src/sim/play/scene.js'
+import type { LogsById } from './down-logs.js'
 
 export type Order =
   /** What follows the # of an address. */
   | { readonly type: 'open'; readonly link: string }
+  /** Begins the first part of a lesson. */
   | { readonly type: 'lesson'; readonly id: string }
   /** The next part of the lesson. */
   | { readonly type: 'continue' }
@@ -26,6 +28,9 @@ export interface View {
   readonly happenings: readonly Happening[] | null
   /** Of this run, with all that was done in it. */
   readonly link: string
+  /** The same, with the moment that is shown and the step of the lesson. */
+  readonly linkToMoment: string
+  readonly downLogs: LogsById
   readonly protocol: 'raft' | 'pbft'
   readonly seed: number
   /** Null: the faults are the seed's own, as `quorate sim` draws them. */

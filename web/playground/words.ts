@@ -9,6 +9,10 @@ export function hueOf(term: number): string {
   return `light-dark(hsl(${hue} 65% 38%), hsl(${hue} 65% 66%))`
 }
 
+export function nodesWords(count: number): string {
+  return count === 1 ? '1 node' : `${count} nodes`
+}
+
 export function isLeading(core: CoreScene | null): boolean {
   return core?.role === 'leader' || core?.role === 'primary'
 }

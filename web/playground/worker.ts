@@ -1,8 +1,10 @@
 /** Runs the cluster, so that the page never waits for it. */
 import { newPlayer, type Player } from '../../src/sim/play/player.js'
 import { LinkError, parseLink, printLink, type Story } from '../../src/sim/play/story.js'
-import { type LessonRun, openLesson } from './lesson-run.js'
-import { LESSONS } from './lessons.js'
+import { DownLogs } from './down-logs.js'
+import { LessonRun, openLesson } from './lesson-run.js'
+import { LESSONS, type Lesson } from './lessons.js'
+import { lessonIn, linkAt, momentIn, momentOf, playerAt } from './link.js'
 import type { Order, Report } from './messages.js'
 
 /** Things that happened, as many as anybody scrolls through. */
@@ -14,6 +16,7 @@ const BUILD = /worker-([\w-]+)\.js$/.exec(self.location.pathname)?.[1] ?? 'devel
 let player: Player | null = null
 let lesson: LessonRun | null = null
 let shown: { readonly player: Player | null; readonly count: number } = { player, count: -1 }
+const downLogs = new DownLogs()
 
 self.addEventListener('message', ({ data }: MessageEvent<Order>) => {
   self.postMessage(answered(data))
@@ -32,18 +35,11 @@ function answered(order: Order): Report {
 function obey(order: Order): void {
   switch (order.type) {
     case 'open':
-      lesson = null
-      player = newPlayer(storyOf(order.link))
-      return
-    case 'lesson': {
-      const chosen = LESSONS.find(({ id }) => id === order.id)
-      if (chosen === undefined) throw new LinkError(`there is no lesson ${order.id}`)
-      lesson = openLesson(chosen, BUILD)
-      player = lesson.player
-      return
-    }
+      return open(order.link)
+    case 'lesson':
+      return follow(openLesson(lessonNamed(order.id), BUILD).next())
     case 'continue':
-      return lesson?.begin()
+      return lesson === null ? undefined : follow(lesson.next())
     case 'advance':
       return lesson === null ? player?.advanceTo(order.toMs) : lesson.advanceTo(order.toMs)
     case 'step':
@@ -57,6 +53,28 @@ function obey(order: Order): void {
   }
 }
 
+function open(link: string): void {
+  lesson = null
+  const [story, moment, step] = [storyOf(link), momentIn(link), lessonIn(link)]
+  player = moment === null ? newPlayer(story) : playerAt(story, moment)
+  if (step === null) return
+  const chosen = lessonNamed(step.id)
+  if (chosen.parts[step.part - 1] === undefined)
+    throw new LinkError(`step: expected 1 to ${chosen.parts.length}`)
+  lesson = new LessonRun(chosen, player, step)
+}
+
+function follow(run: LessonRun): void {
+  lesson = run
+  player = run.player
+}
+
+function lessonNamed(name: string): Lesson {
+  const chosen = LESSONS.find(({ id }) => id === name)
+  if (chosen === undefined) throw new LinkError(`there is no lesson ${name}`)
+  return chosen
+}
+
 function storyOf(link: string): Story {
   const story = parseLink(link)
   if (story.build !== '' && story.build !== BUILD)
@@ -67,15 +85,18 @@ function storyOf(link: string): Story {
 }
 
 function view(player: Player): Report {
-  const { story, happenings: count } = player
+  const { story, scene, happenings: count } = player
   const isSame = shown.player === player && shown.count === count
   shown = { player, count }
   const { protocol, seed, setting, actions } = story
+  const link = printLink(story)
   return {
     type: 'view',
-    scene: player.scene,
+    scene,
+    downLogs: downLogs.of(player, scene),
     happenings: isSame ? null : player.happeningsFrom(count - HAPPENINGS_SHOWN),
-    link: printLink(story),
+    link,
+    linkToMoment: linkAt(link, momentOf(player), lesson?.view ?? null),
     ...{ protocol, seed },
     nodes: setting.type === 'calm' ? setting.nodes : null,
     hasEnd: setting.type !== 'calm' && actions.length === 0,

@@ -1,0 +1,45 @@
+/** The text of a lesson's current step, and the button that leads on. */
+import { LESSONS } from './lessons.js'
+import type { View } from './messages.js'
+
+export function LessonCard(props: {
+  readonly view: View
+  readonly isPlaying: boolean
+  onNext(): void
+  onRepeat(id: string): void
+}) {
+  const { view, isPlaying, onNext, onRepeat } = props
+  const chosen = LESSONS.find(({ id }) => id === view.lesson?.id)
+  if (chosen === undefined || view.lesson === null) return null
+  const { part, isOver } = view.lesson
+  const isEnd = isOver && part === chosen.parts.length
+  const label = isOver ? 'Next' : isPlaying ? 'Watch …' : 'Go on'
+  return (
+    <section class="lesson" aria-label={`Lesson: ${chosen.title}`}>
+      <h3>{chosen.title}</h3>
+      <p class="muted">{chosen.about}</p>
+      <p aria-live="polite">{chosen.parts[part - 1]?.text}</p>
+      <p class="buttons">
+        {/* A button that is really disabled would lose the keyboard's focus. */}
+        <button
+          type="button"
+          class={isEnd ? '' : 'primary'}
+          aria-disabled={!isOver && isPlaying}
+          onClick={isEnd ? () => onRepeat(chosen.id) : onNext}
+        >
+          {isEnd ? 'Repeat' : label}
+        </button>
+        <span class="muted">
+          {part} of {chosen.parts.length}
+        </span>
+        {isEnd && (
+          <span class="muted">
+            {view.scene.hasEnded
+              ? 'This is the end. Step back to see how it came to this.'
+              : 'This is the end. The cluster is yours: go on and break it.'}
+          </span>
+        )}
+      </p>
+    </section>
+  )
+}

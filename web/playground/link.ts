@@ -1,0 +1,67 @@
+/** The address of the page: a run, and optionally the moment and the step of a lesson at which it stands. */
+import { newPlayer, type Player } from '../../src/sim/play/player.js'
+import { LinkError, type Story } from '../../src/sim/play/story.js'
+import type { LessonView } from './messages.js'
+
+interface Moment {
+  /** Number of events so far. */
+  readonly event: number
+  /** The clock may stand between two events. */
+  readonly ms: number
+  /** Whether the actions after that event have been carried out. They are then the last of the run. */
+  readonly hasActed: boolean
+}
+
+/** A link with a later moment is refused, as the page would compute for hours. */
+const EVENTS_MAX = 10_000_000
+/** The clock is set at most this far after the moment's event (ms). Nodes tick much more often. */
+const GAP_MS_MAX = 1_000
+
+export function momentOf(player: Player): Moment {
+  const { event, atMs, hasEnded } = player.scene
+  const hasActed = player
+    .happeningsFrom(player.happenings - 100)
+    .some((one) => one.kind === 'action' && one.event === event)
+  // A run finds its end only when it looks for the next event.
+  return { event: hasEnded ? event + 1 : event, ms: atMs, hasActed: hasActed && !hasEnded }
+}
+
+/** Returns the link of a run with the fields that `parseLink` ignores. */
+export function linkAt(link: string, moment: Moment, lesson: LessonView | null): string {
+  const fields = [link, `at=${moment.event}`, `ms=${Math.floor(moment.ms * 100) / 100}`]
+  if (moment.hasActed) fields.push('acted=yes')
+  if (lesson !== null) fields.push(`lesson=${lesson.id}`, `step=${lesson.part}`)
+  if (lesson?.isOver === true) fields.push('done=yes')
+  return fields.join('&')
+}
+
+/** Throws LinkError. */
+export function momentIn(link: string): Moment | null {
+  const fields = new URLSearchParams(link)
+  if (!fields.has('at')) return null
+  const [event, ms] = [Number(fields.get('at')), Number(fields.get('ms'))]
+  if (!Number.isInteger(event) || event < 0 || event > EVENTS_MAX || !Number.isFinite(ms))
+    throw new LinkError(`at: expected an event from 0 to ${EVENTS_MAX}, and its time in ms`)
+  return { event, ms, hasActed: fields.has('acted') }
+}
+
+export function lessonIn(link: string): LessonView | null {
+  const fields = new URLSearchParams(link)
+  const id = fields.get('lesson')
+  return id === null ? null : { id, part: Number(fields.get('step')), isOver: fields.has('done') }
+}
+
+export function playerAt(story: Story, { event, ms, hasActed }: Moment): Player {
+  // A player carries out an action only with the event after it, so these are done by hand.
+  const last = story.actions.filter((action) => hasActed && action.event === event)
+  const player = newPlayer({
+    ...story,
+    actions: story.actions.filter((one) => !last.includes(one)),
+  })
+  player.seek(event)
+  const { atMs } = player.scene
+  if (ms > atMs) player.advanceTo(Math.min(ms, atMs + GAP_MS_MAX))
+  if (player.scene.event > event) player.seek(event)
+  for (const { name, on } of last) player.act(name, on)
+  return player
+}

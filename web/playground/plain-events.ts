@@ -1,0 +1,28 @@
+/** Rewords the simulator's events for a reader who does not know the code, and adds what no single node notes. */
+import type { Happening } from '../../src/sim/play/scene.js'
+
+/** A leader streams to a follower from its first acknowledgement on. The acknowledgements are not listed. */
+const STREAMS = /^streams to (\S+) from (\d+) on$/
+const PREPARE = /^receives from (\w+): Prepare, view (\d+): index (\d+), digest (\w+)$/
+
+export function plainEvents(happenings: readonly Happening[]): Happening[] {
+  /** The first vote for each index of a view. Null: a different one has been reported. */
+  const votes = new Map<string, { from: string; digest: string } | null>()
+  return happenings.flatMap((happening): Happening[] => {
+    const [, peer, next] = STREAMS.exec(happening.text) ?? []
+    if (peer !== undefined) {
+      const text = `knows that ${peer} has its log up to entry ${Number(next) - 1}`
+      return [{ ...happening, text, isDetail: false }]
+    }
+    const plain = { ...happening, text: happening.text.replace(/\bQ (?=\w)/, 'a quorum of ') }
+    const [, from = '', view, index, digest] = PREPARE.exec(happening.text) ?? []
+    if (digest === undefined) return [plain]
+    const slot = `${index} in view ${view}`
+    const first = votes.get(slot)
+    if (first === undefined) votes.set(slot, { from, digest })
+    if (first == null || first.digest === digest) return [plain]
+    votes.set(slot, null)
+    const text = `different batches at ${slot}: ${first.from} votes for ${first.digest}, ${from} for ${digest}`
+    return [plain, { ...happening, kind: 'fault', node: null, text, isDetail: false }]
+  })
+}
