@@ -123,7 +123,10 @@ describe('the playground', () => {
       if (part === 4) {
         await page.waitForURL(/step=4&done/)
         await page.reload()
-        await page.getByRole('row', { name: /^n3 down.*empty, of 3/ }).waitFor()
+        await page
+          .getByRole('row', { name: /^n3 down/ })
+          .getByTitle('empty, of 3')
+          .waitFor()
         const { y = 0, height = 0 } = (await page.getByRole('table').boundingBox()) ?? {}
         expect(y + height).toBeLessThan(768)
         await page.getByLabel('Speed').selectOption('Fast')
