@@ -2,9 +2,12 @@
 //
 //     node scripts/seeds.mjs --sample [MODE...]           a few fixed seeds, for .ci/run
 //     node scripts/seeds.mjs [--first-seed N] [MODE...]   many seeds, new ones by default, for .ci/long
-import { spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
+import { once } from 'node:events'
+import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import { MODES } from '../dist/sim/modes.js'
 
@@ -46,21 +49,28 @@ if (!Number.isSafeInteger(first) || names.some((name) => !Object.hasOwn(COUNTS, 
   process.exit(2)
 }
 
-const failed = names.filter((name) => !passes(name))
+// A process takes seconds to warm up, which is much of a sample. So each core takes whole modes of it.
+const waiting = [...names]
+const failed = []
+await Promise.all(Array.from({ length: values.sample ? availableParallelism() : 1 }, runWaiting))
 if (failed.length > 0) console.log(`failed: ${failed.join(' ')}`)
 console.log(`seeds: ${names.length - failed.length} passed, ${failed.length} failed`)
 process.exitCode = failed.length === 0 ? 0 : 1
 
-function passes(name) {
+async function runWaiting() {
+  for (let name = waiting.shift(); name !== undefined; name = waiting.shift())
+    if (!(await passes(name))) failed.push(name)
+}
+
+async function passes(name) {
   const last = first + COUNTS[name][values.sample ? 0 : 1] - 1
   const args = ['sim', ...flagsOf(MODES[name]), '--seeds', `${first}..${last}`]
-  console.log(`quorate ${args.join(' ')}`)
-  const { status, stdout } = spawnSync(process.execPath, [PROGRAM, ...args], {
-    encoding: 'utf8',
-    maxBuffer: Number.POSITIVE_INFINITY,
+  if (values.sample) args.push('--jobs', '1')
+  const child = spawn(process.execPath, [PROGRAM, ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
-  console.log(stdout)
+  const [stdout, [status]] = await Promise.all([text(child.stdout), once(child, 'exit')])
+  console.log(`quorate ${args.join(' ')}\n${stdout}`)
   return status === 0 && (values.sample || !/^checks rarely applied:/m.test(stdout))
 }
 
