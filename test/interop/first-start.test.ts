@@ -22,7 +22,9 @@ it('a late member joins, votes, and is refused once it is wiped', async () => {
   // Users are a feature, which must not wait for the absent member.
   await ctl(a, 'role', 'add', 'r')
   await first.logs(ABSENT)
-  expect(await run(QUORATE, ['status', '--endpoints', a.clientUrl])).toContain(ABSENT)
+  expect(await run(QUORATE, ['status', '--endpoints', a.clientUrl])).toMatch(
+    /cause: +a majority has formed it without n3\n +next: +start or remove n3/,
+  )
 
   // It needs no flag of its own for this.
   const third = c.start({ program: QUORATE })
