@@ -1,14 +1,19 @@
 /** `etcdctl check perf`: a minute of load with etcdctl's own limits. */
 import { expect, it } from 'vitest'
+import { EtcdClient } from '../../src/client/index.js'
 import { etcdctl } from './support/etcdctl.js'
 import { OURS } from './support/targets.js'
 
-it.each(OURS)('etcdctl check perf passes on %s', { timeout: 110_000 }, async (_, start) => {
+/** A new member is slow until Node has compiled its code (docs/performance.md#pbft-beside-raft). */
+async function warmUp(endpoint: string): Promise<void> {
+  await using client = new EtcdClient({ endpoints: [endpoint] })
+  for (let i = 0; i < 250; i++) await client.put('warm', 'up')
+}
+
+it.each(OURS)('etcdctl check perf passes on %s', { timeout: 140_000 }, async (_, start) => {
   const target = await start()
   try {
-    // A member's first write opens its session and compiles its code (docs/performance.md#pbft-beside-raft).
-    for (const endpoint of target.endpoints)
-      await etcdctl({ ...target, endpoints: [endpoint] }, ['put', 'first', 'write'])
+    await Promise.all(target.endpoints.map(warmUp))
     const { code, stdout } = await etcdctl(target, ['check', 'perf', '--auto-compact'])
     expect(stdout).toContain('PASS: Throughput is')
     // Shows the slowest request and the standard deviation.
