@@ -98,7 +98,7 @@ it('a program without a log is warned that it cannot force a new cluster twice',
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
   onTestFinished(() => warn.mockRestore())
   const warnings = async () => {
-    await (await start('n1', { forceNewCluster: true, log: undefined })).close()
+    await (await start('n1', { forceNewCluster: true })).close()
     return warn.mock.calls.join()
   }
   expect(await warnings()).not.toContain('has no effect')
