@@ -51,7 +51,7 @@ test('saves a complete backup from the first endpoint that answers', async () =>
 test('keeps the old file if no member answers', async () => {
   writeFileSync(file, 'the old one')
   member.caughtUp = false
-  await expect(save(file, flags)).rejects.toThrow(/overloaded/)
+  await expect(save(file, flags)).rejects.toThrow(/no quorum since its start/)
   member.caughtUp = true
   expect(readFileSync(file, 'utf8')).toBe('the old one')
   expect(readdirSync(dir)).toEqual(['backup.db'])
