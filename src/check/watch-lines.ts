@@ -75,9 +75,9 @@ function lineOf(fields: Fields, line: number): WatchLine {
   switch (type) {
     case 'start': {
       const { key, end, revision } = fields
-      if (typeof key !== 'string') throw expected('key to be a text', key, line)
+      if (typeof key !== 'string') throw expected('key to be a string', key, line)
       if (end !== undefined && typeof end !== 'string')
-        throw expected('end to be a text', end, line)
+        throw expected('end to be a string', end, line)
       const from =
         revision === undefined || revision === 0 ? null : wholeOf('revision', fields, line)
       return { ...head, type, key, end: end ?? null, revision: from }
@@ -99,7 +99,7 @@ function eventsOf(fields: Fields, line: number): WatchEvent[] {
     const { type, key, value } = event
     if (type !== 'put' && type !== 'delete')
       throw expected('the type of an event to be put or delete', type, line)
-    if (typeof key !== 'string') throw expected('the key of an event to be a text', key, line)
+    if (typeof key !== 'string') throw expected('the key of an event to be a string', key, line)
     return {
       type,
       key,

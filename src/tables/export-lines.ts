@@ -76,7 +76,7 @@ export function parseLine(value: unknown): Line {
     const { queue, id } = line
     const name = requireName(queue as string)
     const isDead = requireJob(line, ['queue', 'id'], { table: name })
-    if (typeof id !== 'string') throw invalid('the id of a job is a text', { table: name })
+    if (typeof id !== 'string') throw invalid('the id of a job is a string', { table: name })
     if (!isDead && line.due === undefined)
       throw invalid('"due" is missing', { table: name, key: id })
     const path = pathOf(isDead ? deadOf(name) : name, id)
@@ -127,7 +127,7 @@ function jobOf(line: Members, place: Place): { text: string; order?: number } {
       throw invalid(`${name} must be a whole number, and is ${inspect(value)}`, place)
   for (const name of ['error', 'stack', 'claim'])
     if (name in members && typeof members[name] !== 'string')
-      throw invalid(`${name} must be a text`, place)
+      throw invalid(`${name} must be a string`, place)
   const times = ['due', 'expires', 'failed'].filter((name) => name in members)
   const timed = Object.fromEntries(times.map((name) => [name, timeOf(name, members[name], place)]))
   // The time of the timer has to be the first property.

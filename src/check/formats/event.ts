@@ -13,7 +13,10 @@ export function eventOf(fields: Fields, line: number, index: number): HistoryEve
   const { process = 0 } = fields
   if (isNemesis(process)) return null
   if (typeof process !== 'number' && typeof process !== 'string')
-    throw new HistoryError(`expected a process, a number or a text, found ${found(process)}`, line)
+    throw new HistoryError(
+      `expected a process, a number or a string, found ${found(process)}`,
+      line,
+    )
   const type = bare(fields.type)
   if (typeof type !== 'string' || !TYPES.includes(type))
     throw new HistoryError(
@@ -29,7 +32,7 @@ export function eventOf(fields: Fields, line: number, index: number): HistoryEve
   const inexact = inexactIn([process, key ?? null, value ?? null])
   if (inexact !== null)
     throw new HistoryError(
-      `expected whole numbers up to 2^53, found about ${inexact}: write larger ones as texts`,
+      `expected whole numbers up to 2^53, found about ${inexact}: write larger ones as strings`,
       line,
     )
   const more = Object.entries(fields).filter(([name]) => !KNOWN.has(name))

@@ -60,7 +60,7 @@ export function addTables(program: Command): void {
       .option('--delayed', 'jobs that are due later')
       .option('--running', 'jobs that a worker has')
       .option('--dead', 'jobs that have failed for good')
-  const KEY = `a text, a number, or JSON such as '["ada",1]'`
+  const KEY = `a string, a number, or JSON such as '["ada",1]'`
 
   sub('list', 'list the rows of a table, by key or by an index', async () => (await rows()).list)
     .argument('<table>')

@@ -92,7 +92,7 @@ export function parseJson(text: string): unknown {
   for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g)) {
     if (!/^-?\d{16,}$/.test(token) || String(Number(token)) === token) continue
     if (!Number.isFinite(Number(token)) || BigInt(token) !== BigInt(Number(token)))
-      throw new Error(`the number ${token.slice(0, 40)} would be rounded: write it as a text`)
+      throw new Error(`the number ${token.slice(0, 40)} would be rounded: write it as a string`)
   }
   return value
 }

@@ -181,7 +181,7 @@ async function rowOf(given: string | undefined): Promise<unknown> {
   try {
     return parseJson(bytes.toString().trim())
   } catch (error) {
-    const example = `a row is like '{"name":"Ada"}', and a text like '"Ada"'`
+    const example = `a row is like '{"name":"Ada"}', and a string like '"Ada"'`
     throw usageError(`the row is refused: ${visibleJson(messageOf(error))}; ${example}`)
   }
 }

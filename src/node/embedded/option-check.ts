@@ -98,7 +98,7 @@ function unmet(accepts: Accepted, value: unknown): string | null {
   }
   if (accepts.type === 'boolean') return typeof value === 'boolean' ? null : 'true or false'
   const isList = Array.isArray(value) && value.every((one) => typeof one === 'string')
-  return isList ? null : 'a list of texts'
+  return isList ? null : 'a list of strings'
 }
 
 /** Replaces the flags in a refusal by their options, except in a quoted command. */

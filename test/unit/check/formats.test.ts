@@ -199,7 +199,7 @@ describe('recorded histories', () => {
     ['{"process":0,"type":"invoke","f":"read"}\n\n[1]', /line 3: expected a JSON object/],
     [
       '{"process":{},"type":"invoke","f":"read"}',
-      /line 1: expected a process, a number or a text, found {}/,
+      /line 1: expected a process, a number or a string, found {}/,
     ],
     [
       '{"process":0,"type":"invoke","f":"read","time":5}\n{"process":0,"type":"ok","f":"read","time":4}',
