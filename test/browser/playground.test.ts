@@ -94,7 +94,6 @@ describe('the playground', () => {
     const before = await hash.textContent()
     await page.getByRole('button', { name: 'Back' }).click()
     await expect.poll(() => hash.textContent()).not.toBe(before)
-    // The button that was clicked has the focus, and leaves the arrows to the page.
     await page.keyboard.press('ArrowRight')
     await expect.poll(() => hash.textContent()).toBe(before)
     expect(errors).toEqual([])
@@ -154,6 +153,85 @@ describe('the playground', () => {
     await nodeNamed(page, /^n1: down/).waitFor()
     expect(await settled(page.locator('footer'))).toBe(footer)
     expect(errors).toEqual([])
+    await page.close()
+  })
+
+  it('isolates a second node without reconnecting the first', async () => {
+    const { page } = await openPlayground('protocol=raft&seed=1&nodes=5&at=100&ms=0')
+    for (const name of [/^n4/, /^n5/]) {
+      await nodeNamed(page, name).click()
+      await page.getByRole('button', { name: 'Isolate' }).click()
+    }
+    await expect.poll(() => page.locator('.link.cut').count()).toBe(7)
+    await page.close()
+  })
+
+  it('shows the network of the moment in its menu', async () => {
+    const { page } = await openPlayground(
+      'protocol=raft&seed=1&nodes=3&actions=90.network.30.0&at=100&ms=0',
+    )
+    const shown = () => page.getByRole('combobox', { name: /^Network/ }).inputValue()
+    expect(await shown()).toBe('30 0')
+    await page.getByTitle('Go back to this moment').last().click()
+    await expect.poll(shown).toBe('0 0')
+    await page.close()
+  })
+
+  it('plays and steps by keys after the pointer has used a control', async () => {
+    const { page } = await openPlayground('protocol=raft&seed=1&nodes=3')
+    const button = (name: string) => page.getByRole('button', { name, exact: true })
+    await nodeNamed(page, /^n1/).click()
+    await page.keyboard.press('Space')
+    await button('Play').waitFor()
+    await button('Client writes').click()
+    await page.keyboard.press('Space')
+    await button('Pause').waitFor()
+
+    const menu = page.getByLabel('Lesson', { exact: true })
+    await menu.click()
+    for (const key of ['ArrowDown', 'Enter']) await page.keyboard.press(key)
+    await button('Next').waitFor()
+    const hash = page.locator('footer code').last()
+    const before = await settled(hash)
+    await page.keyboard.press('ArrowRight')
+    await expect.poll(() => hash.textContent()).not.toBe(before)
+    expect(await menu.inputValue()).toBe('election')
+    await page.close()
+  })
+
+  it('returns to the end of the previous step of a lesson', async () => {
+    const { page } = await openPlayground('protocol=raft&seed=1&nodes=3')
+    await page.getByLabel('Lesson', { exact: true }).selectOption('figure-8')
+    const next = page.getByRole('button', { name: 'Next', exact: true })
+    await next.waitFor()
+    const footer = await settled(page.locator('footer'))
+    await next.click()
+    await page.getByText('2 of 6', { exact: true }).waitFor()
+    await page.getByRole('button', { name: 'Previous' }).click()
+    await page.getByText('1 of 6', { exact: true }).waitFor()
+    expect(await settled(page.locator('footer'))).toBe(footer)
+    await page.close()
+  })
+
+  it('runs in a browser that blocks site data', async () => {
+    const { page, errors } = await openPlayground('protocol=raft&seed=1&nodes=3')
+    await page.addInitScript(
+      `Object.defineProperty(window, 'localStorage', { get() { throw new Error('Access is denied') } })`,
+    )
+    await page.reload()
+    await page.getByRole('button', { name: 'Theme: auto' }).click()
+    await page.getByRole('button', { name: 'Theme: light' }).waitFor()
+    expect(errors).toEqual([])
+    await page.close()
+  })
+
+  it('names a failed download, and starts again', async () => {
+    const { page } = await openPlayground('protocol=raft&seed=1&nodes=3')
+    await page.route('**/worker-*.js', (route) => route.abort(), { times: 1 })
+    await page.reload()
+    await page.getByText('a script could not be downloaded').waitFor()
+    await page.getByRole('link', { name: 'start a new cluster' }).click()
+    await expect.poll(() => page.locator('.node').count()).toBe(5)
     await page.close()
   })
 

@@ -20,6 +20,14 @@ const BEHAVIOURS = {
   slow: 'proposing as late as it can',
 } as const
 const DELAY_MS = 100
+/** By the percentage of lost messages and the delay in ms. */
+const NETWORKS = {
+  '0 0': 'reliable',
+  '10 0': 'loses 10 %',
+  '30 0': 'loses 30 %',
+  '0 100': 'slow',
+  '10 100': 'slow and lossy',
+} as const
 
 export function NodeControls(props: {
   readonly node: NodeScene
@@ -79,12 +87,7 @@ export function NodeControls(props: {
             {isCut(other.id) ? `Reconnect ${other.id}` : `Cut ${other.id}`}
           </button>
         ))}
-        <button
-          type="button"
-          onClick={() => act('partition', id, others.map((other) => other.id).join('+'))}
-        >
-          Isolate
-        </button>
+        {button('isolate', 'Isolate', 'Cuts all of its links')}
       </fieldset>
       {protocol === 'pbft' && !isDrawn && (
         <label>
@@ -141,6 +144,7 @@ export function MessageControls({
 }
 
 export function NetworkControls({ scene, act }: { scene: Scene; act: Act }) {
+  const network = `${scene.network?.lostPercent} ${scene.network?.delayMs}`
   return (
     <div class="buttons">
       <button
@@ -156,16 +160,22 @@ export function NetworkControls({ scene, act }: { scene: Scene; act: Act }) {
       <label>
         Network{' '}
         <select
+          value={network}
           onChange={(event) => {
             const [lost = '0', ms = '0'] = event.currentTarget.value.split(' ')
             act('network', lost, ms)
           }}
         >
-          <option value="0 0">reliable</option>
-          <option value="10 0">loses 10 %</option>
-          <option value="30 0">loses 30 %</option>
-          <option value="0 100">slow</option>
-          <option value="10 100">slow and lossy</option>
+          {!(network in NETWORKS) && (
+            <option value={network} disabled>
+              other faults
+            </option>
+          )}
+          {Object.entries(NETWORKS).map(([value, words]) => (
+            <option key={value} value={value}>
+              {words}
+            </option>
+          ))}
         </select>
       </label>
     </div>

@@ -1,5 +1,6 @@
 /** The cluster in its worker, as the page has it: orders go there, and each is answered by what is to be seen. */
 import type { Order, Report, View } from './messages.js'
+import { crashWords } from './words.js'
 
 export class Engine {
   readonly #worker: Worker
@@ -18,7 +19,7 @@ export class Engine {
     })
     this.#worker.addEventListener('error', (event) => {
       this.#waiting--
-      onCrash(event.message)
+      onCrash(crashWords(event))
     })
   }
 

@@ -1,6 +1,27 @@
-/** Keeps the keyboard's place when the button that it has pressed disappears or is disabled, as "Kill" does. */
+/** Where the keyboard's focus goes after a control was used. */
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 
+/** A control that the pointer has used gives up the focus. It would otherwise take the keys that play and step. */
+export function useReleasedFocus(): void {
+  useEffect(() => {
+    let pointed: HTMLElement | SVGElement | null = null
+    const follow = ({ type, target }: Event) => {
+      if (!(target instanceof Element)) return
+      if (type === 'pointerdown')
+        pointed = target.closest('button, [role=button], [type=checkbox], select, summary')
+      else if (type === 'focusout' && target === pointed) pointed = null
+      // A menu would close if it lost the focus at the click.
+      else if (type === (pointed instanceof HTMLSelectElement ? 'change' : 'click')) pointed?.blur()
+    }
+    const types = ['pointerdown', 'focusout', 'click', 'change']
+    for (const type of types) addEventListener(type, follow, true)
+    return () => {
+      for (const type of types) removeEventListener(type, follow, true)
+    }
+  }, [])
+}
+
+/** Keeps the keyboard's place when the button that it has pressed disappears or is disabled, as "Kill" does. */
 export function useKeptFocus(): void {
   /** The element that the keyboard has reached, and then its ancestors. */
   const path = useRef<readonly Element[]>([])

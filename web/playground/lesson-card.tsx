@@ -1,4 +1,4 @@
-/** The text of a lesson's current step, and the button that leads on. */
+/** The text of a lesson's current step, and the buttons that lead back and on. */
 import { LESSONS } from './lessons.js'
 import type { View } from './messages.js'
 
@@ -6,9 +6,10 @@ export function LessonCard(props: {
   readonly view: View
   readonly isPlaying: boolean
   onNext(): void
+  onPrevious(): void
   onRepeat(id: string): void
 }) {
-  const { view, isPlaying, onNext, onRepeat } = props
+  const { view, isPlaying, onNext, onPrevious, onRepeat } = props
   const chosen = LESSONS.find(({ id }) => id === view.lesson?.id)
   if (chosen === undefined || view.lesson === null) return null
   const { part, isOver } = view.lesson
@@ -21,6 +22,13 @@ export function LessonCard(props: {
       <p aria-live="polite">{chosen.parts[part - 1]?.text}</p>
       <p class="buttons">
         {/* A button that is really disabled would lose the keyboard's focus. */}
+        <button
+          type="button"
+          aria-disabled={part === 1}
+          onClick={part === 1 ? undefined : onPrevious}
+        >
+          Previous
+        </button>
         <button
           type="button"
           class={isEnd ? '' : 'primary'}

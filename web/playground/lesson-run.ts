@@ -52,9 +52,19 @@ export class LessonRun {
   next(): LessonRun {
     const part = this.#lesson.parts[this.#part]
     if (part === undefined || !this.#isOver) return this
-    const run = new LessonRun(this.#lesson, playerOf(this.#lesson, this.player.story))
-    if (!run.playToEnd(this.#part)) throw new LinkError('the lesson does not work with its seed')
+    const run = this.#replay(this.#part)
     run.#begin(part)
+    return run
+  }
+
+  /** Returns a run that stands at the end of the part before this one. */
+  previous(): LessonRun {
+    return this.#part > 1 ? this.#replay(this.#part - 1) : this
+  }
+
+  #replay(parts: number): LessonRun {
+    const run = new LessonRun(this.#lesson, playerOf(this.#lesson, this.player.story))
+    if (!run.playToEnd(parts)) throw new LinkError('the lesson does not work with its seed')
     return run
   }
 

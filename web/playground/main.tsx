@@ -25,6 +25,7 @@ const FIRST = 'protocol=raft&seed=1&nodes=5'
 function App() {
   const [view, setView] = useState<View | null>(null)
   const [refused, setRefused] = useState<string | null>(null)
+  const [crash, setCrash] = useState<string | null>(null)
   const [isPlaying, setPlaying] = useState(true)
   const [speed, setSpeed] = useState<Speed>('Normal')
   const [selected, setSelected] = useState<string | null>(null)
@@ -63,7 +64,7 @@ function App() {
   }
 
   useEffect(() => {
-    engine.current = new Engine(onReport, (message) => setRefused(`the page failed: ${message}`))
+    engine.current = new Engine(onReport, setCrash)
     const open = () => {
       // Otherwise the previous run would write its address over the new one.
       setView(null)
@@ -111,6 +112,18 @@ function App() {
     setPlaying(true)
   }
 
+  if (crash !== null)
+    return (
+      <main>
+        <Header />
+        <Panel title="The page has failed">
+          <p>The cause: {crash}.</p>
+          <p>
+            Reload the page, or <a href={location.pathname}>start a new cluster</a>.
+          </p>
+        </Panel>
+      </main>
+    )
   if (refused !== null)
     return (
       <main>
@@ -149,6 +162,7 @@ function App() {
               send({ type: 'continue' })
               setPlaying(true)
             }}
+            onPrevious={() => still({ type: 'previous' })}
             onRepeat={startLesson}
           />
           <div class="cluster">
@@ -190,7 +204,7 @@ function App() {
             ) : (
               <NodeControls {...{ node, scene, protocol, act }} isDrawn={nodes === null} />
             )}
-            <NetworkControls key={`${protocol} ${seed}`} scene={scene} act={act} />
+            <NetworkControls scene={scene} act={act} />
             <MessageControls messages={scene.messages} act={act} />
             <section aria-labelledby="happened">
               <h3 id="happened">What happened</h3>

@@ -10,6 +10,8 @@ export type Order =
   | { readonly type: 'lesson'; readonly id: string }
   /** The next part of the lesson. */
   | { readonly type: 'continue' }
+  /** The end of the part before. */
+  | { readonly type: 'previous' }
   | { readonly type: 'advance'; readonly toMs: number }
   | { readonly type: 'step' }
   | { readonly type: 'back' }

@@ -1,5 +1,6 @@
 /** The controls that move through time, and their keys. */
 import { useEffect, useRef } from 'preact/hooks'
+import { useReleasedFocus } from './focus.js'
 
 /** Simulated ms for each real one. */
 export const SPEEDS = { 'Very slow': 0.02, Slow: 0.06, Normal: 0.15, Fast: 1 } as const
@@ -49,9 +50,10 @@ export function Time(props: {
 export function useKeys(keys: { readonly [key: string]: () => void }): void {
   const current = useRef(keys)
   current.current = keys
+  useReleasedFocus()
   useEffect(() => {
     const onKey = (event: KeyboardEvent) => {
-      // A button uses the space bar, but not the arrows: it keeps the focus after a click.
+      // A button uses the space bar, but not the arrows.
       const controls = event.key === ' ' ? 'button, select, input, summary' : 'select, input'
       const isControl = event.target instanceof Element && event.target.closest(controls)
       const run = current.current[event.key]

@@ -34,3 +34,8 @@ export function roleWords({ life, core }: NodeScene): string {
       return core?.role === 'view-change' ? 'asks for a new view' : (core?.role ?? '')
   }
 }
+
+/** Of a worker's event `error`, which has no message if the script did not arrive. */
+export function crashWords({ message }: { readonly message?: string }): string {
+  return message ?? 'a script could not be downloaded'
+}

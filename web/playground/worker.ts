@@ -40,6 +40,8 @@ function obey(order: Order): void {
       return follow(openLesson(lessonNamed(order.id), BUILD).next())
     case 'continue':
       return lesson === null ? undefined : follow(lesson.next())
+    case 'previous':
+      return lesson === null ? undefined : follow(lesson.previous())
     case 'advance':
       return lesson === null ? player?.advanceTo(order.toMs) : lesson.advanceTo(order.toMs)
     case 'step':

@@ -11,15 +11,24 @@ export function applyTheme(scheme = savedTheme()): void {
 }
 
 function savedTheme(): Scheme {
-  const saved = localStorage.getItem(KEY)
+  const saved = withStorage((storage) => storage.getItem(KEY))
   return SCHEMES.find((one) => one === saved) ?? 'auto'
+}
+
+/** The storage throws if it is full or the browser blocks site data. A theme then lasts until the next load. */
+function withStorage<T>(use: (storage: Storage) => T): T | null {
+  try {
+    return use(localStorage)
+  } catch {
+    return null
+  }
 }
 
 export function ThemeButton() {
   const [scheme, setScheme] = useState(savedTheme)
   const next = SCHEMES[(SCHEMES.indexOf(scheme) + 1) % SCHEMES.length] ?? 'auto'
   const change = () => {
-    localStorage.setItem(KEY, next)
+    withStorage((storage) => storage.setItem(KEY, next))
     applyTheme(next)
     setScheme(next)
   }

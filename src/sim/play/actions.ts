@@ -96,6 +96,16 @@ export const ACTIONS = {
       network.unblock(b, a)
     },
   },
+  isolate: {
+    takes: ['node'],
+    words: ([id]) => `all links of ${id} are cut`,
+    carryOut: ({ network, ids }, [id = '']) => {
+      for (const other of ids.filter((one) => one !== id)) {
+        network.block(id, other)
+        network.block(other, id)
+      }
+    },
+  },
   partition: {
     takes: ['nodes'],
     isOpen: true,

@@ -112,6 +112,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
     const { world, cluster, failure, hasEnded } = this.#run
     const { ids, network } = cluster
     const links = ids.flatMap((from) => ids.map((to) => ({ from, to })))
+    const { lost, delayed, delayMsMean } = network.faults
     return {
       atMs: this.#nowMs,
       event: world.events,
@@ -119,6 +120,7 @@ class SimPlayer<M extends { readonly type: string }, R, O, C extends Core<M, R>>
       nodes: cluster.nodes.map((node) => this.#nodeScene(node)),
       messages: [...this.#flights.values()].flatMap((flight) => this.#messageScene(flight) ?? []),
       cutLinks: links.filter(({ from, to }) => network.isBlocked(from, to)),
+      network: { lostPercent: lost * 100, delayMs: delayed * delayMsMean },
       failure: failure && { invariant: failure.invariant, message: failure.message },
       hasEnded,
     }

@@ -15,6 +15,8 @@ export interface Scene {
   readonly messages: readonly MessageScene[]
   /** Directed links that deliver nothing. */
   readonly cutLinks: readonly { readonly from: NodeId; readonly to: NodeId }[]
+  /** What all links do to messages. A recording does not know it. */
+  readonly network?: { readonly lostPercent: number; readonly delayMs: number }
   /** The rule that was broken, which ended the run. */
   readonly failure: { readonly invariant: string; readonly message: string } | null
   readonly hasEnded: boolean

@@ -2,6 +2,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Moment } from '../../../src/sim/play/incident/player.js'
 import type { Summary } from '../../../src/sim/play/incident/summary.js'
+import { crashWords } from '../words.js'
 import type { Order, Report } from './messages.js'
 
 export interface Replay {
@@ -32,7 +33,7 @@ export function useReplay(): Replay {
     const own = { worker, isBusy: false, next: null as Order | null }
     link.current = own
     const fail = (problem: string) => setSeen((was) => ({ ...was, problem, isOpening: false }))
-    worker.addEventListener('error', ({ message }) => fail(`The replay failed: ${message}`))
+    worker.addEventListener('error', (event) => fail(`The replay failed: ${crashWords(event)}`))
     worker.addEventListener('message', ({ data }: MessageEvent<Report>) => {
       if (data.type === 'refused') fail(data.why)
       else if (data.type === 'moment')
