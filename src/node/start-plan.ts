@@ -58,7 +58,11 @@ function withoutMember({ dataDir, forcesNewCluster }: NodeConfig, contents: Cont
   if (error !== null && !isRestoring && identity?.refused === undefined) return refuse(error)
   if (type === 'Empty' && hasLog && !isRestoring) return refuse(logWithoutIdentity(dataDir))
   if (forcesNewCluster === true)
-    return refuse(dataRefused(`--force-new-cluster: ${dataDir} does not have the data of a member`))
+    return refuse(
+      dataRefused(
+        `--force-new-cluster: ${dataDir} does not have the data of a member; remove --force-new-cluster to join the others`,
+      ),
+    )
   return { type: 'Wait' }
 }
 
@@ -66,7 +70,9 @@ function forced({ protocol, dataDir }: NodeConfig, { type, hasLog }: Contents): 
   const usage = (text: string) => refuse(new NodeError(USAGE, `--force-new-cluster: ${text}`))
   if (protocol === 'pbft') return usage('a PBFT replica cannot go on alone')
   if (type === 'Empty' && !hasLog)
-    return usage(`${dataDir} has no data of a member; check --data-dir`)
+    return usage(
+      `${dataDir} has no data of a member; check --data-dir, or remove --force-new-cluster`,
+    )
   return { type: 'Resume', isForced: true }
 }
 

@@ -157,6 +157,7 @@ class DevCluster {
     for (const child of this.#children)
       print(`  ${child.seat.name}  ${child.endpoint}  pid ${child.pid ?? '-'}`)
     print(`  dashboard: http://${this.#children[0]?.endpoint}/`)
+    print(`  playground: http://${this.#children[0]?.endpoint}/playground/`)
     print(`  data in ${this.#dir}`)
     print(`  try, in a second terminal:`)
     for (const line of suggestions(this.#dir, this.#cluster)) print(`    ${line}`)
@@ -234,7 +235,8 @@ function suggestions(dir: string, cluster: Cluster): string[] {
     `${command} get hello${at}`,
     `${command} status${at}`,
   ]
-  if (others.length > 0) lines.push(`${command} partition ${first} ${others.join(',')}${at}`)
+  if (others.length > 0)
+    lines.push(`${command} partition ${first} ${others.join(',')}${at}`, `${command} heal${at}`)
   if (isPbft) lines.push(`${command} fault byzantine ${others.at(-1)} equivocate${at}`)
   return lines
 }

@@ -57,7 +57,9 @@ export async function checkSettings(settled: Settled): Promise<void> {
   if (node.forcesNewCluster === true) {
     // A start learns this of a failed first start only when it reads the log.
     if (!hasStore && !isOfEtcd)
-      throw usageError(`--force-new-cluster: ${dataDir} has no data of a member; check --data-dir`)
+      throw usageError(
+        `--force-new-cluster: ${dataDir} has no data of a member; check --data-dir, or remove --force-new-cluster`,
+      )
     complain('--force-new-cluster: the node would continue without the other members')
   }
   print(`The configuration of ${node.name} is valid.`)
