@@ -416,6 +416,12 @@ export class Replica<M extends { readonly type: string }, R> {
         { peer: note.peer, index: note.index },
         'a member needs another snapshot before it has caught up; check that its link, disk and CPU outpace the writes, and that this node has free memory',
       )
+    if (note.event === 'log-diverged')
+      events.failed(
+        dataRefused(
+          `the leader has committed another entry ${note.index} than this member: the volumes were rolled back, or copied at different times. This directory has writes that the cluster lacks; keep it, and see docs/recovery.md#volumes-of-different-times`,
+        ),
+      )
     // No member has what this disk lost, and without it this node cannot take part correctly.
     if (note.event === 'repair-hopeless')
       events.failed(

@@ -1,5 +1,5 @@
 /** Volumes that are started at other addresses: members that have moved, and copies of running ones. */
-import { cp, rename } from 'node:fs/promises'
+import { cp, rename, rm } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { LocalCluster, type LocalOptions } from '../../src/cli/local/cluster.js'
@@ -47,8 +47,11 @@ async function prepared(options: LocalOptions) {
 
 const like = (pattern: RegExp) => expect.stringMatching(pattern)
 
-const copy = (from: LocalNode, to: LocalNode) =>
-  cp(from.dataDir, to.dataDir, { recursive: true, filter: (path) => !/lock/.test(basename(path)) })
+const copy = (from: LocalNode, to: { dataDir: string }) =>
+  cp(from.dataDir, to.dataDir, {
+    recursive: true,
+    filter: (path) => !/lock|\.tmp$/.test(basename(path)),
+  })
 
 it('copies of all volumes leave the originals alone, and become a cluster on command', async () => {
   const { cluster, first, second, start, ask, relocate, says, clusterIdOf } = await prepared({
@@ -92,6 +95,30 @@ it('the copy of one volume goes on alone with --force-new-cluster, at its own ad
   await says(c1, "recorded a member's new address")
   expect((await ask(c1, 'member', 'list')).text).toContain(c1.peerUrl)
   expect((await ask(c1, 'get', 'key')).text).toContain('kept')
+})
+
+it('a volume that is newer than the rolled back ones of a majority is refused', async () => {
+  const cluster = await LocalCluster.start({ waitMsMax: 90_000 })
+  onTestFinished(() => cluster.close())
+  const [newest, ...others] = cluster.nodes as [LocalNode, ...LocalNode[]]
+  const snapshotOf = ({ dataDir }: LocalNode) => ({ dataDir: `${dataDir}-snapshot` })
+  await cluster.client.put('key', 'old')
+  await cluster.converged()
+  for (const node of others) await copy(node, snapshotOf(node))
+  for (let i = 0; i < 30; i++) await cluster.client.put('key', 'new')
+  await cluster.converged()
+  for (const node of [newest, ...others]) await node.stop('SIGTERM')
+  for (const node of others) {
+    await rm(node.dataDir, { recursive: true })
+    await rename(snapshotOf(node).dataDir, node.dataDir)
+    node.start()
+  }
+  for (const node of others) await node.ready()
+
+  newest.start()
+  await expect.poll(() => newest.log).toContain('has committed another entry')
+  expect(await newest.process?.ended).toBe(7)
+  await cluster.client.put('key', 'goes on')
 })
 
 it('one member moves by itself, and a majority on command', async () => {

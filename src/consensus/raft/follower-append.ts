@@ -19,11 +19,20 @@ export function onAppendEntries(s: State, from: NodeId, m: AppendEntries, out: R
   assert(m.term === s.term && s.role.type === 'follower')
   hearTime(s, { term: m.term, time: m.agreedTime })
   s.leaderCommit = m.leaderCommit
+  const conflict = contradictsCommitted(s, m.prev)
+    ? m.prev
+    : m.entries.find((id) => contradictsCommitted(s, id))
+  // Both entries are committed, which takes disks that went back in time. The node has to stop, or
+  // it would answer reads from a history that its cluster does not have.
+  if (conflict !== undefined && conflict.index <= m.leaderCommit) {
+    out.note({ rule: '§5.4', event: 'log-diverged', peer: from, index: conflict.index })
+    return
+  }
   // 1. This node follows n2 in term 3.
   // 2. In term 4 others commit an entry that this node has and n2 has not.
   // 3. One of them requests entries that it lost, and reports the commit.
   // 4. An earlier message of n2 arrives late.
-  if (contradictsCommitted(s, m.prev) || m.entries.some((id) => contradictsCommitted(s, id))) {
+  if (conflict !== undefined) {
     out.note({ rule: '§5.4', event: 'stale-message', peer: from, term: m.term, detail: m.type })
     return
   }

@@ -238,6 +238,8 @@ function onAccepted(
   // later term committed.
   if (matchIndex > Log.lastIndex(s.log)) {
     out.note({ rule: '§5.4', event: 'stale-reply', peer: from, index: matchIndex })
+    // Or it has another history. It notices that only if the heartbeats name an entry that differs.
+    if (p.state === 'probe') Progress.becomeProbe(p, Log.lastIndex(s.log) + 1)
     return
   }
   const isNew = Progress.acknowledged(p, matchIndex)

@@ -21,6 +21,7 @@ export type NoteEvent =
   | 'append-rejected'
   | 'append-below-commit'
   | 'log-truncated'
+  | 'log-diverged'
   | 'progress-probe'
   | 'progress-replicate'
   | 'progress-snapshot'

@@ -25,7 +25,10 @@ async function rehearse(namespace, hasTls) {
   const drill = async () => {
     copied.acknowledged = [...original.acknowledged]
     await original.settled(3)
-    for (const pod of PODS) await copyVolume(pod, namespace, other)
+    for (const pod of hasTls ? PODS : PODS.slice(0, 2)) {
+      await copyVolume(pod, namespace, other)
+      await original.moreWrites()
+    }
     if (hasTls)
       await other.sh(
         `cd ${namespace.folder} && kubectl create secret generic tls --from-file ca.crt,tls.crt,tls.key`,

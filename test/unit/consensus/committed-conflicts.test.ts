@@ -12,6 +12,7 @@ import {
   notes,
   receive,
   sends,
+  tick,
   toLeader,
 } from '../../support/raft-core.js'
 
@@ -66,6 +67,23 @@ describe('an entry that a later term committed, reported by a peer under repair'
     expect(notes(effects)).toContain('stale-message')
     expect(sends(effects)).toEqual([])
     expect(logTerms(core).at(-1)).toBe(2)
+  })
+
+  it('shows another history if a leader has committed the entry that contradicts it', () => {
+    const effects = append(follower(), { prev: { index: 2, term: 3 }, leaderCommit: 2 })
+    expect(notes(effects)).toContain('log-diverged')
+    expect(sends(effects)).toEqual([])
+  })
+
+  it('is compared with the last entry of a leader whose log is shorter', () => {
+    const leader = coreOf({ term: 2 })
+    toLeader(leader)
+    const { lastIndex: index, term } = leader.status()
+    accept(leader, 'n2', index + 1)
+    const heartbeat = sends(tick(leader, leader.state.options.heartbeatTicks)).find(
+      ({ to }) => to === 'n2',
+    )
+    expect(heartbeat?.message).toMatchObject({ prev: { index, term } })
   })
 
   it('does not stop a node in the term that committed it', () => {
