@@ -19,7 +19,7 @@ import { type Recovered, recover } from '../../replica/recovery.js'
 import { Replica, type ReplicaSetup } from '../../replica/replica.js'
 import { closeStorage, formLog, type Storage } from '../../replica/storage.js'
 import type { Clock, Consensus, Peers, Surroundings } from '../../replica/surroundings.js'
-import { check } from '../checkers/violation.js'
+import { check, Violation } from '../checkers/violation.js'
 import type { SimDisk } from '../disk/disk.js'
 import { replicaLimits } from '../limits.js'
 import type { NodeContext } from '../node-context.js'
@@ -85,6 +85,11 @@ export class Incarnation<M extends { readonly type: string }, R, O, C extends Co
         note: ({ event }) => {
           context.noted(event)
           if (event === 'snapshot-lost') disk.lostSnapshots++
+          if (event === 'log-diverged')
+            throw new Violation(
+              'committed-entry',
+              `${id} and its leader have committed different entries`,
+            )
           if (event === 'repair-hopeless')
             check(context.mayRefuse, event, () => `${id} gives up, although a good copy remains`)
         },
