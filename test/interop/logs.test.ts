@@ -88,9 +88,12 @@ it.each(PROGRAMS)(
   },
 )
 
-/** Each fdatasync of the member takes 1.2 s more, until the result is stopped. */
+/**
+ * Each fdatasync of the member takes 2 s more, until the result is stopped. That is well above the
+ * limit, because a node subtracts the delays of its event loop, and strace causes some.
+ */
 async function slowDown(cluster: LocalCluster, { child }: LocalProcess): Promise<LocalProcess> {
-  const delay = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:delay_enter=1200000']
+  const delay = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:delay_enter=2000000']
   const strace = cluster.spawn('strace', ['-f', '-p', String(child.pid), ...delay])
   await strace.logs('attached')
   return strace
