@@ -118,20 +118,28 @@ describe('under simulated faults', { tags: 'slow' }, () => {
   })
 
   it('priorities: an urgent mail passes those that wait, also with wrong clocks', async () => {
+    let prioritiesMax = 0
     await simulateTables(priorities.layout, {
       seeds,
+      outside: () => ({ added: 0 }),
       instance: (db) => ({
         add: (priority: 'urgent' | 'high' | 'normal') =>
           db.write((tx) => priorities.addMail(tx, priority, priority, db.now())),
       }),
-      client: (app, { draw }) => app.add(draw.pick(['urgent', 'high', 'normal'])),
-      async atEnd(db) {
+      async client(app, { draw, outside }) {
+        await app.add(draw.pick(['urgent', 'high', 'normal']))
+        outside.added++
+      },
+      async atEnd(db, { added }) {
         const ranks: number[] = []
         db.work('mail', (text) => ranks.push(['urgent', 'high', 'normal'].indexOf(text)))
         await sleep(10_000)
-        expect([ranks.length > 0, ranks]).toEqual([true, ranks.toSorted()])
+        expect(ranks.length).toBeGreaterThanOrEqual(added)
+        expect(ranks).toEqual(ranks.toSorted())
+        prioritiesMax = Math.max(prioritiesMax, new Set(ranks).size)
       },
     })
+    expect(prioritiesMax).toBe(3)
   })
 
   it('rate limit: all instances together admit a burst, and one call for each refill', async () => {
