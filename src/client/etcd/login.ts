@@ -56,13 +56,17 @@ export class Login {
 
   /** Calls `send` with a token, or with null if the cluster has no users. */
   async call<T>(member: LoginMember, send: (token: string | null) => Promise<T>): Promise<T> {
-    const token = await this.#valid(member)
-    try {
-      return await send(token || null)
-    } catch (error) {
-      if (!(error instanceof RpcError) || !isOutdated(error.message)) throw error
-      if (this.#token === token) this.#token = null
-      return send((await this.#valid(member)) || null)
+    for (let refusals = 0; ; refusals++) {
+      const isRenewed = refusals > 0 && this.#token === null
+      const token = await this.#valid(member)
+      try {
+        return await send(token || null)
+      } catch (error) {
+        if (!(error instanceof RpcError) || !isOutdated(error.message) || isRenewed) throw error
+        // The token that another call has got meanwhile is tried once. It may be outdated as well,
+        // since a restart of the member ends all earlier ones.
+        if (this.#token === token || refusals > 0) this.#token = null
+      }
     }
   }
 

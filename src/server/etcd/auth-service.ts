@@ -163,6 +163,8 @@ async function authenticate(
       if (!isOwner) throw authError(AUTH_ERRORS.loginFailed)
     }
     if (jwts !== undefined) return { header: header(), token: await jwts.sign({ name, revision }) }
+    // A member forgets the logins that it applies while it catches up, so it would refuse this token.
+    if (!parts.backend.caughtUp()) throw notServing()
     const secret = newSecret()
     const login = AuthenticateRequest.encode({ name, password: digestOf(secret) }).finish()
     const command = encodeCommand(CommandTag.AUTHENTICATE, login)

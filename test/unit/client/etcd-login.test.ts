@@ -36,6 +36,31 @@ test('works while the cluster has no users, and continues when they are enabled'
   await expect(ann.put('b', '1')).rejects.toThrow('etcdserver: permission denied')
 })
 
+test('gets no token from a member that would forget it', async () => {
+  const { client, enable, member } = setup()
+  await enable()
+  const ann = client('ann')
+  member.caughtUp = false
+  await expect(ann.put('a', '1')).rejects.toThrow('the node is starting')
+  member.caughtUp = true
+  await ann.put('a', '1')
+})
+
+test('logs in again if the token of another call is outdated too, but only once', async () => {
+  const login = new Login({ name: 'ann', password: 'x' })
+  const refusal = new RpcError(Code.UNAUTHENTICATED, 'etcdserver: invalid auth token')
+  let logins = 0
+  const member = { endpoint: 'h:1', authenticate: async () => `token ${++logins}` }
+  const sent: unknown[] = []
+  const call = login.call(member, async (token) => {
+    if (sent.push(token) === 1) login.renew(refusal.message, member)
+    await new Promise((resolve) => setImmediate(resolve))
+    throw refusal
+  })
+  await expect(call).rejects.toBe(refusal)
+  expect(sent).toEqual(['token 1', 'token 2', 'token 3'])
+})
+
 test('reports a wrong password', async () => {
   const { client, enable } = setup()
   await enable()
