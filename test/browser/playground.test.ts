@@ -235,6 +235,16 @@ describe('the playground', () => {
     await page.close()
   })
 
+  it('says what to do while no script has run', async () => {
+    const { page } = await openPlayground('protocol=raft&seed=1&nodes=3')
+    const advice = () => page.evaluate("getComputedStyle(document.body, '::before').content")
+    await expect.poll(advice).toBe('none')
+    await page.route('**/*.js', (route) => route.abort())
+    await page.reload()
+    expect(await advice()).toContain('reload the page')
+    await page.close()
+  })
+
   it('opens a seed with the same trace hash as `quorate sim`', async () => {
     const ran = spawnSync(process.execPath, [program, 'sim', ...SEED], { encoding: 'utf8' })
     const [, traceHash = ''] = /^trace hash (\w+)$/m.exec(ran.stdout) ?? []
