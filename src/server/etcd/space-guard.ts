@@ -16,7 +16,7 @@ import { asksForReserve } from '../../machine/kv/reserve.js'
 import type { StoreSpace } from '../../machine/kv/store-space.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { EtcdBackend } from './backend.js'
-import { etcdError, noSpace } from './errors.js'
+import { etcdError, noSpace, notServing } from './errors.js'
 import type { SpaceCompaction } from './space-compaction.js'
 import { reserveBytes, type Sizes, SpaceReserve } from './space-reserve.js'
 
@@ -134,6 +134,9 @@ export class SpaceGuard {
     } else if (this.#isOver(bytes)) {
       this.#raise(bytes)
       throw this.#refusal()
+    } else if (!this.#isSettled && this.#exceedsQuota(bytes)) {
+      // Whether it fits is known only once the member has caught up.
+      throw notServing()
     }
     if (this.enforcesAlarm) throw this.#refusal()
     if (command !== null) this.#admitDeletions(command)

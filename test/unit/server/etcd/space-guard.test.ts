@@ -51,6 +51,15 @@ it('raises an alarm above the quota, and ends it when there is space for what wa
   expect(await errors()).toEqual([])
 })
 
+it('has a write above the quota sent again while the member catches up, without an alarm', async () => {
+  member.caughtUp = false
+  await write('small')
+  expect(await refusal(write('a', 'x'.repeat(QUOTA)))).toMatch(/^14 .*the node is starting/)
+  expect(member.kv.alarms).toEqual([])
+  member.caughtUp = true
+  expect(await refusal(write('a', 'x'.repeat(QUOTA)))).toBe(NO_SPACE)
+})
+
 it('keeps an alarm from before a restart while the store is nearly full', async () => {
   member.apply(command.put(put({ key: 'a', value: 'x'.repeat(9_000) })))
   member.apply(command.alarm(1, 1, member.ids.memberOf('n1')))
