@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { hasRepeats, percentile, runLoad } from '../../../src/cli/bench/load.js'
 import { benchCells, benchJson, measured, workBetween } from '../../../src/cli/bench/report.js'
 import { PBFT_SCENARIOS } from '../../../src/cli/bench/scenarios.js'
@@ -24,10 +24,13 @@ describe('samples', () => {
 })
 
 describe('a load', () => {
+  afterEach(() => vi.restoreAllMocks())
+
   it('keeps a constant number of operations in progress, and counts results by kind', async () => {
     let underWay = 0
     let most = 0
     const seen = new Set<number>()
+    vi.spyOn(performance, 'now').mockImplementation(() => seen.size)
     const result = await runLoad({
       concurrency: 7,
       warmUpMs: 20,
@@ -56,7 +59,12 @@ describe('a load', () => {
   })
 
   it('does not hide bugs as errors of the cluster', async () => {
-    const operation = () => Promise.reject(new TypeError('a bug'))
+    let now = 0
+    vi.spyOn(performance, 'now').mockImplementation(() => now)
+    const operation = () => {
+      now++
+      return Promise.reject(new TypeError('a bug'))
+    }
     const load = runLoad({ concurrency: 1, warmUpMs: 0, measureMs: 10, operation })
     await expect(load).rejects.toThrow('a bug')
   })
