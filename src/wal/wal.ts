@@ -24,7 +24,7 @@ import type { WrittenSegment } from './written-segment.js'
 
 export interface WalOptions {
   readonly identity: Identity
-  /** Length of a segment's file. A batch that does not fit gets a segment of its own size. */
+  /** Length of a segment's file. A large batch or State record gets a longer one. */
   readonly segmentBytes: number
   readonly newHasher: () => Hasher
   /** Runs the next step while a long log is verified. Default: at once. */
@@ -189,7 +189,9 @@ export class Wal {
       const state = stateRecord()
       assert(state.length <= RECORD_BYTES_MAX, 'a State record is larger than a record may be')
       const needed = recordBytes(state.length) + size
-      if (replacesLog || this.#opened || !this.#fits(needed)) this.#rotate(needed)
+      // PBFT's State record can fill a segment. Without space after it, each batch would begin the next.
+      const wanted = Math.max(needed, 2 * state.length)
+      if (replacesLog || this.#opened || !this.#fits(needed)) this.#rotate(wanted)
       this.#put('state', batch, this.#highestIndex, state)
       this.#retention.opens()
       this.#opened = true

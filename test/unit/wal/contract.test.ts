@@ -169,6 +169,22 @@ describe.each(kinds)('the file system %s', (name, make) => {
     await new Promise<void>((done) => wal.close(done))
   })
 
+  it('a State record that is larger than a segment is not written again for each batch', async () => {
+    const { fs, root } = make()
+    const dir = `${root}/wal`
+    const { wal } = await openLog(fs, dir)
+    let states = 0
+    const state = () => new Uint8Array(2 * SEGMENT_BYTES).fill(++states)
+    for (let batch = 1; batch <= 5; batch++)
+      wal.append(batch, Uint8Array.of(batch), aboutOf(batch, state))
+    await new Promise<number>((done) => wal.sync(done))
+    await new Promise<void>((done) => wal.close(done))
+    expect(states).toBe(1)
+    const again = await openLog(fs, dir)
+    expect(batchRecords(again.records)).toHaveLength(5)
+    await new Promise<void>((done) => again.wal.close(done))
+  })
+
   it('a batch that is larger than a segment gets its own', async () => {
     const { fs, root } = make()
     const dir = `${root}/wal`
