@@ -55,6 +55,18 @@ export const BUGS: Bugs = {
       },
     },
   },
+  'epochs-votes-not-passed-on': {
+    file: 'consensus/pbft/status.ts',
+    find: 'helpToEnd(s, from, m.executed, out)',
+    replace: '',
+    why: 'A replica that has missed the votes for the state before a key change never executes it, so the epoch never ends.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/epochs.test.ts',
+        title: 'ends although a replica has missed the votes for the state before it',
+      },
+    },
+  },
   'pbft-accepted-not-recorded': {
     file: 'consensus/pbft/ordering.ts',
     find: `  out.persist({ type: 'Accepted', proposed, batch })

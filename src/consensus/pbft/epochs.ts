@@ -29,13 +29,13 @@ import {
 import { rulesOf } from './checkpoint.js'
 import { lastStateBytes } from './encoding.js'
 import { executeCommitted, takeSnapshot } from './execution.js'
-import type { Checkpoint, Digest, EpochEnd, EpochProof } from './messages.js'
+import type { Checkpoint, Digest, EpochEnd, EpochProof, SnapshotVote } from './messages.js'
 import { lead } from './new-view.js'
 import { type Rules, stableProblem } from './proofs.js'
 import { epochOf, firstView } from './quorum.js'
 import { forwardToPrimary } from './requests/forwarding.js'
 import { enterView, forgetRest } from './slot.js'
-import { voteForSnapshot } from './snapshot.js'
+import { agreeing, voteForSnapshot } from './snapshot.js'
 import { isPrimary, isReplica, type PbftOut, type State, setMembers } from './state.js'
 import { digestOfBytes } from './statements.js'
 import { newTenure } from './tenure.js'
@@ -48,6 +48,8 @@ export interface Ending {
   /** The last index of the epoch. */
   readonly index: Index
   readonly change: KeyChange
+  /** W votes for the state before it. Recordings of earlier releases lack them. */
+  readonly votes?: readonly SnapshotVote[] | null
   /** Digest of the state after it; null until the machine has computed it. */
   state: Digest | null
   /** Ticks since the last index was executed. */
@@ -70,7 +72,20 @@ export function changeIn(s: State, requests: readonly Request[]): KeyChange | nu
 /** Remembers that the index executed last ends its epoch, if one of its requests does that. */
 export function noteEnding(s: State, requests: readonly Request[]): void {
   const change = changeIn(s, requests)
-  if (change !== null) s.ending = { index: s.lastExecuted, change, state: null, elapsed: 0 }
+  if (change === null) return
+  const index = s.lastExecuted
+  s.ending = { index, change, votes: agreeing(s, index - 1), state: null, elapsed: 0 }
+}
+
+/**
+ * Passes on the votes that let this replica execute the change:
+ * 1. n1 and n3 fail to write their snapshots, and execute the change on the votes of n2 and n4.
+ * 2. n4 fails before its vote has reached n2, which keeps waiting for a second one.
+ * 3. The epoch cannot end without the checkpoint of n2.
+ */
+export function helpToEnd({ ending }: State, to: NodeId, executed: Index, out: PbftOut): void {
+  if (ending?.votes != null && executed === ending.index - 1)
+    out.send(to, { type: 'SnapshotProof', votes: ending.votes })
 }
 
 export function isLastOfEpoch(s: State, index: Index): boolean {

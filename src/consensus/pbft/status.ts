@@ -4,7 +4,7 @@
  */
 import type { Index, NodeId } from '../ids.js'
 import { rulesAt } from './checkpoint.js'
-import { beganAt, helpIntoEpoch } from './epochs.js'
+import { beganAt, helpIntoEpoch, helpToEnd } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
 import {
   type CommittedBatch,
@@ -96,6 +96,7 @@ export function onStatus(s: State, from: NodeId, m: Status, out: PbftOut): void 
     return out.note({ rule: '5.2', event: 'asks-too-much', peer: from })
   helpIntoView(s, from, m, out)
   repeatVote(s, from, out)
+  helpToEnd(s, from, m.executed, out)
   if (m.stable < s.stable.index && s.stable.checkpoints.length > 0)
     out.send(from, { type: 'StableCheckpoint', checkpoints: s.stable.checkpoints })
   for (const ofIndex of s.checkpoints.values()) {

@@ -168,6 +168,26 @@ describe('an epoch that ends with the index that changes a key', () => {
     expect(c.up.map(({ core }) => core.state.epoch)).toEqual([2, 2, 2])
   })
 
+  it('ends although a replica has missed the votes for the state before it', () => {
+    const c = new PbftCluster(4)
+    c.meet()
+    c.ask(c.ids, 1)
+    c.settle()
+    for (const id of ['n1', 'n3']) c.replica(id).writesSnapshots = false
+    c.tamper = (flight) => {
+      const { from, to, message } = flight
+      return from === 'n4' && (to === 'n2' || message.type === 'Checkpoint') ? [] : [flight]
+    }
+    propose(c, [c.keyChange('n4', 1)])
+    c.settle()
+    c.replica('n4').crash()
+    for (const replica of c.up) replica.writesSnapshots = true
+    expect(c.up.map(({ core }) => core.state.lastExecuted)).toEqual([2, 1, 2])
+    end(c)
+    c.pass(200)
+    expect(c.up.map(({ core }) => core.state.epoch)).toEqual([1, 1, 1])
+  })
+
   it('causes a view change if Q replicas cannot show its last state', () => {
     const { c } = ending()
     c.pass(40)
