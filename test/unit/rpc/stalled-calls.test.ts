@@ -161,9 +161,13 @@ test('does not reset an answer that is sent in pieces', { tags: 'timed' }, async
   stream.end(message(''))
   let bytes = 0
   const begun = performance.now()
-  for await (const chunk of stream) bytes += (chunk as Buffer).length
+  for await (const chunk of stream) {
+    bytes += (chunk as Buffer).length
+    const aheadMs = begun + (600 * bytes) / large.length - performance.now()
+    if (aheadMs > 5) await new Promise((resolve) => setTimeout(resolve, aheadMs))
+  }
   expect(bytes).toBe(5 + large.length)
-  // With so small a window the whole answer takes longer than the timeout for a piece.
+  // At this pace the whole answer takes longer than the timeout for a piece.
   expect(performance.now() - begun).toBeGreaterThan(300)
 })
 
