@@ -24,8 +24,12 @@ async function told({ endpoints: [endpoint = ''] }: Target): Promise<string[][]>
   const steps: string[][] = []
   const stream = channel.stream(etcdWatch.watch)
   stream.onMessage((answer) => answers.push(answer))
+  let failure: Error | null = null
+  stream.onClose((error) => {
+    failure = error
+  })
   const heard = async (count: number) => {
-    await expect.poll(() => answers.length, { timeout: 10_000 }).toBeGreaterThanOrEqual(count)
+    await expect.poll(() => failure ?? answers.length >= count, { timeout: 10_000 }).toBe(true)
     steps.push(answers.splice(0).map(inWords).sort())
   }
   const say = async (requestUnion: WatchRequest['requestUnion'], count: number) => {

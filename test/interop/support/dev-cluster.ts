@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MAIN } from '../../process/support/cluster.js'
 import type { Target } from './targets.js'
 
@@ -31,19 +32,32 @@ export async function startDev(
   const signal = AbortSignal.timeout(READY_MS_MAX)
   try {
     while (!told.includes('data in ')) await once(child, 'told', { signal })
+    // The banner means that a quorum serves. Tests also call single nodes, and without retries.
+    for (const endpoint of endpointsIn(told))
+      while (!(await isReady(endpoint, signal))) await sleep(20, null, { signal })
   } catch {
     await close()
     throw new Error(`quorate dev --protocol ${protocol} is not ready: ${told}`)
   }
-  const rows = [...told.matchAll(/^ {2}(n\d+) {2}(\S+) {2}pid (\d+)$/gm)]
   return {
     dir,
-    endpoints: rows.map(([, , endpoint = '']) => endpoint),
+    endpoints: endpointsIn(told),
     kill: async (i) => process.kill(pidOf(told, `n${i + 1}`), 'SIGKILL') && undefined,
     // Restarted by `quorate dev`, not by the test.
     revive: async () => {},
     close,
   }
+}
+
+function endpointsIn(told: string): string[] {
+  return [...told.matchAll(/^ {2}n\d+ {2}(\S+) {2}pid \d+$/gm)].map(([, endpoint = '']) => endpoint)
+}
+
+function isReady(endpoint: string, signal: AbortSignal): Promise<boolean> {
+  return fetch(`http://${endpoint}/readyz`, { signal }).then(
+    ({ ok }) => ok,
+    () => false,
+  )
 }
 
 /** The process id in the last line about the node. */
