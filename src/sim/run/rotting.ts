@@ -48,10 +48,14 @@ export function* healRottenLogs<M extends { readonly type: string }, R, O, C ext
     'rot',
   )
   yield until(healMs, () => nodes.every(({ armed }) => !armed), 'liveness: nodes stop')
+  const applied = (): number => Math.max(...nodes.map(({ machine }) => machine?.appliedIndex ?? 0))
+  const last = applied()
   // Requests may be under way, whose votes only the new logs have.
   for (const node of nodes) if (node.alive) node.kill('power')
   yield until(healMs, () => cluster.isUp(sound), 'liveness: all start from their new logs')
   yield until(2 * healMs, () => workload.idle, 'liveness: all requests are answered')
+  // Over PBFT all may have lost the proof of the last commit. Their states are equal until they vote again.
+  yield until(healMs, () => applied() >= last, 'liveness: the last entries are committed again')
 }
 
 export function* healRottenFiles<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
