@@ -14,9 +14,11 @@ export interface Repair {
   asked: number
   /** The first missing index, or 0 for a lost base, that each peer has reported not to have. */
   readonly absent: Map<NodeId, Index>
+  /** The number of requests to each peer since its last answer. */
+  readonly unanswered: Map<NodeId, number>
   /** The voters that have campaigned lately, so their logs are whole. */
   readonly candidates: Set<NodeId>
-  /** Ticks for which these voters are expected to elect a leader. */
+  /** Ticks for which the peers are expected to elect a leader. */
   electionTicksLeft: number
   /** The first missing index in the last note, so that each is noted once. */
   noted: Index
@@ -37,6 +39,7 @@ export function newRepair(askTicks: number): Repair {
     askTicks,
     asked: 0,
     absent: new Map(),
+    unanswered: new Map(),
     candidates: new Set(),
     electionTicksLeft: 0,
     noted: 0,

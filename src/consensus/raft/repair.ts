@@ -103,6 +103,18 @@ export function onCandidate(s: State, from: NodeId): void {
 }
 
 /**
+ * Notes that a peer answers. If it was away, the wait for a leader begins anew:
+ * 1. Only n3 has entry 180, which is not committed. Its disk damages the entry.
+ * 2. n1 is down for long, and n3 denies its vote to n2, whose log is shorter.
+ * 3. n1 returns and says that it lacks the entry. Only now can n1 and n2 elect a leader.
+ */
+function onAnswer(s: State, repair: Repair, from: NodeId): void {
+  const wasAway = (repair.unanswered.get(from) ?? 0) > 1
+  repair.unanswered.delete(from)
+  if (wasAway) repair.electionTicksLeft = HOPELESS_TIMEOUTS * s.options.electionTicks
+}
+
+/**
  * Reports once that entries are lost, when every other member has said that it lacks them and there
  * is no leader who could overwrite them, nor a majority that can elect one.
  */
@@ -119,6 +131,7 @@ function ask(s: State, repair: Repair, peer: NodeId, out: RaftOut): void {
   // The last answer of a peer counts until it is asked again. A peer that is unreachable may have a
   // leader by now, who overwrites what is missing.
   repair.absent.delete(peer)
+  repair.unanswered.set(peer, (repair.unanswered.get(peer) ?? 0) + 1)
   const wanted = wantedNow(s, repair)
   const { lostBase, lostCommitted, offset } = s.log
   const snapshotAtLeast = lostBase === null ? 0 : offset.index
@@ -224,6 +237,7 @@ export function onFetchEntriesReply(
     out.note({ rule: RULE, event: 'stale-reply', peer: from })
     return
   }
+  onAnswer(s, s.repair, from)
   const filled = fillHoles(s, m.entries, out)
   if (s.repair === null) return
   const missing = firstWanted(s)

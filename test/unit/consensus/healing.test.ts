@@ -588,6 +588,14 @@ describe('entries that no peer has', () => {
     expect(told(damaged([1, 2, 2], 3, 4), { n2: LACKS_3 })).not.toContain('repair-hopeless')
   })
 
+  it('are reported only after a peer that was away has had time for an election', () => {
+    const core = damaged([1, 2, 2], 3, 4)
+    const both = { n2: LACKS_3, n3: LACKS_3 }
+    told(core, { n2: LACKS_3 }, 2 * LONG)
+    expect(told(core, both, LONG)).not.toContain('repair-hopeless')
+    expect(told(core, both, 2 * TEST_OPTIONS.electionTicks)).toContain('repair-hopeless')
+  })
+
   it('are not reported while a peer lacks another entry only', () => {
     const core = damaged([1, 2, 2], 3, 4)
     const answers = { n2: { absent: [{ index: 4, term: 2 }] }, n3: LACKS_3 }
