@@ -8,6 +8,7 @@ export const COMMITS = {
   '0.2.0': 'd861d744cdb781110c85a2d51baefd070e2c74e8',
   '0.3.0': '93c17779fa9eedcd9a0b92dab6415472d2c5de45',
   '0.4.0': '4c7713bbf7811d0b1623c68c5fd58bb3ff9f652b',
+  '0.5.0': 'a3626c77782dc8073874731aaf2825bcfd6cd907',
 }
 const ROOT = resolve(import.meta.dirname, '../..')
 
