@@ -15,6 +15,7 @@ import { describe, expect, it, onTestFailed, onTestFinished } from 'vitest'
 import { LocalCluster, type LocalOptions } from '../../src/cli/local/cluster.js'
 import { FEATURES } from '../../src/consensus/features.js'
 import { createNode } from '../../src/index.js'
+import { openTables, table } from '../../src/tables/index.js'
 import {
   AUTO_JOIN,
   isBefore,
@@ -50,6 +51,12 @@ interface HealedSample {
   readonly files: readonly StoredFile[]
   readonly basePort: number
   readonly ids: readonly string[]
+}
+
+interface ArchiveSample {
+  readonly files: readonly StoredFile[]
+  readonly spans: readonly { branch: string; to: { time: string } }[]
+  readonly goodAt: string
 }
 
 /** 0.1.0 had neither users nor changes of members. Embedded nodes wrote its samples. */
@@ -280,5 +287,35 @@ describe.each(WITH_INDEXES)('the indexes, dates and cron of %s', (release) => {
     const args = ['tables', 'import', join(root, 'all.jsonl'), '--data-dir', dataDir]
     expect(await runHere(args)).toMatchObject({ code: 0 })
     await runIndexes(ROOT, 'resume', { dataDir })
+  })
+})
+
+describe.each(WITH_INDEXES)('an archive of %s', (release) => {
+  async function unpacked(name: string) {
+    const sample = sampleOf<ArchiveSample>(release, name)
+    const { root } = await unpack(sample.files, {})
+    const restoreFrom = join(root, 'archive')
+    const { stdout } = await runHere(['snapshot', 'list', restoreFrom, '--json'])
+    expect(JSON.parse(stdout)).toMatchObject(sample.spans)
+    async function keysOf(moment: object): Promise<string[]> {
+      const dataDir = mkdtempSync(join(root, 'restored-'))
+      await using db = openTables({ dataDir, restoreFrom, ...moment }, { rows: table() })
+      await db.open()
+      return (await db.read(({ rows }) => rows.list())).map(([key]) => key)
+    }
+    return { ...sample, keysOf }
+  }
+
+  it('with an undone span restores the newest state, and moments before and in the span', async () => {
+    const { keysOf, goodAt, spans } = await unpacked('raft-undone')
+    expect(await keysOf({})).toEqual(['early', 'later'])
+    expect(await keysOf({ restoreAt: goodAt })).toEqual(['early'])
+    expect(await keysOf({ restoreAt: spans[0]!.to.time })).toEqual(['bad', 'early'])
+  })
+
+  it('with a fork restores only a branch that is named', async () => {
+    const { keysOf, spans } = await unpacked('raft-forked')
+    await expect(keysOf({})).rejects.toThrow('name a branch')
+    expect(await keysOf({ restoreBranch: spans[1]!.branch })).toEqual(['early', 'later', 'latest'])
   })
 })

@@ -1,5 +1,5 @@
-// Records a release: `node test/released/write.mjs CHECKOUT`, a built checkout of it. It writes JSON, compressed with
-// brotli, to test/released/VERSION:
+// Records a release: `node test/released/write.mjs CHECKOUT [SAMPLE...]`, a built checkout of it. It writes JSON,
+// compressed with brotli, to test/released/VERSION. By default it writes all of these samples:
 //
 //   types              its declarations, for scripts/released-types.mjs
 //   PROTOCOL-store     the files of a cluster with users and changed members, and what clients read there
@@ -8,6 +8,8 @@
 //   raft-lone          the same in a lone embedded node
 //   raft-indexes       a lone node with the rows, indexes and cron of indexes.mjs, its archive, and an export
 //   raft-healed        the files of a cluster that has healed by auto-join, and the ids of its voters
+//   raft-undone        an archive with an undone span, its list, and the directories of its writers
+//   raft-forked        the same with a fork
 import {
   mkdirSync,
   mkdtempSync,
@@ -20,6 +22,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'
+import { writeForked, writeUndone } from './archives.mjs'
 import {
   AUTO_JOIN,
   changeMembers,
@@ -153,11 +156,20 @@ function save(name, content) {
   writeFileSync(join(folder, `${name}.json.br`), brotliCompressSync(JSON.stringify(content)))
 }
 
-save('types', declarations(build))
+const isWanted = (name) => process.argv.length <= 3 || process.argv.includes(name, 3)
+if (isWanted('types')) save('types', declarations(build))
 const both = { store: writeStore, machine: writeMachine, tables: writeTables }
-const raft = { ...both, lone: writeLone, indexes: writeIndexes, healed: writeHealed }
+const raft = {
+  ...both,
+  lone: writeLone,
+  indexes: writeIndexes,
+  healed: writeHealed,
+  undone: ({ root }) => writeUndone(build, root),
+  forked: ({ root }) => writeForked(build, root),
+}
 for (const [protocol, kinds] of Object.entries({ raft, pbft: both }))
   for (const [kind, write] of Object.entries(kinds)) {
+    if (!isWanted(`${protocol}-${kind}`)) continue
     // It stays after a failure, with the nodes' logs.
     const root = mkdtempSync(join(tmpdir(), 'quorate-released-'))
     const flags = ['--snapshot-count', '20', '--bcrypt-cost', '4']
