@@ -297,7 +297,7 @@ describe.each(WITH_INDEXES)('an archive of %s', (release) => {
     const restoreFrom = join(root, 'archive')
     const { stdout } = await runHere(['snapshot', 'list', restoreFrom, '--json'])
     expect(JSON.parse(stdout)).toMatchObject(sample.spans)
-    async function keysOf(moment: object): Promise<string[]> {
+    async function keysOf(moment: object) {
       const dataDir = mkdtempSync(join(root, 'restored-'))
       await using db = openTables({ dataDir, restoreFrom, ...moment }, { rows: table() })
       await db.open()
