@@ -237,7 +237,9 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     return (transaction) => {
       transaction.indexing.declared = this.#declared
       const tx = txOf(this.#layout, this.#scopeOf(transaction))
-      return caller.runInAsyncScope(() => CALLING.run(transaction.run, change, tx))
+      const { run } = transaction
+      const result = caller.runInAsyncScope(() => CALLING.run(run, change, tx))
+      return run.isReadOnly ? result : run.requireNoLateCall(result)
     }
   }
 

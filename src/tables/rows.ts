@@ -5,10 +5,12 @@ import { indexError } from './catalog.js'
 import { requireCount, requirePositive } from './errors.js'
 import type { CheckOptions } from './options.js'
 import { keyOf, pathOf, spanOf } from './paths.js'
-import { refuseWriteBack, updated } from './rewrites.js'
+import { refuseWriteBack } from './rewrites.js'
 import { dateOf, expiryOf } from './timers.js'
 import type { Transaction } from './transaction.js'
+import { updated } from './update.js'
 import { decode, type Storable, storableOf } from './values.js'
+import { never } from './waiting.js'
 
 export interface Scope {
   readonly transaction: Transaction
@@ -31,7 +33,13 @@ export function rowsOf(
     requirePositive('ttlMs', ttlMs, { table, key })
     return dateOf(now() + ttlMs)
   }
-  const put = (path: string, key: Key, row: Storable, expires: string | undefined): string => {
+  const put = (
+    path: string,
+    key: Key,
+    row: Storable,
+    expires: string | undefined,
+    names?: readonly string[],
+  ): string => {
     const text = textOf(row, expires)
     for (const index of indexes)
       for (const field of index.on.filter((one) => row.changed?.includes(one))) {
@@ -44,7 +52,9 @@ export function rowsOf(
         `${table} stores the input of its schema, as the output cannot be stored or would change ` +
           'again. So the fields that it strips are stored',
       )
-      transaction.replace(path, text, (old) => refuseWriteBack(old, row, schema, { table, key }))
+      transaction.replace(path, text, (old) =>
+        refuseWriteBack(old, row, schema, { table, key }, names),
+      )
     }
     return text
   }
@@ -70,11 +80,12 @@ export function rowsOf(
       const expires = expiryIn(key, options.ttlMs)
       const [path, place, { writes }] = [pathOf(table, key), { table, key }, transaction.run]
       const read = await transaction.get(path)
+      if (!transaction.run.goesOn()) return never()
       // Another update of this function may have waited for the same read.
       const old = writes.has(path) ? writes.get(path) : read
       if (old === undefined) return undefined
-      const text = put(path, key, updated(old, fields, schema, place), expires ?? expiryOf(old))
-      return rowOf(key, text)
+      const row = updated(old, fields, { schema, indexed: indexes.flatMap(({ on }) => on) }, place)
+      return rowOf(key, put(path, key, row, expires ?? expiryOf(old), Object.keys(fields)))
     },
     delete: (key) => transaction.set(pathOf(table, key), undefined),
   }

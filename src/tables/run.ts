@@ -6,7 +6,7 @@ import { contains, placeOf, type Span, successorOf } from './paths.js'
 import type { Slices } from './slices.js'
 import type { Snapshot } from './snapshot.js'
 import type { Entry } from './store.js'
-import { afterMicrotasks } from './waiting.js'
+import { afterMicrotasks, never } from './waiting.js'
 
 /** A list of a Txn has 128 operations, and a Txn 1.5 MiB. The rest is for the receipt and the ticket. */
 export const OPERATIONS_MAX = 120
@@ -21,6 +21,7 @@ const READS_MAX = 10_000
 /** So many rows of a list are converted in one step. */
 const ROWS_PER_STEP = 500
 export const RULE = 'inside a transaction, await only the tables, and touch nothing else'
+const UNAWAITED = 'the function returned before a read: await it, and `update` too'
 
 /** Texts by path. Undefined deletes. */
 export type Writes = Map<string, string | undefined>
@@ -91,6 +92,8 @@ export class Run {
   #end: ((outcome: Outcome<never>) => void) | null = null
   /** Why the tables have ended it. */
   #failure: TablesError | null = null
+  /** The program's function has returned, so each call comes from code that it has not awaited. */
+  #refusesCalls = false
   #openReads = 0
   #readsLeft = READS_MAX
   /** Of `writes`, without the deletions. */
@@ -210,7 +213,7 @@ export class Run {
 
   /** Undefined deletes. The limits are checked exactly at the commit, and here to end it early. */
   set(path: string, text: string | undefined): void {
-    this.#use(path)
+    if (!this.#use(path)) return
     if (this.isReadOnly) throw this.#fail('Invalid', 'a read cannot write')
     const [stored, old] = [this.#stored, this.writes.get(path)]
     stored.keys += Number(text !== undefined) - Number(old !== undefined)
@@ -269,8 +272,28 @@ export class Run {
 
   /** Otherwise what follows a forgotten `await` would be missing from the commit. */
   requireNoOpenRead(): void {
-    if (this.#openReads > 0)
-      throw this.#fail('Invalid', 'the function returned before a read: await it')
+    if (this.#openReads > 0) throw this.#fail('Invalid', UNAWAITED)
+  }
+
+  /**
+   * Follows the program's function, and ends the run if that has left work behind. No read need be open:
+   *
+   * 1. The function sets a row, and updates it without `await`. That read ends at once.
+   * 2. The function returns, and the update writes a few microtasks later.
+   */
+  async requireNoLateCall<R>(returned: R | Promise<R>): Promise<R> {
+    const result = await returned
+    this.#refusesCalls = true
+    this.requireNoOpenRead()
+    await this.#waitFor(new Promise<void>(afterMicrotasks))
+    this.#refusesCalls = false
+    return result
+  }
+
+  /** Whether a call of the program may go on. A late one ends the run, whose caller gets the error. */
+  goesOn(): boolean {
+    if (this.#refusesCalls && this.#end !== null) this.#fail('Invalid', UNAWAITED)
+    return this.#end !== null
   }
 
   /** Runs a function, and drops its writes and its outcome. */
@@ -280,6 +303,7 @@ export class Run {
       () => this.requireNoOpenRead(),
       () => {},
     )
+    if (this.#end === null) return never()
     this.writes.clear()
     this.#stored = { keys: 0, length: 0 }
     for (const [path, text] of before) this.set(path, text)
@@ -309,7 +333,7 @@ export class Run {
   }
 
   #read<T>(path: string, fetch: () => Promise<T>): Promise<T> {
-    this.#use(path)
+    if (!this.#use(path)) return never()
     if (this.#readsLeft-- === 0)
       throw this.#fail('TooLarge', `the function reads more than ${READS_MAX} times`)
     if (this.#openReads === 0) this.steps++
@@ -338,11 +362,14 @@ export class Run {
     })
   }
 
-  #use(path: string): void {
+  /** Returns false for a late call. Nobody awaits that, so an exception would end the process. */
+  #use(path: string): boolean {
+    if (this.#refusesCalls) return this.goesOn()
     if (this.#failure !== null) throw this.#failure
     if (this.#end === null)
       throw new TablesError('Invalid', `the transaction has ended: ${RULE}`, placeOf(path))
     this.#lastPath = path
+    return true
   }
 
   /**

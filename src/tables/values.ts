@@ -68,7 +68,7 @@ function withSettledFields(input: Serialized, output: unknown, schema: Schema<un
 }
 
 /** Whether the schema turns what is stored into what is wanted. */
-export function readsAs(stored: Serialized, wanted: Serialized, schema: Schema<unknown>): boolean {
+function readsAs(stored: Serialized, wanted: Serialized, schema: Schema<unknown>): boolean {
   const read = serialize(outputOf(copyOf(stored), schema), true, {})
   return !(read instanceof TablesError) && isSame(read, wanted)
 }

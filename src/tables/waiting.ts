@@ -21,6 +21,11 @@ export function afterMicrotasks(callback: () => void): void {
   else void Promise.resolve().then(() => nextTick(callback))
 }
 
+/** What awaits it does not go on, and no rejection is left unhandled. */
+export function never(): Promise<never> {
+  return new Promise(() => {})
+}
+
 /** Waits before another attempt. */
 export function pause(failures: number): Promise<void> {
   const ms = backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, failures)
