@@ -55,6 +55,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
   soak: { soak: { disableConsoleIntercept: true } },
   'take-over': { 'take-over': { disableConsoleIntercept: true } },
   browser: { browser: {} },
+  model: { model: { disableConsoleIntercept: true } },
   troubles: { troubles: { maxWorkers: CLUSTERS } },
   interop: {
     interop: { exclude: CHECK_PERF, maxWorkers: CLUSTERS },

@@ -1,0 +1,116 @@
+/** The table of program.ts as a plain Map. It shares no code with tables, and runs no schema. */
+import { type Any, type Call, INDEXES, perform, type Release, type Row } from './program.ts'
+
+type Parts = readonly (string | number)[]
+
+export interface Stored {
+  readonly key: Parts
+  readonly row: Row
+  readonly ttlMs?: number | undefined
+  /** A call that begins later must not see it. */
+  readonly expiredBy?: number | undefined
+}
+
+export type State = ReadonlyMap<string, Stored>
+
+const without = (row: Row, isOut: (name: string) => boolean): Row =>
+  Object.fromEntries(
+    Object.entries(row).filter(([name, value]) => value !== undefined && !isOut(name)),
+  )
+const defined = (row: Row) => without(row, () => false)
+
+function readBy(release: Release, row: Row): Row {
+  const { v, mail, euros, team, nick, seen, plan = 'free', role = 'user' } = row
+  if (release === 1) {
+    if (v !== 1) throw Object.assign(new Error('a newer row'), { kind: 'Invalid' })
+    return defined({ v, mail, euros, team, nick })
+  }
+  const [email, cents] = v === 1 ? [mail, 100 * euros] : [row.email, row.cents]
+  const own = release === 3 ? { role, seen } : { role: role === 'owner' ? 'user' : role, nick }
+  return defined({ v: 2, email: email?.toLowerCase(), cents, team, plan, ...own })
+}
+
+function updatedBy(release: Release, row: Row, fields: Row): Row {
+  const before = readBy(release, row)
+  const isRemoved = (name: string) => name in fields && fields[name] === undefined
+  const unknown = without(
+    row,
+    (name) => name in before || ['mail', 'euros'].includes(name) || isRemoved(name),
+  )
+  const keepsRole = Object.keys(fields).length > 0 && !('role' in fields)
+  return {
+    ...unknown,
+    ...readBy(release, { ...before, ...fields }),
+    ...(keepsRole && defined({ role: row.role })),
+  }
+}
+
+/** Compares as many parts as the bound has. */
+function compare(parts: Parts, bound: Parts): number {
+  const signs = bound.map((part, at) =>
+    typeof part === 'number'
+      ? Number(parts[at]) - part
+      : Buffer.from(`${parts[at]}`).compare(Buffer.from(part)),
+  )
+  return Math.sign(signs.find((sign) => sign !== 0) ?? 0)
+}
+
+export function select(state: State, on: readonly string[], query: Row): Stored[] {
+  const direction = query.reverse ? -1 : 1
+  const signs = { prefix: [0], gt: [1], gte: [0, 1], lt: [-1], lte: [-1, 0], after: [direction] }
+  const partsOf = ({ row, key }: Stored) => [...on.map((name) => row[name]), ...key]
+  const isWithin = (parts: Parts) =>
+    Object.entries(signs).every(
+      ([name, allowed]) => !query[name] || allowed.includes(compare(parts, query[name])),
+    )
+  return [...state.values()]
+    .filter((stored) => !partsOf(stored).includes(undefined) && isWithin(partsOf(stored)))
+    .sort((a, b) => direction * compare(partsOf(a), partsOf(b)))
+    .slice(0, query.limit)
+}
+
+/** Returns what the call sees, or 'Duplicate', and the state after it. `upgrades` counts updates of older rows. */
+export async function run(before: State, call: Call, ranAt = Number.POSITIVE_INFINITY) {
+  const { release, calledAt } = call
+  const state = new Map(before)
+  let [upgrades, isOverdue, isAmbiguous] = [0, false, false]
+  const find = (on: readonly string[], query: Row) => {
+    const found = select(state, on, query)
+    isOverdue ||= found.some(({ expiredBy = calledAt }) => expiredBy < calledAt)
+    return found
+  }
+  const at = (key: Parts) => find([], { prefix: key })[0]
+  const get = (key: Parts) => at(key) && readBy(release, at(key)!.row)
+  const put = (stored: Stored, { ttlMs }: Row) =>
+    void state.set(JSON.stringify(stored.key), {
+      ...stored,
+      ...(ttlMs && { ttlMs, expiredBy: ranAt + ttlMs }),
+    })
+  const queriesOf = (on: readonly string[]) => ({
+    list: (query: Row) => find(on, query).map(({ key, row }) => [key, readBy(release, row)]),
+    count: (query: Row) => find(on, query).length,
+    keyOf(value: Any) {
+      const found = find(on, { prefix: [value] })
+      isAmbiguous ||= found.length > 1
+      return found[0]?.key
+    },
+  })
+  const users = {
+    ...queriesOf([]),
+    by: { email: queriesOf(INDEXES.email.on), team: queriesOf(INDEXES.team.on) },
+    raw: { get: (key: Parts) => at(key)?.row },
+    get,
+    set: (key: Parts, row: Row, expiry: Row) => put({ key, row: readBy(release, row) }, expiry),
+    delete: (key: Parts) => void state.delete(JSON.stringify(key)),
+    update(key: Parts, fields: Row, expiry: Row) {
+      const old = at(key)
+      if (old) put({ ...old, row: updatedBy(release, old.row, fields) }, expiry)
+      if (old?.row.v === 1 && release > 1) upgrades++
+      return get(key)
+    },
+  }
+  const seen = await perform(users, call)
+  const emails = select(state, INDEXES.email.on, {}).map(({ row }) => row.email)
+  const isDuplicate = isAmbiguous || new Set(emails).size < emails.length
+  return { state, upgrades, seen: isOverdue ? 'an expired row' : isDuplicate ? 'Duplicate' : seen }
+}
