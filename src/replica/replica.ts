@@ -419,7 +419,7 @@ export class Replica<M extends { readonly type: string }, R> {
     if (note.event === 'log-diverged')
       events.failed(
         dataRefused(
-          `the leader has committed another entry ${note.index} than this member: the volumes were rolled back, or copied at different times. This directory has writes that the cluster lacks; keep it, and see docs/recovery.md#volumes-of-different-times`,
+          `the leader has committed another entry ${note.index} than this member, or none: the volumes were rolled back, or copied at different times. This directory has writes that the cluster lacks; keep it, do not start it again, and see docs/recovery.md#volumes-of-different-times`,
         ),
       )
     // No member has what this disk lost, and without it this node cannot take part correctly.

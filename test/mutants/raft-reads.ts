@@ -58,6 +58,20 @@ export const BUGS: Bugs = {
       },
     },
   },
+  'read-index-below-the-commit-is-accepted': {
+    file: 'consensus/raft/reads.ts',
+    find: 'm.index < read.commitIndex',
+    replace: 'm.index < 0',
+    why: 'A member answers linearizable reads from writes that its cluster has lost with a rolled back volume.',
+    caughtBy: { test: { file: 'consensus/committed-conflicts.test.ts', title: 'if it is below' } },
+  },
+  'read-index-is-compared-with-a-later-commit': {
+    file: 'consensus/raft/reads.ts',
+    find: 'm.index < read.commitIndex',
+    replace: 'm.index < s.commitIndex',
+    why: 'A sound follower stops because a commit has overtaken the reply to its read.',
+    caughtBy: { mode: 'raft', world: 'raft/read' },
+  },
   'read-joins-the-round-under-way': {
     file: 'consensus/raft/reads.ts',
     find: 's.role.queued.push(read)',

@@ -2,7 +2,7 @@
 import type { Client } from '../../client/client.js'
 import { answered, lookAround, type Seen, silence, whySilent } from '../cluster-view.js'
 import { EXIT } from '../errors.js'
-import { noAnswer, printProblems, problemsSeen } from '../format/problems.js'
+import { noAnswer, otherHistories, printProblems, problemsSeen } from '../format/problems.js'
 import { archiveLines, statusJson, statusTable, unseenLines } from '../format/status.js'
 import { epochLines, suspicionLines } from '../format/status-pbft.js'
 import { printTable } from '../format/table.js'
@@ -18,15 +18,18 @@ interface StatusFlags extends ClientFlags {
 
 /** Throws CliError if no node reports its status. */
 export async function status(flags: StatusFlags): Promise<number> {
-  const seen = await withClient(flags, async (client) => {
+  const { seen, problems } = await withClient(flags, async (client) => {
+    const lookAt = async (endpoints: readonly string[]): Promise<Seen[]> =>
+      endpoints.length === 0
+        ? []
+        : lookAndDiagnose(client, { ...flags, endpoints: endpoints.join() })
     const given = await lookAndDiagnose(client, flags)
     const others = flags.cluster === true ? otherEndpoints(given) : []
-    if (others.length === 0) return given
-    return [...given, ...(await lookAndDiagnose(client, { ...flags, endpoints: others.join() }))]
+    const all = [...given, ...(await lookAt(others))]
+    return { seen: all, problems: [...(await otherHistories(all, lookAt)), ...problemsSeen(all)] }
   })
   if (flags.directory?.isBorrowed)
     note(`no program has ${flags.dataDir} open; a command runs its node`)
-  const problems = problemsSeen(seen)
   const isSilent = answered(seen).length === 0
   if (flags.json === true) printJson(statusJson(seen))
   else {

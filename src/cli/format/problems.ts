@@ -1,13 +1,14 @@
 /** The problems with which `status` begins. */
 import colors from 'picocolors'
+import { voteResult } from '../../consensus/quorum.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { mergeProblems, problemsIn, type SharedProblem } from '../../replica/problems.js'
-import { type Answered, answered, MemberNames, type Seen } from '../cluster-view.js'
+import { type Answered, answered, leaderOf, MemberNames, type Seen } from '../cluster-view.js'
 import { escapedFor } from '../output.js'
 
 const PAGE = 'docs/something-is-wrong.md'
-/** The two problems that no node can report. */
-const [NO_ANSWER, TWO_CLUSTERS] = ['no-answer', 'two-clusters']
+/** The problems that no node can report. */
+const [NO_ANSWER, TWO_CLUSTERS, OTHER_HISTORY] = ['no-answer', 'two-clusters', 'other-history']
 const OF_THE_COMMAND = { severity: 'critical', member: '', seenBy: [] }
 
 export function problemsOf(one: Seen): readonly Problem[] {
@@ -44,6 +45,47 @@ function twoClusters(seen: readonly Seen[]): SharedProblem[] {
       next: 'correct --endpoints, or stop the node that has begun a cluster of its own and compare its settings and data directory',
     },
   ]
+}
+
+/**
+ * Finds the members of Raft that have committed more than their leader's log has. One look proves
+ * nothing, since the leader may have answered first, or have been replaced without knowing it.
+ */
+export async function otherHistories(
+  seen: readonly Seen[],
+  lookAgain: (endpoints: readonly string[]) => Promise<readonly Seen[]>,
+): Promise<SharedProblem[]> {
+  const all = answered(seen).filter(({ status }) => status.protocol === 'raft')
+  const aheadOf = (leader: Answered): Answered[] =>
+    all.filter(
+      (one) => one.status.commitIndex > leader.status.lastIndex && isSameCluster(one, leader),
+    )
+  const presumed = leaderOf(all)
+  if (presumed === null || aheadOf(presumed).length === 0) return []
+  const later = answered(await lookAgain(all.map(({ endpoint }) => endpoint)))
+  const leader = leaderOf(later)
+  if (leader === null || !hasQuorum(leader, later)) return []
+  const names = new MemberNames(seen)
+  return aheadOf(leader).map(({ status }) => {
+    const member = names.of(status.name)
+    return {
+      ...OF_THE_COMMAND,
+      kind: OTHER_HISTORY,
+      member,
+      what: `${member} has writes that its cluster lacks`,
+      cause: `it has committed entry ${status.commitIndex}, and the leader's log ends at ${leader.status.lastIndex}: volumes were rolled back, or copied at different times`,
+      next: `stop ${member} and keep its data directory, then choose which writes to keep (docs/recovery.md#volumes-of-different-times)`,
+    }
+  })
+}
+
+/** Whether a quorum is in the leader's term. Then no later leader was elected before they were asked. */
+function hasQuorum(leader: Answered, all: readonly Answered[]): boolean {
+  const { configuration, term } = leader.status
+  if (configuration === undefined) return false
+  const inTerm = all.filter((one) => one.status.term === term && isSameCluster(one, leader))
+  const isInTerm = (id: string): boolean => inTerm.some(({ status }) => status.name === id)
+  return voteResult({ ...configuration, members: [] }, isInTerm) === 'won'
 }
 
 /** Equal settings give equal ids. But over Raft, a member has one data directory for life. */

@@ -32,7 +32,7 @@ export function onRead(s: State, id: ReadId, out: RaftOut): void {
     out.answer(id, { type: 'Overloaded', reason: 'too many reads wait for the leader' })
     return
   }
-  s.role.reads.push({ id, elapsed: 0, index: null })
+  s.role.reads.push({ id, elapsed: 0, commitIndex: s.commitIndex, index: null })
   out.send(leader, { type: 'ReadIndex', term: s.term, id })
   out.note({ rule: 'thesis §6.4', event: 'read-forwarded', peer: leader })
 }
@@ -137,6 +137,14 @@ export function onReadIndexReply(s: State, from: NodeId, m: ReadIndexReply, out:
   )
   if (read === undefined || read.index !== null) {
     out.note({ rule: 'thesis §6.4', event: 'stale-reply', peer: from })
+    return
+  }
+  // A read index covers all that was committed when the read began. If it does not, disks went back
+  // in time and this node has to stop. The present commitIndex would prove nothing:
+  // 1. The leader replies with 8, and the reply is delayed.
+  // 2. It commits 9, and this node learns that first.
+  if (m.index < read.commitIndex) {
+    out.note({ rule: 'PROTOCOL 17', event: 'log-diverged', peer: from, index: read.commitIndex })
     return
   }
   read.index = m.index

@@ -25,6 +25,8 @@ export interface ForwardedRead {
   readonly id: ReadId
   /** Ticks since it was forwarded. */
   elapsed: number
+  /** This node's commitIndex when the read began. A repeated request keeps it. */
+  readonly commitIndex: Index
   /** The index to apply before the read is answered; null until the leader has replied. */
   index: Index | null
 }

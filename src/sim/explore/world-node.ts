@@ -161,6 +161,9 @@ export class WorldNode<
   protected override perform(effect: OtherEffect<M, R>): void {
     if (effect.type !== 'Apply' && effect.type !== 'Answer' && effect.type !== 'Note')
       throw new Error(`these worlds have no ${effect.type}`)
+    // No disk of a world goes back in time.
+    if (effect.type === 'Note' && effect.note.event === 'log-diverged')
+      this.#broken ??= 'sound members: a node stops as if it had another history than its leader'
     if (effect.type !== 'Answer' || !('number' in effect.id)) return
     const { id, outcome } = effect
     const { appliedIndex } = this.core.status()

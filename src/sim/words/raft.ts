@@ -57,7 +57,7 @@ const SENTENCES: { readonly [K in NoteEvent]: string } = {
   'entries-filled': 'recovers DETAIL from INDEX on',
   'snapshot-refused': 'rejects the snapshot through INDEX from PEER: DETAIL',
   'log-healed': 'has a complete log again',
-  'log-diverged': 'has committed another entry INDEX than PEER',
+  'log-diverged': 'has committed an entry INDEX that PEER has not',
   'repair-hopeless': 'learns that no member has entry INDEX',
   'change-refused': 'rejects a change of the members: DETAIL',
   'configuration-appended': 'appends at INDEX that DETAIL decide',

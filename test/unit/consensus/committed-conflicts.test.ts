@@ -4,6 +4,7 @@ import type { Raft } from '../../../src/consensus/raft/index.js'
 import { RaftCluster } from '../../support/raft-cluster.js'
 import {
   accept,
+  answers,
   append,
   coreOf,
   entriesOf,
@@ -100,5 +101,41 @@ describe('an entry that a later term committed, reported by a peer under repair'
     const last = leader.status().lastIndex
     expect(notes(accept(leader, 'n2', last + 1))).toEqual(['stale-reply'])
     expect(leader.status().matchIndex.get('n2')).toBe(0)
+  })
+})
+
+describe('a read index (PROTOCOL 17)', () => {
+  const id = { incarnation: 1001, number: 1 }
+  const prev = { index: 4, term: 2 }
+  /** A follower that had committed entry 3 when its read began. */
+  function reading(): Raft {
+    const core = coreOf({ log: [2, 2, 2] })
+    append(core, { prev, leaderCommit: 3 })
+    core.step({ type: 'Read', id })
+    return core
+  }
+  const low = { type: 'ReadIndexReply', term: 2, id, index: 2 } as const
+
+  it('shows another history if it is below what was committed when the read began', () => {
+    const core = reading()
+    const effects = [...receive(core, 'n2', low), ...append(core, { prev })]
+    expect(notes(effects)).toContain('log-diverged')
+    expect(answers(effects)).toEqual([])
+  })
+
+  it('may be below what was committed when the request was repeated', () => {
+    const core = reading()
+    append(core, { prev, leaderCommit: 4 })
+    expect(sends(tick(core, core.state.options.heartbeatTicks))).toHaveLength(1)
+    const effects = receive(core, 'n2', { ...low, index: 3 })
+    expect(answers(effects)).toEqual([{ type: 'ReadReady', index: 3 }])
+  })
+
+  it.each([
+    ['read', { id: { ...id, number: 0 } }],
+    ['start', { id: { ...id, incarnation: 1000 } }],
+    ['term', { term: 1 }],
+  ])('of an earlier %s shows nothing', (_, earlier) => {
+    expect(notes(receive(reading(), 'n2', { ...low, ...earlier }))).not.toContain('log-diverged')
   })
 })

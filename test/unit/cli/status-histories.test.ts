@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest'
+import type { Seen } from '../../../src/cli/cluster-view.js'
+import { otherHistories } from '../../../src/cli/format/problems.js'
+import { Configuration, StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
+
+function node(name: string, index: number, more: Partial<StatusResponse> = {}): Seen {
+  const status = {
+    ...StatusResponse.decode(new Uint8Array(0)),
+    ...{ name, protocol: 'raft', term: 3, lastIndex: index, commitIndex: index },
+    role: name === 'n1' ? 'leader' : 'follower',
+    configuration: { ...Configuration.decode(new Uint8Array(0)), voters: ['n1', 'n2', 'n3'] },
+  }
+  return { endpoint: `${name}:1`, status: { ...status, ...more } }
+}
+
+const [LEADER, AHEAD] = [node('n1', 8), node('n2', 110)]
+
+it('status names a member that has committed more than its leader has', async () => {
+  const seen = [LEADER, AHEAD, node('n3', 8)]
+  expect(await otherHistories(seen, async () => seen)).toMatchObject([
+    { kind: 'other-history', severity: 'critical', member: 'n2' },
+  ])
+})
+
+it.each<[string, Seen[], Seen[] | null]>([
+  ['the leader has answered first', [LEADER, AHEAD], [node('n1', 110), node('n2', 120)]],
+  ['the leader is new', [node('n1', 111, { commitIndex: 8 }), AHEAD], null],
+  ['the leader was replaced', [LEADER, node('n2', 110, { term: 4 })], null],
+  ['the leader answers only once', [LEADER, AHEAD], [AHEAD]],
+  ['its entries are not committed', [LEADER, node('n2', 110, { commitIndex: 8 })], null],
+  ['it is of another cluster', [LEADER, node('n2', 110, { clusterId: 'b' }), node('n3', 8)], null],
+  ['a primary of PBFT lags', [node('n1', 8, { protocol: 'pbft', role: 'primary' }), AHEAD], null],
+])('status does not name a member that is ahead if %s', async (_, first, second) => {
+  expect(await otherHistories(first, async () => second ?? first)).toEqual([])
+})
