@@ -151,7 +151,19 @@ export class RaftMembership extends Membership {
     const { running } = this.node.replica
     if (running === null) return Promise.resolve({ type: 'NotLeader', leader: null })
     const initialUrls = new Map(this.#atStart.map(({ id, peerUrls }) => [id, peerUrls]))
-    return new Promise((resolve) => running.driver.changeMembers(change, initialUrls, resolve))
+    const proposed = this.#withoutNewWait(change)
+    return new Promise((resolve) => running.driver.changeMembers(proposed, initialUrls, resolve))
+  }
+
+  /**
+   * A restored cluster that shrinks would look like one that still grows. So the entry that takes it
+   * below the awaited voters also sets the wanted members, which ends the wait on all for good.
+   */
+  #withoutNewWait(change: AnyChange): AnyChange {
+    const { voters = [] } = this.node.replica.core?.configuration ?? {}
+    if (change.type !== 'Remove' || !voters.includes(change.id)) return change
+    const hasJustEnough = voters.length === votersAwaited(this.node.config.remembered)
+    return hasJustEnough ? { type: 'Dismiss', id: change.id } : change
   }
 
   transferLeadership(member: string): TransferRefusal | null {
