@@ -28,6 +28,7 @@ import { STATE_CHECK_MS } from '../config.js'
 import { CallProof, type PeerPort, standingOf } from '../members/call-proof.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import { endpointsOf } from '../members/known.js'
+import { locate } from '../members/relocation/locate.js'
 import type { Node } from '../node.js'
 import { findDivergence, hasEnded } from './divergence.js'
 import { MachineHashes } from './machine-hashes.js'
@@ -105,7 +106,7 @@ export class StateChecks {
       node.members.isOfSameRelease(id),
     )
     const answers = await Promise.all(
-      peers.map(async ([id, endpoint]) => [id, await this.#ask(endpoint)] as const),
+      peers.map(async ([id, endpoint]) => [id, await this.#ask(id, endpoint)] as const),
     )
     const known = new Map<NodeId, Hashes>([[node.name, this.hashes()]])
     for (const [id, hashes] of answers) if (hashes !== null) known.set(id, hashes)
@@ -129,7 +130,7 @@ export class StateChecks {
   }
 
   /** Returns null if the member does not answer. */
-  async #ask(endpoint: string): Promise<Hashes | null> {
+  async #ask(id: NodeId, endpoint: string): Promise<Hashes | null> {
     const { clusterId, toPeers } = this.#node.members
     const unsigned = {
       clusterId,
@@ -141,13 +142,27 @@ export class StateChecks {
     try {
       const response = await channel.unary(peer.stateHashes, request, { timeoutMs: TIMEOUT_MS })
       const isGood = this.#proof.isGood(responseBytes(request, response), response.proof)
-      return isGood ? response.hashes : null
+      return isGood && (await this.#runsAt(id, endpoint)) ? response.hashes : null
     } catch (error) {
       if (error instanceof RpcError) return null
       throw error
     } finally {
       channel.close()
     }
+  }
+
+  /**
+   * Whether the process at this address has the member's data directory. A volume of an earlier
+   * installation has the same name, secret and cluster id, but another log.
+   */
+  async #runsAt(id: NodeId, endpoint: string): Promise<boolean> {
+    const { config, members } = this.#node
+    const found = await locate(
+      endpoint,
+      {},
+      { secret: config.peerAuth.secret, way: members.toPeers },
+    )
+    return !(found instanceof RpcError) && found.process.uid === members.uidOf(id)
   }
 
   async #raise(members: readonly string[]): Promise<void> {

@@ -6,6 +6,7 @@
 import { EMPTY } from '../../base/bytes.js'
 import { type RandomState, seededRandom } from '../../base/random.js'
 import { lieAboutParts } from '../../consensus/fault-injection/byzantine/lie-about-parts.js'
+import { decodeAnnouncement } from '../../consensus/formation/announcement.js'
 import { addedAt } from '../../consensus/ids.js'
 import { Communicator } from '../../rpc/communicator/communicator.js'
 import type {
@@ -74,7 +75,9 @@ export function communicatorOf(node: Node, seed: number): Communicator {
       return own === undefined || endpoint === undefined ? null : { endpoint, label: own.name }
     },
     mayBeNew: (id) => members.mayBeNew(id),
-    onRemoved: (by) => members.heardRemoved(by),
+    onRemoved: (by, bootstrap) => {
+      if (showsCluster(node, bootstrap)) members.heardRemoved(by)
+    },
     openSnapshot: (snapshot, done) => {
       const snapshots = replica.running?.snapshots
       if (snapshots === undefined) setImmediate(() => done(null))
@@ -94,6 +97,19 @@ export function communicatorOf(node: Node, seed: number): Communicator {
         EVENT_TEXTS[event.type],
       ),
   })
+}
+
+/**
+ * Whether a peer could tell from this Hello if both are of one installation. If not, the answer to a
+ * later Hello decides. Over PBFT the keys show it.
+ * 1. A cluster removes B. Then it is installed anew with the same settings.
+ * 2. C starts with its former volume.
+ * 3. The new B restarts, and calls C before it has read the members from its log.
+ * 4. C takes it for the former B, and reports the removal.
+ */
+function showsCluster({ protocol, dataDir }: Node, bootstrap: Uint8Array): boolean {
+  if (!protocol.electsLeader || !dataDir.identity.formed) return true
+  return decodeAnnouncement(bootstrap)?.formation.formed === true
 }
 
 function conditionOf(node: Node): NonNullable<CommunicatorOptions['condition']> {

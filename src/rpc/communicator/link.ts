@@ -10,6 +10,7 @@ import {
   type ExchangeRequest,
   type ExchangeResponse,
   type Hello,
+  type HelloReply,
   RefusalCode,
 } from '../../gen/quorate/peer/v1/peer.js'
 import type { ByteStream } from '../byte-stream.js'
@@ -274,7 +275,7 @@ export class PeerLink {
       })
       return
     }
-    if (reply.nodeId === this.#id && connection.proof.isEnough) {
+    if (this.#isOfMember(reply) && connection.proof.isEnough) {
       this.#host.readable.set(this.#id, readableBy(reply))
       options.machines?.heard(this.#id, reply.machine)
     }
@@ -294,7 +295,8 @@ export class PeerLink {
       const { clusterId, nodeId: targetNodeId } = this.#host.identity
       if (isOurs) options.secondCluster?.met({ ...heard, clusterId, targetNodeId, label: '' })
       if (text === OF_SECOND_CLUSTER.text) options.secondCluster?.toldBy(this.#id)
-      if (isOurs && refusal.code === RefusalCode.REMOVED) options.onRemoved?.(this.#id)
+      if (isOurs && refusal.code === RefusalCode.REMOVED)
+        options.onRemoved?.(this.#id, connection.hello.bootstrap)
       if (isOurs && refusal.code === RefusalCode.COPY) options.onCopy?.(this.#id)
       if (reply.refusal === undefined || !concernsDirectory(refusal) || reply.nodeId !== this.#id)
         return
@@ -321,6 +323,12 @@ export class PeerLink {
       if (this.#stale) this.announce()
     }
     options.onHello(heard)
+  }
+
+  /** Whether nothing shows that a namesake has answered. Most refusals name no directory. */
+  #isOfMember({ nodeId, uid, refusal }: HelloReply): boolean {
+    if (nodeId !== this.#id || refusal?.code === RefusalCode.CLUSTER) return false
+    return uid === '' || uid === (this.#host.members.uidOf(nodeId) || uid)
   }
 
   /** Answers to all but the last Hello are stale, and do not get here. */

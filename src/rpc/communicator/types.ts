@@ -156,8 +156,8 @@ export interface CommunicatorOptions {
     /** This peer has refused us as a member of one. */
     toldBy(id: NodeId): void
   }
-  /** A peer reports that this node was removed. */
-  readonly onRemoved?: (by: NodeId) => void
+  /** A peer reports that this node was removed. `bootstrap`: of the Hello that it has refused. */
+  readonly onRemoved?: (by: NodeId, bootstrap: Uint8Array) => void
   /**
    * Called before a caller is welcomed. Returns why it must not take part, or null. `isProven`: it
    * has proved its identity. `resident` calls the member's address if it does not know yet.
