@@ -158,16 +158,15 @@ export class Client {
    * ClientError; the command may have been executed only if its kind is `Indeterminate`.
    */
   async submit(command: Uint8Array, options: CallTimeout = {}): Promise<Uint8Array> {
-    checkBytes('command', command)
-    return resultOf(await this.#run('command', command, options))
+    return resultOf(await this.#run('command', payloadOf('command', command), options))
   }
 
   /** Reads from the state machine; linearizable by default. */
   async query(query: Uint8Array, options: ReadOptions = {}): Promise<Uint8Array> {
-    checkBytes('query', query)
+    const payload = payloadOf('query', query)
     if (options.consistency === 'stale')
-      return traced(QUERY.path, options.signal, () => this.#staleQuery(query, options))
-    const asked = this.#run('query', query, options)
+      return traced(QUERY.path, options.signal, () => this.#staleQuery(payload, options))
+    const asked = this.#run('query', payload, options)
     return this.#signs ? asked.then(resultOf) : asked
   }
 
@@ -571,11 +570,11 @@ function errorOf(verdict: Verdict, endpoint: string): ClientError {
 }
 
 /**
- * JavaScript programs may pass anything. Without this check the error would appear far from its
- * cause.
+ * Copies a program's bytes, since they are sent later and perhaps again. Marked ones are the client's
+ * own. JavaScript programs may pass anything, and the error would appear far from its cause.
  */
-function checkBytes(what: string, bytes: unknown): void {
-  if (types.isUint8Array(bytes)) return
+function payloadOf(what: string, bytes: unknown): Uint8Array {
+  if (types.isUint8Array(bytes)) return markOf(bytes) === true ? bytes : Buffer.from(bytes)
   const given = bytes === null ? 'null' : typeof bytes
   throw new ClientError('InvalidRequest', `a ${what} is a Uint8Array, not ${given}`)
 }

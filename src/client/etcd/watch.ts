@@ -1,5 +1,6 @@
 /** A watch that continues on another stream after a disconnection. */
 
+import { types } from 'node:util'
 import { backoffMs } from '../../consensus/client/retry.js'
 import {
   readResponse,
@@ -91,6 +92,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
   readonly created: Promise<number>
   readonly #calls: Calls
   readonly #key: kv.Bytes
+  readonly #rangeEnd: kv.Bytes | undefined
   readonly #options: WatchOptions
   readonly #batches: WatchBatch[] = []
   readonly #cleanUp: (() => void)[] = []
@@ -106,7 +108,8 @@ export class Watch implements AsyncIterable<WatchBatch> {
 
   constructor(calls: Calls, key: kv.Bytes, options: WatchOptions) {
     this.#calls = calls
-    this.#key = key
+    this.#key = kept(key)
+    this.#rangeEnd = options.rangeEnd && kept(options.rangeEnd)
     this.#options = options
     this.#place = watchFrom(whole('startRevision', options.startRevision ?? 0))
     this.created = new Promise((resolve, reject) => {
@@ -193,7 +196,8 @@ export class Watch implements AsyncIterable<WatchBatch> {
   }
 
   #request(): WatchCreateRequest {
-    const { prefix, rangeEnd, prevKv, progressNotify, only } = this.#options
+    const { prefix, prevKv, progressNotify, only } = this.#options
+    const rangeEnd = this.#rangeEnd
     const span = rangeEnd === undefined ? { prefix: prefix ?? false } : { rangeEnd }
     const { key, rangeEnd: end } = kv.rangeRequest(this.#key, span)
     return {
@@ -307,4 +311,9 @@ function eventOf(event: Event): WatchEvent[] {
   const { kv, prevKv } = event
   if (kv === undefined) return []
   return [{ type: event.type === DELETE ? 'delete' : 'put', kv, prevKv: prevKv ?? null }]
+}
+
+/** Copies a key, since each new stream sends it again and the caller may reuse its buffer. */
+function kept(key: kv.Bytes): kv.Bytes {
+  return types.isUint8Array(key) ? new Uint8Array(key) : key
 }
