@@ -70,8 +70,8 @@ export interface StateMachine {
    */
   advance?(context: ApplyContext): void
   /**
-   * Executes a command and returns its result. The command is a view of memory that is reused: copy
-   * what you keep.
+   * Executes a command and returns its result. Like all bytes that your machine gets, the command
+   * is a copy that it may keep or change. Its `toString` decodes, and its `slice` copies.
    */
   apply(command: Uint8Array, context: ApplyContext): Uint8Array
   /**
@@ -88,8 +88,8 @@ export interface StateMachine {
    */
   snapshot(): Iterable<Uint8Array>
   /**
-   * Replaces the state by that of a snapshot. The chunks are the same as `snapshot` returned, as
-   * views. Pull all of them before replacing anything, since only the end shows that they are
+   * Replaces the state by that of a snapshot. The chunks are the same as `snapshot` returned.
+   * Pull all of them before replacing anything, since only the end shows that they are
    * complete. Throws if the bytes are invalid, and then changes nothing.
    */
   restore(chunks: Iterable<Uint8Array>): void

@@ -2,11 +2,13 @@
 import type { CoreStatus } from '../consensus/contract.js'
 import { type Features, NO_FEATURES } from '../consensus/features.js'
 import type { NodeId } from '../consensus/ids.js'
+import { isolated } from '../machine/isolated.js'
 import { KvMachine } from '../machine/kv/kv-machine.js'
 import { SessionMachine } from '../machine/machine.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import type { Driver } from '../replica/driver/driver.js'
 import type { Replica } from '../replica/replica.js'
+import { programBytes } from '../rpc/program-bytes.js'
 
 /** A replica of either protocol. */
 export type Running = Omit<Replica<never, never>, 'driver' | 'recorder'> & {
@@ -28,7 +30,7 @@ export class LocalReplica {
 
   constructor(name: NodeId, machine: StateMachine) {
     this.#name = name
-    this.machine = new SessionMachine(machine)
+    this.machine = new SessionMachine(isolated(machine, programBytes))
     this.kv = machine instanceof KvMachine ? machine : null
   }
 

@@ -1,5 +1,6 @@
 /** One end of a streaming call within a process, with the flow control of one over a socket. */
 import { present } from '../base/assert.js'
+import { programBytes } from './program-bytes.js'
 import { Code, RpcError } from './status.js'
 import type { ClientStream, Codec, ServerStream } from './types.js'
 
@@ -59,8 +60,9 @@ export class LocalStream<In, Out> implements ClientStream<In, Out>, ServerStream
     if (this.queuedBytes > QUEUED_BYTES_MAX)
       this.abort(new RpcError(Code.RESOURCE_EXHAUSTED, 'the other end of the stream does not read'))
     if (this.#hasEnded || this.#status !== undefined) return false
+    const encoded = this.#out.encode(message)
     // Copied, as several watches may share one encoded message.
-    const bytes = new Uint8Array(this.#out.encode(message))
+    const bytes = this.#owner === null ? new Uint8Array(encoded) : programBytes(encoded)
     this.#other.#inbox.push(bytes)
     this.#other.#inboxBytes += bytes.length
     this.#other.#wake()

@@ -1,10 +1,12 @@
 /** A program's commands and queries: checks them, waits for a leader, and turns outcomes into errors. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { types } from 'node:util'
 import { type ErrorKind, withKind } from '../../base/error-kind.js'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { READABLE } from '../../consensus/features.js'
 import { encodeVersion } from '../../consensus/machine-version.js'
+import { programBytes } from '../../rpc/program-bytes.js'
 import type { CommandOutcome } from '../../server/etcd/backend.js'
 import type { Node } from '../node.js'
 import { SessionClient } from '../requests/session-client.js'
@@ -60,13 +62,13 @@ export function commandsOf(
       requireOpen()
       requireBytes('query', query)
       requireTime(timeoutMs)
+      const copy = new Uint8Array(query)
       if (consistency === 'stale') {
         await untilCaughtUp(node, timeoutMs)
-        return node.requests.query(node.requests.ownCommand(query))
+        return programBytes(await node.requests.query(node.requests.ownCommand(copy)))
       }
       if (node.requests.signed !== null) {
         // A single replica is not trusted, so the query is ordered like a command.
-        const copy = new Uint8Array(query)
         const ask = (leftMs: number) => client.submit(copy, leftMs, true)
         return settled(await inTurn(copy.length, timeoutMs, ask), true)
       }
@@ -77,12 +79,10 @@ export function commandsOf(
         if (read.type !== 'Ready') return read
         return {
           type: 'Result',
-          result: await node.requests.query(node.requests.ownCommand(query)),
+          result: await node.requests.query(node.requests.ownCommand(copy)),
         }
       }
-      const outcome = await onceLed(node, timeoutMs, ask)
-      if (outcome.type !== 'Result') throw failed(node, outcome, true)
-      return outcome.result
+      return settled(await onceLed(node, timeoutMs, ask), true)
     },
     async leaderKnown({ timeoutMs = Number.POSITIVE_INFINITY } = {}) {
       requireOpen()
@@ -164,7 +164,8 @@ async function onceLed(
  * node.
  */
 function requireBytes(what: string, bytes: unknown): void {
-  if (!(bytes instanceof Uint8Array))
+  // Under Jest, a Buffer is no instance of the test's Uint8Array.
+  if (!types.isUint8Array(bytes))
     throw withKind('Invalid', new TypeError(`a ${what} is a Uint8Array`))
 }
 
@@ -183,7 +184,7 @@ export function requireTime(timeoutMs: unknown): void {
 /** Returns the result for the caller, who may change it. Throws SubmitError. */
 export function resultOf(submitted: CommandOutcome): Uint8Array {
   // Copied because the session keeps these bytes for repeated requests and for snapshots.
-  if (submitted.type === 'Result') return new Uint8Array(submitted.result)
+  if (submitted.type === 'Result') return programBytes(submitted.result)
   throw errorOf(submitted)
 }
 

@@ -149,7 +149,7 @@ export class ClientPort<M extends { readonly type: string }, R> {
   ): ReplyOutcome {
     switch (outcome.type) {
       case 'Ready':
-        return { type: 'Answer', bytes: present(this.#machine()).ledger.query(query) }
+        return { type: 'Answer', bytes: present(this.#machine()).query(query) }
       default:
         return outcome
     }

@@ -3,11 +3,14 @@
 import type { Steps } from '../../base/steps.js'
 import type { Entry } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
+import { isolated } from '../../machine/isolated.js'
 import { SessionMachine } from '../../machine/machine.js'
 import type { StoredPages } from '../../machine/pages/files.js'
 import type { StateMachine } from '../../machine/state-machine.js'
+import { Ledger } from '../ledger.js'
 import { PRODUCTION_LIMITS } from '../limits.js'
 import type { NodeContext } from '../node-context.js'
+import { programBytes } from '../program-bytes.js'
 import { isExpired } from '../sessions.js'
 
 interface MachineHost {
@@ -26,7 +29,8 @@ export class ObservedMachine extends SessionMachine {
 
   constructor(host: MachineHost, ledger: StateMachine = host.context.application.newMachine()) {
     const { limits = PRODUCTION_LIMITS, sessionIdleMs } = host.context.swarm
-    super(ledger, { ...limits.machine, sessionIdleMsMax: sessionIdleMs })
+    const inner = ledger instanceof Ledger ? ledger : isolated(ledger, programBytes)
+    super(inner, { ...limits.machine, sessionIdleMsMax: sessionIdleMs })
     this.ledger = ledger
     this.#host = host
   }

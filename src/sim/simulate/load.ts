@@ -11,6 +11,7 @@ import type { StateMachine } from '../../machine/state-machine.js'
 import type { Asked, Load } from '../application.js'
 import type { Recorded } from '../checkers/history.js'
 import { check } from '../checkers/violation.js'
+import { programBytes } from '../program-bytes.js'
 import type { World } from '../world.js'
 import type { Checks, Draw, SimulatedOperation } from './options.js'
 
@@ -56,7 +57,9 @@ export class UserLoad<T extends StateMachine> implements Load {
       chance: (share) => world.chance(share),
       pick: (some) => present(some[world.int(0, some.length - 1)]),
     })
-    return () => this.#ask(client, operation)
+    // Copied as by `submit`, since the workload may reuse its buffer.
+    const bytes = Uint8Array.from(operation.bytes)
+    return () => this.#ask(client, operation, bytes)
   }
 
   last(client: number): () => Asked {
@@ -79,7 +82,7 @@ export class UserLoad<T extends StateMachine> implements Load {
     return this.judge()
   }
 
-  #ask(client: number, operation: SimulatedOperation): Asked {
+  #ask(client: number, operation: SimulatedOperation, bytes: Uint8Array): Asked {
     const record: Record = {
       client,
       operation,
@@ -90,14 +93,14 @@ export class UserLoad<T extends StateMachine> implements Load {
       output: null,
     }
     this.#records.push(record)
-    const { type, bytes, f, key, value } = operation
+    const { type, f, key, value } = operation
     return {
       type,
       bytes,
       recorded: record,
       told: () => JSON.stringify({ f, key, value }),
       answered: (answer) => {
-        record.output = operation.answer(answer)
+        record.output = operation.answer(programBytes(answer))
         record.completedAt = this.#clock++
         this.#end(record, 'ok')
       },

@@ -97,7 +97,7 @@ function applicationOf<T extends StateMachine>(options: SimulateOptions<T>): App
           seen.found ??= broken(one)
           return result
         },
-        query: (query) => one.query(query),
+        query: (query, signer) => one.query(query, signer),
         snapshot: () => one.snapshot(),
         restore: (chunks) => one.restore(chunks),
         hash: () => one.hash(),

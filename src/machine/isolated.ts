@@ -1,0 +1,42 @@
+/**
+ * Keeps a program's state machine from sharing memory with its node. The machine gets copies of one
+ * class, so it cannot tell the network from the log, and cannot change an entry.
+ */
+import type { CopyBytes } from '../base/program-bytes.js'
+import { identityOf } from './identity.js'
+import { type ApplyContext, demandBytes, pagesOf, type StateMachine } from './state-machine.js'
+
+/** Returns the machine for a node to call. The key-value store gets views, and copies what it keeps. */
+export function isolated(machine: StateMachine, copy: CopyBytes): StateMachine {
+  if (pagesOf(machine) !== null) return machine
+  const signed = <T extends Pick<ApplyContext, 'principal'>>(context: T): T =>
+    context.principal === undefined ? context : { ...context, principal: copy(context.principal) }
+  return {
+    identity: identityOf(machine),
+    check(command, context) {
+      if (typeof machine.check === 'function') machine.check(copy(command), context)
+    },
+    advance: (context) => machine.advance?.(context),
+    // The session copies the result at once.
+    apply: (command, context) => machine.apply(copy(command), signed(context)),
+    query: (query, signer = {}) => taken(machine.query(copy(query), signed(signer)), 'query'),
+    snapshot: () => mapped(machine.snapshot(), (chunk) => taken(chunk, 'snapshot')),
+    restore: (chunks) => machine.restore(mapped(chunks, copy)),
+    hash: () => machine.hash(),
+    nextDeadline: () => machine.nextDeadline?.() ?? null,
+  }
+}
+
+/**
+ * Copies what the node uses later, since it may be the machine's state itself:
+ * 1. After entry 10, `snapshot` yields the array in which the machine counts.
+ * 2. The file is opened, and meanwhile entry 11 changes the array.
+ * 3. The file of 10 includes 11, which the log applies again after a restart.
+ */
+function taken(bytes: Uint8Array, by: string): Uint8Array {
+  return new Uint8Array(demandBytes(bytes, by))
+}
+
+function* mapped(chunks: Iterable<Uint8Array>, copy: CopyBytes): Iterable<Uint8Array> {
+  for (const chunk of chunks) yield copy(chunk)
+}
