@@ -188,9 +188,10 @@ export async function replace(old: string, flags: ClientFlags & PeerUrlsFlag): P
   await tokenIfNeeded(peerUrls, all)
   print('')
   let before = ''
+  const hasReplaced = replacementBy(id)
   for (let known = all; ; known = await withMembers(known)) {
     const seen = await withClient(known, (client) => lookAround(client, known))
-    if (answered(seen).some(({ status }) => hasReplaced(status, id))) break
+    if (answered(seen).some(({ status }) => hasReplaced(status))) break
     const now = progressOf(seen, id)
     if (now !== before) note(now)
     before = now
@@ -231,8 +232,18 @@ async function withMembers<T extends ClientFlags>(flags: T): Promise<T> {
   return { ...flags, endpoints: endpointsOf({ ...flags, endpoints }).join() }
 }
 
-function hasReplaced({ configuration }: StatusResponse, id: string): boolean {
-  return configuration?.voters.includes(id) === true && configuration.votersOutgoing.length === 0
+/**
+ * Returns a test of whether the cluster can count on the new member. A status shows a configuration before
+ * it is committed, and not its index. So the log that first showed it in this term has to be committed.
+ */
+export function replacementBy(id: string): (status: StatusResponse) => boolean {
+  const shownAt = new Map<number, number>()
+  return ({ configuration, term, lastIndex, commitIndex }) => {
+    if (!configuration?.voters.includes(id) || configuration.votersOutgoing.length > 0) return false
+    const index = shownAt.get(term) ?? lastIndex
+    shownAt.set(term, index)
+    return commitIndex >= index
+  }
 }
 
 function progressOf(seen: readonly Seen[], id: string): string {
