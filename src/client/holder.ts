@@ -29,6 +29,8 @@ export interface Offer {
   readonly socket?: Socket | undefined
   /** Why the node serves no socket yet, or none in the directory. */
   readonly obstacle?: string | undefined
+  /** Why the node, which is a new member, has not been ready yet. */
+  readonly joining?: string | undefined
   /** The holder is a command, which lets go of the directory when a program creates RECALL_FILE. */
   readonly isBorrowed?: true | undefined
   /** A digest of each option of the node. */

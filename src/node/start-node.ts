@@ -229,7 +229,7 @@ async function run<M extends Typed, R extends Typed>(opened: Opened<M, R>): Prom
   node.status.incidents.follow(replica.recorder)
   life.atEnd('leave', () => leave(opened, replica))
   node.replica.start(replica)
-  node.status.readiness.begins(life.clock.now())
+  node.status.begin()
   node.members.begin(members)
 }
 

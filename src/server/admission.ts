@@ -30,6 +30,8 @@ export interface MemberView {
   unavailable?(): string | null
   /** Whether the member has known a leader and caught up since its start. Absent: it has. */
   hasStarted?(): boolean
+  /** Returns why a new member has not been ready yet, or null. Absent: it is not new. */
+  joining?(): string | null
   /** Absent: it votes. */
   isLearner?(): boolean
 }
@@ -154,7 +156,7 @@ function requireMember({ member }: Door, context: CallContext): void {
   const why = member.unavailable?.() ?? null
   if (why !== null) throw notServing(why)
   if (!member.leaderKnown() && asksForLeader(context))
-    throw member.hasStarted?.() === false ? notServing() : noLeader()
+    throw member.hasStarted?.() === false ? notServing(member.joining?.() ?? undefined) : noLeader()
 }
 
 function asksForLeader(context: CallContext): boolean {
@@ -172,8 +174,13 @@ function isSentAway({ member, rules }: Door, request: unknown, context: CallCont
   return isGoClient(context.metadata('user-agent')) && !isSerializable(rules, request)
 }
 
-/** Throws RpcError at a learner, and until a new cluster has its first users. */
+/**
+ * Throws RpcError at a learner, and until a new cluster has its first users. A member that joins still
+ * serves logins, watches and what an operator needs. `request` is null for a stream.
+ */
 function requireServed({ member, identity, rules }: Door, request: unknown): void {
+  const joining = request === null || rules.needs !== 'rights' ? null : member?.joining?.()
+  if (joining && !isSerializable(rules, request)) throw notServing(joining)
   if (member?.isLearner?.() === true && rules.atLearner !== true && !isSerializable(rules, request))
     throw new RpcError(Code.FAILED_PRECONDITION, 'etcdserver: rpc not supported for learner')
   if (identity?.serves === false && rules.needs !== 'nothing') throw notServing()

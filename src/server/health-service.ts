@@ -1,7 +1,6 @@
 /**
  * grpc.health.v1. The service `` (the process) is serving while its log is healthy.
- * `quorate.v1.Quorate` is serving once the node has caught up after its start, and while a leader
- * is known, so that commands can be ordered.
+ * `quorate.v1.Quorate` is serving while the node is ready.
  */
 import { HealthCheckResponse_ServingStatus } from '../gen/grpc/health/v1/health.js'
 import { health as healthMethods } from '../rpc/services.js'

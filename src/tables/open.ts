@@ -28,8 +28,9 @@ export type DirectoryOptions = Omit<NodeOptions, 'machine'> | Omit<SoleNodeOptio
 export interface OpenedTables<L> extends api.Tables<L> {
   /**
    * Opens the tables now instead of at their first use. A member of a cluster calls this when it starts,
-   * since the others need it. It does not wait for them, unless its directory is empty and it has yet to
-   * join or, with `autoJoin`, to find a cluster. Rejects as `Refused` if the node cannot start.
+   * since the others need it. A member that joins a cluster waits until it is ready: it has the data and,
+   * unless it is to stay a learner, votes. With `autoJoin`, an empty directory first waits for a cluster.
+   * Any other member does not wait for its peers. Rejects as `Refused` if the node cannot start.
    */
   open(): Promise<void>
 }

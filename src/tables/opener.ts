@@ -27,6 +27,8 @@ const HOLD_AGAIN_MS = { min: 1_000, max: 30_000 }
 const SUCCESSOR_MS = 3_000
 /** Work in the background pauses so long in an outage. Its own timers are shorter, so the process can end. */
 const QUIET_MS = 2_000
+/** So often `open` asks whether a new member is ready. */
+const JOINING_MS = 20
 
 /** Where the store is. */
 export interface Place {
@@ -48,6 +50,8 @@ export interface Connection {
   newClient(): EtcdClient
   /** What it means if a request gets no answer. */
   readonly silence?: string
+  /** Returns why the node, which is a new member, has not been ready yet, or null. */
+  joining?(): string | null
   /** Rejects if the node of this process has failed, or was removed. */
   readonly ended: Promise<void>
   close(): Promise<void>
@@ -99,10 +103,10 @@ export class Opener implements Source {
     return this.#release
   }
 
-  /** Resolves once there is a connection. Rejects with a TablesError. */
+  /** Resolves once there is a connection, and a new member is ready. Rejects with a TablesError. */
   async open(): Promise<void> {
     const release = this.hold()
-    await this.#connected(Number.POSITIVE_INFINITY)
+    await this.#joined()
       .catch((cause: ClientError) => {
         const kind = cause.kind === 'Closed' ? 'Closed' : 'Refused'
         throw new TablesError(kind, cause.message, { cause: cause.cause })
@@ -169,6 +173,9 @@ export class Opener implements Source {
 
   async #send<T>(isRead: boolean, request: (client: EtcdClient) => Promise<T>): Promise<T> {
     const client = this.#client ?? (await this.#connected(WAIT_MS_MAX))
+    // The node would refuse it too, but the client would retry beyond the deadline of a short call.
+    const joining = this.#holds > 0 && this.#connection?.joining?.()
+    if (joining) throw new ClientError('Unavailable', joining)
     try {
       return await request(client)
     } catch (error) {
@@ -177,6 +184,13 @@ export class Opener implements Source {
       if (silence) throw new ClientError(error.kind, silence, error.code)
       if (error.kind !== 'Closed' || this.#isClosed) throw error
       throw new ClientError(isRead ? 'Unavailable' : 'Indeterminate', 'the connection has ended')
+    }
+  }
+
+  async #joined(): Promise<void> {
+    for (; ; await this.#changed(JOINING_MS, undefined)) {
+      await this.#connected(Number.POSITIVE_INFINITY)
+      if (this.#connection !== null && !this.#connection.joining?.()) return
     }
   }
 

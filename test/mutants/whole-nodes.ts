@@ -300,7 +300,7 @@ export const BUGS: Bugs = {
   },
   'port-wait-counts-from-zero': {
     file: 'node/start-node.ts',
-    find: '  node.status.readiness.begins(life.clock.now())\n',
+    find: '  node.status.begin()\n',
     replace: '',
     why: 'The wait for a leader includes the time in which the log was read, so after a slow start there is none.',
     caughtBy: { test: { file: 'node-sim/lone-restart.test.ts', title: 'a lone member of raft' } },

@@ -49,7 +49,7 @@ export class NodeStore implements OwnStore {
   get isLed(): boolean {
     const { replica, status } = this.#node
     const isHeard = replica.leader !== null && replica.core?.isLeaderSilent !== true
-    return this.isOpen && isHeard && status.cannotOrder() === null
+    return this.isOpen && isHeard && (status.joining() ?? status.cannotOrder()) === null
   }
 
   /** The reader stays the same object until the store changes. */

@@ -47,6 +47,7 @@ function memberParts(node: Node) {
     leaderKnown: () => status.leaderKnown,
     leaderlessMs: () => status.leaderlessMs,
     unavailable: () => replica.unavailable(),
+    joining: () => status.joining(),
     hasStarted: () => status.readiness.hasStarted,
     transferLeadership: (to: string) => members.transferLeadership(to),
     status: () => {

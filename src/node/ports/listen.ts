@@ -186,7 +186,6 @@ function faultRoutesOf(node: Node): Route[] {
 function healthRoutesOf(node: Node): Route[] {
   return healthRoutes({
     processServing: () => !node.replica.hasStopped,
-    ready: () =>
-      (node.status.catchingUp() ?? node.status.cannotOrder() ?? node.status.behind()) === null,
+    ready: () => node.status.notReady() === null,
   })
 }

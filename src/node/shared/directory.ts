@@ -58,12 +58,19 @@ export class SharedDirectory implements Place {
     const connection = await connectToDirectory(this.#path, signal)
     if (connection === null) return null
     this.#compareOptions(connection.holder)
+    let { offer } = connection.holder
     return {
       isHolder: false,
       // A second copy of a request would only add to the work of the holder.
       newClient: () =>
         new EtcdClient({ ...connection.clientOptions, attemptTimeoutMs: Number.POSITIVE_INFINITY }),
       silence: frozen,
+      joining: () => {
+        // The file lacks this offer while it is rewritten, and when the holder has ended.
+        const newer = offer?.joining === undefined ? null : this.#readHolder()?.offer
+        if (newer && newer.socket?.question === offer?.socket?.question) offer = newer
+        return offer?.joining ?? null
+      },
       ended: connection.closed,
       close: async () => connection.close(),
     }

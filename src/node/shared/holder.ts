@@ -78,6 +78,7 @@ export async function hold(
   return {
     isHolder: true,
     newClient: () => localClient(node),
+    joining: () => node.status.joining(),
     ended,
     close: () => stop(node).then(() => ended.catch(() => {})),
   }

@@ -100,6 +100,8 @@ class DirectorySocket {
   #look(): void {
     // People delete a file of this name when they take it for a stale lock.
     if (!existsSync(join(this.#dataDir, HOLDER_FILE))) this.#publish(this.#offered)
+    const { socket, obstacle, joining = null } = this.#offered ?? {}
+    if (socket !== undefined && joining !== this.#node.status.joining()) this.#offer(obstacle)
     void this.#listenIfWanted()
   }
 
@@ -141,7 +143,8 @@ class DirectorySocket {
 
   #offer(obstacle?: string): void {
     const socket = { address: this.#address, ...this.#secrets }
-    this.#publish({ socket, obstacle, options: this.#options })
+    const joining = this.#node.status.joining() ?? undefined
+    this.#publish({ socket, obstacle, joining, options: this.#options })
   }
 
   #publish(offer: Parameters<typeof writeHolder>[1]): void {

@@ -26,6 +26,7 @@ export function memberProblems(node: Node): Problem[] {
   const peers = [...endpointsOf(node.members.list, node.name)]
   return [
     ...notJoined(node),
+    ...stillJoining(node),
     ...noQuorum(node),
     ...peers.flatMap(([id, address]) => unreachable(node, id, address)),
   ]
@@ -36,6 +37,14 @@ function notJoined({ replica, dataDir, status, life, members, name }: Node): Pro
   if (replica.running !== null || dataDir.identity.formed) return []
   if (life.clock.now() - status.startedAt < GRACE_MS) return []
   return [waitsToJoin(members.nameOf(name), replica.why)]
+}
+
+function stillJoining({ replica, status, life, members, name }: Node): Problem[] {
+  const cause = replica.running === null ? null : status.joining()
+  if (cause === null || life.clock.now() - status.readiness.beganAt < GRACE_MS) return []
+  const member = members.nameOf(name)
+  const next = 'stop no other member before it is. `quorate status` shows how far it is behind'
+  return [problem('not-joined', { member, what: `${member} is not ready yet`, cause, next })]
 }
 
 export function waitsToJoin(member: string, cause: string, next: string = START_OTHERS): Problem {

@@ -11,15 +11,14 @@ interface Progress {
   readonly isCaughtUp: boolean
   /** Whether a request could be ordered. */
   readonly orders: boolean
-  /** Whether it is a new member that is still to become a voter. */
-  readonly awaitsVote?: boolean
+  readonly isReady: boolean
   readonly leader: NodeId | null
 }
 
 export class Readiness {
   /** Resolves when the node serves its own state for the first time. */
   readonly caughtUp: Promise<void>
-  /** Resolves when it can also have requests ordered, and votes if it is meant to. */
+  /** Resolves when it is ready for the first time. */
   readonly started: Promise<void>
   /**
    * Resolves when clients may connect: when requests can be ordered, or the node has caught up and
@@ -57,7 +56,7 @@ export class Readiness {
   }
 
   /** To be called at each tick. `now`: monotonic ms. */
-  note(now: number, { isCaughtUp, orders, awaitsVote, leader }: Progress): void {
+  note(now: number, { isCaughtUp, orders, isReady, leader }: Progress): void {
     if (leader !== null) {
       this.endWaits(leader)
       if (leader !== this.#lastLeader) this.leaderChanges++
@@ -66,7 +65,7 @@ export class Readiness {
     if (orders) this.#orderedAt = now
     if (this.hasStarted || !isCaughtUp) return
     this.#hasCaughtUp()
-    this.hasStarted = orders && awaitsVote !== true
+    this.hasStarted = orders && isReady
     if (this.hasStarted) this.#isStarted()
     if (orders || this.leaderlessMs(now) >= LEADERLESS_MS) this.#isConnectable()
   }

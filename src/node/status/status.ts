@@ -1,6 +1,7 @@
 /** Whether a node serves, why not, and what it tells about itself: metrics, log lines and incidents. */
 
 import type { NodeId } from '../../consensus/ids.js'
+import { awaitsVote } from '../../consensus/member-change.js'
 import type { DiagnoseResponse, StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import { Recent } from '../../server/dashboard/recent.js'
 import { Metrics } from '../../server/http/metrics/metrics.js'
@@ -36,11 +37,15 @@ export class Status {
   readonly #catchUp = new CatchUp()
   /** As of the last tick. */
   #loopMsTotal = 0
+  /** Whether this member was added to a cluster, and has never been ready. */
+  #isNew: boolean
 
   constructor(node: Node) {
     const { config, log, life, host, replica } = node
     const { memberOf } = etcdMembers(config)
     this.#node = node
+    // A PBFT replica that was added or replaced has a name like an initial one.
+    this.#isNew = config.hasFormed !== true && (config.pbft?.changes ?? []).length > 0
     this.startedAt = life.clock.now()
     this.tables = replica.kv === null ? null : new StoredTables(replica.kv)
     this.problems = new Problems(node)
@@ -49,6 +54,15 @@ export class Status {
     life.atEnd('replica', () => this.readiness.endWaits(null))
     const { resolver } = host.network
     if (resolver !== undefined) life.atEnd('replica', resolver.follow(this.notices.silentName))
+  }
+
+  /** The replica has read its log, and takes part in its cluster from now on. */
+  begin(): void {
+    const { replica, name, life } = this.#node
+    const { core } = replica
+    this.readiness.begins(life.clock.now())
+    // A voter may restart without knowing that its last configuration is committed, and is not new.
+    if (core) this.#isNew ||= awaitsVote({ ...core, commitIndex: core.lastIndex }, name)
   }
 
   get divergence(): Divergence | null {
@@ -97,18 +111,37 @@ export class Status {
     )
   }
 
-  /** Returns why the node cannot serve every request now, or null. */
-  notReady(): string | null {
+  /**
+   * Returns why the node cannot serve every request now, or its cluster cannot count on it, or null.
+   * Every test of readiness asks this. `despiteFaults` is for those that wait for the end of a start:
+   * a node with a full disk or a wrong state has to come up, so that it can be repaired.
+   */
+  notReady({ despiteFaults = false }: { despiteFaults?: boolean } = {}): string | null {
     const { data, protocol, members } = this.#node
     const why =
-      this.#wrongState() ??
+      (despiteFaults ? null : this.#wrongState()) ??
       this.catchingUp() ??
-      data.disk.problem ??
+      (despiteFaults ? null : data.disk.problem) ??
       this.cannotOrder() ??
       this.behind() ??
       members.notVoting()
     const advice = protocol.advice()
     return why === null || advice === null ? why : `${why}; ${advice}`
+  }
+
+  /**
+   * Returns why a new member has not been ready yet, or null. Until then the store refuses writes and
+   * linearizable reads, since programs take their success for readiness. The text leaves the progress
+   * out, as each change of it is written to the directory.
+   */
+  joining(): string | null {
+    if (!this.#isNew) return null
+    const why = this.notReady({ despiteFaults: true })
+    this.#isNew = why !== null
+    if (why === null || this.#node.replica.running === null || this.behind() === null) return why
+    // After a restart without a quorum, it serves stale reads as any member does.
+    if (this.catchingUp() === null && this.cannotOrder() !== null) return null
+    return 'this member has joined, and has not copied all data yet'
   }
 
   /** Returns why the node is not up to date, or null. */
@@ -157,9 +190,10 @@ export class Status {
     this.readiness.note(now, {
       isCaughtUp: this.catchingUp() === null,
       orders: this.cannotOrder() === null && mayStart,
-      awaitsVote: members.notVoting() !== null,
+      isReady: this.readiness.hasStarted || this.notReady({ despiteFaults: true }) === null,
       leader,
     })
+    if (this.readiness.hasStarted) this.#isNew = false
     this.incidents.tick(now)
     this.problems.tick(now)
     for (const listener of this.listeners) listener()

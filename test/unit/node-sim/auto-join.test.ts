@@ -1,11 +1,16 @@
 /** Schedules of nodes that join by themselves which few seeds draw. A process that ends fails the test. */
 import { describe, expect, it } from 'vitest'
+import { EtcdClient } from '../../../src/client/etcd/client.js'
 import { RANGE } from '../../../src/client/etcd/methods.js'
 import { rangeRequest } from '../../../src/client/kv.js'
+import { HealthCheckResponse_ServingStatus } from '../../../src/gen/grpc/health/v1/health.js'
+import { localClient } from '../../../src/node/embedded/local-client.js'
 import { JoinChecks } from '../../../src/node/sim/auto-join/checks.js'
 import { Fleet } from '../../../src/node/sim/auto-join/fleet.js'
 import { type Cluster, DATA_DIR } from '../../../src/node/sim/cluster.js'
 import type { Member } from '../../../src/node/sim/member.js'
+import { health } from '../../../src/rpc/services.js'
+import { openTables, table } from '../../../src/tables/index.js'
 import { simulated } from './simulated.js'
 
 interface Scene {
@@ -16,6 +21,7 @@ interface Scene {
   readonly votes: (member: Member) => Promise<unknown>
 }
 
+const LAYOUT = { rows: table() }
 const PLAN = { protocol: 'raft', load: 'light', hasSecret: true, nameLength: 0 } as const
 
 function started(
@@ -58,6 +64,66 @@ describe('a node that joins by itself', { tags: ['slow'] }, () => {
         }
       }
       expect(String((await client.get('key'))?.value)).toBe('kept')
+    }))
+
+  it('passes no test of readiness before it votes', () =>
+    started(3, async ({ cluster, fleet, n, votes }) => {
+      await votes(n(3))
+      await cluster.sleep(1_000)
+      fleet.takeVolume(n(3))
+      n(3).start()
+      const node = await cluster.until('it runs', () => n(3).node)
+      // The two configurations of the promotion take their time.
+      for (const { disk } of [n(1), n(2)]) disk.syncMs = 400
+      const channel = cluster.dialFrom('client')(n(3).endpoint)
+      const read = () => openTables(localClient(node), LAYOUT).read(({ rows }) => rows.get('key'))
+      const tests = {
+        log: () => node.status.readiness.started,
+        tables: () => new Promise((resolve) => n(3).process?.after(0, () => resolve(read()))),
+        range: () => channel.unary(RANGE, rangeRequest('health')),
+        async grpc() {
+          const { status } = await channel.unary(health.check, { service: 'quorate.v1.Quorate' })
+          expect(status).toBe(HealthCheckResponse_ServingStatus.SERVING)
+        },
+      }
+      const early = Object.entries(tests).map(async ([name, test]) => {
+        await cluster.until(name, () =>
+          test().then(
+            () => true,
+            () => false,
+          ),
+        )
+        return node.status.notReady() === null ? [] : [name]
+      })
+      expect((await Promise.all(early)).flat()).toEqual([])
+    }))
+
+  it('reports that it does not vote, and serves stale reads after a restart without a quorum', () =>
+    started(3, async ({ cluster, fleet, n, votes }) => {
+      await votes(n(3))
+      await openTables(cluster.etcd('client'), LAYOUT).write(({ rows }) => rows.set('key', 'kept'))
+      fleet.takeVolume(n(3))
+      n(3).start()
+      const { status } = await cluster.until('it runs', () => n(3).node)
+      for (const { disk } of [n(1), n(2)]) disk.syncMs = 400
+      while (status.behind() !== null) await cluster.sleep(1)
+      for (const member of [n(1), n(2)]) member.process?.suspend(40_000)
+      await cluster.sleep(11_000)
+      const cause = 'this member has joined, and does not vote yet'
+      expect(status.problems.list()).toContainEqual(
+        expect.objectContaining({ kind: 'not-joined', cause }),
+      )
+      n(3).kill('process')
+      n(3).start()
+      await cluster.sleep(10_000)
+      const node = n(3).node!
+      expect([node.members.notVoting(), node.status.joining()]).toEqual([cause, null])
+      const client = new EtcdClient({
+        ...cluster.clientOptions('client'),
+        endpoints: [n(3).endpoint],
+      })
+      const db = openTables(client, LAYOUT)
+      expect(await db.read(({ rows }) => rows.get('key'), { consistency: 'stale' })).toBe('kept')
     }))
 
   it('joins anew if it hears of its replacement while it reads its snapshot', () =>

@@ -10,7 +10,7 @@ async function play(...ticks: [now: number, isCaughtUp: boolean, orders: boolean
   readiness.begins(1_000)
   const seen: string[] = []
   for (const [now, isCaughtUp, orders] of ticks) {
-    readiness.note(now, { isCaughtUp, orders, leader: null })
+    readiness.note(now, { isCaughtUp, orders, isReady: isCaughtUp && orders, leader: null })
     await new Promise(setImmediate)
     seen.push(reached.splice(0).join(' '))
   }
