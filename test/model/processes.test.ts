@@ -16,6 +16,7 @@ const WRITES_PER_ROUND = 30
 const SEEDS_PER_INSTANCE = 1_000_000
 /** The replay needs the whole history. */
 const limits = { autoCompaction: { mode: 'revision', revisions: 1e9 } }
+const flags = ['--auto-compaction-retention', '24h']
 
 /** Each returns the options with which the three instances open their tables. */
 const WAYS = {
@@ -42,7 +43,7 @@ it.each([
   ['servers', 'raft'],
   ['servers', 'pbft'],
 ] as const)('tables on %s over %s agree with the model', async (way, protocol) => {
-  const cluster = await LocalCluster[way === 'servers' ? 'start' : 'create']({ protocol })
+  const cluster = await LocalCluster[way === 'servers' ? 'start' : 'create']({ protocol, flags })
   onTestFinished(() => cluster.close())
   const places = WAYS[way](cluster)
   const { db, close } = await connect(places)
