@@ -16,10 +16,9 @@ import { machineSnapshot, ownSnapshot } from '../../machine/backup/machine-snaps
 import type { MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import { dataRefused, diskFailed, type NodeError } from '../../replica/errors.js'
-import { closeLog, snapshotHasher } from '../../replica/storage.js'
+import { snapshotHasher } from '../../replica/storage.js'
 import { openWal } from '../../wal/open.js'
 import { type SnapshotFile, SnapshotStore } from '../../wal/snapshot-store.js'
-import type { Wal } from '../../wal/wal.js'
 import { DEFAULT_LIMITS } from '../config.js'
 import { DataDir, IDENTITY_FILE, type InitialCluster, type Owner } from '../data/data-dir.js'
 import { RESTORING_FOLDER, readContents } from '../data/directory-contents.js'
@@ -29,7 +28,7 @@ import { makeDirectory, realDisk } from '../host/disk.js'
 import { logFileSystem, nodeFileSystem } from '../host/file-system.js'
 import { onDisk, syncDirectory } from '../host/small-file.js'
 import { MEMBERS_FILE, writeMembers } from '../members/known.js'
-import { firstBatch } from './first-batch.js'
+import { type FirstBatch, firstBatch } from './first-batch.js'
 import { type Growing, growingConfiguration, rememberedOf } from './growing.js'
 import { HARMLESS, hasEtcdLog, isOwnName, LOCKS, requireNoCollision } from './own-files.js'
 
@@ -61,7 +60,6 @@ const LOST_AND_FOUND = 'lost+found'
  * votes, which cannot be made for others, so the state is the one before the first index.
  */
 const FIRST_INDEX = { raft: 1, pbft: 0 } as const
-const SYNC_MS_MAX = 600_000
 
 /**
  * Resolves when the directory is on disk. If it throws (NodeError), no node can start from what is
@@ -153,25 +151,13 @@ async function writeParts(
   const mark = { uid, restoredFrom: file.digest, archiveOrigin: target.archiveOrigin }
   const directory = await DataDir.open(folder, owner, mark)
   try {
-    const wal = await newLog(join(folder, 'wal'), {
-      clusterId: owner.clusterId,
-      nodeId: owner.nodeId,
-      uid,
-    })
     const configuration =
       growing === undefined
         ? configurationOf(all)
         : growingConfiguration({ id: owner.nodeId, uid }, growing)
     const batch = firstBatch(owner, configuration, file, 'chunks' in state ? state.place.time : 0)
-    wal.append(wal.lastBatch + 1, batch.records, batch.about)
-    let limit: NodeJS.Timeout | undefined
-    const after = (ms: number, task: () => void): void => {
-      limit = setTimeout(task, ms)
-    }
-    await new Promise<void>((done) =>
-      closeLog(wal, { graceMs: SYNC_MS_MAX, clock: { after } }, done),
-    )
-    clearTimeout(limit)
+    const identity = { clusterId: owner.clusterId, nodeId: owner.nodeId, uid }
+    await writeLog(join(folder, 'wal'), identity, batch)
     if (growing !== undefined) {
       const remembered = rememberedOf(owner, configuration, { ...growing, state: file.digest })
       if (!(await writeMembers(folder, remembered, realDisk)))
@@ -227,17 +213,24 @@ function writeSnapshotFile(
   )
 }
 
-function newLog(
+/** Resolves once a new log with this batch is on disk and closed. */
+function writeLog(
   folder: string,
   identity: { clusterId: string; nodeId: NodeId; uid: string },
-): Promise<Wal> {
+  { records, about }: FirstBatch,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const { segmentBytes } = DEFAULT_LIMITS
-    const onFailure = (error: Error): void => reject(diskFailed(error.message))
+    let close = (done: () => void): void => done()
+    // A log that has failed answers no sync.
+    const onFailure = (error: Error): void => close(() => reject(diskFailed(error.message)))
     const options = { identity, segmentBytes, newHasher: nativeHasher, onFailure }
     openWal(logFileSystem(), folder, options, (error, opened) => {
-      if (error !== null || opened === null) reject(diskFailed(String(error?.message)))
-      else resolve(opened.wal)
+      if (error !== null || opened === null) return reject(diskFailed(String(error?.message)))
+      const { wal } = opened
+      close = (done) => wal.close(done)
+      wal.append(wal.lastBatch + 1, records, about)
+      wal.sync(() => wal.mark(() => close(resolve)))
     })
   })
 }

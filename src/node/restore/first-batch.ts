@@ -16,7 +16,7 @@ const unused = (): never => {
 }
 const NO_CRYPTO = { digest: unused, sign: unused }
 
-interface FirstBatch {
+export interface FirstBatch {
   readonly records: Uint8Array
   readonly about: BatchInfo
 }
