@@ -90,4 +90,11 @@ export const BUGS: Bugs = {
     why: 'A new index takes the space that deletions need in a full store.',
     caughtBy: { test: ofChanges('fills no index from its reserve') },
   },
+  'index-fill-passes-a-row': {
+    file: 'tables/filling.ts',
+    find: 'return { from: path, length }',
+    replace: 'return { from: successorOf(path), length }',
+    why: 'A new index lacks one row for each commit that was full.',
+    caughtBy: { test: { file: 'tables/batches.test.ts', title: 'did not fit into a commit' } },
+  },
 }

@@ -8,8 +8,17 @@ import { createNode } from '../../../src/index.js'
 import { exportTables, noTotals } from '../../../src/tables/export.js'
 import { parseLine } from '../../../src/tables/export-lines.js'
 import { Importer, Structure } from '../../../src/tables/import.js'
-import { indexed, openTables, PermanentError, queue, table } from '../../../src/tables/index.js'
+import {
+  indexed,
+  openTables,
+  PermanentError,
+  queue,
+  TablesError,
+  table,
+} from '../../../src/tables/index.js'
 import { Inspector } from '../../../src/tables/inspector.js'
+import { upTo } from '../../support/tables-contract.js'
+import { deferred } from './support.js'
 
 const dataDir = mkdtempSync(join(tmpdir(), 'quorate-export-'))
 let node: Awaited<ReturnType<typeof createNode>>
@@ -112,6 +121,39 @@ it('leaves out what another tool has stored, and names it', async () => {
   expect(await exported(tables)).toEqual({ lines: ['{"end":true}'], foreign: ['any/a', 'any/b c'] })
 })
 
+describe('an export of several pages', () => {
+  const fieldOf = (lines: readonly string[], name: string) =>
+    lines
+      .map((line) => JSON.parse(line))
+      .filter((line) => !line.index && !line.end)
+      .map((line) => line[name])
+
+  it('has each job once, with its place among those of its millisecond', async () => {
+    const { tables, open } = place()
+    const add = (n: number) => ({ id: `${999 - n}`, at: new Date(7) })
+    await open().write(({ mail }) => upTo(140).map((n) => mail.add(n, add(n))))
+    const orders = fieldOf((await exported(tables)).lines, 'order')
+    expect(orders.map((order) => order ?? 0)).toEqual(upTo(140).reverse())
+  })
+
+  it('takes one row at a time if the store refuses more, also a row that is larger than a page', async () => {
+    const { tables, open } = place()
+    await open().write(({ any }) =>
+      upTo(3).map((n) => any.set(n, 'x'.repeat(n === 0 ? 1_000_000 : 1))),
+    )
+    const txn = tables.store.txn.bind(tables.store)
+    const refuseLists = () => {
+      tables.store.txn = async (request, options) => {
+        const { limit } = Object(request.success?.[0]?.request?.value)
+        expect(limit).toBeGreaterThan(0)
+        if (limit === 1) return txn(request, options)
+        throw new TablesError('Refused', 'the answer is too large')
+      }
+    }
+    expect(fieldOf((await exported(tables, refuseLists)).lines, 'key')).toEqual([0, 1, 2])
+  })
+})
+
 describe('an export that outlasts a compaction', () => {
   async function filled() {
     const { tables, open } = place()
@@ -141,6 +183,41 @@ describe('an export that outlasts a compaction', () => {
   it('goes on if only other keys of the store were written', async () => {
     const { tables, before } = await filled()
     expect((await exported(tables, compact)).lines).toEqual(before)
+  })
+
+  it.each(['put', 'delete'])('waits for a watch that has not yet reported a %s', async (type) => {
+    const { prefix, tables } = place()
+    const key = `${prefix}any/a`
+    await node.client.put(key, '{"row":"old"}')
+    const [reported, released] = [deferred(), deferred()]
+    async function* watch(...args: Parameters<EtcdClient['watch']>) {
+      for await (const changes of node.client.watch(...args)) {
+        reported.resolve()
+        await released.promise
+        yield changes
+      }
+    }
+    const change = async () => {
+      await (type === 'put' ? node.client.put(key, '{"row":"new"}') : node.client.delete(key))
+      await reported.promise
+      await compact()
+      // The export reads, asks whether the tables have changed, reads again, and asks again.
+      const txn = tables.store.txn.bind(tables.store)
+      let requests = 0
+      tables.store.txn = (...args) => {
+        if (++requests === 4) released.resolve()
+        return txn(...args)
+      }
+    }
+    const { lines } = await exported(tables, (piece) => piece === 1 && change(), { watch } as never)
+    expect(lines[0]).toBe('{"table":"any","key":"a","row":"old"}')
+  })
+
+  it('fails if its watch lacks the former value of a row', async () => {
+    const { tables, change } = await filled()
+    const watch: EtcdClient['watch'] = (key, options) =>
+      node.client.watch(key, { ...options, prevKv: false })
+    await expect(exported(tables, change, { watch })).rejects.toThrow('was compacted meanwhile')
   })
 
   it('fails if its watch has failed', async () => {
@@ -173,6 +250,43 @@ describe('an import', () => {
     const { totals } = await imported(tables, [index, user('a', '1'), user('b', '1'), old])
     expect(totals).toMatchObject({ rows: 2, expired: 1 })
     expect((await tables.verifyIndex('users', 'email')).duplicates).toEqual([['a', 'b']])
+  })
+
+  it('splits a batch that is too large for a commit, and counts each line once', async () => {
+    const lines = ['a', 'b', 'c'].map((key) => user(key, 'x'.repeat(500_000)))
+    const { tables } = place()
+    expect(await imported(tables, [...lines, user('d', '')])).toMatchObject({
+      line: 4,
+      totals: { rows: 4 },
+    })
+  })
+
+  it('takes the last line of a key, also if that one was stored before', async () => {
+    const { tables, dump } = place()
+    await imported(tables, [user('a', 'last')])
+    await imported(tables, [user('a', 'first'), user('a', 'last')])
+    expect(await dump()).toContain('users/a {"row":{"email":"last"}}')
+  })
+
+  it.each([
+    [1_000, 10],
+    [5, 100_000],
+  ])('ends a batch with %i lines of %i bytes', (lines, bytes) => {
+    const importer = new Importer(place().tables, {})
+    const row = { type: 'rows', path: 'a/b', text: 'x'.repeat(bytes - 3) } as const
+    expect(upTo(lines).findIndex((at) => importer.add(at + 1, row))).toBe(lines - 1)
+  })
+
+  it('refuses an export without its end, also if a whole one follows it', async () => {
+    const overview = await place().tables.overview()
+    const check = (...types: ('start' | 'end')[]) => {
+      const structure = new Structure(overview)
+      for (const type of types) structure.add({ type })
+      structure.end()
+    }
+    check('start', 'end', 'start', 'end')
+    expect(() => check('start', 'end', 'start')).toThrow('was cut short')
+    expect(() => check('start', 'start', 'end')).toThrow('was cut short')
   })
 
   it.each([
