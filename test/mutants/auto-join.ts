@@ -107,4 +107,18 @@ export const BUGS: Bugs = {
     why: 'Nodes that have all lost their disks begin an empty cluster.',
     caughtBy: { ...BY_SEEDS, rare: true, ...byTest('every disk is lost') },
   },
+  'init-stays-in-use-after-a-failure': {
+    file: 'node/auto-join/permit.ts',
+    find: 'this.#isInUse = false',
+    replace: 'void 0',
+    why: 'A grant that follows a failed restore does not expire.',
+    caughtBy: { test: { file: 'node/permit.test.ts', title: 'after a failed restore' } },
+  },
+  'auto-join-moves-its-identity-first': {
+    file: 'node/auto-join/directory.ts',
+    find: 'rank(a) - rank(b)',
+    replace: 'rank(b) - rank(a)',
+    why: 'After a crash between two moves, the directory has a log and no node.json.',
+    caughtBy: { test: { file: 'node/interrupted.test.ts', title: 'leave node.json until last' } },
+  },
 }

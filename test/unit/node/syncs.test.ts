@@ -1,0 +1,63 @@
+/** A killed process loses nothing that it has written, so only the order of the calls shows a missing sync. */
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { Store } from '../../../src/machine/kv/store.js'
+import { Folder } from '../../../src/node/archive/folder.js'
+import { realDisk } from '../../../src/node/host/disk.js'
+import { SYNCS_DIRECTORIES } from '../../../src/node/host/file-system.js'
+import { writeRestored } from '../../../src/node/restore/data-dir.js'
+import { writeWhole } from '../../../src/node/restore/write-backup.js'
+import { folderWith, stepsOf } from '../../support/disk-steps.js'
+
+describe.skipIf(!SYNCS_DIRECTORIES)('against a power loss', () => {
+  it.each(['replace', 'replaceNow'] as const)(
+    '%s syncs a small file, and then its name',
+    async (call) => {
+      const root = folderWith()
+      const steps = await stepsOf(root, () => realDisk[call](join(root, 'a'), 'text'))
+      expect(steps.slice(-3)).toEqual(['sync a.tmp', 'rename a.tmp a', 'sync .'])
+    },
+  )
+
+  it('a move syncs the new name before the old one', async () => {
+    const root = folderWith('from/a', 'to/b')
+    const steps = await stepsOf(root, () =>
+      realDisk.rename(join(root, 'from/a'), join(root, 'to/a')),
+    )
+    expect(steps).toEqual(['rename from/a to/a', 'sync to', 'sync from'])
+  })
+
+  it('each new directory is synced in its parent', async () => {
+    const root = folderWith()
+    const steps = await stepsOf(root, () => realDisk.makeDirectory(join(root, 'a/b')))
+    expect(steps).toEqual(['sync .', 'sync a'])
+  })
+
+  it('a backup is synced, and then its name', async () => {
+    const root = folderWith()
+    const steps = await stepsOf(root, () => writeWhole(join(root, 'a'), [Uint8Array.of(1)]))
+    expect(steps).toEqual(['sync a.part', 'rename a.part a', 'sync .'])
+  })
+
+  it('an object of an archive is synced, and then its new folder and its name', async () => {
+    const root = folderWith('.unfinished/other')
+    const steps = await stepsOf(root, () => new Folder(root).put('a/b', [Uint8Array.of(1)]))
+    const shown = steps.map((step) => step.replace(/\.unfinished\/\w+/, 'part'))
+    expect(shown[0]).toBe('sync part')
+    expect(shown.slice(-3)).toEqual(['sync .', 'rename part a/b', 'sync a'])
+  })
+
+  it('a restore syncs the directory before and after it gets its node.json', async () => {
+    const dataDir = folderWith()
+    const owner = { clusterId: 'c', nodeId: 'n1', protocol: 'raft' } as const
+    const steps = await stepsOf(dataDir, () =>
+      writeRestored(new Store(), { dataDir, owner, members: ['n1'] }),
+    )
+    expect(steps.slice(-4)).toEqual([
+      'sync .',
+      'rename restoring/node.json node.json',
+      'sync .',
+      'remove restoring',
+    ])
+  })
+})
