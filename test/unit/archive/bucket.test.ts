@@ -133,3 +133,16 @@ it.each([
   ])
   expect(requests).toHaveLength(3 + ends.length)
 })
+
+it('does not take an object of another size for its completed upload', async () => {
+  const part = answer(200, '', { etag: '"tag"' })
+  const ends = [error(404, 'NoSuchUpload'), page(['app/key'], '', PART_BYTES), answer(204)]
+  const { bucket } = await scripted([answer(200, '<UploadId>u</UploadId>'), part, part, ...ends])
+  await expect(bucket.put('key', [new Uint8Array(PART_BYTES + 1)])).rejects.toThrow('was ended')
+})
+
+it('reads a range that the server ignores, and refuses one that lacks a byte', async () => {
+  const { bucket } = await scripted([answer(200, 'abcd'), answer(206, 'b')])
+  expect(String(await bucket.get('key', 1, 2))).toBe('bc')
+  await expect(bucket.get('key', 1, 2)).rejects.toThrow('cut short')
+})

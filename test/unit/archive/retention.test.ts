@@ -1,0 +1,80 @@
+import { expect, it, vi } from 'vitest'
+import { all, type Objects } from '../../../src/node/archive/objects.js'
+import { dropLine, prune } from '../../../src/node/archive/retention.js'
+import { piecesOf, strays, survey } from '../../../src/node/archive/survey.js'
+import { frozen } from '../../../src/node/sim/archive/bucket.js'
+import { begun, restoredRevision, type Written } from './written.js'
+
+/** The branch `a` has the revisions 1 and 2, `b` 3 and 4, and `c` 5 and 6. Backups are at 1, 4 and 5. */
+function ofThreeLeaders(): Written {
+  const archive = begun()
+  archive.piece()
+  archive.branch('b')
+  archive.piece()
+  archive.piece()
+  archive.backup()
+  archive.branch('c')
+  archive.piece()
+  archive.backup()
+  archive.piece()
+  return archive
+}
+
+async function contentOf(objects: Objects) {
+  const pieces: number[] = []
+  for (const id of await objects.folders('changes'))
+    for (const { revision } of await all(piecesOf(objects, id))) pieces.push(revision)
+  const { backups } = await survey(objects)
+  return { backups: backups.map(({ revision }) => revision), pieces: pieces.sort() }
+}
+
+it.each([
+  [3_999, { backups: [1, 4, 5], pieces: [2, 3, 4, 5, 6] }],
+  [4_000, { backups: [4, 5], pieces: [5, 6] }],
+  [5_000, { backups: [5], pieces: [6] }],
+])('keeps each moment from %i ms on, wherever the pruning is interrupted', async (since, kept) => {
+  const archive = ofThreeLeaders()
+  for (let allowed = 0, isDone = false; !isDone; allowed++) {
+    const objects = frozen(archive.objects)
+    const pruneOnce = async () => prune(objects, await survey(objects), archive.id, since)
+    const remove = objects.delete.bind(objects)
+    let left = allowed
+    objects.delete = (name) => (left-- > 0 ? remove(name) : Promise.reject(new Error('crashed')))
+    await pruneOnce().catch(({ message }) => expect(message).toBe('crashed'))
+    isDone = left >= 0
+
+    for (let at = since; at < 7_000; at += 1_000)
+      expect(await restoredRevision(objects, { at })).toBe(Math.floor(at / 1_000))
+    expect(await strays(objects)).toEqual([])
+    objects.delete = remove
+    await pruneOnce()
+    expect(await contentOf(objects)).toEqual(kept)
+  }
+})
+
+/** Another cluster continues revision 3 with the branch `d`. */
+function forked(): Objects {
+  const copy = begun()
+  copy.piece()
+  copy.branch('b')
+  copy.piece()
+  copy.branch('d', { members: ['11111111'] })
+  copy.piece()
+  return frozen(new Map([...ofThreeLeaders().objects, ...copy.objects]))
+}
+
+it('prunes nothing of a forked archive', async () => {
+  const objects = forked()
+  const remove = vi.spyOn(objects, 'delete')
+  await prune(objects, await survey(objects), 'c'.repeat(12), 6_000)
+  expect(remove).not.toHaveBeenCalled()
+})
+
+it('drops one history of a fork, and keeps the last piece that both have', async () => {
+  const objects = forked()
+  const found = await survey(objects)
+  const [newest, ...others] = found.lines
+  await dropLine(objects, found, newest!, others)
+  expect(await contentOf(objects)).toEqual({ backups: [1], pieces: [2, 3, 4] })
+  expect(await restoredRevision(objects)).toBe(4)
+})
