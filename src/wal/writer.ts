@@ -13,9 +13,17 @@ import {
   UNSYNCED_BYTES_MAX,
   writeAll,
 } from './file-system.js'
-import { FORMAT_VERSION, type Identity, SEGMENT_HEADER_BYTES } from './segment-header.js'
+import {
+  FORMAT_VERSION,
+  type Identity,
+  SEGMENT_HEADER_BYTES,
+  type SegmentHeader,
+} from './segment-header.js'
 import { adoptSpare, createSpare, segmentName } from './segments.js'
 import { WrittenSegment } from './written-segment.js'
+
+/** So many prepared files in a row may turn out to be deleted before the log fails. */
+const ADOPTIONS_MAX = 3
 
 export interface Piece {
   readonly type: 'bytes'
@@ -126,12 +134,10 @@ export class SegmentWriter {
   }
 
   #rotate(rotation: Rotation, done: () => void): void {
-    const { fs, dir, identity, newHasher } = this.#options
+    const { dir, identity, newHasher } = this.#options
     const old = this.#file
     this.#sync(old, () =>
       this.#takeSpare(rotation.capacity, (spare) => {
-        // Kept until it is the newest segment, so that closing the log closes it as well.
-        this.#spare = spare
         const header = {
           version: FORMAT_VERSION,
           number: rotation.number,
@@ -140,10 +146,9 @@ export class SegmentWriter {
           previousEnd: this.#end,
           capacity: rotation.capacity,
         }
-        const then = (next: () => void): Done<unknown> => this.#then(next)
-        adoptSpare({ fs, dir, then }, spare, header, (written) =>
+        this.#adopt(spare, header, ADOPTIONS_MAX, (file, written) =>
           this.#seal(old, rotation.seal, () => {
-            this.#file = spare
+            this.#file = file
             this.#spare = null
             this.number = rotation.number
             this.#hasher = newHasher()
@@ -159,6 +164,32 @@ export class SegmentWriter {
         )
       }),
     )
+  }
+
+  /** A prepared file that was deleted has no record yet, so another one can take its place. */
+  #adopt(
+    spare: File,
+    header: SegmentHeader,
+    tries: number,
+    done: (file: File, written: Uint8Array) => void,
+  ): void {
+    const { fs, dir } = this.#options
+    // Kept until it is the newest segment, so that closing the log closes it as well.
+    this.#spare = spare
+    const again = (): void => {
+      this.#spare = null
+      spare.close(() => {})
+      this.#makeSpare(header.capacity, (next) => this.#adopt(next, header, tries - 1, done))
+    }
+    const then = (next: () => void): Done<unknown> => {
+      let isDeleted = false
+      const ended = this.#then(() => (isDeleted ? again() : next()))
+      return (error) => {
+        isDeleted = error?.code === 'ENOENT' && error.operation === 'rename' && tries > 1
+        ended(isDeleted ? null : error, null)
+      }
+    }
+    adoptSpare({ fs, dir, then }, spare, header, (written) => done(spare, written))
   }
 
   /**

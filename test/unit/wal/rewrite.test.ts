@@ -3,12 +3,17 @@ import { expect, it } from 'vitest'
 import { seededRandom } from '../../../src/base/random.js'
 import { utf8Encode } from '../../../src/base/utf8.js'
 import type { MemoryFileSystem } from '../../../src/wal/memory-file-system.js'
+import type { Opened } from '../../../src/wal/open.js'
+import { SPARE_NAME } from '../../../src/wal/segments.js'
 import type { Wal } from '../../../src/wal/wal.js'
 import {
   aboutOf,
   appendBatch,
   batchesOf,
+  DIR,
+  fillSegment,
   memory,
+  open,
   opened,
   payloadOf,
   segmentPaths,
@@ -70,4 +75,31 @@ it('the old log is deleted only once the batch that replaces it is on disk', () 
     if (isOver) expect(batches).toEqual([last])
     else if (!batches.includes(last)) expect(batches.length).toBe(BATCHES)
   }
+})
+
+it('the log goes on if its prepared file is deleted at any step of a rotation', () => {
+  for (let steps = 0, isOver = false; !isOver; steps++) {
+    const disk = memory()
+    const { wal } = opened(disk)
+    const last = fillSegment(disk, wal)
+    wal.sync(() => {})
+    for (let i = 0; i < steps; i++) isOver = !disk.turns.step()
+    disk.fs.remove(`${DIR}/${SPARE_NAME}`)
+    disk.turns.drain()
+    expect(wal.durableBatch).toBe(last)
+    disk.fs.crash(seededRandom(steps))
+    expect(batchesOf(opened(disk).records)).toHaveLength(last)
+  }
+})
+
+it('the log fails if one prepared file after the other is deleted', () => {
+  let code: string | null = null
+  const disk = memory({ fail: (operation) => (operation === 'rename' ? code : null) })
+  const failures: unknown[] = []
+  const { wal } = open(disk, { onFailure: (error) => failures.push(error) }) as Opened
+  const last = fillSegment(disk, wal)
+  code = 'ENOENT'
+  wal.sync(() => {})
+  disk.turns.drain()
+  expect([failures.length, wal.durableBatch]).toEqual([1, last - 1])
 })
