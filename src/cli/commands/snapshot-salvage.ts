@@ -1,16 +1,20 @@
 /** `snapshot salvage`: saves the readable keys of a stopped node as a backup, and names the others. */
 import { createHash } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { existsSync, readdirSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { latin1Encode } from '../../base/latin1.js'
-import { protocols } from '../../consensus/protocols.js'
+import { type ProtocolName, protocols } from '../../consensus/protocols.js'
+import type { WalRecord } from '../../consensus/raft/index.js'
 import { exportStore } from '../../machine/backup/export.js'
 import { ABOVE_ALL_KEYS, type Interval } from '../../machine/kv/intervals.js'
+import { readContents } from '../../node/data/directory-contents.js'
 import { requireUnlocked } from '../../node/host/directory-lock.js'
 import { isWhole, type Salvaged, salvage as salvageStore } from '../../node/restore/salvage.js'
 import { writeBackup } from '../../node/restore/write-backup.js'
-import { SNAPSHOT_FOLDER } from '../../replica/storage.js'
+import { SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.js'
+import { segmentNumber } from '../../wal/segments.js'
+import { WAL_CORRUPT } from '../../wal/written-segment.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { hexOf, visibleBytes } from '../format/visible.js'
 import { print } from '../output.js'
@@ -20,25 +24,28 @@ import { inspect, recordsOf, walFolder, wordsOf } from '../wal-view/wal-view.js'
 export async function salvage(dir: string, file: string): Promise<void> {
   // It may be the last complete backup.
   if (existsSync(file)) throw usageError(`${file} exists already; name a new file`)
-  const folder = walFolder(dir)
-  await requireUnlocked(dirname(folder)).catch((error: unknown) => {
+  const folder = logFolder(dir)
+  const dataDir = dirname(folder)
+  await requireUnlocked(dataDir).catch((error: unknown) => {
     if (!messageOf(error).includes('is in use')) throw error
     throw new CliError(EXIT.dataRefused, `a node runs on ${dir}: use \`quorate snapshot save\``)
   })
-  const inspected = await inspect(folder)
-  const { recovered, identity, refusal } = inspected
-  if (wordsOf(recovered.items).protocol !== 'raft')
+  const { identity } = readContents(dataDir)
+  const log = await readLog(folder)
+  if (!existsSync(folder) && identity === null && !existsSync(join(dataDir, SNAPSHOT_FOLDER)))
+    throw usageError(`${dir} is no data directory: it has neither a log nor snapshots`)
+  if (log?.protocol === 'pbft' || identity?.protocol === 'pbft')
     throw usageError(`${dir} is of a PBFT replica: save a backup from another one`)
-  const records = recordsOf(recovered, protocols.raft)
-  const found = onDisk(() => salvageStore(join(dirname(folder), SNAPSHOT_FOLDER), records))
+  const found = onDisk(() => salvageStore(join(dataDir, SNAPSHOT_FOLDER), log?.records ?? []))
   if (found === null)
     throw new CliError(EXIT.dataRefused, `no key can be read in ${dir}: restore a backup`)
-  await writeBackup(resolve(file), dir, backupOf(found, identity?.clusterId ?? ''))
+  await writeBackup(
+    resolve(file),
+    dir,
+    backupOf(found, log?.clusterId ?? identity?.clusterId ?? ''),
+  )
 
-  const lastAppended = records.findLast((record) => record.type === 'Append')?.entries.at(-1)
-  const lastIndex = Math.max(lastAppended?.index ?? 0, namedSnapshot(inspected)?.index ?? 0)
-  const lost = records.findLast((record) => record.type === 'Lost' || record.type === 'Append')
-  const isOld = refusal !== null || found.index < lastIndex || lost?.type === 'Lost'
+  const isOld = log === null || !log.hasEnd || found.index < log.lastIndex
   print(`Saved ${keys(found.savedKeys)} at revision ${found.store.revision} in ${file}`)
   for (const { first, last, count } of found.lost)
     print(`lost: ${quoted(first)}${count === 1 ? '' : ` to ${quoted(last)} (${keys(count)})`}`)
@@ -47,6 +54,47 @@ export async function salvage(dir: string, file: string): Promise<void> {
     print('Uncertain keys may be missing, outdated, or back after their deletion.')
   if (isOld) print(`lost: all changes after entry ${found.index} of the log, to any key`)
   else if (isWhole(found)) print('No key is lost.')
+}
+
+/** `dir` is the data directory, which may have lost this folder, or the folder itself. */
+function logFolder(dir: string): string {
+  const folder = walFolder(dir)
+  return basename(folder) === WAL_FOLDER || hasSegments(folder) ? folder : join(folder, WAL_FOLDER)
+}
+
+function hasSegments(folder: string): boolean {
+  const names = existsSync(folder) ? onDisk(() => readdirSync(folder)) : []
+  return names.some((name) => segmentNumber(name) !== null)
+}
+
+interface FoundLog {
+  readonly protocol: ProtocolName
+  readonly clusterId: string | undefined
+  readonly records: readonly WalRecord[]
+  readonly lastIndex: number
+  /** Whether `lastIndex` is known to be the last entry that the node had. */
+  readonly hasEnd: boolean
+}
+
+/** Returns null if there is no segment, or none with an intact header. */
+async function readLog(folder: string): Promise<FoundLog | null> {
+  if (!hasSegments(folder)) return null
+  const inspected = await inspect(folder).catch((error: unknown) => {
+    if (messageOf(error).startsWith(WAL_CORRUPT)) return null
+    throw error
+  })
+  if (inspected === null) return null
+  const { recovered, identity, refusal } = inspected
+  const records = recordsOf(recovered, protocols.raft)
+  const lastAppended = records.findLast((record) => record.type === 'Append')?.entries.at(-1)
+  const last = records.findLast((record) => record.type === 'Lost' || record.type === 'Append')
+  return {
+    protocol: wordsOf(recovered.items).protocol,
+    clusterId: identity?.clusterId,
+    records,
+    lastIndex: Math.max(lastAppended?.index ?? 0, namedSnapshot(inspected)?.index ?? 0),
+    hasEnd: refusal === null && records.length > 0 && last?.type !== 'Lost',
+  }
 }
 
 /** Yields the file's content, and then its checksum. */
