@@ -413,6 +413,11 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
    * records. Votes and acknowledgements may be lost with it, so the node must not take part.
    */
   hasLostEnd(records: readonly R[], committed: EntryId): boolean
+  /**
+   * Whether entries between the snapshot and that one are missing, as the oldest segments were lost.
+   * Absent: `recover` notices that by itself.
+   */
+  hasLostBeginning?(records: readonly R[], committed: EntryId): boolean
   /** Returns the records as if no snapshot at or above `index` had been taken or installed. */
   withoutSnapshots(records: readonly R[], index: Index): R[]
   /** Returns the record that forms a cluster. It is the same on every member (PROTOCOL 6). */

@@ -20,6 +20,11 @@ import type { Consensus, ReplicaEvents } from './surroundings.js'
  */
 const INITIAL_INDEX = 1
 
+/** The remaining segments are intact then, so only the protocol can tell. */
+const BEGINNING_LOST = 'the log has lost its oldest segments'
+/** How Raft reports that. */
+const GAP_AFTER_SNAPSHOT = 'the log is missing entries'
+
 /** A verified snapshot and its content. */
 export interface Loaded {
   readonly snapshot: SnapshotMeta
@@ -122,10 +127,16 @@ function replay<M extends { readonly type: string }, R, C extends Core<M, R>>(
   try {
     if (committed !== undefined && consensus.protocol.hasLostEnd?.(records, committed) === true)
       throw endLost(committed.index, storage.isAlone)
+    if (
+      committed !== undefined &&
+      consensus.protocol.hasLostBeginning?.(records, committed) === true
+    )
+      throw damaged(BEGINNING_LOST, storage.isAlone)
     return consensus.recover(records, self)
   } catch (error) {
-    if (damage === null || !(error instanceof AssertionError)) throw error
-    throw damaged(`${damage} (${error.message})`, storage.isAlone)
+    if (!(error instanceof AssertionError)) throw error
+    if (damage === null && !error.message.startsWith(GAP_AFTER_SNAPSHOT)) throw error
+    throw damaged(`${damage ?? BEGINNING_LOST} (${error.message})`, storage.isAlone)
   }
 }
 

@@ -77,7 +77,7 @@ export interface ProbeTimes {
 }
 
 /** Absent in protocols that were written for an earlier release. */
-type OfLostData = 'hasLostEnd' | 'withoutSnapshots'
+type OfLostData = 'hasLostEnd' | 'hasLostBeginning' | 'withoutSnapshots'
 
 /** A protocol with its options. */
 export interface Consensus<

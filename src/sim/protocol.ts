@@ -23,7 +23,10 @@ export interface ChangingKeys<M extends { readonly type: string }, R, O, C exten
 }
 
 /** Absent in protocols that were written for an earlier release. */
-type OfLostData<R> = Pick<Protocol<never, R, never>, 'hasLostEnd' | 'withoutSnapshots'>
+type OfLostData<R> = Pick<
+  Protocol<never, R, never>,
+  'hasLostEnd' | 'hasLostBeginning' | 'withoutSnapshots'
+>
 
 export interface SimProtocol<
   M extends { readonly type: string },

@@ -13,6 +13,7 @@ import { readFence } from './reads.js'
 import {
   decodeRecords,
   encodeRecords,
+  hasLostBeginning,
   hasLostEnd,
   lastIndexOf,
   type WalRecord,
@@ -91,6 +92,7 @@ export const pbft: Omit<Protocol<Message, WalRecord, Options>, 'recover'> & {
     resume(state, out)
     return { core, effects: out.finish() }
   },
+  hasLostBeginning,
   hasLostEnd,
   withoutSnapshots,
   bootstrap: (members) => ({ type: 'Bootstrap', members }),

@@ -136,6 +136,22 @@ export function hasLostEnd(records: readonly WalRecord[], { index }: EntryId): b
   })
 }
 
+/**
+ * See contract.ts. A replica executes in order, so its log had every index up to the marked one. Without
+ * them it would look like one that lags, and vote again where it has voted before.
+ */
+export function hasLostBeginning(records: readonly WalRecord[], { index }: EntryId): boolean {
+  const committed = new Set<Index>()
+  let covered = 0
+  for (const record of records) {
+    if (record.type === 'Lost' || (record.type === 'State' && record.mute)) return false
+    if (record.type === 'Committed') committed.add(indexOf(record))
+    else if ('snapshot' in record) covered = Math.max(covered, record.snapshot?.index ?? 0)
+  }
+  while (committed.has(covered + 1)) covered++
+  return covered < index
+}
+
 /** Returns the changes of all epochs that the records prove, up to the first that is lost. */
 export function changesIn(records: readonly WalRecord[]): KeyChange[] {
   const changes: KeyChange[] = []
