@@ -91,12 +91,13 @@ export async function open<M extends Typed, R extends Typed>(
     graceMs: () => (replica.hasRun ? CLOSE_GRACE_MS : 0),
   }).catch(uncount)
   node.data.wal = storage.wal
+  node.data.missing.commitFile = storage.commitFile
   consensus.readKeys?.(storage.records)
   const members = new Set(node.members.list.map(({ id }) => id))
   const met = StartsFile.open(
     config.dataDir,
     (one) => members.has(one.id) && forming.believes(one),
-    host.disk,
+    dataDir.disk,
   )
   forming.starts(
     ownStart(config, dataDir.identity, self),

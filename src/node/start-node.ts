@@ -223,6 +223,7 @@ async function run<M extends Typed, R extends Typed>(opened: Opened<M, R>): Prom
     mayRewriteLog: () =>
       node.data.disk.spareBytes + config.limits.diskReserveBytes >=
       REWRITE_SEGMENTS * config.limits.segmentBytes,
+    mayRewriteSnapshot: () => node.dataDir.disk.confirmLock(),
     diskNeeds: (snapshotIndex) => node.data.disk.needs(snapshotIndex),
     recording: node.status.incidents.recording(consensus.recordable()),
   })
@@ -247,8 +248,13 @@ async function leave<M extends Typed, R extends Typed>(
   // A member that has handed over leaves the rest to its successor.
   const archiveMs = Math.min(ARCHIVE_MS.max, callsEndAt - performance.now())
   await data.archiver?.drain(Math.max(ARCHIVE_MS.min, archiveMs))
-  const scrubMs = Math.max(SCRUB_MS_MIN, callsEndAt - performance.now())
-  await new Promise<void>((done) => replica.scrub(scrubMs, done))
+  const scrubMs = (): number => Math.max(SCRUB_MS_MIN, callsEndAt - performance.now())
+  await new Promise<void>((done) => {
+    node.life.clock.after(scrubMs(), done)
+    void data.missing.look().then(done)
+  })
+  if (!data.missing.isDirectoryLost)
+    await new Promise<void>((done) => replica.scrub(scrubMs(), done))
   // Another node that stops may have handed its leadership to this one meanwhile.
   await new Promise<void>((done) => replica.leave(Math.min(msMax, LAST_HAND_OVER_MS_MAX), done))
   // Features may have been enabled since the last tick. The data directory must list them, so

@@ -10,7 +10,7 @@ import {
   encodeCommitMark,
   type FoundMark,
 } from '../consensus/commit-mark.js'
-import type { Done, File, FileSystem } from '../wal/file-system.js'
+import { type Done, type File, type FileSystem, parentOf } from '../wal/file-system.js'
 import type { CommitMarkPort } from './driver/ports.js'
 import { fileFailed, type NodeError } from './errors.js'
 import type { ReplicaEvents } from './surroundings.js'
@@ -29,11 +29,16 @@ interface Place {
 export class CommitFile implements CommitMarkPort {
   /** The mark in the file at the start, or null if there is none. */
   readonly found: FoundMark | null
-  readonly #file: File
+  readonly #disk: FileSystem
+  #file: File
+  /** What the file contains. */
+  #bytes: Uint8Array
   readonly #start: number
   readonly #events: Events
   #unsynced = false
-  #syncing = false
+  /** Whether the file is being synced or replaced. */
+  #isBusy = false
+  #afterSync: (() => void) | null = null
   #syncedAt = 0
   #onClosed: (() => void) | null = null
 
@@ -47,7 +52,7 @@ export class CommitFile implements CommitMarkPort {
       if (file === null) return done(fileFailed(error))
       file.read(0, COMMIT_MARK_BYTES, (unread, bytes) => {
         if (bytes === null) file.close(() => done(fileFailed(unread)))
-        else done(new CommitFile(file, start, decodeCommitMark(bytes, lastStart), events))
+        else done(new CommitFile(disk, file, bytes, { path, start, lastStart }, events))
       })
     }
     disk.open(path, 'existing', (error, file) =>
@@ -55,10 +60,18 @@ export class CommitFile implements CommitMarkPort {
     )
   }
 
-  private constructor(file: File, start: number, found: FoundMark | null, events: Events) {
+  private constructor(
+    disk: FileSystem,
+    file: File,
+    bytes: Uint8Array,
+    { start, lastStart }: Required<Place>,
+    events: Events,
+  ) {
+    this.#disk = disk
+    this.#bytes = bytes
     this.#file = file
     this.#start = start
-    this.found = found
+    this.found = decodeCommitMark(bytes, lastStart)
     this.#events = events
   }
 
@@ -73,8 +86,33 @@ export class CommitFile implements CommitMarkPort {
   write(mark: CommitMark): void {
     if (this.#onClosed !== null) return
     this.#unsynced = true
-    const error = this.#file.writeNow(0, encodeCommitMark(mark, this.#start))
+    this.#bytes = encodeCommitMark(mark, this.#start)
+    const error = this.#file.writeNow(0, this.#bytes)
     if (error !== null) this.#events.failed(fileFailed(error))
+  }
+
+  /** Creates the file again after it was deleted. One call at a time, and none after `close`. */
+  writeAgain(done: Done<void>): void {
+    if (this.#isBusy) {
+      this.#afterSync = () => this.writeAgain(done)
+      return
+    }
+    this.#isBusy = true
+    const old = this.#file
+    const end: Done<void> = (error) => {
+      this.#isBusy = false
+      this.#sync()
+      done(error, null)
+    }
+    this.#disk.open(old.path, 'create', (unopened, file) => {
+      if (file === null) return end(unopened, null)
+      const error = file.writeNow(0, this.#bytes)
+      // An empty file would pass for the repaired one.
+      if (error !== null)
+        return file.close(() => this.#disk.unlink(old.path, () => end(error, null)))
+      this.#file = file
+      old.close(() => this.#disk.syncDirectory(parentOf(old.path), end))
+    })
   }
 
   /** `now`: monotonic time in milliseconds. */
@@ -91,14 +129,17 @@ export class CommitFile implements CommitMarkPort {
   }
 
   #sync(): void {
-    if (this.#syncing) return
-    this.#syncing = true
+    if (this.#isBusy) return
+    this.#isBusy = true
     this.#unsynced = false
     this.#file.datasync((error) => {
-      this.#syncing = false
+      this.#isBusy = false
       const done = this.#onClosed
       if (done === null) {
+        const waiting = this.#afterSync
+        this.#afterSync = null
         if (error !== null) this.#events.failed(fileFailed(error))
+        else waiting?.()
       } else if (this.#unsynced) this.#sync()
       else this.#file.close(() => done())
     })

@@ -83,7 +83,9 @@ export function endLost(index: number, isAlone: boolean): NodeError {
 }
 
 /** The error for a directory with which the cluster formed but whose log is missing. */
-export function wiped(path: string): NodeError {
+export function wiped(path: string, isAlone = false): NodeError {
+  if (isAlone)
+    return damaged(`${path} was wiped: its log is missing. Put it back if it was only moved`, true)
   return dataRefused(
     `${path} was wiped: this node is a member of a cluster, but its log is missing. ` +
       `Put the directory back as it was when the node last ran, ${GO_ON_WITHOUT}`,

@@ -4,6 +4,7 @@
  * log again from memory, and the old segments are deleted.
  */
 import type { FileError, FileSystem } from '../wal/file-system.js'
+import { segmentName } from '../wal/segments.js'
 import { WAL_CORRUPT, type WrittenSegment } from '../wal/written-segment.js'
 import { SCRUB_LIMITS, type ScrubLimits } from './scrubber.js'
 import type { Surroundings } from './surroundings.js'
@@ -60,6 +61,15 @@ export class LogScrubber {
   hurry(): void {
     this.#hurries = true
     this.#beginPass(this.#setup.clock.now())
+  }
+
+  /** Has the segments read next that are not among these names of the folder. */
+  compareWith(names: readonly string[]): void {
+    for (const segment of this.#setup.segments()) {
+      if (names.includes(segmentName(segment.number)) || this.#damaged.has(segment)) continue
+      const others = this.#queue.filter((one) => one.segment !== segment)
+      this.#queue = [{ segment, end: segment.end, at: 0, hasFailed: true }, ...others]
+    }
   }
 
   /** Does what is due. To be called at each tick. */
@@ -131,7 +141,7 @@ export class LogScrubber {
       return
     this.#dueAt.request = now + this.#limits.partMs
     const [{ path } = { path: '' }] = this.#damaged
-    // Without its folder the write would fail, and stop the node before anybody has saved a backup.
+    // In a lost directory the write would fail, and stop the node before anybody has saved a backup.
     this.#setup.disk.list(path.slice(0, path.lastIndexOf('/')), (error) => {
       if (error === null && !this.#stopped) this.#setup.replace()
     })

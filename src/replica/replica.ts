@@ -69,6 +69,8 @@ export interface ReplicaSetup<M extends { readonly type: string }, R> extends Su
   readonly mayLead?: () => boolean
   /** Whether the disk has space to write the log again. Absent: it has. */
   readonly mayRewriteLog?: () => boolean
+  /** Whether the directory is still there for a snapshot that replaces a damaged one. Absent: it is. */
+  readonly mayRewriteSnapshot?: () => boolean
   readonly diskNeeds?: (snapshotIndex: Index) => DiskNeeds | undefined
   readonly trace?: Trace<M, R>
   /** With this, and without a `trace`, the replica records the inputs of its core. */
@@ -127,7 +129,8 @@ export class Replica<M extends { readonly type: string }, R> {
     this.scrubber = new Scrubber({
       ...{ clock, log: setup.log, events: setup.events, store, snapshots, limits: limits.scrub },
       newest: () => this.driver.coreStatus.snapshot,
-      replace: (damaged) => this.driver.snapshotDamaged(damaged),
+      replace: (damaged) =>
+        setup.mayRewriteSnapshot?.() === false || this.driver.snapshotDamaged(damaged),
     })
     this.logScrubber = new LogScrubber({
       ...{ clock, log: setup.log, events: setup.events, limits: limits.scrub },

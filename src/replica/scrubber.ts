@@ -82,12 +82,17 @@ export class Scrubber {
 
   /** Whether it reads without pauses. */
   get isHurrying(): boolean {
-    return this.#hurries || this.#owedBytes > 0
+    return this.#hurries || this.#owedBytes > 0 || this.#queue[0]?.hasFailed === true
   }
 
   /** Verifies the next LAST_BYTES without pauses. */
   hurry(): void {
     this.#hurries = this.#setup.newest() !== undefined
+  }
+
+  /** Looks at the folder now if a file is not among these names of it. */
+  compareWith(names: readonly string[]): void {
+    if (this.#files.some(({ name }) => !names.includes(name))) this.#dueAt.list = 0
   }
 
   /** Does what is due. To be called at each tick, and when a snapshot is on disk. */

@@ -75,6 +75,11 @@ interface SnapshotsSetup extends Surroundings {
   readonly mayHavePages?: boolean
 }
 
+/** Whether an unfinished file was deleted. Nothing refers to it yet, and the core asks for another. */
+function isDeleted(error: FileError | null): boolean {
+  return error?.code === 'ENOENT' && error.operation === 'rename'
+}
+
 export class Snapshots {
   readonly mayHavePages: boolean
   /** Digests of files of pages that are damaged. The next checkpoint replaces them. */
@@ -177,7 +182,8 @@ export class Snapshots {
         })
       }
       if (file === null) {
-        this.#fail(error)
+        if (isDeleted(error)) this.#logged(error, null)
+        else this.#fail(error)
         return done(null)
       }
       this.lastUnwritten = null
@@ -382,6 +388,7 @@ export class Snapshots {
   #unreceived(error: FileError | null): void {
     // Another content than was announced is no reason to stop.
     if (error?.code === 'DIGEST') return
+    if (isDeleted(error)) return this.#logged(error, undefined)
     if (error === null || !DISK_FULL.has(error.code)) return this.#fail(error)
     this.#receiveAgainAt = this.#around.clock.now() + this.#limits.fullPeerPauseMs
     this.#logFull(error, 'this node cannot receive a snapshot and catch up')

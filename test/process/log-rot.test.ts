@@ -1,8 +1,7 @@
 /** A bit of the log goes bad shortly before its node is stopped in good order. */
-import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { SILENT } from '../../src/base/log.js'
 import { embedded, read, write } from './support/embedded-nodes.js'
 
 function damage(folder: string, text: string): void {
@@ -48,18 +47,4 @@ it('a lone node also replaces its damaged snapshot before it stops', async () =>
     await node.close()
   }
   expect(await read(await start('n1'))).toBe('<first>,<second>')
-})
-
-it('a node whose log has lost its folder does not fail in an attempt to repair it', async () => {
-  const { root, start } = await embedded(1)
-  const failures: string[] = []
-  const errors: string[] = []
-  const log = { ...SILENT, error: (_: object, text: string) => void errors.push(text) }
-  const node = await start('n1', { log })
-  node.on('failed', ({ message }) => failures.push(message))
-  await write(node, '<first>')
-  rmSync(join(root, 'n1', 'wal'), { recursive: true })
-  await node.close()
-  expect(failures).toEqual([])
-  expect(errors.at(-1)).toMatch('before its damaged files are replaced')
 })

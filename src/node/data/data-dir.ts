@@ -25,6 +25,7 @@ import { dataRefused, diskFailed, type NodeError } from '../../replica/errors.js
 import { REPLACE_OR_RESTORE } from '../../wal/refusal.js'
 import { type Disk, type Lock, realDisk } from '../host/disk.js'
 import { onDisk } from '../host/small-file.js'
+import { LockedDisk } from './locked-disk.js'
 
 const FORMAT = 1
 export const IDENTITY_FILE = 'node.json'
@@ -102,7 +103,8 @@ export function clusterOf({ clusterId, newCluster }: DataDirIdentity): string {
 
 export class DataDir {
   readonly path: string
-  readonly disk: Disk
+  /** For all that a running node writes here. */
+  readonly disk: LockedDisk
   /** Whether this start has a number of its own. Otherwise it has that of the last one. */
   isCounted = true
   readonly #lock: Lock
@@ -111,7 +113,7 @@ export class DataDir {
   #writing: Promise<void> = Promise.resolve()
 
   private constructor(path: string, disk: Disk, lock: Lock, identity: DataDirIdentity) {
-    this.disk = disk
+    this.disk = new LockedDisk(disk, path, lock)
     this.path = path
     this.#lock = lock
     this.#identity = identity
@@ -464,6 +466,10 @@ function checkOwner(path: string, found: DataDirIdentity, owner: Owner): void {
     )
 }
 
-async function writeIdentity(disk: Disk, path: string, identity: DataDirIdentity): Promise<void> {
+async function writeIdentity(
+  disk: Pick<Disk, 'replace'>,
+  path: string,
+  identity: DataDirIdentity,
+): Promise<void> {
   await onDisk(path, () => disk.replace(join(path, IDENTITY_FILE), jsonText(identity)))
 }

@@ -8,6 +8,7 @@ import type { Node } from '../node.js'
 import { backupsOf } from './backups.js'
 import { DiskGuard } from './disk-guard.js'
 import { recordMachine } from './machine-record.js'
+import { MissingFiles } from './missing-files.js'
 import { StateChecks } from './state-checks.js'
 import { StoreMaintenance } from './store-maintenance.js'
 
@@ -15,6 +16,7 @@ export class Data {
   /** Whether the default quota, low memory and a divergence stop writes, or are only reported. */
   readonly isStrict: boolean
   readonly disk: DiskGuard
+  readonly missing: MissingFiles
   readonly backups: Backups
   /** Null if the state machine is an embedder's. */
   readonly store: StoreMaintenance | null
@@ -32,6 +34,7 @@ export class Data {
     this.#node = node
     this.isStrict = (config.isStrict ?? config.listenClients.length > 0) && requests.users !== null
     this.disk = new DiskGuard(node)
+    this.missing = new MissingFiles(node)
     this.backups = backupsOf(node)
     this.store = kv === null ? null : new StoreMaintenance(node, kv, this)
     this.checks = protocol.certifiesState ? null : new StateChecks(node)
@@ -42,6 +45,7 @@ export class Data {
     this.recordFeatures()
     recordMachine(this.#node)
     if (!dataDir.identity.formed && replica.appliedIndex() > 0) dataDir.setFormed().catch(life.fail)
+    this.missing.tick(now)
     this.store?.tick(now)
     this.checks?.tick(now)
     this.archiver?.tick(now)

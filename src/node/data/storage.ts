@@ -77,7 +77,7 @@ export async function openFiles<
   const { clusterId, uid, formed, starts } = dataDir.identity
   const { segmentBytes } = config.limits
   const { clock } = life
-  if (formed) await requireLog(dataDir)
+  if (formed) await requireLog(dataDir, isAlone(config))
   const setup = {
     disk: dataDir.disk.files,
     logDisk: dataDir.disk.logFiles(synced),
@@ -99,7 +99,7 @@ export async function openFiles<
   const isBootstrapped = consensus.isBootstrapped(storage.records)
   if (!(formed && isBootstrapped) && storage.records.some(({ type }) => type === 'Lost'))
     throw dataRefused(storage.damage?.error.message ?? 'the log is damaged')
-  if (formed && !isBootstrapped) throw wiped(dataDir.path)
+  if (formed && !isBootstrapped) throw wiped(dataDir.path, isAlone(config))
   return storage
 }
 
@@ -124,14 +124,14 @@ function outcome<T>(act: (done: (result: T | Error) => void) => void): Promise<T
  * 2. The old files are put back. They begin with segment 10.
  * 3. The segments between seem to be lost, and a PBFT replica would never vote again.
  */
-async function requireLog(dataDir: DataDir): Promise<void> {
+async function requireLog(dataDir: DataDir, isOnlyMember: boolean): Promise<void> {
   const names = await dataDir.disk
     .list(dataDir.file(WAL_FOLDER))
     .catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return []
       throw diskFailed(error.message)
     })
-  if (!names.some((name) => segmentNumber(name) !== null)) throw wiped(dataDir.path)
+  if (!names.some((name) => segmentNumber(name) !== null)) throw wiped(dataDir.path, isOnlyMember)
 }
 
 /**

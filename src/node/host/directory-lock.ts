@@ -46,9 +46,10 @@ const WAIT_MS = { pause: 25, look: 100, release: 2_000, max: 30_000 }
 export class DirectoryLock {
   readonly path: string
   /** A number, because a FileHandle would close the file when it is garbage collected. */
-  readonly #fd: number
+  #fd: number
   readonly #socket: Server | null
-  readonly #id: string | null
+  #id: string | null
+  readonly #directoryId: string | null
   #released = false
 
   private constructor(path: string, fd: number, socket: Server | null) {
@@ -56,6 +57,7 @@ export class DirectoryLock {
     this.#fd = fd
     this.#socket = socket
     this.#id = lockIdOf(path)
+    this.#directoryId = idOf(path)
   }
 
   /** False once the directory was removed, moved or replaced. Another process could then lock that path. */
@@ -98,6 +100,28 @@ export class DirectoryLock {
     }
   }
 
+  /**
+   * Creates and locks the file again after it was deleted. Returns false if the directory is another
+   * one, or has such a file: then another process may have used it meanwhile.
+   */
+  renew(): boolean {
+    if (this.#released || idOf(this.path) !== this.#directoryId) return false
+    let unused: number | null = null
+    try {
+      const fd = openSync(join(this.path, LOCKED_FILE), 'ax+', 0o600)
+      unused = fd
+      if (!tryLock(this.path, fd, true)) return false
+      unused = this.#fd
+      this.#fd = fd
+      this.#id = lockIdOf(this.path)
+      return true
+    } catch {
+      return false
+    } finally {
+      if (unused !== null) closeSync(unused)
+    }
+  }
+
   async release(): Promise<void> {
     // After a second close, the number could belong to another file.
     if (this.#released) return
@@ -127,8 +151,12 @@ export function recall(path: string): boolean {
 
 /** Returns what tells the locked file from a later one at its path, or null if there is none. */
 export function lockIdOf(path: string): string | null {
+  return idOf(join(path, LOCKED_FILE))
+}
+
+function idOf(path: string): string | null {
   try {
-    const { dev, ino } = statSync(join(path, LOCKED_FILE), { bigint: true })
+    const { dev, ino } = statSync(path, { bigint: true })
     return `${dev}-${ino}`
   } catch {
     return null

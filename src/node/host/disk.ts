@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { systemCode } from '../../base/error-code.js'
 import { readTextFile, textOf } from '../../crypto/text-file.js'
 import type { FileSystem } from '../../wal/file-system.js'
-import { DirectoryLock } from './directory-lock.js'
+import { DirectoryLock, lockIdOf } from './directory-lock.js'
 import { logFileSystem, nodeFileSystem, renameOnceFree } from './file-system.js'
 import { replaceFile, replaceFileSync, syncDirectory } from './small-file.js'
 
@@ -34,10 +34,14 @@ export interface Disk {
   usedBytes(directory: string): Promise<number>
   /** Throws NodeError if another process uses the directory. */
   lock(directory: string): Promise<Lock>
+  /** What tells the directory's locked file from a later one at its path. Null if there is none. */
+  lockIdOf(directory: string): string | null
 }
 
 export interface Lock {
   release(): Promise<void>
+  /** Creates and locks a deleted file again, and returns whether it did. Absent: it never does. */
+  renew?(): boolean
 }
 
 export const realDisk: Disk = {
@@ -63,6 +67,7 @@ export const realDisk: Disk = {
       .then((space) => (space === null ? null : availableBytes(space))),
   usedBytes,
   lock: (directory) => DirectoryLock.take(directory),
+  lockIdOf,
 }
 
 /**

@@ -47,13 +47,13 @@ export async function form<M extends Typed, R extends Typed>(opened: Opened<M, R
   log.info({ members }, 'the cluster has formed')
 }
 
-function majorityStart({ config, dataDir, host, life }: Node): MajorityStart {
+function majorityStart({ config, dataDir, life }: Node): MajorityStart {
   const file = dataDir.file(VOTE_FILE)
   const failed = (error: unknown) =>
     diskFailed(`${file}: ${error instanceof Error ? error.message : String(error)}`)
   const read = (): Vote | null => {
     try {
-      return decodeVote(fromHex(host.disk.readNow(file)) ?? Uint8Array.of())
+      return decodeVote(fromHex(dataDir.disk.readNow(file)) ?? Uint8Array.of())
     } catch (error) {
       if (systemCode(error) === 'ENOENT') return FIRST_VOTE
       throw failed(error)
@@ -66,7 +66,7 @@ function majorityStart({ config, dataDir, host, life }: Node): MajorityStart {
     vote,
     save: (next) => {
       try {
-        host.disk.replaceNow(file, toHex(encodeVote(next)))
+        dataDir.disk.replaceNow(file, toHex(encodeVote(next)))
         return null
       } catch (error) {
         return failed(error)
@@ -83,9 +83,9 @@ function majorityStart({ config, dataDir, host, life }: Node): MajorityStart {
  * 3. C starts for the first time. Neither it nor B can tell that there was a cluster, and they form one.
  */
 export async function warnOfAbsent(node: Node): Promise<void> {
-  const { config, dataDir, host, members, status, life, log } = node
+  const { config, dataDir, members, status, life, log } = node
   const file = dataDir.file(VOTE_FILE)
-  const hasVoted = await host.disk.exists(file)
+  const hasVoted = await dataDir.disk.exists(file)
   const absent = () =>
     members.list
       .map(({ id }) => id)
@@ -98,7 +98,7 @@ export async function warnOfAbsent(node: Node): Promise<void> {
     if (names.length === 0) {
       status.problems.note('not-joined', null)
       if (hasWarned) log.info({}, 'every initial member has joined the cluster')
-      if (hasVoted) host.disk.remove(file).catch(() => {})
+      if (hasVoted) dataDir.disk.remove(file).catch(() => {})
       return
     }
     hasWarned = true

@@ -77,7 +77,7 @@ export function rememberedIn(dataDir: string, text: string): Remembered {
 export async function writeMembers(
   dataDir: string,
   content: Remembered,
-  disk: Disk = realDisk,
+  disk: Pick<Disk, 'replace'> = realDisk,
 ): Promise<boolean> {
   const file = join(dataDir, MEMBERS_FILE)
   const text = JSON.stringify({ format: FORMAT, ...content }, null, 2)

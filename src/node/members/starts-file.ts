@@ -16,16 +16,18 @@ import {
 import { DISK_FULL, dataRefused, diskFailed } from '../../replica/errors.js'
 import { type Disk, realDisk } from '../host/disk.js'
 
+type SmallFiles = Pick<Disk, 'readNow' | 'replaceNow'>
+
 export const STARTS_FILE = 'peers.json'
 /** Format 1 had no signatures. */
 const FORMAT = 2
 
 export class StartsFile {
   readonly #folder: string
-  readonly #disk: Disk
+  readonly #disk: SmallFiles
   readonly #met: StartsMet<SealedStart>
 
-  private constructor(folder: string, disk: Disk, met: StartsMet<SealedStart>) {
+  private constructor(folder: string, disk: SmallFiles, met: StartsMet<SealedStart>) {
     this.#disk = disk
     this.#folder = folder
     this.#met = met
@@ -38,7 +40,7 @@ export class StartsFile {
   static open(
     folder: string,
     isSigned: (start: SealedStart) => boolean,
-    disk: Disk = realDisk,
+    disk: SmallFiles = realDisk,
   ): StartsFile {
     const met = read(disk, join(folder, STARTS_FILE)).filter(isSigned)
     return new StartsFile(folder, disk, new StartsMet(met))
@@ -79,7 +81,7 @@ export class StartsFile {
   }
 }
 
-function read(disk: Disk, file: string): SealedStart[] {
+function read(disk: SmallFiles, file: string): SealedStart[] {
   let text: string
   try {
     text = disk.readNow(file)

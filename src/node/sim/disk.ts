@@ -135,6 +135,10 @@ export class MachineDisk implements Disk {
     }
   }
 
+  lockIdOf(directory: string): string {
+    return directory
+  }
+
   #takes(operation: Operation): Promise<void> {
     return new Promise((resolve) => this.process?.after(this.#msOf(operation), resolve))
   }

@@ -116,16 +116,20 @@ function fullDisk({ data: { disk }, config, members, name }: Node): Problem[] {
   return [problem('disk-full', { member, what, cause, next })]
 }
 
-function damagedFiles({ replica, data, members, name }: Node): Problem[] {
+function damagedFiles({ replica, data, dataDir, members, name }: Node): Problem[] {
   const { running } = replica
   if (running === null) return []
-  if (running.scrubber.damagedFiles + running.logScrubber.damagedFiles === 0) return []
+  const finders = [running.scrubber, running.logScrubber, data.missing]
+  if (finders.every((one) => one.damagedFiles === 0)) return []
+  const ofSpace = data.disk.isFull
+    ? 'its disk has no space for the file that replaces it'
+    : undefined
   const member = members.nameOf(name)
   return [
     problem('file-damaged', {
       member,
       what: `${member} has a damaged file that it would need at its next start`,
-      cause: data.disk.isFull ? 'its disk has no space for the file that replaces it' : undefined,
+      cause: data.missing.isDirectoryLost ? dataDir.disk.whyLost : ofSpace,
       next: `save a backup before ${member} stops, and check its disk. Its log names the file`,
     }),
   ]

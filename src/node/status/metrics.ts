@@ -30,7 +30,11 @@ export function readMetrics(node: Node, tally: CallTally): void {
     archive: () => data.archiver?.status(),
     peers: () => communicator.traffic().map((peer) => ({ ...peer, memberId: memberOf(peer.id) })),
     counters: () => node.status.counters(),
-    scrubbers: () => node.replica.running ?? undefined,
+    scrubbers: () => {
+      const { running } = node.replica
+      if (running === null) return undefined
+      return { scrubber: running.scrubber, others: [running.logScrubber, node.data.missing] }
+    },
     certificates: () =>
       node.tls.expiries().map((one) => ({ file: one.name, daysLeft: daysLeft(one) })),
   })

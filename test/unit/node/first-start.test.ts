@@ -32,9 +32,8 @@ describe('a first start', () => {
       }
       const node = {
         config: { firstStart, initialCluster: [], timing: { electionTimeoutMs: 1_000 } },
-        dataDir: { identity: { uid: 'u-n1' }, file: (name: string) => name },
+        dataDir: { identity: { uid: 'u-n1' }, file: (name: string) => name, disk },
         members: { forming },
-        host: { disk },
       }
       form({ node } as never).catch(reject)
     })
@@ -78,8 +77,7 @@ describe('the warning of absent members', () => {
     }
     await warnOfAbsent({
       config: { name: 'n1' },
-      dataDir: { file: (name: string) => name },
-      host: { disk: diskWith(files) },
+      dataDir: { file: (name: string) => name, disk: diskWith(files) },
       members: {
         list: ['n1', 'n2', 'n3', '9@2'].map((id) => ({ id })),
         uidOf: (id: string) => (id === '9@2' || given.unbound.includes(id) ? '' : `u-${id}`),

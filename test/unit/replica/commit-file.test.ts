@@ -29,3 +29,27 @@ it('the commit mark outlasts starts that commit nothing', () => {
 it('the commit mark stays outdated after a start of a release without marks', () => {
   expect(foundBy(3, 4)).toEqual(Array(2).fill({ ...MARK, isOfLastStart: false }))
 })
+
+it.each([0, 2_000])('a deleted commit mark is written again after a tick at %i ms', (now) => {
+  const t = simulatedSurroundings()
+  const path = 'data/committed'
+  const open = (start: number): CommitFile => {
+    let file: unknown
+    CommitFile.open(t.disk, { path, start }, t.around.events, (one) => {
+      file = one
+    })
+    t.run()
+    return file as CommitFile
+  }
+  const file = open(1)
+  file.write(MARK)
+  // The later tick begins a sync of the deleted file.
+  file.tick(now)
+  t.disk.remove(path)
+  file.writeAgain(() => {})
+  t.run()
+  expect(t.disk.durableContent(path)).toEqual(t.disk.content(path))
+  expect(open(2).found).toMatchObject(MARK)
+  file.write({ ...MARK, index: 8 })
+  expect(open(2).found?.index).toBe(8)
+})

@@ -51,7 +51,11 @@ export function readMoves(dataDir: string, disk: Disk): Moves {
 }
 
 /** Resolves once it is on disk. Throws NodeError. */
-export function writeMoves(dataDir: string, moves: Moves, disk: Disk): Promise<void> {
+export function writeMoves(
+  dataDir: string,
+  moves: Moves,
+  disk: Pick<Disk, 'replace'>,
+): Promise<void> {
   const copied = moves.copied && Buffer.from(Relocation.encode(moves.copied).finish())
   const content = { format: FORMAT, ...moves, copied: copied?.toString('base64') ?? null }
   const text = `${JSON.stringify(content, null, 2)}\n`

@@ -7,13 +7,14 @@ type Numbers = Pick<LogScrubber, 'counts' | 'damagedFiles'>
 
 export interface Scrubbers {
   readonly scrubber: Pick<Scrubber, 'counts' | 'damagedFiles'>
-  readonly logScrubber: Numbers
+  /** Of the log and of the small files. */
+  readonly others: readonly Numbers[]
 }
 
 export function readScrubber(to: Register, read: () => Scrubbers | undefined): void {
   const sum = (of: (numbers: Numbers) => number) => (): number => {
-    const both = read()
-    return both === undefined ? 0 : of(both.scrubber) + of(both.logScrubber)
+    const all = read()
+    return all?.others.reduce((total, one) => total + of(one), of(all.scrubber)) ?? 0
   }
   const counter = (name: string, count: keyof Numbers['counts'], help: string): void =>
     to.counter(

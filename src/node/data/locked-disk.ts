@@ -1,0 +1,150 @@
+/**
+ * The disk as a node uses it while it has the lock of its data directory. It creates a deleted folder
+ * again, and keeps the texts of small files for the same purpose. It changes no names in a directory
+ * that was removed, moved or replaced, since that path may have the data of somebody else by now.
+ */
+import { basename, dirname, join } from 'node:path'
+import { messageOf, systemCode } from '../../base/error-code.js'
+import type { Done, FileError, FileSystem } from '../../wal/file-system.js'
+import type { Disk, Lock } from '../host/disk.js'
+
+const DIRECTORY_LOST = 'DIRECTORY_LOST'
+
+export class LockedDisk {
+  /** Why nothing is written once the directory is not in place. */
+  readonly whyLost: string
+  readonly files: FileSystem
+  readonly #disk: Disk
+  readonly #path: string
+  readonly #lock: Lock
+  #lockId: string | null
+  /** The small files by name, except for one that is being replaced. */
+  readonly #texts = new Map<string, string>()
+
+  constructor(disk: Disk, path: string, lock: Lock) {
+    this.whyLost = `${path} was removed or replaced while it was open`
+    this.files = this.#guard(disk.files)
+    this.#disk = disk
+    this.#path = path
+    this.#lock = lock
+    this.#lockId = disk.lockIdOf(path)
+  }
+
+  /** Returns whether the path still leads to the locked directory. It renews a deleted lock if it can. */
+  confirmLock(): boolean {
+    if (this.#disk.lockIdOf(this.#path) === this.#lockId) return true
+    if (this.#lock.renew?.() !== true) return false
+    this.#lockId = this.#disk.lockIdOf(this.#path)
+    return true
+  }
+
+  /** Keeps the texts of those small files that exist. Their readers report any that is unreadable. */
+  keep(names: readonly string[]): void {
+    for (const name of names)
+      try {
+        if (!this.#texts.has(name)) this.#texts.set(name, this.readNow(join(this.#path, name)))
+      } catch {}
+  }
+
+  /** The names of the small files that have to exist now. */
+  get kept(): string[] {
+    return [...this.#texts.keys()]
+  }
+
+  /** Synchronous, so that it cannot overtake a newer text. */
+  writeAgain(name: string): void {
+    const text = this.#texts.get(name)
+    if (text !== undefined) this.replaceNow(join(this.#path, name), text)
+  }
+
+  logFiles(synced?: (seconds: number) => void): FileSystem {
+    return this.#guard(this.#disk.logFiles(synced))
+  }
+
+  exists(path: string): Promise<boolean> {
+    return this.#disk.exists(path)
+  }
+
+  list(directory: string): Promise<string[]> {
+    return this.#disk.list(directory)
+  }
+
+  freeBytes(path: string): Promise<number | null> {
+    return this.#disk.freeBytes(path)
+  }
+
+  readNow(file: string): string {
+    return this.#disk.readNow(file)
+  }
+
+  async replace(file: string, text: string): Promise<void> {
+    const name = basename(file)
+    let current = this.#texts.get(name)
+    this.#requireLock()
+    this.#texts.delete(name)
+    try {
+      await this.#disk.replace(file, text).catch((error: unknown) => {
+        // The temporary file was deleted before it got its name.
+        if (systemCode(error) !== 'ENOENT' || !this.confirmLock()) throw error
+        return this.#disk.replace(file, text)
+      })
+      current = text
+    } finally {
+      if (current !== undefined) this.#texts.set(name, current)
+    }
+  }
+
+  replaceNow(file: string, text: string): void {
+    this.#requireLock()
+    this.#disk.replaceNow(file, text)
+    this.#texts.set(basename(file), text)
+  }
+
+  async remove(file: string): Promise<void> {
+    this.#requireLock()
+    this.#texts.delete(basename(file))
+    await this.#disk.remove(file)
+  }
+
+  /** Only calls with a path are checked, so that a write to the log costs nothing more. */
+  #guard(fs: FileSystem): FileSystem {
+    return {
+      mkdir: (path, done) => this.#ifLocked(done, () => fs.mkdir(path, done)),
+      list: (path, done) => this.#inFolder(path, done, (over) => fs.list(path, over)),
+      open: (path, mode, done) =>
+        mode === 'create'
+          ? this.#inFolder(dirname(path), done, (over) => fs.open(path, mode, over))
+          : fs.open(path, mode, done),
+      ...(fs.openUncached && { openUncached: fs.openUncached.bind(fs) }),
+      rename: (from, to, done) => this.#ifLocked(done, () => fs.rename(from, to, done)),
+      unlink: (path, done) => this.#ifLocked(done, () => fs.unlink(path, done)),
+      syncDirectory: (path, done) =>
+        this.#inFolder(path, done, (over) => fs.syncDirectory(path, over)),
+    }
+  }
+
+  /** If the folder is missing, creates it and repeats the call. The scrubbers replace its files. */
+  #inFolder<T>(folder: string, done: Done<T>, call: (done: Done<T>) => void): void {
+    const create = (missing: FileError): void =>
+      void this.#disk.makeDirectory(folder).then(
+        () => call(done),
+        (error: unknown) =>
+          done({ ...missing, code: systemCode(error) ?? 'EIO', message: messageOf(error) }, null),
+      )
+    this.#ifLocked(done, () =>
+      call((error, value) =>
+        error?.code === 'ENOENT' ? this.#ifLocked(done, () => create(error)) : done(error, value),
+      ),
+    )
+  }
+
+  #ifLocked<T>(done: Done<T>, call: () => void): void {
+    if (this.confirmLock()) return call()
+    const error = { code: DIRECTORY_LOST, operation: 'write', path: this.#path }
+    queueMicrotask(() => done({ ...error, message: this.whyLost }, null))
+  }
+
+  #requireLock(): void {
+    if (!this.confirmLock()) throw new Error(this.whyLost)
+  }
+}

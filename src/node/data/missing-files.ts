@@ -1,0 +1,119 @@
+/**
+ * Looks for files that were deleted under the running node, and has them written again from memory.
+ * An open file still takes writes without its name, so only the next start would miss it.
+ */
+import { present } from '../../base/assert.js'
+import { messageOf } from '../../base/error-code.js'
+import type { CommitFile } from '../../replica/commit-file.js'
+import { fileFailed } from '../../replica/errors.js'
+import { COMMIT_FILE, SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.js'
+import { UID_FILE } from '../members/joining.js'
+import { MEMBERS_FILE } from '../members/known.js'
+import { MOVES_FILE } from '../members/relocation/moves-file.js'
+import { STARTS_FILE } from '../members/starts-file.js'
+import type { Node } from '../node.js'
+import { IDENTITY_FILE } from './data-dir.js'
+import { namesIn, VOTE_FILE } from './directory-contents.js'
+
+const LOOK_MS = 5_000
+
+export class MissingFiles {
+  /** Of the files beside the log and the snapshots, which the scrubbers count. */
+  readonly counts = { bytes: 0, damaged: 0, repaired: 0 }
+  /** Whether the directory as a whole was removed, moved or replaced. It is not created again. */
+  isDirectoryLost = false
+  /** Null until it is open. */
+  commitFile: Pick<CommitFile, 'writeAgain'> | null = null
+  readonly #node: Node
+  readonly #missing = new Set<string>()
+  #looking: Promise<void> = Promise.resolve()
+  #dueAt: number
+
+  constructor(node: Node) {
+    this.#node = node
+    this.#dueAt = node.life.clock.now() + LOOK_MS
+    const small = [IDENTITY_FILE, MEMBERS_FILE, STARTS_FILE, MOVES_FILE, VOTE_FILE, UID_FILE]
+    const names = namesIn(node.dataDir.path, node.host.disk)
+    node.dataDir.disk.keep(small.filter((name) => names.includes(name)))
+  }
+
+  get damagedFiles(): number {
+    return this.isDirectoryLost ? 1 : this.#missing.size
+  }
+
+  /**
+   * Why no write may be acknowledged, or null. Without peers no start would find it. The node stays
+   * up, as its memory has the last copy for a backup.
+   */
+  get refusal(): string | null {
+    if (!this.isDirectoryLost) return null
+    const { dataDir, replica } = this.#node
+    return replica.core?.configuration.voters.length === 1 ? dataDir.disk.whyLost : null
+  }
+
+  tick(now: number): void {
+    if (now >= this.#dueAt) void this.look()
+  }
+
+  /** Resolves when the small files are back, and the scrubbers know which of theirs are missing. */
+  look(): Promise<void> {
+    const { life } = this.#node
+    this.#dueAt = Number.POSITIVE_INFINITY
+    this.#looking = this.#looking.then(async () => {
+      await this.#look()
+      this.#dueAt = life.clock.now() + LOOK_MS
+    })
+    return this.#looking
+  }
+
+  async #look(): Promise<void> {
+    const { dataDir, replica, life, log } = this.#node
+    const { disk, path } = dataDir
+    // Taken first, as a file that is written meanwhile may not be listed.
+    const expected = [...disk.kept, COMMIT_FILE]
+    const list = (folder: string) => disk.list(dataDir.file(folder)).catch((): string[] => [])
+    const names = await list('')
+    const [segments, snapshots] = [await list(WAL_FOLDER), await list(SNAPSHOT_FOLDER)]
+    if (life.hasEnded) return
+    const wasLost = this.isDirectoryLost
+    this.isDirectoryLost = !disk.confirmLock()
+    if (this.isDirectoryLost && !wasLost)
+      log.error({ dataDir: path }, `${disk.whyLost}: save a backup before this node stops`)
+    if (this.isDirectoryLost) return
+    replica.running?.logScrubber.compareWith(segments)
+    replica.running?.scrubber.compareWith(snapshots)
+    const missing = expected.filter((name) => !names.includes(name))
+    for (const name of this.#missing) if (!missing.includes(name)) this.#missing.delete(name)
+    for (const name of missing) await this.#writeAgain(name)
+  }
+
+  /** A failure leaves the node running, and the next look tries again. */
+  async #writeAgain(name: string): Promise<void> {
+    const { dataDir, life, log } = this.#node
+    const file = dataDir.file(name)
+    // The listing may have failed, or the node itself may have removed the file since.
+    if ((await dataDir.disk.exists(file)) || life.hasEnded) return
+    if (name !== COMMIT_FILE && !dataDir.disk.kept.includes(name)) return
+    if (!this.#missing.has(name)) {
+      this.#missing.add(name)
+      this.counts.damaged++
+      log.error({ file }, `${file} is missing; writing it again from memory`)
+    }
+    try {
+      if (name === COMMIT_FILE) await this.#writeCommitFile()
+      else dataDir.disk.writeAgain(name)
+      this.#missing.delete(name)
+      this.counts.repaired++
+    } catch (error) {
+      log.warn({ file }, `cannot write a missing file: ${messageOf(error)}`)
+    }
+  }
+
+  #writeCommitFile(): Promise<void> {
+    return new Promise((resolve, reject) =>
+      present(this.commitFile).writeAgain((error) =>
+        error === null ? resolve() : reject(fileFailed(error)),
+      ),
+    )
+  }
+}
