@@ -1,11 +1,20 @@
 /** What `update` keeps of a stored row although its schema drops or replaces it. */
 import { type Place, TablesError } from './errors.js'
 import { copyOf, fieldOf, isPlainObject, serialize } from './json.js'
-import { cloneOf, differingFields, type Fields, isEqual, type Reading } from './reading.js'
+import {
+  cloneOf,
+  differingFields,
+  type Fields,
+  isAlike,
+  isEqual,
+  neighboursOf,
+  type Reading,
+  TRIES_MAX,
+} from './reading.js'
 import type { Storable } from './values.js'
 
-/** Each trial runs the schema. More edits than this are tried together if they have the same name. */
-const TRIALS_MAX = 100
+/** Each group of edits runs the schema. */
+const GROUPS_MAX = 100
 
 type Path = readonly (string | number)[]
 
@@ -24,31 +33,44 @@ interface Difference extends Edit {
 interface Update {
   readonly fields: Fields
   readonly indexed: readonly string[]
-  /** The old row has the named fields already, as the schema rejects it without them. */
-  readonly isMended: boolean
+  /** The row in the store. The old row may have some of the named fields already. */
+  readonly found: Reading
 }
 
 /**
  * A newer release may have stored a field that this schema drops, or a value that it replaces, as `catch`
- * does. Each goes back into the row unless the row would then read otherwise. A dropped field from which
- * the schema has read something is renamed, and does not go back.
+ * does. Each goes back into the row unless the row would then read otherwise. A dropped field whose
+ * value the schema carries into another is renamed, and does not go back.
  */
 export function withKept(row: Storable, old: Reading, update: Update, place: Place): Storable {
-  const { fields, indexed, isMended } = update
+  const { fields, indexed, found } = update
+  const isMended = found.output === undefined
   const differing = differingFields(old.input, old.output ?? {})
   if (differing.length === 0) return row
   const input = copyOf(row)
   if (!isPlainObject(input)) return row
-  const next = old.of(input)
+  const wanted = old.of(input)
   const isRewrite = Object.keys(fields).length === 0
+  const before = isMended ? old : found
   const isUntouched = (name: string) =>
-    !isRewrite && !Object.hasOwn(fields, name) && !indexed.includes(name)
+    !isRewrite &&
+    !Object.hasOwn(fields, name) &&
+    !indexed.includes(name) &&
+    isEqual(before.field(name), wanted.field(name))
 
   const whole = differing
     .filter((name) => Object.hasOwn(old.input, name) && old.field(name) !== undefined)
-    .filter((name) => isUntouched(name) && isEqual(old.field(name), next.field(name)))
+    .filter(isUntouched)
     .map((name) => ({ path: [name], value: old.input[name] }))
-  const base = edited(input, harmless(whole, input, next, place))
+  // A fallback from the clock or from chance is drawn again at each read, as it was before.
+  const isFallback = (name: string, tried: Fields) =>
+    isUntouched(name) &&
+    !isAlike(old.input[name], old.field(name)) &&
+    !old.changesWith(tried)?.includes(name)
+  const isAsBefore = (tried: Fields) =>
+    wanted.changesWith(tried)?.every((name) => isFallback(name, tried)) === true
+  const base = edited(input, passing(whole, input, isAsBefore, place))
+  const next = base === input ? wanted : old.of(base)
 
   const versions = {
     stored: old.input,
@@ -61,14 +83,35 @@ export function withKept(row: Storable, old: Reading, update: Update, place: Pla
     if (isRemovedBy(fields, path) || (isMended && Object.hasOwn(fields, name))) return false
     return isDropped || (path.length > 1 && isUntouched(name))
   })
-  const removals = parts
-    .filter(({ isDropped }) => isDropped)
-    .map((part) => ({ part, path: part.storedAt, value: undefined }))
-  const unknown = harmless(removals, old.input, old, place).map(({ part }) => part)
-  const edits = [...unknown, ...parts.filter(({ isDropped }) => !isDropped)]
-  const result = serialize(edited(base, harmless(edits, base, next, place)), true, place)
+  const dropped = parts.filter(({ isDropped }) => isDropped)
+  const renamed = renamedOf(dropped, old, place)
+  const edits = [
+    ...dropped.filter((part) => !renamed.has(part)),
+    ...parts.filter(({ isDropped }) => !isDropped),
+  ]
+  const kept = passing(edits, base, (tried) => next.isSameWith(tried), place)
+  const result = serialize(edited(base, kept), true, place)
   if (result instanceof TablesError) throw result
   return { ...row, ...result }
+}
+
+function renamedOf(dropped: readonly Difference[], old: Reading, place: Place): Set<Difference> {
+  const removals = dropped.map((part) => ({ part, path: part.storedAt, value: undefined }))
+  const unread = new Set(passing(removals, old.input, (tried) => old.isSameWith(tried), place))
+  const read = removals.filter((one) => !unread.has(one)).map(({ part }) => part)
+  const isCarried = ({ path, value }: Edit): boolean => {
+    const rowWith = (other: unknown) => edited(old.input, [{ path, value: other }])
+    const [a, b] = neighboursOf(value).map(rowWith)
+    return a && b ? !old.of(a).isSameWith(b) : !old.isSameWith(rowWith(undefined))
+  }
+  const isRenamed = ([part]: readonly Difference[]) =>
+    part !== undefined && leavesOf(part.value, part.storedAt).slice(0, TRIES_MAX).every(isCarried)
+  return new Set(groupsOf(read, place).filter(isRenamed).flat())
+}
+
+function leavesOf(value: unknown, path: Path): Edit[] {
+  if (!isPlainObject(value) && !Array.isArray(value)) return [{ path, value }]
+  return Object.entries(value).flatMap(([name, part]) => leavesOf(part, [...path, name]))
 }
 
 /** One part of the old row as it is stored and read, and of the new one as it is written and read. */
@@ -120,25 +163,33 @@ function isRemovedBy(fields: unknown, [step, ...rest]: Path): boolean {
   return value === undefined || isRemovedBy(value, rest)
 }
 
-/** Returns the edits with which the row still reads as wanted. */
-function harmless<E extends Edit>(edits: E[], row: Fields, wanted: Reading, place: Place): E[] {
-  if (edits.length === 0 || wanted.isSameWith(edited(row, edits))) return edits
-  const groups = new Map<unknown, E[]>()
-  for (const edit of edits) {
-    const name =
-      edits.length > TRIALS_MAX ? edit.path.findLast((step) => typeof step === 'string') : edit
-    if (groups.get(name)?.push(edit) === undefined) groups.set(name, [edit])
-  }
-  if (groups.size > TRIALS_MAX) {
-    const message = `the schema changes over ${TRIALS_MAX} fields of the stored row: replace it with \`set\``
-    throw new TablesError('TooLarge', message, place)
-  }
+/** Returns the edits with which the row passes the test. */
+function passing<E extends Edit>(
+  edits: E[],
+  row: Fields,
+  test: (row: Fields) => boolean,
+  place: Place,
+): E[] {
+  if (edits.length === 0 || test(edited(row, edits))) return edits
   let passed: E[] = []
-  for (const group of groups.values()) {
+  for (const group of groupsOf(edits, place)) {
     const tried = [...passed, ...group]
-    if (wanted.isSameWith(edited(row, tried))) passed = tried
+    if (test(edited(row, tried))) passed = tried
   }
   return passed
+}
+
+/** Few edits are tried one by one. Of many, those of one name go together, as in the elements of an array. */
+function groupsOf<E extends Edit>(edits: readonly E[], place: Place): E[][] {
+  if (edits.length <= TRIES_MAX) return edits.map((edit) => [edit])
+  const groups = new Map<unknown, E[]>()
+  for (const edit of edits) {
+    const name = `${edit.path[0]} ${edit.path.findLast((step) => typeof step === 'string')}`
+    if (groups.get(name)?.push(edit) === undefined) groups.set(name, [edit])
+  }
+  if (groups.size <= GROUPS_MAX) return [...groups.values()]
+  const message = `the schema changes over ${GROUPS_MAX} fields of the stored row: replace it with \`set\``
+  throw new TablesError('TooLarge', message, place)
 }
 
 function edited(row: Fields, edits: readonly Edit[]): Fields {

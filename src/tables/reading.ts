@@ -2,7 +2,10 @@
 import { isDeepStrictEqual, types } from 'node:util'
 import type { Schema } from './api.js'
 import { fieldOf, isPlainObject } from './json.js'
-import { outputOf } from './values.js'
+import { rejectedFields, validate } from './values.js'
+
+/** A search tries at most so many fields or values, since each try runs the schema. */
+export const TRIES_MAX = 32
 
 export type Fields = Readonly<Record<string, unknown>>
 
@@ -11,12 +14,22 @@ export class Reading {
   readonly schema: Schema<unknown>
   /** Undefined if the schema rejects the input. */
   readonly output: Fields | undefined
+  /** The fields that the schema names when it rejects the input. */
+  readonly rejected: readonly string[] = []
 
   constructor(input: Fields, schema: Schema<unknown>) {
     this.input = input
     this.schema = schema
-    const output = outputOf(cloneOf(input), schema)
-    this.output = output === undefined ? undefined : Object(output)
+    try {
+      this.output = Object(validate(cloneOf(input), schema, {}))
+    } catch (error) {
+      this.rejected = rejectedFields(error)
+    }
+  }
+
+  /** The fields of the input that the output lacks. */
+  get dropped(): string[] {
+    return Object.keys(this.input).filter((name) => this.field(name) === undefined)
   }
 
   of(input: Fields): Reading {
@@ -70,6 +83,13 @@ function agrees(first: unknown, other: unknown, again: unknown): boolean {
 export function isAlike(a: unknown, b: unknown): boolean {
   if (Array.isArray(a)) return Array.isArray(b) && a.length === b.length
   return isPlainObject(a) && isPlainObject(b)
+}
+
+/** Returns two other values that a schema probably accepts as well, if the type has any. */
+export function neighboursOf(value: unknown): unknown[] {
+  if (typeof value === 'string') return [`${value}a`, `${value}b`]
+  if (typeof value === 'number') return [value + 1, value - 1]
+  return types.isDate(value) ? [1, -1].map((ms) => new Date(value.getTime() + ms)) : []
 }
 
 /** Returns the row with these fields, and without those that are undefined. */

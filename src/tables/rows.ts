@@ -58,6 +58,18 @@ export function rowsOf(
     }
     return text
   }
+  const update: WritableRows<unknown, Key>['update'] = async (key, fields, options = {}) => {
+    checkOptions('update', options)
+    const expires = expiryIn(key, options.ttlMs)
+    const [path, place, { writes }] = [pathOf(table, key), { table, key }, transaction.run]
+    const read = await transaction.get(path)
+    if (!transaction.run.goesOn(path)) return never()
+    // Another update of this function may have waited for the same read.
+    const old = writes.has(path) ? writes.get(path) : read
+    if (old === undefined) return undefined
+    const row = updated(old, fields, { schema, indexed: indexes.flatMap(({ on }) => on) }, place)
+    return rowOf(key, put(path, key, row, expires ?? expiryOf(old), Object.keys(fields)))
+  }
   // This runs for each table in each call, so it avoids spreads.
   const readers = readersOf(scope, table, schema)
   const queries = indexes.map((index) => [index.name, queriesOf(scope, index, rowOf)])
@@ -75,18 +87,7 @@ export function rowsOf(
       const [path, expires] = [pathOf(table, key), expiryIn(key, options.ttlMs)]
       put(path, key, storableOf(row, schema, true, { table, key }), expires)
     },
-    async update(key, fields, options = {}) {
-      checkOptions('update', options)
-      const expires = expiryIn(key, options.ttlMs)
-      const [path, place, { writes }] = [pathOf(table, key), { table, key }, transaction.run]
-      const read = await transaction.get(path)
-      if (!transaction.run.goesOn()) return never()
-      // Another update of this function may have waited for the same read.
-      const old = writes.has(path) ? writes.get(path) : read
-      if (old === undefined) return undefined
-      const row = updated(old, fields, { schema, indexed: indexes.flatMap(({ on }) => on) }, place)
-      return rowOf(key, put(path, key, row, expires ?? expiryOf(old), Object.keys(fields)))
-    },
+    update: (key, fields, options) => transaction.run.watched(update(key, fields, options)),
     delete: (key) => transaction.set(pathOf(table, key), undefined),
   }
 }

@@ -6,7 +6,7 @@ import { contains, placeOf, type Span, successorOf } from './paths.js'
 import type { Slices } from './slices.js'
 import type { Snapshot } from './snapshot.js'
 import type { Entry } from './store.js'
-import { afterMicrotasks, never } from './waiting.js'
+import { afterMicrotasks, never, WatchedPromise } from './waiting.js'
 
 /** A list of a Txn has 128 operations, and a Txn 1.5 MiB. The rest is for the receipt and the ticket. */
 export const OPERATIONS_MAX = 120
@@ -94,6 +94,7 @@ export class Run {
   #failure: TablesError | null = null
   /** The program's function has returned, so each call comes from code that it has not awaited. */
   #refusesCalls = false
+  readonly #failedCalls: { call: WatchedPromise<unknown>; error: unknown }[] = []
   #openReads = 0
   #readsLeft = READS_MAX
   /** Of `writes`, without the deletions. */
@@ -287,12 +288,21 @@ export class Run {
     this.requireNoOpenRead()
     await this.#waitFor(new Promise<void>(afterMicrotasks))
     this.#refusesCalls = false
+    for (const { call, error } of this.#failedCalls.splice(0)) if (!call.isAwaited) throw error
     return result
   }
 
+  /** For a call that writes. If it fails and the program has not awaited it, the function fails in its place. */
+  watched<T>(work: Promise<T>): Promise<T> {
+    if (this.#end === null || this.isReadOnly) return work
+    const call = new WatchedPromise<T>((resolve, reject) => work.then(resolve, reject))
+    call.onRejection((error) => this.#failedCalls.push({ call, error }))
+    return call
+  }
+
   /** Whether a call of the program may go on. A late one ends the run, whose caller gets the error. */
-  goesOn(): boolean {
-    if (this.#refusesCalls && this.#end !== null) this.#fail('Invalid', UNAWAITED)
+  goesOn(path: string): boolean {
+    if (this.#refusesCalls && this.#end !== null) this.#fail('Invalid', UNAWAITED, path)
     return this.#end !== null
   }
 
@@ -364,7 +374,7 @@ export class Run {
 
   /** Returns false for a late call. Nobody awaits that, so an exception would end the process. */
   #use(path: string): boolean {
-    if (this.#refusesCalls) return this.goesOn()
+    if (this.#refusesCalls) return this.goesOn(path)
     if (this.#failure !== null) throw this.#failure
     if (this.#end === null)
       throw new TablesError('Invalid', `the transaction has ended: ${RULE}`, placeOf(path))

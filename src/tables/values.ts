@@ -124,8 +124,18 @@ export function validate(value: unknown, schema: Schema<unknown>, place: Place):
   }
   if (result.issues === undefined) return result.value
   const issues = Array.from(result.issues, ({ path = [], message }) => {
-    const steps = Array.from(path, (step) => String(typeof step === 'object' ? step.key : step))
+    const steps = Array.from(path, nameOf)
     return `${['value', ...steps].join('.')}: ${message}`
   })
   throw invalid(`the schema rejects ${issues.join('; ')}`, result.issues)
 }
+
+/** Returns the top-level fields that an error of `validate` names. */
+export function rejectedFields(error: unknown): string[] {
+  const { cause } = Object(error)
+  const steps = Array.isArray(cause) ? Array.from(cause, (issue) => issue?.path?.[0]) : []
+  return [...new Set(steps.filter((step) => step !== undefined).map(nameOf))]
+}
+
+const nameOf = (step: PropertyKey | { readonly key: PropertyKey }): string =>
+  String(typeof step === 'object' ? step.key : step)

@@ -26,6 +26,26 @@ export function never(): Promise<never> {
   return new Promise(() => {})
 }
 
+/** A promise that knows whether anything waits for it. `await` calls `then` only of a subclass. */
+export class WatchedPromise<T> extends Promise<T> {
+  static override readonly [Symbol.species] = Promise
+  isAwaited = false
+
+  // biome-ignore lint/suspicious/noThenProperty: it is a promise
+  override then<A = T, B = never>(
+    resolved?: ((value: T) => A | PromiseLike<A>) | null,
+    rejected?: ((error: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.isAwaited = true
+    return super.then(resolved, rejected)
+  }
+
+  /** Handles a rejection without counting as a wait. */
+  onRejection(handle: (error: unknown) => void): void {
+    void super.then(undefined, handle)
+  }
+}
+
 /** Waits before another attempt. */
 export function pause(failures: number): Promise<void> {
   const ms = backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, failures)

@@ -34,6 +34,13 @@ const Camel = z
   .object({ is_admin: z.boolean().default(false), first_name: z.string() })
   .transform((row) => ({ isAdmin: row.is_admin, firstName: row.first_name }))
 
+const vip = z.stringbool().default(false)
+const priced = (fields: z.ZodRawShape) =>
+  z.preprocess(
+    (row: Row) => (row.v === 2 ? row : { ...row, v: 2, price: 100 * Number(row.price) }),
+    z.object({ v: n, price: n, ...fields }),
+  )
+
 class Money {
   readonly #cents: number
   constructor(row: { cents: number }) {
@@ -149,6 +156,78 @@ describe('an update', () => {
       {},
       { users: many((at) => ({ email: 'a', n: at, more: at })) },
     ],
+    [
+      'of a converted field, beside a new one that is no input',
+      priced({ vip, gold: vip }),
+      { price: 1 },
+      { price: 70 },
+      { v: 2, price: 70 },
+    ],
+    [
+      'of a converted field, beside a renamed one that is no input',
+      z.union([
+        z.object({ v: z.literal(2), price: n, vip }),
+        z
+          .object({ v: z.literal(1), price: n, gold: vip })
+          .transform((row) => ({ v: 2, price: 100 * row.price, vip: row.gold })),
+      ]),
+      { v: 1, price: 1, gold: 'yes' },
+      { price: 70 },
+      { v: 2, price: 70, vip: 'yes' },
+    ],
+    [
+      'of an input whose output is stored too',
+      z.object({ euros: n }).transform(({ euros }) => ({ cents: 100 * euros })),
+      { euros: 5, cents: 500 },
+      { euros: 7 },
+      { euros: 7, cents: 700 },
+    ],
+    [
+      'beside an object of which the schema reads a part',
+      z.preprocess(
+        (row: Row) => ({ ...Object(row.address), ...row }),
+        z.object({ n, city: z.string() }),
+      ),
+      { n: 1, address: { city: 'c', street: 's' } },
+      { n: 2 },
+      { n: 2, city: 'c', address: { city: 'c', street: 's' } },
+    ],
+    [
+      'beside a field of which the schema only says that it exists',
+      z.preprocess(
+        (row: Row) => ({ has: 'pin' in row, ...row }),
+        z.object({ n, has: z.boolean() }),
+      ),
+      { n: 1, pin: 1234 },
+      { n: 2 },
+      { n: 2, has: true, pin: 1234 },
+    ],
+    [
+      'to a variant that knows a stored field',
+      z.union([
+        z.object({ live: z.literal(false) }),
+        z.object({ live: z.literal(true), n: n.default(0) }),
+      ]),
+      { live: false, n: 7 },
+      { live: true },
+      { live: true, n: 7 },
+    ],
+    [
+      'beside a fallback from the clock',
+      z.object({ n, at: n.catch(() => clock++) }),
+      { n: 1, at: 'newer', more: 1 },
+      { n: 2 },
+      { n: 2, at: 'newer', more: 1 },
+    ],
+    [
+      'that another field limits',
+      z
+        .object({ n, max: n.default(99) })
+        .transform((row) => ({ ...row, n: Math.min(row.n, row.max) })),
+      { n: 10, max: 10 },
+      { n: 50 },
+      { n: 10, max: 10 },
+    ],
   ])('%s takes effect', async (_name, schema, row, fields, stored) => {
     expect(await update(schema, row, fields)).toEqual(stored)
   })
@@ -179,6 +258,15 @@ describe('an update', () => {
       { price: 300 },
     ],
     ['that the schema replaces by one that it passes on', Passing, { mail: 'a' }, { email: 'b' }],
+    [
+      'with another unit, if the output is no input',
+      priced({ first_name: z.string() }).transform(({ first_name, ...row }: Row) => ({
+        ...row,
+        name: first_name,
+      })),
+      { price: 1, first_name: 'A' },
+      { price: 70 },
+    ],
   ])('of a field %s is refused', async (_name, schema, row, fields) => {
     const message = expect.stringContaining(`value.${Object.keys(fields)} would be lost`)
     await expect(update(schema, row, fields)).rejects.toMatchObject({
@@ -248,6 +336,20 @@ describe('a forgotten await', () => {
       }
     },
   )
+
+  it('of an update that fails before the function returns fails the write, unlike a caught one', async () => {
+    const db = testTables(layout)
+    await db.write(({ rows }) => rows.set('k', { n: 1 }))
+    const write = (handle: (update: Promise<unknown>) => unknown) =>
+      db.write(async ({ rows }) => {
+        handle(rows.update('k', { n: Number.NaN }))
+        for (const key of ['a', 'b']) rows.set(key, { n: await rows.count() })
+      })
+    await expect(write(() => {})).rejects.toThrow('rows "k": the schema rejects value.n')
+    expect(await db.read(({ rows }) => rows.count())).toBe(1)
+    await write((update) => update.catch(() => {}))
+    expect(await db.read(({ rows }) => rows.count())).toBe(3)
+  })
 
   it('fails the `finish` of a job', async () => {
     const store = new SharedStore()
