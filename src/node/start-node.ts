@@ -9,7 +9,7 @@ import { addedAt } from '../consensus/ids.js'
 import { AlarmType } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { identityOf, STORE } from '../machine/identity.js'
 import { pagesOf, type StateMachine } from '../machine/state-machine.js'
-import { NodeError } from '../replica/errors.js'
+import { diskFailed, NodeError } from '../replica/errors.js'
 import { Replica } from '../replica/replica.js'
 import { isAlone, type NodeConfig } from './config.js'
 import { readContents } from './data/directory-contents.js'
@@ -45,6 +45,8 @@ const HAND_OVER_MS_MAX = 3_000
 const LAST_HAND_OVER_MS_MAX = 2_000
 /** The files are verified and repaired in what is left of CALLS_MS_MAX, but have at least this long. */
 const SCRUB_MS_MIN = 500
+/** An only voter takes so much longer for a repair, unless its supervisor kills it first. */
+const LAST_REPAIR_MS_MAX = 120_000
 /** For the last changes to reach the archive, within CALLS_MS_MAX. */
 const ARCHIVE_MS = { min: 300, max: 5_000 }
 /** A log that is written again needs a segment, the spare one after it, and some margin. */
@@ -253,12 +255,20 @@ async function leave<M extends Typed, R extends Typed>(
     node.life.clock.after(scrubMs(), done)
     void data.missing.look().then(done)
   })
-  if (!data.missing.isDirectoryLost)
-    await new Promise<void>((done) => replica.scrub(scrubMs(), done))
+  // No peer can give an only voter its data back.
+  const isOnlyCopy = node.replica.core?.configuration.voters.length === 1
+  const repairMsMax = isOnlyCopy && !data.disk.isFull ? LAST_REPAIR_MS_MAX : 0
+  const isDamaged =
+    !data.missing.isDirectoryLost &&
+    (await new Promise<boolean>((done) => replica.scrub(scrubMs(), done, repairMsMax)))
   // Another node that stops may have handed its leadership to this one meanwhile.
   await new Promise<void>((done) => replica.leave(Math.min(msMax, LAST_HAND_OVER_MS_MAX), done))
   // Features may have been enabled since the last tick. The data directory must list them, so
   // that a release that cannot read them refuses it.
   data.recordFeatures()
   recordMachine(node)
+  if (isDamaged && isOnlyCopy)
+    node.life.fail(
+      diskFailed(`${config.dataDir} has damaged files that could not be replaced before the stop`),
+    )
 }

@@ -241,21 +241,22 @@ export class Replica<M extends { readonly type: string }, R> {
 
   /**
    * Verifies the log and the snapshot before a stop, while memory still has what they contain. Calls back
-   * when they are sound, or after `msMax`.
+   * when they are sound, or after `msMax`. Once it has found damage, it may take `repairMsMax` longer.
    */
-  scrub(msMax: number, done: () => void): void {
+  scrub(msMax: number, done: (isDamaged: boolean) => void, repairMsMax = 0): void {
     const { clock, log } = this.#setup
     const { scrubber, logScrubber } = this
     const until = clock.now() + msMax
     const look = (): void => {
-      if (this.#stopped) return done()
+      if (this.#stopped) return done(false)
       this.#advanceScrubbers()
       const isDamaged = scrubber.damagedFiles + logScrubber.damagedFiles > 0
       const isVerifying = scrubber.isHurrying || logScrubber.isVerifying
-      if ((isDamaged || isVerifying) && clock.now() < until) return clock.after(LOOK_MS, look)
+      const hasTime = clock.now() < until + (isDamaged ? repairMsMax : 0)
+      if ((isDamaged || isVerifying) && hasTime) return clock.after(LOOK_MS, look)
       if (isDamaged) log.error({}, 'the node stops before its damaged files are replaced')
       else if (isVerifying) log.warn({}, 'the node stops before it has verified its files')
-      done()
+      done(isDamaged)
     }
     scrubber.hurry()
     logScrubber.hurry()

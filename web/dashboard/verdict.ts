@@ -227,9 +227,10 @@ function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
         tone: 'bad',
         text: `${name} ${cause}${problem === '' ? '' : `: ${problem}`}.`,
         ...(isPbft(cluster)
-          ? { advice: 'Start its process again; its log says why it ended.' }
+          ? { advice: 'Read in its log why it ended, before you start it again.' }
           : {
-              advice: 'Start its process again; its log says why it ended. If its machine is lost:',
+              advice:
+                'Read in its log why it ended, before you start it again. If its machine is lost:',
               command: `quorate member replace ${name} --peer-urls http://NEW-HOST:2380`,
             }),
       },

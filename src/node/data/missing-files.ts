@@ -4,6 +4,9 @@
  */
 import { present } from '../../base/assert.js'
 import { messageOf } from '../../base/error-code.js'
+import type { Request } from '../../consensus/contract.js'
+import { decodeCall } from '../../machine/auth/caller.js'
+import { CommandTag } from '../../machine/kv/commands.js'
 import type { CommitFile } from '../../replica/commit-file.js'
 import { fileFailed } from '../../replica/errors.js'
 import { COMMIT_FILE, SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.js'
@@ -49,6 +52,14 @@ export class MissingFiles {
     if (!this.isDirectoryLost) return null
     const { dataDir, replica } = this.#node
     return replica.core?.configuration.voters.length === 1 ? dataDir.disk.whyLost : null
+  }
+
+  /** A backup needs a login, which is a command in a session. */
+  refusalOf({ session, command }: Request): string | null {
+    const { refusal } = this
+    if (refusal === null || session === 0) return null
+    const isLogin = decodeCall(command).command[0] === CommandTag.AUTHENTICATE
+    return isLogin && this.#node.replica.kv !== null ? null : refusal
   }
 
   tick(now: number): void {

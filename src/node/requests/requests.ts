@@ -128,7 +128,7 @@ export class Requests implements ServedRequests {
     if (replica.running === null) return done({ type: 'NotLeader', leader: null })
     const reason = data.disk.refusal(request)
     if (reason !== null) return done({ type: 'Overloaded', reason, noSpace: true })
-    const { refusal } = data.missing
+    const refusal = data.missing.refusalOf(request)
     if (refusal !== null) return done({ type: 'Overloaded', reason: refusal })
     const { driver, machine } = replica.running
     const options = this.#within(timeoutMs, way)

@@ -128,7 +128,10 @@ function damagedFiles({ replica, data, dataDir, members, name }: Node): Problem[
   return [
     problem('file-damaged', {
       member,
-      what: `${member} has a damaged file that it would need at its next start`,
+      what:
+        data.missing.refusal === null
+          ? `${member} has a damaged file that it would need at its next start`
+          : `${member} refuses writes, as it has lost its data directory`,
       cause: data.missing.isDirectoryLost ? dataDir.disk.whyLost : ofSpace,
       next: `save a backup before ${member} stops, and check its disk. Its log names the file`,
     }),

@@ -121,7 +121,7 @@ export class Status {
     const why =
       (despiteFaults ? null : this.#wrongState()) ??
       this.catchingUp() ??
-      (despiteFaults ? null : data.disk.problem) ??
+      (despiteFaults ? null : (data.disk.problem ?? data.missing.refusal)) ??
       this.cannotOrder() ??
       this.behind() ??
       members.notVoting()

@@ -115,6 +115,7 @@ it('a lone node without its directory rejects writes and serves reads until it i
     await expect(client.put('lost', 'value')).rejects.toThrow()
     expect((await client.range('key/', { prefix: true })).kvs).toHaveLength(30)
     expect(dataProblems(node!)).toMatchObject([{ cause: expect.stringContaining('was removed') }])
+    expect(node!.status.notReady()).toContain('was removed')
     expect(disk.listNow(DATA_DIR)).toEqual([])
     disk.files.move('/moved', DATA_DIR)
     disk.lockIdOf = (directory) => directory
@@ -123,3 +124,32 @@ it('a lone node without its directory rejects writes and serves reads until it i
     expect(dataProblems(node!)).toEqual([])
     await expectAllAfterPowerLoss()
   }))
+
+it('a lone node without its directory accepts the login that a backup needs', () =>
+  simulated({ ...PLAN, protocol: 'raft', members: 1, tokens: 'simple' }, async (cluster) => {
+    await (await started(cluster)).put(1)
+    cluster.members[0]!.disk.lockIdOf = () => 'another'
+    await cluster.sleep(6_000)
+    const root = cluster.etcd('other')
+    expect((await root.range('key/0')).kvs).toHaveLength(1)
+    await expect(root.put('key', 'value')).rejects.toThrow()
+  }))
+
+it.each([
+  [30_000, undefined],
+  [200_000, 8],
+])('a lone node whose last repair needs %i ms stops with the exit code %s', (repairMs, exitCode) =>
+  simulated({ ...PLAN, protocol: 'raft', members: 1 }, async (cluster) => {
+    await started(cluster)
+    const member = cluster.members[0]!
+    const { life, replica } = member.node!
+    const repairedAt = life.clock.now() + repairMs
+    const get = () => Number(life.clock.now() < repairedAt)
+    Object.defineProperty(replica.running!.scrubber, 'damagedFiles', { get })
+    member.mayEnd = true
+    member.process!.after(0, () => void life.close())
+    await life.closed.catch(() => {})
+    expect(life.failure?.exitCode).toBe(exitCode)
+    expect(get()).toBe(exitCode === undefined ? 0 : 1)
+  }),
+)
