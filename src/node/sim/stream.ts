@@ -11,6 +11,8 @@ const AGAIN_MS_MAX = 3_200
 const READ_BYTES_MAX = 64 * 1024
 /** A slow reader reads this often. */
 const SLOW_READ_MS = 20
+/** A large write arrives in pieces, or a slow link would look like a silent one. */
+const PIECE_MS_MAX = 20
 /** Kind of fact in the hash of a run. */
 const DELIVERED = 101
 
@@ -88,7 +90,9 @@ export class SimStream implements ByteStream {
 
   write(bytes: Buffer): boolean {
     if (this.#hasEnded) return true
-    this.#send(Buffer.from(bytes))
+    const pieceBytes = Math.ceil(this.#links.plan.bytesPerMs * PIECE_MS_MAX)
+    for (let at = 0; at < bytes.length; at += pieceBytes)
+      this.#send(Buffer.from(bytes.subarray(at, at + pieceBytes)))
     this.isBlocked = this.#unreadBytes > this.#links.plan.bufferBytes
     return true
   }
