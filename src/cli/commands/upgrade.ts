@@ -92,7 +92,7 @@ function wayBack({ writes, formedBy = writes }: Upgrade): string {
     : `Members of a release before ${writes} are refused.`
 }
 
-export function summary(upgrade: Upgrade): string {
+export function summary(upgrade: Upgrade, wasFinished = upgrade.finished): string {
   const { formedBy, newest, finished } = upgrade
   const waits = waitsFor(upgrade)
   const behind = wayBack(upgrade)
@@ -100,7 +100,7 @@ export function summary(upgrade: Upgrade): string {
     return `${behind} Not ready for ${newest}: ${waits.join(', ')}.`
   if (newest === FIRST_RELEASE) return `All members run ${newest}.`
   const running = newestOf([newest, ...upgrade.members.flatMap(({ version }) => version ?? [])])
-  if (finished && running !== newest)
+  if (wasFinished && running !== newest)
     return `There is nothing left to finish: ${running} has the formats of ${newest}. ${behind}`
   if (formedBy === newest)
     return `The cluster was formed by ${newest} and needs no upgrade. ${behind}`
@@ -132,7 +132,7 @@ export async function finishUpgrade(flags: ClientFlags): Promise<void> {
     const { features, heldMachine: held } = upgrade
     if (held !== undefined) await client.enable(features, { machineVersion: held.next })
     else if (!isWaiting && features.length > 0) await client.enable(features)
-    print(summary({ ...upgrade, finished: true, writes: upgrade.newest }))
+    print(summary({ ...upgrade, finished: true, writes: upgrade.newest }, upgrade.finished))
     if (held !== undefined) print(`The state machine now runs version ${held.next}.`)
   })
 }
