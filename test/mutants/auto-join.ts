@@ -47,7 +47,7 @@ export const BUGS: Bugs = {
     file: 'node/start-node.ts',
     find: 'config.autoJoin === undefined || node.dataDir.identity.refused === undefined',
     replace: 'true',
-    why: 'A replaced member that returns ends with a disk error instead of joining anew.',
+    why: 'An outdated member that returns ends with a disk error instead of joining anew.',
     caughtBy: byTest('while it reads its snapshot'),
   },
   'auto-join-restarts-before-the-unlock': {

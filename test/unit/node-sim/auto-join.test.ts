@@ -126,18 +126,23 @@ describe('a node that joins by itself', { tags: ['slow'] }, () => {
       expect(await db.read(({ rows }) => rows.get('key'), { consistency: 'stale' })).toBe('kept')
     }))
 
-  it('joins anew if it hears of its replacement while it reads its snapshot', () =>
-    started(3, async ({ cluster, fleet, n, votes }) => {
-      await votes(n(3))
-      const client = cluster.etcd('client')
-      while (n(3).disk.snapshotIndex === 0) await client.put('key', 'value')
-      await cluster.sleep(1_000)
-      const volume = fleet.takeVolume(n(3))
-      n(3).start()
-      await votes(n(3))
-      fleet.putBack(volume)
-      await votes(n(3))
-    }))
+  it.each(['replaced', 'outdated'])(
+    'joins anew if peers call it %s while it reads its snapshot',
+    (how) =>
+      started(3, async ({ cluster, fleet, n, votes }) => {
+        await votes(n(3))
+        const client = cluster.etcd('client')
+        while (n(3).disk.snapshotIndex === 0) await client.put('key', 'value')
+        await cluster.sleep(1_000)
+        const volume = fleet.takeVolume(n(3))
+        if (how === 'outdated') n(3).disk.files.restoreImage(volume.image)
+        n(3).start()
+        await votes(n(3))
+        await cluster.sleep(1_000)
+        fleet.putBack(volume)
+        await votes(n(3))
+      }),
+  )
 
   it('outlives its removal on a disk that is slow to release the directory', () =>
     started(3, async ({ cluster, n, votes }) => {
