@@ -19,6 +19,7 @@ const options = [
   'enumsAsLiterals=true',
   'removeEnumPrefix=true',
   'unrecognizedEnum=false',
+  'emitImportedFiles=false',
 ]
 const template = {
   version: 'v2',
