@@ -5,7 +5,18 @@ import { dirname, join, relative, resolve, sep } from 'node:path'
 
 /** The folders of src/, from the lowest floor to the highest. */
 const PURE = ['gen', 'base', 'consensus', 'machine', 'wal', 'replica', 'check', 'sim']
-const FLOORS = [...PURE, 'crypto', 'rpc', 'client', 'tables', 'server', 'node', 'cli', 'index.ts']
+const FLOORS = [
+  ...PURE,
+  'crypto',
+  'rpc',
+  'client',
+  'tables',
+  'server',
+  'node',
+  'node-sim',
+  'cli',
+  'index.ts',
+]
 /** The one npm package that pure floors may import. */
 const PURE_PACKAGE = '@bufbuild/protobuf/wire'
 

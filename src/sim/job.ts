@@ -31,7 +31,7 @@ export interface Job {
   readonly smallLimits?: boolean
   /** Members change during the run, whatever the seed draws. */
   readonly memberChanges?: boolean
-  /** Whole nodes and their clients run, which `src/node/sim` does and a browser cannot. */
+  /** Whole nodes and their clients run, which `src/node-sim` does and a browser cannot. */
   readonly wholeNodes?: boolean
   /** With `wholeNodes`: the clients use `quorate/tables`. */
   readonly tables?: boolean

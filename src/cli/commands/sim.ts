@@ -16,8 +16,8 @@ import {
   READS_MARKS,
   TABLES_MARKS,
   WHOLE_ARCHIVE_MARKS,
-} from '../../node/sim/marks.js'
-import { ARCHIVE, AUTO_JOIN, DEPLOY, FIRST_START, MOVES, NODE_FAULTS } from '../../node/sim/plan.js'
+} from '../../node-sim/marks.js'
+import { ARCHIVE, AUTO_JOIN, DEPLOY, FIRST_START, MOVES, NODE_FAULTS } from '../../node-sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
 import { CHECKPOINT_MARKS } from '../../sim/marks/raft-table.js'

@@ -37,7 +37,7 @@ export function runJob(job: Job, watch: Watch = {}): SeedReport {
 
 /** Loaded when it is needed, as it brings a whole node along. */
 export async function runWholeNodes(job: Job, watch: Watch = {}): Promise<SeedReport> {
-  const { runNodes } = await import('../../node/sim/run.js')
+  const { runNodes } = await import('../../node-sim/run.js')
   return await runNodes({ ...job, ...watch })
 }
 

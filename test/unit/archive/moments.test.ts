@@ -6,7 +6,7 @@ import { FORMAT } from '../../../src/node/archive/names.js'
 import { all, chunksOf, READ_BYTES } from '../../../src/node/archive/objects.js'
 import { findSource } from '../../../src/node/archive/sources.js'
 import type { Wanted } from '../../../src/node/config.js'
-import { frozen } from '../../../src/node/sim/archive/bucket.js'
+import { frozen } from '../../../src/node-sim/archive/bucket.js'
 import { folderWith } from '../../support/disk-steps.js'
 import { begun, restoredRevision, Written } from './written.js'
 

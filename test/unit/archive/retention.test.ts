@@ -2,7 +2,7 @@ import { expect, it, vi } from 'vitest'
 import { all, type Objects } from '../../../src/node/archive/objects.js'
 import { dropLine, prune } from '../../../src/node/archive/retention.js'
 import { piecesOf, strays, survey } from '../../../src/node/archive/survey.js'
-import { frozen } from '../../../src/node/sim/archive/bucket.js'
+import { frozen } from '../../../src/node-sim/archive/bucket.js'
 import { begun, restoredRevision, type Written } from './written.js'
 
 /** The branch `a` has the revisions 1 and 2, `b` 3 and 4, and `c` 5 and 6. Backups are at 1, 4 and 5. */

@@ -9,7 +9,7 @@ import { Addresses } from '../../../src/node/members/relocation/addresses.js'
 import { locate, locateRoute } from '../../../src/node/members/relocation/locate.js'
 import { type Moves, NO_MOVES, readMoves } from '../../../src/node/members/relocation/moves-file.js'
 import type { RaftNode } from '../../../src/node/protocols/raft-membership.js'
-import { DATA_DIR } from '../../../src/node/sim/cluster.js'
+import { DATA_DIR } from '../../../src/node-sim/cluster.js'
 import { NOT_AT_ADDRESS } from '../../../src/rpc/communicator/types.js'
 import { at, member, type Stage, staged, urlAt } from './stage.js'
 

@@ -26,7 +26,7 @@ import {
   readMoves,
   writeMoves,
 } from '../../../src/node/members/relocation/moves-file.js'
-import { DATA_DIR } from '../../../src/node/sim/cluster.js'
+import { DATA_DIR } from '../../../src/node-sim/cluster.js'
 import { DATA_REFUSED } from '../../../src/replica/errors.js'
 import { peer } from '../../../src/rpc/services.js'
 import { streaming } from '../../../src/rpc/types.js'

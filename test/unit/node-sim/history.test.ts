@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { History } from '../../../src/node/sim/history.js'
+import { History } from '../../../src/node-sim/history.js'
 
 const change = (revision: number, value: string | null, key = 'a') => ({ revision, key, value })
 

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { RANGE } from '../../../src/client/etcd/methods.js'
 import { rangeRequest } from '../../../src/client/kv.js'
-import { acceptsGoClient } from '../../../src/node/sim/clients/probes.js'
+import { acceptsGoClient } from '../../../src/node-sim/clients/probes.js'
 import { simulated } from './simulated.js'
 
 it.each(['raft', 'pbft'] as const)(

@@ -1,8 +1,8 @@
 /** Whole nodes tell a lost machine from a paused process (PROTOCOL 14), in simulated time. */
 import { describe, expect, it } from 'vitest'
-import type { Cluster } from '../../../src/node/sim/cluster.js'
-import type { Member } from '../../../src/node/sim/member.js'
-import type { NetworkPlan } from '../../../src/node/sim/network.js'
+import type { Cluster } from '../../../src/node-sim/cluster.js'
+import type { Member } from '../../../src/node-sim/member.js'
+import type { NetworkPlan } from '../../../src/node-sim/network.js'
 import { simulated } from './simulated.js'
 
 const T = 1_000

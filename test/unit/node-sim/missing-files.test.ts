@@ -1,7 +1,7 @@
 /** Files are deleted under whole nodes, which later lose power, in simulated time. */
 import { describe, expect, it } from 'vitest'
-import { type Cluster, DATA_DIR } from '../../../src/node/sim/cluster.js'
 import { dataProblems } from '../../../src/node/status/data-problems.js'
+import { type Cluster, DATA_DIR } from '../../../src/node-sim/cluster.js'
 import { simulated } from './simulated.js'
 
 const PLAN = { snapshotEntries: 20, load: 'mixed', syncMs: 1, changesMembers: false } as const

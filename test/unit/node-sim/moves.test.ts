@@ -1,9 +1,9 @@
 /** Schedules of copies and moves that few seeds draw. A process that ends fails the test. */
 import { describe, expect, it } from 'vitest'
 import { readMoves } from '../../../src/node/members/relocation/moves-file.js'
-import { type Cluster, DATA_DIR } from '../../../src/node/sim/cluster.js'
-import type { Member } from '../../../src/node/sim/member.js'
-import { Site } from '../../../src/node/sim/moves/site.js'
+import { type Cluster, DATA_DIR } from '../../../src/node-sim/cluster.js'
+import type { Member } from '../../../src/node-sim/member.js'
+import { Site } from '../../../src/node-sim/moves/site.js'
 import { simulated } from './simulated.js'
 
 interface Scene {

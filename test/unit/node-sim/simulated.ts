@@ -1,11 +1,11 @@
 /** Runs a script with whole nodes in simulated time, without faults or users. */
 import { seededRandom } from '../../../src/base/random.js'
-import { Cluster } from '../../../src/node/sim/cluster.js'
-import { replaceGlobals } from '../../../src/node/sim/globals.js'
-import { drawPlan, type Plan } from '../../../src/node/sim/plan.js'
+import { Cluster } from '../../../src/node-sim/cluster.js'
+import { replaceGlobals } from '../../../src/node-sim/globals.js'
+import { drawPlan, type Plan } from '../../../src/node-sim/plan.js'
 // Loads the protocols before time is simulated.
-import '../../../src/node/sim/run.js'
-import { Runtime } from '../../../src/node/sim/runtime.js'
+import '../../../src/node-sim/run.js'
+import { Runtime } from '../../../src/node-sim/runtime.js'
 import { World } from '../../../src/sim/world.js'
 
 export async function simulated(

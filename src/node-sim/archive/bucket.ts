@@ -1,0 +1,146 @@
+/** A bucket that fails, is slow and loses answers. A request outlives the process that has sent it. */
+import { equalBytes } from '../../base/bytes.js'
+import {
+  type Chunks,
+  type Listed,
+  type ListRange,
+  missing,
+  ObjectError,
+  type Objects,
+} from '../../node/archive/objects.js'
+import { check } from '../../sim/checkers/violation.js'
+import type { Runtime, SimProcess } from '../runtime.js'
+
+export const BUCKET_FAULTS = ['bucket-down', 'bucket-slow', 'bucket-loses-answers'] as const
+export const BUCKET_URL = 's3://simulated'
+
+/** So few that a listing often sees the bucket change between its pages. */
+const PAGE_KEYS = 4
+const SLOW_MS_MAX = 5_000
+
+/** Carries a request out. */
+type Send = <T>(act: () => T) => Promise<T>
+
+export class SimBucket {
+  readonly objects: Map<string, Uint8Array> = new Map()
+  /** Also those that were deleted. */
+  readonly everPut: Map<string, Uint8Array> = new Map()
+  fault: (typeof BUCKET_FAULTS)[number] | null = null
+  /** Added to each way of a request. */
+  distanceMs = 0
+  readonly #runtime: Runtime
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  /** The bucket as a process reaches it. */
+  of(process: SimProcess): Objects {
+    return new Reached(
+      this.objects,
+      (act) => this.#send(process, act),
+      (name, bytes) => {
+        const before = this.everPut.get(name) ?? bytes
+        check(equalBytes(before, bytes), 'never-overwritten', () => `${name} gets other content`)
+        this.everPut.set(name, bytes)
+      },
+    )
+  }
+
+  #send<T>(process: SimProcess, act: () => T): Promise<T> {
+    const { world } = this.#runtime
+    const { fault } = this
+    const delay = () =>
+      this.distanceMs +
+      world.int(1, fault === 'bucket-slow' && world.chance(0.4) ? SLOW_MS_MAX : 20)
+    const failure = { why: 'it does not answer', next: 'wait', isLasting: false }
+    return new Promise((resolve, reject) => {
+      const isLost = fault === 'bucket-loses-answers' && world.chance(0.5)
+      if (isLost || fault === 'bucket-down')
+        process.after(world.int(1, 300), () => reject(new ObjectError(BUCKET_URL, failure)))
+      if (fault === 'bucket-down') return
+      // One that was given up may arrive after later ones.
+      world.after(isLost ? world.int(1, SLOW_MS_MAX) : delay(), () => {
+        const result = act()
+        if (!isLost) process.after(delay(), () => resolve(result))
+      })
+    })
+  }
+}
+
+/** A copy of these objects, which answers at once. */
+export function frozen(objects: ReadonlyMap<string, Uint8Array>): Objects {
+  return new Reached(
+    new Map(objects),
+    async (act) => act(),
+    () => {},
+  )
+}
+
+class Reached implements Objects {
+  readonly url = BUCKET_URL
+  readonly #objects: Map<string, Uint8Array>
+  readonly #send: Send
+  readonly #onPut: (name: string, bytes: Uint8Array) => void
+
+  constructor(
+    objects: Map<string, Uint8Array>,
+    send: Send,
+    onPut: (name: string, bytes: Uint8Array) => void,
+  ) {
+    this.#objects = objects
+    this.#send = send
+    this.#onPut = onPut
+  }
+
+  async put(name: string, chunks: Chunks): Promise<void> {
+    const parts: Uint8Array[] = []
+    for await (const chunk of chunks) {
+      parts.push(chunk)
+      // As a multipart upload: the store changes while it is read.
+      if (parts.length === 2) await this.#send(() => {})
+    }
+    const bytes = Buffer.concat(parts)
+    await this.#send(() => {
+      this.#onPut(name, bytes)
+      this.#objects.set(name, bytes)
+    })
+  }
+
+  async get(name: string, from: number, bytes: number): Promise<Uint8Array> {
+    const part = await this.#send(() => this.#objects.get(name)?.subarray(from, from + bytes))
+    if (part?.length !== bytes) throw new ObjectError(BUCKET_URL, missing(name))
+    return part
+  }
+
+  async *list(folder: string, { after = '' }: ListRange = {}): AsyncGenerator<Listed> {
+    for (let last = `${folder}/${after}`; ; ) {
+      const page = await this.#send(() =>
+        [...this.#objects]
+          .filter(([name]) => name > last && name.startsWith(`${folder}/`))
+          .sort(([a], [b]) => (a < b ? -1 : 1))
+          .slice(0, PAGE_KEYS),
+      )
+      for (const [name, { length }] of page) {
+        yield { name: name.slice(folder.length + 1), bytes: length }
+        last = name
+      }
+      if (page.length < PAGE_KEYS) return
+    }
+  }
+
+  folders(folder: string): Promise<string[]> {
+    const names = () => [...this.#objects.keys()].filter((name) => name.startsWith(`${folder}/`))
+    return this.#send(() => [...new Set(names().flatMap((name) => name.split('/').slice(1, -1)))])
+  }
+
+  async delete(name: string): Promise<void> {
+    await this.#send(() => this.#objects.delete(name))
+  }
+
+  isEmpty(): Promise<boolean> {
+    return this.#send(() => this.#objects.size === 0)
+  }
+
+  close(): void {}
+}

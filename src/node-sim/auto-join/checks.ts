@@ -1,0 +1,151 @@
+/** Follows the configurations of nodes that join by themselves, and checks who gets in and who is put out. */
+import type { Configuration, CoreStatus } from '../../consensus/contract.js'
+import { addedAt, type NodeId } from '../../consensus/ids.js'
+import { IDENTITY_FILE } from '../../node/data/data-dir.js'
+import type { RunningNode } from '../../node/start-node.js'
+import { WAL_FOLDER } from '../../replica/storage.js'
+import { check } from '../../sim/checkers/violation.js'
+import type { Cluster } from '../cluster.js'
+import type { Member } from '../member.js'
+
+/** Less than a tick, at which a leader takes one step of a change. */
+const LOOK_MS = 25
+/** A connection that is younger may have come too late for the leader's decision. */
+const CONNECTED_MS_MIN = 2_000
+
+export class JoinChecks {
+  /** The newest configuration that is committed. Null until the cluster has had a leader. */
+  committed: Configuration | null = null
+  committedAt = 0
+  /** The names that the operator has asked to remove. */
+  readonly leaving: Set<string> = new Set()
+  /** Those of them whose removal was acknowledged. */
+  readonly unwanted: Set<string> = new Set()
+  readonly #cluster: Cluster
+  /** The directories that the first cluster has ever listed. */
+  readonly #listed = new Set<string>()
+  readonly #uidOfId = new Map<NodeId, string>()
+  /** The directories that have held entries on each machine's present volume. */
+  readonly #used = new Map<Member, Set<string>>()
+  /** What each leader had at the last look, and since when each voter is connected to it. */
+  readonly #leaders = new WeakMap<RunningNode, Lead>()
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** Runs until the run ends. */
+  async watch(): Promise<void> {
+    for (; ; await this.#cluster.sleep(LOOK_MS)) this.look()
+  }
+
+  look(): void {
+    for (const member of this.#cluster.members) {
+      const { node } = member
+      const core = node?.replica.core
+      if (node === null || core === undefined) continue
+      this.#requireOneCluster(member, node, core)
+      const { isThere } = node.status.problems.secondCluster
+      check(!isThere, 'one-cluster', () => `${member.label} reports a second cluster`)
+      if (core.role === 'leader') this.#requireConnectedStay(node, core)
+      else this.#leaders.delete(node)
+    }
+    for (const name of this.committed === null ? [] : namesIn(this.committed))
+      check(!this.unwanted.has(name), 'stays-out', () => `${name} is a member, and is not wanted`)
+  }
+
+  /** To be called before a volume is taken away, and at the end. */
+  requireNothingDeleted(member: Member): void {
+    const { disk, label } = member
+    const used = [...(this.#used.get(member) ?? [])]
+    this.#used.delete(member)
+    const paths = disk.files.paths()
+    const identities = paths.filter((path) => path.endsWith(`/${IDENTITY_FILE}`))
+    const logs = new Set(paths.flatMap((path) => path.split(`/${WAL_FOLDER}/`).slice(0, -1)))
+    const isKept = (uid: string) => identities.some((path) => disk.readNow(path).includes(uid))
+    check(
+      used.every(isKept) && logs.size >= used.length,
+      'nothing-deleted',
+      () => `${label} has been ${used.length} members, and has only ${paths.join(', ')}`,
+    )
+    if (used.length > 1) this.#cluster.mark('moved-aside')
+  }
+
+  #requireOneCluster(member: Member, node: RunningNode, core: CoreStatus): void {
+    const { configuration } = core
+    const { uid } = node.dataDir.identity
+    const leads = core.role === 'leader'
+    if (leads) this.committed ??= this.#list(configuration)
+    // An added member is judged once it leads: a look may have missed the entry that lists it.
+    if (!this.#listed.has(uid) && (leads || addedAt(node.name) === 1)) {
+      const answers = this.committed !== null && (leads || core.leader !== null)
+      return check(!answers, 'one-cluster', () => `${member.label} is in a second cluster`)
+    }
+    this.#bind(node.name, uid)
+    // A leader that removes itself is gone as soon as that is committed.
+    if (core.leader !== null || this.#listed.has(uid)) this.#noteCommitted(core)
+    if (core.leader === null) return
+    this.#list(configuration)
+    if (core.settled !== undefined)
+      this.#used.set(member, (this.#used.get(member) ?? new Set<string>()).add(uid))
+  }
+
+  #noteCommitted({ configuration, configuredAt = 0, commitIndex }: CoreStatus): void {
+    if (configuredAt > commitIndex || configuredAt <= this.committedAt) return
+    this.committed = configuration
+    this.committedAt = configuredAt
+    for (const one of configuration.members) if (one.uid !== '') this.#bind(one.id, one.uid)
+    this.#cluster.world.tell(() => `committed at ${configuredAt}: ${JSON.stringify(configuration)}`)
+  }
+
+  #list(configuration: Configuration): Configuration {
+    for (const { uid } of configuration.members) this.#listed.add(uid)
+    return configuration
+  }
+
+  #bind(id: NodeId, uid: string): void {
+    const first = this.#uidOfId.get(id) ?? uid
+    check(first === uid, 'one-directory', () => `${id} has the directories ${first} and ${uid}`)
+    this.#uidOfId.set(id, uid)
+  }
+
+  #requireConnectedStay(node: RunningNode, { configuration }: CoreStatus): void {
+    const cluster = this.#cluster
+    const { now } = cluster.world
+    const before = this.#leaders.get(node) ?? { configuration, since: new Map<NodeId, number>() }
+    const since = new Map<NodeId, number>()
+    for (const id of before.configuration.voters) {
+      if (node.members.isConnected(id)) since.set(id, before.since.get(id) ?? now)
+      if (configuration === before.configuration) continue
+      if (this.leaving.has(nameIn(before.configuration, id))) continue
+      const isOut = !configuration.voters.includes(id)
+      const [had, has] = [hasSuccessor(before.configuration, id), hasSuccessor(configuration, id)]
+      if (had && !has) cluster.mark(isOut ? 'member-replaced' : 'successor-dropped')
+      const ms = now - (since.get(id) ?? now)
+      check(
+        ms < CONNECTED_MS_MIN || !(isOut || (has && !had)),
+        'connected-stays',
+        () =>
+          `${node.name} replaces ${id}, which has been connected to it for ${Math.round(ms)} ms`,
+      )
+    }
+    this.#leaders.set(node, { configuration, since })
+  }
+}
+
+interface Lead {
+  readonly configuration: Configuration
+  readonly since: ReadonlyMap<NodeId, number>
+}
+
+function hasSuccessor({ members }: Configuration, id: NodeId): boolean {
+  return members.some(({ details }) => details?.replaces === id)
+}
+
+function nameIn({ members }: Configuration, id: NodeId): string {
+  return members.find((one) => one.id === id)?.details?.name ?? id
+}
+
+function namesIn(configuration: Configuration): string[] {
+  return configuration.members.map(({ id }) => nameIn(configuration, id))
+}

@@ -1,0 +1,187 @@
+/**
+ * The machines of nodes that join by themselves, with their settings and volumes. A volume that is
+ * taken away is kept, and returns only if the cluster has no majority without it. So every run can
+ * end with a cluster that serves, and has to show all its writes.
+ */
+import type { Configuration } from '../../consensus/contract.js'
+import { addedAt, type NodeId } from '../../consensus/ids.js'
+import { isVoter, voteResult } from '../../consensus/quorum.js'
+import { type InitResult, init } from '../../node/auto-join/init.js'
+import { GRANT_MS } from '../../node/auto-join/permit.js'
+import type { NodeConfig } from '../../node/config.js'
+import { NodeError } from '../../replica/errors.js'
+import type { DiskImage } from '../../wal/memory-file-system.js'
+import type { Cluster } from '../cluster.js'
+import { identityOf } from '../first-start.js'
+import { type Member, PEER_PORT } from '../member.js'
+import { JOINING_MACHINES } from '../plan.js'
+import type { JoinChecks } from './checks.js'
+
+/** So long the empty nodes are left with a cluster that has lost its majority. */
+const LOST_MS = [3_000, 15_000] as const
+
+export interface Volume {
+  readonly identity: ReturnType<typeof identityOf>
+  readonly from: Member
+  readonly image: DiskImage
+}
+
+export class Fleet {
+  /** One for each name. */
+  readonly machines: readonly Member[]
+  /** The first so many are the configured peers. */
+  size: number
+  bootstraps = true
+  /** The runs of `quorate init` that have not ended. */
+  inits = 0
+  readonly #cluster: Cluster
+  readonly #checks: JoinChecks
+  readonly #taken = new Set<Volume>()
+  #doubles = 0
+
+  /** Replaces the members of the cluster, none of which has started. */
+  constructor(cluster: Cluster, checks: JoinChecks) {
+    this.#cluster = cluster
+    this.#checks = checks
+    this.size = cluster.plan.members
+    const length = Math.max(this.size, JOINING_MACHINES)
+    this.machines = Array.from({ length }, (_, at) => cluster.newMember(at + 1, []))
+    cluster.members.splice(0, this.size, ...this.machines)
+    for (const member of this.machines) member.isSupervised = false
+    this.configure()
+  }
+
+  get peers(): Member[] {
+    return this.machines.slice(0, this.size)
+  }
+
+  /** Each peer gets the settings at its next start. The others keep those that they had. */
+  configure(): void {
+    for (const member of this.peers) member.config = { ...member.config, ...this.#settings() }
+  }
+
+  #settings(hostOf = ({ machine }: Member): string => machine): Partial<NodeConfig> {
+    const peers = this.peers.map((peer) => ({
+      name: peer.config.name,
+      address: { host: hostOf(peer), port: PEER_PORT },
+    }))
+    return { initialCluster: peers, autoJoin: { peers, bootstraps: this.bootstraps } }
+  }
+
+  /** Returns a node of the same name on a new machine. */
+  newDouble(of: Member, hasOwnAddress: boolean): Member {
+    const cluster = this.#cluster
+    const n = this.machines.length + ++this.#doubles
+    const settings = this.#settings((peer) =>
+      peer === of && hasOwnAddress ? cluster.machineOf(n) : peer.machine,
+    )
+    return cluster.newMember(n, [], { name: of.config.name, ...settings })
+  }
+
+  /**
+   * Whether empty nodes may take the place of these. With `bootstrap` left on, or while `init` runs,
+   * peers that are all empty cannot be told from a first installation. So one of them has to keep a
+   * member's directory.
+   */
+  mayLose(lost: readonly Member[]): boolean {
+    this.#checks.look()
+    const { committed } = this.#checks
+    if ((!this.bootstraps && this.inits === 0) || committed === null) return true
+    return this.peers.some((peer) => {
+      const { uid, formed } = identityOf(peer.disk)
+      const isMember = committed.members.some((one) => one.uid === uid)
+      return !lost.includes(peer) && isMember && formed === true
+    })
+  }
+
+  /** Runs `quorate init` against one peer. Resolves with null if it has failed, or was ended. */
+  async init(at: Member, timeoutMs: number): Promise<InitResult['outcome'] | null> {
+    const cluster = this.#cluster
+    this.inits++
+    const result = await init({
+      secret: at.config.peerAuth.secret,
+      way: { network: cluster.networkOf('operator') },
+      endpoints: [`${at.machine}:${PEER_PORT}`],
+      ...{ restoreFrom: '', bumpRevision: 0, timeoutMs },
+    }).catch((error: unknown) => {
+      if (!(error instanceof NodeError)) throw error
+      return { outcome: null, message: error.message }
+    })
+    cluster.world.tell(() => `init at ${at.label}: ${result.message}`)
+    // What it has granted outlasts it.
+    void cluster.sleep(GRANT_MS).then(() => this.inits--)
+    return result.outcome
+  }
+
+  /** Ends the process, and leaves its machine with an empty disk. */
+  takeVolume(from: Member): Volume {
+    this.#checks.look()
+    from.kill(this.#cluster.one('process', 'process', 'power'))
+    this.#checks.requireNothingDeleted(from)
+    const volume = { identity: identityOf(from.disk), from, image: from.disk.files.snapshotImage() }
+    this.#taken.add(volume)
+    from.disk.files.wipe()
+    return volume
+  }
+
+  /** Starts the machine of the volume's name with it, unless it has returned already. */
+  putBack(volume: Volume): void {
+    const { from, image, identity } = volume
+    const member = this.machines.find(({ config }) => config.name === from.config.name)
+    if (member === undefined || !this.#taken.delete(volume)) return
+    this.#cluster.world.tell(() => `${member.label} gets the directory ${identity.uid} back`)
+    this.takeVolume(member)
+    member.disk.files.restoreImage(image)
+    // The cluster may know a double's directory under the double's address.
+    if (from !== member) this.#cluster.network.hosts.set(from.machine, member.machine)
+    member.start()
+  }
+
+  /** Runs until the run ends. */
+  async restoreMajorities(): Promise<void> {
+    const cluster = this.#cluster
+    for (; ; await cluster.sleep(200)) {
+      if (this.#missed() === undefined) continue
+      await cluster.sleep(cluster.world.int(...LOST_MS))
+      const volume = this.#missed()
+      if (volume === undefined) continue
+      cluster.mark('majority-lost')
+      this.putBack(volume)
+    }
+  }
+
+  /** Returns the volume of a voter, if those on the machines are no majority. */
+  #missed(): Volume | undefined {
+    const { members } = this.#cluster
+    for (const configuration of this.#deciding()) {
+      const ids = members.map(({ disk }) => voterOf(configuration, identityOf(disk)))
+      if (voteResult(configuration, (id) => ids.includes(id)) === 'won') continue
+      // A member and its successor cannot both have the machine.
+      const names = members.filter((_, at) => ids[at] !== null).map(({ config }) => config.name)
+      return [...this.#taken].find(
+        ({ identity, from }) =>
+          voterOf(configuration, identity) !== null && !names.includes(from.config.name),
+      )
+    }
+    return undefined
+  }
+
+  /** The committed configuration and those after it, each of which an election may need. */
+  #deciding(): Configuration[] {
+    const { committed, committedAt } = this.#checks
+    const later = this.#cluster.members
+      .flatMap(({ node }) => node?.replica.core ?? [])
+      .filter(({ configuredAt = 0 }) => configuredAt > committedAt)
+      .map(({ configuration }) => configuration)
+    return committed === null ? later : [committed, ...later]
+  }
+}
+
+/** Returns the id with which a directory can vote, or null. */
+function voterOf(configuration: Configuration, { uid, formed }: Volume['identity']): NodeId | null {
+  const member = configuration.members.find((one) => one.uid === uid)
+  if (member === undefined || !isVoter(configuration, member.id)) return null
+  // A first start can be finished only until the members change (docs/auto-join.md).
+  const isTooLate = formed !== true && addedAt(member.id) === 1 && member.details !== undefined
+  return isTooLate ? null : member.id
+}

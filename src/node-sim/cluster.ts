@@ -1,0 +1,267 @@
+/** The members of a run with their settings and keys, and what its clients and faults share. */
+
+import { createSecretKey, randomBytes } from 'node:crypto'
+import { pick } from '../base/random.js'
+import { Client } from '../client/client.js'
+import { ClientError } from '../client/errors.js'
+import { EtcdClient } from '../client/etcd/client.js'
+import type { User } from '../client/etcd/login.js'
+import type { Dial } from '../client/options.js'
+import type { Keyring } from '../consensus/authentication/keyring.js'
+import type { Signer } from '../consensus/authentication/suite.js'
+import { clusterIdOf } from '../crypto/cluster-id.js'
+import { nodeSuite } from '../crypto/node.js'
+import { KvMachine } from '../machine/kv/kv-machine.js'
+import { KV_LIMITS } from '../machine/kv/limits.js'
+import type { StateMachine } from '../machine/state-machine.js'
+import {
+  DEFAULT_HTTP,
+  DEFAULT_LIMITS,
+  DEFAULT_USERS,
+  type NodeConfig,
+  type UsersConfig,
+} from '../node/config.js'
+import type { Network } from '../rpc/byte-stream.js'
+import { connect } from '../rpc/channel.js'
+import { RpcError } from '../rpc/status.js'
+import { Violation } from '../sim/checkers/violation.js'
+import { SMALL_PAGES } from '../sim/limits.js'
+import type { World } from '../sim/world.js'
+import { History } from './history.js'
+import type { NodeMark } from './marks.js'
+import { CLIENT_PORT, Member, PEER_PORT } from './member.js'
+import { SimNetwork } from './network.js'
+import { JOINING_MACHINES, type Plan } from './plan.js'
+import { checkReadiness } from './ready-check.js'
+import type { Runtime } from './runtime.js'
+
+export const ROOT: User = { name: 'root', password: 'first' }
+export const QUOTA_BYTES: number = 512 * 1024
+/** No directory can be created there, should a node use the real disk by mistake. */
+export const DATA_DIR = '/dev/null/data'
+/** Machines for members that are added. Clients know their addresses from the start. */
+export const SPARE_MACHINES = 3
+const TOKEN = 'simulated'
+/** What the cluster may take for a request once nothing is wrong any more. */
+const HEALED_MS_MAX = 60_000
+
+export class Cluster {
+  readonly runtime: Runtime
+  readonly world: World
+  readonly plan: Plan
+  readonly network: SimNetwork
+  readonly history: History = new History()
+  /** Those that should run in the end. */
+  readonly members: Member[] = []
+  readonly marks: Map<string, number> = new Map()
+  readonly clientMachines: Set<string> = new Set()
+  /** When the faults ended. Clients finish what they have begun. */
+  healedAt: number | null = null
+  /** The last fault may outlast that. */
+  faultsEndAt = 0
+  /** For each start of a member. */
+  newMachine: (member: Member) => StateMachine = () =>
+    new KvMachine({ ...KV_LIMITS, ...(this.plan.load === 'mixed' ? SMALL_PAGES : {}) })
+  readonly #secret: Uint8Array | null
+  readonly #users: UsersConfig
+  /** PBFT: the replicas' keys by name. */
+  readonly #signers = new Map<string, Signer>()
+
+  constructor(runtime: Runtime, plan: Plan) {
+    this.runtime = runtime
+    this.world = runtime.world
+    this.plan = plan
+    this.network = new SimNetwork(runtime.world, plan.network)
+    this.#secret = plan.hasSecret ? randomBytes(32) : null
+    this.#users = usersOf(plan)
+    const numbers = Array.from({ length: plan.members }, (_, at) => at + 1)
+    if (plan.protocol === 'pbft')
+      for (const n of numbers) this.#signers.set(this.nameOf(n), nodeSuite.signer(randomBytes(32)))
+    for (const n of numbers) this.members.push(this.newMember(n, numbers))
+  }
+
+  get isOver(): boolean {
+    return this.healedAt !== null
+  }
+
+  get id(): string {
+    const names = Array.from({ length: this.plan.members }, (_, at) => this.nameOf(at + 1))
+    return clusterIdOf(TOKEN, names)
+  }
+
+  machineOf(n: number): string {
+    return `n${n}`.padEnd(this.plan.nameLength, '.example-host')
+  }
+
+  nameOf(n: number): string {
+    return this.machineOf(n).slice(0, 57)
+  }
+
+  /** Returns a member on machine `n` that is not started yet. `initial`: the machines in its flags. */
+  newMember(n: number, initial: readonly number[], more: Partial<NodeConfig> = {}): Member {
+    const { runtime, network, plan } = this
+    const [machine, name] = [this.machineOf(n), this.nameOf(n)]
+    const signer = this.#signers.get(name)
+    const config: NodeConfig = {
+      name,
+      protocol: plan.protocol,
+      dataDir: DATA_DIR,
+      listenPeers: [{ host: machine, port: PEER_PORT }],
+      listenClients: [{ host: machine, port: CLIENT_PORT }],
+      listenMetrics: [],
+      advertiseClients: [],
+      initialCluster: initial.map((one) => ({
+        name: this.nameOf(one),
+        address: { host: this.machineOf(one), port: PEER_PORT },
+      })),
+      clusterToken: TOKEN,
+      enableFaultInjection: false,
+      stateCheckMs: 4_000,
+      http: DEFAULT_HTTP,
+      dashboard: 'off',
+      pbft:
+        signer === undefined
+          ? null
+          : {
+              ...{ replicas: this.#replicas, clients: [], allowAnonymousClients: true, signer },
+              client: nodeSuite.signer(randomBytes(32)),
+            },
+      peerAuth: { secret: this.#secret, mode: null },
+      timing: plan.timing,
+      leaderPriority: plan.hasPriorities ? n : 0,
+      limits: {
+        ...DEFAULT_LIMITS,
+        snapshotEntries: plan.snapshotEntries,
+        keepEntries: plan.snapshotEntries / 4,
+        segmentBytes: plan.load === 'bulk' ? 1024 * 1024 : 64 * 1024,
+        quotaBytes: plan.load === 'quota' || plan.load === 'emptied' ? QUOTA_BYTES : null,
+        recorderBytes: 0,
+      },
+      users: this.#users,
+      ...more,
+    }
+    return new Member({
+      runtime,
+      network,
+      label: `n${n}`,
+      machine,
+      config,
+      syncMs: plan.syncMs,
+      onStart: (member) => void checkReadiness(this, member),
+      newMachine: (member) => this.newMachine(member),
+    })
+  }
+
+  get #replicas() {
+    return [...this.#signers].map(([name, { publicKey }]) => ({ name, publicKey }))
+  }
+
+  /** The network of a client's machine. */
+  networkOf(machine: string): Network {
+    this.clientMachines.add(machine)
+    return this.network.of(machine, this.runtime.outside)
+  }
+
+  dialFrom(machine: string): Dial {
+    const network = this.networkOf(machine)
+    return (endpoint) => connect(endpoint, { receiveBytesMax: 64 * 1024 * 1024 }, { network })
+  }
+
+  /** A client of etcd's API with all endpoints, as root where there are users. */
+  etcd(machine: string, user: User | null = ROOT): EtcdClient {
+    return new EtcdClient(this.clientOptions(machine, user))
+  }
+
+  /** A client of `quorate.v1`. */
+  quorate(machine: string, keyring?: Keyring): Client {
+    const cluster = { clusterId: this.id, replicas: this.#replicas }
+    // It learns those of added replicas.
+    const endpoints = cluster.replicas.map((_, at) => `${this.machineOf(at + 1)}:${CLIENT_PORT}`)
+    return new Client({
+      ...this.clientOptions(machine, ROOT),
+      transport: this.one('unary', 'stream'),
+      ...(this.plan.protocol === 'pbft'
+        ? { pbft: { cluster, ...(keyring && { keyring }) }, endpoints }
+        : {}),
+    })
+  }
+
+  /** Over PBFT the first request loads a module. That takes real time, so it gets an event of its own. */
+  async loadedQuorate(machine: string, keyring?: Keyring): Promise<Client> {
+    await this.sleep(0)
+    const client = this.quorate(machine, keyring)
+    const first = attempt(() => client.get('/'))
+    await this.runtime.real(() => import('../client/pbft/engine.js'))
+    await first
+    return client
+  }
+
+  clientOptions(machine: string, user: User | null = ROOT) {
+    const { members, changesMembers, tokens, load } = this.plan
+    const least = load === 'light' ? JOINING_MACHINES : 0
+    const count = Math.max(least, members + (changesMembers ? SPARE_MACHINES : 0))
+    const first = this.world.int(0, count - 1)
+    const endpoints = Array.from(
+      { length: count },
+      (_, at) => `${this.machineOf(1 + ((first + at) % count))}:${CLIENT_PORT}`,
+    )
+    const login = tokens === null || user === null ? {} : { user }
+    return { endpoints, dial: this.dialFrom(machine), ...login }
+  }
+
+  one<T>(...items: T[]): T {
+    return pick(this.world.random, items)
+  }
+
+  mark(what: NodeMark): void {
+    this.marks.set(what, (this.marks.get(what) ?? 0) + 1)
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.runtime.outside.after(ms, resolve))
+  }
+
+  /** Waits for a random time with this mean. Returns false once the faults have ended. */
+  async pause(meanMs: number): Promise<boolean> {
+    await this.sleep(this.world.exponential(meanMs))
+    return !this.isOver
+  }
+
+  /** Repeats a step until it returns something, and fails the run if a healed cluster needs too long. */
+  async until<T>(
+    what: string | (() => string),
+    step: () => Promise<T | null | false> | T | null | false,
+    pauseMs = 100,
+  ): Promise<T> {
+    const beganAt = this.world.now
+    for (;;) {
+      const result = await attempt(async () => step())
+      if (!(result instanceof Error) && result !== null && result !== false) return result
+      if (this.world.now > Math.max(beganAt, this.healedAt ?? this.world.now) + HEALED_MS_MAX) {
+        const why = result instanceof Error ? `: ${result.message}` : ''
+        const text = typeof what === 'string' ? what : what()
+        throw new Violation('recovers', `${text}: not within ${HEALED_MS_MAX} ms${why}`)
+      }
+      await this.sleep(pauseMs)
+    }
+  }
+}
+
+/** Returns the result of a request, or the error that a client may get. */
+export async function attempt<T>(request: () => Promise<T>): Promise<T | ClientError | RpcError> {
+  try {
+    return await request()
+  } catch (error) {
+    if (error instanceof ClientError || error instanceof RpcError) return error
+    throw error
+  }
+}
+
+function usersOf({ tokens }: Plan): UsersConfig {
+  if (tokens === null) return DEFAULT_USERS
+  const users = { ...DEFAULT_USERS, rootPassword: ROOT.password }
+  if (tokens === 'simple') return users
+  const key = createSecretKey(randomBytes(32))
+  const jwt = { algorithm: 'HS256', signingKey: key, verifyingKey: key, ttlMs: users.tokenTtlMs }
+  return { ...users, jwt }
+}

@@ -1,0 +1,151 @@
+/** A machine's disk in memory. A power loss tears what was not synced; small files are replaced whole. */
+import { utf8Decode, utf8Encode } from '../base/utf8.js'
+import type { Disk } from '../node/host/disk.js'
+import { dataRefused } from '../replica/errors.js'
+import type { World } from '../sim/world.js'
+import { MemoryFileSystem, type Operation } from '../wal/memory-file-system.js'
+import { snapshotIndex } from '../wal/snapshot-file.js'
+import type { SimProcess } from './runtime.js'
+import { systemError } from './stream.js'
+
+/** Time of a call that only reaches the system's cache. */
+const CALL_MS = 0.02
+/** Mean time of a read. Nothing is in the cache at a start, which keeps a node from serving. */
+const READ_MS = 10
+const FREE_BYTES = 2 ** 40
+
+export class MachineDisk implements Disk {
+  readonly files: MemoryFileSystem
+  /** The process that uses it. */
+  process: SimProcess | null = null
+  /** Mean time of a sync. */
+  syncMs: number
+  /** Limits how fast snapshots are written. */
+  snapshotBytesPerMs: number = Number.POSITIVE_INFINITY
+  /** What the free space is reckoned from. Null: the disk is large. */
+  capacityBytes: number | null = null
+  /** When it last renamed something (ms). */
+  renamedAt: number | null = null
+  #lockedBy: SimProcess | null = null
+  readonly #world: World
+
+  constructor(world: World, syncMs: number) {
+    this.#world = world
+    this.syncMs = syncMs
+    let writeMs = 0
+    this.files = new MemoryFileSystem({
+      writes: (path, length) => {
+        writeMs = path.includes('/snap') ? length / this.snapshotBytesPerMs : 0
+        return length
+      },
+      soon: (operation, _path, task) =>
+        this.process?.after(this.#msOf(operation) + (operation === 'write' ? writeMs : 0), task),
+    })
+  }
+
+  /** The last entry in any snapshot, or 0. */
+  get snapshotIndex(): number {
+    const names = this.files.paths().map((path) => path.slice(path.lastIndexOf('/') + 1))
+    return Math.max(0, ...names.map((name) => snapshotIndex(name) ?? 0))
+  }
+
+  logFiles(): MemoryFileSystem {
+    return this.files
+  }
+
+  async read(file: string): Promise<string> {
+    await this.#takes('read')
+    return this.readNow(file)
+  }
+
+  readNow(file: string): string {
+    const bytes = this.files.content(file)
+    if (bytes === null) throw systemError('ENOENT')
+    return utf8Decode(bytes) ?? ''
+  }
+
+  async replace(file: string, text: string): Promise<void> {
+    await this.#takes('datasync')
+    this.replaceNow(file, text)
+    await this.#takes('syncDirectory')
+  }
+
+  replaceNow(file: string, text: string): void {
+    this.files.overwrite(file, utf8Encode(text))
+  }
+
+  async remove(file: string): Promise<void> {
+    await this.read(file)
+    this.files.remove(file)
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await this.#takes('rename')
+    if (!this.files.move(from, to)) throw systemError('ENOENT')
+    this.renamedAt = this.#world.now
+    await this.#takes('syncDirectory')
+  }
+
+  async exists(path: string): Promise<boolean> {
+    await this.#takes('list')
+    return this.files.paths().some((one) => one === path || one.startsWith(`${path}/`))
+  }
+
+  /** A folder is listed once it holds a file. */
+  async list(directory: string): Promise<string[]> {
+    await this.#takes('list')
+    return this.listNow(directory)
+  }
+
+  listNow(directory: string): string[] {
+    const below = this.files.paths().filter((path) => path.startsWith(`${directory}/`))
+    return [...new Set(below.map((path) => path.slice(directory.length + 1).replace(/\/.*/, '')))]
+  }
+
+  makeDirectory(): Promise<void> {
+    return this.#takes('syncDirectory')
+  }
+
+  async freeBytes(): Promise<number> {
+    await this.#takes('size')
+    return this.capacityBytes === null ? FREE_BYTES : this.capacityBytes - this.bytesIn('')
+  }
+
+  async usedBytes(directory: string): Promise<number> {
+    await this.#takes('size')
+    return this.bytesIn(directory)
+  }
+
+  /** Returns the size of the files below the folders whose paths end like this. */
+  bytesIn(folder: string): number {
+    const paths = this.files.paths().filter((path) => path.includes(`${folder}/`))
+    return paths.reduce((sum, path) => sum + (this.files.content(path)?.length ?? 0), 0)
+  }
+
+  /** A machine runs one process at a time, but that may start one node after another. */
+  async lock(directory: string): ReturnType<Disk['lock']> {
+    await this.#takes('open')
+    if (this.#lockedBy === this.process) throw dataRefused(`${directory} is in use`)
+    this.#lockedBy = this.process
+    return {
+      release: () => {
+        this.#lockedBy = null
+        return this.#takes('close')
+      },
+    }
+  }
+
+  lockIdOf(directory: string): string {
+    return directory
+  }
+
+  #takes(operation: Operation): Promise<void> {
+    return new Promise((resolve) => this.process?.after(this.#msOf(operation), resolve))
+  }
+
+  #msOf(operation: Operation): number {
+    if (operation === 'read') return CALL_MS + this.#world.exponential(READ_MS)
+    const isSync = operation === 'datasync' || operation === 'syncDirectory'
+    return CALL_MS + (isSync ? this.#world.exponential(this.syncMs) : 0)
+  }
+}

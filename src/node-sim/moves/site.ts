@@ -1,0 +1,158 @@
+/** Members with the addresses of their peer ports, which are host names that can lead elsewhere. */
+
+import type { InitialMember } from '../../node/config.js'
+import { relocate } from '../../node/members/relocation/relocate.js'
+import { NodeError } from '../../replica/errors.js'
+import type { Cluster } from '../cluster.js'
+import { type Member, PEER_PORT } from '../member.js'
+
+/** Less than a tick, in which a leader takes one step of a change. */
+const LOOK_MS = 20
+const HIDDEN_MS = 2_000
+const COMMAND_MS_MAX = 4_000
+/** Machines without a node. One refuses connections, and one has no power. */
+const [EMPTY, DEAD] = ['empty', 'dead']
+
+export class Site {
+  joinsByItself: boolean
+  readonly #cluster: Cluster
+  readonly #members: readonly Member[]
+  /** For each member, the present one last. */
+  readonly #hosts = new Map<Member, string[]>()
+
+  constructor(cluster: Cluster, members: readonly Member[], joinsByItself: boolean) {
+    this.#cluster = cluster
+    this.#members = members
+    this.joinsByItself = joinsByItself
+    cluster.network.off.add(DEAD)
+    for (const member of members) this.#lead(`peer-0.${member.label}`, member)
+    this.configure(members)
+  }
+
+  urlOf(member: Member): string {
+    return `http://${this.entryOf(member).address.host}:${PEER_PORT}`
+  }
+
+  /** With `isStale`, the address that it had before. */
+  entryOf(member: Member, isStale = false) {
+    const hosts = this.#hosts.get(member) ?? []
+    const host = (isStale ? hosts.at(-2) : undefined) ?? hosts.at(-1) ?? ''
+    return { name: member.config.name, address: { host, port: PEER_PORT } }
+  }
+
+  /** They get the present list at their next start, but with the former address of `stale`. */
+  configure(some: readonly Member[], stale: Member | null = null): void {
+    const peers = this.#members.map((one) => this.entryOf(one, one === stale))
+    for (const member of some) this.list(member, peers)
+  }
+
+  list(member: Member, peers: readonly InitialMember[]): void {
+    const autoJoin = this.joinsByItself ? { autoJoin: { peers, bootstraps: false } } : {}
+    member.config = { ...member.config, initialCluster: peers, ...autoJoin }
+  }
+
+  /** Gives members that are down new addresses. With `swaps`, each gets that of the next. */
+  move(moved: readonly Member[], swaps = false): void {
+    const cluster = this.#cluster
+    const before = moved.map((member) => this.entryOf(member).address.host)
+    for (const host of before) cluster.network.hosts.set(host, cluster.one(EMPTY, EMPTY, DEAD))
+    for (const [at, member] of moved.entries()) {
+      const fresh = `peer-${this.#hosts.get(member)?.length}.${member.label}`
+      this.#lead((swaps && before[(at + 1) % before.length]) || fresh, member)
+    }
+  }
+
+  /** Resolves when they have ended. No fault starts them again. */
+  async stop(some: readonly Member[]): Promise<void> {
+    const cluster = this.#cluster
+    for (const member of some) {
+      member.isSupervised = false
+      // The time for a stop is promised for a process that no fault holds up.
+      const isCalm = cluster.world.now > cluster.faultsEndAt && !member.isStopping
+      if (isCalm && cluster.world.chance(0.3)) member.stop()
+      else member.kill(cluster.one('process', 'power'))
+    }
+    await cluster.until('they stop', () => some.every(({ process }) => process === null))
+  }
+
+  async start(some: readonly Member[]): Promise<void> {
+    const cluster = this.#cluster
+    for (const member of some) {
+      await cluster.sleep(cluster.one(0, cluster.world.int(0, 500)))
+      member.isSupervised = true
+      member.start()
+    }
+  }
+
+  get isReady(): boolean {
+    return this.#members.every(({ node }) => node?.status.notReady() === null)
+  }
+
+  /** The caller acts in the moment at which they are. */
+  async untilReady(): Promise<void> {
+    const cluster = this.#cluster
+    const why = () =>
+      this.#members.map(({ node }) => node?.status.notReady() ?? (node ? '' : 'down'))
+    await cluster.until(
+      () => `all members are ready (${why().join('; ')})`,
+      () => this.isReady,
+      LOOK_MS,
+    )
+  }
+
+  /**
+   * Resolves when all are ready, and call each other at the present addresses. A connection that an
+   * old answer of DNS has led to a moved member hides the move until it breaks, so it is broken.
+   */
+  async untilFound(): Promise<void> {
+    const { world, network } = this.#cluster
+    const wanted = this.#members.map((member) => this.urlOf(member))
+    const knows = ({ node }: Member) =>
+      node?.members.list.every(({ peerUrls }) => peerUrls.every((url) => wanted.includes(url)))
+    let breakAt = world.now + HIDDEN_MS
+    const areFound = (): boolean => {
+      if (this.isReady && this.#members.every(knows)) return true
+      if (world.now < breakAt) return false
+      breakAt = world.now + HIDDEN_MS
+      for (const stream of [...network.streams]) {
+        const host = stream.remote.replace(/:\d+$/, '')
+        const isFormer = [EMPTY, DEAD].includes(network.hosts.get(host) ?? '')
+        if (isFormer && !stream.isConnecting) stream.reset()
+      }
+      return false
+    }
+    await this.#cluster.until('all members are ready at their addresses', areFound, LOOK_MS)
+  }
+
+  /** Whether the log of each member has exactly the members, at their present addresses. */
+  isRecorded(): boolean {
+    const wanted = this.#members.map((member) => this.urlOf(member)).sort()
+    return this.#members.every(({ node }) => {
+      const { configuration, configuredAt = 0, commitIndex = 0 } = node?.replica.core ?? {}
+      const urls = configuration?.members.flatMap(({ details }) => details?.peerUrls ?? [])
+      return configuredAt <= commitIndex && urls?.sort().join() === wanted.join()
+    })
+  }
+
+  /** Resolves with what the command prints, also if it fails. */
+  async relocate(kind: 'moved' | 'copy', at: Member): Promise<string> {
+    const cluster = this.#cluster
+    const said = await relocate({
+      kind,
+      endpoints: [`${this.entryOf(at).address.host}:${PEER_PORT}`],
+      secret: at.config.peerAuth.secret,
+      way: { network: cluster.networkOf('operator') },
+      timeoutMs: COMMAND_MS_MAX,
+    }).catch((error: unknown) => {
+      if (error instanceof NodeError) return error.message
+      throw error
+    })
+    cluster.world.tell(() => `operator: relocate ${kind}: ${said}`)
+    return said
+  }
+
+  #lead(host: string, member: Member): void {
+    this.#hosts.set(member, [...(this.#hosts.get(member) ?? []), host])
+    this.#cluster.network.hosts.set(host, member.machine)
+  }
+}

@@ -1,0 +1,204 @@
+/**
+ * Machines with ports, and the links between them. A link that is cut delays its bytes, as TCP does,
+ * and only a timeout of the code under test ends its connections. A machine with power accepts a
+ * connection even while its process is suspended.
+ */
+import type { ByteStream, Network, Port, PortOptions } from '../rpc/byte-stream.js'
+import type { Listening } from '../rpc/types.js'
+import { Violation } from '../sim/checkers/violation.js'
+import type { World } from '../sim/world.js'
+import { SimDns } from './resolver.js'
+import type { SimProcess } from './runtime.js'
+import { type Links, SimStream, type StreamOwner, systemError } from './stream.js'
+
+/** Time between two attempts of the system to connect. */
+const SYN_MS = 1_000
+const FIRST_OWN_PORT = 32_768
+
+export interface NetworkPlan {
+  readonly latencyMs: number
+  readonly bytesPerMs: number
+  /** Unread bytes from which a writer has to wait. */
+  readonly bufferBytes: number
+  /** How often a reader gets only the beginning of what has arrived. */
+  readonly splitRate: number
+}
+
+export class SimNetwork implements Links {
+  readonly world: World
+  readonly plan: NetworkPlan
+  /** Both ends of all connections that are not closed. */
+  readonly streams: Set<SimStream> = new Set()
+  /** Machines without power. */
+  readonly off: Set<string> = new Set()
+  /** By machine: how many bytes its processes read in a millisecond, if they are slow. */
+  readonly slow: Map<string, number> = new Map()
+  /** Host names that lead new connections to another machine than the one of that name. */
+  readonly hosts: Map<string, string> = new Map()
+  readonly dns: SimDns
+  /** By `machine:port`. */
+  readonly #ports = new Map<string, SimPort>()
+  /** Pairs of sender and receiver. */
+  readonly #cuts = new Set<{ readonly from: string; readonly to: string }>()
+  /** By machine: the connections to it whose first packet was lost. */
+  readonly #delayed = new Map<string, { readonly since: number; readonly at: number }[]>()
+  #ownPort = FIRST_OWN_PORT
+
+  constructor(world: World, plan: NetworkPlan) {
+    this.world = world
+    this.plan = plan
+    this.dns = new SimDns(world, this.hosts)
+  }
+
+  /** The network as this process on this machine has it. */
+  of(machine: string, process: SimProcess): Network {
+    const owner = { machine, process }
+    const { resolver } = this.dns.poolOf(owner)
+    return {
+      resolver,
+      dial: ({ authority }, onOpen) => {
+        const stream = new SimStream(this, owner, authority)
+        const host = authority.slice(0, authority.lastIndexOf(':'))
+        // The address of a machine is its name in brackets.
+        if (host.startsWith('[')) {
+          this.#connect(stream, host.slice(1, -1), onOpen)
+          return stream
+        }
+        stream.isResolving = true
+        resolver.find(host).then(
+          ({ addresses: [to = ''], isStale }) => {
+            stream.isResolving = false
+            stream.hasStaleAddress = isStale
+            this.#connect(stream, to, onOpen)
+          },
+          (error) => {
+            if (error instanceof Violation) throw error
+            stream.destroy(error)
+          },
+        )
+        return stream
+      },
+      openPort: (options) => new SimPort(owner, options, this.#ports),
+    }
+  }
+
+  /** Stops all bytes in one direction. Returns a function that heals the link. */
+  cut(from: string, to: string): () => void {
+    const cut = { from, to }
+    this.#cuts.add(cut)
+    return () => this.#cuts.delete(cut)
+  }
+
+  carries(from: string, to: string): boolean {
+    if (this.off.has(to)) return false
+    for (const cut of this.#cuts) if (cut.from === from && cut.to === to) return false
+    return true
+  }
+
+  /** Whether a connection to this machine was dialled before that moment, and opened after it. */
+  wasOpenedAcross(to: string, moment: number): boolean {
+    return (this.#delayed.get(to) ?? []).some(({ since, at }) => since <= moment && moment <= at)
+  }
+
+  heal(): void {
+    this.#cuts.clear()
+    this.slow.clear()
+  }
+
+  latencyMs(): number {
+    return this.plan.latencyMs / 2 + this.world.exponential(this.plan.latencyMs / 2)
+  }
+
+  /** The system closes the connections of a process that has ended. Without power it says nothing. */
+  ended(process: SimProcess, how: 'process' | 'power'): void {
+    for (const [address, port] of this.#ports)
+      if (port.owner.process === process) this.#ports.delete(address)
+    for (const stream of [...this.streams])
+      if (stream.owner.process === process && how === 'power') stream.vanish()
+      else if (stream.owner.process === process) stream.destroy()
+  }
+
+  #connect(stream: SimStream, to: string, onOpen: () => void, since = this.world.now): void {
+    const { machine, process } = stream.owner
+    this.world.after(2 * this.latencyMs(), () => {
+      if (stream.isClosed) return
+      if (!this.carries(machine, to) || !this.carries(to, machine))
+        return this.world.after(SYN_MS, () => this.#connect(stream, to, onOpen, since))
+      const portPart = stream.remote.slice(stream.remote.lastIndexOf(':'))
+      const port = this.#ports.get(to + portPart)
+      if (port === undefined) return stream.destroy(systemError('ECONNREFUSED'))
+      const accepted = new SimStream(this, port.owner, `${machine}:${this.#ownPort++}`)
+      stream.connectTo(accepted)
+      stream.reached = { authority: `[${to}]${portPart}`, connectMs: this.world.now - since }
+      if (this.world.now - since >= SYN_MS)
+        this.#delayed.set(to, [...(this.#delayed.get(to) ?? []), { since, at: this.world.now }])
+      port.accept(accepted)
+      process.enter(() => stream.isClosed || onOpen())
+    })
+  }
+}
+
+/** Speaks HTTP/2 without TLS, and nothing else. */
+class SimPort implements Port {
+  address: Listening | null = null
+  readonly owner: StreamOwner
+  readonly #options: PortOptions
+  readonly #all: Map<string, SimPort>
+  readonly #streams = new Set<ByteStream>()
+  /** Those that have sent nothing yet. */
+  readonly #silent = new Set<ByteStream>()
+  #onDrained: () => void = () => {}
+
+  constructor(owner: StreamOwner, options: PortOptions, all: Map<string, SimPort>) {
+    this.owner = owner
+    this.#options = options
+    this.#all = all
+  }
+
+  listen(host: string, port: number): Promise<Listening> {
+    const address = `${this.owner.machine}:${port}`
+    if (this.#all.has(address)) return Promise.reject(systemError('EADDRINUSE'))
+    this.#all.set(address, this)
+    this.address ??= { host, port }
+    return Promise.resolve({ host, port })
+  }
+
+  listenSocket(): Promise<void> {
+    return Promise.reject(systemError('EAFNOSUPPORT'))
+  }
+
+  accept(stream: SimStream): void {
+    this.#streams.add(stream)
+    this.#silent.add(stream)
+    stream.onData((first) => {
+      this.#silent.delete(stream)
+      this.#options.onHttp2(stream, first)
+    })
+    stream.onClose(() => {
+      this.#silent.delete(stream)
+      this.#streams.delete(stream)
+      if (this.#streams.size === 0) this.#onDrained()
+    })
+  }
+
+  stopAccepting(): void {
+    this.address = null
+    for (const [address, port] of this.#all) if (port === this) this.#all.delete(address)
+    for (const stream of this.#silent) stream.destroy()
+  }
+
+  drained(): Promise<void> {
+    if (this.#streams.size === 0) return Promise.resolve()
+    const before = this.#onDrained
+    return new Promise((resolve) => {
+      this.#onDrained = () => {
+        before()
+        resolve()
+      }
+    })
+  }
+
+  destroyAll(): void {
+    for (const stream of this.#streams) stream.destroy()
+  }
+}

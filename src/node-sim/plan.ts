@@ -1,0 +1,193 @@
+/** What a seed draws before its run: the cluster, its settings, and which clients and faults there are. */
+import { chance, nextInt, pick, type RandomState } from '../base/random.js'
+import type { ProtocolName } from '../consensus/protocols.js'
+import type { Timing } from '../node/config.js'
+import type { NetworkPlan } from './network.js'
+
+export const NODE_FAULTS = [
+  'kill',
+  'power-loss',
+  'stop',
+  'restart-all',
+  'suspend',
+  'partition',
+  'one-way-cut',
+  'reset',
+  'half-open',
+  'slow-reader',
+  'slow-disk',
+  'hanging-name',
+] as const
+export type NodeFault = (typeof NODE_FAULTS)[number]
+
+/** Among the faults, it asks for first-start.ts. No seed draws it. */
+export const FIRST_START = 'first-start'
+/** The same for deploys.ts. */
+export const DEPLOY = 'deploy'
+/** The same for the folder auto-join. */
+export const AUTO_JOIN = 'auto-join'
+/** The same for the folder moves. */
+export const MOVES = 'moves'
+/** The same for the folder archive. */
+export const ARCHIVE = 'archive'
+/** The size up to which a cluster of nodes that join by themselves is scaled. */
+export const JOINING_MACHINES = 5
+
+export interface Plan {
+  readonly protocol: ProtocolName
+  readonly members: number
+  /**
+   * `quota`: a client fills the store. `emptied`: it also gets the space back. `bulk`: clients
+   * write large values while snapshots are slow, and nothing else goes wrong. `journal`: a program's
+   * machine instead of the store. `light`: one client, while nodes join by themselves.
+   * `sparse`: one client with long pauses, while members move and are copied.
+   * `progress`: tables that have to get their work done in time. `archive`: few keys, leases and users.
+   * `reads`: tables in each member, while the members change.
+   */
+  readonly load:
+    | 'mixed'
+    | 'quota'
+    | 'emptied'
+    | 'bulk'
+    | 'tables'
+    | 'progress'
+    | 'reads'
+    | 'journal'
+    | 'light'
+    | 'sparse'
+    | 'archive'
+  /** Null: users are off. */
+  readonly tokens: 'simple' | 'jwt' | null
+  readonly hasSecret: boolean
+  /** Of the machines' names. */
+  readonly nameLength: number
+  readonly changesMembers: boolean
+  /** The initial members start up to this much later than the clients. */
+  readonly lateMsMax: number
+  readonly faults: readonly NodeFault[]
+  /** Mean time between two faults. */
+  readonly faultMs: number
+  readonly timing: Timing
+  /** Whether each member has a higher leader priority than those before it. */
+  readonly hasPriorities: boolean
+  readonly snapshotEntries: number
+  readonly syncMs: number
+  readonly network: NetworkPlan
+}
+
+export interface Wishes {
+  readonly protocol: ProtocolName
+  /** Null: as drawn. */
+  readonly nodes: number | null
+  /** Null: as drawn. */
+  readonly faults: readonly string[] | null
+  /** No seed draws this load. */
+  readonly tables?: boolean
+}
+
+export function drawPlan(random: RandomState, wishes: Wishes): Plan {
+  const { protocol, nodes } = wishes
+  const one = <T>(...items: T[]): T => pick(random, items)
+  const isRaft = protocol === 'raft'
+  const kind = nextInt(random, 1, 40)
+  const usual =
+    kind > 36 ? 'emptied' : !isRaft || kind > 4 ? 'mixed' : kind === 1 ? 'bulk' : 'quota'
+  const isOwn = wishes.faults?.includes(DEPLOY) === true
+  const load = isOwn ? 'journal' : wishes.tables ? 'tables' : usual
+  const members = isRaft ? one(1, 3, 3, 3, 3, 5) : 4
+  const drawn = NODE_FAULTS.filter(() => chance(random, 0.5))
+  const faults = NODE_FAULTS.filter((kind) => (wishes.faults ?? drawn).includes(kind))
+  const isBulk = load === 'bulk'
+  return {
+    protocol,
+    members: nodes ?? (isBulk ? 3 : members),
+    load,
+    tokens: isRaft && !isBulk && !isOwn ? one(null, 'simple', 'jwt') : null,
+    hasSecret: isRaft && chance(random, 0.6),
+    nameLength: one(0, 0, 57, 253),
+    changesMembers: isOwn || (load === 'mixed' && chance(random, 0.5)),
+    lateMsMax: isBulk ? 0 : one(0, 500, 4_000),
+    faults: isBulk ? [] : faults,
+    faultMs: one(700, 2_000, 4_000),
+    timing: {
+      electionTimeoutMs: isRaft ? one(500, 1_000) : 1_000,
+      heartbeatMs: 100,
+      tickMs: one(20, 50, 50),
+    },
+    snapshotEntries: isBulk ? 10_000 : one(32, 128, 10_000),
+    syncMs: one(0.2, 1, 5),
+    network: {
+      latencyMs: one(0.2, 1, 8),
+      bytesPerMs: isBulk ? 100_000 : one(1_000, 100_000),
+      bufferBytes: isBulk ? 256 * 1024 : one(512, 16 * 1024, 256 * 1024),
+      splitRate: one(0, 0, 0.1),
+    },
+    hasPriorities: isRaft && chance(random, 0.3),
+  }
+}
+
+export function withProgress(plan: Plan): Plan {
+  // With small buffers or a megabyte a second, the store itself would be too slow for the deadlines.
+  const network = { ...plan.network, bytesPerMs: 100_000, bufferBytes: 256 * 1024, splitRate: 0 }
+  return { ...plan, load: 'progress', network, timing: { ...plan.timing, tickMs: 50 } }
+}
+
+/** `nodes`: as wished. Short ticks, small buffers, long names and five members only cost time here. */
+export function withReads(plan: Plan, nodes: number | null): Plan {
+  const isCostly = plan.members === 5 && plan.nameLength > 0
+  return {
+    ...plan,
+    load: 'reads',
+    members: nodes ?? (isCostly ? 3 : plan.members),
+    changesMembers: true,
+    hasSecret: false,
+    nameLength: 0,
+    lateMsMax: 0,
+    timing: { electionTimeoutMs: 1_000, heartbeatMs: 200, tickMs: 100 },
+    network: { ...plan.network, bytesPerMs: 100_000, bufferBytes: 256 * 1024, splitRate: 0 },
+  }
+}
+
+export function withAutoJoin(plan: Plan, wished: readonly string[]): Plan {
+  const faults = NODE_FAULTS.filter((kind) => wished.includes(kind))
+  // The cluster needs calm moments to admit a node.
+  const faultMs = 2 * plan.faultMs
+  // Short ticks and small buffers only cost time here.
+  const timing = { ...plan.timing, tickMs: 50 }
+  const network = { ...plan.network, bufferBytes: 256 * 1024, splitRate: 0 }
+  return {
+    ...plan,
+    timing,
+    network,
+    load: 'light',
+    hasSecret: true,
+    changesMembers: false,
+    faults,
+    faultMs,
+  }
+}
+
+/** `nodes`: as wished. One member cannot lose its disk, and five cost twice the time. */
+export function withMoves(plan: Plan, wished: readonly string[], nodes: number | null): Plan {
+  const usual = withAutoJoin(plan, wished)
+  const members = Math.max(3, nodes ?? (plan.nameLength === 0 ? plan.members : 3))
+  const timing = { electionTimeoutMs: 1_000, heartbeatMs: 200, tickMs: 100 }
+  const network = { ...usual.network, bytesPerMs: 100_000 }
+  return { ...usual, load: 'sparse', members, timing, network, tokens: null, nameLength: 0 }
+}
+
+/** The faults are as drawn among those that are wished. */
+export function withArchive(plan: Plan, random: RandomState, nodes: number | null): Plan {
+  return {
+    ...plan,
+    load: 'archive',
+    members: plan.protocol === 'pbft' ? plan.members : (nodes ?? pick(random, [1, 3])),
+    faults: plan.faults.filter(() => chance(random, 0.6)),
+    faultMs: Math.max(2_000, plan.faultMs),
+    timing: { electionTimeoutMs: 1_000, heartbeatMs: 200, tickMs: 100 },
+    network: { ...plan.network, bytesPerMs: 100_000, bufferBytes: 256 * 1024, splitRate: 0 },
+    tokens: plan.tokens === null ? null : 'simple',
+    changesMembers: false,
+    nameLength: 0,
+  }
+}

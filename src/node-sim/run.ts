@@ -1,0 +1,237 @@
+/**
+ * One seed with whole nodes: they form a cluster, the project's own clients use it under faults,
+ * and afterwards every member has to serve the same store.
+ */
+
+import { seededRandom } from '../base/random.js'
+import { Deploys } from './deploys.js'
+// Loaded before a run: time stands still while a module loads, but its code must not draw from the seed.
+import '../client/pbft/engine.js'
+import '../node/auto-join/find-cluster.js'
+import '../node/protocols/pbft.js'
+import '../node/protocols/raft.js'
+import 'jose'
+import type { EtcdClient } from '../client/etcd/client.js'
+import type { ProtocolName } from '../consensus/protocols.js'
+import { check, Violation } from '../sim/checkers/violation.js'
+import type { SeedFailure, SeedReport } from '../sim/run/options.js'
+import { World } from '../sim/world.js'
+import { appliedChecks } from './applied-checks.js'
+import { Archiving } from './archive/archiving.js'
+import { BUCKET_FAULTS } from './archive/bucket.js'
+import { AUTO_JOIN_FAULTS, AutoJoin } from './auto-join/auto-join.js'
+import { Contest, holdLeases } from './clients/holders.js'
+import { maintain, observe, useKeys, watchKey, write } from './clients/keys.js'
+import { probe } from './clients/probes.js'
+import { fillAndEmpty, fillStore, writeInBulk } from './clients/space.js'
+import { changePasswords, poseAsMember, trespass } from './clients/users.js'
+import { Cluster } from './cluster.js'
+import { strikeUntilHealed } from './faults.js'
+import { FIRST_START_FAULTS, FirstStart, withFirstStart } from './first-start.js'
+import { replaceGlobals } from './globals.js'
+import { loseNames } from './lost-names.js'
+import { MOVES_FAULTS, Moves } from './moves/moves.js'
+import { Operator } from './operator.js'
+import {
+  ARCHIVE,
+  AUTO_JOIN,
+  DEPLOY,
+  drawPlan,
+  FIRST_START,
+  MOVES,
+  withArchive,
+  withAutoJoin,
+  withMoves,
+  withProgress,
+  withReads,
+} from './plan.js'
+import { ReplicaOperator } from './replica-operator.js'
+import { Runtime } from './runtime.js'
+import { useTables } from './tables/instances.js'
+import { checkProgress } from './tables/progress/run.js'
+import { DirectReads } from './tables/reads.js'
+
+/** Keeps the plan and the nodes' entropy apart from the draws of the world. */
+const PLAN_STREAM = 0x706c_616e
+const ENTROPY_STREAM = 0x6e6f_6e63
+
+export interface NodesOptions {
+  readonly seed: number
+  readonly protocol: ProtocolName
+  /** How long faults strike, in simulated ms. */
+  readonly forMs: number
+  /** Initial members. Default: as drawn. */
+  readonly nodes?: number | null
+  /** The kinds of faults. Default: as drawn. */
+  readonly faults?: readonly string[] | null
+  /** The clients are instances of a service on `quorate/tables`. */
+  readonly tables?: boolean
+  /** With `tables`: calls arrive without waiting for answers, and work has deadlines. */
+  readonly progress?: boolean
+  /** With `tables` and Raft: each member reads its own store, while the members change. */
+  readonly reads?: boolean
+  /** Receives the nodes' logs, the faults and the writes. */
+  readonly trace?: (line: string) => void
+}
+
+/** Replaces the timers of this thread until it resolves, so nothing else may run in it meanwhile. */
+export async function runNodes(options: NodesOptions): Promise<SeedReport> {
+  const { seed, protocol, forMs, nodes = null, faults = null, trace = null } = options
+  const world = new World(seed, trace)
+  const random = seededRandom(seed ^ PLAN_STREAM)
+  const first = drawPlan(random, { ...options, nodes, faults })
+  const drawn = faults?.includes(ARCHIVE) === true ? withArchive(first, random, nodes) : first
+  const isFirstStart = faults?.includes(FIRST_START) === true
+  const isAutoJoin = faults?.includes(AUTO_JOIN) === true
+  const usual = isFirstStart ? withFirstStart(drawn) : drawn
+  const reading = options.reads === true ? withReads(usual, nodes) : usual
+  const loaded = options.progress === true ? withProgress(usual) : reading
+  const isMoves = faults?.includes(MOVES) === true
+  const joining = isAutoJoin ? withAutoJoin(drawn, faults) : loaded
+  const plan = isMoves ? withMoves(drawn, faults, nodes) : joining
+  const kinds = [
+    ...plan.faults,
+    ...(isFirstStart ? FIRST_START_FAULTS : []),
+    ...(isAutoJoin ? AUTO_JOIN_FAULTS : []),
+    ...(isMoves ? MOVES_FAULTS : []),
+    ...(plan.load === 'journal' ? [DEPLOY] : []),
+    ...(plan.load === 'archive' ? BUCKET_FAULTS : []),
+  ]
+  world.tell(() => JSON.stringify(plan))
+  const runtime = new Runtime(world)
+  const struck = new Map<string, number>()
+  const restore = replaceGlobals(runtime, seededRandom(seed ^ ENTROPY_STREAM))
+  try {
+    const cluster = new Cluster(runtime, plan)
+    const firstStart = isFirstStart ? new FirstStart(cluster, struck) : null
+    const moves = isMoves ? new Moves(cluster, struck) : null
+    const starter = isAutoJoin ? new AutoJoin(cluster, struck) : (moves ?? firstStart)
+    await runtime.run(() => direct(cluster, { forMs, struck, starter }))
+    const failure = runtime.failure === null ? null : failureOf(runtime.failure.error, world)
+    return {
+      ...{ seed, protocol, failure, verdict: failure === null ? 'ok' : 'failed' },
+      traceHash: world.hash.toString(16).padStart(8, '0'),
+      ...{ steps: world.events, events: world.events, simulatedMs: world.now },
+      ...{ nodes: plan.members, faultFree: kinds.length === 0, kinds },
+      faults: Object.fromEntries(struck),
+      operations: cluster.history.operations,
+      checks: appliedChecks(plan, cluster.marks),
+      marks: Object.fromEntries(cluster.marks),
+      ...{ undecided: 0, quorum: null, notes: {} },
+    }
+  } finally {
+    restore()
+  }
+}
+
+interface Direction {
+  readonly forMs: number
+  readonly struck: Map<string, number>
+  /** If set, it starts the members. */
+  readonly starter: FirstStart | AutoJoin | Moves | null
+}
+
+async function direct(cluster: Cluster, { forMs, struck, starter }: Direction): Promise<void> {
+  const { world, plan, members, network, runtime } = cluster
+  const Own = plan.load === 'journal' ? Deploys : plan.load === 'archive' ? Archiving : null
+  const own = Own === null ? null : new Own(cluster, struck)
+  for (const member of starter === null ? members : []) {
+    const start = () => member.isSupervised && member.start()
+    void cluster.sleep(world.int(0, plan.lateMsMax)).then(start)
+  }
+  // A store that compacts itself does not wait for the observer.
+  const isObserved = own === null && plan.load !== 'progress' && plan.load !== 'reads'
+  if (isObserved) void observe(cluster, cluster.etcd('observer'))
+  const clients = Promise.all([starter?.run(), own?.work(), ...clientsOf(cluster)])
+  clients.catch(runtime.fail)
+  // Its runs are short, and a cluster that does not form has no reads.
+  if (plan.load === 'reads')
+    await cluster.until('a write succeeds', () => cluster.history.operations.ok > 0)
+  void strikeUntilHealed(cluster, struck)
+  await cluster.sleep(forMs)
+  world.tell(() => 'the faults end')
+  cluster.healedAt = world.now
+  network.heal()
+  await clients
+  await (isObserved ? compareMembers(cluster, cluster.etcd('judge')) : own?.judge())
+  for (const member of members) {
+    // A fault may still be about to start it again.
+    member.isSupervised = false
+    member.stop()
+  }
+  await cluster.until('all members stop', () => members.every(({ process }) => process === null))
+}
+
+function clientsOf(cluster: Cluster): Promise<void>[] {
+  const { plan, world } = cluster
+  if (plan.load === 'archive') return []
+  if (plan.load === 'bulk') return [writeInBulk(cluster)]
+  if (plan.load === 'tables') return [useTables(cluster)]
+  if (plan.load === 'progress') return [checkProgress(cluster)]
+  if (plan.load === 'reads') return [new DirectReads(cluster).run()]
+  if (plan.load === 'light' || plan.load === 'sparse') return [useKeys(cluster, cluster.etcd('c1'))]
+  const probes = cluster.members.map((member) => probe(cluster, member))
+  const operate = () => new (plan.protocol === 'raft' ? Operator : ReplicaOperator)(cluster).work()
+  if (plan.load === 'journal') return [...probes, operate()]
+  const keys = [
+    ...['c1', 'c2'].map((machine) => useKeys(cluster, cluster.etcd(machine))),
+    useOwnApi(cluster),
+    watchKey(cluster, cluster.etcd('c2')),
+  ]
+  if (plan.load === 'quota') return [...probes, ...keys, fillStore(cluster, cluster.etcd('filler'))]
+  if (plan.load === 'emptied')
+    return [...probes, ...keys, fillAndEmpty(cluster, cluster.etcd('filler'))]
+  const root = cluster.etcd('operator')
+  const contest = new Contest(cluster, cluster.one('lock', 'election'))
+  const some = (...clients: (() => Promise<void>)[]) =>
+    world.chance(0.6) ? clients.map((client) => client()) : []
+  const hasUsers = plan.tokens !== null
+  return [
+    ...probes,
+    ...keys,
+    ...some(() => maintain(cluster, root)),
+    ...some(() => holdLeases(cluster, cluster.etcd('c1'))),
+    ...some(...['c1', 'c2', 'c3'].map((machine) => () => contest.enter(machine))),
+    ...(hasUsers ? some(() => trespass(cluster, root)) : []),
+    ...(hasUsers ? some(() => changePasswords(cluster, root)) : []),
+    // Without a secret or users, whoever reaches the peer port may change the members.
+    ...(hasUsers || plan.hasSecret ? [poseAsMember(cluster)] : []),
+    ...(plan.changesMembers ? [operate()] : []),
+  ]
+}
+
+async function useOwnApi(cluster: Cluster): Promise<void> {
+  await useKeys(cluster, await cluster.loadedQuorate('c3'))
+}
+
+/** The cluster accepts a write, the history reaches it, and every member has the same store there. */
+async function compareMembers(cluster: Cluster, client: EtcdClient): Promise<void> {
+  const { history } = cluster
+  const writeLast = (what: string) =>
+    cluster.until(what, async () => {
+      const error = await write(cluster, '/last', (value) => client.put('/last', value))
+      if (error !== null) throw error
+      return true
+    })
+  await writeLast('a write succeeds')
+  const revision = history.highest
+  await cluster.until('the watch reaches the last write', () => history.revision >= revision)
+  const hashes = new Set<number>()
+  for (const { label, endpoint } of cluster.members) {
+    await cluster.until(`${label} serves`, () => client.ping(endpoint).then(() => true))
+    const { hash } = await cluster.until(`${label} has a hash`, () =>
+      client.hashKv(endpoint, revision),
+    )
+    hashes.add(hash)
+  }
+  check(hashes.size === 1, 'same-store', () => `the members differ at revision ${revision}`)
+  await loseNames(cluster, writeLast)
+}
+
+function failureOf(error: unknown, { now: atMs, events: atStep }: World): SeedFailure {
+  if (error instanceof Violation)
+    return { invariant: error.invariant, message: error.message, atMs, atStep }
+  const isError = error instanceof Error
+  const message = isError ? (error.stack ?? error.message) : String(error)
+  return { invariant: isError ? error.name : 'thrown', message, atMs, atStep }
+}

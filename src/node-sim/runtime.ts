@@ -1,0 +1,139 @@
+/**
+ * Runs code with promises and timers in simulated time. Each event belongs to one process, and so
+ * do the microtasks that follow it. They all run before the next event, so a seed determines the
+ * history on every version of Node.
+ */
+import { setImmediate as realImmediate } from 'node:timers'
+import { Violation } from '../sim/checkers/violation.js'
+import type { World } from '../sim/world.js'
+
+/** Node drains the microtasks between two immediates. Many in one turn save its system calls. */
+const EVENTS_PER_TURN = 256
+/** More events than this within a simulated second mean that something spins. */
+const EVENTS_PER_SECOND_MAX = 300_000
+/** A new process has not compiled its code yet: for so long, each of its events takes time. */
+const COLD_MS = 200
+const COLD_EVENT_MS = 0.3
+/** The date at which each run begins: 2030-01-01. */
+const FIRST_WALL_MS = 1_893_456_000_000
+/** Taken before a run replaces it. */
+const immediate = realImmediate
+
+export class Runtime {
+  readonly world: World
+  /** The process whose code runs now. */
+  current: SimProcess
+  /** The process of the clients, the operator and the faults. It never stops. */
+  readonly outside: SimProcess
+  /** The first error that nothing caught. It ends the run. */
+  failure: { readonly error: unknown } | null = null
+  #awaited = 0
+  #second = { endsAt: 0, events: 0 }
+
+  constructor(world: World) {
+    this.world = world
+    this.outside = new SimProcess(this)
+    this.current = this.outside
+  }
+
+  readonly fail = (error: unknown): void => {
+    this.failure ??= { error }
+  }
+
+  /** Runs real work. Time stands still until it is over, and its result is an event. */
+  real<T>(work: () => Promise<T>, ms = 0): Promise<T> {
+    const process = this.current
+    this.#awaited++
+    const result = work()
+    // The event is added now: of two pieces of work, either may be over first.
+    const ended = new Promise<T>((resolve) => process.after(ms, () => resolve(result)))
+    const over = (): void => void this.#awaited--
+    result.then(over, over)
+    return ended
+  }
+
+  /** Runs `main` in the process outside, and resolves when it has ended or something has failed. */
+  run(main: () => Promise<void>): Promise<void> {
+    let isOver = false
+    this.outside.after(0, () => {
+      main().then(() => {
+        isOver = true
+      }, this.fail)
+    })
+    const mayStep = () => !isOver && this.failure === null
+    const step = (): void => {
+      if (mayStep() && this.#awaited === 0) this.#step()
+    }
+    return new Promise((resolve) => {
+      const turn = (): void => {
+        if (!mayStep()) return resolve()
+        if (this.#awaited === 0) for (let i = 0; i < EVENTS_PER_TURN; i++) immediate(step)
+        immediate(turn)
+      }
+      turn()
+    })
+  }
+
+  #step(): void {
+    const { world } = this
+    try {
+      if (!world.step()) throw new Violation('stuck', 'nothing is left to happen')
+      if (world.now >= this.#second.endsAt)
+        this.#second = { endsAt: world.now + 1_000, events: world.events }
+      if (world.events - this.#second.events > EVENTS_PER_SECOND_MAX)
+        throw new Violation('spins', `more than ${EVENTS_PER_SECOND_MAX} events in a second`)
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+}
+
+export class SimProcess {
+  isAlive = true
+  readonly #runtime: Runtime
+  readonly #startedAt: number
+  readonly #wallOffsetMs: number
+  /** What happened while it was suspended. Null while it runs. */
+  #held: (() => void)[] | null = null
+
+  constructor(runtime: Runtime, wallOffsetMs = 0) {
+    this.#runtime = runtime
+    this.#startedAt = runtime.world.now
+    this.#wallOffsetMs = wallOffsetMs
+  }
+
+  /** Monotonic ms since its start. */
+  get now(): number {
+    return this.#runtime.world.now - this.#startedAt
+  }
+
+  get wall(): number {
+    return Math.floor(FIRST_WALL_MS + this.#wallOffsetMs + this.#runtime.world.now)
+  }
+
+  after(ms: number, task: () => void): void {
+    this.#runtime.world.after(ms, () => this.enter(task))
+  }
+
+  /** Runs the task as the rest of the current event, or once the process is resumed. */
+  enter(task: () => void): void {
+    if (!this.isAlive) return
+    if (this.#held !== null) this.#held.push(task)
+    else {
+      this.#runtime.current = this
+      task()
+      if (this.now < COLD_MS && this !== this.#runtime.outside) this.suspend(COLD_EVENT_MS)
+    }
+  }
+
+  /** As SIGSTOP, and SIGCONT after this time. */
+  suspend(ms: number): void {
+    if (this.#held !== null) return
+    const held: (() => void)[] = []
+    this.#held = held
+    this.#runtime.world.after(ms, () => {
+      this.#held = null
+      for (const task of held) this.after(0, task)
+    })
+  }
+}

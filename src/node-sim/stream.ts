@@ -1,0 +1,214 @@
+/** One end of a simulated TCP connection. Bytes arrive in order, in any pieces, or not at all. */
+import type { ByteStream, Reached, StreamClock } from '../rpc/byte-stream.js'
+import type { World } from '../sim/world.js'
+import type { NetworkPlan } from './network.js'
+import type { SimProcess } from './runtime.js'
+
+/** Bytes that were lost are sent again after this time, which doubles up to the second value. */
+const AGAIN_MS_MIN = 200
+const AGAIN_MS_MAX = 3_200
+/** As much as Node reads at once. */
+const READ_BYTES_MAX = 64 * 1024
+/** A slow reader reads this often. */
+const SLOW_READ_MS = 20
+/** A large write arrives in pieces, or a slow link would look like a silent one. */
+const PIECE_MS_MAX = 20
+/** Kind of fact in the hash of a run. */
+const DELIVERED = 101
+
+export interface StreamOwner {
+  readonly machine: string
+  readonly process: SimProcess
+}
+
+export interface Links {
+  readonly world: World
+  readonly plan: NetworkPlan
+  readonly streams: Set<SimStream>
+  readonly slow: ReadonlyMap<string, number>
+  carries(from: string, to: string): boolean
+  latencyMs(): number
+}
+
+interface Piece {
+  /** Null: the sender has ended. */
+  readonly bytes: Buffer | null
+  readonly arrivesAt: number
+}
+
+export function systemError(code: string): Error {
+  return Object.assign(new Error(code), { code })
+}
+
+export class SimStream implements ByteStream {
+  readonly owner: StreamOwner
+  readonly remote: string
+  readonly certificate = null
+  readonly clock: StreamClock
+  isBlocked = false
+  isClosed = false
+  isResolving = false
+  hasStaleAddress = false
+  reached: Reached | null = null
+  drains = 0
+  readonly #links: Links
+  #peer: SimStream | null = null
+  /** What the peer has not read yet. While there is any, one event is on its way to deliver it. */
+  readonly #unread: Piece[] = []
+  #unreadBytes = 0
+  #againMs = AGAIN_MS_MIN
+  #hasEnded = false
+  /** Its machine does not know it any more, and resets the peer if that sends something. */
+  #isForgotten = false
+  /** Something on the way drops its bytes, and tells nobody. */
+  #isDropped = false
+  #onData: (bytes: Buffer) => void = () => {}
+  #onDrain: () => void = () => {}
+  readonly #onClose: ((error: Error | null) => void)[] = []
+
+  constructor(links: Links, owner: StreamOwner, remote: string) {
+    this.#links = links
+    this.owner = owner
+    this.remote = remote
+    this.clock = { now: () => owner.process.now, after: (ms, task) => setTimeout(task, ms) }
+    links.streams.add(this)
+  }
+
+  get isConnecting(): boolean {
+    return this.#peer === null
+  }
+
+  /** Whether it is open, and will never receive anything. */
+  get isDead(): boolean {
+    return (this.#peer ?? this).#isDropped
+  }
+
+  connectTo(peer: SimStream): void {
+    this.#peer = peer
+    peer.#peer = this
+  }
+
+  write(bytes: Buffer): boolean {
+    if (this.#hasEnded) return true
+    const pieceBytes = Math.ceil(this.#links.plan.bytesPerMs * PIECE_MS_MAX)
+    for (let at = 0; at < bytes.length; at += pieceBytes)
+      this.#send(Buffer.from(bytes.subarray(at, at + pieceBytes)))
+    this.isBlocked = this.#unreadBytes > this.#links.plan.bufferBytes
+    return true
+  }
+
+  onData(callback: (bytes: Buffer) => void): void {
+    this.#onData = callback
+  }
+
+  onDrain(callback: () => void): void {
+    this.#onDrain = callback
+  }
+
+  onClose(callback: (error: Error | null) => void): void {
+    this.#onClose.push(callback)
+  }
+
+  end(): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    if (this.#peer !== null) this.#send(null)
+  }
+
+  destroy(error?: Error): void {
+    if (this.isClosed) return
+    this.isClosed = true
+    this.#links.streams.delete(this)
+    // The system still sends what it has accepted.
+    this.end()
+    this.owner.process.after(0, () => {
+      for (const callback of this.#onClose) callback(error ?? null)
+    })
+  }
+
+  holdProcess(): void {}
+
+  /** Its machine has lost power. The peer's end stays open. */
+  vanish(): void {
+    this.#isDropped = true
+    this.#isForgotten = true
+    this.destroy()
+  }
+
+  /** A firewall forgets the connection: both ends stay open, and nothing arrives. */
+  drop(): void {
+    for (const end of [this, this.#peer]) if (end !== null) end.#isDropped = true
+  }
+
+  /** Both ends get an error, and what is on its way is lost. */
+  reset(): void {
+    this.drop()
+    for (const end of [this, this.#peer]) end?.destroy(systemError('ECONNRESET'))
+  }
+
+  #send(bytes: Buffer | null): void {
+    const { world, plan } = this.#links
+    const length = bytes?.length ?? 0
+    const after = this.#unread.at(-1)?.arrivesAt ?? 0
+    const arrivesAt =
+      Math.max(after, world.now + this.#links.latencyMs()) + length / plan.bytesPerMs
+    this.#unreadBytes += length
+    if (this.#unread.push({ bytes, arrivesAt }) === 1) this.#deliverAfter(0)
+  }
+
+  #deliverAfter(ms: number): void {
+    const { world } = this.#links
+    const [first] = this.#unread
+    if (first !== undefined) world.after(Math.max(ms, first.arrivesAt - world.now), this.#arrive)
+  }
+
+  readonly #arrive = (): void => {
+    const peer = this.#peer
+    if (peer === null || this.#isDropped) return
+    if (!this.#links.carries(this.owner.machine, peer.owner.machine)) {
+      this.#deliverAfter(this.#againMs)
+      this.#againMs = Math.min(AGAIN_MS_MAX, 2 * this.#againMs)
+      return
+    }
+    this.#againMs = AGAIN_MS_MIN
+    if (peer.#isForgotten) this.reset()
+    else if (!peer.isClosed) peer.owner.process.enter(() => this.#beRead(peer))
+  }
+
+  #beRead(peer: SimStream): void {
+    if (peer.isClosed) return
+    // Node ends a socket whose other side has ended.
+    if (this.#unread[0]?.bytes === null) return peer.destroy()
+    const { world, slow, plan } = this.#links
+    const bytesPerMs = slow.get(peer.owner.machine)
+    const bytes = this.#take(bytesPerMs === undefined ? READ_BYTES_MAX : bytesPerMs * SLOW_READ_MS)
+    this.#deliverAfter(bytesPerMs === undefined ? 0 : SLOW_READ_MS)
+    if (this.isBlocked && this.#unreadBytes <= plan.bufferBytes / 2) {
+      this.isBlocked = false
+      this.drains++
+      this.owner.process.after(0, this.#onDrain)
+    }
+    world.mark(DELIVERED, bytes.length, 0, bytes.subarray(-64))
+    peer.#onData(bytes)
+    // As the next read of a process does.
+    bytes.fill(0xff)
+  }
+
+  /** Removes what has arrived, or its beginning. */
+  #take(bytesMax: number): Buffer {
+    const { world, plan } = this.#links
+    let left = world.chance(plan.splitRate) ? world.int(1, Math.min(bytesMax, 200)) : bytesMax
+    const taken: Buffer[] = []
+    for (let next = this.#unread[0]; next?.bytes != null && left > 0; next = this.#unread[0]) {
+      const { bytes, arrivesAt } = next
+      if (taken.length > 0 && arrivesAt > world.now) break
+      if (bytes.length > left) this.#unread[0] = { bytes: bytes.subarray(left), arrivesAt }
+      else this.#unread.shift()
+      taken.push(bytes.subarray(0, left))
+      left -= bytes.length
+    }
+    const bytes = taken.length === 1 && taken[0] !== undefined ? taken[0] : Buffer.concat(taken)
+    this.#unreadBytes -= bytes.length
+    return bytes
+  }
+}

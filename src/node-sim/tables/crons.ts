@@ -1,0 +1,130 @@
+/**
+ * Two crons on the instances of the service, with clocks that pass a change of summer time in Paris.
+ * The times that they may have are worked out here without the parser of patterns.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { EtcdClient } from '../../client/etcd/client.js'
+import { Violation } from '../../sim/checkers/violation.js'
+import { Database } from '../../tables/database.js'
+import { hasKind } from '../../tables/errors.js'
+import { type Job, type Tables, table } from '../../tables/index.js'
+import type { Cluster } from '../cluster.js'
+import { optionsOf, unreliable } from './sources.js'
+
+/** How often each run has finished. */
+const LAYOUT = { runs: table<number, [cron: string, plannedAt: number]>() }
+type Db = Tables<typeof LAYOUT>
+
+const [SPRING, AUTUMN] = [Date.UTC(2030, 2, 31, 1), Date.UTC(2030, 9, 27, 1)]
+/** A time of day, and when it has to run within an hour of the change. */
+const DAILY = [
+  { change: SPRING, time: '0 30 2', at: SPRING },
+  { change: SPRING, time: '1 0 3', at: SPRING + 1_000 },
+  { change: AUTUMN, time: '59 59 2', at: AUTUMN - 1_000 },
+  { change: AUTUMN, time: '1 0 2', at: null },
+]
+/** The patterns of the frequent cron share some times. It gets the last after the faults. */
+const [EACH_SECOND, EVEN, ODD] = ['* * 1-3 * * *', '*/2 * 1-3 * * *', '1-59/2 * 1-3 * * *']
+const OPTIONS = { timezone: 'Europe/Paris', claimMs: 1_500 }
+
+export class Crons {
+  readonly #cluster: Cluster
+  readonly #daily: (typeof DAILY)[number]
+  readonly #aheadMs: number
+  readonly #started = new Set<string>()
+  /** An instance has seen that the daily run is planned. */
+  #isPromised = false
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+    this.#daily = cluster.one(...DAILY)
+    this.#aheadMs = this.#daily.change - cluster.world.int(3_000, 7_000) - Date.now()
+  }
+
+  /** To be called in the process. */
+  async serve(client: EtcdClient): Promise<void> {
+    const cluster = this.#cluster
+    const [db, release] = [this.#open(client), this.#open(client)]
+    this.#deploy(db)
+    while (!cluster.isOver) {
+      const daily = (await db.crons().catch(tolerate))?.find(({ name }) => name === 'daily')
+      this.#isPromised ||= daily?.nextAt?.getTime() === this.#daily.at
+      await sleep(cluster.world.exponential(2_000))
+      // A release that ends at once leaves its patterns behind.
+      if (!cluster.isOver) for (const worker of this.#deploy(release)) void worker.close()
+    }
+  }
+
+  /** After the faults have ended. */
+  async judge(client: EtcdClient): Promise<void> {
+    const cluster = this.#cluster
+    const db = this.#open(client)
+    const finished = async (cron: string): Promise<number[]> => {
+      const rows = await db.read(({ runs }) => runs.list({ prefix: [cron] })).catch(tolerate)
+      return rows?.map(([[, plannedAt]]) => plannedAt) ?? []
+    }
+    const from = db.now()
+    await cluster.until('a cron runs at each time of its last pattern', async () => {
+      // An instance may still have been about to store its own.
+      await db.cron('often', ODD, () => {}, OPTIONS).close()
+      await sleep(500)
+      const [first = 0, second, third] = (await finished('often')).slice(-3)
+      const isOdd = first > from && first % 2_000 === 1_000
+      return isOdd && second === first + 2_000 && third === first + 4_000
+    })
+    if (this.#isPromised) {
+      await cluster.until('the daily cron runs', async () => (await finished('daily')).length > 0)
+      cluster.mark('cron-at-summer-time')
+    }
+    await db.close()
+  }
+
+  #open(client: EtcdClient): Db {
+    const options = { ...optionsOf(this.#cluster), prefix: '/crons/' }
+    const now = () => Date.now() + this.#aheadMs
+    return new Database(unreliable(this.#cluster, client), LAYOUT, options, now)
+  }
+
+  #deploy(db: Db) {
+    const cluster = this.#cluster
+    const start = (name: string, pattern: string, attempts: number) =>
+      db.cron(name, pattern, (at, job) => this.#run(db, name, at.getTime(), job), {
+        ...OPTIONS,
+        attempts,
+      })
+    return [
+      start('often', cluster.one(EACH_SECOND, EVEN), 2),
+      // Both mean each day.
+      start('daily', `${this.#daily.time} * * ${cluster.one('*', '0-6')}`, 1_000),
+    ]
+  }
+
+  /** It ignores the job's signal, as a handler may. */
+  async #run(db: Db, name: string, plannedAt: number, job: Job<typeof LAYOUT>): Promise<void> {
+    const cluster = this.#cluster
+    // What a handler throws only fails its attempt.
+    const check = (holds: boolean, invariant: string, what: string): void => {
+      if (!holds) cluster.runtime.fail(new Violation(invariant, `${job.id} ${what}`))
+    }
+    const isPlanned = name === 'daily' ? plannedAt === this.#daily.at : plannedAt % 1_000 === 0
+    check(isPlanned, 'cron-on-time', 'is no time of its pattern')
+    check(db.now() >= plannedAt, 'cron-on-time', 'has started early')
+    const start = `${job.id} ${job.attempt}`
+    check(!this.#started.has(start), 'cron-once', `has started attempt ${job.attempt} twice`)
+    this.#started.add(start)
+    if (job.attempt > 1) cluster.mark('cron-repeated')
+    await sleep(cluster.isOver ? 1 : cluster.one(1, 1, 100, 1_500))
+    if (!cluster.isOver && cluster.world.chance(0.2)) throw new Error('a planned failure')
+    let times = 0
+    await job.finish(async ({ runs }) => {
+      times = ((await runs.get([name, plannedAt])) ?? 0) + 1
+      runs.set([name, plannedAt], times)
+    })
+    check(times === 1, 'cron-once', `has finished ${times} times`)
+  }
+}
+
+function tolerate(error: unknown): null {
+  if (hasKind(error, 'Unavailable', 'Closed')) return null
+  throw error
+}

@@ -1,0 +1,71 @@
+/** The instances of a service on tables. Each has a clock of its own, and is killed or suspended. */
+
+import type { EtcdClient } from '../../client/etcd/client.js'
+import { Database } from '../../tables/database.js'
+import { attempt, type Cluster } from '../cluster.js'
+import type { SimProcess } from '../runtime.js'
+import { Crons } from './crons.js'
+import { Indexes } from './indexes.js'
+import { type Db, LAYOUT, Service } from './service.js'
+import { share } from './shared.js'
+import { connectFrom, embed, kill, optionsOf, type Serve, unreliable } from './sources.js'
+
+const CLOCK_OFFSET_MS_MAX = 1_000
+
+export async function useTables(cluster: Cluster): Promise<void> {
+  const service = new Service(cluster)
+  const crons = new Crons(cluster)
+  const indexes = new Indexes(cluster)
+  const hosts = cluster.members.slice(0, cluster.world.int(0, 2))
+  const serve: Serve = (client, process) => {
+    service.serve(open(cluster, client), process)
+    void crons.serve(client)
+    void indexes.serve(client)
+  }
+  for (const member of hosts)
+    if (member === hosts[0] && cluster.world.chance(0.6)) void share(cluster, member, service)
+    else void embed(cluster, member, serve, () => cluster.pause(100))
+  const instances = ['c1', 'c2', 'c3']
+    .slice(hosts.length)
+    .map((machine) => supervise(cluster, machine, serve))
+  const [processes] = await Promise.all([
+    Promise.all(instances),
+    compact(cluster),
+    indexes.operate(),
+  ])
+  const db = open(cluster, cluster.etcd('judge'))
+  await Promise.all([
+    service.judge(db).then(() => db.close()),
+    crons.judge(cluster.etcd('judge')),
+    indexes.judge(cluster.etcd('judge')),
+  ])
+  for (const process of processes) kill(cluster, process)
+}
+
+/** Resolves with the process that runs when the faults end. */
+async function supervise(cluster: Cluster, machine: string, serve: Serve): Promise<SimProcess> {
+  const { world, plan } = cluster
+  let process = connectFrom(cluster, machine, CLOCK_OFFSET_MS_MAX, serve)
+  while (await cluster.pause(1_000)) {
+    if (plan.faults.includes('suspend') && world.chance(0.1)) process.suspend(world.int(10, 4_000))
+    else if (plan.faults.includes('kill') && world.chance(0.1)) {
+      world.tell(() => `${machine} is killed`)
+      kill(cluster, process)
+      process = connectFrom(cluster, machine, CLOCK_OFFSET_MS_MAX, serve)
+    }
+  }
+  return process
+}
+
+function open(cluster: Cluster, client: EtcdClient): Db {
+  return new Database(unreliable(cluster, client), LAYOUT, optionsOf(cluster), () => Date.now())
+}
+
+/** Up to the newest revision, so that transactions and watches lose theirs. */
+async function compact(cluster: Cluster): Promise<void> {
+  const client = cluster.etcd('operator')
+  while (await cluster.pause(1_000)) {
+    const compacted = await attempt(() => client.compact(cluster.history.revision))
+    if (!(compacted instanceof Error)) cluster.mark('compacted')
+  }
+}

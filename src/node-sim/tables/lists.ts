@@ -1,0 +1,73 @@
+/** Lists in tables, to which transactions append. Their history shows whether these are strictly serializable. */
+import {
+  checkLinearizable,
+  counterexampleWords,
+  type HistoryEvent,
+  listAppend,
+} from '../../check/index.js'
+import { check } from '../../sim/checkers/violation.js'
+import { hasKind } from '../../tables/errors.js'
+import { type Tx, table, type View } from '../../tables/index.js'
+
+export const LIST_TABLES = {
+  /** Lists with an even number are one row here. */
+  lists: table<number[], number>(),
+  /** The others have a row for each element. */
+  elements: table<number, [list: number, position: number, element: number]>(),
+}
+export type Access = readonly [
+  action: 'append' | 'r',
+  list: number,
+  value: number | number[] | null,
+]
+
+export class Lists {
+  readonly #events: HistoryEvent[] = []
+  #calls = 0
+
+  async record(accesses: Access[], call: Promise<Access[]>): Promise<true> {
+    const event = { process: ++this.#calls, f: 'txn', value: accesses }
+    this.#events.push({ ...event, type: 'invoke' })
+    try {
+      const value = await call
+      this.#events.push({ ...event, type: 'ok', value })
+      return true
+    } catch (error) {
+      this.#events.push({ ...event, type: hasKind(error, 'Indeterminate') ? 'info' : 'fail' })
+      throw error
+    }
+  }
+
+  check(): void {
+    const { verdict, counterexample } = checkLinearizable(this.#events, listAppend())
+    check(verdict === 'ok', 'strictly-serializable', () =>
+      counterexample === null ? verdict : String(counterexampleWords(counterexample)),
+    )
+  }
+}
+
+export function accessing(accesses: readonly Access[]) {
+  return async (tx: Tx<typeof LIST_TABLES>): Promise<Access[]> => {
+    const results: Access[] = []
+    for (const access of accesses) {
+      const [, list, element] = access
+      if (typeof element === 'number') await append(tx, list, element)
+      results.push(element === null ? await readList(tx, list) : access)
+    }
+    return results
+  }
+}
+
+async function append({ lists, elements }: Tx<typeof LIST_TABLES>, list: number, element: number) {
+  if (list % 2 === 0) return lists.set(list, [...((await lists.get(list)) ?? []), element])
+  const [last] = await elements.list({ prefix: [list], reverse: true, limit: 1 })
+  elements.set([list, (last?.[0][1] ?? 0) + 1, element], element)
+}
+
+export async function readList(
+  { lists, elements }: View<typeof LIST_TABLES>,
+  list: number,
+): Promise<Access> {
+  if (list % 2 === 0) return ['r', list, (await lists.get(list)) ?? []]
+  return ['r', list, (await elements.list({ prefix: [list] })).map(([, element]) => element)]
+}

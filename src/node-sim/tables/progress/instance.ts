@@ -1,0 +1,100 @@
+/** An instance of the service, over a client or in the process of a member. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { EtcdClient } from '../../../client/etcd/client.js'
+import { Database } from '../../../tables/database.js'
+import { queue, type Tables, table } from '../../../tables/index.js'
+import { attempt, type Cluster } from '../../cluster.js'
+import type { SimProcess } from '../../runtime.js'
+import { connectFrom, kill, optionsOf, unreliable } from '../sources.js'
+
+export interface Task {
+  /** In the time of the world. */
+  readonly dueAt: number
+  /** How long the handler takes. */
+  readonly ms: number
+  readonly padding?: string
+}
+
+export const LAYOUT = {
+  counters: table<number>(),
+  holds: table<true, number>(),
+  /** All instances work on this queue. */
+  deliveries: queue<Task>(),
+  /** A scene starts the workers of this one. */
+  extra: queue<Task>(),
+}
+export type Db = Tables<typeof LAYOUT>
+
+const CLOCK_OFFSET_MS_MAX = 200
+/** A store that takes longer for a Put and its event is not healthy. */
+const ROUND_TRIP_MS_MAX = 500
+
+/** What ends with a process. */
+export interface Life {
+  readonly process: SimProcess
+  readonly client: EtcdClient
+  readonly db: Db
+  /** What its live query has yielded last. */
+  shown: number
+}
+
+export class Instance {
+  readonly name: string
+  /** Null while it starts. */
+  life: Life | null = null
+  /** Each is called in each new process. */
+  readonly duties: ((life: Life) => void)[] = []
+  readonly #cluster: Cluster
+  readonly #distanceMs: number
+
+  /** Each Txn and each answer takes `distanceMs` longer, so that a modest load fills the line. */
+  constructor(cluster: Cluster, name: string, distanceMs: number) {
+    this.#cluster = cluster
+    this.name = name
+    this.#distanceMs = distanceMs
+  }
+
+  /** Starts a process of its own, and kills the one before. */
+  start(): void {
+    if (this.life !== null) kill(this.#cluster, this.life.process)
+    this.life = null
+    connectFrom(this.#cluster, this.name, CLOCK_OFFSET_MS_MAX, (client, process) =>
+      this.serve(client, process),
+    )
+  }
+
+  /** To be called in the process. */
+  serve(client: EtcdClient, process: SimProcess): void {
+    const cluster = this.#cluster
+    const travel = this.#distanceMs > 0 ? () => sleep(this.#distanceMs) : undefined
+    const source = unreliable(cluster, client, travel)
+    const db = new Database(source, LAYOUT, optionsOf(cluster), () => Date.now())
+    this.life = { process, client, db, shown: 0 }
+    for (const duty of this.duties) duty(this.life)
+  }
+
+  /** Runs the work in the process. It never settles if that ends. */
+  async call<T>(work: (life: Life) => T | Promise<T>): Promise<T> {
+    const life = await this.#cluster.until(`${this.name} runs`, () => this.life)
+    return new Promise((resolve) => life.process.after(0, async () => resolve(work(life))))
+  }
+
+  /** Whether its client, without tables, can write and watch. */
+  async reachesStore(): Promise<boolean> {
+    const key = `/witness/${this.name}`
+    const trip = this.call(async ({ client }) => {
+      const watch = client.watch(key)
+      const timer = setTimeout(() => watch.close(), ROUND_TRIP_MS_MAX)
+      const event = await attempt(async () => {
+        await watch.created
+        await client.put(key, '', { timeoutMs: ROUND_TRIP_MS_MAX })
+        for await (const _ of watch) return true
+        return false
+      })
+      clearTimeout(timer)
+      watch.close()
+      return event === true
+    })
+    return Promise.race([trip, this.#cluster.sleep(ROUND_TRIP_MS_MAX).then(() => false)])
+  }
+}

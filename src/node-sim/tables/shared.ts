@@ -1,0 +1,98 @@
+/**
+ * Processes that share the directory of a member, as with `openTables({ dataDir })`. Whenever the member's
+ * process ends, one of the others takes over. They reach the holder at its client port.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { EtcdClient } from '../../client/etcd/client.js'
+import { localClient } from '../../node/embedded/local-client.js'
+import { endOf, stop } from '../../node/shared/holder.js'
+import { connect } from '../../rpc/channel.js'
+import { Database } from '../../tables/database.js'
+import { type Connection, Opener } from '../../tables/opener.js'
+import type { Cluster } from '../cluster.js'
+import type { Member } from '../member.js'
+import { SimProcess } from '../runtime.js'
+import { LAYOUT, type Service } from './service.js'
+import { kill, optionsOf } from './sources.js'
+
+const PROCESSES = 2
+const LOOK_MS = 20
+
+/** Keeps the processes running, and ends or freezes their holder, until the faults end. */
+export async function share(cluster: Cluster, member: Member, service: Service): Promise<void> {
+  const { world, plan } = cluster
+  /** With what each does on SIGTERM. */
+  const processes = new Map<SimProcess, () => void>()
+  let { powerLosses } = member
+  do {
+    for (const process of processes.keys()) {
+      if (member.powerLosses > powerLosses) kill(cluster, process)
+      if (!process.isAlive) processes.delete(process)
+    }
+    powerLosses = member.powerLosses
+    if (processes.size < PROCESSES && !cluster.network.off.has(member.machine))
+      processes.set(...start(cluster, member, service))
+    const { process, node } = member
+    if (process === null || node === null || member.isStopping || !world.chance(0.05)) continue
+    const fault = cluster.one('kill', 'stop', 'suspend')
+    if (!plan.faults.includes(fault)) continue
+    world.tell(() => `fault: ${fault} at the holder of ${member.label}`)
+    const onSignal = processes.get(process)
+    if (fault === 'kill') member.kill('process')
+    else if (fault === 'suspend') process.suspend(world.int(10, 5_000))
+    else if (onSignal === undefined) member.stop()
+    else process.after(0, onSignal)
+  } while (await cluster.pause(100))
+}
+
+function start(cluster: Cluster, member: Member, service: Service): [SimProcess, () => void] {
+  const process = new SimProcess(cluster.runtime)
+  const place = { connect: () => connectTo(cluster, member, process) }
+  const opener = new Opener(place, cluster.runtime.fail)
+  let close = (): void => {}
+  process.after(0, () => {
+    const db = new Database(opener, LAYOUT, optionsOf(cluster), () => Date.now())
+    close = () => void opener.close(db.close())
+    service.serve(db, process)
+  })
+  return [process, () => close()]
+}
+
+async function connectTo(
+  cluster: Cluster,
+  member: Member,
+  process: SimProcess,
+): Promise<Connection | null> {
+  // A process that has just ended with its node still runs to the end of this turn.
+  if (!process.isAlive) return null
+  if (member.process === null && member.isSupervised && !cluster.network.off.has(member.machine)) {
+    cluster.mark('taken-over')
+    member.start(process)
+    while (member.node === null) await sleep(LOOK_MS)
+  }
+  const { node } = member
+  if (node === null || node.life.hasEnded) return null
+  if (member.process === process) {
+    const close = (): Promise<void> => {
+      cluster.mark('holder-closed')
+      member.isStopping = true
+      return stop(node)
+    }
+    return { isHolder: true, newClient: () => localClient(node), ended: endOf(node), close }
+  }
+  const network = cluster.network.of(member.machine, process)
+  const options = {
+    ...cluster.clientOptions('c1'),
+    endpoints: [member.endpoint],
+    dial: (endpoint: string) => connect(endpoint, {}, { network }),
+    attemptTimeoutMs: Number.POSITIVE_INFINITY,
+  }
+  let isOpen = true
+  const follow = async (): Promise<void> => {
+    while (isOpen && member.node === node) await sleep(LOOK_MS)
+  }
+  const close = async (): Promise<void> => {
+    isOpen = false
+  }
+  return { isHolder: false, newClient: () => new EtcdClient(options), ended: follow(), close }
+}

@@ -1,0 +1,95 @@
+/** How the instances of a service on tables get their processes and reach the cluster. */
+
+import { ClientError } from '../../client/errors.js'
+import { EtcdClient } from '../../client/etcd/client.js'
+import { repeatOf, Txn } from '../../client/etcd/txn.js'
+import { localClient } from '../../node/embedded/local-client.js'
+import { connect } from '../../rpc/channel.js'
+import { hasKind } from '../../tables/errors.js'
+import type { TablesOptions } from '../../tables/index.js'
+import { OWN_STORE } from '../../tables/own-store.js'
+import type { Source } from '../../tables/store.js'
+import { attempt, type Cluster } from '../cluster.js'
+import type { Member } from '../member.js'
+import { SimProcess } from '../runtime.js'
+
+/** Is called in the process. */
+export type Serve = (client: EtcdClient, process: SimProcess) => void
+
+/** Starts a process with a clock of its own. */
+export function connectFrom(
+  cluster: Cluster,
+  machine: string,
+  clockOffsetMsMax: number,
+  serve: Serve,
+): SimProcess {
+  const offsetMs = cluster.world.int(-clockOffsetMsMax, clockOffsetMsMax)
+  const process = new SimProcess(cluster.runtime, offsetMs)
+  const network = cluster.network.of(machine, process)
+  const dial = (endpoint: string) => connect(endpoint, {}, { network })
+  const options = { ...cluster.clientOptions(machine), dial }
+  process.after(0, () => serve(new EtcdClient(options), process))
+  return process
+}
+
+/** Serves in each process of the member, as long as `goesOn` resolves with true. */
+export async function embed(
+  cluster: Cluster,
+  member: Member,
+  serve: Serve,
+  goesOn: () => Promise<boolean>,
+): Promise<void> {
+  for (let served: SimProcess | null = null; await goesOn(); ) {
+    const { node, process } = member
+    if (node === null || process === null || process === served) continue
+    served = process
+    process.after(0, () => serve(localClient(node), process))
+    cluster.mark('embedded')
+  }
+}
+
+export function kill(cluster: Cluster, process: SimProcess): void {
+  process.isAlive = false
+  cluster.network.ended(process, 'process')
+}
+
+export function optionsOf(cluster: Cluster): TablesOptions {
+  const onError = (error: Error): void => {
+    cluster.world.tell(() => `tables: ${error.message}`)
+    if (hasKind(error, 'Invalid', 'TooLarge')) cluster.runtime.fail(error)
+  }
+  return { onError }
+}
+
+/**
+ * A reset seldom hits a commit. So here some lose their answers, and some of those arrive late.
+ * `travel` delays each Txn and each answer.
+ */
+export function unreliable(
+  cluster: Cluster,
+  client: EtcdClient,
+  travel?: () => Promise<void>,
+): Source {
+  const rate = cluster.plan.faults.length > 0 ? cluster.one(0, 0.1, 0.2) : 0
+  const source: Source = client
+  return {
+    [OWN_STORE]: travel === undefined ? source[OWN_STORE] : null,
+    grant: (...args) => client.grant(...args),
+    watch: (key, options) => client.watch(key, options),
+    txn: (options) =>
+      new Txn(async (request) => {
+        const { compare, success, failure } = request
+        const txn = client
+          .txn(options)
+          .if(...compare)
+          .success(...success)
+          .failure(...failure)
+        const isHit = !cluster.isOver && repeatOf(request) === 'write' && cluster.world.chance(rate)
+        if (travel !== undefined) await travel()
+        if (!isHit) return txn.commit().finally(travel)
+        setTimeout(() => attempt(() => txn.commit()), cluster.one(1, 1, 50, 600))
+        cluster.mark('answer-lost')
+        throw new ClientError('Indeterminate', 'the answer was lost')
+      }),
+  }
+}
