@@ -11,8 +11,8 @@ import { fileURLToPath } from 'node:url'
 import { createNode } from 'quorate'
 import { op } from 'quorate/client'
 import { indexed, openTables, queue, table } from 'quorate/tables'
-import { pathOf } from '../dist/tables/paths.js'
-import { timerOf } from '../dist/tables/timers.js'
+import { pathOf } from '../dist/tables/format/paths.js'
+import { timerOf } from '../dist/tables/format/timers.js'
 
 const [RUNS, BATCH, PUTS, INDEXED] = [11, 2_000, 120, 500]
 const MAIN = fileURLToPath(new URL('../bin/quorate.js', import.meta.url))

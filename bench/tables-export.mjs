@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs, promisify } from 'node:util'
 import { createNode } from 'quorate'
 import { indexed, openTables, PermanentError, queue, table } from 'quorate/tables'
-import { Inspector } from '../dist/tables/inspector.js'
+import { Inspector } from '../dist/tables/tools/inspector.js'
 
 const { values } = parseArgs({
   options: { rows: { type: 'string', default: '1000000' }, keep: { type: 'string' } },

@@ -1,8 +1,8 @@
 /** Finds the tables in a node's own store, and reads their gauges. It checks no rights. */
 import type { KvMachine } from '../machine/kv/kv-machine.js'
 import { isReserveLease } from '../machine/kv/reserve.js'
-import { type Gauges, type Paths, QUEUES_MAX, readGauges } from '../tables/gauges.js'
-import { FORMAT, type Span, startingWith, WRITERS } from '../tables/paths.js'
+import { FORMAT, type Span, startingWith, WRITERS } from '../tables/format/paths.js'
+import { type Gauges, type Paths, QUEUES_MAX, readGauges } from '../tables/monitoring/gauges.js'
 
 const DEFAULT_PREFIX = '/tables/'
 const PREFIXES_MAX = 10

@@ -1,16 +1,25 @@
 /** Tables and queues: how they are declared, and what a function can do with them. */
 import crypto from 'node:crypto'
 import { types } from 'node:util'
-import type { Key, Layout, QueueOf, Schema, SchemaOf, TableOf, Tx, WritableJobs } from './api.js'
-import { TablesError } from './errors.js'
-import type { Indexes, OnlyKnown } from './index-api.js'
-import { jobOf } from './jobs.js'
-import { deadOf, deadPathOf, NAME, pathOf } from './paths.js'
-import { rowsOf, type Scope } from './rows.js'
-import { countJobs, listDead, listJobs } from './states.js'
-import { dateOf } from './timers.js'
-import type { Transaction } from './transaction.js'
-import { encode } from './values.js'
+import type {
+  Key,
+  Layout,
+  QueueOf,
+  Schema,
+  SchemaOf,
+  TableOf,
+  Tx,
+  WritableJobs,
+} from './api/api.js'
+import { TablesError } from './api/errors.js'
+import type { Indexes, OnlyKnown } from './api/index-api.js'
+import type { Transaction } from './engine/transaction.js'
+import { jobOf } from './format/jobs.js'
+import { deadOf, deadPathOf, NAME, pathOf } from './format/paths.js'
+import { dateOf } from './format/timers.js'
+import { encode } from './format/values.js'
+import { countJobs, listDead, listJobs } from './jobs/states.js'
+import { rowsOf, type Scope } from './rows/rows.js'
 
 /**
  * Declares a table with a schema and indexes. Its keys are strings. For others, see `indexed`.

@@ -9,10 +9,10 @@ import { unheld } from '../client/unheld.js'
 import type { NodeOptions } from '../node/node-options.js'
 import type { SoleNodeOptions } from '../node/sole-node.js'
 import { dialSocket } from '../rpc/socket-stream.js'
-import type * as api from './api.js'
+import type * as api from './api/api.js'
+import { TablesError } from './api/errors.js'
 import { Database } from './database.js'
-import { TablesError } from './errors.js'
-import { Opener, type Place } from './opener.js'
+import { Opener, type Place } from './store/opener.js'
 
 /** What other stores and shells take for something else than the name of a folder. */
 const HABITS = [

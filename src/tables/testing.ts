@@ -1,11 +1,11 @@
 /** Tables for a program's unit tests. */
-import type { Layout, TablesOptions, TestTables, Tx } from './api.js'
+import type { Layout, TablesOptions, TestTables, Tx } from './api/api.js'
+import { TablesError } from './api/errors.js'
 import { Database } from './database.js'
-import { TablesError } from './errors.js'
-import { MemorySource } from './memory-source.js'
+import type { Change } from './engine/transaction.js'
 import type { Simulation, SimulationReport } from './simulation/api.js'
-import type { Change } from './transaction.js'
-import { nextTurn } from './waiting.js'
+import { MemorySource } from './store/memory-source.js'
+import { nextTurn } from './store/waiting.js'
 
 /**
  * Opens tables on an empty store in memory. Each function runs twice, so that side effects show.

@@ -2,8 +2,8 @@
 import type { Tables } from 'quorate/tables'
 import { expect } from 'vitest'
 import type { WatchBatch } from '../../src/client/etcd/watch.js'
-import { keyOf } from '../../src/tables/paths.js'
-import { decode } from '../../src/tables/values.js'
+import { keyOf } from '../../src/tables/format/paths.js'
+import { decode } from '../../src/tables/format/values.js'
 import { run, type State, select } from './model.ts'
 import {
   type Answer,

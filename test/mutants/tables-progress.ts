@@ -3,7 +3,7 @@ import type { Bugs } from './support/mutant.js'
 
 export const BUGS: Bugs = {
   'tables-forget-later-timers': {
-    file: 'tables/schedule.ts',
+    file: 'tables/engine/schedule.ts',
     find: 'path >= rest || nth > noted',
     replace: 'path >= rest && nth > noted',
     why: 'After it has taken what is due, a schedule forgets the later timers.',
@@ -13,7 +13,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-late-call-drops-its-group': {
-    file: 'tables/line.ts',
+    file: 'tables/commit/line.ts',
     find: 'if (members.some(({ write }) => !write.isWaiting)) continue',
     replace: 'if (head.some((write) => write.call.isOver)) return',
     // Without a pace the line refuses no call early.
@@ -27,7 +27,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-conflict-stays-in-its-group': {
-    file: 'tables/line.ts',
+    file: 'tables/commit/line.ts',
     find: '++write.conflicts > SHARED_CONFLICTS_MAX',
     replace: '++write.conflicts > 1_000 * SHARED_CONFLICTS_MAX',
     why: 'One write that keeps conflicting fails every commit of its process.',
@@ -37,14 +37,14 @@ export const BUGS: Bugs = {
     },
   },
   'tables-renewals-wait-behind-calls': {
-    file: 'tables/engine.ts',
+    file: 'tables/engine/engine.ts',
     find: "this.#claims.write(call, body, 'jobs')",
     replace: "(this.#claims && this.#line).write(call, body, 'calls')",
     why: 'A burst of writes delays the renewal of claims, so a sound job runs twice.',
     caughtBy: { mode: 'raft-progress' },
   },
   'tables-live-query-sleeps-through': {
-    file: 'tables/live.ts',
+    file: 'tables/engine/live.ts',
     find: 'if (this.#outdatedAt > 0) this.#sleeper.wake()',
     replace: 'if (viewer.shown === 0) this.#sleeper.wake()',
     why: 'A live query whose row changes while it runs waits for a wake-up that has already come.',
@@ -54,7 +54,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-jobs-without-reserve': {
-    file: 'tables/line.ts',
+    file: 'tables/commit/line.ts',
     find: '!members.some(addsData), isAwaited',
     replace: 'members.every(({ run }) => !storesValues(run)), isAwaited',
     why: 'Claims do not ask for the reserve, so a full store never drains.',

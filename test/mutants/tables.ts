@@ -3,28 +3,28 @@ import type { Bugs } from './support/mutant.js'
 
 export const BUGS: Bugs = {
   'tables-missed-comparison': {
-    file: 'tables/group.ts',
+    file: 'tables/commit/group.ts',
     find: 'of reads) exact.set(from, { from, revision })',
     replace: 'of [...reads].slice(0, 1)) exact.set(from, { from, revision })',
     why: 'Only the first row that a function reads is compared, so an update of another is lost.',
     caughtBy: { mode: 'raft-tables' },
   },
   'tables-phantom-insert': {
-    file: 'tables/group.ts',
+    file: 'tables/commit/group.ts',
     find: '[...spans, ...marks].map(',
     replace: 'marks.map(',
     why: 'The range of a list is not compared, so a row that is inserted meanwhile goes unnoticed.',
     caughtBy: { mode: 'raft-tables' },
   },
   'tables-phantom-delete': {
-    file: 'tables/group.ts',
+    file: 'tables/commit/group.ts',
     find: '[...spans, ...marks].map(',
     replace: '[...spans, ...marks.slice(0, 0)].map(',
     why: 'The deletion mark is not compared, so a listed row that is deleted goes unnoticed.',
     caughtBy: { mode: 'raft-tables' },
   },
   'tables-resent-commit-runs-twice': {
-    file: 'tables/writer.ts',
+    file: 'tables/commit/writer.ts',
     find: "compare: [compare.version(key, '=', this.#version), ...marks],",
     replace: 'compare: marks,',
     why: 'A commit whose answer was lost conflicts with itself, and its functions commit again.',
@@ -34,28 +34,28 @@ export const BUGS: Bugs = {
     },
   },
   'tables-no-take-over': {
-    file: 'tables/opener.ts',
+    file: 'tables/store/opener.ts',
     find: 'holdAt = 0\n          continue',
     replace: 'return',
     why: 'A process does not connect again when the holder of its directory has ended.',
     caughtBy: { mode: 'raft-tables' },
   },
   'tables-job-finished-twice': {
-    file: 'tables/attempt.ts',
+    file: 'tables/jobs/attempt.ts',
     find: 'const isOwn = job.claim === token',
     replace: 'const isOwn = token !== undefined',
     why: 'A worker finishes a job that another has taken over.',
     caughtBy: { mode: 'raft-tables' },
   },
   'tables-group-ignores-its-writes': {
-    file: 'tables/line.ts',
+    file: 'tables/commit/line.ts',
     find: 'if (group.outdates(ran.run))',
     replace: 'if (group.writes.size < 0)',
     why: 'A function does not see the writes of those before it in the same commit.',
     caughtBy: { mode: 'raft-tables' },
   },
   'tables-expiry-only-hidden': {
-    file: 'tables/transaction.ts',
+    file: 'tables/engine/transaction.ts',
     find: 'const rows = await this.run.list(span, page)',
     replace:
       'const rows = (await this.run.list(span, page)).filter(([, text]) => !isOverdue(text, this.#calledAt))',
@@ -63,7 +63,7 @@ export const BUGS: Bugs = {
     caughtBy: { test: { file: 'tables/time.test.ts', title: 'is committed before a read' } },
   },
   'tables-hull-forgets-its-end': {
-    file: 'tables/group.ts',
+    file: 'tables/commit/group.ts',
     find: 'to: to > span.to ? to : span.to',
     replace: 'to: from < span.from && to > span.to ? to : span.to',
     why: 'A write with many reads forgets its highest key, and commits although that has changed.',
@@ -75,7 +75,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-expiry-ignores-the-row': {
-    file: 'tables/expiry.ts',
+    file: 'tables/engine/expiry.ts',
     find: "compare.value(key, '<', ",
     replace: "compare.value(key, '!=', ",
     why: 'A row that was set again just before its time is deleted all the same.',
@@ -84,7 +84,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-expiry-leaves-no-mark': {
-    file: 'tables/expiry.ts',
+    file: 'tables/engine/expiry.ts',
     find: "run.set(deletionMarkOf(folderOf(deleted)), '')",
     replace: "run.set(deletionMarkOf(folderOf(deleted)).slice(0, -1), '')",
     why: 'A write that has listed a row commits although the row has expired meanwhile.',
@@ -96,7 +96,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-doomed-writes-fill-the-head': {
-    file: 'tables/backlog.ts',
+    file: 'tables/commit/backlog.ts',
     find: 'if (isLate && ',
     replace: 'if (isLate && at < 0 && ',
     why: 'A long line commits little, since the calls at its head end before their commit.',
@@ -108,7 +108,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-stopped-handler-ends-its-job': {
-    file: 'tables/attempt.ts',
+    file: 'tables/jobs/attempt.ts',
     find: '&& this.#knowsSignal) signal',
     replace: '&& this.#knowsSignal && !this.#isCutOff) signal',
     why: 'A handler that returns because its worker is closed has its job deleted half done.',
@@ -120,14 +120,14 @@ export const BUGS: Bugs = {
     },
   },
   'tables-suspect-has-neighbours': {
-    file: 'tables/running.ts',
+    file: 'tables/jobs/running.ts',
     find: 'if (job.isAlone) this.#alone = job',
     replace: 'if (job.isAlone) this.#alone = null',
     why: 'Other jobs start beside one that has killed its process, and die with it.',
     caughtBy: { test: { file: 'tables/jobs.test.ts', title: 'runs alone' } },
   },
   'tables-late-claim-starts-its-job': {
-    file: 'tables/attempt.ts',
+    file: 'tables/jobs/attempt.ts',
     find: 'if (this.#leftMs < this.#rules.claimMs / 2) await',
     replace: 'if (this.#leftMs > this.#rules.claimMs) await',
     why: 'A job starts with a claim that another worker has taken over.',
@@ -139,7 +139,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-watch-survives-a-restore': {
-    file: 'tables/feed.ts',
+    file: 'tables/store/feed.ts',
     find: 'isCreated && stream.abort()',
     replace: 'isCreated && stream.signal',
     why: 'A watch waits for a revision that the restored store does not reach, so live queries and workers stop.',
@@ -170,7 +170,7 @@ export const BUGS: Bugs = {
     },
   },
   'tables-idle-write-unconfirmed': {
-    file: 'tables/line.ts',
+    file: 'tables/commit/line.ts',
     find: 'group.isEmpty ? run.steps > 0 : !isCheckedByCommit(run)',
     replace: '!isCheckedByCommit(run)',
     why: 'A function that writes nothing, or throws, reports what an old store has.',
@@ -187,7 +187,7 @@ export const BUGS: Bugs = {
     caughtBy: { test: { file: 'tables/direct.test.ts', title: 'while the store is compacted' } },
   },
   'tables-claim-passes-the-end': {
-    file: 'tables/worker.ts',
+    file: 'tables/jobs/worker.ts',
     find: 'run.allBefore(ending.map(({ path }) => path))',
     replace: 'run.allBefore([])',
     why: 'A worker claims its next job although the end of the last has not committed.',

@@ -1,7 +1,7 @@
 /** JSON and JSON lines as people save them: in UTF-8 or UTF-16, with a byte order mark, CRLF or empty lines. */
 import { isUtf8 } from 'node:buffer'
 import { messageOf } from '../../base/error-code.js'
-import { LineError } from '../../tables/import.js'
+import { LineError } from '../../tables/tools/import.js'
 import { usageError } from '../errors.js'
 
 /** A row has 1 MiB, and an escape six bytes. */

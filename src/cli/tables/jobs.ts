@@ -1,5 +1,5 @@
 /** `tables jobs`, `retry` and `cancel`. */
-import type { JobState, ListedJob } from '../../tables/job-api.js'
+import type { JobState, ListedJob } from '../../tables/api/job-api.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { visibleJson } from '../format/visible.js'
 import { note, print } from '../output.js'

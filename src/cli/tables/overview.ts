@@ -1,7 +1,7 @@
 /** `tables` itself, and the commands of indexes and crons. */
-import type { Key } from '../../tables/api.js'
-import type { StoredIndex } from '../../tables/index-api.js'
-import type { ListedCron } from '../../tables/job-api.js'
+import type { Key } from '../../tables/api/api.js'
+import type { StoredIndex } from '../../tables/api/index-api.js'
+import type { ListedCron } from '../../tables/api/job-api.js'
 import { CliError, EXIT } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { note, print } from '../output.js'

@@ -6,7 +6,7 @@ import {
   listAppend,
 } from '../../check/index.js'
 import { check } from '../../sim/checkers/violation.js'
-import { hasKind } from '../../tables/errors.js'
+import { hasKind } from '../../tables/api/errors.js'
 import { type Tx, table, type View } from '../../tables/index.js'
 
 export const LIST_TABLES = {

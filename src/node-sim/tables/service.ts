@@ -1,7 +1,7 @@
 /** What the instances do with their tables, and what has to hold for all that they are told. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { check } from '../../sim/checkers/violation.js'
-import { hasKind, messageOf } from '../../tables/errors.js'
+import { hasKind, messageOf } from '../../tables/api/errors.js'
 import { type Job, queue, type Tables, table, type View } from '../../tables/index.js'
 import type { Cluster } from '../cluster.js'
 import type { SimProcess } from '../runtime.js'

@@ -4,7 +4,7 @@
  */
 import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
-import type { OwnStore } from '../../tables/own-store.js'
+import type { OwnStore } from '../../tables/store/own-store.js'
 import type { Node } from '../node.js'
 
 export class NodeStore implements OwnStore {

@@ -1,6 +1,6 @@
 /**
  * A data directory that any number of processes open. The one that gets its lock runs the node, and the
- * others are its clients. tables/opener.ts tries that again whenever a connection has ended.
+ * others are its clients. tables/store/opener.ts tries that again whenever a connection has ended.
  */
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { askForSocketFile, connectToDirectory } from '../../client/directory.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { HOLDER_FILE, type Holder, type Offer, readHolder } from '../../client/holder.js'
 import { dataRefused } from '../../replica/errors.js'
-import type { Attempt, Connection, Place } from '../../tables/opener.js'
+import type { Attempt, Connection, Place } from '../../tables/store/opener.js'
 import { IDENTITY_FILE } from '../data/data-dir.js'
 import { nameOptionsIn } from '../embedded/option-check.js'
 import { DirectoryLock, isUnlocked, LOCKED_FILE, lockIdOf, recall } from '../host/directory-lock.js'

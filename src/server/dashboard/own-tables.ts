@@ -6,7 +6,7 @@ import { OWN_NODE } from '../../client/endpoints.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { LocalChannel } from '../../rpc/local-channel.js'
 import { type CallContext, type Route, streaming, unary } from '../../rpc/types.js'
-import { Inspector } from '../../tables/inspector.js'
+import { Inspector } from '../../tables/tools/inspector.js'
 import { answerTables, asRpcError, textOf } from './table-answers.js'
 import type { TablePath } from './table-requests.js'
 

@@ -1,9 +1,9 @@
 /** Turns what the inspector of tables finds into answers of a bounded size for the page. */
 import type { Cell, JobEntry, RowsAnswer, TablesAnswer } from '../../replica/dashboard-tables.js'
-import type { Overview, RowPage, ShownRow } from '../../tables/inspector-api.js'
-import type { ListedJob } from '../../tables/job-api.js'
-import { isPlainObject } from '../../tables/json.js'
-import { textOfKey } from '../../tables/typed-key.js'
+import type { ListedJob } from '../../tables/api/job-api.js'
+import { isPlainObject } from '../../tables/format/json.js'
+import type { Overview, RowPage, ShownRow } from '../../tables/tools/inspector-api.js'
+import { textOfKey } from '../../tables/tools/typed-key.js'
 
 const COLUMNS_MAX = 30
 const CELL_LENGTH_MAX = 200

@@ -1,6 +1,6 @@
 /** The types of `simulateTables` (docs/simulating-tables.md). */
 import type { QuorateError } from '../../base/error-kind.js'
-import type { Layout, Tables, View } from '../api.js'
+import type { Layout, Tables, View } from '../api/api.js'
 
 /** Random choices that the seed repeats. It also repeats `Math.random` and `crypto.randomUUID`. */
 export interface Draw {

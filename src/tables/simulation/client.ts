@@ -1,6 +1,6 @@
 /** One user of the program. Its calls go to a random instance, as through a load balancer. */
 import { pick, type RandomState } from '../../base/random.js'
-import { TablesError } from '../errors.js'
+import { TablesError } from '../api/errors.js'
 import type { Instance, Life } from './instance.js'
 import type { Seed } from './seed.js'
 import { errorOf, shown } from './words.js'

@@ -1,6 +1,6 @@
 /** Runs the seeds of `simulateTables`, and makes an error of the first that fails. */
 import { createRequire } from 'node:module'
-import type { Layout } from '../api.js'
+import type { Layout } from '../api/api.js'
 import type { SimulationError, SimulationReport } from './api.js'
 import { execute } from './execute.js'
 import { type Plan, planOf } from './plan.js'

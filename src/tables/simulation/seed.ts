@@ -1,9 +1,9 @@
 /** One run of a plan: the setup, clients and faults, the time to settle, and the checks. */
 import { setMaxListeners } from 'node:events'
-import type { Layout } from '../api.js'
-import { messageOf } from '../errors.js'
-import type { StoredJob } from '../jobs.js'
-import { CRONS, folderOf } from '../paths.js'
+import type { Layout } from '../api/api.js'
+import { messageOf } from '../api/errors.js'
+import type { StoredJob } from '../format/jobs.js'
+import { CRONS, folderOf } from '../format/paths.js'
 import type { SimulationContext } from './api.js'
 import { Client } from './client.js'
 import { drawOf } from './entropy.js'

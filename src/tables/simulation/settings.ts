@@ -1,6 +1,6 @@
 /** The options of `simulateTables`, checked and with their defaults. */
 import { inspect, types } from 'node:util'
-import type { Layout, Tables, View } from '../api.js'
+import type { Layout, Tables, View } from '../api/api.js'
 // Not from errors.js: with all of the tables, the bundler has no reason to split their files.
 import { TablesError } from '../index.js'
 import { checkLayout } from '../layout.js'

@@ -2,9 +2,9 @@
 import type { WatchBatch } from '../../client/etcd/watch.js'
 import type { RequestOp, TxnRequest, TxnResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Version } from '../../machine/kv/version.js'
-import { jobOf, type StoredJob } from '../jobs.js'
-import { eventOf, MemorySource } from '../memory-source.js'
-import { CRONS, folderOf } from '../paths.js'
+import { jobOf, type StoredJob } from '../format/jobs.js'
+import { CRONS, folderOf } from '../format/paths.js'
+import { eventOf, MemorySource } from '../store/memory-source.js'
 import { type Change, changeOf, isJobText, isVisible } from './words.js'
 
 const PREFIX = '/tables/'

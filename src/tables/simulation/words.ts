@@ -1,10 +1,10 @@
 /** Rows, jobs and values as a story names them. */
 import { inspect } from 'node:util'
-import { messageOf } from '../errors.js'
-import { jobOf } from '../jobs.js'
-import { CRONS, deadOf, folderOf, placeOf } from '../paths.js'
-import { isOverdue } from '../timers.js'
-import { membersOf } from '../values.js'
+import { messageOf } from '../api/errors.js'
+import { jobOf } from '../format/jobs.js'
+import { CRONS, deadOf, folderOf, placeOf } from '../format/paths.js'
+import { isOverdue } from '../format/timers.js'
+import { membersOf } from '../format/values.js'
 
 const SHOWN = {
   depth: 3,

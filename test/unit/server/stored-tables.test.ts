@@ -6,7 +6,7 @@ import { CommandTag, encodeCommand } from '../../../src/machine/kv/commands.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { reserveLeaseId } from '../../../src/machine/kv/reserve.js'
 import { StoredTables } from '../../../src/server/stored-tables.js'
-import { dateOf } from '../../../src/tables/timers.js'
+import { dateOf } from '../../../src/tables/format/timers.js'
 
 const NOW = 1_000_000
 const timer = (queue: string, time: number) => `/tables/${queue}~due/${dateOf(time)}/${queue}/a`

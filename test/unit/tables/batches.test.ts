@@ -1,6 +1,6 @@
 /** Work that takes several commits or requests: the rows at which one ends and the next begins. */
 import { describe, expect, it } from 'vitest'
-import { EXPIRIES_MAX } from '../../../src/tables/expiry.js'
+import { EXPIRIES_MAX } from '../../../src/tables/engine/expiry.js'
 import { indexed, table } from '../../../src/tables/index.js'
 import { upTo } from '../../support/tables-contract.js'
 import { pass, SharedStore, stopTime } from './support.js'

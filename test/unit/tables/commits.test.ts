@@ -4,7 +4,7 @@ import { ClientError } from '../../../src/client/index.js'
 import { KV_ERRORS } from '../../../src/machine/kv/errors.js'
 import { Database } from '../../../src/tables/database.js'
 import { type Tx, table, type View } from '../../../src/tables/index.js'
-import { MemorySource } from '../../../src/tables/memory-source.js'
+import { MemorySource } from '../../../src/tables/store/memory-source.js'
 import { tablesContract, upTo } from '../../support/tables-contract.js'
 import { deferred, SharedStore } from './support.js'
 

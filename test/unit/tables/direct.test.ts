@@ -9,8 +9,8 @@ import {
 import { CommandTag, encodeCommand } from '../../../src/machine/kv/commands.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { queue, type Tx, table, type View } from '../../../src/tables/index.js'
-import { OWN_STORE, type OwnStore } from '../../../src/tables/own-store.js'
-import { nextTurn } from '../../../src/tables/waiting.js'
+import { OWN_STORE, type OwnStore } from '../../../src/tables/store/own-store.js'
+import { nextTurn } from '../../../src/tables/store/waiting.js'
 import { isCommit, SharedStore, settle } from './support.js'
 
 const layout = { rows: table<number | string>(), jobs: queue<number>() }

@@ -5,9 +5,6 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { EtcdClient } from '../../../src/client/index.js'
 import { createNode } from '../../../src/index.js'
-import { exportTables, noTotals } from '../../../src/tables/export.js'
-import { parseLine } from '../../../src/tables/export-lines.js'
-import { Importer, Structure } from '../../../src/tables/import.js'
 import {
   indexed,
   openTables,
@@ -16,7 +13,10 @@ import {
   TablesError,
   table,
 } from '../../../src/tables/index.js'
-import { Inspector } from '../../../src/tables/inspector.js'
+import { exportTables, noTotals } from '../../../src/tables/tools/export.js'
+import { parseLine } from '../../../src/tables/tools/export-lines.js'
+import { Importer, Structure } from '../../../src/tables/tools/import.js'
+import { Inspector } from '../../../src/tables/tools/inspector.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred } from './support.js'
 

@@ -1,6 +1,5 @@
 /** Time limits, pauses and dead jobs. */
 import { describe, expect, it } from 'vitest'
-import { stackOf } from '../../../src/tables/failures.js'
 import {
   type Job,
   PermanentError,
@@ -9,6 +8,7 @@ import {
   testTables,
   type WorkOptions,
 } from '../../../src/tables/index.js'
+import { stackOf } from '../../../src/tables/jobs/failures.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred, pass, SharedStore, stopTime } from './support.js'
 

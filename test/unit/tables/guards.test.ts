@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { ClientError } from '../../../src/client/index.js'
 import { queue, type Tx, table, testTables } from '../../../src/tables/index.js'
-import { nextTurn } from '../../../src/tables/waiting.js'
+import { nextTurn } from '../../../src/tables/store/waiting.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred, SharedStore, settle, stopTime } from './support.js'
 

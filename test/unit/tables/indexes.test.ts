@@ -11,7 +11,7 @@ import {
   table,
   testTables,
 } from '../../../src/tables/index.js'
-import { nextTurn } from '../../../src/tables/waiting.js'
+import { nextTurn } from '../../../src/tables/store/waiting.js'
 import { upTo } from '../../support/tables-contract.js'
 import { SharedStore, settle, stopTime } from './support.js'
 

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { indexed, PermanentError, queue, table } from '../../../src/tables/index.js'
-import { Inspector, RowChanged } from '../../../src/tables/inspector.js'
-import type { RowQuery } from '../../../src/tables/inspector-api.js'
-import { keyOfText, textOfKey } from '../../../src/tables/typed-key.js'
+import { Inspector, RowChanged } from '../../../src/tables/tools/inspector.js'
+import type { RowQuery } from '../../../src/tables/tools/inspector-api.js'
+import { keyOfText, textOfKey } from '../../../src/tables/tools/typed-key.js'
 import { deferred, SharedStore, settle } from './support.js'
 
 interface User {

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { current, traceTables } from '../../../examples/tracing/tracing.js'
 import { ClientError } from '../../../src/client/index.js'
 import { PermanentError, queue, type Tx, table } from '../../../src/tables/index.js'
-import { Inspector } from '../../../src/tables/inspector.js'
+import { Inspector } from '../../../src/tables/tools/inspector.js'
 import { pass, SharedStore, stopTime } from './support.js'
 
 const layout = { rows: table<number>(), mail: queue<string>(), idle: queue<string>() }

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import { folderOf, pathOf, placeOf } from '../../../src/tables/format/paths.js'
 import { type Key, queue, type Tx, table, testTables } from '../../../src/tables/index.js'
-import { folderOf, pathOf, placeOf } from '../../../src/tables/paths.js'
 import { upTo } from '../../support/tables-contract.js'
 import { SharedStore } from './support.js'
 

@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { Database } from '../../../src/tables/database.js'
 import { queue, table, testTables } from '../../../src/tables/index.js'
-import type { Source } from '../../../src/tables/store.js'
+import type { Source } from '../../../src/tables/store/store.js'
 import { upTo } from '../../support/tables-contract.js'
 import { pass, SharedStore, settle, stopTime } from './support.js'
 

@@ -4,7 +4,7 @@ import { ClientError, Txn } from '../../../src/client/index.js'
 import type { TxnRequest } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { KV_ERRORS } from '../../../src/machine/kv/errors.js'
 import { type Tx, table } from '../../../src/tables/index.js'
-import { nextTurn } from '../../../src/tables/waiting.js'
+import { nextTurn } from '../../../src/tables/store/waiting.js'
 import { upTo } from '../../support/tables-contract.js'
 import { deferred, isCommit, SharedStore, settle, stopTime } from './support.js'
 

@@ -2,11 +2,11 @@ import { onTestFinished, vi } from 'vitest'
 import { Txn } from '../../../src/client/index.js'
 import type { TxnRequest, TxnResponse } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { Database } from '../../../src/tables/database.js'
+import { startingWith } from '../../../src/tables/format/paths.js'
 import type { Layout } from '../../../src/tables/index.js'
-import { MemorySource } from '../../../src/tables/memory-source.js'
-import { startingWith } from '../../../src/tables/paths.js'
-import { Store } from '../../../src/tables/store.js'
-import { nextTurn } from '../../../src/tables/waiting.js'
+import { MemorySource } from '../../../src/tables/store/memory-source.js'
+import { Store } from '../../../src/tables/store/store.js'
+import { nextTurn } from '../../../src/tables/store/waiting.js'
 
 type Hook = (execute: () => TxnResponse, request: TxnRequest) => TxnResponse | Promise<TxnResponse>
 

@@ -1,7 +1,7 @@
 /** The load of a service whose users do not wait for each other: calls arrive whatever is answered. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { check } from '../../../sim/checkers/violation.js'
-import { hasKind, messageOf } from '../../../tables/errors.js'
+import { hasKind, messageOf } from '../../../tables/api/errors.js'
 import type { Job, Tx } from '../../../tables/index.js'
 import type { Cluster } from '../../cluster.js'
 import type { Deadlines } from './deadlines.js'

@@ -4,7 +4,7 @@
  */
 import { latin1Decode } from '../../../base/latin1.js'
 import { check } from '../../../sim/checkers/violation.js'
-import { messageOf } from '../../../tables/errors.js'
+import { messageOf } from '../../../tables/api/errors.js'
 import type { Cluster } from '../../cluster.js'
 import type { Instance, Task } from './instance.js'
 

@@ -1,7 +1,7 @@
 /** Trouble for the tables of a healthy store. Each seed plays one scene while the arrivals go on. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { check } from '../../../sim/checkers/violation.js'
-import { hasKind } from '../../../tables/errors.js'
+import { hasKind } from '../../../tables/api/errors.js'
 import type { Tx } from '../../../tables/index.js'
 import { attempt, type Cluster } from '../../cluster.js'
 import { type Arrivals, CLAIM_MS } from './arrivals.js'

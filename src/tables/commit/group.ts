@@ -1,0 +1,186 @@
+/** Runs on one snapshot that commit as one Txn: if nothing that they read has changed, they write. */
+import { compare } from '../../client/etcd/txn.js'
+import type { Compare, RequestOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { TablesError } from '../api/errors.js'
+import {
+  CATALOG,
+  deletionMarkOf,
+  folderOf,
+  ONCE,
+  placeOf,
+  type Span,
+  successorOf,
+} from '../format/paths.js'
+import { nested, type Store } from '../store/store.js'
+import { BYTES_MAX, GUARDED_MAX, KEYS_MAX, OPERATIONS_MAX, type Run, type Writes } from './run.js'
+
+/**
+ * The longest lists of all levels of a Txn may add up to 128. Many keys take two further levels of
+ * this length. That leaves 100 for the comparisons, which all stay on one level above all writes.
+ */
+const NESTED_LENGTH = 10
+const NESTED_CONDITIONS_MAX = 100
+/** What the encoding of an operation adds to its key and value. */
+const OPERATION_BYTES = 20
+
+/** A path still has this revision, or no key of a span is newer than the snapshot. */
+type Condition =
+  | { readonly from: string; readonly to?: undefined; readonly revision: number }
+  | (Span & { readonly revision?: undefined })
+
+export class Group {
+  readonly writes: Writes = new Map()
+  readonly #conditions = new Map<string, Condition>()
+  readonly #guarded: Run['guarded'] = new Map()
+  /** The revision of the list of indexes by which its runs have written. */
+  #catalog: number | undefined
+  #bytes = 0
+  #readAt = 0
+
+  /** Returns for each run the first thing that it read and that has changed, or ''. */
+  static async causesOfConflict(store: Store, runs: readonly Run[]): Promise<string[]> {
+    const ofRuns = runs.map(conditionsOf)
+    const all = [...new Map(ofRuns.flatMap((conditions) => [...conditions]))]
+    const readAt = runs[0]?.snapshot.revision ?? 0
+    const success = all.map(([, one]) => nested({ compare: [comparisonOf(store, one, readAt)] }))
+    const { responses } = success.length === 0 ? { responses: [] } : await store.txn({ success })
+    const failed = all.filter((_, at) => {
+      const answer = responses[at]?.response
+      return answer?.$case === 'responseTxn' && !answer.value.succeeded
+    })
+    return ofRuns.map((conditions) => failed.find(([name]) => conditions.has(name))?.[0] ?? '')
+  }
+
+  get isEmpty(): boolean {
+    return this.writes.size + this.#guarded.size === 0
+  }
+
+  /** Whether the run has read something that the group writes. */
+  outdates(run: Run): boolean {
+    const paths = run.listings.length > 0 ? this.writes.keys() : run.reads.keys()
+    for (const path of paths) if (this.writes.has(path) && run.hasRead(path)) return true
+    return false
+  }
+
+  /** Adds the run, or returns the limit that does not allow it. */
+  add(run: Run): TablesError | null {
+    const conditions = [...conditionsOf(run)].filter(([name]) => !this.#conditions.has(name))
+    let bytes = conditions.reduce((sum, [name]) => sum + name.length, this.#bytes)
+    let keys = this.writes.size
+    for (const [path, text = ''] of run.writes) {
+      bytes += path.length + Buffer.byteLength(text)
+      // The limit leaves space for the prefixes of one list.
+      if (!this.writes.has(path) && ++keys > OPERATIONS_MAX)
+        bytes += run.snapshot.store.prefix.length + OPERATION_BYTES
+    }
+    const guarded = [...run.guarded].filter(([name]) => !this.#guarded.has(name))
+    for (const [, one] of guarded) bytes += one.bytes
+    const catalog = run.reads.get(CATALOG) ?? this.#catalog
+    // A large write commits alone, so that other lanes wait for one at most.
+    const isApart =
+      (keys > OPERATIONS_MAX && !this.isEmpty) ||
+      this.#guarded.size + guarded.length > GUARDED_MAX ||
+      catalog !== (this.#catalog ?? catalog)
+    if (isApart) return tooLarge('has no space in this group', run)
+    if (this.#conditions.size + conditions.length > conditionsMax(keys))
+      return tooLarge(`reads more than ${conditionsMax(keys) / 2} tables`, run)
+    if (keys > KEYS_MAX) return tooLarge(`writes ${keys} keys, and the limit is ${KEYS_MAX}`, run)
+    if (bytes > BYTES_MAX) return tooLarge(`has ${bytes} bytes, and the limit is ${BYTES_MAX}`, run)
+    for (const [name, one] of guarded) this.#guarded.set(name, one)
+    this.#catalog = catalog
+    for (const [name, condition] of conditions) this.#conditions.set(name, condition)
+    for (const [path, text] of run.writes) this.writes.set(path, text)
+    this.#bytes = bytes
+    this.#readAt = run.snapshot.revision
+    return null
+  }
+
+  hasReadNewerThan(known: number): boolean {
+    return [...this.#conditions.values()].some(({ revision = 0 }) => revision > known)
+  }
+
+  comparisons(store: Store): Compare[] {
+    const catalog = this.#catalog === undefined ? [] : [{ from: CATALOG, revision: this.#catalog }]
+    const all = [...this.#conditions.values(), ...catalog]
+    return all.map((one) => comparisonOf(store, one, this.#readAt))
+  }
+
+  operations(store: Store): RequestOp[] {
+    const all = Array.from(this.writes, ([path, text]) => store.set(path, text))
+    for (const { operation } of this.#guarded.values()) all.push(operation)
+    return all.length > OPERATIONS_MAX || this.#guarded.size > 0 ? inChunks(inChunks(all)) : all
+  }
+}
+
+const conditionsMax = (keys: number): number =>
+  keys > OPERATIONS_MAX ? NESTED_CONDITIONS_MAX : OPERATIONS_MAX
+
+function inChunks(operations: readonly RequestOp[]): RequestOp[] {
+  const chunks: RequestOp[] = []
+  for (let at = 0; at < operations.length; at += NESTED_LENGTH)
+    chunks.push(nested({ success: operations.slice(at, at + NESTED_LENGTH) }))
+  return chunks
+}
+
+/**
+ * Whether the commit fails if the snapshot has missed anything that matters to the run. A span
+ * that had keys does not count: another tool deletes them without a mark.
+ */
+export function isCheckedByCommit(run: Run): boolean {
+  const { reads, listings, hasPeeked, acceptsOldHints } = run
+  return (
+    !hasPeeked &&
+    reads.size + listings.length <= NESTED_CONDITIONS_MAX &&
+    listings.every(({ isCompared, isEmpty }) => (isCompared ? isEmpty : acceptsOldHints))
+  )
+}
+
+/** Marks, and most timers, are empty. */
+export function storesValues({ writes }: Run): boolean {
+  return [...writes.values()].some(Boolean)
+}
+
+/** The result of `once` does not count. */
+export function onlyDeletes({ writes }: Run): boolean {
+  const own = [...writes].filter(([path]) => !path.startsWith(ONCE))
+  return own.some(([, text]) => text === undefined) && own.every(([, text]) => !text)
+}
+
+function comparisonOf(store: Store, { from, to, revision }: Condition, readAt: number): Compare {
+  return to === undefined
+    ? compare.modRevision(store.keyOf(from), '=', revision)
+    : compare.modRevision(store.keyOf(from), '<', readAt + 1, { rangeEnd: store.keyOf(to) })
+}
+
+/** If there are too many, each table gets one span around all that was read of it. */
+function conditionsOf({ reads: all, listings, writes }: Run): Map<string, Condition> {
+  const reads = [...all].filter(([path]) => path !== CATALOG)
+  const spans = listings.filter(({ isCompared }) => isCompared)
+  const exact = conditionsOfSpans(spans)
+  for (const [from, revision] of reads) exact.set(from, { from, revision })
+  if (exact.size <= conditionsMax(writes.size)) return exact
+  const hulls = new Map<string, Span>()
+  for (const span of [...spans, ...reads.map(([path]) => only(path))]) {
+    const { from, to } = hulls.get(folderOf(span.from)) ?? span
+    const hull = { from: from < span.from ? from : span.from, to: to > span.to ? to : span.to }
+    hulls.set(folderOf(from), hull)
+  }
+  return conditionsOfSpans([...hulls.values()])
+}
+
+function conditionsOfSpans(
+  spans: readonly (Span & { isEmpty?: boolean })[],
+): Map<string, Condition> {
+  const marks = spans
+    .filter(({ isEmpty }) => !isEmpty)
+    .map(({ from }) => only(deletionMarkOf(folderOf(from))))
+  return new Map([...spans, ...marks].map((span) => [`${span.from} ${span.to}`, span]))
+}
+
+const only = (path: string): Span => ({ from: path, to: successorOf(path) })
+
+function tooLarge(what: string, { writes }: Run): TablesError {
+  const [first] = writes.keys()
+  const place = first === undefined ? {} : placeOf(first)
+  return new TablesError('TooLarge', `the transaction ${what}`, place)
+}

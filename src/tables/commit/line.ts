@@ -1,0 +1,262 @@
+/**
+ * The writes of a process wait in a line, and those at its head commit together. So they never
+ * conflict with each other, and a hot row costs one Txn for a whole group. Yet no write shares the
+ * fate of another: one that is over, slow, refused or in conflict leaves the group.
+ */
+import crypto from 'node:crypto'
+import { hasKind } from '../api/errors.js'
+import { Slices } from '../store/slices.js'
+import { Snapshot } from '../store/snapshot.js'
+import { isFull, type Store } from '../store/store.js'
+import { nextTurn, pause } from '../store/waiting.js'
+import { Backlog, type Lane, type LaneName, Write } from './backlog.js'
+import type { Call } from './call.js'
+import { Group, isCheckedByCommit, onlyDeletes, storesValues } from './group.js'
+import { type Body, type Outcome, Run } from './run.js'
+import type { Turns } from './turns.js'
+import { Writer } from './writer.js'
+
+/** A function is slow once it has waited so often for reads, and has taken so long. */
+const SLOW_STEPS = 8
+const SLOW_MS = 100
+/** Its process then has an urgent ticket. A write that fails even so leaves its group. */
+const SHARED_CONFLICTS_MAX = 2
+/** Longer than for reads, or a process that is busy with arrivals would leave its commits little time. */
+const SLICE_MS = 20
+export const CONFLICT = 'other processes keep changing what the function reads'
+
+interface Ran {
+  readonly write: Write
+  readonly run: Run
+  readonly outcome: Outcome
+}
+
+export class Line {
+  readonly backlog = new Backlog()
+  readonly #store: Store
+  readonly #turns: Turns | null
+  readonly #slices = new Slices(SLICE_MS)
+  #writer: Writer | null = null
+  #isWorking = false
+
+  /** Without turns it never waits for another process. */
+  constructor(store: Store, turns: Turns | null) {
+    this.#store = store
+    this.#turns = turns
+  }
+
+  get isContended(): boolean {
+    return this.#turns?.isContended === true
+  }
+
+  /** Resolves with the outcome of the run that has committed, or never if the call is over before. */
+  write<R>(call: Call, body: Body<R>, lane: LaneName): Promise<Outcome<R>> {
+    return new Promise((resolve) => {
+      this.backlog.add(new Write(call, body, lane, resolve as (outcome: Outcome) => void))
+      void this.#work()
+    })
+  }
+
+  async #work(): Promise<void> {
+    if (this.#isWorking) return
+    this.#isWorking = true
+    for (let failures = 0; ; ) {
+      // The callers that were just answered may have more.
+      await nextTurn()
+      if (this.backlog.isReady) await this.#turns?.wait()
+      const next = this.backlog.next()
+      if (next === null) break
+      try {
+        await this.#attempt(next.lane, next.head)
+        failures = 0
+      } catch (error) {
+        for (const { call } of this.backlog.writes) call.obstacle = error
+        next.lane.interrupted()
+        await pause(failures++)
+      }
+    }
+    this.#isWorking = false
+    this.#turns?.pass()
+  }
+
+  /** Throws if the store is unavailable. */
+  async #attempt(lane: Lane, head: readonly Write[]): Promise<void> {
+    const snapshot = this.#snapshotFor(lane, head)
+    // The functions first run side by side, so that their reads share requests.
+    const firsts = head.map((write) => this.#runFirst(write, snapshot))
+    for (;;) {
+      const { group, members, tooLarge } = await this.#gather(lane, snapshot, firsts)
+      const isUnchecked = ({ run }: Ran) =>
+        group.isEmpty ? run.steps > 0 : !isCheckedByCommit(run)
+      lane.confirmsFirst = tooLarge.size > 0 || members.some(isUnchecked)
+      if (lane.confirmsFirst && snapshot.isUnconfirmed && !(await snapshot.confirm())) return
+      for (const [write, error] of tooLarge) write.settle({ type: 'Failed', error })
+      try {
+        const writer = group.isEmpty ? null : await this.#usableWriter()
+        // Its caller was told that nothing is changed, and the others may have read what it wrote.
+        if (members.some(({ write }) => !write.isWaiting)) continue
+        // The snapshot is newer than all these calls, so without writes there is nothing to check.
+        if (writer === null) this.#turns?.pass()
+        else if (!(await this.#commit(writer, group, members)))
+          return await this.#conflicted(lane, members)
+        // Exceptions have waited as well, since they may rest on the writes before them.
+        for (const { write, outcome } of members) write.settle(outcome)
+      } catch (error) {
+        if (hasKind(error, 'Unavailable')) throw error
+        this.#failed(lane, members, error)
+      }
+      return
+    }
+  }
+
+  /**
+   * It begins on the own store as that is, since a commit compares what was read. Not while the
+   * rows are contended, where that would cost a failed commit. And not without a leader, where the
+   * calls would end as indeterminate.
+   */
+  #snapshotFor(lane: Lane, head: readonly Write[]): Snapshot {
+    const snapshot = new Snapshot(this.#store, this.#slices)
+    // A request of the background gets the client's timeout, and is then sent again.
+    snapshot.endsAt = Math.max(0, ...head.map(({ call }) => call.endsAt).filter(Number.isFinite))
+    const isContended = this.isContended || head.some(({ conflicts }) => conflicts > 0)
+    if (!lane.confirmsFirst && !isContended && this.#store.own?.isLed) snapshot.sufficient = 0
+    snapshot.begin()
+    return snapshot
+  }
+
+  /**
+   * Resolves with null if the function is slow while others wait. It then goes on outside the line,
+   * only to learn what it reads. That makes its next run quick.
+   */
+  #runFirst(write: Write, snapshot: Snapshot): Promise<Ran | null> {
+    const isKnown = write.last?.isCalling === false
+    const slowAt = isKnown ? Number.POSITIVE_INFINITY : performance.now() + SLOW_MS
+    write.last?.prefetch(snapshot)
+    return new Promise((resolve) => {
+      const run = new Run(snapshot, this.#slices, write.call)
+      // V8 creates a function that is assigned to a property in its old generation. The run, and all
+      // that it refers to, would then stay until the next full collection.
+      const onStep = (): void => {
+        if (write.isAside || run.steps < SLOW_STEPS || performance.now() < slowAt) return
+        write.isAside = this.backlog.hasOtherThan(write)
+        if (write.isAside) resolve(null)
+      }
+      run.onStep = onStep
+      void this.#slices.next().then(async () => {
+        const outcome = await run.execute(write.body)
+        resolve({ write, run, outcome })
+        run.onStep = null
+        if (run.steps >= SLOW_STEPS) write.last = run
+        if (write.isAside) void this.#work()
+        write.isAside = false
+      })
+    })
+  }
+
+  /** The runs join in order, and one that has read what the group writes runs again on top of it. */
+  async #gather(lane: Lane, snapshot: Snapshot, firsts: readonly Promise<Ran | null>[]) {
+    const group = new Group()
+    const members: Ran[] = []
+    const tooLarge = new Map<Write, unknown>()
+    let [isFull, waits] = [false, 0]
+    const slowAt = performance.now() + SLOW_MS
+    for (const first of firsts) {
+      let ran = await first
+      if (ran === null || !ran.write.isWaiting) continue
+      const { write } = ran
+      if (group.outdates(ran.run)) {
+        // Each of these runs may read something new, one after the other.
+        isFull = waits >= SLOW_STEPS && performance.now() > slowAt
+        if (isFull) break
+        const { requests } = snapshot
+        const run = new Run(snapshot, this.#slices, write.call, group.writes)
+        ran = { write, run, outcome: await run.execute(write.body) }
+        waits += snapshot.requests - requests
+        if (!write.isWaiting) continue
+      }
+      if (ran.outcome.type === 'Interrupted') {
+        if (members.length > 0) break
+        // The store has answered other reads, so those of this write may never succeed.
+        if (snapshot.revision > 0 && write.last !== null) this.#isolate(lane, [write])
+        throw ran.outcome.error
+      }
+      const error = group.add(ran.run)
+      isFull = error !== null && members.length > 0
+      if (isFull) break
+      if (error === null) members.push(ran)
+      else if (snapshot.isUnconfirmed) tooLarge.set(write, error)
+      else write.settle({ type: 'Failed', error })
+    }
+    lane.fitted(members.length, isFull)
+    return { group, members, tooLarge }
+  }
+
+  async #usableWriter(): Promise<Writer> {
+    if (!this.#writer?.isUsable) this.#writer = await Writer.open(this.#store)
+    return this.#writer
+  }
+
+  /** Returns whether the group has committed. */
+  async #commit(writer: Writer, group: Group, members: readonly Ran[]): Promise<boolean> {
+    const wantsTurn = members.some(({ write, run }) => !run.isRace || write.conflicts > 0)
+    const { success = [], failure = [] } =
+      this.#turns?.operations(group, writer.lease, wantsTurn) ?? {}
+    const compare = group.comparisons(this.#store)
+    const txn = { compare, success: [...group.operations(this.#store), ...success], failure }
+    const calls = members.map(({ write }) => write.call)
+    const isAwaited = () => calls.some(({ isOver }) => !isOver)
+    for (const call of calls) call.mayCommit = true
+    try {
+      const receipt = await writer.commit(txn, !members.some(addsData), isAwaited)
+      if (receipt.succeeded || failure.length > 0) this.#turns?.answered(receipt)
+      if (!receipt.succeeded) this.#store.catalog = null
+      if (!receipt.succeeded) for (const call of calls) call.failed(CONFLICTED)
+      return receipt.succeeded
+    } catch (error) {
+      if (!hasKind(error, 'Indeterminate')) for (const call of calls) call.failed(error)
+      throw error
+    }
+  }
+
+  async #conflicted(lane: Lane, members: readonly Ran[]): Promise<void> {
+    for (const { write } of members) if (write.lane === 'calls') this.#store.counters.conflicts++
+    const parting = members.filter(({ write }) => ++write.conflicts > SHARED_CONFLICTS_MAX)
+    const isAlone = members.length === 1 && members[0]?.write.party === ''
+    if (parting.length === 0 || isAlone) return
+    const runs = parting.map(({ run }) => run)
+    const causes = await Group.causesOfConflict(this.#store, runs).catch(() => null)
+    if (causes === null) return
+    this.backlog.part(lane, new Map(parting.map(({ write }, at) => [write, causes[at] ?? ''])))
+  }
+
+  #failed(lane: Lane, members: readonly Ran[], error: unknown): void {
+    const writesOf = (some: readonly Ran[]) => some.map(({ write }) => write)
+    let failing = members
+    if (hasKind(error, 'Refused') && isFull(error)) failing = needingMostSpace(members)
+    else if (members.length > 1 && !hasKind(error, 'Indeterminate', 'Closed'))
+      return this.#isolate(lane, writesOf(members))
+    for (const write of writesOf(failing)) write.settle({ type: 'Failed', error })
+  }
+
+  #isolate(lane: Lane, writes: readonly Write[]): void {
+    this.backlog.part(lane, new Map(writes.map((write) => [write, crypto.randomUUID()])))
+  }
+}
+
+const CONFLICTED = new Error(CONFLICT)
+
+/** All other writes free space sooner or later, and may use the reserve of a full store. */
+function addsData({ write, run }: Ran): boolean {
+  if (run.needsSpace) return true
+  return write.lane === 'calls' && !run.freesSpace && storesValues(run) && !onlyDeletes(run)
+}
+
+/** A full store may still take the other members. */
+function needingMostSpace(members: readonly Ran[]): readonly Ran[] {
+  const levels = [
+    members.filter(addsData),
+    members.filter(({ run }) => storesValues(run)),
+    members.filter(({ run }) => run.writes.size > 0),
+  ]
+  return levels.find((some) => some.length > 0) ?? members
+}

@@ -1,0 +1,403 @@
+/** One run of a function on a snapshot: what it read, what it wants to write, and how it ended. */
+import { RequestOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { hasKind, TablesError } from '../api/errors.js'
+import { contains, placeOf, type Span, successorOf } from '../format/paths.js'
+import type { Slices } from '../store/slices.js'
+import type { Snapshot } from '../store/snapshot.js'
+import type { Entry } from '../store/store.js'
+import { afterMicrotasks, never, WatchedPromise } from '../store/waiting.js'
+import type { Call } from './call.js'
+
+/** A list of a Txn has 128 operations, and a Txn 1.5 MiB. The rest is for the receipt and the ticket. */
+export const OPERATIONS_MAX = 120
+/** More keys than operations are written by nested Txns (group.ts). */
+export const KEYS_MAX = 10_000
+export const BYTES_MAX = 1_400_000
+/** The operations of a run that are no plain writes, and of a group. */
+export const GUARDED_MAX = 500
+const GUARDED_BYTES_MAX = 700_000
+/** Ends a function that polls a row, which cannot change while it runs. */
+const READS_MAX = 10_000
+/** So many rows of a list are converted in one step. */
+const ROWS_PER_STEP = 500
+export const RULE = 'inside a transaction, await only the tables, and touch nothing else'
+const UNAWAITED = 'the function returned before a read: await it, and `update` too'
+
+/** Texts by path. Undefined deletes. */
+export type Writes = Map<string, string | undefined>
+
+export type Body<R = unknown> = (run: Run) => Promise<R>
+
+export type Outcome<R = unknown> =
+  | { readonly type: 'Returned'; readonly value: R }
+  | { readonly type: 'Threw'; readonly error: unknown }
+  /** The tables have ended it, and not the function. */
+  | { readonly type: 'Failed'; readonly error: unknown }
+  /** The store was unavailable for a read. */
+  | { readonly type: 'Interrupted'; readonly error: unknown }
+
+interface Listing extends Span {
+  /** Whether the commit depends on it. */
+  readonly isCompared: boolean
+  /** The snapshot had no key in it, so none can be deleted. */
+  readonly isEmpty: boolean
+}
+
+/** One read of the snapshot. */
+interface Request {
+  readonly send: (snapshot: Snapshot) => Promise<readonly Entry[]>
+  entries?: readonly Entry[]
+}
+
+export interface Page {
+  readonly limit: number
+  readonly reverse?: boolean
+  readonly isCompared?: boolean
+  /** Count as writes of the run. */
+  readonly pending?: Writes
+}
+
+export class Run {
+  readonly snapshot: Snapshot
+  /** The revision of each path that was read from the snapshot, or 0 if it was absent. */
+  readonly reads = new Map<string, number>()
+  readonly listings: Listing[] = []
+  readonly writes: Writes = new Map()
+  /**
+   * Operations with conditions of their own, which cannot fail the commit. Those of one name do the
+   * same. No read sees their effects.
+   */
+  readonly guarded = new Map<string, { readonly operation: RequestOp; readonly bytes: number }>()
+  isReadOnly = false
+  /** It makes rows much smaller, or a job needs it in order to end. */
+  freesSpace = false
+  /** It must not use the reserve of a full store, whatever its lane is. */
+  needsSpace = false
+  /** Other instances try the same, and if one of them is first, nothing is left to do. */
+  isRace = false
+  /** It has read something that no comparison covers. */
+  hasPeeked = false
+  /** What it reads without a comparison may be older than the call. */
+  acceptsOldHints = false
+  /** The function has not ended, though the run may have. */
+  isCalling = true
+  /** How often it has begun to wait for reads. */
+  steps = 0
+  onStep: (() => void) | null = null
+  readonly #slices: Slices
+  readonly #call: Call
+  /** Of the functions before it in the same commit. */
+  readonly #earlier: Writes
+  readonly #requests: Request[] = []
+  #end: ((outcome: Outcome<never>) => void) | null = null
+  /** Why the tables have ended it. */
+  #failure: TablesError | null = null
+  /** The program's function has returned, so each call comes from code that it has not awaited. */
+  #refusesCalls = false
+  readonly #failedCalls: { call: WatchedPromise<unknown>; error: unknown }[] = []
+  #openReads = 0
+  #readsLeft = READS_MAX
+  /** Of `writes`, without the deletions. */
+  #stored = { keys: 0, length: 0 }
+  #guardedBytes = 0
+  #lastPath: string | null = null
+
+  constructor(snapshot: Snapshot, slices: Slices, call: Call, earlier: Writes = new Map()) {
+    this.snapshot = snapshot
+    this.#slices = slices
+    this.#call = call
+    this.#earlier = earlier
+  }
+
+  execute<R>(body: Body<R>): Promise<Outcome<R>> {
+    return new Promise((resolve) => {
+      const end = (outcome: Outcome<R>): void => {
+        if (this.#end === null) return
+        this.#end = null
+        if (outcome.type !== 'Returned') for (const all of [this.writes, this.guarded]) all.clear()
+        resolve(outcome)
+      }
+      this.#end = end
+      const ended = (outcome: Outcome<R>): void => {
+        this.isCalling = false
+        end(outcome)
+      }
+      body(this).then(
+        (value) => ended({ type: 'Returned', value }),
+        (error) => ended({ type: 'Threw', error }),
+      )
+      this.#expectProgress()
+    })
+  }
+
+  get(path: string): Promise<string | undefined> {
+    if (!this.writes.has(path)) return this.before(path)
+    return this.#read(path, async () => this.writes.get(path))
+  }
+
+  /** As `get`, without the writes of this run. */
+  before(path: string): Promise<string | undefined> {
+    return this.#read(path, async () => {
+      if (this.#earlier.has(path)) return this.#earlier.get(path)
+      const [entry] = await this.#fetch((snapshot) => snapshot.get(path))
+      if (this.#end !== null) this.reads.set(path, entry?.revision ?? 0)
+      return entry?.text
+    })
+  }
+
+  /** As `before` for each path. It counts as one read. */
+  async allBefore(paths: readonly string[]): Promise<(string | undefined)[]> {
+    const [first] = paths
+    if (first === undefined) return []
+    return this.#read(first, async () => {
+      const stored = await this.#fetchAll(paths.filter((path) => !this.#earlier.has(path)))
+      return paths.map((path) => {
+        if (this.#earlier.has(path)) return this.#earlier.get(path)
+        if (this.#end !== null) this.reads.set(path, stored.get(path)?.revision ?? 0)
+        return stored.get(path)?.text
+      })
+    })
+  }
+
+  /** Reads from the snapshot alone. Neither the commit nor a live query depends on the result. */
+  peek<T>(path: string, read: (snapshot: Snapshot) => Promise<T>): Promise<T> {
+    this.hasPeeked = true
+    return this.#read(path, () => read(this.snapshot))
+  }
+
+  count(span: Span, pending?: Writes): Promise<number> {
+    return this.#read(span.from, async () => {
+      if (span.from >= span.to) return 0
+      const written = this.#writtenIn(span, pending)
+      const [[counted], replaced] = await Promise.all([
+        this.#fetch((snapshot) => snapshot.count(span)),
+        this.#fetchAll([...written.keys()]),
+      ])
+      if (this.#end !== null) this.listings.push({ ...span, isCompared: true, isEmpty: false })
+      const puts = [...written.values()].filter((text) => text !== undefined)
+      return Number(counted?.text) - replaced.size + puts.length
+    })
+  }
+
+  list(span: Span, page: Page): Promise<[path: string, text: string][]> {
+    const { limit, reverse = false, isCompared = true } = page
+    return this.#read(span.from, async () => {
+      if (limit === 0 || span.from >= span.to) return []
+      const written = this.#writtenIn(span, page.pending)
+      const deletions = [...written.values()].filter((text) => text === undefined).length
+      const entries = await this.#fetch((snapshot) =>
+        snapshot.list(span, limit + deletions, reverse),
+      )
+      let rows = entries.map(({ path, text }): [string, string] => [path, text])
+      if (written.size > 0) {
+        rows = rows.filter(([path]) => !written.has(path))
+        for (const [path, text] of written) if (text !== undefined) rows.push([path, text])
+        rows = rows.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit)
+      }
+      // What lies beyond a full page has no effect on it.
+      const [last] = rows[limit - 1] ?? []
+      const cut = last === undefined ? {} : reverse ? { from: last } : { to: successorOf(last) }
+      if (this.#end !== null)
+        this.listings.push({ ...span, ...cut, isCompared, isEmpty: entries.length === 0 })
+      return rows
+    })
+  }
+
+  /** As `Array.map`, in steps. */
+  async convert<T, U>(items: readonly T[], convert: (item: T) => U): Promise<U[]> {
+    const results: U[] = []
+    for (const item of items)
+      if (results.push(convert(item)) % ROWS_PER_STEP === 0)
+        await this.#waitFor(this.#slices.next())
+    return results
+  }
+
+  /** Undefined deletes. The limits are checked exactly at the commit, and here to end it early. */
+  set(path: string, text: string | undefined): void {
+    if (!this.#use(path)) return
+    if (this.isReadOnly) throw this.#fail('Invalid', 'a read cannot write')
+    const [stored, old] = [this.#stored, this.writes.get(path)]
+    stored.keys += Number(text !== undefined) - Number(old !== undefined)
+    stored.length += (text?.length ?? 0) - (old?.length ?? 0)
+    this.writes.set(path, text)
+    const over = (what: string, limit: number) =>
+      this.#fail(
+        'TooLarge',
+        `the transaction ${what}, and the limit is ${limit}`,
+        [...this.writes.keys()][0],
+      )
+    if (stored.keys > KEYS_MAX) throw over(`writes at least ${stored.keys} keys`, KEYS_MAX)
+    if (stored.length > BYTES_MAX) throw over(`has at least ${stored.length} bytes`, BYTES_MAX)
+    // Deleting a row that is absent writes nothing, but reads it.
+    if (this.writes.size - stored.keys > KEYS_MAX)
+      throw over(`deletes over ${KEYS_MAX} keys`, KEYS_MAX)
+  }
+
+  /** Returns false if the run has no space left for it. */
+  addOperation(name: string, operation: RequestOp): boolean {
+    const bytes = RequestOp.encode(operation).finish().length
+    if (this.guarded.size === GUARDED_MAX || this.#guardedBytes + bytes > GUARDED_BYTES_MAX)
+      return false
+    this.guarded.set(name, { operation, bytes })
+    this.#guardedBytes += bytes
+    return true
+  }
+
+  /** Ends the run with this error. The promise never settles, so the function does not go on. */
+  stop(error: unknown): Promise<never> {
+    return this.#waitFor(Promise.reject(error))
+  }
+
+  /** Asks another snapshot for all that this run has read. */
+  prefetch(snapshot: Snapshot): void {
+    if (snapshot.isDirect) return
+    for (const { send } of this.#requests) send(snapshot).catch(() => {})
+  }
+
+  /** After a restore, one revision may stand for two values. */
+  hasReadTheSameAs(other: Run): boolean {
+    const isSame = (a: Entry, b: Entry | undefined) =>
+      a.revision === b?.revision && a.path === b.path && a.text === b.text
+    return (
+      this.#requests.length === other.#requests.length &&
+      this.#requests.every(({ entries = [] }, nth) => {
+        const others = other.#requests[nth]?.entries ?? []
+        return entries.length === others.length && entries.every((a, at) => isSame(a, others[at]))
+      })
+    )
+  }
+
+  hasRead(path: string): boolean {
+    return this.reads.has(path) || this.listings.some((span) => contains(span, path))
+  }
+
+  /** Otherwise what follows a forgotten `await` would be missing from the commit. */
+  requireNoOpenRead(): void {
+    if (this.#openReads > 0) throw this.#fail('Invalid', UNAWAITED)
+  }
+
+  /**
+   * Follows the program's function, and ends the run if that has left work behind. No read need be open:
+   *
+   * 1. The function sets a row, and updates it without `await`. That read ends at once.
+   * 2. The function returns, and the update writes a few microtasks later.
+   */
+  async requireNoLateCall<R>(returned: R | Promise<R>): Promise<R> {
+    const result = await returned
+    this.#refusesCalls = true
+    this.requireNoOpenRead()
+    await this.#waitFor(new Promise<void>(afterMicrotasks))
+    this.#refusesCalls = false
+    for (const { call, error } of this.#failedCalls.splice(0)) if (!call.isAwaited) throw error
+    return result
+  }
+
+  /** For a call that writes. If it fails and the program has not awaited it, the function fails in its place. */
+  watched<T>(work: Promise<T>): Promise<T> {
+    if (this.#end === null || this.isReadOnly) return work
+    const call = new WatchedPromise<T>((resolve, reject) => work.then(resolve, reject))
+    call.onRejection((error) => this.#failedCalls.push({ call, error }))
+    return call
+  }
+
+  /** Whether a call of the program may go on. A late one ends the run, whose caller gets the error. */
+  goesOn(path: string): boolean {
+    if (this.#refusesCalls && this.#end !== null) this.#fail('Invalid', UNAWAITED, path)
+    return this.#end !== null
+  }
+
+  /** Runs a function, and drops its writes and its outcome. */
+  async rehearse(work: () => Promise<unknown>): Promise<void> {
+    const before = [...this.writes]
+    await work().then(
+      () => this.requireNoOpenRead(),
+      () => {},
+    )
+    if (this.#end === null) return never()
+    this.writes.clear()
+    this.#stored = { keys: 0, length: 0 }
+    for (const [path, text] of before) this.set(path, text)
+    this.#readsLeft = READS_MAX
+  }
+
+  #writtenIn(span: Span, pending: Writes = new Map()): Writes {
+    const written: Writes = new Map()
+    for (const writes of [this.#earlier, this.writes, pending])
+      for (const path of writes.keys())
+        if (contains(span, path)) written.set(path, writes.get(path))
+    return written
+  }
+
+  async #fetchAll(paths: readonly string[]): Promise<Map<string, Entry>> {
+    const entries = await this.#fetch((snapshot) => snapshot.getAll(paths))
+    return new Map(entries.map((entry) => [entry.path, entry]))
+  }
+
+  async #fetch(send: Request['send']): Promise<readonly Entry[]> {
+    const request: Request = { send }
+    this.#requests.push(request)
+    request.entries = await send(this.snapshot)
+    // One answer may let hundreds of functions go on.
+    await this.#slices.next()
+    return request.entries
+  }
+
+  #read<T>(path: string, fetch: () => Promise<T>): Promise<T> {
+    if (!this.#use(path)) return never()
+    if (this.#readsLeft-- === 0)
+      throw this.#fail('TooLarge', `the function reads more than ${READS_MAX} times`)
+    if (this.#openReads === 0) this.steps++
+    this.onStep?.()
+    return this.#waitFor(fetch())
+  }
+
+  /**
+   * If the store fails, the run ends and the promise never settles. So a function cannot catch the
+   * error, take the row for absent, and commit.
+   */
+  #waitFor<T>(read: Promise<T>): Promise<T> {
+    this.#openReads++
+    return new Promise((resolve) => {
+      read.then(
+        (result) => {
+          this.#openReads--
+          if (this.#call.isOver) this.#end?.({ type: 'Interrupted', error: this.#call.obstacle })
+          this.#expectProgress()
+          if (this.#end !== null) resolve(result)
+        },
+        (error) => {
+          this.#end?.({ type: hasKind(error, 'Unavailable') ? 'Interrupted' : 'Failed', error })
+        },
+      )
+    })
+  }
+
+  /** Returns false for a late call. Nobody awaits that, so an exception would end the process. */
+  #use(path: string): boolean {
+    if (this.#refusesCalls) return this.goesOn(path)
+    if (this.#failure !== null) throw this.#failure
+    if (this.#end === null)
+      throw new TablesError('Invalid', `the transaction has ended: ${RULE}`, placeOf(path))
+    this.#lastPath = path
+    return true
+  }
+
+  /**
+   * A function that waits for anything but a read would hold up all others of its process. The
+   * check comes before any I/O, so it does not depend on how quick that is.
+   */
+  #expectProgress(): void {
+    if (this.#openReads > 0 || this.#end === null) return
+    afterMicrotasks(() => {
+      if (this.#openReads === 0 && this.#end !== null)
+        this.#fail('Invalid', `the function hangs: ${RULE}`)
+    })
+  }
+
+  #fail(kind: 'Invalid' | 'TooLarge', message: string, path = this.#lastPath): TablesError {
+    const place = path === null ? {} : placeOf(path)
+    this.#failure = new TablesError(kind, message, place)
+    this.#end?.({ type: 'Failed', error: this.#failure })
+    return this.#failure
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * Processes whose commits conflict take turns, or the one nearest to the leader would always win.
+ * A failed commit leaves a ticket, and its process waits until all older tickets have moved.
+ * Tickets are advice: safety rests on the comparisons alone.
+ */
+import crypto from 'node:crypto'
+import { compare } from '../../client/etcd/txn.js'
+import type { TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { startingWith, TURNS } from '../format/paths.js'
+import type { Feed, Listener } from '../store/feed.js'
+import type { Entry, Store } from '../store/store.js'
+import { Sleeper } from '../store/waiting.js'
+import type { Group } from './group.js'
+import type { Receipt } from './writer.js'
+
+/** A ticket that does not move for so long is deleted. */
+const TURN_MS = 500
+const TURN_MS_MIN = 4
+/** A process gives up its ticket after so many commits that read nothing new of others. */
+const QUIET_COMMITS = 4
+/** A process has failed in its own turn, so those without a ticket have to wait as well. */
+const URGENT = 'urgent'
+
+export class Turns {
+  readonly #store: Store
+  readonly #feed: Feed
+  readonly #path = `${TURNS}/${crypto.randomUUID()}`
+  readonly #sleeper = new Sleeper()
+  /** The revision of its own ticket, or 0. */
+  #ticket = 0
+  /** Oldest first. */
+  #ahead: Entry[] = []
+  /** While a commit is under way: the revisions at which tickets moved. */
+  #moved: Map<string, number> | null = null
+  #commitsLeft = 0
+  #answeredAt = 0
+  #committedAt = 0
+
+  constructor(store: Store, feed: Feed) {
+    this.#store = store
+    this.#feed = feed
+  }
+
+  /** Whether one of its last commits has met another process. */
+  get isContended(): boolean {
+    return this.#commitsLeft > 0
+  }
+
+  /** Each long wait halves the next, so the tickets of many failed processes cost little more than one. */
+  async wait(): Promise<void> {
+    let turnMs = TURN_MS
+    for (let [first] = this.#ahead; first !== undefined; [first] = this.#ahead) {
+      this.#feed.listen(TURNS, this.#onChange)
+      const began = performance.now()
+      const hasMoved = await this.#sleeper.sleep(turnMs)
+      if (performance.now() - began > turnMs / 2) turnMs = Math.max(TURN_MS_MIN, turnMs / 2)
+      if (hasMoved) continue
+      this.#ahead.shift()
+      this.#delete(first.path, first.revision)
+    }
+  }
+
+  /** Returns the last operations of both branches of a commit. */
+  operations(
+    group: Group,
+    lease: string,
+    wantsTurn: boolean,
+  ): Pick<TxnRequest, 'success' | 'failure'> {
+    const store = this.#store
+    if (this.#commitsLeft > 0 && group.hasReadNewerThan(this.#committedAt))
+      this.#commitsLeft = QUIET_COMMITS
+    this.#moved = new Map()
+    const all = store.get(startingWith(`${TURNS}/`))
+    const ticket = store.set(this.#path, this.#ticket > 0 ? URGENT : '', lease)
+    return {
+      success: [store.set(this.#path, this.#commitsLeft > 1 ? '' : undefined, lease), all],
+      failure: wantsTurn || this.#ticket > 0 ? [ticket, all] : [],
+    }
+  }
+
+  answered({ succeeded, revision, last }: Receipt): void {
+    this.#ticket = !succeeded || this.#commitsLeft > 1 ? revision : 0
+    const others = (last === undefined ? [] : this.#store.entriesOf(last))
+      .filter(({ path }) => path !== this.#path)
+      .filter(({ path }) => (this.#moved?.get(path) ?? 0) <= revision)
+      .sort((a, b) => a.revision - b.revision)
+    const isContended = !succeeded || others.some(({ text }) => text === URGENT)
+    this.#ahead = isContended || this.#ticket > 0 ? others : []
+    this.#commitsLeft = isContended ? QUIET_COMMITS : Math.max(0, this.#commitsLeft - 1)
+    this.#moved = null
+    this.#answeredAt = revision
+    if (succeeded) this.#committedAt = revision
+  }
+
+  /** The process has nothing to commit. */
+  pass(): void {
+    if (this.#ticket > 0) this.#delete(this.#path, this.#ticket)
+    this.#ticket = 0
+    this.#commitsLeft = 0
+    this.#moved = null
+  }
+
+  readonly #onChange: Listener = ({ path, revision }) => {
+    if (path !== null) this.#moved?.set(path, revision)
+    if (revision <= this.#answeredAt) return
+    const [first] = this.#ahead
+    this.#ahead = path === null ? [] : this.#ahead.filter((one) => one.path !== path)
+    if (this.#ahead[0] !== first) this.#sleeper.wake()
+  }
+
+  #delete(path: string, revision: number): void {
+    const store = this.#store
+    const isUnmoved = compare.modRevision(store.keyOf(path), '=', revision)
+    // If this fails, the next process that waits for the ticket deletes it.
+    store.txn({ compare: [isUnmoved], success: [store.set(path, undefined)] }).catch(() => {})
+  }
+}

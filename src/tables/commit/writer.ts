@@ -1,0 +1,124 @@
+/**
+ * Executes a Txn at most once, however often it is sent. A writer has one key, its receipt. Each
+ * Txn requires the receipt's version and raises it in both branches, so a copy only reads what the
+ * first has done. The receipt ends with a lease, and a copy cannot put it again without that lease.
+ */
+import crypto from 'node:crypto'
+import { compare, op } from '../../client/etcd/txn.js'
+import type { ResponseOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { COMPACTION_KEY } from '../../machine/kv/default-compaction.js'
+import { reserveLeaseId, reserveMark } from '../../machine/kv/reserve.js'
+import { hasKind, messageOf, TablesError } from '../api/errors.js'
+import { FORMAT, WRITERS } from '../format/paths.js'
+import { hasLostLease, isFull, nested, requireFormat, type Store } from '../store/store.js'
+import { pause } from '../store/waiting.js'
+import { indeterminate } from './call.js'
+
+/** The lease is never renewed. Another writer takes over after half of it. */
+const LEASE_SECONDS = 600
+/** For the first attempt. Each further one gets as much more. */
+const ATTEMPT_MS = 2_000
+
+export interface Receipt {
+  readonly succeeded: boolean
+  readonly revision: number
+  /** The answer to the last operation of the branch, unless it was lost. */
+  readonly last?: ResponseOp | undefined
+}
+
+export class Writer {
+  readonly lease: string
+  readonly #store: Store
+  readonly #path: string
+  #version = 0
+  #usableUntil = performance.now() + (LEASE_SECONDS * 1_000) / 2
+
+  static async open(store: Store): Promise<Writer> {
+    try {
+      await declareFormat(store)
+      // Without a receipt, a process could not free space in a full store.
+      const id = reserveLeaseId(crypto.randomInt(2 ** 40))
+      return new Writer(store, await store.grant(LEASE_SECONDS, id))
+    } catch (cause) {
+      // Nothing of a caller was sent.
+      if (!hasKind(cause, 'Indeterminate')) throw cause
+      throw new TablesError(isFull(cause) ? 'Refused' : 'Unavailable', messageOf(cause), { cause })
+    }
+  }
+
+  private constructor(store: Store, lease: string) {
+    this.lease = lease
+    this.#store = store
+    this.#path = `${WRITERS}/${lease}`
+  }
+
+  get isUsable(): boolean {
+    return performance.now() < this.#usableUntil
+  }
+
+  /** Sends the Txn until its outcome is known, or nobody waits for it. One at a time. */
+  async commit(txn: TxnRequest, usesReserve: boolean, isAwaited: () => boolean): Promise<Receipt> {
+    let isInDoubt = false
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#send(txn, usesReserve, attempt * ATTEMPT_MS)
+      } catch (error) {
+        isInDoubt ||= hasKind(error, 'Indeterminate')
+        if (hasLostLease(error)) this.#usableUntil = 0
+        const mayPass = hasKind(error, 'Indeterminate', 'Unavailable') && !isFull(error)
+        if (isInDoubt && mayPass && this.#usableUntil > 0 && isAwaited()) await pause(attempt)
+        else {
+          // A copy may still arrive, and the next Txn would take its receipt for its own.
+          if (isInDoubt || mayPass) this.#usableUntil = 0
+          throw isInDoubt ? indeterminate(error) : error
+        }
+      }
+    }
+  }
+
+  async #send(txn: TxnRequest, usesReserve: boolean, timeoutMs: number): Promise<Receipt> {
+    const store = this.#store
+    const [committed, failed] = [`${this.#version + 1} committed`, `${this.#version + 1} failed`]
+    const value = {
+      compare: txn.compare,
+      success: [store.set(this.#path, committed, this.lease), ...txn.success],
+      failure: [store.set(this.#path, failed, this.lease), ...txn.failure],
+    }
+    const key = store.keyOf(this.#path)
+    const marks = usesReserve ? [reserveMark(key)] : []
+    const { responses, revision } = await store.txn(
+      {
+        compare: [compare.version(key, '=', this.#version), ...marks],
+        success: [nested(value)],
+        failure: [store.get(this.#path)],
+      },
+      { timeoutMs },
+    )
+    this.#version++
+    const inner = responses[0]?.response
+    if (inner?.$case === 'responseTxn')
+      return { succeeded: inner.value.succeeded, revision, last: inner.value.responses.at(-1) }
+    const [receipt] = store.entriesOf(responses[0])
+    if (receipt?.text === committed || receipt?.text === failed)
+      return { succeeded: receipt.text === committed, revision: receipt.revision }
+    this.#usableUntil = 0
+    throw new TablesError('Unavailable', 'the receipt of this process was removed')
+  }
+}
+
+/** If this is the first write of the store, it also asks the members to compact the history. */
+async function declareFormat(store: Store): Promise<void> {
+  const { responses, revision } = await store.txn({ success: [store.get(FORMAT.path)] })
+  const stored = store.entriesOf(responses[0])
+  if (stored.length > 0) return requireFormat(stored)
+  const isAbsent = [compare.version(store.keyOf(FORMAT.path), '=', 0)]
+  const success = [store.set(FORMAT.path, FORMAT.version)]
+  try {
+    const more = revision === 1 ? [op.put(COMPACTION_KEY, '')] : []
+    await store.txn({ compare: isAbsent, success: [...success, ...more] })
+  } catch (error) {
+    if (!hasKind(error, 'Refused')) throw error
+    // The user may write only below its own prefix.
+    await store.txn({ compare: isAbsent, success })
+  }
+}

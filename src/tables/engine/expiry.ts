@@ -1,0 +1,71 @@
+/**
+ * Deletes rows whose time is over. The store itself checks that a row still has the time of its
+ * timer. So no change of a row fails the commit, and hundreds fit into one Txn. A row is read only
+ * if its table has indexes.
+ */
+import { compare } from '../../client/etcd/txn.js'
+import { GUARDED_MAX } from '../commit/run.js'
+import { storedEntryOf } from '../format/entries.js'
+import { deletionMarkOf, EXPIRY, folderOf, successorOf } from '../format/paths.js'
+import { parseTimer } from '../format/timers.js'
+import { membersOf } from '../format/values.js'
+import { nested } from '../store/store.js'
+import type { Engine } from './engine.js'
+import { Schedule } from './schedule.js'
+import type { Transaction } from './transaction.js'
+
+export const EXPIRIES_MAX = GUARDED_MAX
+/** The pause between two commits that have left no overdue row. */
+const GATHER_MS = 50
+
+export function expirySchedule(engine: Engine): Schedule {
+  return new Schedule(engine, EXPIRY, {
+    gatherMs: GATHER_MS,
+    isReady: () => true,
+    async take(span, signal) {
+      let runs = 0
+      return engine.background('expiry', signal, async (transaction) => {
+        const { run } = transaction
+        const listed = await run.list(span, { limit: EXPIRIES_MAX, isCompared: false })
+        const timers = listed.map(([timer]) => timer)
+        const isBeaten = runs++ > 0
+        if (timers[0] === undefined) return { rest: span.to, isBeaten }
+        // Of two instances that delete the same rows, one conflicts and steps back.
+        const [, count] = await Promise.all([run.get(timers[0]), expire(transaction, timers)])
+        const isAll = count === listed.length && count < EXPIRIES_MAX
+        run.isRace = isAll
+        return { rest: isAll ? span.to : successorOf(timers[count - 1] ?? ''), isBeaten }
+      })
+    },
+  })
+}
+
+/** Deletes the first timers with their rows, as many as fit into one Txn. Returns their number. */
+export async function expire({ run, indexing }: Transaction, timers: readonly string[]) {
+  const { store } = run.snapshot
+  const paths = timers.map((timer) => parseTimer(timer).path)
+  const indexes = await indexing.of(paths)
+  const indexesOf = (path: string) => indexes.filter(({ table }) => table === folderOf(path))
+  const indexed = paths.filter((path) => indexesOf(path).length > 0)
+  const read = await run.peek(`${EXPIRY}/`, (snapshot) => snapshot.getAll(indexed))
+  const rows = new Map(read.map((row) => [row.path, row]))
+  for (const [at, timer] of timers.entries()) {
+    const { date, path } = parseTimer(timer)
+    const [key, start, row] = [store.keyOf(path), `{"expires":"${date}`, rows.get(path)]
+    const members = membersOf(row?.text)
+    const entries = indexesOf(path).flatMap((index) => storedEntryOf(index, path, members) ?? [])
+    const all = [timer, path, ...entries].map((one) => store.set(one, undefined))
+    // A row that has changed may have other entries. Its writer has put the timer again.
+    const isUnchanged = compare.modRevision(key, '=', row?.revision ?? 0)
+    const operation = nested({
+      // The value goes on with a quotation mark, which sorts just before `#`.
+      compare: [compare.value(key, '>', start), compare.value(key, '<', `${start}#`)],
+      success:
+        indexesOf(path).length > 0 ? [nested({ compare: [isUnchanged], success: all })] : all,
+      failure: all.slice(0, 1),
+    })
+    if (!run.addOperation(timer, operation)) return at
+    for (const deleted of [path, ...entries]) run.set(deletionMarkOf(folderOf(deleted)), '')
+  }
+  return timers.length
+}

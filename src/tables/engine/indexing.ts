@@ -1,0 +1,180 @@
+/** The part of a transaction that knows indexes: which are ready, and what its writes do to them. */
+
+import { TablesError } from '../api/errors.js'
+import type { StoredIndex } from '../api/index-api.js'
+import type { Writes } from '../commit/run.js'
+import {
+  clashOf,
+  type Definition,
+  hasSpace,
+  INDEXES_MAX,
+  indexError,
+  isNamed,
+  type Named,
+  readCatalog,
+} from '../format/catalog.js'
+import { duplicateError, entryOf, rowPathOf, storedEntryOf, valuesOf } from '../format/entries.js'
+import { CATALOG, deletionMarkOf, folderOf, startingWith } from '../format/paths.js'
+import { membersOf } from '../format/values.js'
+import { lookAtFence } from './fence.js'
+import type { Transaction } from './transaction.js'
+
+/** Takes the place of a result that needs an index which is not filled. The call tries again. */
+export class Unready extends Error {
+  constructor({ table, name }: Named) {
+    super(`the index ${name} of ${table} is not filled yet`)
+  }
+}
+
+/** A row that the transaction writes, as the members of its old and its new value. */
+interface Written {
+  readonly path: string
+  readonly text: string | undefined
+  readonly before: ReturnType<typeof membersOf>
+  readonly after: ReturnType<typeof membersOf>
+}
+
+export class Indexing {
+  /** By the layout of the function. */
+  declared: readonly Definition[] = []
+  readonly #transaction: Transaction
+  readonly #now: number
+  readonly #written = new Map<string, Written>()
+  #catalog: Promise<readonly StoredIndex[] | null> | undefined
+  #isBreached: Promise<boolean> | undefined
+
+  constructor(transaction: Transaction, now: number) {
+    this.#transaction = transaction
+    this.#now = now
+  }
+
+  /** Returns the indexes that writes to the tables of these paths have to keep. */
+  async of(paths: readonly string[]): Promise<StoredIndex[]> {
+    const { run } = this.#transaction
+    const tables = new Set(paths.map(folderOf))
+    const isOfThem = ({ table }: Named) => tables.has(table)
+    const last = run.snapshot.store.catalog
+    const isPlain = last !== null && ![...last.indexes, ...this.declared].some(isOfThem)
+    // A plain `set` needs no read for this. If the list has changed, the commit conflicts.
+    if (isPlain && this.#catalog === undefined && !run.reads.has(CATALOG)) {
+      run.reads.set(CATALOG, last.revision)
+      this.#catalog = Promise.resolve(last.indexes)
+      return []
+    }
+    // The old rows come in the same request.
+    const guessed = new Set(last?.indexes.map(({ table }) => table))
+    if (!isPlain)
+      run.snapshot.getAll(paths.filter((path) => guessed.has(folderOf(path)))).catch(() => {})
+    return (await this.#stored()).filter((index) => isOfThem(index) && index.state !== 'dropping')
+  }
+
+  /** Ends the run unless the index equals its table. A function cannot catch that and go on. */
+  async requireReady(index: Definition): Promise<void> {
+    const { run } = this.#transaction
+    this.#isBreached ??= lookAtFence(run, this.#now).then(({ isBreached }) => isBreached)
+    const [all, isBreached] = await Promise.all([this.#stored(), this.#isBreached])
+    const stored = all.find((one) => isNamed(one, index))
+    if (stored === undefined && !hasSpace(all, index.table)) {
+      const what = `cannot be added: the table has ${INDEXES_MAX} in the store, so drop one`
+      return run.stop(indexError('TooLarge', index, what))
+    }
+    const clash = stored === undefined ? null : clashOf(index, stored)
+    if (clash !== null) return run.stop(clash)
+    if (stored?.state !== 'ready' || isBreached) return run.stop(new Unready(index))
+  }
+
+  /** Returns what the rows that the function has written so far change in the index. */
+  async pending(index: Definition): Promise<Writes> {
+    const changes: Writes = new Map()
+    for (const { path, before, after } of await this.#writtenTo(index.table)) {
+      const [old, entry] = [storedEntryOf(index, path, before), storedEntryOf(index, path, after)]
+      if (old !== entry && old !== undefined) changes.set(old, undefined)
+      if (old !== entry && entry !== undefined) changes.set(entry, '')
+    }
+    return changes
+  }
+
+  /** Writes the entries for all rows of the transaction. Returns the bytes of those that it puts. */
+  async complete(indexes: readonly StoredIndex[]): Promise<number> {
+    const { run } = this.#transaction
+    const promised = this.declared.filter(({ unique }) => unique)
+    if (indexes.length + promised.length === 0) return 0
+    const [, ...changes] = await Promise.all([
+      Promise.all(promised.map((index) => this.#keepPromise(index))),
+      ...indexes.map((index) => this.#changesOf(index)),
+    ])
+    let bytes = 0
+    for (const [entry, text] of changes.flatMap((some) => [...some])) {
+      run.set(entry, text)
+      if (text === undefined) run.set(deletionMarkOf(folderOf(entry)), '')
+      else bytes += entry.length
+    }
+    return bytes
+  }
+
+  /** A layout with a unique index relies on it, and an index that is not filled cannot tell. */
+  async #keepPromise(index: Definition): Promise<void> {
+    if ([...(await this.pending(index)).values()].includes('')) await this.requireReady(index)
+  }
+
+  async #changesOf(index: StoredIndex): Promise<Writes> {
+    const changes = await this.pending(index)
+    const unchanged: Writes = new Map()
+    for (const { path, before, after } of await this.#writtenTo(index.table)) {
+      const entry = entryOf(index, path, after)
+      // A row that was like this before the index came can still be changed in other ways.
+      if (entry instanceof TablesError) {
+        if (!(entryOf(index, path, before) instanceof TablesError)) throw entry
+      } else if (entry !== undefined && index.state !== 'ready') unchanged.set(entry, '')
+    }
+    if (index.unique) await this.#requireUnique(index, changes)
+    // Filling skips a row that changes meanwhile, so its writer puts the entry in any case.
+    return new Map([...changes, ...unchanged])
+  }
+
+  async #requireUnique(index: StoredIndex, changes: Writes): Promise<void> {
+    const added = [...changes.keys()].filter((entry) => changes.get(entry) !== undefined)
+    if (added.length === 0) return
+    const { run } = this.#transaction
+    // So many suffice to find one that is neither removed nor the row's own.
+    const limit = changes.size - added.length + 2
+    const [, ...found] = await Promise.all([
+      // While it is filled, a writer whose layout lacks the index is checked against a part of it.
+      index.state === 'ready' && this.requireReady(index),
+      ...added.map((entry) => run.list(startingWith(valuesOf(index, entry)), { limit })),
+    ])
+    const own = new Map<string, string>()
+    const pairs = added.flatMap((entry, at) => {
+      const [other = own.get(valuesOf(index, entry))] =
+        found[at]?.find(([one]) => !changes.has(one)) ?? []
+      own.set(valuesOf(index, entry), entry)
+      return other === undefined ? [] : [{ entry, other }]
+    })
+    const [first] = pairs
+    if (first === undefined) return
+    // If their time is over, they are deleted and the function runs again.
+    await this.#transaction.getAll(pairs.map(({ other }) => rowPathOf(index, other)))
+    throw duplicateError(index, first.entry, first.other)
+  }
+
+  async #stored(): Promise<readonly StoredIndex[]> {
+    this.#catalog ??= readCatalog(this.#transaction.run)
+    return (await this.#catalog) ?? []
+  }
+
+  /** A function may query between its writes, so each value is parsed only once. */
+  async #writtenTo(table: string): Promise<Written[]> {
+    const { run } = this.#transaction
+    const writes = [...run.writes].filter(([path]) => path.startsWith(`${table}/`))
+    const paths = writes.map(([path]) => path).filter((path) => !this.#written.has(path))
+    const texts = new Map((await run.allBefore(paths)).map((text, at) => [paths[at], text]))
+    return writes.map(([path, text]) => {
+      const known = this.#written.get(path)
+      if (known !== undefined && known.text === text) return known
+      const before = known?.before ?? membersOf(texts.get(path))
+      const written = { path, text, before, after: membersOf(text) }
+      this.#written.set(path, written)
+      return written
+    })
+  }
+}

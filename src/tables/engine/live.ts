@@ -1,0 +1,246 @@
+/**
+ * Live queries. One runs again when something that it has read has changed, and one of its viewers
+ * waits for a result. It has one viewer, unless it is shared by its name.
+ */
+import { inspect } from 'node:util'
+import { onAbort } from '../../client/abort.js'
+import type { WatchOptions } from '../api/api.js'
+import { TablesError } from '../api/errors.js'
+import type { Run } from '../commit/run.js'
+import { folderOf } from '../format/paths.js'
+import type { Listener, Notice } from '../store/feed.js'
+import { Sleeper } from '../store/waiting.js'
+import type { Engine } from './engine.js'
+import type { Change, Transaction } from './transaction.js'
+
+/** If more arrive while the query runs, it runs again whatever they are about. */
+const NOTICES_MAX = 1_000
+/** As the revision that a run has to see: all that is committed. */
+const NEWEST = Number.POSITIVE_INFINITY
+
+interface Viewer {
+  /** The number of the first run that it may see, which has begun after it came. */
+  firstRun: number
+  /** The number of the last result that it has got. */
+  shown: number
+  isEnded: boolean
+  /** Ends its wait. */
+  wake: (() => void) | null
+  /** Frees what it holds. */
+  leave: (() => void) | null
+}
+
+interface Result {
+  /** It rises with each run that has read something else. */
+  readonly number: number
+  /** The number of the run that has returned it. */
+  readonly run: number
+  readonly value: unknown
+}
+
+export class LiveQueries {
+  readonly #engine: Engine
+  readonly #shared = new Map<string, LiveQuery>()
+  readonly #viewers = new Set<Viewer>()
+  #isClosed = false
+
+  constructor(engine: Engine) {
+    this.#engine = engine
+  }
+
+  watch<R>(queryOf: () => Change<R>, options: WatchOptions): AsyncGenerator<R, void> {
+    const viewer: Viewer = { firstRun: 0, shown: 0, isEnded: false, wake: null, leave: null }
+    const results = this.#results(viewer, queryOf, options)
+    // A generator would handle these only after the `next` that is waiting.
+    const ending =
+      <T, U>(method: (value: T) => U) =>
+      (value: T): U => {
+        end(viewer)
+        return method.call(results, value)
+      }
+    results.return = ending(results.return)
+    results.throw = ending(results.throw)
+    return results
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const viewer of this.#viewers) end(viewer)
+  }
+
+  async *#results<R>(
+    viewer: Viewer,
+    queryOf: () => Change<R>,
+    { signal, share }: WatchOptions,
+  ): AsyncGenerator<R, void> {
+    if (share !== undefined && (typeof share !== 'string' || share === ''))
+      throw new TablesError(
+        'Invalid',
+        `share must be the name of the query, and is ${inspect(share)}`,
+      )
+    if (signal?.aborted || this.#isClosed) return
+    const forget = onAbort(signal, () => end(viewer))
+    viewer.leave = forget
+    try {
+      const query = this.#queryFor(share, queryOf)
+      query.add(viewer)
+      this.#viewers.add(viewer)
+      viewer.leave = () => {
+        forget()
+        this.#viewers.delete(viewer)
+        query.remove(viewer)
+      }
+      while (!viewer.isEnded) {
+        await query.next(viewer)
+        // Those with one name have one function, and so one type of result.
+        if (!viewer.isEnded) yield query.take(viewer) as R
+      }
+    } finally {
+      end(viewer)
+    }
+  }
+
+  #queryFor(name: string | undefined, queryOf: () => Change): LiveQuery {
+    if (name === undefined) return new LiveQuery(this.#engine, queryOf(), () => {})
+    const query =
+      this.#shared.get(name) ??
+      new LiveQuery(this.#engine, queryOf(), () => this.#shared.delete(name))
+    this.#shared.set(name, query)
+    return query
+  }
+}
+
+function end(viewer: Viewer): void {
+  if (viewer.isEnded) return
+  viewer.isEnded = true
+  viewer.leave?.()
+  viewer.wake?.()
+}
+
+class LiveQuery {
+  readonly #engine: Engine
+  readonly #query: Change
+  readonly #stop = new AbortController()
+  readonly #sleeper = new Sleeper()
+  readonly #waiting = new Set<Viewer>()
+  #viewers = 0
+  #runs = 0
+  #result: Result = { number: 0, run: 0, value: undefined }
+  #failure: { readonly error: unknown } | null = null
+  /** Null while the query runs. What it reads is not known then, so the notices are kept. */
+  #last: Run | null = null
+  readonly #kept: Notice[] = []
+  /** The revision that the next run has to see, or 0 if none is needed. */
+  #outdatedAt = 0
+
+  /** It listens for changes until its last viewer has left, or a run has failed. Then it calls `onEnd`. */
+  constructor(engine: Engine, query: Change, onEnd: () => void) {
+    this.#engine = engine
+    this.#query = query
+    const release = engine.hold()
+    this.#stop.signal.addEventListener('abort', () => {
+      onEnd()
+      release()
+      engine.feed.forget(this.#listener)
+      this.#sleeper.wake()
+    })
+  }
+
+  /** The last result may lack a write that the new viewer knows of, so the query runs again. */
+  add(viewer: Viewer): void {
+    viewer.firstRun = this.#runs + 1
+    this.#outdatedAt = NEWEST
+    if (this.#viewers++ === 0) void this.#follow()
+  }
+
+  remove(viewer: Viewer): void {
+    this.#waiting.delete(viewer)
+    if (--this.#viewers === 0) this.#stop.abort()
+  }
+
+  /** Resolves when `take` has something new for the viewer, or when the viewer is ended. */
+  next(viewer: Viewer): Promise<void> {
+    return new Promise((resolve) => {
+      // A run for others may take as long as an outage.
+      const isRunning = this.#runs > this.#result.run
+      const isNewest = isRunning || this.#outdatedAt === 0
+      if (this.#failure !== null || (isNewest && this.#hasNewsFor(viewer))) return resolve()
+      viewer.wake = resolve
+      this.#waiting.add(viewer)
+      if (this.#outdatedAt > 0) this.#sleeper.wake()
+    })
+  }
+
+  /** Throws if the query has failed. */
+  take(viewer: Viewer): unknown {
+    if (this.#failure !== null) throw this.#failure.error
+    viewer.shown = this.#result.number
+    return this.#result.value
+  }
+
+  #hasNewsFor({ firstRun, shown }: Viewer): boolean {
+    return firstRun <= this.#result.run && shown !== this.#result.number
+  }
+
+  async #follow(): Promise<void> {
+    const { signal } = this.#stop
+    const needsRun = () => this.#outdatedAt > 0 && this.#waiting.size > 0
+    try {
+      for (let last: Run | null = null; !signal.aborted; ) {
+        if (needsRun()) last = await this.#run(last)
+        const due = [...this.#waiting].filter((viewer) => this.#hasNewsFor(viewer))
+        if (due.length > 0) await this.#wake(due)
+        else if (!needsRun() && !signal.aborted) await this.#sleeper.sleep()
+      }
+    } catch (error) {
+      this.#failure = { error }
+      this.#stop.abort()
+      await this.#wake([...this.#waiting])
+    }
+  }
+
+  async #run(before: Run | null): Promise<Run> {
+    const { signal } = this.#stop
+    const revision = this.#outdatedAt
+    this.#runs++
+    this.#last = null
+    this.#outdatedAt = 0
+    const query = async (transaction: Transaction) => ({
+      value: await this.#query(transaction),
+      run: transaction.run,
+    })
+    const { value, run } = await this.#engine.readLive(query, signal, revision)
+    if (signal.aborted) return run
+    this.#last = run
+    for (const notice of this.#kept.splice(0)) this.#listener(notice)
+    for (const path of [...run.reads.keys(), ...run.listings.map(({ from }) => from)])
+      this.#engine.feed.listen(folderOf(path), this.#listener)
+    const isNew = before === null || !run.hasReadTheSameAs(before)
+    this.#result = { number: this.#result.number + Number(isNew), run: this.#runs, value }
+    return run
+  }
+
+  /** Each viewer has work to do with its result, so many are spread over turns of the event loop. */
+  async #wake(viewers: readonly Viewer[]): Promise<void> {
+    for (const viewer of viewers) {
+      if (viewers.length > 1) await this.#engine.nextViewer()
+      this.#waiting.delete(viewer)
+      viewer.wake?.()
+    }
+  }
+
+  readonly #listener: Listener = (notice) => {
+    if (this.#outdatedAt > 0) return
+    const last = this.#last
+    if (last === null && this.#kept.length < NOTICES_MAX) this.#kept.push(notice)
+    else if (last === null || outdates(notice, last)) {
+      // A node that has reported a change has it, so its own store needs no confirmation.
+      this.#outdatedAt = last === null ? NEWEST : notice.revision
+      this.#sleeper.wake()
+    }
+  }
+}
+
+function outdates({ path, revision }: Notice, run: Run): boolean {
+  return revision > run.snapshot.revision && (path === null || run.hasRead(path))
+}

@@ -1,0 +1,218 @@
+/** Rows and jobs on top of a run. It keeps their timers, entries and deletion marks, and notices expiry. */
+import { TablesError } from '../api/errors.js'
+import { type Body, type Page, RULE, type Run, type Writes } from '../commit/run.js'
+import { replacing, runningMarkOf } from '../format/jobs.js'
+import { deletionMarkOf, EXPIRY, folderOf, placeOf, type Span } from '../format/paths.js'
+import { dateOf, isOverdue, parseTimer, timerOf } from '../format/timers.js'
+import { EXPIRIES_MAX } from './expiry.js'
+import { Indexing } from './indexing.js'
+
+/** A page that has overdue rows is read again with so many more bytes. */
+const AHEAD_BYTES = 1_000_000
+
+/**
+ * Takes the place of a result that rests on rows whose time is over. They are deleted, and the
+ * function runs again. If they were only hidden, a process with a slower clock would still see them.
+ */
+export class Overdue {
+  readonly timers: readonly string[]
+
+  constructor(timers: Iterable<string>) {
+    this.timers = [...timers]
+  }
+}
+
+export type Change<R = unknown> = (transaction: Transaction) => R | Promise<R>
+
+export class Transaction {
+  readonly run: Run
+  readonly indexing: Indexing
+  /** The jobs that it adds in the place of one that may be running. */
+  readonly replaced = new Set<string>()
+  /** The places of imported jobs among those of their millisecond. */
+  readonly places = new Map<string, number>()
+  /** It takes rows whose time is over as they are, so that a read never has to write (inspector.ts). */
+  showsOverdue = false
+  readonly #calledAt: number
+  /** The timers of the overdue rows that it has met. */
+  readonly #overdue = new Set<string>()
+  /** Paths that cannot have existed before. */
+  readonly #created = new Set<string>()
+  /** The jobs that it adds, in order. */
+  readonly #added = new Set<string>()
+  readonly #staleTimers: string[] = []
+  readonly #checks = new Map<string, { text: string; check: (before: string) => void }>()
+  #hasReturned = false
+
+  /** Expiry is judged at `calledAt` in all runs, or a busy table would always have an overdue row. */
+  static body<R>(change: Change<R>, calledAt: number): Body<R> {
+    return (run) => new Transaction(run, calledAt).#execute(change)
+  }
+
+  private constructor(run: Run, calledAt: number) {
+    this.run = run
+    this.indexing = new Indexing(this, calledAt)
+    this.#calledAt = calledAt
+  }
+
+  async get(path: string): Promise<string | undefined> {
+    const text = await this.run.get(path)
+    this.#isOverdue(path, text)
+    return text
+  }
+
+  /** As `get` for each path. */
+  async getAll(paths: readonly string[]): Promise<(string | undefined)[]> {
+    const { run } = this
+    const befores = await run.allBefore(paths)
+    return paths.map((path, at) => {
+      const text = run.writes.has(path) ? run.writes.get(path) : befores[at]
+      this.#isOverdue(path, text)
+      return text
+    })
+  }
+
+  async list(span: Span, page: Page): Promise<[path: string, text: string][]> {
+    const rows = await this.run.list(span, page)
+    const overdue = await this.run.convert(rows, ([path, text]) => this.#isOverdue(path, text))
+    if (rows.length === page.limit && overdue.includes(true))
+      await this.#lookAhead(span, page, rows)
+    return rows
+  }
+
+  /** `table` has the rows that the keys of the span stand for. */
+  async count(span: Span, table = folderOf(span.from), pending?: Writes): Promise<number> {
+    const [count] = await Promise.all([this.run.count(span, pending), this.#findOverdue(table)])
+    return count
+  }
+
+  /** Undefined deletes. */
+  set(path: string, text: string | undefined): void {
+    // The entries of indexes may be made already, and this row would lack its own.
+    if (this.#hasReturned && this.run.snapshot.store.catalog?.indexes.length !== 0)
+      throw new TablesError('Invalid', `the transaction has ended: ${RULE}`, placeOf(path))
+    this.run.set(path, text)
+  }
+
+  /** Sets a row. Before the commit, `check` gets what it replaces, and may throw. */
+  replace(path: string, text: string, check: (before: string) => void): void {
+    const own = this.run.writes.get(path)
+    if (own !== undefined) check(own)
+    this.set(path, text)
+    if (own === undefined) this.#checks.set(path, { text, check })
+  }
+
+  /** Sets a job. `isNew` saves a read. */
+  add(path: string, text: string, isNew: boolean): void {
+    this.run.set(path, text)
+    this.#added.delete(path)
+    this.#added.add(path)
+    if (isNew) this.#created.add(path)
+    else this.replaced.add(path)
+  }
+
+  /** For a timer whose row was replaced without being read. */
+  dropTimer(timer: string): void {
+    this.#staleTimers.push(timer)
+  }
+
+  async #execute<R>(change: Change<R>): Promise<R> {
+    try {
+      const result = await change(this)
+      this.#hasReturned = true
+      if (this.#overdue.size === 0) await this.#completeAll()
+      if (this.#overdue.size === 0) return result
+    } catch (error) {
+      if (this.#overdue.size === 0) throw error
+    }
+    throw new Overdue(this.#overdue)
+  }
+
+  async #completeAll(): Promise<void> {
+    const { run, indexing } = this
+    run.requireNoOpenRead()
+    const writes = [...run.writes]
+    for (const timer of this.#staleTimers) run.set(timer, undefined)
+    if (writes.length === 0) return
+    const paths = writes.filter((write) => this.#isWorthRead(...write)).map(([path]) => path)
+    const [texts, indexes] = await Promise.all([
+      run.allBefore(paths),
+      indexing.of(writes.map(([path]) => path)),
+    ])
+    const befores = new Map(texts.map((text, at) => [paths[at], text]))
+    const entryBytes = await indexing.complete(indexes)
+    await run.convert(writes, ([path, text]) => this.#complete(path, text, befores.get(path)))
+    const replaced = paths.reduce((sum, path) => sum + sizeOf(path, befores.get(path)), 0)
+    const stored = writes.reduce((sum, [path, text]) => sum + sizeOf(path, text), entryBytes)
+    run.freesSpace ||= replaced >= 2 * stored
+    this.#keepOrder()
+  }
+
+  #isOverdue(path: string, text: string | undefined): boolean {
+    if (this.showsOverdue) return false
+    const timer = isOverdue(text, this.#calledAt) ? timerOf(path, text) : undefined
+    if (timer !== undefined) this.#overdue.add(timer)
+    return timer !== undefined
+  }
+
+  /** Finds the overdue rows that would move into the page, so that one commit deletes them all. */
+  async #lookAhead(span: Span, page: Page, rows: readonly [string, string][]): Promise<void> {
+    const rowBytes = rows.reduce((sum, [, text]) => sum + text.length, 0) / rows.length
+    const limit = Math.min(EXPIRIES_MAX, Math.floor(AHEAD_BYTES / rowBytes))
+    if (limit <= page.limit) return
+    let missing = page.limit
+    for (const [path, text] of await this.run.list(span, { ...page, limit, isCompared: false }))
+      if (!this.#isOverdue(path, text) && --missing === 0) return
+  }
+
+  /** A count sees no values, so it asks the timers. If too many are due to tell, all go first. */
+  async #findOverdue(table: string): Promise<void> {
+    if (this.showsOverdue) return
+    const due = { from: `${EXPIRY}/`, to: `${EXPIRY}/${dateOf(Math.floor(this.#calledAt) + 1)}` }
+    const timers = await this.run.peek(`${table}/`, (snapshot) => snapshot.list(due, EXPIRIES_MAX))
+    for (const { path: timer } of timers)
+      if (timers.length === EXPIRIES_MAX || folderOf(parseTimer(timer).path) === table)
+        this.#overdue.add(timer)
+  }
+
+  /** Whether the commit needs to know what the write replaces. */
+  #isWorthRead(path: string, written: string | undefined): boolean {
+    if (this.#created.has(path)) return false
+    if (written === undefined || written === this.#checks.get(path)?.text) return true
+    return timerOf(path, written) !== undefined || this.run.reads.has(path)
+  }
+
+  #complete(path: string, written: string | undefined, before: string | undefined): void {
+    const { run } = this
+    const { text: checked, check } = this.#checks.get(path) ?? {}
+    if (before !== undefined && written === checked) check?.(before)
+    const text = written && this.replaced.has(path) ? replacing(before, written) : written
+    if (text !== written) run.set(path, text)
+    for (const keyOf of [timerOf, runningMarkOf]) {
+      const [old, key] = [keyOf(path, before), keyOf(path, text)]
+      if (old !== undefined) run.set(old, undefined)
+      if (key !== undefined) run.set(key, '')
+    }
+    if (text === undefined && before === undefined) run.writes.delete(path)
+    else if (text === undefined) run.set(deletionMarkOf(folderOf(path)), '')
+  }
+
+  /** Timers of one millisecond sort by id. Where that is not the order of the jobs, they get places. */
+  #keepOrder(): void {
+    const { run } = this
+    const lasts = new Map<string, { path: string; place: number }>()
+    for (const path of this.#added) {
+      const timer = timerOf(path, run.writes.get(path))
+      if (timer === undefined) continue
+      const moment = `${folderOf(path)} ${parseTimer(timer).date}`
+      const last = lasts.get(moment)
+      const next = last === undefined ? 0 : last.place + Number(path < last.path)
+      const place = this.places.get(path) ?? next
+      lasts.set(moment, { path, place })
+      if (place > 0) run.set(timer, String(place))
+    }
+  }
+}
+
+const sizeOf = (path: string, text: string | undefined): number =>
+  text === undefined ? 0 : path.length + text.length

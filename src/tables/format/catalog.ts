@@ -1,0 +1,97 @@
+/**
+ * The indexes that the store lists, and those that a layout declares. Each writer keeps those of the
+ * store, whatever its layout says, and its commit requires that their list has not changed.
+ */
+import { inspect } from 'node:util'
+import type { Layout } from '../api/api.js'
+import { TablesError } from '../api/errors.js'
+import type { StoredIndex } from '../api/index-api.js'
+import type { Run } from '../commit/run.js'
+import { isPlainObject } from './json.js'
+import { CATALOG, NAME } from './paths.js'
+import { membersOf } from './values.js'
+
+/** The entries of a row that expires are deleted by one list of a nested Txn. */
+export const INDEXES_MAX = 16
+const FIELDS_MAX = 8
+const NONE: Readonly<Record<string, unknown>> = {}
+
+export type Definition = Omit<StoredIndex, 'state'>
+export type Named = Pick<StoredIndex, 'table' | 'name'>
+
+export const isNamed = (a: Named, b: Named): boolean => a.table === b.table && a.name === b.name
+
+export const describe = ({ on, unique }: Definition): string =>
+  `${unique ? 'unique ' : ''}on ${JSON.stringify(on)}`
+
+export function indexError(
+  kind: TablesError['kind'],
+  { table, name }: Named,
+  what: string,
+  key?: TablesError['key'],
+): TablesError {
+  return new TablesError(kind, `the index ${name} ${what}`, { table, key, index: name })
+}
+
+/** Returns the error if the store has another index under the name of this one. */
+export function clashOf(declared: Definition, stored: StoredIndex): TablesError | null {
+  if (stored.state === 'dropping' || describe(declared) === describe(stored)) return null
+  const what =
+    `is declared ${describe(declared)}, and the store has it ${describe(stored)}: ` +
+    'give it another name, or drop the stored one'
+  return indexError('Invalid', declared, what)
+}
+
+export const hasSpace = (indexes: readonly Named[], table: string): boolean =>
+  indexes.filter((index) => index.table === table).length < INDEXES_MAX
+
+/** Returns null if the store has never had an index. */
+export async function readCatalog(run: Run): Promise<readonly StoredIndex[] | null> {
+  const text = await run.get(CATALOG)
+  const { indexes = text === undefined ? [] : null } = membersOf(text)
+  if (!Array.isArray(indexes) || !indexes.every((index) => Array.isArray(index?.on)))
+    throw new TablesError('Refused', `another tool has spoiled the list of indexes in ${CATALOG}`)
+  const revision = run.reads.get(CATALOG)
+  if (revision !== undefined && !run.writes.has(CATALOG))
+    run.snapshot.store.catalog = { revision, indexes }
+  if (text === undefined) return null
+  run.snapshot.store.onCatalog()
+  return indexes
+}
+
+export function writeCatalog(run: Run, indexes: readonly StoredIndex[]): void {
+  run.set(CATALOG, JSON.stringify({ indexes }))
+}
+
+/** Throws if a declaration is invalid. */
+export function declaredIn(layout: Layout): Definition[] {
+  return Object.entries(layout).flatMap(([table, part]) => {
+    const indexes = 'indexes' in part ? (part.indexes ?? {}) : {}
+    const invalid = (message: string) => new TablesError('Invalid', message, { table })
+    if (!isPlainObject(indexes)) throw invalid("expected indexes like { email: { on: ['email'] } }")
+    const all = Object.entries(indexes)
+    if (all.length > 0 && part.kind !== 'table') throw invalid('a queue has no indexes')
+    if (all.length > INDEXES_MAX) throw invalid(`a table has at most ${INDEXES_MAX} indexes`)
+    return all.map(([name, options]) => definitionOf({ table, name }, options))
+  })
+}
+
+export function definitionOf(named: Named, options: unknown): Definition {
+  const invalid = (what: string) => indexError('Invalid', named, what)
+  if (!NAME.test(named.name)) throw invalid('needs a name of 1 to 64 letters, digits, _ and -')
+  const { on, unique = false, ...others } = isPlainObject(options) ? options : NONE
+  const fields = Array.isArray(on) ? on.filter((field) => typeof field === 'string') : []
+  const isList = Array.isArray(on) && new Set(fields).size === on.length
+  if (!isList || fields.length === 0 || fields.length > FIELDS_MAX)
+    throw invalid(
+      `needs \`on\` with 1 to ${FIELDS_MAX} different fields, and is ${inspect(options)}`,
+    )
+  if (typeof unique !== 'boolean' || Object.keys(others).length > 0)
+    throw invalid(
+      `has only \`on\` and \`unique\`, which is true or false, and is ${inspect(options)}`,
+    )
+  // Such an index would stay empty, and a unique one would check nothing.
+  const path = fields.find((field) => field.includes('.'))
+  if (path !== undefined) throw invalid(`can have only top-level fields, and not ${path}`)
+  return { ...named, on: fields, unique }
+}

@@ -1,0 +1,106 @@
+/**
+ * The entries of an index (docs/tables-format.md). An entry is an empty key with the values of a row
+ * and then its key. It is made of the stored JSON alone, so that a writer needs no schema for it.
+ */
+import { inspect, types } from 'node:util'
+import type { Key, Range } from '../api/api.js'
+import { DuplicateError, TablesError } from '../api/errors.js'
+import { type Definition, indexError, type Named } from './catalog.js'
+import { fieldOf, isPlainObject } from './json.js'
+import { bounded, encodePart, placeOf, type Span, startingWith } from './paths.js'
+
+const VALUES_BYTES_MAX = 2_048
+const SHOWN = { depth: 0, maxArrayLength: 8, maxStringLength: 100, breakLength: 1_000 }
+/** The ISO strings of other years begin with a sign, and would not sort by time. */
+const FAR_DATE = 'a Date outside the years 0 to 9999'
+
+type Members = Readonly<Record<string, unknown>>
+
+export const entriesOf = ({ table, name }: Named): string => `${table}~by~${name}`
+
+/** Returns undefined if the row is not in the index, and an error if it cannot be. */
+export function entryOf(
+  index: Definition,
+  path: string,
+  { row, dates }: Members,
+): string | undefined | TablesError {
+  if (!isPlainObject(row)) return undefined
+  const values = index.on.map((field) => fieldOf(row, field) ?? null)
+  if (values.includes(null)) return undefined
+  const refusal = (kind: TablesError['kind'], what: string) =>
+    indexError(kind, index, `cannot have ${what}`, placeOf(path).key)
+  let encoded = ''
+  for (const [at, value] of values.entries()) {
+    const [field, part] = [index.on[at], partOf(value)]
+    const isDate = () => Array.isArray(dates) && dates.some((steps) => steps?.[0] === field)
+    if (part === null)
+      return refusal('Invalid', `value.${field}, which is no text, number, boolean or Date`)
+    if (/^[+-]/.test(part) && isDate())
+      return refusal('Invalid', `value.${field}, which is ${FAR_DATE}`)
+    encoded += `${part}#`
+    if (encoded.length > VALUES_BYTES_MAX)
+      return refusal('TooLarge', `value.${field}: the values are over ${VALUES_BYTES_MAX} bytes`)
+  }
+  return `${entriesOf(index)}/${encoded}${path.slice(index.table.length + 1)}`
+}
+
+/** As `entryOf`. A row that cannot be indexed has no entry either. */
+export function storedEntryOf(index: Definition, path: string, row: Members): string | undefined {
+  const entry = entryOf(index, path, row)
+  return entry instanceof TablesError ? undefined : entry
+}
+
+/** Returns the entry without the key of its row. */
+export function valuesOf({ on }: Definition, entry: string): string {
+  return `${entry.split('#', on.length).join('#')}#`
+}
+
+export function rowPathOf(index: Definition, entry: string): string {
+  return `${index.table}/${entry.slice(valuesOf(index, entry).length)}`
+}
+
+export const rowKeyOf = (index: Definition, entry: string): Key =>
+  placeOf(rowPathOf(index, entry)).key
+
+export function duplicateError(index: Definition, entry: string, other: string): DuplicateError {
+  const [key, otherKey] = [rowKeyOf(index, entry), rowKeyOf(index, other)]
+  const message =
+    `the index ${index.name} is unique, and the row ${JSON.stringify(otherKey)} ` +
+    `has the same ${index.on.join(' and ')}`
+  return new DuplicateError(message, { table: index.table, key, index: index.name, otherKey })
+}
+
+export function spanOfIndex(index: Definition, range: Range<unknown>): Span {
+  const { prefix = [] } = range
+  const of = (bound: unknown) => startingWith(startOf(index, bound))
+  // A text may be the beginning of the first value.
+  const all = typeof prefix === 'string' ? startingWith(of(prefix).from.slice(0, -1)) : of(prefix)
+  return bounded(all, range, of)
+}
+
+/** Returns what the entries with these first values begin with. */
+export function startOf(index: Definition, given: unknown): string {
+  const values: readonly unknown[] = Array.isArray(given) ? given : [given]
+  const invalid = (what: string) =>
+    indexError('Invalid', index, `is on ${index.on.join(', ')}, and cannot look for ${what}`)
+  if (values.length > index.on.length) throw invalid(inspect(given, SHOWN))
+  const parts = Array.from(values, (value) => {
+    const part = partOf(types.isDate(value) ? new Date(value).toJSON() : value)
+    if (part === null) throw invalid(inspect(value, SHOWN))
+    if (types.isDate(value) && /^[+-]/.test(part)) throw invalid(FAR_DATE)
+    // No entry is that long, so the rest makes no difference.
+    return `${part.slice(0, VALUES_BYTES_MAX)}#`
+  })
+  return `${entriesOf(index)}/${parts.join('')}`
+}
+
+function partOf(value: unknown): string | null {
+  if (typeof value === 'string') return encodePart(value)
+  if (typeof value === 'boolean') return `$${value}`
+  if (typeof value !== 'number' || Number.isNaN(value)) return null
+  // The bytes of a double sort like it once the sign is flipped, or all bits of a negative one.
+  const bytes = Buffer.alloc(8)
+  bytes.writeDoubleBE(Math.abs(value))
+  const bits = bytes.readBigUInt64BE() | (1n << 63n)
+  return `$${(value < 0 ? BigInt.asUintN(64, ~bits) : bits).toString(16).padStart(16, '0')}`
+}

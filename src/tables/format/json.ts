@@ -1,0 +1,104 @@
+/** Values as JSON. A Date becomes its ISO string, and its place is listed beside the JSON. */
+import { types } from 'node:util'
+import { type Place, TablesError } from '../api/errors.js'
+
+const ROW_BYTES_MAX = 1024 * 1024
+const DEPTH_MAX = 100
+
+type Step = string | number
+
+export interface Serialized {
+  readonly json: string
+  /** The steps that lead to each Date. */
+  readonly dates: readonly (readonly Step[])[]
+}
+
+interface Walk {
+  /** No more is taken from it than the bytes of the JSON. */
+  bytesLeft: number
+  readonly steps: Step[]
+  /** Null if there may be none. */
+  readonly dates: Step[][] | null
+}
+
+/** Returns the error instead, unless the value can be read again as it is. */
+export function serialize(
+  value: unknown,
+  allowsDates: boolean,
+  place: Place,
+): Serialized | TablesError {
+  const walk: Walk = { bytesLeft: ROW_BYTES_MAX, steps: [], dates: allowsDates ? [] : null }
+  const flaw = flawOf(value, walk)
+  const tooLarge = (what: string) => new TablesError('TooLarge', `the value ${what}`, place)
+  if (walk.bytesLeft < 0) return tooLarge(`is over the limit of ${ROW_BYTES_MAX} bytes`)
+  if (flaw !== null) {
+    const message = `JSON cannot keep ${['value', ...walk.steps].join('.')}, which is ${flaw}`
+    return new TablesError('Invalid', message, place)
+  }
+  const json = JSON.stringify(value)
+  const bytes = Buffer.byteLength(json)
+  if (bytes > ROW_BYTES_MAX)
+    return tooLarge(`has ${bytes} bytes, and the limit is ${ROW_BYTES_MAX}`)
+  return { json, dates: walk.dates ?? [] }
+}
+
+export const copyOf = ({ json, dates }: Serialized): unknown => withDates(JSON.parse(json), dates)
+
+/** Changes the value. A listed place that has no date, as after an edit with another tool, stays. */
+export function withDates(value: unknown, dates: unknown): unknown {
+  if (!Array.isArray(dates)) return value
+  const root = { value }
+  for (const steps of dates.filter(Array.isArray)) {
+    let [holder, name, member]: [object, Step, unknown] = [root, 'value', root.value]
+    for (const step of steps) {
+      ;[holder, name] = [Object(member), step]
+      member = fieldOf(holder, name)
+    }
+    if (typeof member === 'string' && !Number.isNaN(Date.parse(member)))
+      Reflect.set(holder, name, new Date(member))
+  }
+  return root.value
+}
+
+/** Never returns what an object inherits, such as `constructor`. */
+export function fieldOf(holder: object, name: Step): unknown {
+  return Object.hasOwn(holder, name) ? Reflect.get(holder, name) : undefined
+}
+
+export function isPlainObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  if (typeof value !== 'object' || value === null) return false
+  // Not compared with Object.prototype, as a test runner may have another one.
+  const prototype = Object.getPrototypeOf(value)
+  return prototype === null || Object.getPrototypeOf(prototype) === null
+}
+
+/** Returns what JSON would change, such as `NaN`, or null. The steps of the walk then lead to it. */
+function flawOf(value: unknown, walk: Walk): string | null {
+  const { steps, dates } = walk
+  walk.bytesLeft -= typeof value === 'string' ? value.length + 2 : 1
+  if (walk.bytesLeft < 0) return ''
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return null
+  if (typeof value === 'number' || value === undefined)
+    return Number.isFinite(value) ? null : String(value)
+  if (typeof value !== 'object') return `a ${typeof value}`
+  if (steps.length === DEPTH_MAX) return `circular or more than ${DEPTH_MAX} levels deep`
+  if (dates !== null && types.isDate(value)) {
+    if (Number.isNaN(value.getTime())) return 'an invalid Date'
+    // A subclass may write itself in another way.
+    if (value.toJSON() === new Date(value.getTime()).toJSON()) {
+      dates.push([...steps])
+      return null
+    }
+  }
+  const isArray = Array.isArray(value)
+  if (!isArray && !isPlainObject(value)) return `an instance of ${value.constructor?.name}`
+  for (const [name, member] of isArray ? value.entries() : Object.entries(value)) {
+    // A property that is left out reads as undefined again.
+    if (member === undefined && !isArray) continue
+    steps.push(name)
+    const flaw = flawOf(member, walk)
+    if (flaw !== null) return flaw
+    steps.pop()
+  }
+  return null
+}

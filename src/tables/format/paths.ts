@@ -1,0 +1,152 @@
+/**
+ * The keys of the stored format (docs/tables-format.md). A path is a key of the store without the
+ * prefix: a folder, a slash and an encoded key. It has one character for each byte, so JavaScript
+ * orders paths as the store does.
+ */
+import { inspect } from 'node:util'
+import type { Key, ListOptions, Range } from '../api/api.js'
+import { type Place, TablesError } from '../api/errors.js'
+
+/** The first index raises the version. */
+export const FORMAT = { path: '~format', version: '1', indexed: '2' } as const
+export const INDEXES = '~indexes'
+export const CATALOG = `${INDEXES}/all`
+export const FENCE = `${INDEXES}/fence`
+export const EXPIRY = '~expiry'
+export const ONCE = '~once'
+export const TURNS = '~turns'
+export const WRITERS = '~writers'
+export const CRONS = '~crons'
+/** Of a table, a queue or a cron. */
+export const NAME = /^[\w-]{1,64}$/
+export const dueOf = (queue: string): string => `${queue}~due`
+export const runningOf = (queue: string): string => `${queue}~running`
+export const deadOf = (queue: string): string => `${queue}~dead`
+/** Each deletion puts it, since a comparison of a range sees only the keys that exist. */
+export const deletionMarkOf = (folder: string): string => `${folder}~deleted`
+export const folderOf = (path: string): string => path.slice(0, path.indexOf('/'))
+/** Each cron has timers of its own, since an instance may know only some crons. */
+export const queueOf = (path: string): string =>
+  folderOf(path) === CRONS ? `${path.slice(CRONS.length + 1)}~cron` : folderOf(path)
+export const deadPathOf = (path: string): string =>
+  deadOf(folderOf(path)) + path.slice(path.indexOf('/'))
+
+const KEY_BYTES_MAX = 2_048
+const PLAIN = /^[&-~]*$/
+const DIGITS = 16
+const COMPLEMENT = 10n ** BigInt(DIGITS)
+
+/** The paths from `from` on and before `to`, all of one folder. */
+export interface Span {
+  readonly from: string
+  readonly to: string
+}
+
+export const contains = ({ from, to }: Span, path: string): boolean => from <= path && path < to
+export const successorOf = (path: string): string => `${path}\0`
+/** UTF-8 has no byte 0xff. */
+export const startingWith = (from: string): Span => ({ from, to: `${from}\xff` })
+
+/** Whether a key is stored as it is. Most are. */
+const isPlain = (key: string): boolean => key.length <= KEY_BYTES_MAX && PLAIN.test(key)
+
+export function pathOf(table: string, key: Key): string {
+  if (typeof key === 'string' && isPlain(key)) return `${table}/${key}`
+  const parts: readonly unknown[] = Array.isArray(key) ? [...key] : [key]
+  if (parts.length === 0 || !parts.every(isPart)) {
+    const message = `a key is a string, a safe integer or a tuple of them, not ${inspect(key)}`
+    throw new TablesError('Invalid', message, { table })
+  }
+  // Escaping only makes a key longer.
+  const length = parts.reduce<number>((sum, part) => sum + String(part).length, 0)
+  if (length > 8 * KEY_BYTES_MAX) {
+    const message = `the key has ${length} characters, and the limit is ${KEY_BYTES_MAX} bytes`
+    throw new TablesError('TooLarge', message, { table })
+  }
+  const encoded = parts.map(encodePart).join('#')
+  if (encoded.length > KEY_BYTES_MAX) {
+    const message = `the key has ${encoded.length} bytes, and the limit is ${KEY_BYTES_MAX}`
+    throw new TablesError('TooLarge', message, { table, key })
+  }
+  return `${table}/${encoded}${Array.isArray(key) && parts.length === 1 ? '!' : ''}`
+}
+
+/** Decodes any path, also one that `pathOf` would not return. */
+export function placeOf(path: string): Place & { readonly key: Key } {
+  const table = folderOf(path)
+  const text = Buffer.from(path.slice(table.length + 1), 'latin1').toString()
+  const isTuple = /#|!$/.test(text)
+  const key = isTuple ? text.replace(/!$/, '').split('#').map(decodePart) : decodePart(text)
+  return { table, key }
+}
+
+/** Throws if no `get` or `delete` would find the row. */
+export function keyOf(path: string): Key {
+  const text = path.slice(path.indexOf('/') + 1)
+  if (isPlain(text)) return text
+  const { key } = placeOf(path)
+  if (pathOf(folderOf(path), key) === path) return key
+  throw new TablesError('Invalid', 'another tool has stored this key unescaped', placeOf(path))
+}
+
+export function spanOf(table: string, options: ListOptions<Key>): Span {
+  const { prefix = '', after, reverse } = options
+  const span = bounded(spanOfPrefix(table, prefix), options, (bound) =>
+    spanOfPrefix(table, Array.isArray(bound) ? bound : [bound as string | number]),
+  )
+  return after === undefined ? span : beyond(span, pathOf(table, after), reverse)
+}
+
+/** A bound stands for a span, since it may have only the first parts of a tuple. */
+export function bounded<B>(span: Span, { gt, gte, lt, lte }: Range<B>, of: (bound: B) => Span) {
+  let { from, to } = span
+  if (gt !== undefined) from = later(from, of(gt).to)
+  if (gte !== undefined) from = later(from, of(gte).from)
+  if (lt !== undefined) to = earlier(to, of(lt).from)
+  if (lte !== undefined) to = earlier(to, of(lte).to)
+  return { from, to }
+}
+
+/** Returns what is left of a span after a page that ends with this path. */
+export function beyond({ from, to }: Span, last: string, reverse = false): Span {
+  return reverse ? { from, to: earlier(to, last) } : { from: later(from, successorOf(last)), to }
+}
+
+const earlier = (a: string, b: string): string => (a < b ? a : b)
+const later = (a: string, b: string): string => (a > b ? a : b)
+
+function spanOfPrefix(table: string, prefix: Key): Span {
+  if (!Array.isArray(prefix)) return startingWith(pathOf(table, prefix))
+  if (prefix.length === 0) return startingWith(`${table}/`)
+  const from = pathOf(table, prefix).replace(/!$/, '')
+  return { from, to: `${from}$` }
+}
+
+function isPart(part: unknown): part is string | number {
+  return typeof part === 'string' || Number.isSafeInteger(part)
+}
+
+/**
+ * All characters up to `%` are escaped. That keeps their order, and leaves `!`, `#` and `$` to sort
+ * before any text. So are lone surrogates, which UTF-8 would turn into one and the same character.
+ */
+export function encodePart(part: string | number): string {
+  if (typeof part === 'number')
+    return part < 0 ? `$-${padded(COMPLEMENT + BigInt(part))}` : `$${padded(part)}`
+  if (PLAIN.test(part)) return part
+  const escaped = part.replace(/[\0-%\p{Surrogate}]/gu, (one) => {
+    const hex = one.charCodeAt(0).toString(16).toUpperCase()
+    return hex.length > 2 ? `%u${hex}` : `%${hex.padStart(2, '0')}`
+  })
+  return Buffer.from(escaped).toString('latin1')
+}
+
+function decodePart(text: string): string | number {
+  if (/^\$\d+$/.test(text)) return Number(text.slice(1))
+  if (/^\$-\d+$/.test(text)) return Number(BigInt(text.slice(2)) - COMPLEMENT)
+  return text.replace(/%u([\dA-F]{4})|%([\dA-F]{2})/g, (_all, long, short) =>
+    String.fromCharCode(Number.parseInt(long ?? short, 16)),
+  )
+}
+
+const padded = (number: number | bigint): string => String(number).padStart(DIGITS, '0')

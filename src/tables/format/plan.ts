@@ -1,0 +1,85 @@
+/**
+ * The plan of a cron. A cron is one job that never ends: its data is the plan, and each end of a
+ * run makes it due again. So runs never overlap, and all instances follow the stored pattern.
+ */
+import { inspect } from 'node:util'
+import { Cron, CronPattern } from 'croner'
+import { messageOf, TablesError } from '../api/errors.js'
+import type { StoredJob } from './jobs.js'
+import { CRONS, folderOf } from './paths.js'
+import { dateOf } from './timers.js'
+
+const YEAR_MS = 365 * 86_400_000
+
+export interface Pattern {
+  readonly pattern: string
+  readonly timezone: string
+}
+
+export interface Plan extends Pattern {
+  /** The planned time of the last run that has begun. */
+  readonly last?: string | undefined
+  /** The first planned time after that, if there is one. */
+  readonly next?: string | undefined
+}
+
+export const planOf = ({ data }: StoredJob): Plan => Object(data)
+
+export function checkPattern(name: string, { pattern, timezone }: Pattern): void {
+  const invalid = (message: string) =>
+    new TablesError('Invalid', message, { table: CRONS, key: name })
+  try {
+    // `Cron` would take a text with a colon for a date.
+    new CronPattern(pattern)
+  } catch (error) {
+    const why = messageOf(error).replace('CronPattern: ', '')
+    throw invalid(`the pattern ${inspect(pattern)} is invalid: ${why}`)
+  }
+  try {
+    new Intl.DateTimeFormat('en', { timeZone: timezone })
+  } catch {
+    throw invalid(`the time zone ${inspect(timezone)} is unknown: use a name like Europe/Paris`)
+  }
+  if (firstAfter({ pattern, timezone }, 0) === undefined)
+    throw invalid(`the pattern ${inspect(pattern)} matches no date`)
+}
+
+/** Returns the job with another pattern from this time on. A run that is due or has begun stays. */
+export function replanned(job: StoredJob, pattern: Pattern, time: number, now: number): StoredJob {
+  const { last, next: before } = planOf(job)
+  // The instance that has begun the last run may have a faster clock.
+  const from = Math.max(time, Date.parse(last ?? '') || 0)
+  const next = before !== undefined && before <= dateOf(now) ? before : firstAfter(pattern, from)
+  const data = { ...pattern, last, next }
+  if (job.attempts === undefined) return { due: next, data }
+  const isInTheWay = job.claim === undefined && next !== undefined && next < (job.due ?? '')
+  return { ...job, due: isInTheWay ? next : job.due, data }
+}
+
+/** Returns a job as its next attempt gets it. One run of a cron stands for all times that are due. */
+export function begun(path: string, job: StoredJob, now: number): StoredJob {
+  if (!isCron(path) || job.attempts !== undefined) return job
+  const { pattern, timezone, next: first = '' } = planOf(job)
+  // Croner counts back from the second before the one that it is given.
+  const [latest] = new Cron(pattern, { timezone }).previousRuns(1, new Date(now + 1_000))
+  const time = Math.max(Date.parse(first), latest?.getTime() ?? 0)
+  const next = firstAfter({ pattern, timezone }, time)
+  return { ...job, data: { pattern, timezone, last: dateOf(time), next } }
+}
+
+/** Returns what takes the place of a job that has ended: the next run of a cron, or nothing. */
+export function nextRunOf(path: string, job: StoredJob): StoredJob | undefined {
+  return isCron(path) ? { due: planOf(job).next, data: job.data } : undefined
+}
+
+const isCron = (path: string): boolean => folderOf(path) === CRONS
+
+export function firstAfter({ pattern, timezone }: Pattern, time: number): string | undefined {
+  const cron = new Cron(pattern, { timezone })
+  const found = cron.nextRun(new Date(time))
+  if (found === null) return undefined
+  // Croner 11 takes 31 February for 3 March, and so passes over the days before. It is asked again.
+  const march = Number(new Cron('0 0 1 3 *', { timezone }).nextRun(new Date(+found - YEAR_MS)))
+  const isPassed = time < march && march <= +found
+  return ((isPassed && cron.nextRun(new Date(march - 1))) || found).toISOString()
+}

@@ -1,0 +1,111 @@
+/** Dropping and verifying an index. They go by the store's list, and need no layout. */
+import type { CallOptions } from '../api/api.js'
+import { TablesError } from '../api/errors.js'
+import type { IndexReport, StoredIndex, VerifyOptions } from '../api/index-api.js'
+import type { Run } from '../commit/run.js'
+import { batchesOf } from '../engine/batches.js'
+import type { Engine } from '../engine/engine.js'
+import { indexError, isNamed, type Named, readCatalog, writeCatalog } from '../format/catalog.js'
+import { entriesOf, entryOf, rowKeyOf } from '../format/entries.js'
+import { placeOf, type Span, startingWith } from '../format/paths.js'
+import { membersOf } from '../format/values.js'
+import { duplicatesAmong, staleAmong } from './filling.js'
+import { restart } from './keeper.js'
+
+const FINDINGS_MAX = 100
+
+export async function listIndexes(engine: Engine, options?: CallOptions) {
+  return (await engine.read(({ run }) => readCatalog(run), options)) ?? []
+}
+
+/** Returns false if the store has no such index. Otherwise it resolves when that state has ended. */
+export async function goThrough(
+  engine: Engine,
+  named: Named,
+  state: 'dropping' | 'mending',
+  options: CallOptions = {},
+): Promise<boolean> {
+  const begin = async (run: Run): Promise<boolean> => {
+    const all = (await readCatalog(run)) ?? []
+    const index = all.find((one) => isNamed(one, named))
+    if (index === undefined || index.state === 'dropping') return index !== undefined
+    writeCatalog(run, all.with(all.indexOf(index), restart(run, index, state)))
+    return true
+  }
+  if (!(await engine.write(({ run }) => begin(run), options, 'indexes'))) return false
+  const isInState = (one: StoredIndex) => isNamed(one, named) && one.state === state
+  for (let waits = 0; (await listIndexes(engine, options)).some(isInState); waits++)
+    await engine.keeper.hurry(waits)
+  return true
+}
+
+/** Each batch is compared with the other side at its own revision, so writes can go on. */
+export async function verifyIndex(
+  engine: Engine,
+  named: Named,
+  options: VerifyOptions = {},
+  onProgress?: (rowsAndEntries: number) => void,
+): Promise<IndexReport> {
+  const { signal, timeoutMs } = options
+  const require = (all: readonly StoredIndex[] | null): StoredIndex => {
+    const index = all?.find((one) => isNamed(one, named) && one.state !== 'dropping')
+    if (index === undefined) throw indexError('Invalid', named, 'is not in the store')
+    return index
+  }
+  const report: IndexReport = { rows: 0, missing: [], stale: [], unindexable: [], duplicates: [] }
+  const note = <T>(list: T[], found: T[]) =>
+    list.push(...found.slice(0, FINDINGS_MAX - list.length))
+  let done = 0
+  async function scan(
+    folder: string,
+    inspect: (run: Run, index: StoredIndex, batch: [string, string][]) => Promise<void>,
+  ): Promise<void> {
+    // A run that has all its answers is not repeated, so each batch is noted once.
+    const take = (span: Span, limit: number) =>
+      engine.read(
+        async ({ run, indexing }) => {
+          const [batch, all] = await Promise.all([run.list(span, { limit }), readCatalog(run)])
+          await indexing.requireReady(require(all))
+          await inspect(run, require(all), batch)
+          return batch
+        },
+        { signal, timeoutMs },
+      )
+    for await (const batch of batchesOf(startingWith(`${folder}/`), false, take)) {
+      done += batch.length
+      onProgress?.(done)
+    }
+  }
+
+  await scan(named.table, async (run, index, rows) => {
+    const entries = rows.map(([path, text]) => entryOf(index, path, membersOf(text)))
+    const wanted = entries.filter((entry) => typeof entry === 'string')
+    const stored = await run.allBefore(wanted)
+    const missing = wanted.filter((_, at) => stored[at] === undefined)
+    const refused = rows.filter((_, at) => entries[at] instanceof TablesError)
+    report.rows += rows.length
+    note(
+      report.missing,
+      missing.map((entry) => rowKeyOf(index, entry)),
+    )
+    note(
+      report.unindexable,
+      refused.map(([path]) => placeOf(path).key),
+    )
+  })
+  let last: string[] = []
+  await scan(entriesOf(named), async (run, index, batch) => {
+    // The last entry of the batch before counts only if its row still has it.
+    const entries = [...last, ...batch.map(([entry]) => entry)]
+    const stale = new Set(await staleAmong(run, index, entries))
+    const kept = entries.filter((entry) => !stale.has(entry))
+    const keyOf = (entry: string) => rowKeyOf(index, entry)
+    note(report.stale, [...stale].filter((entry) => entry !== last[0]).map(keyOf))
+    for (const [a, b] of duplicatesAmong(index, kept))
+      note(report.duplicates, [[keyOf(a), keyOf(b)]])
+    last = kept.slice(-1)
+  })
+  if (options.repair && report.missing.length + report.stale.length > 0)
+    await goThrough(engine, named, 'mending', options)
+  return report
+}

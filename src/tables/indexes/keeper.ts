@@ -1,0 +1,172 @@
+/**
+ * Adds the indexes of a layout to the store, keeps the fence, and works on each index that is not
+ * ready. All instances do so. One that sees another make progress leaves the work to it.
+ */
+
+import { hasKind, TablesError } from '../api/errors.js'
+import type { StoredIndex } from '../api/index-api.js'
+import type { Run } from '../commit/run.js'
+import type { Engine } from '../engine/engine.js'
+import { LOOK_MS, lookAtFence, mendFence } from '../engine/fence.js'
+import {
+  clashOf,
+  type Definition,
+  hasSpace,
+  isNamed,
+  readCatalog,
+  writeCatalog,
+} from '../format/catalog.js'
+import { FORMAT } from '../format/paths.js'
+import { pause, Sleeper } from '../store/waiting.js'
+import { advance, type Batch, progressOf } from './filling.js'
+
+/** After a failure, and at least until it looks whether another instance still makes progress. */
+const RETRY_MS = 1_000
+/** So often a waiting call is told at once that the work is done. A stale read may need many tries. */
+const PROMPT_WAITS = 8
+/** For one index. */
+const FINDINGS_MAX = 20
+
+export class Keeper {
+  readonly #engine: Engine
+  readonly #sleeper = new Sleeper()
+  /** The calls that wait for an index. */
+  readonly #waiting = new Set<() => void>()
+  readonly #reported = new Set<string>()
+  #declared: readonly Definition[] = []
+  /** Why its last step has failed. */
+  #failure: unknown
+  /** The progress that it has last written or seen. */
+  #progress: string | undefined
+  #findings = 0
+  /** Until it learns of an index, it looks only once. */
+  #hasCatalog = false
+  /** The tables were never written when it first looked. */
+  #wereEmpty: boolean | undefined
+
+  constructor(engine: Engine) {
+    this.#engine = engine
+  }
+
+  /** Resolves when the tables are closed. */
+  async follow(declared: readonly Definition[]): Promise<void> {
+    const engine = this.#engine
+    const { closed } = engine
+    this.#declared = declared
+    closed.addEventListener('abort', this.#sleeper.wake)
+    while (!closed.aborted) {
+      try {
+        const hasWork = await engine.backgroundRead(closed, ({ run }) => this.#hasWork(run))
+        if (hasWork) await this.#work()
+        this.#failure = undefined
+        if (!hasWork) for (const wake of this.#waiting) wake()
+        const ms = this.#hasCatalog ? LOOK_MS : undefined
+        if (!hasWork && !closed.aborted) await this.#sleeper.sleep(ms, { ref: false })
+      } catch (error) {
+        if (hasKind(error, 'Closed')) return
+        if (!hasKind(error, 'Unavailable', 'Indeterminate')) this.#failure = error
+        // Without indexes, the calls of the program say all that is wrong with the store.
+        if (declared.length > 0) this.#reportOnce(error)
+        await new Sleeper().sleep(RETRY_MS, { ref: false })
+      }
+    }
+  }
+
+  readonly onCatalog = (): void => {
+    if (!this.#hasCatalog) this.#sleeper.wake()
+    this.#hasCatalog = true
+  }
+
+  /** For a call that waits for an index. Throws if the work on indexes keeps failing. */
+  async hurry(waits: number): Promise<void> {
+    this.#sleeper.wake()
+    let wake = (): void => {}
+    // Under the fake timers of a program's tests, the pause never ends.
+    await new Promise<void>((resolve) => {
+      wake = resolve
+      if (waits < PROMPT_WAITS) this.#waiting.add(wake)
+      void pause(waits).then(wake)
+    })
+    this.#waiting.delete(wake)
+    this.#engine.closed.throwIfAborted()
+    if (this.#failure instanceof TablesError) {
+      const { kind, message } = this.#failure
+      throw new TablesError(kind, `an index cannot be filled: ${message}`, { cause: this.#failure })
+    }
+  }
+
+  async #hasWork(run: Run): Promise<boolean> {
+    const [{ isDue, open }, format] = await Promise.all([this.#look(run), run.get(FORMAT.path)])
+    this.#wereEmpty ??= format === undefined
+    return isDue || open !== undefined
+  }
+
+  async #work(): Promise<void> {
+    const engine = this.#engine
+    for (;;) {
+      const done = await engine.background('indexes', engine.closed, ({ run }) => this.#step(run))
+      this.#failure = undefined
+      if (done === null) return
+      this.#progress = done.progress
+      if (done.findings === null)
+        return void (await new Sleeper().sleep(RETRY_MS * (1 + Math.random()), { ref: false }))
+      for (const finding of done.findings)
+        if (this.#findings++ < FINDINGS_MAX) engine.report(finding)
+      if (done.progress === undefined) this.#findings = 0
+    }
+  }
+
+  /** Without findings, the progress is that of another instance. */
+  async #step(run: Run): Promise<Batch | { progress: string; findings: null } | null> {
+    const { stored, all, added, fence, isBreached, isDue, open } = await this.#look(run)
+    run.isRace = true
+    if (isDue) {
+      mendFence(run, fence, stored === null && !this.#wereEmpty)
+      if (stored === null) run.set(FORMAT.path, FORMAT.indexed)
+      const kept = all.map((index) =>
+        isBreached && index.state !== 'dropping' ? restart(run, index, 'mending') : index,
+      )
+      if (isBreached || added.length > 0) writeCatalog(run, [...kept, ...added])
+      return null
+    }
+    if (open === undefined) return null
+    const progress = await run.get(progressOf(open))
+    if (progress !== undefined && progress !== this.#progress) return { progress, findings: null }
+    return advance(run, all, open, progress)
+  }
+
+  async #look(run: Run) {
+    const [stored, fence] = await Promise.all([
+      readCatalog(run),
+      lookAtFence(run, this.#engine.now()),
+    ])
+    const all = stored ?? []
+    const added: StoredIndex[] = []
+    for (const index of this.#declared) {
+      const same = all.find((one) => isNamed(one, index))
+      if (same !== undefined) this.#reportOnce(clashOf(index, same))
+      else if (hasSpace([...all, ...added], index.table)) added.push({ ...index, state: 'filling' })
+    }
+    // Until the first index, old writers are welcome.
+    const isBreached = stored !== null && fence.isBreached
+    const isDue = added.length > 0 || isBreached || (stored !== null && fence.isDue)
+    // Dropping goes first, as it frees the space that filling may need.
+    const open =
+      all.find(({ state }) => state === 'dropping') ?? all.find(({ state }) => state !== 'ready')
+    return { stored, all, added, fence, isBreached, isDue, open }
+  }
+
+  #reportOnce(error: unknown): void {
+    if (error === null || this.#reported.has(String(error))) return
+    if (this.#reported.size === FINDINGS_MAX) return
+    if (hasKind(error, 'Unavailable', 'Indeterminate')) return
+    this.#reported.add(String(error))
+    this.#engine.report(error)
+  }
+}
+
+/** Returns the index in that state, with its work at the beginning. */
+export function restart(run: Run, index: StoredIndex, state: StoredIndex['state']): StoredIndex {
+  run.set(progressOf(index), undefined)
+  return { ...index, state }
+}

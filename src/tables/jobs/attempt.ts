@@ -1,0 +1,302 @@
+/**
+ * One run of a job's handler. It renews the claim meanwhile, and ends the job or gives it back.
+ * Each of these requires the token of the claim, and waits through outages.
+ */
+import { TIMER_MS_MAX } from '../../base/timers.js'
+import type { Job } from '../api/api.js'
+import { hasKind, TablesError } from '../api/errors.js'
+import { CONFLICT } from '../commit/line.js'
+import type { Engine } from '../engine/engine.js'
+import type { Change, Transaction } from '../engine/transaction.js'
+import { holderOf, jobOf, renewed, type StoredJob, textOf } from '../format/jobs.js'
+import { deadPathOf, placeOf } from '../format/paths.js'
+import { nextRunOf } from '../format/plan.js'
+import { dateOf } from '../format/timers.js'
+import { isFull } from '../store/store.js'
+import { pause } from '../store/waiting.js'
+import { bury, end, errorOf, isPermanent, pauseAfter, type Rules, stackOf } from './failures.js'
+
+/** The function of `finish` has no deadline, so this ends one that always conflicts. */
+const FINISH_RUNS_MAX = 100
+
+export type Handler = (
+  text: string,
+  job: Omit<Job<unknown>, 'finish'>,
+  finish: (change: Change) => Promise<void>,
+) => unknown
+
+export interface Claim {
+  readonly path: string
+  /** The value of the job with this claim, and when it was due before. */
+  readonly text: string
+  readonly due: string | undefined
+  readonly token: string
+  readonly attempt: number
+  /** When it ends unless it is renewed. */
+  readonly until: number
+  /** So many claims in a row have run out before it. */
+  readonly lost: number
+}
+
+export class Attempt {
+  readonly #engine: Engine
+  readonly #claim: Claim
+  readonly #rules: Rules
+  readonly #abort = new AbortController()
+  #until: number
+  #deadline: NodeJS.Timeout | undefined
+  #renewals: NodeJS.Timeout | undefined
+  #timeLimit: NodeJS.Timeout | undefined
+  #isRenewing = false
+  #finished: Promise<void> | undefined
+  #isFinishing = false
+  #isHandling = false
+  /** A handler that has never looked at its signal cannot have stopped because of it. */
+  #knowsSignal = false
+  #isCutOff = false
+  #isGivenBack = false
+  #isStoreFull = false
+  /** The job has ended, or its loss was reported. */
+  #isAccountedFor = false
+
+  constructor(engine: Engine, claim: Claim, rules: Rules) {
+    this.#engine = engine
+    this.#claim = claim
+    this.#rules = rules
+    this.#until = claim.until
+  }
+
+  /** `claimsNext` is asked when the handler has returned: whether a claim will join the job's end. */
+  async run(handler: Handler, claimsNext: () => boolean): Promise<void> {
+    const { signal } = this.#abort
+    try {
+      // The claim may have committed long before its answer came.
+      if (this.#leftMs < this.#rules.claimMs / 2) await this.#renew()
+      signal.throwIfAborted()
+      await this.#handle(handler)
+      if (this.#finished === undefined && this.#knowsSignal) signal.throwIfAborted()
+      // A `finish` that failed fails the attempt, even if the handler has not noticed.
+      await (this.#finished ?? this.#end(claimsNext()))
+    } catch (error) {
+      // A `finish` that is under way may still commit.
+      await this.#finished?.catch(() => {})
+      this.#stopRenewing()
+      // If the job is over or belongs to another worker, the handler's error is still reported.
+      const report = await this.#giveBack(error).catch(() => error)
+      if (report !== signal.reason && !hasKind(report, 'ClaimLost')) this.#engine.report(report)
+    } finally {
+      this.#stopRenewing()
+    }
+  }
+
+  /** The worker is closed. If the handler does not end, the claim runs out at no cost. */
+  cutOff(): void {
+    this.#stopRenewing()
+    clearTimeout(this.#timeLimit)
+    this.#isCutOff = true
+    this.#abort.abort(new TablesError('Closed', 'the worker is closed'))
+    if (!this.#isHandling || this.#rules.attempts === 1) return
+    const { path, token, attempt } = this.#claim
+    this.#keep(async (transaction) => {
+      const job = jobOf(await transaction.get(path))
+      if (job.claim === token)
+        transaction.set(path, textOf({ ...job, attempts: attempt - 1, cutOff: true }))
+    }).catch(this.#engine.report)
+  }
+
+  get #leftMs(): number {
+    return this.#until - this.#engine.now()
+  }
+
+  async #handle(handler: Handler): Promise<void> {
+    const { path, text, attempt } = this.#claim
+    const reveal = (): AbortSignal => {
+      this.#knowsSignal = true
+      return this.#abort.signal
+    }
+    const job = {
+      id: String(placeOf(path).key),
+      attempt,
+      get signal() {
+        return reveal()
+      },
+    }
+    const finish = (change: Change): Promise<void> => {
+      this.#finished = this.#finishInLine(change)
+      this.#finished.catch(() => {})
+      return this.#finished
+    }
+    this.#renewals = setInterval(() => {
+      // A renewal would conflict with the `finish` that is under way.
+      const canWait = this.#isFinishing && this.#leftMs > this.#rules.claimMs / 2
+      if (!canWait && !this.#isRenewing) void this.#renew()
+    }, this.#rules.claimMs / 3)
+    this.#watchDeadline()
+    this.#isHandling = true
+    try {
+      await this.#inTime(() => handler(text, job, finish))
+    } finally {
+      clearTimeout(this.#timeLimit)
+      this.#isHandling = false
+    }
+  }
+
+  /** Nothing can stop a handler that ignores its signal, so the attempt fails without it. */
+  #inTime(handle: () => unknown): unknown {
+    const { timeoutMs } = this.#rules
+    if (timeoutMs > TIMER_MS_MAX) return handle()
+    return new Promise((resolve, reject) => {
+      this.#timeLimit = setTimeout(() => {
+        const error = new TablesError('JobFailed', `the handler took more than ${timeoutMs} ms`)
+        reject(error)
+        this.#abort.abort(error)
+      }, timeoutMs)
+      Promise.resolve(handle()).then(resolve, reject)
+    })
+  }
+
+  /** Also keeps back a job that has replaced this one. */
+  async #renew(): Promise<void> {
+    const { path, token } = this.#claim
+    this.#isRenewing = true
+    try {
+      const { job, until } = await this.#keep(async (transaction) => {
+        const job = jobOf(await transaction.get(path))
+        const until = this.#engine.now() + this.#rules.claimMs
+        if (holderOf(job) === token) transaction.set(path, textOf(renewed(job, until)))
+        return { job, until }
+      })
+      if (holderOf(job) === token) this.#until = until
+      else this.#stopRenewing()
+      if (job.claim === token) this.#watchDeadline()
+      // A `finish` that has just committed is not a loss, and one that fails notices for itself.
+      else if (!this.#isFinishing) this.#lose(job)
+    } catch (error) {
+      if (hasKind(error, 'Closed')) this.#abort.abort(error)
+      else this.#engine.report(error)
+    } finally {
+      this.#isRenewing = false
+    }
+  }
+
+  #watchDeadline(): void {
+    clearTimeout(this.#deadline)
+    if (this.#renewals === undefined) return
+    this.#deadline = setTimeout(() => this.#lose(null), Math.max(0, this.#leftMs))
+  }
+
+  #stopRenewing(): void {
+    clearTimeout(this.#deadline)
+    clearInterval(this.#renewals)
+    this.#renewals = undefined
+  }
+
+  /** `job` is what is stored instead, or null if the time is over. Cancelling is not reported. */
+  #lose(job: StoredJob | null): TablesError {
+    const hasRunOut =
+      !this.#isGivenBack && (job === null || job.claim !== undefined || this.#leftMs <= 0)
+    const message = hasRunOut
+      ? `the claim of attempt ${this.#claim.attempt} ran out, so the job may run again: the store ` +
+        'was out of reach, the event loop was blocked, or the clocks differ'
+      : 'this worker no longer has the job'
+    const error = new TablesError('ClaimLost', message, placeOf(this.#claim.path))
+    if (this.#isAccountedFor) return error
+    this.#isAccountedFor = true
+    this.#abort.abort(error)
+    if (hasRunOut && !this.#isCutOff) this.#engine.report(error)
+    return error
+  }
+
+  /** By itself it takes the line of the renewals, where no function of a program waits. */
+  async #end(isWithClaim: boolean): Promise<void> {
+    try {
+      if (isWithClaim) return await this.#finishInLine(null)
+    } catch (error) {
+      if (!hasKind(error, 'Indeterminate')) throw error
+    }
+    this.#stopRenewing()
+    await this.#finish(null, 'claims')
+  }
+
+  /** It may wait behind other writes, so the renewals go on. */
+  #finishInLine(change: Change | null): Promise<void> {
+    this.#isFinishing = true
+    return this.#finish(change, 'jobs').finally(() => {
+      this.#isFinishing = false
+    })
+  }
+
+  async #finish(change: Change | null, lane: 'claims' | 'jobs'): Promise<void> {
+    const { path, token } = this.#claim
+    let runs = 0
+    const ending = async (transaction: Transaction): Promise<StoredJob | null> => {
+      const job = jobOf(await transaction.get(path))
+      const isOwn = job.claim === token
+      // A worker that has declared it dead has not run it again.
+      if (!isOwn && jobOf(await transaction.get(deadPathOf(path))).claim !== token) return job
+      // First, so that the change can add a successor with the same id.
+      if (isOwn) end(transaction, path, job)
+      else transaction.set(deadPathOf(path), undefined)
+      if (change === null) return null
+      if (++runs > FINISH_RUNS_MAX) throw new TablesError('Unavailable', CONFLICT, placeOf(path))
+      await change(transaction)
+      if (isOwn) transaction.replaced.delete(path)
+      return null
+    }
+    const instead = await this.#keep(ending, lane)
+    if (instead !== null) throw this.#lose(instead)
+    this.#isAccountedFor = true
+    this.#stopRenewing()
+  }
+
+  /** Postpones the job, keeps it as dead, or lets its replacement start. Returns what to report. */
+  async #giveBack(cause: unknown): Promise<unknown> {
+    const { path, token, attempt, due } = this.#claim
+    const { attempts, deadTtlMs: ttlMs } = this.#rules
+    const isFree = this.#isCutOff && attempts > 1
+    const isLast = attempt >= attempts || isPermanent(cause)
+    const pauseMs =
+      isFree || isLast ? 0 : pauseAfter(this.#claim, cause, this.#rules, this.#engine.report)
+    const { report, instead } = await this.#keep(async (transaction) => {
+      const job = jobOf(await transaction.get(path))
+      const { data, behind } = job
+      if (behind?.claim === token) transaction.set(path, textOf({ due: behind.at, data }))
+      if (job.claim !== token) return { report: cause, instead: job }
+      if (isFree) {
+        transaction.set(path, textOf({ due, data, attempts: attempt - 1 }))
+        return { report: null }
+      }
+      const at = this.#engine.now()
+      const next = dateOf(at + pauseMs)
+      const nextRun = nextRunOf(path, job)?.due
+      if (isLast || (nextRun !== undefined && nextRun <= next)) {
+        const death = { cause, at, ttlMs, stack: this.#isStoreFull ? undefined : stackOf(cause) }
+        return { report: bury(transaction, path, { data, attempts: attempt }, death) }
+      }
+      const error = errorOf(cause)
+      transaction.set(path, textOf({ due: next, data, attempts: attempt, error }))
+      const message = `attempt ${attempt} failed: ${error}`
+      return { report: new TablesError('JobFailed', message, { ...placeOf(path), cause }) }
+    })
+    if (instead !== undefined) this.#lose(instead)
+    this.#isGivenBack = true
+    return report
+  }
+
+  /** A full store is waited for like an outage, since the job is not to blame. */
+  async #keep<R>(change: Change<R>, lane: 'claims' | 'jobs' = 'claims'): Promise<R> {
+    const engine = this.#engine
+    for (let failures = 0; ; await pause(failures++)) {
+      try {
+        return await engine.background(lane, engine.closed, change)
+      } catch (error) {
+        const mayPass =
+          (hasKind(error, 'Refused') && isFull(error)) ||
+          (hasKind(error, 'Indeterminate') && lane === 'claims')
+        if (!mayPass) throw error
+        this.#isStoreFull ||= isFull(error)
+        if (failures === 0) engine.report(error)
+      }
+    }
+  }
+}

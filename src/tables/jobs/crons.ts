@@ -1,0 +1,66 @@
+/** Stores, lists and removes crons. Ordinary workers run them. */
+
+import { hasKind, TablesError } from '../api/errors.js'
+import type { ListedCron } from '../api/job-api.js'
+import type { Engine } from '../engine/engine.js'
+import type { Change, Transaction } from '../engine/transaction.js'
+import { jobOf, textOf } from '../format/jobs.js'
+import { CRONS, deadOf, deadPathOf, NAME, placeOf, startingWith } from '../format/paths.js'
+import { type Pattern, planOf, replanned } from '../format/plan.js'
+import { pause } from '../store/waiting.js'
+import { failureOf } from './failures.js'
+
+export function cronPathOf(name: string): string {
+  if (typeof name === 'string' && NAME.test(name)) return `${CRONS}/${name}`
+  const place = { table: CRONS, key: String(name) }
+  throw new TablesError('Invalid', 'a name has 1 to 64 letters, digits, _ and -', place)
+}
+
+/** Stores the pattern, unless the cron has it. It tries until the tables are closed. */
+export async function storeCron(engine: Engine, path: string, pattern: Pattern): Promise<void> {
+  const calledAt = engine.now()
+  const change: Change = async (transaction) => {
+    const job = jobOf(await transaction.get(path))
+    const stored = planOf(job)
+    if (stored.pattern === pattern.pattern && stored.timezone === pattern.timezone) return
+    transaction.set(path, textOf(replanned(job, pattern, calledAt, engine.now())))
+    // The cron may be what cleans up a full store.
+    transaction.run.freesSpace = true
+  }
+  for (let failures = 0; ; await pause(failures++)) {
+    try {
+      // In the lane of the program's writes, so that a `removeCron` follows it.
+      await engine.background('calls', engine.closed, change)
+      return
+    } catch (error) {
+      if (hasKind(error, 'Closed')) return
+      if (failures === 0) engine.report(error)
+    }
+  }
+}
+
+export async function removeCron(transaction: Transaction, path: string): Promise<boolean> {
+  const text = await transaction.get(path)
+  transaction.set(path, undefined)
+  transaction.set(deadPathOf(path), undefined)
+  return text !== undefined
+}
+
+export async function listCrons(transaction: Transaction, now: number): Promise<ListedCron[]> {
+  const all = (folder: string) =>
+    transaction.list(startingWith(`${folder}/`), { limit: Number.POSITIVE_INFINITY })
+  const [crons, failures] = await Promise.all([all(CRONS), all(deadOf(CRONS))])
+  const dead = new Map(failures)
+  return crons.map(([path, text]) => {
+    const job = jobOf(text)
+    const { pattern, timezone, next, last } = planOf(job)
+    const failure = dead.get(deadPathOf(path))
+    return {
+      ...{ name: String(placeOf(path).key), pattern, timezone },
+      ...(next && { nextAt: new Date(next) }),
+      ...(last && { lastAt: new Date(last) }),
+      isRunning: job.claim !== undefined && Date.parse(job.due ?? '') > now,
+      ...(failure && { failure: failureOf(jobOf(failure)) }),
+    }
+  })
+}

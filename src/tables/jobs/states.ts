@@ -1,0 +1,108 @@
+/**
+ * Counts and lists the jobs of a queue by state, without a layout. The timers tell which jobs are
+ * due, and those that run have a mark. So a count reads no job.
+ */
+import { inspect } from 'node:util'
+import type { DeadJob, Key, ListOptions } from '../api/api.js'
+import { requireCount, TablesError } from '../api/errors.js'
+import type { JobCounts, JobListOptions, ListedJob } from '../api/job-api.js'
+import type { Run } from '../commit/run.js'
+import { jobOf } from '../format/jobs.js'
+import {
+  beyond,
+  deadOf,
+  dueOf,
+  pathOf,
+  placeOf,
+  runningOf,
+  type Span,
+  startingWith,
+} from '../format/paths.js'
+import { dateOf, parseTimer } from '../format/timers.js'
+import { list, type Scope } from '../rows/rows.js'
+import { failureOf } from './failures.js'
+
+export async function countJobs(scope: Scope, queue: string): Promise<JobCounts> {
+  const { transaction } = scope
+  const spans = spansOf(scope, queue)
+  const [waiting, later, { length: running }, dead] = await Promise.all([
+    transaction.run.count(spans.waiting),
+    transaction.run.count(spans.delayed),
+    claimsOf(transaction.run, queue, spans.running),
+    transaction.count(startingWith(`${deadOf(queue)}/`)),
+  ])
+  return { waiting, delayed: later - running, running, dead }
+}
+
+export async function listJobs(
+  scope: Scope,
+  queue: string,
+  options: JobListOptions,
+): Promise<ListedJob[]> {
+  scope.checkOptions('list of a queue', options)
+  const { state, after, limit = Number.POSITIVE_INFINITY } = options ?? {}
+  const spans = spansOf(scope, queue)
+  const invalid = (message: string) => new TablesError('Invalid', message, { table: queue })
+  if (state !== 'dead' && !Object.hasOwn(spans, state))
+    throw invalid(`state must be waiting, delayed, running or dead, and is ${inspect(state)}`)
+  const dueAt = new Date(after?.dueAt ?? Number.NaN).getTime()
+  const isJob = typeof after?.id === 'string' && (state === 'dead' || !Number.isNaN(dueAt))
+  if (after !== undefined && !isJob)
+    throw invalid('`after` must be the last job of a page, with its `id` and `dueAt`')
+  if (state === 'dead') return listDead(scope, queue, { after: after?.id, limit })
+  requireCount('limit', limit, 0, { table: queue })
+  const { run } = scope.transaction
+  const last = after && `${dueOf(queue)}/${dateOf(dueAt)}/${pathOf(queue, after.id)}`
+  const claims = state === 'waiting' ? [] : await claimsOf(run, queue, spans.running)
+  let timers = claims.filter((timer) => timer > (last ?? ''))
+  if (state !== 'running') {
+    const span = last === undefined ? spans[state] : beyond(spans[state], last)
+    const [page, claimed] = [
+      await run.list(span, { limit: limit + timers.length }),
+      new Set(timers),
+    ]
+    timers = page.map(([timer]) => timer).filter((timer) => !claimed.has(timer))
+  }
+  const paths = timers.slice(0, limit).map((timer) => parseTimer(timer).path)
+  const texts = await run.allBefore(paths)
+  return run.convert([...paths.entries()], ([at, path]) => {
+    const { data, attempts, error } = jobOf(texts[at])
+    return {
+      ...{ id: String(placeOf(path).key), data, attempts: Number(attempts) || 0 },
+      dueAt: new Date(parseTimer(timers[at] ?? '').date),
+      ...(error && { error }),
+    }
+  })
+}
+
+export function listDead(
+  scope: Scope,
+  queue: string,
+  options?: ListOptions<Key>,
+): Promise<DeadJob[]> {
+  return list(scope, deadOf(queue), options, (id, text) => {
+    const job = jobOf(text)
+    return { id: String(id), data: job.data, ...failureOf(job) }
+  })
+}
+
+/** A claim that has run out is due, so its job waits. */
+function spansOf({ transaction, now }: Scope, queue: string) {
+  // A commit could not compare them: timers have no deletion mark, and time changes the states.
+  if (!transaction.run.isReadOnly) {
+    const message = 'jobs are counted and listed in `read` or `watch`, not in a write'
+    throw new TablesError('Invalid', message, { table: queue })
+  }
+  const soon = dateOf(now() + 1)
+  const later = (folder: string) => ({ ...startingWith(`${folder}/`), from: `${folder}/${soon}` })
+  const waiting = { from: `${dueOf(queue)}/`, to: `${dueOf(queue)}/${soon}` }
+  return { waiting, delayed: later(dueOf(queue)), running: later(runningOf(queue)) }
+}
+
+/** Returns the timers of the jobs that run. An instance of 0.4.0 that cancels one leaves its mark. */
+async function claimsOf(run: Run, queue: string, span: Span): Promise<string[]> {
+  const marks = await run.list(span, { limit: Number.POSITIVE_INFINITY })
+  const timers = marks.map(([mark]) => dueOf(queue) + mark.slice(runningOf(queue).length))
+  const found = await run.allBefore(timers)
+  return timers.filter((_, at) => found[at] !== undefined)
+}

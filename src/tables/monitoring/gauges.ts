@@ -1,0 +1,117 @@
+/**
+ * The metrics that are read from the keys of tables, by a node or by an instance. They need only
+ * counts and first keys of ranges, so their cost does not grow with the rows and jobs.
+ */
+import { deadOf, dueOf, EXPIRY, runningOf, type Span, startingWith } from '../format/paths.js'
+import { dateOf, parseTimer } from '../format/timers.js'
+
+/** Queues and crons with series of their own, for each prefix. */
+export const QUEUES_MAX = 100
+const CRON = '~cron'
+
+export interface Paths {
+  count(span: Span): number | Promise<number>
+  first(span: Span): string | undefined | Promise<string | undefined>
+}
+
+export interface Gauges {
+  readonly prefix: string
+  /** A cron is the queue `NAME~cron`. */
+  readonly queues: readonly QueueGauges[]
+  readonly overdueRows: number
+  readonly overdueMs: number
+}
+
+interface QueueGauges {
+  readonly queue: string
+  readonly jobs: Readonly<Record<'waiting' | 'delayed' | 'running' | 'dead', number>>
+  /** For how long the oldest waiting job has been due. */
+  readonly waitedMs: number
+}
+
+export async function readGauges(
+  paths: Paths,
+  prefix: string,
+  queues: readonly string[],
+  now: number,
+): Promise<Gauges> {
+  const soon = dateOf(now + 1)
+  const due = (folder: string): Span => ({ from: `${folder}/`, to: `${folder}/${soon}` })
+  const later = (folder: string): Span => ({ from: `${folder}/${soon}`, to: `${folder}/\xff` })
+  const lateMs = async (folder: string): Promise<number> => {
+    const timer = await paths.first(due(folder))
+    return timer === undefined ? 0 : now - Date.parse(parseTimer(timer).date) || 0
+  }
+  const ofQueue = async (queue: string): Promise<QueueGauges> => {
+    const [waiting, notDue, marks, dead, waitedMs] = await Promise.all([
+      paths.count(due(dueOf(queue))),
+      paths.count(later(dueOf(queue))),
+      paths.count(later(runningOf(queue))),
+      paths.count(startingWith(`${deadOf(queue)}/`)),
+      lateMs(dueOf(queue)),
+    ])
+    // An instance of 0.4.0 that cancels a job leaves its mark.
+    const running = Math.min(marks, notDue)
+    return { queue, jobs: { waiting, delayed: notDue - running, running, dead }, waitedMs }
+  }
+  const [overdueRows, overdueMs, ...measured] = await Promise.all([
+    paths.count(due(EXPIRY)),
+    lateMs(EXPIRY),
+    ...queues.slice(0, QUEUES_MAX).map(ofQueue),
+  ])
+  return { prefix, queues: measured, overdueRows, overdueMs }
+}
+
+export function gaugesText(all: readonly Gauges[]): string {
+  const every = all.flatMap(({ prefix, queues }) => queues.map((one) => ({ prefix, ...one })))
+  const queues = every.filter(({ queue }) => !queue.endsWith(CRON))
+  const crons = every.filter(({ queue }) => queue.endsWith(CRON))
+  return [
+    family(
+      'jobs',
+      'Jobs by state.',
+      queues.flatMap(({ prefix, queue, jobs }) =>
+        Object.entries(jobs).map(([state, count]) => [{ prefix, queue, state }, count] as const),
+      ),
+    ),
+    family(
+      'oldest_job_age_seconds',
+      'For how long the oldest waiting job has been due.',
+      queues.map(({ prefix, queue, waitedMs }) => [{ prefix, queue }, waitedMs / 1_000]),
+    ),
+    family(
+      'late_cron_age_seconds',
+      'For how long a run has been due without beginning.',
+      crons.map(({ prefix, queue, waitedMs }) => [
+        { prefix, cron: queue.slice(0, -CRON.length) },
+        waitedMs / 1_000,
+      ]),
+    ),
+    family(
+      'overdue_rows',
+      'Rows that have expired, and are not deleted yet.',
+      all.map(({ prefix, overdueRows }) => [{ prefix }, overdueRows]),
+    ),
+    family(
+      'overdue_row_age_seconds',
+      'For how long the oldest of these has been expired.',
+      all.map(({ prefix, overdueMs }) => [{ prefix }, overdueMs / 1_000]),
+    ),
+  ].join('')
+}
+
+type Series = readonly [labels: Readonly<Record<string, string>>, value: number]
+
+/** Returns one metric in Prometheus's text format. Tables do not load prom-client. */
+export function family(suffix: string, help: string, series: readonly Series[]): string {
+  if (series.length === 0) return ''
+  const name = `quorate_tables_${suffix}`
+  const lines = series.map(([labels, value]) => {
+    const pairs = Object.entries(labels).map(
+      ([label, text]) => `${label}="${text.replace(/[\\"]/g, '\\$&').replaceAll('\n', '\\n')}"`,
+    )
+    return `${name}{${pairs.join()}} ${value}\n`
+  })
+  const type = name.endsWith('_total') ? 'counter' : 'gauge'
+  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`
+}

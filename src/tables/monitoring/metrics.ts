@@ -1,0 +1,76 @@
+/** The metrics of an instance: what it has counted itself, and the gauges of its store. */
+import type { CallOptions } from '../api/api.js'
+import { hasKind } from '../api/errors.js'
+import type { Engine } from '../engine/engine.js'
+import type { Transaction } from '../engine/transaction.js'
+import { CRONS, NAME, queueOf, startingWith } from '../format/paths.js'
+import { family, type Gauges, gaugesText, QUEUES_MAX, readGauges } from './gauges.js'
+
+/** Half of Prometheus's default for a scrape. */
+const TIMEOUT_MS = 5_000
+
+export class Counters {
+  writes = 0
+  conflicts = 0
+  /** It has only the queues and crons that the program works on. */
+  readonly queues = new Map<string, { returned: number; threw: number; lostClaims: number }>()
+
+  of(queue: string) {
+    const counts = this.queues.get(queue) ?? { returned: 0, threw: 0, lostClaims: 0 }
+    this.queues.set(queue, counts)
+    return counts
+  }
+}
+
+export async function metricsOf(
+  engine: Engine,
+  prefix: string,
+  queues: readonly string[],
+  { timeoutMs = TIMEOUT_MS, signal }: CallOptions = {},
+): Promise<string> {
+  const read = ({ run }: Transaction) =>
+    run.peek(`${CRONS}/`, async (snapshot) => {
+      const crons = await snapshot.list(startingWith(`${CRONS}/`), QUEUES_MAX)
+      const named = crons.filter(({ path }) => NAME.test(path.slice(CRONS.length + 1)))
+      return readGauges(
+        {
+          count: async (span) => Number((await snapshot.count(span))[0]?.text),
+          first: async (span) => (await snapshot.list(span, 1))[0]?.path,
+        },
+        prefix,
+        [...queues, ...named.map(({ path }) => queueOf(path))],
+        engine.now(),
+      )
+    })
+  // The counters are needed most while the store is out of reach.
+  const gauges: Gauges[] = await engine.read(read, { timeoutMs, signal }).then(
+    (found) => [found],
+    (error) => (hasKind(error, 'Unavailable', 'Refused') ? [] : Promise.reject(error)),
+  )
+  const { writes, conflicts } = engine.counters
+  const worked = [...engine.counters.queues].slice(0, QUEUES_MAX)
+  return [
+    gaugesText(gauges),
+    family('store_up', 'Whether this instance could read its store.', [
+      [{ prefix }, gauges.length],
+    ]),
+    family('writes_total', 'Calls of write.', [[{ prefix }, writes]]),
+    family('conflicts_total', 'Writes that ran again, as another process was first.', [
+      [{ prefix }, conflicts],
+    ]),
+    family(
+      'attempts_total',
+      'Handlers of jobs that have ended.',
+      worked.flatMap(([queue, counts]) =>
+        (['returned', 'threw'] as const).map(
+          (outcome) => [{ prefix, queue, outcome }, counts[outcome]] as const,
+        ),
+      ),
+    ),
+    family(
+      'lost_claims_total',
+      'Jobs that this instance took over because their claim had run out.',
+      worked.map(([queue, { lostClaims }]) => [{ prefix, queue }, lostClaims]),
+    ),
+  ].join('')
+}

@@ -1,0 +1,40 @@
+/** Publishes writes and jobs on tracing channels. Without a subscriber no message is made. */
+import { type TracingChannel, tracingChannel } from 'node:diagnostics_channel'
+import type { Job } from '../api/api.js'
+import type { JobTrace, WriteTrace } from '../api/trace-api.js'
+import { jobOf } from '../format/jobs.js'
+import { planOf } from '../format/plan.js'
+
+const WRITES: TracingChannel<unknown, WriteTrace> = tracingChannel('quorate.tables.write')
+const JOBS: TracingChannel<unknown, JobTrace> = tracingChannel('quorate.tables.job')
+
+type Change<Tx, R> = (tx: Tx) => R | Promise<R>
+
+export function traceWrite<Tx, R, T>(
+  prefix: string,
+  change: Change<Tx, R>,
+  write: (change: Change<Tx, R>) => Promise<T>,
+): Promise<T> {
+  if (!WRITES.hasSubscribers) return write(change)
+  const message = { prefix, name: String(change?.name), runs: 0 }
+  const counted = (tx: Tx) => {
+    message.runs++
+    return change(tx)
+  }
+  return WRITES.tracePromise(() => write(counted), message)
+}
+
+export function traceJob(
+  prefix: string,
+  queue: string,
+  { id, attempt }: Pick<Job<unknown>, 'id' | 'attempt'>,
+  text: string,
+  handle: () => unknown,
+): unknown {
+  if (!JOBS.hasSubscribers) return handle()
+  const { data } = jobOf(text)
+  const run = queue.endsWith('~cron') ? `${id}@${planOf({ data }).last}` : id
+  const message = { prefix, queue, id: run, attempt, data }
+  // A subscriber gets `asyncEnd` also if the handler throws at once.
+  return JOBS.tracePromise(async () => handle(), message)
+}

@@ -1,0 +1,111 @@
+/** What a function can do with an index. */
+import type { Key, Range } from '../api/api.js'
+import { requireCount } from '../api/errors.js'
+import type { Writes } from '../commit/run.js'
+import { type Definition, indexError, isNamed } from '../format/catalog.js'
+import {
+  duplicateError,
+  entriesOf,
+  rowPathOf,
+  spanOfIndex,
+  startOf,
+  storedEntryOf,
+} from '../format/entries.js'
+import { beyond, keyOf, type Span, startingWith } from '../format/paths.js'
+import { membersOf } from '../format/values.js'
+import type { Scope } from './rows.js'
+
+/** So many rows are asked for in one step. */
+const ROWS_PER_READ = 2_000
+
+interface Options extends Range<unknown> {
+  readonly after?: unknown
+  readonly limit?: number | undefined
+  readonly reverse?: boolean | undefined
+}
+
+interface Found {
+  readonly entry: string
+  readonly key: Key
+  readonly text: string
+}
+
+export function queriesOf(
+  { transaction, checkOptions }: Scope,
+  index: Definition,
+  rowOf: (key: Key, text: string) => unknown,
+) {
+  const { run, indexing } = transaction
+  const { table } = index
+  const folder = `${entriesOf(index)}/`
+
+  /** If the index is probably ready, the question shares its request with the read. */
+  async function whenReady<T>(read: (pending: Writes) => Promise<T>): Promise<T> {
+    const ready = indexing.requireReady(index)
+    const last = run.snapshot.store.catalog?.indexes.find((one) => isNamed(one, index))
+    if (last?.state !== 'ready') await ready
+    const [result] = await Promise.all([indexing.pending(index).then(read), ready])
+    return result
+  }
+
+  async function find(span: Span, limit: number, reverse = false) {
+    const listed = await whenReady((pending) => run.list(span, { limit, reverse, pending }))
+    const found: Found[] = []
+    for (let at = 0; at < listed.length; at += ROWS_PER_READ) {
+      const entries = listed.slice(at, at + ROWS_PER_READ).map(([entry]) => entry)
+      const texts = await transaction.getAll(entries.map((entry) => rowPathOf(index, entry)))
+      for (const [nth, entry] of entries.entries()) {
+        const [path, text] = [rowPathOf(index, entry), texts[nth]]
+        // Another tool may have changed the row without its entry.
+        if (text !== undefined && storedEntryOf(index, path, membersOf(text)) === entry)
+          found.push({ entry, key: keyOf(path), text })
+      }
+    }
+    return { listed: listed.map(([entry]) => entry), found }
+  }
+
+  /** Looks at `ahead` more entries, to tell whether any follow. */
+  async function page(options: Options, ahead: 0 | 1) {
+    checkOptions('list', options)
+    const { after, limit = Number.POSITIVE_INFINITY } = options
+    requireCount('limit', limit, ahead, { table })
+    const reverse = Boolean(options.reverse)
+    const all = spanOfIndex(index, options)
+    const span = after === undefined ? all : beyond(all, entryAt(after), reverse)
+    const { listed, found } = await find(span, limit + ahead, reverse)
+    const shown = found.filter(({ entry }) => entry !== listed[limit])
+    const rows = await run.convert(shown, ({ key, text }) => [key, rowOf(key, text)])
+    const last = listed.length > limit ? listed[limit - 1]?.slice(folder.length) : undefined
+    return { rows, next: last && Buffer.from(last, 'latin1').toString('base64url') }
+  }
+
+  function entryAt(cursor: unknown): string {
+    const bytes = Buffer.from(typeof cursor === 'string' ? cursor : '', 'base64url')
+    const rest = bytes.toString('latin1')
+    if (bytes.toString('base64url') !== cursor || rest.split('#').length <= index.on.length)
+      throw indexError('Invalid', index, 'takes as `after` only the `next` of one of its pages')
+    return folder + rest
+  }
+
+  async function only(values: unknown): Promise<Found | undefined> {
+    if (!index.unique) throw indexError('Invalid', index, 'is not unique, so use `list`')
+    if ((Array.isArray(values) ? values.length : 1) < index.on.length)
+      throw indexError('Invalid', index, `needs a tuple of ${index.on.join(', ')}`)
+    const [first, second] = (await find(startingWith(startOf(index, values)), 2)).found
+    // Both rows are older than the index.
+    if (first && second) throw duplicateError(index, second.entry, first.entry)
+    return first
+  }
+
+  return {
+    list: async (options: Options = {}) => (await page(options, 0)).rows,
+    page: (options: Options = {}) => page(options, 1),
+    async count(range: Range<unknown> = {}) {
+      checkOptions('count', range)
+      const span = spanOfIndex(index, range)
+      return whenReady((pending) => transaction.count(span, table, pending))
+    },
+    get: (values: unknown) => only(values).then((one) => one && rowOf(one.key, one.text)),
+    keyOf: (values: unknown) => only(values).then((one) => one?.key),
+  }
+}

@@ -1,0 +1,126 @@
+/** What a function can do with a table. */
+import type { Key, ListOptions, Rows, Schema, WritableRows } from '../api/api.js'
+import { requireCount, requirePositive } from '../api/errors.js'
+import type { CheckOptions } from '../api/options.js'
+import type { Transaction } from '../engine/transaction.js'
+import { indexError } from '../format/catalog.js'
+import { keyOf, pathOf, spanOf } from '../format/paths.js'
+import { dateOf, expiryOf } from '../format/timers.js'
+import { decode, type Storable, storableOf } from '../format/values.js'
+import { never } from '../store/waiting.js'
+import { queriesOf } from './by.js'
+import { refuseWriteBack } from './rewrites.js'
+import { updated } from './update.js'
+
+export interface Scope {
+  readonly transaction: Transaction
+  readonly now: () => number
+  readonly checkOptions: CheckOptions
+  /** Warns once of each text. */
+  readonly warn: (text: string) => void
+}
+
+export function rowsOf(
+  scope: Scope,
+  table: string,
+  schema?: Schema<unknown>,
+): WritableRows<unknown, Key> & { readonly by: object } {
+  const { transaction, now, checkOptions } = scope
+  const rowOf = (key: Key, text: string) => decode(text, 'row', schema, { table, key })
+  const indexes = transaction.indexing.declared.filter((index) => index.table === table)
+  const expiryIn = (key: Key, ttlMs: number | undefined): string | undefined => {
+    if (ttlMs === undefined) return undefined
+    requirePositive('ttlMs', ttlMs, { table, key })
+    return dateOf(now() + ttlMs)
+  }
+  const put = (
+    path: string,
+    key: Key,
+    row: Storable,
+    expires: string | undefined,
+    names?: readonly string[],
+  ): string => {
+    const text = textOf(row, expires)
+    for (const index of indexes)
+      for (const field of index.on.filter((one) => row.changed?.includes(one))) {
+        const what = `cannot have value.${field}, which the schema changes at each read`
+        throw indexError('Invalid', index, what, key)
+      }
+    if (schema === undefined || !row.isInput) transaction.set(path, text)
+    else {
+      scope.warn(
+        `${table} stores the input of its schema, as the output cannot be stored or would change ` +
+          'again. So the fields that it strips are stored',
+      )
+      transaction.replace(path, text, (old) =>
+        refuseWriteBack(old, row, schema, { table, key }, names),
+      )
+    }
+    return text
+  }
+  const update: WritableRows<unknown, Key>['update'] = async (key, fields, options = {}) => {
+    checkOptions('update', options)
+    const expires = expiryIn(key, options.ttlMs)
+    const [path, place, { writes }] = [pathOf(table, key), { table, key }, transaction.run]
+    const read = await transaction.get(path)
+    if (!transaction.run.goesOn(path)) return never()
+    // Another update of this function may have waited for the same read.
+    const old = writes.has(path) ? writes.get(path) : read
+    if (old === undefined) return undefined
+    const row = updated(old, fields, { schema, indexed: indexes.flatMap(({ on }) => on) }, place)
+    return rowOf(key, put(path, key, row, expires ?? expiryOf(old), Object.keys(fields)))
+  }
+  // This runs for each table in each call, so it avoids spreads.
+  const readers = readersOf(scope, table, schema)
+  const queries = indexes.map((index) => [index.name, queriesOf(scope, index, rowOf)])
+  return {
+    get: readers.get,
+    list: readers.list,
+    raw: readersOf(scope, table, undefined),
+    by: queries.length === 0 ? {} : Object.fromEntries(queries),
+    async count(range = {}) {
+      checkOptions('count', range)
+      return transaction.count(spanOf(table, range))
+    },
+    set(key, row, options = {}) {
+      checkOptions('set', options)
+      const [path, expires] = [pathOf(table, key), expiryIn(key, options.ttlMs)]
+      put(path, key, storableOf(row, schema, true, { table, key }), expires)
+    },
+    update: (key, fields, options) => transaction.run.watched(update(key, fields, options)),
+    delete: (key) => transaction.set(pathOf(table, key), undefined),
+  }
+}
+
+function readersOf(
+  scope: Scope,
+  table: string,
+  schema: Schema<unknown> | undefined,
+): Rows<unknown, Key>['raw'] {
+  const rowOf = (key: Key, text: string) => decode(text, 'row', schema, { table, key })
+  return {
+    async get(key) {
+      const text = await scope.transaction.get(pathOf(table, key))
+      return text === undefined ? undefined : rowOf(key, text)
+    },
+    list: (options) => list(scope, table, options, (key, text) => [key, rowOf(key, text)]),
+  }
+}
+
+export function textOf({ json, dates }: Storable, expires: string | undefined): string {
+  const first = expires === undefined ? '' : `"expires":"${expires}",`
+  return `{${first}"row":${json}${dates.length === 0 ? '' : `,"dates":${JSON.stringify(dates)}`}}`
+}
+
+export async function list<T>(
+  { transaction, checkOptions }: Scope,
+  table: string,
+  options: ListOptions<Key> = {},
+  convert: (key: Key, text: string) => T,
+): Promise<T[]> {
+  checkOptions('list', options)
+  const { limit = Number.POSITIVE_INFINITY, reverse } = options
+  requireCount('limit', limit, 0, { table })
+  const rows = await transaction.list(spanOf(table, options), { limit, reverse: Boolean(reverse) })
+  return transaction.run.convert(rows, ([path, text]) => convert(keyOf(path), text))
+}

@@ -1,0 +1,117 @@
+/**
+ * Reads one revision from the store of a node in this process, without a request. What it cannot
+ * answer is null, and a request then gets the answer or the reason.
+ */
+import type { Steps } from '../../base/steps.js'
+import { ANSWER_BYTES_MAX } from '../../machine/kv/replies.js'
+import type { RevisionReader } from '../../machine/kv/revision-reader.js'
+import type { Version } from '../../machine/kv/version.js'
+import type { Span } from '../format/paths.js'
+import type { OwnStore } from './own-store.js'
+import type { Slices } from './slices.js'
+import { countEntry, type Entry, type Store } from './store.js'
+
+/** It reads about so many bytes in one step of its slices. */
+const STEP_BYTES = 500_000
+/** Finding a key takes as long as copying so many bytes. */
+const KEY_BYTES = 1_000
+/** The same for a step of the store, which may pass only deleted keys. */
+const STORE_STEP_BYTES = 5_000
+
+export type Query =
+  | { readonly type: 'Get'; readonly path: string }
+  | {
+      readonly type: 'Page'
+      readonly span: Span
+      readonly limit: number
+      readonly reverse: boolean
+    }
+  | { readonly type: 'Count'; readonly span: Span }
+
+export class Direct {
+  readonly #store: Store
+  readonly #own: OwnStore
+  readonly #reader: RevisionReader
+  readonly #slices: Slices
+  #bytesLeft = STEP_BYTES
+
+  constructor(store: Store, own: OwnStore, reader: RevisionReader, slices: Slices) {
+    this.#store = store
+    this.#own = own
+    this.#reader = reader
+    this.#slices = slices
+  }
+
+  /** Whether this store has applied no later revision. */
+  isLatestOf(own: OwnStore): boolean {
+    return own === this.#own && own.applied()?.revision === this.#reader.revision
+  }
+
+  /** As `read`, but also null if it would have to wait for its next step. */
+  getAtOnce(path: string): Entry[] | null {
+    if (this.#bytesLeft < 0 || !this.#isReadable) return null
+    try {
+      return this.#get(path)
+    } catch (error) {
+      return unreadable(error)
+    }
+  }
+
+  async read(query: Query): Promise<Entry[] | null> {
+    for (const steps = this.#stepsOf(query); ; this.#bytesLeft -= STORE_STEP_BYTES) {
+      if (this.#bytesLeft < 0) {
+        await this.#slices.next()
+        this.#bytesLeft = STEP_BYTES
+      }
+      if (!this.#isReadable) return null
+      try {
+        const step = steps.next()
+        if (step.done === true) return step.value
+      } catch (error) {
+        return unreadable(error)
+      }
+    }
+  }
+
+  get #isReadable(): boolean {
+    return this.#own.isOpen && this.#reader.isReadable
+  }
+
+  *#stepsOf(query: Query): Steps<Entry[] | null> {
+    if (query.type === 'Get') return this.#get(query.path)
+    const { prefix } = this.#store
+    const range = { key: prefix + query.span.from, end: prefix + query.span.to }
+    if (query.type === 'Count') return [countEntry(yield* this.#reader.count(range))]
+    const entries: Entry[] = []
+    let bytes = 0
+    const take = (version: Version): boolean => {
+      bytes += version.key.length + version.length
+      const entry = this.#entryOf(version.key.slice(prefix.length), version)
+      return entries.push(entry) < query.limit && bytes <= ANSWER_BYTES_MAX
+    }
+    yield* this.#reader.walk(range, take, query.reverse)
+    return bytes <= ANSWER_BYTES_MAX ? entries : null
+  }
+
+  #get(path: string): Entry[] {
+    const version = this.#reader.get(this.#store.prefix + path)
+    if (version !== null) return [this.#entryOf(path, version)]
+    this.#bytesLeft -= KEY_BYTES
+    return []
+  }
+
+  #entryOf(path: string, version: Version): Entry {
+    const { length } = version
+    const { scratch } = this.#store
+    const bytes = length <= scratch.length ? scratch : Buffer.allocUnsafe(length)
+    version.copyValue(bytes, 0)
+    this.#bytesLeft -= KEY_BYTES + length
+    return { path, text: bytes.toString(undefined, 0, length), revision: version.mod }
+  }
+}
+
+/** The node stops if a page is damaged. The error's class may be that of another copy of the package. */
+function unreadable(error: unknown): null {
+  if (error instanceof Error && error.name === 'PageError') return null
+  throw error
+}

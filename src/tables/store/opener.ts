@@ -1,0 +1,348 @@
+/**
+ * The source of tables that were opened with options. It connects at their first use, and again
+ * whenever its connection ends. Requests wait meanwhile.
+ *
+ * Only the program's own calls, live queries and workers keep the process from ending. The requests of
+ * work in the background, such as expiry, wait without a timer whenever they could not succeed.
+ */
+import { TIMER_MS_MAX } from '../../base/timers.js'
+import { onAbort } from '../../client/abort.js'
+import { ClientError } from '../../client/errors.js'
+import type { EtcdClient } from '../../client/etcd/client.js'
+import { repeatOf, Txn } from '../../client/etcd/txn.js'
+import type { WatchBatch } from '../../client/etcd/watch.js'
+import { backoffMs } from '../../consensus/client/retry.js'
+import { messageOf, TablesError } from '../api/errors.js'
+import { OWN_STORE, type OwnStore } from './own-store.js'
+import type { Source } from './store.js'
+import { isFake, Sleeper } from './waiting.js'
+
+/** A waiting request fails after so long, so that its call knows the reason at its deadline. */
+const WAIT_MS_MAX = 1_000
+/** The pause between two attempts to connect is this share of the time without a connection. */
+const PAUSE = { share: 1 / 50, msMin: 5, msMax: 250 }
+/** A process that could not run the node tries that again after so long. */
+const HOLD_AGAIN_MS = { min: 1_000, max: 30_000 }
+/** After a failed node, calls wait so long for another process to take over. */
+const SUCCESSOR_MS = 3_000
+/** Work in the background pauses so long in an outage. Its own timers are shorter, so the process can end. */
+const QUIET_MS = 2_000
+/** So often `open` asks whether a new member is ready. */
+const JOINING_MS = 20
+
+/** Where the store is. */
+export interface Place {
+  /** Resolves with null if it has to be tried again. Rejects if this process cannot run the node. */
+  connect(attempt: Attempt): Promise<Connection | null>
+}
+
+export interface Attempt {
+  readonly signal: AbortSignal
+  /** Whether this process may run the node. */
+  readonly mayHold: boolean
+  /** Receives the reason why there is no connection yet. */
+  waitsFor(why: string): void
+}
+
+export interface Connection {
+  /** Whether this process runs the node. */
+  readonly isHolder: boolean
+  newClient(): EtcdClient
+  /** What it means if a request gets no answer. */
+  readonly silence?: string
+  /** Returns why the node, which is a new member, has not been ready yet, or null. */
+  joining?(): string | null
+  /** Rejects if the node of this process has failed, or was removed. */
+  readonly ended: Promise<void>
+  close(): Promise<void>
+}
+
+export class Opener implements Source {
+  /** Called at the first use, and at the first one after `rest`. */
+  onUse = (): void => {}
+  /** Called when this process begins or ceases to run the node. */
+  onHolding = (_isHolder: boolean): void => {}
+  readonly #place: Place
+  readonly #onError: (error: Error) => void
+  readonly #waiting = new Set<() => void>()
+  /** Null while it rests. */
+  #run: AbortController | null = null
+  #lastRun: Promise<void> = Promise.resolve()
+  #connection: Connection | null = null
+  #client: EtcdClient | null = null
+  #why = 'the tables are being opened'
+  /** Calls are rejected with it from `at` on. */
+  #failure: { readonly error: Error; readonly at: number } | null = null
+  #holds = 0
+  #keepAlive: NodeJS.Timeout | null = null
+  #quiet: NodeJS.Timeout | null = null
+  #isRetiring = false
+  #isClosed = false
+
+  constructor(place: Place, onError: (error: Error) => void) {
+    this.#place = place
+    this.#onError = onError
+  }
+
+  get [OWN_STORE](): OwnStore | null {
+    const client: Source | null = this.#client
+    return client?.[OWN_STORE] ?? null
+  }
+
+  hold(): () => void {
+    if (this.#isClosed) return () => {}
+    if (isFake(setTimeout))
+      throw new TablesError('Invalid', 'a store needs real timers: use testTables with fake ones')
+    if (this.#run === null) this.#begin()
+    this.#isRetiring = false
+    if (this.#holds++ === 0) {
+      this.#keepAlive ??= setInterval(() => {}, TIMER_MS_MAX)
+      this.#keepAlive.ref()
+      this.#wake()
+    }
+    return this.#release
+  }
+
+  /** Resolves once there is a connection, and a new member is ready. Rejects with a TablesError. */
+  async open(): Promise<void> {
+    const release = this.hold()
+    await this.#joined()
+      .catch((cause: ClientError) => {
+        const kind = cause.kind === 'Closed' ? 'Closed' : 'Refused'
+        throw new TablesError(kind, cause.message, { cause: cause.cause })
+      })
+      .finally(release)
+  }
+
+  /** Ends the connection until the next use. */
+  readonly rest = (): void => void this.#end()
+
+  /** Rests once nothing holds it, unless it runs the node or is used again. */
+  retire(): void {
+    this.#isRetiring = this.#holds > 0
+    if (this.#holds === 0 && this.#connection?.isHolder !== true) this.rest()
+  }
+
+  /** `lastUse` may still send requests. */
+  async close(lastUse: Promise<void>): Promise<void> {
+    await keepingAlive(lastUse)
+    this.#isClosed = true
+    clearInterval(this.#keepAlive ?? undefined)
+    await this.#end()
+  }
+
+  /** Whether this error of work in the background only repeats the failure that was reported. */
+  isReported(error: Error): boolean {
+    return error.message === this.#failure?.error.message
+  }
+
+  txn(options: Parameters<Source['txn']>[0] = {}): Txn {
+    return new Txn((request) =>
+      this.#send(repeatOf(request) === 'read', (client) =>
+        client
+          .txn(options)
+          .if(...request.compare)
+          .success(...request.success)
+          .failure(...request.failure)
+          .commit(),
+      ),
+    )
+  }
+
+  grant(...values: Parameters<Source['grant']>): ReturnType<Source['grant']> {
+    return this.#send(false, (client) => client.grant(...values))
+  }
+
+  watch(...[key, options]: Parameters<Source['watch']>): ReturnType<Source['watch']> {
+    const { signal } = options
+    const onDisconnect = (): void => {
+      options.onDisconnect()
+      if (this.#holds === 0) this.#quieten()
+    }
+    const opened = this.#connected(Number.POSITIVE_INFINITY, signal).then((client) =>
+      client.watch(key, { ...options, onDisconnect }),
+    )
+    return {
+      created: opened.then(({ created }) => created),
+      async *[Symbol.asyncIterator](): AsyncGenerator<WatchBatch, undefined> {
+        yield* await opened
+        if (!signal.aborted) throw new ClientError('Unavailable', 'the connection has ended')
+      },
+    }
+  }
+
+  async #send<T>(isRead: boolean, request: (client: EtcdClient) => Promise<T>): Promise<T> {
+    const client = this.#client ?? (await this.#connected(WAIT_MS_MAX))
+    // The node would refuse it too, but the client would retry beyond the deadline of a short call.
+    const joining = this.#holds > 0 && this.#connection?.joining?.()
+    if (joining) throw new ClientError('Unavailable', joining)
+    try {
+      return await request(client)
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error
+      const silence = error.message.includes('DEADLINE_EXCEEDED') && this.#connection?.silence
+      if (silence) throw new ClientError(error.kind, silence, error.code)
+      if (error.kind !== 'Closed' || this.#isClosed) throw error
+      throw new ClientError(isRead ? 'Unavailable' : 'Indeterminate', 'the connection has ended')
+    }
+  }
+
+  async #joined(): Promise<void> {
+    for (; ; await this.#changed(JOINING_MS, undefined)) {
+      await this.#connected(Number.POSITIVE_INFINITY)
+      if (this.#connection !== null && !this.#connection.joining?.()) return
+    }
+  }
+
+  /** Rejects with ClientError. */
+  async #connected(waitMs: number, signal?: AbortSignal): Promise<EtcdClient> {
+    for (const endsAt = performance.now() + waitMs; ; ) {
+      if (this.#isClosed || signal?.aborted)
+        throw new ClientError('Closed', 'the tables are closed')
+      const isHeld = this.#holds > 0
+      if (this.#connection !== null && (isHeld || this.#quiet === null)) {
+        this.#client ??= this.#connection.newClient()
+        return this.#client
+      }
+      const [failure, now] = [this.#failure, performance.now()]
+      if (isHeld && failure !== null && now >= failure.at) {
+        const refusal = new ClientError('NotPermitted', failure.error.message)
+        throw Object.assign(refusal, { cause: failure.error })
+      }
+      if (isHeld && now >= endsAt) throw new ClientError('Unavailable', this.#why)
+      await this.#changed(isHeld ? Math.min(endsAt - now, WAIT_MS_MAX) : null, signal)
+    }
+  }
+
+  #changed(ms: number | null, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.#waiting.delete(wake)
+        clearTimeout(timer)
+        forget()
+        resolve()
+      }
+      const timer = ms === null ? undefined : setTimeout(wake, ms).unref()
+      const forget = onAbort(signal, wake)
+      this.#waiting.add(wake)
+    })
+  }
+
+  #wake(): void {
+    for (const wake of this.#waiting) wake()
+  }
+
+  readonly #release = (): void => {
+    if (--this.#holds > 0) return
+    this.#keepAlive?.unref()
+    if (this.#isRetiring) this.retire()
+  }
+
+  /** Closes the client, whose attempts would keep the process from ending. */
+  #quieten(): void {
+    this.#dropClient()
+    this.#quiet ??= setTimeout(() => {
+      this.#quiet = null
+      this.#wake()
+    }, QUIET_MS).unref()
+  }
+
+  #dropClient(): void {
+    const client = this.#client
+    this.#client = null
+    client?.close()
+  }
+
+  #use(connection: Connection | null): void {
+    const wasHolder = this.#connection?.isHolder === true
+    this.#connection = connection
+    this.#dropClient()
+    clearTimeout(this.#quiet ?? undefined)
+    this.#quiet = null
+    if (wasHolder || connection?.isHolder) this.onHolding(connection !== null)
+    this.#wake()
+  }
+
+  #begin(): void {
+    this.onUse()
+    const run = new AbortController()
+    this.#run = run
+    this.#failure = null
+    this.#lastRun = this.#lastRun.then(() => this.#stayConnected(run.signal))
+  }
+
+  async #end(): Promise<void> {
+    this.#run?.abort()
+    this.#run = null
+    this.#use(null)
+    await keepingAlive(this.#lastRun)
+  }
+
+  async #stayConnected(signal: AbortSignal): Promise<void> {
+    const sleeper = new Sleeper()
+    signal.addEventListener('abort', sleeper.wake)
+    const waitsFor = (why: string): void => {
+      this.#why = why
+    }
+    let [lostAt, holdAt, failures, wasConnected] = [performance.now(), 0, 0, false]
+    while (!signal.aborted) {
+      try {
+        const mayHold = performance.now() >= holdAt
+        const connection = await this.#place.connect({ signal, mayHold, waitsFor })
+        if (connection !== null) {
+          wasConnected = true
+          const connectedAt = performance.now()
+          await this.#follow(connection, signal).finally(() => {
+            lostAt = performance.now()
+            if (lostAt - connectedAt > HOLD_AGAIN_MS.max) failures = 0
+          })
+          holdAt = 0
+          continue
+        }
+      } catch (error) {
+        if (signal.aborted) return
+        const now = performance.now()
+        if (now >= holdAt)
+          holdAt = now + backoffMs(HOLD_AGAIN_MS.min, HOLD_AGAIN_MS.max, failures++)
+        this.#fail(error, wasConnected ? lostAt + SUCCESSOR_MS : now)
+      }
+      const ms = PAUSE.share * (performance.now() - lostAt)
+      if (!signal.aborted)
+        await sleeper.sleep(Math.min(PAUSE.msMax, Math.max(PAUSE.msMin, ms)), { ref: false })
+    }
+  }
+
+  /** Uses the connection until it ends. */
+  async #follow(connection: Connection, signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return connection.close()
+    let closed: Promise<void> | undefined
+    const forget = onAbort(signal, () => {
+      closed = connection.close()
+    })
+    this.#failure = null
+    this.#why = 'the connection has ended'
+    this.#use(connection)
+    try {
+      await connection.ended
+    } finally {
+      forget()
+      if (this.#connection === connection) this.#use(null)
+      await closed
+    }
+  }
+
+  #fail(thrown: unknown, at: number): void {
+    const error = thrown instanceof Error ? thrown : new Error(messageOf(thrown))
+    const isNew = error.message !== this.#failure?.error.message
+    this.#failure = { error, at }
+    this.#why = error.message
+    this.#wake()
+    // What the listener throws must not end the attempts.
+    if (isNew) queueMicrotask(() => this.#onError(error))
+  }
+}
+
+function keepingAlive(work: Promise<void>): Promise<void> {
+  const timer = setInterval(() => {}, TIMER_MS_MAX)
+  return work.finally(() => clearInterval(timer))
+}

@@ -1,0 +1,240 @@
+/**
+ * The store at one revision. The store of a node in this process is read directly. Otherwise the
+ * first request determines the revision, the reads of one turn of the event loop share a request,
+ * and none is sent twice.
+ */
+import { AsyncResource } from 'node:async_hooks'
+import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { hasKind } from '../api/errors.js'
+import { beyond, CATALOG, FORMAT, type Span } from '../format/paths.js'
+import { Direct, type Query } from './direct.js'
+import type { OwnStore } from './own-store.js'
+import type { Slices } from './slices.js'
+import {
+  countEntry,
+  countOf,
+  type Entry,
+  isKnownFormat,
+  requireFormat,
+  type Store,
+} from './store.js'
+import { nextTurn } from './waiting.js'
+
+const READS_PER_REQUEST_MAX = 120
+/** A request ends this long before its last caller does, which can then report the cause. */
+const MARGIN_MS = 100
+/** At a time, once the revision is known. */
+const REQUESTS_MAX = 4
+/** An answer is encoded and decoded in one piece, so a long list takes several. */
+const PAGE_LENGTH = 5_000
+
+interface Read {
+  readonly query: Query
+  resolve(entries: readonly Entry[]): void
+  reject(error: unknown): void
+}
+
+export class Snapshot {
+  /** How many it has sent. */
+  requests = 0
+  /** 0 until the first answer. */
+  revision = 0
+  /** From then on it may miss what was committed before a new call. */
+  hasBegun = false
+  /** When the last of its callers gives up, by `performance.now`. */
+  endsAt = 0
+  /** Its callers are content with the own store if that has this revision. */
+  sufficient: number = Number.POSITIVE_INFINITY
+  /** It has taken the own store as it was, so it may miss what was committed before its calls. */
+  isUnconfirmed = false
+  readonly store: Store
+  readonly #slices: Slices
+  readonly #isStale: boolean
+  readonly #known = new Map<string, Promise<readonly Entry[]>>()
+  readonly #waiting: Read[] = []
+  /** Otherwise all that a request sets off would count as a part of the function that read first. */
+  readonly #scope = new AsyncResource('quorate.tables')
+  #direct: Direct | null = null
+  #isFetching = false
+
+  constructor(store: Store, slices: Slices, isStale = false) {
+    this.store = store
+    this.#slices = slices
+    this.#isStale = isStale
+    if (isStale) this.sufficient = 0
+  }
+
+  get isDirect(): boolean {
+    return this.#direct !== null
+  }
+
+  /** Takes the own store as it is, if that is recent enough. Otherwise the first read decides. */
+  begin(): void {
+    const { own } = this.store
+    if (own === null || this.revision > 0) return
+    const { isCurrent } = own
+    if (!isCurrent && this.sufficient === Number.POSITIVE_INFINITY) return
+    if (isCurrent) this.#take(own, 0, this.store.revision)
+    else this.isUnconfirmed = this.#take(own, this.sufficient, 0)
+  }
+
+  /** Resolves with whether nothing was committed after its revision and before this call. */
+  async confirm(): Promise<boolean> {
+    const { own } = this.store
+    const isConfirmed = own !== null && (await this.#askLeader(own))
+    this.isUnconfirmed = !isConfirmed || this.#direct?.isLatestOf(own) !== true
+    return !this.isUnconfirmed
+  }
+
+  get(path: string): Promise<readonly Entry[]> {
+    const entries = this.#direct?.getAtOnce(path) ?? null
+    if (entries !== null) return Promise.resolve(entries)
+    return this.#read(path, { type: 'Get', path })
+  }
+
+  /** Returns those that exist. */
+  async getAll(paths: readonly string[]): Promise<readonly Entry[]> {
+    return (await Promise.all(paths.map((path) => this.get(path)))).flat()
+  }
+
+  list(span: Span, limit: number, reverse = false): Promise<readonly Entry[]> {
+    if (limit <= PAGE_LENGTH) return this.#page(span, limit, reverse)
+    const name = JSON.stringify([span.from, span.to, limit, reverse])
+    const entries = this.#known.get(name) ?? this.#pages(span, limit, reverse)
+    this.#known.set(name, entries)
+    return entries
+  }
+
+  /** Returns one entry, whose text is the number of keys. */
+  count(span: Span): Promise<readonly Entry[]> {
+    return this.#read(JSON.stringify([span.from, span.to]), { type: 'Count', span })
+  }
+
+  async #pages(span: Span, limit: number, reverse: boolean): Promise<readonly Entry[]> {
+    let page = await this.#page(span, PAGE_LENGTH, reverse)
+    const pages = [page]
+    for (let left = limit - PAGE_LENGTH; left > 0; left -= PAGE_LENGTH) {
+      const last = page[PAGE_LENGTH - 1]?.path
+      if (last === undefined) break
+      const rest = beyond(span, last, reverse)
+      if (rest.from >= rest.to) break
+      page = await this.#page(rest, Math.min(left, PAGE_LENGTH), reverse)
+      pages.push(page)
+    }
+    return pages.length === 1 ? page : pages.flat()
+  }
+
+  #page(span: Span, limit: number, reverse: boolean): Promise<readonly Entry[]> {
+    const name = JSON.stringify([span.from, span.to, limit, reverse])
+    return this.#read(name, { type: 'Page', span, limit, reverse })
+  }
+
+  #read(name: string, query: Query): Promise<readonly Entry[]> {
+    const known = this.#known.get(name)
+    if (known !== undefined) return known
+    const entries = new Promise<readonly Entry[]>((resolve, reject) =>
+      this.#answer({ query, resolve, reject }),
+    )
+    this.#known.set(name, entries)
+    // A write would otherwise ask for it in a request of its own.
+    const { own, catalog } = this.store
+    if (this.#known.size === 1 && own === null && catalog?.indexes.length !== 0)
+      this.get(CATALOG).catch(() => {})
+    return entries
+  }
+
+  #answer(read: Read): void {
+    if (this.#direct === null) return this.#queue(read)
+    this.#direct
+      .read(read.query)
+      .then(
+        (entries) => (entries === null ? this.#queue(read) : read.resolve(entries)),
+        read.reject,
+      )
+  }
+
+  #queue(read: Read): void {
+    this.#waiting.push(read)
+    if (!this.#isFetching)
+      void this.#scope.runInAsyncScope(() => nextTurn().then(() => this.#fetchAll()))
+    this.#isFetching = true
+  }
+
+  async #fetchAll(): Promise<void> {
+    this.hasBegun = true
+    const { own, revision: known } = this.store
+    if (own !== null && this.revision === 0) {
+      this.begin()
+      if (this.revision === 0 && (await this.#askLeader(own))) this.#take(own, 0, known)
+      if (this.revision > 0) for (const read of this.#waiting.splice(0)) this.#answer(read)
+    }
+    while (this.#waiting.length > 0) {
+      const needed = Math.ceil(this.#waiting.length / READS_PER_REQUEST_MAX)
+      const length = this.revision === 0 ? 1 : Math.min(needed, REQUESTS_MAX)
+      const fetch = () => this.#fetch(this.#waiting.splice(0, READS_PER_REQUEST_MAX))
+      await Promise.all(Array.from({ length }, fetch))
+    }
+    this.#isFetching = false
+  }
+
+  /** It leaves time for a request, whose error tells the callers why there is no answer. */
+  async #askLeader(own: OwnStore): Promise<boolean> {
+    const leftMs = this.endsAt - performance.now()
+    return own.isLed && own.confirm(leftMs > 0 ? leftMs / 2 : Number.POSITIVE_INFINITY)
+  }
+
+  /** Returns whether it reads directly now. Less than the revision `known` means a restore. */
+  #take(own: OwnStore, revisionMin: number, known: number): boolean {
+    const { store } = this
+    const reader = own.applied()
+    if (reader === null || reader.revision < revisionMin) return false
+    const direct = new Direct(store, own, reader, this.#slices)
+    if (!store.accepted.has(reader)) {
+      const format = direct.getAtOnce(FORMAT.path)
+      if (format === null || !isKnownFormat(format)) return false
+      store.accepted.add(reader)
+    }
+    if (reader.revision < known) store.noteRestore(reader.revision)
+    store.noteRevision(reader.revision)
+    this.#direct = direct
+    this.revision = reader.revision
+    this.hasBegun = true
+    return true
+  }
+
+  /** Any member can answer for a known revision by itself, unless it is behind. */
+  async #fetch(reads: Read[], serializable = this.#isStale || this.revision > 0): Promise<void> {
+    const store = this.store
+    const { revision } = this
+    this.requests++
+    const success = reads.map(({ query }) => operationOf(store, query))
+    if (revision === 0) success.push(store.get(FORMAT.path))
+    for (const { request } of success)
+      Object.assign(request?.value ?? {}, { revision, serializable })
+    try {
+      const timeoutMs = this.endsAt - MARGIN_MS - performance.now()
+      const answer = await store.txn({ success }, timeoutMs > MARGIN_MS ? { timeoutMs } : {})
+      if (revision === 0) requireFormat(store.entriesOf(answer.responses.at(-1)))
+      this.revision ||= answer.revision
+      for (const [at, { query, resolve }] of reads.entries())
+        resolve(resultOf(store, query, answer.responses[at]))
+    } catch (error) {
+      if (hasKind(error, 'Unavailable') && serializable && revision > 0)
+        await this.#fetch(reads, false)
+      else if (hasKind(error, 'Refused') && reads.length > 1)
+        for (const read of reads) await this.#fetch([read])
+      else for (const read of reads) read.reject(error)
+    }
+  }
+}
+
+function operationOf(store: Store, query: Query): RequestOp {
+  if (query.type === 'Get') return store.get(query.path)
+  if (query.type === 'Count') return store.get(query.span, { countOnly: true })
+  const { span, limit, reverse } = query
+  return store.get(span, { limit, sortOrder: reverse ? 'descend' : 'none' })
+}
+
+function resultOf(store: Store, { type }: Query, answer: ResponseOp | undefined): Entry[] {
+  return type === 'Count' ? [countEntry(countOf(answer))] : store.entriesOf(answer)
+}

@@ -1,0 +1,205 @@
+/** All that tables need of a cluster, in terms of paths. Its requests reject with a TablesError. */
+import type { EtcdClient } from '../../client/etcd/client.js'
+import { isSerializable, op } from '../../client/etcd/txn.js'
+import type { Watch } from '../../client/etcd/watch.js'
+import type { RangeOptions } from '../../client/kv.js'
+import type {
+  RequestOp,
+  ResponseOp,
+  TxnRequest,
+  TxnResponse,
+} from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import { KV_ERRORS } from '../../machine/kv/errors.js'
+import type { RevisionReader } from '../../machine/kv/revision-reader.js'
+import { messageOf, TablesError, type TablesErrorKind } from '../api/errors.js'
+import type { StoredIndex } from '../api/index-api.js'
+import { FORMAT, type Span } from '../format/paths.js'
+import { Counters } from '../monitoring/metrics.js'
+import { OWN_STORE, type OwnStore } from './own-store.js'
+import { median } from './waiting.js'
+
+const SAMPLES = 5
+const PREFIX_BYTES_MAX = 256
+const SCRATCH_BYTES = 16 * 1024
+
+/** The part of an EtcdClient that is used. */
+export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
+  /** The program uses the tables until it calls the result, which it does once (opener.ts). */
+  hold?(): () => void
+  /** If the node is in this process, and may be read directly. */
+  readonly [OWN_STORE]?: OwnStore | null | undefined
+  watch(
+    key: Uint8Array,
+    options: { readonly prefix: true; readonly signal: AbortSignal; onDisconnect(): void },
+  ): Pick<Watch, 'created' | typeof Symbol.asyncIterator>
+}
+
+export interface Entry {
+  readonly path: string
+  readonly text: string
+  /** The revision that wrote it. */
+  readonly revision: number
+}
+
+export class Store {
+  readonly source: Source
+  readonly counters = new Counters()
+  /** Called when the revision has gone back, as after a restore. */
+  onRestore = (): void => {}
+  /** Called whenever a read finds a list of indexes. */
+  onCatalog = (): void => {}
+  /** The indexes as they were last read, or null after a sign that they may have changed. */
+  catalog: { readonly revision: number; readonly indexes: readonly StoredIndex[] } | null = null
+  /** One character for each byte. */
+  readonly prefix: string
+  /** Direct reads copy small values here on their way to a text. */
+  readonly scratch: Buffer = Buffer.alloc(SCRATCH_BYTES)
+  /** The readers of the own store that have shown a known format. */
+  readonly accepted: WeakSet<RevisionReader> = new WeakSet()
+  #revision = 0
+  #roundTripsMs: number[] = []
+
+  constructor(source: Source, prefix: string) {
+    this.source = source
+    this.prefix = Buffer.from(prefix).toString('latin1')
+  }
+
+  get own(): OwnStore | null {
+    return this.source[OWN_STORE] ?? null
+  }
+
+  /** The highest that it has seen since the last restore. */
+  get revision(): number {
+    return this.#revision
+  }
+
+  /** The median of the last requests. */
+  get roundTripMs(): number {
+    return median(this.#roundTripsMs)
+  }
+
+  keyOf(path: string): Uint8Array {
+    return Buffer.from(this.prefix + path, 'latin1')
+  }
+
+  pathOf(key: Uint8Array): string {
+    return bufferOf(key).toString('latin1', this.prefix.length)
+  }
+
+  get(what: string | Span, options: RangeOptions = {}): RequestOp {
+    if (typeof what === 'string') return op.get(this.keyOf(what), options)
+    return op.get(this.keyOf(what.from), { ...options, rangeEnd: this.keyOf(what.to) })
+  }
+
+  /** Undefined deletes. */
+  set(path: string, text: string | undefined, lease = '0'): RequestOp {
+    const key = this.keyOf(path)
+    return text === undefined ? op.delete(key) : op.put(key, Buffer.from(text), { lease })
+  }
+
+  entriesOf(answer: ResponseOp | undefined): Entry[] {
+    if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no answer')
+    return answer.response.value.kvs.map(({ key, value, modRevision }) => ({
+      path: this.pathOf(key),
+      text: bufferOf(value).toString(),
+      revision: modRevision,
+    }))
+  }
+
+  async txn(
+    { compare = [], success = [], failure = [] }: Partial<TxnRequest>,
+    options: { readonly timeoutMs?: number } = {},
+  ): Promise<TxnResponse & { readonly revision: number }> {
+    const [known, sentAt] = [this.#revision, performance.now()]
+    const txn = this.source.txn(options).if(...compare)
+    const branched = txn.success(...success).failure(...failure)
+    const response = await branched.commit().catch(this.#translate)
+    this.#roundTripsMs = [...this.#roundTripsMs.slice(1 - SAMPLES), performance.now() - sentAt]
+    const revision = response.header?.revision ?? 0
+    if (revision < known && !isSerializable(branched.request)) this.noteRestore(revision)
+    this.noteRevision(revision)
+    return { ...response, revision }
+  }
+
+  /** A linearizable read has found a lower revision than was known before it. */
+  noteRestore(revision: number): void {
+    this.#revision = revision
+    this.catalog = null
+    this.onRestore()
+  }
+
+  noteRevision(revision: number): void {
+    this.#revision = Math.max(this.#revision, revision)
+  }
+
+  async grant(seconds: number, id: string): Promise<string> {
+    return (await this.source.grant(seconds, id).catch(this.#translate)).ID
+  }
+
+  /** A program that has passed a node does not know of its client. */
+  readonly #translate = (cause: Error & { readonly kind?: string }): never => {
+    if (cause.kind !== 'Closed' || this.own?.isOpen !== false) translate(cause)
+    throw new TablesError('Closed', 'the node or its client is closed', { cause })
+  }
+}
+
+export function nested({
+  compare = [],
+  success = [],
+  failure = [],
+}: Partial<TxnRequest>): RequestOp {
+  return { request: { $case: 'requestTxn', value: { compare, success, failure } } }
+}
+
+export function countOf(answer: ResponseOp | undefined): number {
+  if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no answer')
+  return answer.response.value.count
+}
+
+export function requirePrefix(prefix: string): void {
+  if (String(prefix).endsWith('/') && Buffer.byteLength(prefix) <= PREFIX_BYTES_MAX) return
+  const message = `prefix must end with a slash, and have at most ${PREFIX_BYTES_MAX} bytes`
+  throw new TablesError('Invalid', message)
+}
+
+/** Stands for the result of a count. */
+export const countEntry = (count: number): Entry => ({ path: '', text: `${count}`, revision: 0 })
+
+export const isKnownFormat = ([stored]: readonly Entry[]): boolean =>
+  stored === undefined || stored.text === FORMAT.version || stored.text === FORMAT.indexed
+
+export function requireFormat(entries: readonly Entry[]): void {
+  if (isKnownFormat(entries)) return
+  const message = `the tables have format ${entries[0]?.text}, and this release knows ${FORMAT.version} and ${FORMAT.indexed}`
+  throw new TablesError('Refused', message)
+}
+
+export const isFull = (error: unknown): boolean =>
+  messageOf(error).endsWith(KV_ERRORS.noSpace.message)
+
+export const hasLostLease = (error: unknown): boolean =>
+  messageOf(error).endsWith(KV_ERRORS.leaseNotFound.message)
+
+/** By the kind of a ClientError. Any other is `Refused`. */
+const KINDS: Readonly<Record<string, TablesErrorKind>> = {
+  NoLeader: 'Unavailable',
+  Unavailable: 'Unavailable',
+  Overloaded: 'Unavailable',
+  Compacted: 'Unavailable',
+  Indeterminate: 'Indeterminate',
+  Closed: 'Closed',
+}
+/** Another attempt has another revision or lease. */
+const PASSING = [KV_ERRORS.futureRevision, KV_ERRORS.leaseNotFound]
+
+/** Does not ask for the class: a program may `require` its client and `import` the tables. */
+function translate(cause: Error & { readonly kind?: string }): never {
+  let kind = KINDS[cause.kind ?? 'Indeterminate'] ?? 'Refused'
+  if (kind === 'Unavailable' && isFull(cause)) kind = 'Refused'
+  if (kind === 'Refused' && PASSING.some(({ message }) => cause.message.endsWith(message)))
+    kind = 'Unavailable'
+  throw new TablesError(kind, cause.message, { cause })
+}
+
+const bufferOf = (bytes: Uint8Array): Buffer =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)

@@ -1,0 +1,154 @@
+/** The lines of an export (docs/tables-commands.md): what a stored key becomes, and what a line stores. */
+import { inspect } from 'node:util'
+import type { Key } from '../api/api.js'
+import { type Place, TablesError } from '../api/errors.js'
+import { type Definition, definitionOf } from '../format/catalog.js'
+import { isPlainObject, serialize } from '../format/json.js'
+import { CRONS, deadOf, deadPathOf, folderOf, keyOf, ONCE, pathOf } from '../format/paths.js'
+import { checkPattern, type Pattern } from '../format/plan.js'
+import { membersOf } from '../format/values.js'
+import { cronPathOf } from '../jobs/crons.js'
+import { requireName } from './inspector.js'
+import type { RowEdit } from './inspector-api.js'
+import { textOfEdit, timeOf } from './shown-rows.js'
+
+export const EXPORT = { format: 'quorate-tables', version: 1 } as const
+
+type Members = Readonly<Record<string, unknown>>
+
+/** `name` is that of the table or queue. */
+export interface Stored {
+  readonly type: 'rows' | 'jobs' | 'crons' | 'once'
+  readonly name?: string
+  readonly path: string
+  readonly text: string
+  /** Of a job that is not dead: its place among those of its millisecond. */
+  readonly order?: number
+}
+
+export type Line =
+  | Stored
+  | { readonly type: 'start' }
+  | { readonly type: 'end' }
+  | { readonly type: 'index'; readonly index: Definition }
+
+const OF_ROW = ['row', 'dates', 'expires']
+const OF_JOB = ['due', 'data', 'attempts', 'error', 'claim', 'lost', 'cutOff', 'behind', 'order']
+const OF_DEAD = ['dead', 'expires', 'data', 'attempts', 'error', 'failed', 'stack', 'claim']
+
+/** Returns null for a key or value of another tool, which no program could read. */
+export function lineOf({ type, name, path, text, order }: Stored): Members | null {
+  const members = membersOf(text)
+  const dead = folderOf(path) !== (name ?? CRONS) && { dead: true }
+  try {
+    const key = keyOf(path)
+    if (type === 'rows' || type === 'once') {
+      const { row, dates, expires } = members
+      const about = type === 'rows' ? { table: name, key } : { once: key }
+      return row === undefined ? null : { ...about, row, dates, expires }
+    }
+    if (members.data === undefined || typeof key !== 'string') return null
+    const about = type === 'jobs' ? { queue: name, id: key } : { cron: key }
+    return { ...about, ...dead, ...members, ...(order && { order }) }
+  } catch {
+    return null
+  }
+}
+
+/** Throws a TablesError that says what is wrong. */
+export function parseLine(value: unknown): Line {
+  const line: Members = isPlainObject(value) ? value : {}
+  if ('index' in line && 'table' in line && !('row' in line)) {
+    const { table, index, ...options } = line
+    const named = { table: requireName(table as string), name: requireName(index as string) }
+    return { type: 'index', index: definitionOf(named, options) }
+  }
+  if ('table' in line) {
+    const name = requireName(line.table as string)
+    requireMembers(line, ['table', 'key', 'row'], OF_ROW, { table: name })
+    return { type: 'rows', name, ...rowOf(name, line.key as Key, line) }
+  }
+  if ('once' in line) {
+    requireMembers(line, ['once', 'row', 'expires'], OF_ROW, {})
+    return { type: 'once', ...rowOf(ONCE, line.once as Key, line) }
+  }
+  if ('queue' in line) {
+    const { queue, id } = line
+    const name = requireName(queue as string)
+    const isDead = requireJob(line, ['queue', 'id'], { table: name })
+    if (typeof id !== 'string') throw invalid('the id of a job is a string', { table: name })
+    if (!isDead && line.due === undefined)
+      throw invalid('"due" is missing', { table: name, key: id })
+    const path = pathOf(isDead ? deadOf(name) : name, id)
+    return { type: 'jobs', name, path, ...jobOf(line, { table: name, key: id }) }
+  }
+  if ('cron' in line) {
+    const [name, path] = [String(line.cron), cronPathOf(line.cron as string)]
+    const place = { table: CRONS, key: name }
+    const isDead = requireJob(line, ['cron'], place)
+    const { pattern = '', timezone = '' }: Partial<Pattern> = Object(line.data)
+    if (!isDead) checkPattern(name, { pattern, timezone })
+    return { type: 'crons', path: isDead ? deadPathOf(path) : path, ...jobOf(line, place) }
+  }
+  if (line.format === EXPORT.format) {
+    if (line.version === EXPORT.version) return { type: 'start' }
+    throw invalid(
+      `this export has version ${inspect(line.version)}, and this release knows ${EXPORT.version}`,
+    )
+  }
+  if (line.end === true) return { type: 'end' }
+  const isList = Array.isArray(value) ? 'a list is no line: put each row on its own line. ' : ''
+  throw invalid(`${isList}expected a line like {"table":"users","key":"ada","row":{...}}`)
+}
+
+function rowOf(table: string, key: Key, line: Members): { path: string; text: string } {
+  const path = pathOf(table, key)
+  return { path, text: textOfEdit(line as unknown as RowEdit, undefined, { table, key }) }
+}
+
+/** Returns whether it is dead. */
+function requireJob(line: Members, naming: readonly string[], place: Place): boolean {
+  const isDead = line.dead === true
+  const needed = [...naming, 'data', ...(isDead ? ['attempts', 'error'] : [])]
+  requireMembers(line, needed, isDead ? OF_DEAD : OF_JOB, place)
+  return isDead
+}
+
+function jobOf(line: Members, place: Place): { text: string; order?: number } {
+  const { queue: _, id: _id, cron: _cron, dead, order = 0, ...members } = line
+  const data = serialize(members.data, false, place)
+  if (data instanceof TablesError) throw data
+  for (const [name, value] of Object.entries({
+    order,
+    attempts: members.attempts ?? 0,
+    lost: members.lost ?? 0,
+  }))
+    if (!Number.isSafeInteger(value) || Number(value) < 0)
+      throw invalid(`${name} must be a whole number, and is ${inspect(value)}`, place)
+  for (const name of ['error', 'stack', 'claim'])
+    if (name in members && typeof members[name] !== 'string')
+      throw invalid(`${name} must be a string`, place)
+  const times = ['due', 'expires', 'failed'].filter((name) => name in members)
+  const timed = Object.fromEntries(times.map((name) => [name, timeOf(name, members[name], place)]))
+  // The time of the timer has to be the first property.
+  const text = JSON.stringify({ due: undefined, expires: undefined, ...members, ...timed })
+  return dead === true ? { text } : { text, order: Number(order) }
+}
+
+/** A misspelt `expires` would make a row last for ever. */
+function requireMembers(
+  line: Members,
+  needed: readonly string[],
+  further: readonly string[],
+  place: Place,
+): void {
+  for (const name in line)
+    if (!needed.includes(name) && !further.includes(name)) {
+      const known = [...new Set([...needed, ...further])].join(', ')
+      throw invalid(`${JSON.stringify(name.slice(0, 64))} is none of ${known}`, place)
+    }
+  const missing = needed.find((name) => !(name in line))
+  if (missing !== undefined) throw invalid(`"${missing}" is missing`, place)
+}
+
+const invalid = (message: string, place: Place = {}) => new TablesError('Invalid', message, place)

@@ -1,0 +1,308 @@
+/**
+ * Shows and mends tables without a program's layout, for `quorate tables`, the dashboard and the metrics.
+ * Its reads write nothing. Its writes are transactions like a program's, so they keep timers, marks and
+ * the indexes that the store lists. It cannot check a schema.
+ */
+import type { CallOptions, Key, ReadOptions, TablesOptions } from '../api/api.js'
+import { hasKind, type Place, TablesError } from '../api/errors.js'
+import type { IndexReport, StoredIndex, VerifyOptions } from '../api/index-api.js'
+import type { JobListOptions, JobState, ListedCron, ListedJob } from '../api/job-api.js'
+import { batchesOf } from '../engine/batches.js'
+import { Engine } from '../engine/engine.js'
+import type { Change, Transaction } from '../engine/transaction.js'
+import {
+  clashOf,
+  type Definition,
+  hasSpace,
+  INDEXES_MAX,
+  indexError,
+  isNamed,
+} from '../format/catalog.js'
+import { jobOf } from '../format/jobs.js'
+import { deadOf, dueOf, NAME, pathOf, runningOf, type Span, startingWith } from '../format/paths.js'
+import { dateOf, isOverdue, parseTimer, timerOf } from '../format/timers.js'
+import { goThrough, listIndexes, verifyIndex } from '../indexes/index-calls.js'
+import { cronPathOf, listCrons, removeCron } from '../jobs/crons.js'
+import { listJobs } from '../jobs/states.js'
+import { retryJob } from '../layout.js'
+import type { Scope } from '../rows/rows.js'
+import { requirePrefix, type Source, Store } from '../store/store.js'
+import type {
+  BatchOptions,
+  EditOptions,
+  Overview,
+  RowEdit,
+  RowPage,
+  RowQuery,
+  ShownRow,
+} from './inspector-api.js'
+import { type Kind, kindOf, overviewOf } from './overview.js'
+import { PAGE_LENGTH, pageOf, shownRowOf, textOfEdit } from './shown-rows.js'
+
+/** A commit compares so many jobs one by one. A larger batch conflicts with each job that a worker ends. */
+const CONTENDED_LENGTH = 40
+
+/** The row has another revision than `ifRevision`. */
+export class RowChanged extends TablesError {
+  constructor(place: Place, what: string) {
+    super('Invalid', what, place)
+  }
+}
+
+export class Inspector {
+  readonly store: Store
+  readonly #engine: Engine
+  readonly #kinds = new Map<string, Kind>()
+  /** The indexes that its keeper adds to the store. */
+  readonly #declared: Definition[] = []
+  #isKeeping = false
+
+  constructor(source: Source, options: TablesOptions & { readonly now?: () => number } = {}) {
+    const { prefix = '/tables/', onError = () => {}, now = () => Date.now() } = options
+    requirePrefix(prefix)
+    this.store = new Store(source, prefix)
+    this.#engine = new Engine(this.store, now, onError, false)
+  }
+
+  overview(options?: ReadOptions): Promise<Overview> {
+    return this.#read((scope) => overviewOf(scope, this.#kinds), options)
+  }
+
+  async rows(table: string, query: RowQuery = {}): Promise<RowPage> {
+    requireName(table)
+    return this.#read(({ transaction, now }) => pageOf(transaction.run, table, query, now()), query)
+  }
+
+  async get(table: string, key: Key, options?: ReadOptions): Promise<ShownRow | undefined> {
+    const path = pathOf(requireName(table), key)
+    return this.#read(async ({ transaction, now }) => {
+      const [entry] = await transaction.run.peek(path, (snapshot) => snapshot.get(path))
+      return entry === undefined || isOverdue(entry.text, now()) ? undefined : shownRowOf(entry)
+    }, options)
+  }
+
+  async set(table: string, key: Key, edit: RowEdit, options: EditOptions = {}): Promise<void> {
+    await this.#edit(table, key, options, (before) => textOfEdit(edit, before, { table, key }))
+  }
+
+  /** Returns false if there is no such row. */
+  delete(table: string, key: Key, options: EditOptions = {}): Promise<boolean> {
+    return this.#edit(table, key, options, () => undefined)
+  }
+
+  async jobs(queue: string, options: JobListOptions & ReadOptions): Promise<ListedJob[]> {
+    const { state, after, limit = PAGE_LENGTH.usual } = options
+    const page = { state, after, limit: Math.min(limit, PAGE_LENGTH.max) }
+    requireName(queue)
+    return this.#read((scope) => listJobs(scope, queue, page), options)
+  }
+
+  /** Gives a dead job new attempts. Returns false if there is none, or a job with this id waits or runs. */
+  async retry(queue: string, id: string, options?: CallOptions): Promise<boolean> {
+    const path = pathOf(requireName(queue), id)
+    return this.write((transaction) => retryJob(transaction, path, this.#engine.now()), options)
+  }
+
+  /** As `retry` for each dead job, in batches. Returns how many it has retried. */
+  async retryAll(queue: string, options: BatchOptions = {}): Promise<number> {
+    const dead = deadOf(requireName(queue))
+    return this.#forAll(startingWith(`${dead}/`), options, (transaction, path) =>
+      retryJob(transaction, queue + path.slice(dead.length), this.#engine.now()),
+    )
+  }
+
+  /** An id may have a dead job and a newer one. With `state`, the other one stays. Returns false if there is none. */
+  async cancel(
+    queue: string,
+    id: string,
+    options: CallOptions & { readonly state?: JobState | undefined } = {},
+  ): Promise<boolean> {
+    const { state } = options
+    const folders = [state !== 'dead' && queue, (state ?? 'dead') === 'dead' && deadOf(queue)]
+    const paths = folders.flatMap((folder) => (folder === false ? [] : pathOf(folder, id)))
+    requireName(queue)
+    return this.write(async (transaction) => {
+      const [texts] = await Promise.all([
+        transaction.run.allBefore(paths),
+        refuseKind(transaction, queue, 'table'),
+      ])
+      for (const path of paths) transaction.set(path, undefined)
+      return texts.some((text) => text !== undefined)
+    }, options)
+  }
+
+  /** Removes the jobs of a state, in batches. Returns their number. */
+  async cancelAll(queue: string, state: JobState, options: BatchOptions = {}): Promise<number> {
+    const [due, soon] = [`${dueOf(requireName(queue))}/`, dateOf(this.#engine.now() + 1)]
+    const later = (folder: string) => ({ ...startingWith(folder), from: folder + soon })
+    const spans: Record<JobState, Span> = {
+      waiting: { from: due, to: due + soon },
+      delayed: later(due),
+      running: later(`${runningOf(queue)}/`),
+      dead: startingWith(`${deadOf(queue)}/`),
+    }
+    if (!Object.hasOwn(spans, state))
+      throw new TablesError('Invalid', 'expected waiting, delayed, running or dead', {
+        table: queue,
+      })
+    return this.#forAll(spans[state], options, async (transaction, listed) => {
+      const { path, date } = state === 'dead' ? { path: listed, date: '' } : parseTimer(listed)
+      const text = await transaction.run.get(path)
+      const isClaimed = jobOf(text).claim !== undefined
+      // A timer may be stale, and that of a job that runs is among those of the delayed ones.
+      const isInState =
+        state === 'dead' ||
+        (timerOf(path, text) === `${due}${date}/${path}` &&
+          (state === 'waiting' || isClaimed === (state === 'running')))
+      if (isInState) transaction.set(path, undefined)
+      return isInState
+    })
+  }
+
+  crons(options?: ReadOptions): Promise<ListedCron[]> {
+    return this.#read(({ transaction, now }) => listCrons(transaction, now()), options)
+  }
+
+  removeCron(name: string, options?: CallOptions): Promise<boolean> {
+    return this.write((transaction) => removeCron(transaction, cronPathOf(name)), options)
+  }
+
+  indexes(options?: CallOptions): Promise<readonly StoredIndex[]> {
+    return listIndexes(this.#engine, options)
+  }
+
+  /** Resolves when they are filled. `onError` gets the duplicates, and the rows that cannot be indexed. */
+  async addIndexes(indexes: readonly Definition[], options?: CallOptions): Promise<void> {
+    this.#declared.push(...indexes)
+    try {
+      for (let waits = 0; ; await this.#keeping().keeper.hurry(waits++)) {
+        const stored = await this.indexes(options)
+        requireAddable(indexes, stored)
+        const ready = stored.filter(({ state }) => state === 'ready')
+        if (indexes.every((index) => ready.some((one) => isNamed(one, index)))) return
+      }
+    } finally {
+      this.#declared.length = 0
+    }
+  }
+
+  dropIndex(table: string, name: string, options?: CallOptions): Promise<boolean> {
+    return goThrough(this.#keeping(), { table, name }, 'dropping', options)
+  }
+
+  verifyIndex(
+    table: string,
+    name: string,
+    options?: VerifyOptions,
+    onProgress?: (rowsAndEntries: number) => void,
+  ): Promise<IndexReport> {
+    return verifyIndex(this.#keeping(), { table, name }, options, onProgress)
+  }
+
+  write<R>(change: Change<R>, options?: CallOptions): Promise<R> {
+    return this.#keeping().write(change, options)
+  }
+
+  /** Waits for open calls. The source stays open. */
+  close(): Promise<void> {
+    return this.#engine.close()
+  }
+
+  /** A write may have to wait for an index, and no program may be there to fill it. */
+  #keeping(): Engine {
+    if (!this.#isKeeping) void this.#engine.keeper.follow(this.#declared)
+    this.#isKeeping = true
+    return this.#engine
+  }
+
+  #read<R>(query: (scope: Scope) => Promise<R>, options?: ReadOptions): Promise<R> {
+    return this.#engine.read((transaction) => {
+      transaction.run.isReadOnly = true
+      transaction.showsOverdue = true
+      return query({ transaction, now: this.#engine.now, checkOptions() {}, warn() {} })
+    }, options)
+  }
+
+  /** Returns whether there was a row. */
+  async #edit(
+    table: string,
+    key: Key,
+    options: EditOptions,
+    textAfter: (before: string | undefined) => string | undefined,
+  ): Promise<boolean> {
+    const [path, { ifRevision }] = [pathOf(requireName(table), key), options]
+    return this.write(async (transaction) => {
+      const [before] = await Promise.all([
+        transaction.get(path),
+        refuseKind(transaction, table, 'queue'),
+      ])
+      // It has no revision if an earlier write of the same commit has set it.
+      if (ifRevision !== undefined && ifRevision !== transaction.run.reads.get(path)) {
+        const since = before === undefined ? 'was deleted' : 'has changed'
+        const what = ifRevision === 0 ? 'the row exists already' : `the row ${since} meanwhile`
+        throw new RowChanged({ table, key }, what)
+      }
+      transaction.set(path, textAfter(before))
+      return before !== undefined
+    }, options)
+  }
+
+  /** Calls `change` for each path of the span, and returns how often it has returned true. */
+  async #forAll(
+    all: Span,
+    options: BatchOptions,
+    change: (transaction: Transaction, path: string) => Promise<boolean>,
+  ): Promise<number> {
+    const { limit: most = Number.POSITIVE_INFINITY } = options
+    let [done, length] = [0, Number.POSITIVE_INFINITY]
+    const take = async (span: Span, wanted: number): Promise<[string, string][]> => {
+      if (done >= most) return []
+      let runs = 0
+      try {
+        const { batch, results } = await this.write(async (transaction) => {
+          if (runs++ > 0) length = CONTENDED_LENGTH
+          const limit = Math.min(wanted, length, most - done)
+          const batch = await transaction.run.list(span, { limit, isCompared: false })
+          const results = await Promise.all(batch.map(([path]) => change(transaction, path)))
+          return { batch, results }
+        }, options)
+        done += results.filter(Boolean).length
+        return batch
+      } catch (error) {
+        if (!hasKind(error, 'TooLarge') || wanted === 1) throw error
+        return take(span, Math.ceil(wanted / 2))
+      }
+    }
+    for await (const _ of batchesOf(all, false, take)) options.onProgress?.(done)
+    return done
+  }
+}
+
+export function requireName(name: string): string {
+  if (typeof name === 'string' && NAME.test(name)) return name
+  const message = `a name has 1 to 64 letters, digits, _ and -, unlike ${JSON.stringify(name)}`
+  throw new TablesError('Invalid', message)
+}
+
+export function requireAddable(
+  indexes: readonly Definition[],
+  stored: readonly StoredIndex[],
+): void {
+  const all = [...stored]
+  for (const index of indexes) {
+    const same = all.find((one) => isNamed(one, index))
+    const clash = same === undefined ? null : clashOf(index, same)
+    if (clash !== null) throw clash
+    if (same !== undefined) continue
+    if (!hasSpace(all, index.table))
+      throw indexError('TooLarge', index, `cannot be added: the table has ${INDEXES_MAX}`)
+    all.push({ ...index, state: 'filling' })
+  }
+}
+
+/** A row among jobs would never run, and a job among rows could not be read. */
+export async function refuseKind({ run }: Transaction, name: string, wrong: Kind): Promise<void> {
+  if ((await kindOf(run, name)) !== wrong) return
+  const right = wrong === 'queue' ? 'table' : 'queue'
+  throw new TablesError('Invalid', `this is a ${wrong}, and no ${right}`, { table: name })
+}

@@ -1,0 +1,144 @@
+/** Rows as they are stored, for tools that have no layout: pages of them, and the text of an edited one. */
+import { inspect } from 'node:util'
+import type { Key, ListOptions } from '../api/api.js'
+import { type Place, requireCount, TablesError } from '../api/errors.js'
+import type { StoredIndex } from '../api/index-api.js'
+import type { Run } from '../commit/run.js'
+import { lengthAfter } from '../engine/batches.js'
+import { indexError, isNamed, readCatalog } from '../format/catalog.js'
+import { rowPathOf, spanOfIndex, storedEntryOf } from '../format/entries.js'
+import { copyOf, fieldOf, type Serialized, serialize } from '../format/json.js'
+import { beyond, folderOf, placeOf, spanOf } from '../format/paths.js'
+import { dateOf, expiryOf, isOverdue } from '../format/timers.js'
+import { membersOf } from '../format/values.js'
+import { textOf } from '../rows/rows.js'
+import type { Entry } from '../store/store.js'
+import type { DatePlaces, RowEdit, RowPage, RowQuery, ShownRow } from './inspector-api.js'
+
+export const PAGE_LENGTH = { usual: 100, max: 1_000 }
+const PAGE_BYTES = 4_000_000
+const TIME = /^((?:[+-]\d\d)?\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/
+
+export function shownRowOf({ path, text, revision }: Entry): ShownRow {
+  const [{ key }, { row, dates }, expires] = [placeOf(path), membersOf(text), expiryOf(text)]
+  if (row === undefined) return { key, text, revision }
+  return {
+    key,
+    row,
+    ...(Array.isArray(dates) && { dates }),
+    ...(expires && { expires }),
+    revision,
+  }
+}
+
+/** Unlike a program's list, it deletes no expired row, so the right to read suffices. */
+export async function pageOf(
+  run: Run,
+  table: string,
+  query: RowQuery,
+  now: number,
+): Promise<RowPage> {
+  const { after, limit = PAGE_LENGTH.usual, prefix, gt, gte, lt, lte } = query
+  requireCount('limit', limit, 1, { table })
+  const [reverse, range] = [Boolean(query.reverse), { prefix, gt, gte, lt, lte }]
+  const index = query.index === undefined ? undefined : await readyIndex(run, table, query.index)
+  const all = index ? spanOfIndex(index, range) : spanOf(table, range as ListOptions<Key>)
+  const folder = `${folderOf(all.from)}/`
+  let last = after && folder + Buffer.from(after, 'base64url').toString('latin1')
+  const counted = run.count(all)
+  const rows: ShownRow[] = []
+  let [left, bytes, length] = [Math.min(limit, PAGE_LENGTH.max), 0, lengthAfter([])]
+  while (left > 0 && bytes < PAGE_BYTES) {
+    const [span, wanted] = [last ? beyond(all, last, reverse) : all, Math.min(left, length)]
+    if (span.from >= span.to) return { rows, count: await counted }
+    // One more tells whether any follow.
+    const listed = await run.peek(folder, (snapshot) => snapshot.list(span, wanted + 1, reverse))
+    const batch = listed.slice(0, wanted)
+    const found = index ? await rowsBehind(run, index, batch) : batch
+    rows.push(...found.filter(({ text }) => !isOverdue(text, now)).map(shownRowOf))
+    if (listed.length <= wanted) return { rows, count: await counted }
+    last = batch.at(-1)?.path
+    left -= wanted
+    bytes += found.reduce((sum, { text }) => sum + text.length, 0)
+    length = lengthAfter(found.map(({ path, text }) => [path, text]))
+  }
+  const next = Buffer.from(last?.slice(folder.length) ?? '', 'latin1').toString('base64url')
+  // The cursor of the empty key would be empty too, and so be taken for none.
+  return { rows, next: next || 'A', count: await counted }
+}
+
+async function readyIndex(run: Run, table: string, name: string): Promise<StoredIndex> {
+  const all = (await readCatalog(run)) ?? []
+  const index = all.find((one) => isNamed(one, { table, name }))
+  if (index?.state === 'ready') return index
+  if (index !== undefined) throw indexError('Invalid', index, `is not ready, but ${index.state}`)
+  const others = all.flatMap((one) => (one.table === table ? one.name : [])).join(', ')
+  throw indexError('Invalid', { table, name }, `is not in the store, which has ${others || 'none'}`)
+}
+
+async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[]) {
+  const paths = entries.map(({ path }) => rowPathOf(index, path))
+  const rows = await run.peek(`${index.table}/`, (snapshot) =>
+    Promise.all(paths.map((path) => snapshot.get(path))),
+  )
+  // Another tool may have changed a row without its entry.
+  return rows.flatMap((found, at) =>
+    found.filter(
+      ({ path, text }) => storedEntryOf(index, path, membersOf(text)) === entries[at]?.path,
+    ),
+  )
+}
+
+/** Returns what to store in the place of `before`. Throws if a program could not read it as it is meant. */
+export function textOfEdit(edit: RowEdit, before: string | undefined, place: Place): string {
+  const { row, expires = expiryOf(before), dates = keptDates(row, before) } = edit
+  const plain = storable(row, false, place)
+  if (!Array.isArray(dates) || !dates.every(Array.isArray))
+    throw new TablesError('Invalid', 'dates must be a list like [["createdAt"]]', place)
+  const inexact = dates.filter((steps) => {
+    const value = valueAt(row, steps)
+    return isoOf(['value', ...steps].join('.'), value, place) !== value
+  })
+  // An index compares the stored strings, so each Date gets the form that a program writes.
+  const stored =
+    inexact.length === 0 ? { ...plain, dates } : storable(copyOf({ ...plain, dates }), true, place)
+  return textOf(
+    stored,
+    expires === null || expires === undefined ? undefined : timeOf('expires', expires, place),
+  )
+}
+
+function storable(row: unknown, allowsDates: boolean, place: Place): Serialized {
+  const serialized = serialize(row, allowsDates, place)
+  if (serialized instanceof TablesError) throw serialized
+  return serialized
+}
+
+/** What begins like a date is meant to stay one, and is refused if it is no whole time. */
+function keptDates(row: unknown, before: string | undefined): DatePlaces {
+  const { dates } = membersOf(before)
+  return (Array.isArray(dates) ? dates : []).filter((steps) => {
+    const value = Array.isArray(steps) && valueAt(row, steps)
+    return typeof value === 'string' && /^[+-]?\d{4,6}-\d/.test(value)
+  })
+}
+
+/** Returns the time of a timer in the stored form. */
+export const timeOf = (name: string, value: unknown, place: Place): string =>
+  dateOf(Date.parse(isoOf(name, value, place)))
+
+/** It needs a zone, or the time would depend on the machine. */
+function isoOf(name: string, value: unknown, place: Place): string {
+  const day = typeof value === 'string' ? TIME.exec(value)?.[1] : undefined
+  const date = new Date(day === undefined ? Number.NaN : String(value))
+  // `Date` takes 30 February for a day of March.
+  const exists =
+    day !== undefined &&
+    (day.slice(-2) <= '28' || new Date(day).getUTCDate() === Number(day.slice(-2)))
+  if (exists && !Number.isNaN(date.getTime())) return date.toISOString()
+  const message = `${name} must be a time like 2030-01-01T00:00:00Z, and is ${inspect(value, { maxStringLength: 64 })}`
+  throw new TablesError('Invalid', message, place)
+}
+
+const valueAt = (row: unknown, steps: readonly (string | number)[]): unknown =>
+  steps.reduce((holder: unknown, step) => fieldOf(Object(holder), step), row)
