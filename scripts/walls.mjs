@@ -17,6 +17,19 @@ const FLOORS = [
   'cli',
   'index.ts',
 ]
+/** The folders of src/tables, from the lowest layer to the highest. The rest of it is above them all. */
+const LAYERS = [
+  'api',
+  'format',
+  'store',
+  'commit',
+  'engine',
+  'indexes',
+  'rows',
+  'jobs',
+  'monitoring',
+  'tools',
+]
 /** The one npm package that pure floors may import. */
 const PURE_PACKAGE = '@bufbuild/protobuf/wire'
 
@@ -28,6 +41,12 @@ const floorOf = (path) => FLOORS.indexOf(path.split(sep)[0])
 const isPure = (floor) => floor >= 0 && floor < PURE.length
 /** Neither protocol knows the other. */
 const protocolOf = (path) => /^consensus.(raft|pbft)\W/.exec(path)?.[1]
+
+function layerOf(path) {
+  const [floor, folder] = path.split(sep)
+  if (floor !== 'tables') return undefined
+  return LAYERS.includes(folder) ? LAYERS.indexOf(folder) : LAYERS.length
+}
 
 const problems = []
 let files = 0
@@ -46,6 +65,8 @@ for (const file of readdirSync(root, { recursive: true }).filter((one) => one.en
     const path = join(dirname(file), target).replace(/\.js$/, '.ts')
     if (floorOf(path) < 0 || floorOf(path) > floor)
       problems.push(`src/${file}: imports ${path}, which is not on a lower floor`)
+    else if (layerOf(path) > layerOf(file))
+      problems.push(`src/${file}: imports ${path}, which is in a higher layer of tables`)
     else if (protocolOf(file) && protocolOf(path) && protocolOf(file) !== protocolOf(path))
       problems.push(`src/${file}: imports ${path} of the other protocol`)
   }

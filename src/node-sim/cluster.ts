@@ -1,5 +1,4 @@
 /** The members of a run with their settings and keys, and what its clients and faults share. */
-
 import { createSecretKey, randomBytes } from 'node:crypto'
 import { pick } from '../base/random.js'
 import { Client } from '../client/client.js'

@@ -1,5 +1,4 @@
 /** A machine that runs one node: the production code from `startNode` on, with a simulated host. */
-
 import type { Log } from '../base/log.js'
 import { utf8Encode } from '../base/utf8.js'
 import { digest } from '../crypto/hashing.js'

@@ -2,7 +2,6 @@
  * One seed with whole nodes: they form a cluster, the project's own clients use it under faults,
  * and afterwards every member has to serve the same store.
  */
-
 import { seededRandom } from '../base/random.js'
 import { Deploys } from './deploys.js'
 // Loaded before a run: time stands still while a module loads, but its code must not draw from the seed.

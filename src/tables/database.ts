@@ -18,8 +18,10 @@ import { ONCE, placeOf, queueOf } from './format/paths.js'
 import { checkPattern, firstAfter, planOf } from './format/plan.js'
 import { decode } from './format/values.js'
 import { goThrough, listIndexes, verifyIndex } from './indexes/index-calls.js'
+import { Keeper } from './indexes/keeper.js'
 import { cronPathOf, listCrons, removeCron, storeCron } from './jobs/crons.js'
 import { type Rules, rulesOf } from './jobs/failures.js'
+import { Running } from './jobs/running.js'
 import { QueueWorker } from './jobs/worker.js'
 import { checkLayout, txOf } from './layout.js'
 import { metricsOf } from './monitoring/metrics.js'
@@ -44,6 +46,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   readonly #prefix: string
   readonly #declared: readonly Definition[]
   readonly #live: LiveQueries
+  readonly #running = new Running()
   readonly #checkOptions = optionCheck()
   readonly #warned = new Set<string>()
   #unstoredCrons = 0
@@ -64,11 +67,14 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     this.#prefix = prefix
     this.#declared = declaredIn(layout)
     this.now = now
-    this.engine = new Engine(new Store(source, prefix), now, onError, isAlone)
+    const store = new Store(source, prefix)
+    const waitForIndex = (waits: number): Promise<void> => keeper.hurry(waits)
+    this.engine = new Engine(store, { now, onError, isAlone, waitForIndex })
+    const keeper = new Keeper(this.engine, store)
     this.#live = new LiveQueries(this.engine)
     this.expiry = expirySchedule(this.engine)
     void this.expiry.follow()
-    void this.engine.keeper.follow(this.#declared)
+    void keeper.follow(this.#declared)
   }
 
   write<R>(change: (tx: api.Tx<L>) => R | Promise<R>, options: api.WriteOptions = {}): Promise<R> {
@@ -249,8 +255,9 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     handler: (text: string, job: api.Job<L>) => unknown,
   ): api.Worker {
     if (this.#closed !== null) throw new TablesError('Closed', 'the tables are closed')
-    const counts = this.engine.counters.of(queue)
-    const worker = new QueueWorker(this.engine, queue, rules, async (text, job, end) => {
+    const { engine } = this
+    const counts = engine.counters.of(queue)
+    const worker = new QueueWorker(engine, this.#running, queue, rules, async (text, job, end) => {
       const finish: api.Job<L>['finish'] = (change) => {
         if (isNested()) return refuseNested('finish')
         const finished = traceWrite(this.#prefix, change, (traced) => end(this.bind(traced)))

@@ -1,24 +1,9 @@
 /** Tables and queues: how they are declared, and what a function can do with them. */
-import crypto from 'node:crypto'
-import { types } from 'node:util'
-import type {
-  Key,
-  Layout,
-  QueueOf,
-  Schema,
-  SchemaOf,
-  TableOf,
-  Tx,
-  WritableJobs,
-} from './api/api.js'
+import type { Key, Layout, QueueOf, Schema, SchemaOf, TableOf, Tx } from './api/api.js'
 import { TablesError } from './api/errors.js'
 import type { Indexes, OnlyKnown } from './api/index-api.js'
-import type { Transaction } from './engine/transaction.js'
-import { jobOf } from './format/jobs.js'
-import { deadOf, deadPathOf, NAME, pathOf } from './format/paths.js'
-import { dateOf } from './format/timers.js'
-import { encode } from './format/values.js'
-import { countJobs, listDead, listJobs } from './jobs/states.js'
+import { NAME } from './format/paths.js'
+import { jobsOf } from './jobs/queue.js'
 import { rowsOf, type Scope } from './rows/rows.js'
 
 /**
@@ -95,42 +80,4 @@ export function txOf<L extends Layout>(layout: L, scope: Scope): Tx<L> {
     },
   )
   return tx as Tx<L>
-}
-
-function jobsOf(scope: Scope, queue: string, schema?: Schema<unknown>): WritableJobs<unknown> {
-  const { transaction, now, checkOptions } = scope
-  return {
-    add(data, options = {}) {
-      checkOptions('add', options)
-      const { id, at = new Date(now()) } = options
-      const key = id ?? crypto.randomUUID()
-      if (typeof key !== 'string')
-        throw new TablesError('Invalid', 'the id of a job is a string', { table: queue })
-      const place = { table: queue, key: id }
-      if (!types.isDate(at) || Number.isNaN(at.getTime()))
-        throw new TablesError('Invalid', '`at` must be a valid Date', place)
-      const text = `{"due":"${dateOf(at.getTime())}","data":${encode(data, schema, place)}}`
-      transaction.add(pathOf(queue, key), text, key !== id)
-      return key
-    },
-    cancel(id) {
-      transaction.set(pathOf(queue, id), undefined)
-      transaction.set(pathOf(deadOf(queue), id), undefined)
-    },
-    has: async (id) => (await transaction.get(pathOf(queue, id))) !== undefined,
-    counts: () => countJobs(scope, queue),
-    list: (options) => listJobs(scope, queue, options),
-    dead: (options) => listDead(scope, queue, options),
-    retry: async (id) => retryJob(transaction, pathOf(queue, id), now()),
-  }
-}
-
-/** Returns false if the path has no dead job, or has a newer one. */
-export async function retryJob(transaction: Transaction, path: string, now: number) {
-  const dead = deadPathOf(path)
-  const [text, newer] = await Promise.all([transaction.get(dead), transaction.get(path)])
-  if (text === undefined || newer !== undefined) return false
-  transaction.set(dead, undefined)
-  transaction.add(path, JSON.stringify({ due: dateOf(now), data: jobOf(text).data }), false)
-  return true
 }

@@ -1,5 +1,6 @@
 /** `tables jobs`, `retry` and `cancel`. */
 import type { JobState, ListedJob } from '../../tables/api/job-api.js'
+import { JOB_STATES } from '../../tables/format/job-states.js'
 import { CliError, EXIT, usageError } from '../errors.js'
 import { visibleJson } from '../format/visible.js'
 import { note, print } from '../output.js'
@@ -16,7 +17,6 @@ import {
   write,
 } from './session.js'
 
-const STATES = ['waiting', 'delayed', 'running', 'dead'] as const
 const PAGE_LENGTH = 200
 
 interface JobFlags extends TablesFlags, Partial<Record<JobState, boolean>> {
@@ -25,7 +25,8 @@ interface JobFlags extends TablesFlags, Partial<Record<JobState, boolean>> {
   readonly all?: boolean
 }
 
-const statesIn = (flags: JobFlags): JobState[] => STATES.filter((state) => flags[state] === true)
+const statesIn = (flags: JobFlags): JobState[] =>
+  JOB_STATES.filter((state) => flags[state] === true)
 
 function countIn({ overview }: Session, queue: string, states: readonly JobState[]): number {
   const counts = overview.queues.find(({ name }) => name === queue)
@@ -37,7 +38,7 @@ export function jobs(flags: JobFlags, queue: string): Promise<void> {
     requireKnown(session, queue, 'queue')
     const show = columns(['STATE', 'ID', 'TIME', 'ATTEMPTS', 'DATA', 'ERROR'])
     const cut: string[] = []
-    const states = statesIn(flags).length > 0 ? statesIn(flags) : STATES
+    const states = statesIn(flags).length > 0 ? statesIn(flags) : JOB_STATES
     for (const state of states) {
       let after: ListedJob | undefined
       for (let left = flags.limit || Number.POSITIVE_INFINITY; left > 0; ) {

@@ -1,5 +1,4 @@
 /** Clients with large values: up to the store's quota, and faster than snapshots are written. */
-
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { DEFAULT_LIMITS } from '../../node/config.js'
 import { check } from '../../sim/checkers/violation.js'

@@ -1,5 +1,4 @@
 /** Members with the addresses of their peer ports, which are host names that can lead elsewhere. */
-
 import type { InitialMember } from '../../node/config.js'
 import { relocate } from '../../node/members/relocation/relocate.js'
 import { NodeError } from '../../replica/errors.js'

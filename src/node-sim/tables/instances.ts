@@ -1,5 +1,4 @@
 /** The instances of a service on tables. Each has a clock of its own, and is killed or suspended. */
-
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { Database } from '../../tables/database.js'
 import { attempt, type Cluster } from '../cluster.js'

@@ -1,5 +1,4 @@
 /** How the instances of a service on tables get their processes and reach the cluster. */
-
 import { ClientError } from '../../client/errors.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { repeatOf, Txn } from '../../client/etcd/txn.js'

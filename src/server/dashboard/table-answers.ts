@@ -11,6 +11,7 @@ import { Code, RpcError } from '../../rpc/status.js'
 import type { CallContext } from '../../rpc/types.js'
 import type { ReadOptions } from '../../tables/api/api.js'
 import { TablesError, type TablesErrorKind } from '../../tables/api/errors.js'
+import { JOB_STATES } from '../../tables/format/job-states.js'
 import { type Inspector, RowChanged } from '../../tables/tools/inspector.js'
 import type { DatePlaces } from '../../tables/tools/inspector-api.js'
 import { keyOfText } from '../../tables/tools/typed-key.js'
@@ -20,7 +21,6 @@ import type { TablePath } from './table-requests.js'
 const ROWS_PER_PAGE = 50
 const JOBS_PER_PAGE = 25
 const TIMEOUT_MS = 5_000
-const STATES: readonly JobState[] = ['waiting', 'delayed', 'running', 'dead']
 /** Any other is FAILED_PRECONDITION. */
 const CODES: Partial<Record<TablesErrorKind, Code>> = {
   Invalid: Code.INVALID_ARGUMENT,
@@ -171,8 +171,8 @@ function whileAwaited({ context, options }: Call) {
 }
 
 function stateOf(fields: Fields): JobState {
-  const state = STATES.find((one) => one === fields.state)
-  if (state === undefined) throw invalid(`state: expected one of ${STATES.join(', ')}`)
+  const state = JOB_STATES.find((one) => one === fields.state)
+  if (state === undefined) throw invalid(`state: expected one of ${JOB_STATES.join(', ')}`)
   return state
 }
 

@@ -1,5 +1,4 @@
 /** The types that a program sees. */
-
 import type { By, IndexReport, StoredIndex, VerifyOptions } from './index-api.js'
 import type { CronOptions, JobCounts, JobListOptions, ListedCron, ListedJob } from './job-api.js'
 

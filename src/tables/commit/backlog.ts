@@ -2,7 +2,6 @@
  * The writes that wait in a line: which of them commit next, and which are refused because their
  * time would be over before. They wait in lanes that take turns, so no lane holds up another.
  */
-
 import { TablesError } from '../api/errors.js'
 import { median } from '../store/waiting.js'
 import type { Call } from './call.js'

@@ -8,8 +8,6 @@ import { type Body, type Outcome, Run } from '../commit/run.js'
 import { Turns } from '../commit/turns.js'
 import { placeOf } from '../format/paths.js'
 import { parseTimer } from '../format/timers.js'
-import { Keeper } from '../indexes/keeper.js'
-import { Running } from '../jobs/running.js'
 import { Feed } from '../store/feed.js'
 import { Slices } from '../store/slices.js'
 import { Snapshot } from '../store/snapshot.js'
@@ -23,16 +21,24 @@ const SLICE_MS = 4
 
 type ReadKind = 'linearizable' | 'stale' | 'live'
 
-export class Engine {
-  readonly feed: Feed
-  readonly running = new Running()
-  readonly keeper: Keeper = new Keeper(this)
+/** What the owner of an engine gives it. */
+interface Owner {
   /** The wall clock, in ms. */
   readonly now: () => number
   /** Takes the errors that have no caller. */
   readonly onError: (error: Error) => void
   /** No other instance has this store, so nothing is left to others. */
   readonly isAlone: boolean
+  /** Resolves when a call that needs an index should try again. It has waited so often before. */
+  readonly waitForIndex: (waits: number) => Promise<void>
+}
+
+export class Engine {
+  readonly feed: Feed
+  readonly now: Owner['now']
+  readonly onError: Owner['onError']
+  readonly isAlone: boolean
+  readonly waitForIndex: Owner['waitForIndex']
   openCalls = 0
   readonly #store: Store
   readonly #line: Line
@@ -46,13 +52,13 @@ export class Engine {
   readonly #snapshots: { [of in ReadKind]?: Snapshot } = {}
   #refusal: Promise<never> | null = null
 
-  constructor(store: Store, now: Engine['now'], onError: Engine['onError'], isAlone: boolean) {
+  constructor(store: Store, { now, onError, isAlone, waitForIndex }: Owner) {
     this.feed = new Feed(store)
     this.now = now
     this.onError = onError
     this.isAlone = isAlone
+    this.waitForIndex = waitForIndex
     this.#store = store
-    store.onCatalog = this.keeper.onCatalog
     this.#line = new Line(store, new Turns(store, this.feed))
     this.#claims = new Line(store, null)
   }
@@ -198,7 +204,7 @@ export class Engine {
           if (error instanceof Overdue) await this.#expire(call, error.timers)
           else if (error instanceof Unready) {
             call.failed(error)
-            await this.keeper.hurry(failures++)
+            await this.waitForIndex(failures++)
           } else if (type !== 'Interrupted') throw error
           else if (!call.isOver) {
             call.failed(error)

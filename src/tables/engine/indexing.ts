@@ -1,5 +1,4 @@
 /** The part of a transaction that knows indexes: which are ready, and what its writes do to them. */
-
 import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Writes } from '../commit/run.js'
@@ -11,12 +10,12 @@ import {
   indexError,
   isNamed,
   type Named,
-  readCatalog,
 } from '../format/catalog.js'
 import { duplicateError, entryOf, rowPathOf, storedEntryOf, valuesOf } from '../format/entries.js'
 import { CATALOG, deletionMarkOf, folderOf, startingWith } from '../format/paths.js'
 import { membersOf } from '../format/values.js'
 import { lookAtFence } from './fence.js'
+import { readCatalog } from './stored-catalog.js'
 import type { Transaction } from './transaction.js'
 
 /** Takes the place of a result that needs an index which is not filled. The call tries again. */

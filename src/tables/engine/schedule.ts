@@ -8,7 +8,6 @@
  * All instances follow the same timers. The one that took the last goes first, and the others wait
  * a random moment, in which they usually see the timer deleted.
  */
-
 import { hasKind } from '../api/errors.js'
 import { type Span, startingWith, successorOf } from '../format/paths.js'
 import { dateOf, parseTimer } from '../format/timers.js'

@@ -6,10 +6,8 @@ import { inspect } from 'node:util'
 import type { Layout } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
-import type { Run } from '../commit/run.js'
 import { isPlainObject } from './json.js'
-import { CATALOG, NAME } from './paths.js'
-import { membersOf } from './values.js'
+import { NAME } from './paths.js'
 
 /** The entries of a row that expires are deleted by one list of a nested Txn. */
 export const INDEXES_MAX = 16
@@ -44,24 +42,6 @@ export function clashOf(declared: Definition, stored: StoredIndex): TablesError 
 
 export const hasSpace = (indexes: readonly Named[], table: string): boolean =>
   indexes.filter((index) => index.table === table).length < INDEXES_MAX
-
-/** Returns null if the store has never had an index. */
-export async function readCatalog(run: Run): Promise<readonly StoredIndex[] | null> {
-  const text = await run.get(CATALOG)
-  const { indexes = text === undefined ? [] : null } = membersOf(text)
-  if (!Array.isArray(indexes) || !indexes.every((index) => Array.isArray(index?.on)))
-    throw new TablesError('Refused', `another tool has spoiled the list of indexes in ${CATALOG}`)
-  const revision = run.reads.get(CATALOG)
-  if (revision !== undefined && !run.writes.has(CATALOG))
-    run.snapshot.store.catalog = { revision, indexes }
-  if (text === undefined) return null
-  run.snapshot.store.onCatalog()
-  return indexes
-}
-
-export function writeCatalog(run: Run, indexes: readonly StoredIndex[]): void {
-  run.set(CATALOG, JSON.stringify({ indexes }))
-}
 
 /** Throws if a declaration is invalid. */
 export function declaredIn(layout: Layout): Definition[] {

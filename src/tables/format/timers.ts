@@ -2,7 +2,7 @@
  * Times in the stored format. The value of a row that expires, or of a job, begins with its time.
  * A timer is a key `FOLDER/TIME/PATH` by which it is found when that time has come.
  */
-import { dueOf, EXPIRY, queueOf } from './paths.js'
+import { dueOf, EXPIRY, queueOf, type Span, startingWith } from './paths.js'
 
 /** Later dates have more digits, and would sort first. */
 const TIME_MAX = 253_402_300_799_999
@@ -27,6 +27,14 @@ export function timerOf(path: string, text: string | undefined): string | undefi
   const [, field, date] = TIMED.exec(text ?? '') ?? []
   if (field === undefined) return undefined
   return `${field === 'due' ? dueOf(queueOf(path)) : EXPIRY}/${date}/${path}`
+}
+
+export function dueTimers(folder: string, now: number): Span {
+  return { from: `${folder}/`, to: `${folder}/${dateOf(now + 1)}` }
+}
+
+export function laterTimers(folder: string, now: number): Span {
+  return { ...startingWith(`${folder}/`), from: `${folder}/${dateOf(now + 1)}` }
 }
 
 export function parseTimer(timer: string): { readonly date: string; readonly path: string } {

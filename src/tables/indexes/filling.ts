@@ -7,7 +7,8 @@ import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
 import { lengthAfter } from '../engine/batches.js'
-import { type Definition, isNamed, type Named, writeCatalog } from '../format/catalog.js'
+import { writeCatalog } from '../engine/stored-catalog.js'
+import { type Definition, isNamed, type Named } from '../format/catalog.js'
 import {
   duplicateError,
   entriesOf,

@@ -5,7 +5,8 @@ import type { IndexReport, StoredIndex, VerifyOptions } from '../api/index-api.j
 import type { Run } from '../commit/run.js'
 import { batchesOf } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
-import { indexError, isNamed, type Named, readCatalog, writeCatalog } from '../format/catalog.js'
+import { readCatalog, writeCatalog } from '../engine/stored-catalog.js'
+import { indexError, isNamed, type Named } from '../format/catalog.js'
 import { entriesOf, entryOf, rowKeyOf } from '../format/entries.js'
 import { placeOf, type Span, startingWith } from '../format/paths.js'
 import { membersOf } from '../format/values.js'
@@ -35,7 +36,7 @@ export async function goThrough(
   if (!(await engine.write(({ run }) => begin(run), options, 'indexes'))) return false
   const isInState = (one: StoredIndex) => isNamed(one, named) && one.state === state
   for (let waits = 0; (await listIndexes(engine, options)).some(isInState); waits++)
-    await engine.keeper.hurry(waits)
+    await engine.waitForIndex(waits)
   return true
 }
 

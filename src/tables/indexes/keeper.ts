@@ -2,21 +2,15 @@
  * Adds the indexes of a layout to the store, keeps the fence, and works on each index that is not
  * ready. All instances do so. One that sees another make progress leaves the work to it.
  */
-
 import { hasKind, TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
 import type { Engine } from '../engine/engine.js'
 import { LOOK_MS, lookAtFence, mendFence } from '../engine/fence.js'
-import {
-  clashOf,
-  type Definition,
-  hasSpace,
-  isNamed,
-  readCatalog,
-  writeCatalog,
-} from '../format/catalog.js'
+import { readCatalog, writeCatalog } from '../engine/stored-catalog.js'
+import { clashOf, type Definition, hasSpace, isNamed } from '../format/catalog.js'
 import { FORMAT } from '../format/paths.js'
+import type { Store } from '../store/store.js'
 import { pause, Sleeper } from '../store/waiting.js'
 import { advance, type Batch, progressOf } from './filling.js'
 
@@ -44,8 +38,9 @@ export class Keeper {
   /** The tables were never written when it first looked. */
   #wereEmpty: boolean | undefined
 
-  constructor(engine: Engine) {
+  constructor(engine: Engine, store: Store) {
     this.#engine = engine
+    store.onCatalog = this.#onCatalog
   }
 
   /** Resolves when the tables are closed. */
@@ -72,7 +67,7 @@ export class Keeper {
     }
   }
 
-  readonly onCatalog = (): void => {
+  readonly #onCatalog = (): void => {
     if (!this.#hasCatalog) this.#sleeper.wake()
     this.#hasCatalog = true
   }

@@ -1,5 +1,4 @@
 /** Stores, lists and removes crons. Ordinary workers run them. */
-
 import { hasKind, TablesError } from '../api/errors.js'
 import type { ListedCron } from '../api/job-api.js'
 import type { Engine } from '../engine/engine.js'

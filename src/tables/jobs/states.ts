@@ -7,17 +7,9 @@ import type { DeadJob, Key, ListOptions } from '../api/api.js'
 import { requireCount, TablesError } from '../api/errors.js'
 import type { JobCounts, JobListOptions, ListedJob } from '../api/job-api.js'
 import type { Run } from '../commit/run.js'
+import { spansOfQueue } from '../format/job-states.js'
 import { jobOf } from '../format/jobs.js'
-import {
-  beyond,
-  deadOf,
-  dueOf,
-  pathOf,
-  placeOf,
-  runningOf,
-  type Span,
-  startingWith,
-} from '../format/paths.js'
+import { beyond, deadOf, dueOf, pathOf, placeOf, runningOf, type Span } from '../format/paths.js'
 import { dateOf, parseTimer } from '../format/timers.js'
 import { list, type Scope } from '../rows/rows.js'
 import { failureOf } from './failures.js'
@@ -29,7 +21,7 @@ export async function countJobs(scope: Scope, queue: string): Promise<JobCounts>
     transaction.run.count(spans.waiting),
     transaction.run.count(spans.delayed),
     claimsOf(transaction.run, queue, spans.running),
-    transaction.count(startingWith(`${deadOf(queue)}/`)),
+    transaction.count(spans.dead),
   ])
   return { waiting, delayed: later - running, running, dead }
 }
@@ -43,7 +35,7 @@ export async function listJobs(
   const { state, after, limit = Number.POSITIVE_INFINITY } = options ?? {}
   const spans = spansOf(scope, queue)
   const invalid = (message: string) => new TablesError('Invalid', message, { table: queue })
-  if (state !== 'dead' && !Object.hasOwn(spans, state))
+  if (!Object.hasOwn(spans, state))
     throw invalid(`state must be waiting, delayed, running or dead, and is ${inspect(state)}`)
   const dueAt = new Date(after?.dueAt ?? Number.NaN).getTime()
   const isJob = typeof after?.id === 'string' && (state === 'dead' || !Number.isNaN(dueAt))
@@ -86,17 +78,13 @@ export function listDead(
   })
 }
 
-/** A claim that has run out is due, so its job waits. */
 function spansOf({ transaction, now }: Scope, queue: string) {
   // A commit could not compare them: timers have no deletion mark, and time changes the states.
   if (!transaction.run.isReadOnly) {
     const message = 'jobs are counted and listed in `read` or `watch`, not in a write'
     throw new TablesError('Invalid', message, { table: queue })
   }
-  const soon = dateOf(now() + 1)
-  const later = (folder: string) => ({ ...startingWith(`${folder}/`), from: `${folder}/${soon}` })
-  const waiting = { from: `${dueOf(queue)}/`, to: `${dueOf(queue)}/${soon}` }
-  return { waiting, delayed: later(dueOf(queue)), running: later(runningOf(queue)) }
+  return spansOfQueue(queue, now())
 }
 
 /** Returns the timers of the jobs that run. An instance of 0.4.0 that cancels one leaves its mark. */

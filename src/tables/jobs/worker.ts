@@ -77,8 +77,7 @@ export class QueueWorker {
   /** The folder of running marks, until the first claim has cleared it of old ones. */
   #uncleared: string | null
 
-  constructor(engine: Engine, queue: string, rules: Rules, handler: Handler) {
-    const { running } = engine
+  constructor(engine: Engine, running: Running, queue: string, rules: Rules, handler: Handler) {
     this.#release = engine.hold()
     this.#engine = engine
     this.#running = running

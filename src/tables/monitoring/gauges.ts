@@ -2,8 +2,11 @@
  * The metrics that are read from the keys of tables, by a node or by an instance. They need only
  * counts and first keys of ranges, so their cost does not grow with the rows and jobs.
  */
-import { deadOf, dueOf, EXPIRY, runningOf, type Span, startingWith } from '../format/paths.js'
-import { dateOf, parseTimer } from '../format/timers.js'
+
+import type { JobState } from '../api/job-api.js'
+import { spansOfQueue } from '../format/job-states.js'
+import { EXPIRY, type Span } from '../format/paths.js'
+import { dueTimers, parseTimer } from '../format/timers.js'
 
 /** Queues and crons with series of their own, for each prefix. */
 export const QUEUES_MAX = 100
@@ -24,7 +27,7 @@ export interface Gauges {
 
 interface QueueGauges {
   readonly queue: string
-  readonly jobs: Readonly<Record<'waiting' | 'delayed' | 'running' | 'dead', number>>
+  readonly jobs: Readonly<Record<JobState, number>>
   /** For how long the oldest waiting job has been due. */
   readonly waitedMs: number
 }
@@ -35,28 +38,27 @@ export async function readGauges(
   queues: readonly string[],
   now: number,
 ): Promise<Gauges> {
-  const soon = dateOf(now + 1)
-  const due = (folder: string): Span => ({ from: `${folder}/`, to: `${folder}/${soon}` })
-  const later = (folder: string): Span => ({ from: `${folder}/${soon}`, to: `${folder}/\xff` })
-  const lateMs = async (folder: string): Promise<number> => {
-    const timer = await paths.first(due(folder))
+  const lateMs = async (due: Span): Promise<number> => {
+    const timer = await paths.first(due)
     return timer === undefined ? 0 : now - Date.parse(parseTimer(timer).date) || 0
   }
   const ofQueue = async (queue: string): Promise<QueueGauges> => {
+    const spans = spansOfQueue(queue, now)
     const [waiting, notDue, marks, dead, waitedMs] = await Promise.all([
-      paths.count(due(dueOf(queue))),
-      paths.count(later(dueOf(queue))),
-      paths.count(later(runningOf(queue))),
-      paths.count(startingWith(`${deadOf(queue)}/`)),
-      lateMs(dueOf(queue)),
+      paths.count(spans.waiting),
+      paths.count(spans.delayed),
+      paths.count(spans.running),
+      paths.count(spans.dead),
+      lateMs(spans.waiting),
     ])
     // An instance of 0.4.0 that cancels a job leaves its mark.
     const running = Math.min(marks, notDue)
     return { queue, jobs: { waiting, delayed: notDue - running, running, dead }, waitedMs }
   }
+  const overdue = dueTimers(EXPIRY, now)
   const [overdueRows, overdueMs, ...measured] = await Promise.all([
-    paths.count(due(EXPIRY)),
-    lateMs(EXPIRY),
+    paths.count(overdue),
+    lateMs(overdue),
     ...queues.slice(0, QUEUES_MAX).map(ofQueue),
   ])
   return { prefix, queues: measured, overdueRows, overdueMs }

@@ -9,19 +9,6 @@ import { family, type Gauges, gaugesText, QUEUES_MAX, readGauges } from './gauge
 /** Half of Prometheus's default for a scrape. */
 const TIMEOUT_MS = 5_000
 
-export class Counters {
-  writes = 0
-  conflicts = 0
-  /** It has only the queues and crons that the program works on. */
-  readonly queues = new Map<string, { returned: number; threw: number; lostClaims: number }>()
-
-  of(queue: string) {
-    const counts = this.queues.get(queue) ?? { returned: 0, threw: 0, lostClaims: 0 }
-    this.queues.set(queue, counts)
-    return counts
-  }
-}
-
 export async function metricsOf(
   engine: Engine,
   prefix: string,

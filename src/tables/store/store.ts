@@ -14,7 +14,7 @@ import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import { messageOf, TablesError, type TablesErrorKind } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import { FORMAT, type Span } from '../format/paths.js'
-import { Counters } from '../monitoring/metrics.js'
+import { Counters } from './counters.js'
 import { OWN_STORE, type OwnStore } from './own-store.js'
 import { median } from './waiting.js'
 

@@ -18,13 +18,15 @@ import {
   indexError,
   isNamed,
 } from '../format/catalog.js'
+import { spansOfQueue } from '../format/job-states.js'
 import { jobOf } from '../format/jobs.js'
-import { deadOf, dueOf, NAME, pathOf, runningOf, type Span, startingWith } from '../format/paths.js'
-import { dateOf, isOverdue, parseTimer, timerOf } from '../format/timers.js'
+import { deadOf, dueOf, NAME, pathOf, type Span, startingWith } from '../format/paths.js'
+import { isOverdue, parseTimer, timerOf } from '../format/timers.js'
 import { goThrough, listIndexes, verifyIndex } from '../indexes/index-calls.js'
+import { Keeper } from '../indexes/keeper.js'
 import { cronPathOf, listCrons, removeCron } from '../jobs/crons.js'
+import { retryJob } from '../jobs/queue.js'
 import { listJobs } from '../jobs/states.js'
-import { retryJob } from '../layout.js'
 import type { Scope } from '../rows/rows.js'
 import { requirePrefix, type Source, Store } from '../store/store.js'
 import type {
@@ -52,6 +54,7 @@ export class RowChanged extends TablesError {
 export class Inspector {
   readonly store: Store
   readonly #engine: Engine
+  readonly #keeper: Keeper
   readonly #kinds = new Map<string, Kind>()
   /** The indexes that its keeper adds to the store. */
   readonly #declared: Definition[] = []
@@ -61,7 +64,9 @@ export class Inspector {
     const { prefix = '/tables/', onError = () => {}, now = () => Date.now() } = options
     requirePrefix(prefix)
     this.store = new Store(source, prefix)
-    this.#engine = new Engine(this.store, now, onError, false)
+    const waitForIndex = (waits: number): Promise<void> => this.#keeper.hurry(waits)
+    this.#engine = new Engine(this.store, { now, onError, isAlone: false, waitForIndex })
+    this.#keeper = new Keeper(this.#engine, this.store)
   }
 
   overview(options?: ReadOptions): Promise<Overview> {
@@ -133,14 +138,7 @@ export class Inspector {
 
   /** Removes the jobs of a state, in batches. Returns their number. */
   async cancelAll(queue: string, state: JobState, options: BatchOptions = {}): Promise<number> {
-    const [due, soon] = [`${dueOf(requireName(queue))}/`, dateOf(this.#engine.now() + 1)]
-    const later = (folder: string) => ({ ...startingWith(folder), from: folder + soon })
-    const spans: Record<JobState, Span> = {
-      waiting: { from: due, to: due + soon },
-      delayed: later(due),
-      running: later(`${runningOf(queue)}/`),
-      dead: startingWith(`${deadOf(queue)}/`),
-    }
+    const spans = spansOfQueue(requireName(queue), this.#engine.now())
     if (!Object.hasOwn(spans, state))
       throw new TablesError('Invalid', 'expected waiting, delayed, running or dead', {
         table: queue,
@@ -152,7 +150,7 @@ export class Inspector {
       // A timer may be stale, and that of a job that runs is among those of the delayed ones.
       const isInState =
         state === 'dead' ||
-        (timerOf(path, text) === `${due}${date}/${path}` &&
+        (timerOf(path, text) === `${dueOf(queue)}/${date}/${path}` &&
           (state === 'waiting' || isClaimed === (state === 'running')))
       if (isInState) transaction.set(path, undefined)
       return isInState
@@ -175,7 +173,7 @@ export class Inspector {
   async addIndexes(indexes: readonly Definition[], options?: CallOptions): Promise<void> {
     this.#declared.push(...indexes)
     try {
-      for (let waits = 0; ; await this.#keeping().keeper.hurry(waits++)) {
+      for (let waits = 0; ; await this.#keeping().waitForIndex(waits++)) {
         const stored = await this.indexes(options)
         requireAddable(indexes, stored)
         const ready = stored.filter(({ state }) => state === 'ready')
@@ -210,7 +208,7 @@ export class Inspector {
 
   /** A write may have to wait for an index, and no program may be there to fill it. */
   #keeping(): Engine {
-    if (!this.#isKeeping) void this.#engine.keeper.follow(this.#declared)
+    if (!this.#isKeeping) void this.#keeper.follow(this.#declared)
     this.#isKeeping = true
     return this.#engine
   }

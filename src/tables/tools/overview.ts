@@ -1,7 +1,6 @@
 /** Finds the tables and queues of a store by their keys, and counts them without reading them. */
-
 import type { Run } from '../commit/run.js'
-import { readCatalog } from '../format/catalog.js'
+import { readCatalog } from '../engine/stored-catalog.js'
 import {
   deadOf,
   deletionMarkOf,

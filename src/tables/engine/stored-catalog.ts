@@ -1,0 +1,24 @@
+/** Reads and writes the store's list of indexes in a run. */
+import { TablesError } from '../api/errors.js'
+import type { StoredIndex } from '../api/index-api.js'
+import type { Run } from '../commit/run.js'
+import { CATALOG } from '../format/paths.js'
+import { membersOf } from '../format/values.js'
+
+/** Returns null if the store has never had an index. */
+export async function readCatalog(run: Run): Promise<readonly StoredIndex[] | null> {
+  const text = await run.get(CATALOG)
+  const { indexes = text === undefined ? [] : null } = membersOf(text)
+  if (!Array.isArray(indexes) || !indexes.every((index) => Array.isArray(index?.on)))
+    throw new TablesError('Refused', `another tool has spoiled the list of indexes in ${CATALOG}`)
+  const revision = run.reads.get(CATALOG)
+  if (revision !== undefined && !run.writes.has(CATALOG))
+    run.snapshot.store.catalog = { revision, indexes }
+  if (text === undefined) return null
+  run.snapshot.store.onCatalog()
+  return indexes
+}
+
+export function writeCatalog(run: Run, indexes: readonly StoredIndex[]): void {
+  run.set(CATALOG, JSON.stringify({ indexes }))
+}
