@@ -7,11 +7,12 @@ export const protobufPackage = "quorate.v1";
 
 export const protobufFileName = "quorate/v1/faults.proto";
 
-/** Breaking a cluster on purpose. Served only with --enable-fault-injection. */
+/** Injects faults for tests (docs/faults.md). A node serves it only with --enable-fault-injection. */
 
 export interface SetPartitionRequest {
+  /** The names of the peers, as in StatusResponse.name. */
   blockedNodeIds: string[];
-  /** After so many ms the list is emptied. 0: it stays until healed. */
+  /** The partition heals after this time, which is a day at most. With 0, it stays until the next call. */
   ttlMs: number;
 }
 
@@ -19,9 +20,9 @@ export interface SetPartitionResponse {
 }
 
 export interface SetFaultsRequest {
-  /** Each peer at most once. */
+  /** Each peer may be named once. */
   targets: TargetFaults[];
-  /** After so many ms they are cleared. 0: they stay until then. */
+  /** The faults end after this time, which is a day at most. With 0, they stay until the next call. */
   ttlMs: number;
 }
 
@@ -33,16 +34,16 @@ export interface GetFaultsRequest {
 
 export interface GetFaultsResponse {
   blockedNodeIds: string[];
-  /** 0: until healed. */
+  /** The time until the partition heals, or 0 if it has no limit. */
   ttlLeftMs: number;
   targets: TargetFaults[];
-  /** 0: until cleared. */
+  /** The time until the faults of `targets` end, or 0 if they have no limit. */
   faultsTtlLeftMs: number;
   byzantine: ByzantineActs[];
 }
 
 export interface SetByzantineRequest {
-  /** Such as `equivocate`, `silent`, `wrong-replies` or `wrong-parts` (docs/faults.md). Empty: it is honest. */
+  /** Behaviours such as `equivocate`, `silent` or `wrong-replies`. An empty list makes the replica correct again. */
   kinds: string[];
 }
 
@@ -51,13 +52,13 @@ export interface SetByzantineResponse {
 
 export interface ByzantineActs {
   kind: string;
-  /** How often it was acted on since the start of the node. */
+  /** How often the replica has behaved in this way since its start. */
   acted: number;
 }
 
 /** What happens to each message to one peer. */
 export interface TargetFaults {
-  /** Empty: every peer that no other target names. */
+  /** The name of the peer. If it is empty, the target is every peer that no other target names. */
   nodeId: string;
   /** The probability that a message is dropped, 0 to 1. */
   loss: number;
@@ -65,7 +66,7 @@ export interface TargetFaults {
   duplication: number;
   /** The probability that a message is held back, so that later ones overtake it. */
   reorder: number;
-  /** The shortest delay. Each is drawn evenly up to the longest, and the order of messages stays. */
+  /** The shortest delay. Delays are uniformly distributed, and keep the order of the messages. */
   delayMinMs: number;
   /** The longest delay, at most 60,000. */
   delayMaxMs: number;
@@ -619,15 +620,15 @@ export const TargetFaults: MessageFns<TargetFaults> = {
   },
 };
 
-/** All of it is in memory only: a restart heals. */
+/** A node keeps its faults in memory, so a restart clears them. */
 export type FaultInjectionDefinition = typeof FaultInjectionDefinition;
 export const FaultInjectionDefinition = {
   name: "FaultInjection",
   fullName: "quorate.v1.FaultInjection",
   methods: {
     /**
-     * Replaces the list of peers to whom this node drops, silently, whatever it would send. Empty heals.
-     * One-way by nature: to split two nodes, tell both.
+     * Makes this node drop all its messages to the listed peers. Each call replaces the list, and an empty list heals.
+     * The node still receives their messages, so call it on both sides for a full partition. Clients are not affected.
      */
     setPartition: {
       name: "SetPartition",
@@ -638,8 +639,8 @@ export const FaultInjectionDefinition = {
       options: {},
     },
     /**
-     * Replaces all losses, delays, duplications and reorderings. Empty clears. It acts on each message at the
-     * moment of writing it to its peer: never on what is sent, nor on a snapshot that is sent whole. On a snapshot's parts it acts.
+     * Makes this node lose, delay, duplicate or reorder its later messages to peers. Each call replaces all targets, and
+     * an empty list clears them. It also affects the parts of a snapshot, but not a snapshot that is sent whole.
      */
     setFaults: {
       name: "SetFaults",
@@ -649,6 +650,7 @@ export const FaultInjectionDefinition = {
       responseStream: false,
       options: {},
     },
+    /** Returns the faults that are set on this node. */
     getFaults: {
       name: "GetFaults",
       requestType: GetFaultsRequest as typeof GetFaultsRequest,
@@ -657,7 +659,7 @@ export const FaultInjectionDefinition = {
       responseStream: false,
       options: {},
     },
-    /** PBFT: what this node does against the rules from now on, by kind. Replaces them all; empty: it is honest. */
+    /** Makes this PBFT replica break the protocol. Each call replaces all behaviours. */
     setByzantine: {
       name: "SetByzantine",
       requestType: SetByzantineRequest as typeof SetByzantineRequest,

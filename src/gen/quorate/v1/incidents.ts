@@ -20,7 +20,7 @@ export interface ListIncidentsResponse {
 
 export interface StoredIncident {
   name: string;
-  /** election, stepdown, wait, corrupt or error. */
+  /** Why the node has saved it: `election`, `stepdown`, `wait`, `corrupt` or `error`. */
   reason: string;
   /** When that happened, in ms since 1970 on the node's clock. */
   atMs: number;
@@ -31,7 +31,7 @@ export interface CaptureIncidentRequest {
 }
 
 export interface CaptureIncidentResponse {
-  /** For ReadIncident. */
+  /** The name to pass to ReadIncident. */
   name: string;
   /** A name to save it under. */
   fileName: string;
@@ -45,7 +45,7 @@ export interface ReadIncidentRequest {
 
 export interface ReadIncidentResponse {
   part: Uint8Array;
-  /** 0 after the last part. */
+  /** The position of the next part, or 0 after the last one. */
   next: number;
 }
 
@@ -431,7 +431,7 @@ export const IncidentsDefinition = {
   name: "Incidents",
   fullName: "quorate.v1.Incidents",
   methods: {
-    /** The files in the node's data directory, newest first. */
+    /** Lists the recordings in the node's data directory, newest first. */
     listIncidents: {
       name: "ListIncidents",
       requestType: ListIncidentsRequest as typeof ListIncidentsRequest,

@@ -8,13 +8,17 @@ export const protobufPackage = "quorate.v1";
 
 export const protobufFileName = "quorate/v1/quorate.proto";
 
-/** Quorate's own API. The etcd v3 API lives beside it on the same port. */
+/**
+ * Quorate's own API, which docs/reference/grpc.md explains with examples. The same port serves etcd's v3 API. Over
+ * PBFT, f is the number of faulty replicas that the cluster tolerates, and a quorum is 2f+1 of 3f+1 replicas.
+ */
 
 export const Consistency = {
-  /** UNSPECIFIED - Linearizable. */
+  /** UNSPECIFIED - The default, which is linearizable. */
   UNSPECIFIED: 0,
+  /** LINEARIZABLE - The query sees every command that was answered before it began. It needs a quorum. */
   LINEARIZABLE: 1,
-  /** STALE - Whatever this node has applied; works without a leader. */
+  /** STALE - The query sees what this node has applied. It works without a leader. */
   STALE: 2,
 } as const;
 
@@ -26,86 +30,155 @@ export namespace Consistency {
   export type STALE = typeof Consistency.STALE;
 }
 
+/** A command in a session. The cluster executes it at most once, however often it is sent. Numbers are at most 2^53-1. */
 export interface Command {
   /**
-   * 0 opens a session: then `command` is empty, `seq` a random nonce, and the answer holds the session's id. With a command
-   * it enables features (src/consensus/features.ts), and the answer lists all that are enabled.
-   * At most 2^53-1, as every number here.
+   * The id of the session. To open one, send 0 with a random `seq` and an empty `command`. With 0 and a `command`, the
+   * request changes the cluster itself, as `quorate upgrade finish` does.
    */
   session: number;
-  /** Unique within its session; the same seq again is a retry and is answered without being executed again. */
+  /** The number of the command in its session, from 1. A repeated number is a retry, which gets the first answer again. */
   seq: number;
-  /** The client has all answers of its session up to here; the cluster may forget them. */
+  /** The client has received all answers up to this `seq`, so the cluster may forget them. */
   ackedThrough: number;
+  /** The bytes that the state machine applies. */
   command: Uint8Array;
-  /** Only in a stream: after so many ms the result is `indeterminate`. 0: the node's own bound. */
+  /** In a stream, the result is `indeterminate` after this time. With 0, the node uses its own timeout. */
   timeoutMs: number;
-  /** PBFT: the client's public key (32 bytes), and at which place of the manifest this request stands. */
+  /** Over PBFT, the client's Ed25519 public key (32 bytes), then the position of this request in `manifest` (1 byte). */
   auth?:
     | Uint8Array
     | undefined;
-  /** PBFT: a query, executed at its place in the order; it changes nothing. It still has a session and a seq. */
+  /** Over PBFT, marks a query. It is ordered like a command and needs a session and a `seq`, but changes nothing. */
   readOnly?:
     | boolean
     | undefined;
   /**
-   * PBFT: a signature, and the digests of the requests that it is for, each over the five fields that say what is asked. In a
-   * stream's message it is that of the command before where it is left out.
+   * Over PBFT, the client's signature. If it covers several requests, their digests follow it. Within one message of a
+   * stream, a command without a manifest uses that of the command before it.
    */
   manifest?:
     | Uint8Array
     | undefined;
   /**
-   * PBFT, in a stream, with `read_only`: answer from the replica's own state, or with `overloaded` if the query has to be
-   * ordered. Not signed. Replicas that do not know the field order the query.
+   * Over PBFT, in a stream and with `read_only`, asks the replica to answer from its own state. The result is
+   * `overloaded` if the query has to be ordered. This field is not signed, and older replicas ignore it.
    */
   unordered?:
     | boolean
     | undefined;
-  /** The command is one of the key-value store: a node with another state machine refuses it. Not signed. */
+  /** Marks a command of the key-value store, so that a node with another state machine rejects it. It is not signed. */
   keyValue?: boolean | undefined;
 }
 
-/** A PBFT replica's own word on answers. f+1 that agree on one, from distinct replicas, are one honest one's. */
+/** Proves which PBFT replica has sent an answer. Wait for the same answer from f+1 replicas: at most f are faulty. */
 export interface Voucher {
+  /** The name of the replica. */
   replica: string;
-  /** Its view when it answered; a client looks for the primary there. */
+  /** The replica's view when it answered. The view determines the primary. */
   view: number;
   /**
-   * Over cluster, replica, view, and of each answer session, seq, the request as it was asked, and what it came to. A signature,
-   * or 16 bytes of a MAC for the client, if it had a good one for this replica beside what it asked.
+   * A signature over the cluster's id, the replica, the view, and each answer with its request. If the request had a
+   * valid MAC for this replica, the seal may be a MAC of 16 bytes instead.
    */
   seal: Uint8Array;
 }
 
+/**
+ * Set exactly one field. They are not a `oneof`, because that would silently drop one of two commands. All but
+ * `command` need neither a session nor a signature, and a repeated call is executed again.
+ */
 export interface SubmitCommandRequest {
+  /** A command in the client's own session, which is safe to retry. */
   command: Command | undefined;
+  put?: PutCommand | undefined;
+  get?: GetCommand | undefined;
+  delete?:
+    | DeleteCommand
+    | undefined;
+  /** The bytes of a command of the state machine. For the key-value store, they are a tag and a request of etcd's API. */
+  raw?: Uint8Array | undefined;
 }
 
+/** A `command` gets `answer`. Each other request gets the field of its own name. */
 export interface SubmitCommandResponse {
+  /**
+   * The first byte is the outcome. After 1, the state machine's result follows. After 2, the id of a new session
+   * follows as a varint. 3 means that the session has expired, and 4 that it has too many unacknowledged answers.
+   */
   answer: Uint8Array;
-  /** PBFT only: for this answer alone. */
+  /** Over PBFT, the replica's proof for `answer`. */
   voucher?: Voucher | undefined;
+  put?: PutResult | undefined;
+  get?: GetResult | undefined;
+  delete?:
+    | DeleteResult
+    | undefined;
+  /** The state machine's result. For the key-value store, it is the response of etcd's API without a status byte. */
+  raw?: Uint8Array | undefined;
+}
+
+/** Stores a value under a key. The key must not be empty. */
+export interface PutCommand {
+  key: string;
+  value: string;
+}
+
+export interface PutResult {
+  /** The store's revision after the write. Each change of the store raises it by one. */
+  revision: number;
+}
+
+/** Reads one key. The read is linearizable: it sees every write that was answered before it began. */
+export interface GetCommand {
+  key: string;
+}
+
+export interface GetResult {
+  /** The store's revision at the read. */
+  revision: number;
+  /** Whether the key exists. It is always set, so that JSON also shows `false`. */
+  found?:
+    | boolean
+    | undefined;
+  /** The value, if it is valid UTF-8. It is also set if the value is empty. */
+  value?:
+    | string
+    | undefined;
+  /** The value, if it is not valid UTF-8. */
+  valueBytes?: Uint8Array | undefined;
+}
+
+/** Deletes one key. It is no error if the key does not exist. */
+export interface DeleteCommand {
+  key: string;
+}
+
+export interface DeleteResult {
+  /** The store's revision after the command. */
+  revision: number;
+  /** Whether the key existed. It is always set, so that JSON also shows `false`. */
+  deleted?: boolean | undefined;
 }
 
 export interface SubmitCommandsRequest {
   commands: Command[];
   /**
-   * PBFT: each a client's public key and its seal over the wish to hear, on this stream, what all requests under that key
-   * come to, whichever replica they were sent to. A key alone: no longer; what is asked on it is answered on it.
+   * Over PBFT, subscribes this stream to all answers for a client, whichever replica received the requests. Each item
+   * is the client's public key, followed by a signed proof. A key without a proof ends the subscription.
    */
   listen: Uint8Array[];
 }
 
 export interface SubmitCommandsResponse {
   results: Result[];
-  /** PBFT: keys whose wish to hear is refused. */
+  /** Over PBFT, the keys in `listen` whose proof was rejected. */
   refused: Uint8Array[];
-  /** PBFT: the answers; its results are refusals. */
+  /** Over PBFT, the answers. `results` then has only the failures. */
   vouched: VouchedAnswers[];
 }
 
-/** What requests came to, by one replica, under one seal. */
+/** Several answers of one replica, which one voucher covers. */
 export interface VouchedAnswers {
   voucher: Voucher | undefined;
   answers: VouchedAnswer[];
@@ -114,12 +187,13 @@ export interface VouchedAnswers {
 export interface VouchedAnswer {
   session: number;
   seq: number;
-  /** The digest of the request as it was asked: what one came to says nothing of another. */
+  /** The digest of the request. It keeps the answer from being passed off as that of another request. */
   request: Uint8Array;
+  /** The same format as in SubmitCommandResponse. */
   answer: Uint8Array;
   /**
-   * Set if the query was not ordered. `request` is then a digest of the request's digest and this epoch, and the answer
-   * counts if Q replicas of the epoch give it.
+   * Set if the query was not ordered. `request` is then a hash of the request's digest and this epoch. Such an answer
+   * counts only if a quorum of the epoch's replicas sends it.
    */
   readEpoch?: number | undefined;
 }
@@ -130,26 +204,27 @@ export interface Result {
   seq: number;
   outcome:
     | //
-    /** What the state machine answered. */
+    /** The same format as in SubmitCommandResponse. */
     { $case: "answer"; value: Uint8Array }
     | //
-    /** Not executed: ask the leader. */
+    /** The command was not executed. Send it to the leader. */
     { $case: "notLeader"; value: NotLeader }
     | //
-    /** Not executed: back off. */
+    /** The command was not executed. Wait, and send it again. */
     { $case: "overloaded"; value: Overloaded }
     | //
-    /** It may have happened, or may yet: retry only under the same session and seq. */
+    /** The command may have been executed, or may be executed later. Retry only with the same session and `seq`. */
     { $case: "indeterminate"; value: Indeterminate }
     | //
-    /** Not executed, and never will be as it is. */
+    /** The command was not executed, and the same request would fail again. */
     { $case: "invalid"; value: Invalid }
     | undefined;
 }
 
 export interface NotLeader {
-  /** Empty: no leader is known. */
+  /** Empty if the node knows no leader. */
   leaderName: string;
+  /** Where clients reach the leader. Empty if the node does not know that. */
   leaderEndpoint: string;
 }
 
@@ -168,11 +243,12 @@ export interface Invalid {
 export interface QueryRequest {
   query: Uint8Array;
   consistency: Consistency;
-  /** As in Command. */
+  /** Marks a query of the key-value store, so that a node with another state machine rejects it. */
   keyValue?: boolean | undefined;
 }
 
 export interface QueryResponse {
+  /** The state machine's result. */
   answer: Uint8Array;
   /** The log index up to which this node had applied when it answered. */
   appliedIndex: number;
@@ -195,9 +271,9 @@ export interface StatusResponse {
   protocol: string;
   /** `leader`, `follower`, `candidate`, `pre-candidate`, `learner`, `primary` or `backup`. */
   role: string;
-  /** Raft's term, PBFT's view. */
+  /** Raft's term, or PBFT's view. */
   term: number;
-  /** A name; empty: none is known. */
+  /** The name of the leader or primary. Empty if the node knows none. */
   leader: string;
   /** The last entry in this node's log, committed or not. */
   lastIndex: number;
@@ -205,29 +281,29 @@ export interface StatusResponse {
   commitIndex: number;
   /** The last entry that its state machine has applied. */
   appliedIndex: number;
-  /** Of the machine's data, hex; equal on nodes that hold the same data. */
+  /** A hash of the state machine's data, in hex. Nodes with the same data have the same hash. */
   stateHash: string;
-  /** To whom this node drops what it would send (SetPartition). */
+  /** The peers to which this node sends nothing, because of SetPartition. */
   blocked: string[];
   /** The first entry that its log still has. */
   firstIndex: number;
-  /** The last entry that its newest snapshot covers; 0: it has none. */
+  /** The last entry that its newest snapshot covers, or 0 if it has no snapshot. */
   snapshotIndex: number;
   /** Every other member. */
   peers: PeerStatus[];
-  /** Random, fresh at each start of the process. */
+  /** A random number that changes at each start of the node. */
   incarnation: number;
   /** The random id of the data directory. */
   uid: string;
   /** The same on all members of one cluster. */
   clusterId: string;
-  /** False until the cluster has formed; then most fields are empty. */
+  /** Whether the cluster has formed. Until then, most fields are empty. */
   formed: boolean;
   /** The members, and which of them vote. Absent until the cluster has formed. */
   configuration:
     | Configuration
     | undefined;
-  /** Agreed time, ms: the clock of leases and sessions. */
+  /** The time on which the members have agreed through the log. Leases and sessions expire by it. */
   agreedTimeMs: number;
   /** The time since this node has started. */
   uptimeMs: number;
@@ -235,7 +311,7 @@ export interface StatusResponse {
   leaderEndpoint: string;
   /** Whether this node offers FaultInjection. */
   faultInjection: boolean;
-  /** For people and benches: wal_syncs, wal_bytes, ... (all since the start). */
+  /** Counts since the node's start, such as `wal_syncs` and `wal_bytes`. */
   counters: Counter[];
   /** What this node does to the messages it sends (SetFaults). */
   faults: TargetFaults[];
@@ -245,17 +321,17 @@ export interface StatusResponse {
     | undefined;
   /** The Byzantine behaviours that SetByzantine has turned on. */
   lies: string[];
-  /** Absent: 0.1.0, which reads only its own formats. */
+  /** The formats that this node reads and writes. Absent in 0.1.0. */
   upgrade?:
     | UpgradeStatus
     | undefined;
-  /** The name for people of a member that was added later, whose `name` is its permanent id. Otherwise absent. */
+  /** The display name of a member that was added later, whose `name` is its permanent id. Otherwise absent. */
   label?:
     | string
     | undefined;
   /** The size of the key-value store; 0 with another state machine. */
   storeBytes: number;
-  /** Writes are rejected when the store is larger. Absent: there is no quota, or this is 0.1.0. */
+  /** Writes are rejected when the store is larger than this. Absent without a quota, and in 0.1.0. */
   quotaBytes?:
     | number
     | undefined;
@@ -263,28 +339,25 @@ export interface StatusResponse {
   entriesBehind?:
     | number
     | undefined;
-  /** The estimated time until the node has caught up. Absent: it has, or there is no estimate yet. */
+  /** The estimated time until the node has caught up. Absent if it has caught up, or has no estimate yet. */
   catchUpMs?:
     | number
     | undefined;
-  /** What an operator should put right, a sentence each. */
+  /** One sentence for each problem that an operator should fix. */
   warnings: string[];
-  /** When the first of this node's certificates ends, ms since 1970; absent: it has none, or this is an older release. */
+  /** When the first of this node's certificates expires, in ms since 1970. Absent without one, and in older releases. */
   certificateEndsAtMs?:
     | number
     | undefined;
-  /** How long the log's syncs take, microseconds: a mean in which the newest count most. Absent: none yet, or an older release. */
+  /** A moving average of the time that a sync of the log takes. Absent before the first sync, and in older releases. */
   diskSyncUs?:
     | number
     | undefined;
-  /**
-   * The median time of the requests that clients sent to this node in the last two seconds, microseconds; absent:
-   * there were none.
-   */
+  /** The median duration of this node's client requests in the last two seconds. Absent if there were none. */
   requestMedianUs?:
     | number
     | undefined;
-  /** The longest of those requests, microseconds; absent: there were none. */
+  /** The duration of the slowest of those requests. Absent if there were none. */
   requestSlowestUs?:
     | number
     | undefined;
@@ -296,15 +369,15 @@ export interface StatusResponse {
   etcdMemberId?:
     | string
     | undefined;
-  /** Absent: the key-value store, or an older release. */
+  /** The program's own state machine. Absent with the key-value store, and in older releases. */
   machine?:
     | MachineStatus
     | undefined;
-  /** `warnings` in parts. Absent: a release before 0.5.0. */
+  /** The problems of `warnings`, each with its cause and the next step. Absent before 0.5.0. */
   diagnosis?:
     | Diagnosis
     | undefined;
-  /** Absent: this node has no archive. */
+  /** Absent if this node has no archive. */
   archive?: ArchiveStatus | undefined;
 }
 
@@ -317,9 +390,11 @@ export interface ArchiveStatus {
   isWhole: boolean;
   /** The age of the oldest change that it lacks, or for how long a whole backup has been due. */
   behindMs: number;
-  /** Of its newest state. The times are ms since 1970, and 0 if there is none. */
+  /** The revision of the newest state in the archive. */
   revision: number;
+  /** The time of that state in ms since 1970, or 0 if there is none. */
   newestAtMs: number;
+  /** The time of the newest whole backup in ms since 1970, or 0 if there is none. */
   backupAtMs: number;
 }
 
@@ -328,19 +403,19 @@ export interface Diagnosis {
   problems: Problem[];
 }
 
-/** Something that an operator should put right. The sentences are for people, and may change with each release. */
+/** Something that an operator should fix. The sentences are for people, and may change with each release. */
 export interface Problem {
-  /** Such as `disk-full`; docs/something-is-wrong.md has all. */
+  /** A fixed name, such as `disk-full`. docs/something-is-wrong.md lists them all. */
   kind: string;
   /** `critical` or `warning`. */
   severity: string;
   /** What is wrong. Nodes that see the same problem use the same words. */
   what: string;
-  /** `unknown` if this node does not know it. */
+  /** Why it is wrong, or `unknown`. */
   cause: string;
   /** What to do next. */
   next: string;
-  /** The name of the member that it concerns; empty: the whole cluster. */
+  /** The name of the member that it concerns. Empty if it concerns the whole cluster. */
   member: string;
 }
 
@@ -349,14 +424,14 @@ export interface DiagnoseRequest {
 
 /** What keeps a node from serving. */
 export interface DiagnoseResponse {
-  /** What people call this node. */
+  /** The display name of this node. */
   name: string;
   /** Empty if the node knows no such problem. */
   problems: Problem[];
 }
 
 export interface ReportBackupRequest {
-  /** Why it has failed; empty: it is saved. */
+  /** Why the backup has failed. Empty if it was saved. */
   error: string;
   /** Whether it was read from this member. */
   isSource: boolean;
@@ -368,69 +443,72 @@ export interface ReportBackupResponse {
 /** The state machine of a program that embeds the node. */
 export interface MachineStatus {
   name: string;
-  /** The highest that this node's code has. */
+  /** The highest version that this node's code supports. */
   version: number;
-  /** The one with which the cluster executes commands. */
+  /** The version with which the cluster executes commands. */
   clusterVersion: number;
   /** This node lets that version rise only when the upgrade is finished. */
   held?: boolean | undefined;
 }
 
 /**
- * Formats are named by the release that brought them. What is new in one is written once all members can read it, and a command
- * needs it or the upgrade is finished.
+ * A format is named after the release that introduced it. The cluster begins to write it when a command needs it or the
+ * upgrade is finished, and only if all members can read it.
  */
 export interface UpgradeStatus {
-  /** The newest release of which something is written; members of an older one are refused. */
+  /** The newest release whose formats the cluster writes. Members of an older release are rejected. */
   writes: string;
   /** The newest release that this node can read. */
   reads: string;
-  /** Names of all that it can read, for who enables them (Command.session). */
+  /** The names of all features that this node can read. */
   readable: string[];
-  /** All of that is enabled. */
+  /** Whether all of those features are enabled. */
   finished: boolean;
   /** The release that formed the cluster, if this node knows it. Its formats are written from the first request on. */
   formedBy?: string | undefined;
 }
 
 export interface PbftStatus {
-  /** Bytewise by name. Believe it when Q nodes say the same, or take a cluster file. */
+  /** The replicas' keys, sorted by name. Trust them only if a quorum reports the same, or use the cluster file instead. */
   replicaKeys: ReplicaKey[];
-  /** f: so many replicas may lie. */
+  /** f, the number of faulty replicas that the cluster tolerates. */
   faultyMax: number;
-  /** Whether clients that nobody listed may ask. */
+  /** Whether the replicas accept clients that the cluster file does not list. */
   anonymousClients: boolean;
-  /** False while it has left a view and the next is not open. */
+  /** False during a view change. */
   active: boolean;
-  /** h and H: what is voted on lies between them. */
+  /** The replica votes only on entries between the two watermarks, which the paper calls h and H. */
   lowWatermark: number;
   highWatermark: number;
-  /** The newest that Q replicas signed. */
+  /** The index of the newest checkpoint that a quorum has signed. */
   stableCheckpoint: number;
-  /** Its disk lost what it had promised: it follows, and signs nothing. */
+  /** The replica's disk has lost votes that it had sent. It follows the others, and signs nothing. */
   mute: boolean;
-  /** Its state is not the one that Q replicas signed: it executes nothing until it has fetched theirs. */
+  /** The replica's state differs from the one that a quorum has signed. It executes nothing until it has fetched that. */
   diverged: boolean;
-  /** Replicas that said two things where an honest one says one. */
+  /** Evidence against replicas that have signed contradicting messages. */
   suspicions: Suspicion[];
-  /** The commands that have changed the replicas or their keys, oldest first. Each is signed by Q replicas of the epoch before. */
+  /**
+   * The commands that have changed the replicas or their keys, oldest first. Each begins an epoch, and is signed by a
+   * quorum of the epoch before.
+   */
   keyChanges: Uint8Array[];
-  /** The same, each with the Q checkpoints that prove that its epoch has begun, as far as this replica has them. */
+  /** The same changes, each with a quorum of checkpoints that proves that its epoch has begun, if this replica has them. */
   epochProofs: Uint8Array[];
 }
 
-/** Two statements that one replica signed and that contradict each other: whoever has its key can check both. */
+/** Two contradicting statements that one replica has signed. Anybody can verify both with its public key. */
 export interface Suspicion {
   replica: string;
-  /** `Proposed`, `Prepare`, `Commit`, or `Checkpoint`, which is of no view. */
+  /** `Proposed`, `Prepare`, `Commit` or `Checkpoint`. A checkpoint has no view. */
   kind: string;
   view: number;
   index: number;
-  /** The digests of the two batches, hex. */
+  /** The digests of the two batches, in hex. */
   digests: string[];
-  /** Over the canonical bytes of each statement, in the order of the digests. */
+  /** The signatures of the two statements, in the order of the digests. */
   signatures: Uint8Array[];
-  /** Of the configuration in which both were said. */
+  /** The epoch in which both were signed. */
   epoch: number;
 }
 
@@ -442,30 +520,33 @@ export interface ReplicaKey {
 
 export interface PeerStatus {
   name: string;
-  /** Leader only: the highest index known to be on this peer. */
+  /** The last entry that this peer is known to have. Only the leader reports it. */
   matchIndex: number;
-  /** Whether our stream to it is up. */
+  /** Whether this node's stream to the peer is open. */
   connected: boolean;
-  /** How far it trails our last index; leader only. */
+  /** How many of this node's entries the peer lacks. Only the leader reports it. */
   lag: number;
   address: string;
-  /** As UpgradeStatus.reads, by its own word; empty: it was not heard of since this node started. */
+  /** The newest release that the peer says it can read. Empty if this node has not heard from it since starting. */
   reads: string;
-  /** As StatusResponse.label. */
+  /** The display name of a peer that was added later. */
   label?:
     | string
     | undefined;
-  /** Where clients reach it. Absent: it has no client port, or this node has not heard from it. */
+  /** Where clients reach the peer. Absent if it has no client port, or if this node has not heard from it. */
   clientEndpoint?: string | undefined;
 }
 
 export interface Configuration {
   members: Member[];
   voters: string[];
-  /** Not empty only during a joint change. */
+  /** During a joint change, the voters of the old configuration. Otherwise empty. */
   votersOutgoing: string[];
+  /** The members that receive the log, but do not vote. */
   learners: string[];
+  /** The voters that become learners when the joint change ends. */
   learnersNext: string[];
+  /** Whether the leader ends the joint change by itself. */
   autoLeave: boolean;
 }
 
@@ -480,6 +561,7 @@ export interface Counter {
 }
 
 export interface TransferLeadershipRequest {
+  /** The name of the voter that should lead. */
   to: string;
 }
 
@@ -489,17 +571,17 @@ export interface TransferLeadershipResponse {
 export interface ReplaceMemberRequest {
   /** The id of the member that leaves, or its name if no other member has it. */
   member: string;
-  /** Of the new member. They may be those of the old one. */
+  /** The peer URLs of the new member. They may be those of the old one. */
   peerUrls: string[];
 }
 
 export interface ReplaceMemberResponse {
-  /** Of the new member. */
+  /** The id of the new member. */
   id: string;
 }
 
 export interface ScaleRequest {
-  /** Without names: the first so many of members that are numbered, such as n1, n2, n3. */
+  /** The number of members, if `names` is empty. Their names must be numbered, such as n1, n2 and n3. */
   size: number;
   names: string[];
 }
@@ -511,7 +593,7 @@ export interface ScaleResponse {
 }
 
 export interface SetJoinTokenRequest {
-  /** One of the new member's. */
+  /** One of the new member's peer URLs. */
   peerUrl: string;
   /** SHA-256 of the token, which the cluster does not learn before the member joins. */
   tokenHash: Uint8Array;
@@ -519,8 +601,8 @@ export interface SetJoinTokenRequest {
 
 export interface SetJoinTokenResponse {
   /**
-   * SHA-256 of the certificate of the authority that signs the members' certificates; empty: the members use no TLS, or
-   * trust the authorities of the system.
+   * The SHA-256 of the CA certificate that signs the members' certificates. Empty if the members use no TLS, or trust
+   * the system's authorities.
    */
   authority: Uint8Array;
 }
@@ -750,13 +832,25 @@ export const Voucher: MessageFns<Voucher> = {
 };
 
 function createBaseSubmitCommandRequest(): SubmitCommandRequest {
-  return { command: undefined };
+  return { command: undefined, put: undefined, get: undefined, delete: undefined, raw: undefined };
 }
 
 export const SubmitCommandRequest: MessageFns<SubmitCommandRequest> = {
   encode(message: SubmitCommandRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.command !== undefined) {
       Command.encode(message.command, writer.uint32(10).fork()).join();
+    }
+    if (message.put !== undefined) {
+      PutCommand.encode(message.put, writer.uint32(18).fork()).join();
+    }
+    if (message.get !== undefined) {
+      GetCommand.encode(message.get, writer.uint32(26).fork()).join();
+    }
+    if (message.delete !== undefined) {
+      DeleteCommand.encode(message.delete, writer.uint32(34).fork()).join();
+    }
+    if (message.raw !== undefined) {
+      writer.uint32(42).bytes(message.raw);
     }
     return writer;
   },
@@ -782,6 +876,38 @@ export const SubmitCommandRequest: MessageFns<SubmitCommandRequest> = {
             message.command = Command.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.put = PutCommand.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.get = GetCommand.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.delete = DeleteCommand.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.raw = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -796,7 +922,14 @@ export const SubmitCommandRequest: MessageFns<SubmitCommandRequest> = {
 };
 
 function createBaseSubmitCommandResponse(): SubmitCommandResponse {
-  return { answer: new Uint8Array(0), voucher: undefined };
+  return {
+    answer: new Uint8Array(0),
+    voucher: undefined,
+    put: undefined,
+    get: undefined,
+    delete: undefined,
+    raw: undefined,
+  };
 }
 
 export const SubmitCommandResponse: MessageFns<SubmitCommandResponse> = {
@@ -806,6 +939,18 @@ export const SubmitCommandResponse: MessageFns<SubmitCommandResponse> = {
     }
     if (message.voucher !== undefined) {
       Voucher.encode(message.voucher, writer.uint32(18).fork()).join();
+    }
+    if (message.put !== undefined) {
+      PutResult.encode(message.put, writer.uint32(26).fork()).join();
+    }
+    if (message.get !== undefined) {
+      GetResult.encode(message.get, writer.uint32(34).fork()).join();
+    }
+    if (message.delete !== undefined) {
+      DeleteResult.encode(message.delete, writer.uint32(42).fork()).join();
+    }
+    if (message.raw !== undefined) {
+      writer.uint32(50).bytes(message.raw);
     }
     return writer;
   },
@@ -837,6 +982,369 @@ export const SubmitCommandResponse: MessageFns<SubmitCommandResponse> = {
             }
 
             message.voucher = Voucher.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.put = PutResult.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.get = GetResult.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.delete = DeleteResult.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.raw = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePutCommand(): PutCommand {
+  return { key: "", value: "" };
+}
+
+export const PutCommand: MessageFns<PutCommand> = {
+  encode(message: PutCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PutCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePutCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePutResult(): PutResult {
+  return { revision: 0 };
+}
+
+export const PutResult: MessageFns<PutResult> = {
+  encode(message: PutResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== 0) {
+      writer.uint32(8).uint64(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PutResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePutResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.revision = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetCommand(): GetCommand {
+  return { key: "" };
+}
+
+export const GetCommand: MessageFns<GetCommand> = {
+  encode(message: GetCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGetResult(): GetResult {
+  return { revision: 0, found: undefined, value: undefined, valueBytes: undefined };
+}
+
+export const GetResult: MessageFns<GetResult> = {
+  encode(message: GetResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== 0) {
+      writer.uint32(8).uint64(message.revision);
+    }
+    if (message.found !== undefined) {
+      writer.uint32(16).bool(message.found);
+    }
+    if (message.value !== undefined) {
+      writer.uint32(26).string(message.value);
+    }
+    if (message.valueBytes !== undefined) {
+      writer.uint32(34).bytes(message.valueBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.revision = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.found = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.valueBytes = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDeleteCommand(): DeleteCommand {
+  return { key: "" };
+}
+
+export const DeleteCommand: MessageFns<DeleteCommand> = {
+  encode(message: DeleteCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDeleteResult(): DeleteResult {
+  return { revision: 0, deleted: undefined };
+}
+
+export const DeleteResult: MessageFns<DeleteResult> = {
+  encode(message: DeleteResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== 0) {
+      writer.uint32(8).uint64(message.revision);
+    }
+    if (message.deleted !== undefined) {
+      writer.uint32(16).bool(message.deleted);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.revision = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.deleted = reader.bool();
             continue;
           }
         }
@@ -3879,8 +4387,8 @@ export const SetJoinTokenResponse: MessageFns<SetJoinTokenResponse> = {
 };
 
 /**
- * Commands change the replicated state, queries read it. Both are opaque here: what their bytes mean is the
- * state machine's.
+ * Commands change the replicated state, and queries read it. The state machine defines what their bytes mean. For the
+ * key-value store, see quorate/kv/v1/kv.proto.
  */
 export type QuorateDefinition = typeof QuorateDefinition;
 export const QuorateDefinition = {
@@ -3888,9 +4396,9 @@ export const QuorateDefinition = {
   fullName: "quorate.v1.Quorate",
   methods: {
     /**
-     * Runs one command through the log. Errors are statuses: FAILED_PRECONDITION "not leader" with the trailers
-     * quorate-leader-name and quorate-leader-endpoint (not executed), RESOURCE_EXHAUSTED (not executed),
-     * DEADLINE_EXCEEDED and UNKNOWN (it may have happened), INVALID_ARGUMENT.
+     * Runs one command, and answers when it is committed and applied. A Raft follower rejects it with
+     * FAILED_PRECONDITION, and names the leader in the trailers quorate-leader-name and quorate-leader-endpoint. After
+     * UNKNOWN, DEADLINE_EXCEEDED or a lost connection, the command may have been executed, or may be executed later.
      */
     submitCommand: {
       name: "SubmitCommand",
@@ -3900,7 +4408,7 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The fast path: many commands in flight, each answered by its own result, in any order. */
+    /** Runs many commands in sessions, which is faster than a call for each. Their results arrive in any order. */
     submitCommands: {
       name: "SubmitCommands",
       requestType: SubmitCommandsRequest as typeof SubmitCommandsRequest,
@@ -3909,6 +4417,7 @@ export const QuorateDefinition = {
       responseStream: true,
       options: {},
     },
+    /** Reads the state without an entry in the log. Over PBFT, a linearizable read is a Command with `read_only` instead. */
     query: {
       name: "Query",
       requestType: QueryRequest as typeof QueryRequest,
@@ -3917,6 +4426,7 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
+    /** Returns this node's role, its position in the log, and its problems. */
     status: {
       name: "Status",
       requestType: StatusRequest as typeof StatusRequest,
@@ -3925,7 +4435,7 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Says why this node has no quorum, if it has none. It needs no login, which is impossible then, and shows no address. */
+    /** Says why this node has no quorum. It needs no login, because a login needs a quorum. It shows no addresses. */
     diagnose: {
       name: "Diagnose",
       requestType: DiagnoseRequest as typeof DiagnoseRequest,
@@ -3934,7 +4444,7 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Says how a backup has ended. A node knows only what it has sent, not what was saved. */
+    /** Tells the node whether a backup was saved. The node itself knows only that it has sent the data. */
     reportBackup: {
       name: "ReportBackup",
       requestType: ReportBackupRequest as typeof ReportBackupRequest,
@@ -3943,6 +4453,7 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
+    /** Asks Raft's leader to hand over to another voter. It returns when the transfer has begun. */
     transferLeadership: {
       name: "TransferLeadership",
       requestType: TransferLeadershipRequest as typeof TransferLeadershipRequest,
@@ -3951,7 +4462,7 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Adds a member that takes the place of another one as soon as it has caught up. Called again, it returns the same. */
+    /** Adds a member that replaces another one as soon as it has caught up. A repeated call returns the same id. */
     replaceMember: {
       name: "ReplaceMember",
       requestType: ReplaceMemberRequest as typeof ReplaceMemberRequest,
@@ -3960,7 +4471,7 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Only the holder of a join token can then start the new member, once and within an hour. Replaces an earlier token. */
+    /** Sets the token that a new member needs to join. It is valid once, for an hour, and replaces an earlier token. */
     setJoinToken: {
       name: "SetJoinToken",
       requestType: SetJoinTokenRequest as typeof SetJoinTokenRequest,
@@ -3969,7 +4480,7 @@ export const QuorateDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Where nodes join by themselves: sets the wanted members, and removes all others. Any member accepts it. */
+    /** Sets the wanted members of a cluster with auto-join, and removes all others. Any member accepts the call. */
     scale: {
       name: "Scale",
       requestType: ScaleRequest as typeof ScaleRequest,

@@ -10,9 +10,9 @@ export const protobufPackage = "quorate.kv.v1";
 export const protobufFileName = "quorate/kv/v1/kv.proto";
 
 /**
- * A command, and a query, is one tag byte followed by etcd's own request message, unchanged. A result is one
- * byte holding a gRPC status code, followed by etcd's response message (its header carries only the
- * revision) when that is 0, and by the text of the error in UTF-8 otherwise.
+ * A command or query is one tag byte, followed by the request that the tag names. A result begins with one byte, which
+ * is a gRPC status code. After 0, etcd's response follows, whose header has only the revision. After any other code,
+ * the error's text follows in UTF-8.
  */
 export const CommandTag = {
   UNSPECIFIED: 0,
@@ -24,15 +24,15 @@ export const CommandTag = {
   TXN: 3,
   /** COMPACT - etcdserverpb.CompactionRequest */
   COMPACT: 4,
-  /** RANGE - etcdserverpb.RangeRequest; as a command it is a read at its place in the order */
+  /** RANGE - etcdserverpb.RangeRequest; as a command, it reads the state at its position in the log */
   RANGE: 5,
-  /** LEASE_GRANT - etcdserverpb.LeaseGrantRequest; its ID is chosen by who asks, for nothing random is decided here */
+  /** LEASE_GRANT - etcdserverpb.LeaseGrantRequest; the client chooses the ID, because the state machine is deterministic */
   LEASE_GRANT: 6,
   /** LEASE_REVOKE - etcdserverpb.LeaseRevokeRequest */
   LEASE_REVOKE: 7,
   /** LEASE_KEEP_ALIVE - LeaseKeepAlives, answered by LeaseKeepAlivesResponse */
   LEASE_KEEP_ALIVE: 8,
-  /** LEASE_TIME_TO_LIVE - etcdserverpb.LeaseTimeToLiveRequest: ordered, since only the order tells what time it is */
+  /** LEASE_TIME_TO_LIVE - etcdserverpb.LeaseTimeToLiveRequest; only as a command, because the time comes from the log */
   LEASE_TIME_TO_LIVE: 9,
   /** LEASE_LEASES - etcdserverpb.LeaseLeasesRequest, also as a query */
   LEASE_LEASES: 10,
@@ -40,7 +40,7 @@ export const CommandTag = {
   ALARM: 11,
   /** CHANGES - ChangesRequest, answered by ChangesResponse; also as a query */
   CHANGES: 12,
-  /** AS - the caller of another command, which follows it (src/machine/auth/caller.ts) */
+  /** AS - Names the user of the command that follows it. Nodes add it, and reject it from clients. */
   AS: 13,
   /** AUTH_ENABLE - etcdserverpb.AuthEnableRequest */
   AUTH_ENABLE: 14,
@@ -48,7 +48,7 @@ export const CommandTag = {
   AUTH_DISABLE: 15,
   /** AUTH_STATUS - etcdserverpb.AuthStatusRequest; also as a query */
   AUTH_STATUS: 16,
-  /** AUTHENTICATE - etcdserverpb.AuthenticateRequest; the password was checked before and is never here, but the SHA-256 of the new token in hex */
+  /** AUTHENTICATE - etcdserverpb.AuthenticateRequest; a node checks the password, and replaces it by the new token's SHA-256 in hex */
   AUTHENTICATE: 17,
   /** USER_ADD - etcdserverpb.AuthUserAddRequest; hashed_password is the text of a bcrypt hash, password is empty */
   USER_ADD: 18,
@@ -114,7 +114,7 @@ export namespace CommandTag {
   export type ROLE_REVOKE_PERMISSION = typeof CommandTag.ROLE_REVOKE_PERMISSION;
 }
 
-/** The keep-alives of many leases, each as if it had come by itself. */
+/** Renews several leases with one command. */
 export interface LeaseKeepAlives {
   ids: string[];
 }
@@ -123,18 +123,18 @@ export interface LeaseKeepAlivesResponse {
   header:
     | ResponseHeader
     | undefined;
-  /** Seconds, in the order of the ids; 0: there is no such lease. */
+  /** The seconds that each lease now has, in the order of the ids. It is 0 for a lease that does not exist. */
   ttls: number[];
 }
 
 /**
- * What changed from a place in the history on. All nodes answer it with the same bytes, so that who believes no single
- * one of them can watch.
+ * Asks for the changes from a position in the history on. All nodes answer with the same bytes, so a client can watch
+ * without trusting a single one.
  */
 export interface ChangesRequest {
-  /** Above the newest: nothing is told but how far the store is. */
+  /** The first revision to return. If the store has not reached it, the response has no events. */
   fromRevision: number;
-  /** Of the first change that is asked for, within its revision. */
+  /** The position of the first change within that revision. */
   fromPlace: number;
 }
 
@@ -142,11 +142,14 @@ export interface ChangesResponse {
   header:
     | ResponseHeader
     | undefined;
-  /** -1: nothing was compacted yet. Above from_revision: what is asked for is gone. */
+  /** The revision of the last compaction, or -1. If it is above `from_revision`, the requested changes are lost. */
   compactRevision: number;
-  /** Oldest first, with the previous pairs. Some MiB at most: whole revisions, or a part of one that is larger. */
+  /**
+   * The changes with their previous values, oldest first. A response has a few MiB at most. It holds whole revisions,
+   * or a part of one larger revision.
+   */
   events: Event[];
-  /** Where the next request goes on. A place above 0: within a revision. */
+  /** `from_revision` and `from_place` for the next request. */
   nextRevision: number;
   nextPlace: number;
 }
