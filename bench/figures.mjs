@@ -1,4 +1,4 @@
-// `npm run figures -- [SECTION...] [--trial]`: runs the benches, and writes the tables of docs/performance.md and the
+// `npm run figures -- [SECTION...] [--trial]`: runs the benches, and writes the tables of docs/reference/performance.md and the
 // headline figures of the README. A section that fails keeps its old figures. Linux.
 //
 // `--trial` only shows that everything works: it uses tiny sizes, and writes to copies of the pages.
@@ -66,7 +66,7 @@ function write(file, name, text) {
 }
 
 function pagesToWrite() {
-  const files = [join(ROOT, 'docs/performance.md'), join(ROOT, 'README.md')]
+  const files = [join(ROOT, 'docs/reference/performance.md'), join(ROOT, 'README.md')]
   if (!isTrial) return files
   const folder = mkdtempSync(join(tmpdir(), 'quorate-figures-'))
   return files.map((file) => {

@@ -13,6 +13,7 @@ COPY --from=build /quorate/dist/modules /opt/quorate/dist/modules
 COPY --from=build /quorate/dist/program /opt/quorate/dist/program
 COPY --from=build /quorate/dist/types /opt/quorate/dist/types
 COPY --from=build /quorate/dist/web /opt/quorate/dist/web
+COPY --from=build /quorate/docs /opt/quorate/docs
 COPY --from=build /quorate/node_modules /opt/quorate/node_modules
 RUN ln -s /opt/quorate/bin/quorate.js /usr/local/bin/quorate \
   && ln -s /opt/quorate/bin/etcd /usr/local/bin/etcd \

@@ -1,6 +1,7 @@
-// Writes docs/flags.md and the options of `createNode` from the table of settings, after a build.
+// Writes docs/reference/flags.md and the options of `createNode` from the table of settings, after a build.
 // With --check it fails on a difference.
 import { readFileSync, writeFileSync } from 'node:fs'
+import { posix } from 'node:path'
 import { SERVE_FLAGS, shownDefault } from '../dist/cli/serve-flags.js'
 
 const HEAD = ['', '| flag | default | meaning | `createNode` |', '|---|---|---|---|']
@@ -9,7 +10,7 @@ const cell = (text) => text.replaceAll('|', '\\|').replaceAll('*', '\\*')
 const optionOf = (flag) => flag.option ?? flag.key
 const rows = SERVE_FLAGS.flatMap((flag) => [
   ...(flag.heading === undefined ? [] : ['', `## ${flag.heading.slice(0, -1)}`, ...HEAD]),
-  `| \`--${flag.name}\` | ${cell(shownDefault(flag))} | ${cell(flag.help)}${flag.page === undefined ? '' : ` ([more](${flag.page}))`} |${optionOf(flag) === undefined ? '' : ` \`${optionOf(flag)}\``} |`,
+  `| \`--${flag.name}\` | ${cell(shownDefault(flag))} | ${cell(flag.help)}${flag.page === undefined ? '' : ` ([more](${posix.relative('reference', flag.page)}))`} |${optionOf(flag) === undefined ? '' : ` \`${optionOf(flag)}\``} |`,
 ])
 const text = `# Flags of \`serve\`
 
@@ -17,7 +18,7 @@ const text = `# Flags of \`serve\`
 
 Each flag can also be set as \`QUORATE_NAME_OF_FLAG\` or \`ETCD_NAME_OF_FLAG\` in the environment, or in the YAML file
 of \`--config-file\` ([precedence](configuration.md)). An empty value means that none is given. Flags for URLs take
-several, separated by commas. The last column has the [option of an embedded node](embedding.md#options).
+several, separated by commas. The last column has the [option of an embedded node](../library/embedding.md#options).
 ${[...HEAD, ...rows].join('\n')}
 `
 const options = SERVE_FLAGS.filter(optionOf).map((flag) =>
@@ -31,7 +32,7 @@ export const SERVE_OPTIONS: readonly ServeOption[] = [
   ${options.join(',\n  ')},
 ]
 `
-const files = { 'docs/flags.md': text, 'src/node/embedded/serve-options.ts': code }
+const files = { 'docs/reference/flags.md': text, 'src/node/embedded/serve-options.ts': code }
 for (const [path, content] of Object.entries(files)) {
   const file = new URL(`../${path}`, import.meta.url)
   if (!process.argv.includes('--check')) writeFileSync(file, content)

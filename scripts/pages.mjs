@@ -3,16 +3,18 @@
 // Also checks the pages, headings and numbered rules that source files cite, and the table of the long suites.
 // Needs `tsc -b`.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, relative, resolve, sep } from 'node:path'
+import { dirname, join, relative, resolve } from 'node:path'
 import { unknownNames } from './page-names.mjs'
 
 const COLUMNS_MAX = 120
 const HISTORY = /\bat commit [0-9a-f]{7}|\buntil now\b|\bfound by\b|\bno longer\b.*\bused to\b/i
+/** Messages of earlier releases name these pages, so each stays as a link. */
+const MOVED = ['fault-injection.md', 'pbft.md', 'your-own-system.md']
 
 const root = resolve(import.meta.dirname, '..')
 const { files: packaged } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 const problems = []
-const RULES_PAGE = 'docs/protocol.md'
+const RULES_PAGE = 'docs/internals/protocol.md'
 const rules = new Set(firstCellsOf(RULES_PAGE))
 
 const below = (folder, name) =>
@@ -103,9 +105,7 @@ function checkCitations(file) {
   const text = readFileSync(join(root, file), 'utf8')
   checkRules(file, text)
   // A heading is cited by its anchor, or by its words in quotes.
-  const citations = text.matchAll(
-    /(?<!\w\/)\b(docs\/[a-z0-9/-]+\.md)\b(?:#([\w-]+)|, "([^"\n]+)")?/g,
-  )
+  const citations = text.matchAll(/(?<!\w\/)\b(docs\/[\w/-]+\.md)\b(?:#([\w-]+)|, "([^"\n]+)")?/g)
   for (const [cited, page, anchor, heading] of citations) {
     const wanted = heading === undefined ? anchor : anchorOf(heading)
     if (!existsSync(join(root, page))) problems.push(`${file}: no page ${page}`)
@@ -123,9 +123,10 @@ function checkRules(file, text) {
 
 function checkSuites() {
   const [, names] = /^SUITES=\(([^)]+)\)/m.exec(readFileSync(join(root, '.ci/long'), 'utf8'))
-  const listed = firstCellsOf('docs/reliability.md').join()
+  const listed = firstCellsOf('docs/internals/reliability.md').join()
   for (const name of names.split(/\s+/))
-    if (!listed.includes(`\`${name}\``)) problems.push(`docs/reliability.md: has no suite ${name}`)
+    if (!listed.includes(`\`${name}\``))
+      problems.push(`docs/internals/reliability.md: has no suite ${name}`)
 }
 
 /** Of all rows in the page's tables. */
@@ -134,12 +135,12 @@ function firstCellsOf(page) {
   return [...rows].map(([, cell]) => cell)
 }
 
-/** A folder of pages, such as that of the decisions, needs only one link. */
+/** A folder in a folder, such as that of the decisions, needs only one link. */
 function checkIndex() {
   const index = readFileSync(join(root, 'docs/README.md'), 'utf8')
-  const listed = [...index.matchAll(/\]\(([^)#/]+)/g)].map(([, name]) => name)
-  const names = new Set(below('docs', /\.md$/).map((page) => page.split(sep)[1]))
-  for (const name of names)
-    if (name !== 'README.md' && !listed.includes(name))
+  const listed = [...index.matchAll(/\]\(([^)#]+)/g)].map(([, name]) => name)
+  const names = below('docs', /\.md$/).map((page) => page.split(/[\\/]/).slice(1, 3).join('/'))
+  for (const name of new Set(names))
+    if (!['README.md', ...MOVED, ...listed].includes(name))
       problems.push(`docs/README.md: does not list ${name}`)
 }

@@ -1,5 +1,5 @@
 // A step of `npm run build`: bundles the command line and the library for `require` (dist/program), which share their
-// files. It adds V8's code cache, and the licenses of the bundled packages. See docs/decisions/0040-package.md.
+// files. It adds V8's code cache, and the licenses of the bundled packages. See docs/internals/decisions/0040-package.md.
 import { spawnSync } from 'node:child_process'
 import {
   existsSync,

@@ -1,4 +1,4 @@
-// Writes docs/cli.md and the pages in docs/api, after `tsc -b`. With --check it fails on a difference.
+// Writes docs/reference/cli.md and the pages in docs/reference/api, after `tsc -b`. With --check it fails on a difference.
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -27,7 +27,7 @@ async function cachedApiPages() {
   return pages
 }
 
-for (const [path, text] of [['docs/cli.md', cliPage()], ...(await cachedApiPages())]) {
+for (const [path, text] of [['docs/reference/cli.md', cliPage()], ...(await cachedApiPages())]) {
   if (!process.argv.includes('--check')) writeFileSync(join(root, path), text)
   else if (read(path) !== text) {
     console.error(`${path} is not what the sources generate: npm run gen`)

@@ -1,4 +1,4 @@
-// The sections of docs/performance.md: the benches of each, and how the rows that they report become its tables.
+// The sections of docs/reference/performance.md: the benches of each, and how the rows that they report become its tables.
 import { availableParallelism } from 'node:os'
 import { LOADS } from '../rivals/loads.mjs'
 import { LIBRARIES } from '../rivals/tools.mjs'
@@ -205,7 +205,7 @@ function requests([plain, tls, [users]], etcd) {
         ['CPU of three nodes for a request', ...BESIDE_ETCD],
         loads.map(([label, pair]) => [label, ...beside(pair, 'us', microseconds)]),
       ),
-      `With [users](users.md), a Put takes Quorate ${users.ratio.toFixed(2)} times the CPU that it takes without.`,
+      `With [users](../users.md), a Put takes Quorate ${users.ratio.toFixed(2)} times the CPU that it takes without.`,
     ],
     headline: `On ${availableParallelism()} cores that three nodes and 100 clients share, Quorate serves
       ${number(put[1].rate)} writes or ${number(range[1].rate)} linearizable reads a second. That is

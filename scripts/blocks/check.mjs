@@ -15,7 +15,7 @@ const CHECKS = {
 const isCode = ({ language }) => language === 'ts' || language === 'js'
 /** The references copy these from the compiler's output and from the definitions of the commands. */
 const isSignature = ({ page, language }) =>
-  language.endsWith(' signature') && /^docs\/(api\/|cli\.md)/.test(page)
+  language.endsWith(' signature') && /^docs\/reference\/(api\/|cli\.md)/.test(page)
 
 /** Returns a line for each problem, and the number of blocks of each kind. */
 export async function checkBlocks(blocks) {

@@ -14,8 +14,8 @@ const read = (path) => readFileSync(join(ROOT, path), 'utf8')
 const SUITES = {
   'README.md': ({ file }) => file !== undefined,
   'docs/tutorial.md': ({ file }) => file !== undefined,
-  'docs/stacks.md': ({ file }) => read('test/projects/stacks.mjs').includes(`'${file}'`),
-  'docs/simulating-tables.md': (block, all) =>
+  'docs/tables/stacks.md': ({ file }) => read('test/projects/stacks.mjs').includes(`'${file}'`),
+  'docs/tables/testing.md': (block, all) =>
     block === all.find(({ page, language }) => page === block.page && language === 'js'),
 }
 /** JavaScript cannot state the type of a parameter, a caught error or a row. Only a block that is run may lack them. */
@@ -127,7 +127,9 @@ function sourceOf(module, modules, sample) {
   const own = `${'\n'.repeat(line - 1)}${text}\n${hidden}\n`
   if (path.endsWith('.cjs')) return own
   // The reference is not read from the top.
-  const lenders = module.isWhole ? [] : [...(page.startsWith('docs/api/') ? [] : earlier), sample]
+  const lenders = module.isWhole
+    ? []
+    : [...(page.startsWith('docs/reference/api/') ? [] : earlier), sample]
   const imports = [...new Set(own.match(/(?<![\w$]|[^.]\.)[\w$]+/g))].flatMap((name) => {
     const lender = lenders.find((one) => one.declared.includes(name))
     if (lender === undefined || declared.includes(name)) return []

@@ -55,7 +55,7 @@ export function apiPages(declarations) {
         ),
       ),
     )
-    return [`docs/api/${file}`, text]
+    return [`docs/reference/api/${file}`, text]
   })
 }
 
@@ -157,7 +157,7 @@ function commentOf(item) {
   return {
     prose: blocks
       .filter((block) => !isCode(block))
-      .map((block) => block.replace(/\bdocs\/([\w/-]+\.md)/g, '[$1](../$1)')),
+      .map((block) => block.replace(/\bdocs\/([\w/-]+\.md)/g, '[$1](../../$1)')),
     examples: examples.map((example) => fenced('ts', example.replace(/^```\w*$/gm, '').trim())),
   }
 }

@@ -1,4 +1,4 @@
-// Which exports are meant for programs (docs/api.md). The others serve Quorate's own commands, pages and tests.
+// Which exports are meant for programs (docs/reference/api.md). The others serve Quorate's own commands, pages and tests.
 
 const among = (names) => (item) => names.split(/\s+/).includes(item.name)
 const isAboutSeeds = among(
@@ -9,25 +9,25 @@ const isAboutSeeds = among(
 export const PAGES = {
   index: {
     file: 'node.md',
-    about: 'A node inside your process. The guide is [Embedding](../embedding.md).',
+    about: 'A node inside your process. The guide is [Embedding](../../library/embedding.md).',
     first: ['createNode'],
     isForTools: () => false,
   },
   client: {
     file: 'client.md',
-    about: 'The clients. The guide is [The TypeScript client](../client.md).',
+    about: 'The clients. The guide is [The TypeScript client](../../library/client.md).',
     first: ['EtcdClient', 'Client'],
     isForTools: among('Endpoint formatEndpoint parseEndpoint parseEndpoints speaksPbft'),
   },
   tables: {
     file: 'tables.md',
-    about: 'Typed tables and queues. The guide is [Tables](../tables.md).',
+    about: 'Typed tables and queues. The guide is [Tables](../../tables/README.md).',
     first: ['openTables', 'table', 'queue'],
     isForTools: () => false,
   },
   check: {
     file: 'check.md',
-    about: 'The checker of histories. The guide is [The checker](../checker.md).',
+    about: 'The checker of histories. The guide is [The checker](../../library/checker.md).',
     first: ['checkLinearizable', 'readHistory'],
     isForTools:
       among(`AnyModelName counterexampleRows detectAnyModel detectModel FORMATS hasOnlyTransactions
@@ -35,7 +35,7 @@ export const PAGES = {
   },
   sim: {
     file: 'sim.md',
-    about: 'The simulator. The guide is [Your own system](../your-own-system.md).',
+    about: 'The simulator. The guide is [Your own system](../../library/your-own-system.md).',
     first: ['simulate'],
     isForTools: (item) => !item.fileUrlPath.includes('/simulate/') && !isAboutSeeds(item),
   },

@@ -1,4 +1,4 @@
-/** What all errors of nodes, clients and tables have in common (docs/errors.md). */
+/** What all errors of nodes, clients and tables have in common (docs/reference/errors.md). */
 
 /**
  * The kinds of all errors. Each class of error uses some of these. A later release may add kinds.
@@ -53,7 +53,7 @@ export type ErrorKind =
  *     if (isQuorateError(error) && !error.mayHaveEffect) await again()
  */
 export interface QuorateError extends Error {
-  /** What has gone wrong. Branch on this and not on the message. docs/errors.md lists the kinds. */
+  /** What has gone wrong. Branch on this and not on the message. docs/reference/errors.md lists the kinds. */
   readonly kind: ErrorKind
   /** True if the call may have changed something, or may still do so. False if it certainly has not. */
   readonly mayHaveEffect: boolean

@@ -14,7 +14,7 @@
 import { isInRange } from './key-order.js'
 import type { WatchEvent, WatchLine } from './watch-lines.js'
 
-/** The promises of a watch. docs/checker.md explains each. */
+/** The promises of a watch. docs/library/checker.md explains each. */
 export type WatchRule =
   | 'ordered'
   | 'unique'

@@ -1,6 +1,6 @@
 /**
  * The settings of `serve`, one row each. The help, the variables, the keys of the YAML file,
- * docs/flags.md and the checks of `createNode`'s options follow from it.
+ * docs/reference/flags.md and the checks of `createNode`'s options follow from it.
  * They have etcd's names where they mean the same.
  */
 import { isNodeId } from '../consensus/ids.js'
@@ -76,7 +76,7 @@ export const SETTINGS = {
     option: 'dataDir',
     help: 'data directory',
     shown: 'NAME.quorate',
-    page: 'configuration.md#the-data-directory',
+    page: 'reference/configuration.md#the-data-directory',
   },
   'listen-client-urls': {
     read: listed((text) => parseListenUrl(text, { portZero: true })),
@@ -84,7 +84,7 @@ export const SETTINGS = {
     option: 'listenClient',
     help: 'where clients connect, comma-separated',
     default: [{ host: '127.0.0.1', port: 2379 }],
-    page: 'etcd-compatibility.md#unix-sockets',
+    page: 'reference/etcd-compatibility.md#unix-sockets',
   },
   'listen-peer-urls': {
     read: listed((text) => parseListenUrl(text, { portZero: true })),
@@ -457,7 +457,7 @@ export const SETTINGS = {
     help: 'milliseconds without word from a leader before an election; the same on all nodes',
     default: DEFAULT_TIMING.electionTimeoutMs,
     key: 'timing.electionTimeoutMs',
-    page: 'raft.md#timeouts',
+    page: 'internals/raft.md#timeouts',
   },
   'heartbeat-interval': {
     read: whole(1, 10_000, 'ms'),
@@ -590,7 +590,7 @@ export const SETTINGS = {
     help: "quorate, or etcd's formats json and console",
     default: DEFAULT_LOG.format,
     shown: 'quorate; json in bin/etcd',
-    page: 'logs.md',
+    page: 'reference/logs.md',
   },
   'log-level': {
     read: level,
@@ -642,7 +642,7 @@ export const SETTINGS = {
     option: 'http.origins',
     help: 'origins of web pages that may send requests, as https://host:port, comma-separated; *: any',
     shown: 'none',
-    page: 'etcd-compatibility.md#json-over-http11',
+    page: 'reference/etcd-compatibility.md#json-over-http11',
   },
   dashboard: {
     read: choice(['off', 'read', 'write']),

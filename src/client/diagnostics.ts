@@ -1,4 +1,4 @@
-/** What the clients publish on `node:diagnostics_channel` (docs/client.md). */
+/** What the clients publish on `node:diagnostics_channel` (docs/library/client.md). */
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import { abortable } from './abort.js'
 import type { ClientError } from './errors.js'

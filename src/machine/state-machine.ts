@@ -47,7 +47,7 @@ export interface MachineIdentity {
 /**
  * The state that a cluster replicates. Each node applies the same commands in the same order, so
  * the methods must be synchronous and deterministic: they use no clock, random number or I/O. See
- * docs/state-machines.md.
+ * docs/library/state-machines.md.
  */
 export interface StateMachine {
   /**

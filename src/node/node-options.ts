@@ -130,9 +130,9 @@ export interface NodeOptions {
   readonly leaderPriority?: number
   /** Whether `submit` works on any member. By default Raft's followers reject it with `NotLeader`. */
   readonly forward?: boolean
-  /** Heartbeats and timeouts. docs/flags.md has the defaults. */
+  /** Heartbeats and timeouts. docs/reference/flags.md has the defaults. */
   readonly timing?: Partial<Timing>
-  /** Sizes, quota and compaction. docs/flags.md has the defaults. */
+  /** Sizes, quota and compaction. docs/reference/flags.md has the defaults. */
   readonly limits?: Partial<NodeLimits>
   /** Receives the node's log lines. Default: no log. */
   readonly log?: Log

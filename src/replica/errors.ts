@@ -10,7 +10,7 @@ import { endLostBefore, GO_ON_WITHOUT, REPLACE_MEMBER } from '../wal/refusal.js'
 export class NodeError extends Error implements QuorateError {
   /** The name of the class, as a stack trace shows it. */
   override readonly name = 'NodeError'
-  /** What has gone wrong, such as `Invalid`, `DataRefused` or `DiskFailed` (docs/errors.md). */
+  /** What has gone wrong, such as `Invalid`, `DataRefused` or `DiskFailed` (docs/reference/errors.md). */
   readonly kind: ErrorKind
   /** Always false: a call that was under way when the node failed gets another error. */
   readonly mayHaveEffect: boolean = false

@@ -1,7 +1,7 @@
 /**
  * Restores a core from the disk: replays the log's records, then reads and verifies the snapshot
  * that they refer to. If it is damaged, an older one serves with the log after it. What is missing is
- * requested from the other members (docs/decisions/0004). The node refuses to start if that is
+ * requested from the other members (docs/internals/decisions/0004). The node refuses to start if that is
  * impossible: it has no other members, or the log does not tell what is missing.
  */
 import { AssertionError } from '../base/assert.js'

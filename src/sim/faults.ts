@@ -89,7 +89,7 @@ const BY_GROUP = {
 
 /** `network`, `process`, `disk`, `clock` or `client`: all kinds of faults of that part. */
 export type FaultGroup = keyof typeof BY_GROUP
-/** One kind of fault, such as `message-lost`. docs/simulator.md lists them. */
+/** One kind of fault, such as `message-lost`. docs/internals/simulator.md lists them. */
 export type FaultKind = (typeof BY_GROUP)[FaultGroup][number]
 
 /** The kinds of each group, in their order. */

@@ -18,7 +18,7 @@ const PAUSE_MS = 150
 const VOTERS_MAX = 5
 /**
  * If a disk may be damaged, the others must be a majority. Two Raft voters stop if one has the only
- * copy of an uncommitted entry and loses it (docs/decisions/0004).
+ * copy of an uncommitted entry and loses it (docs/internals/decisions/0004).
  */
 const VOTERS_MIN_WITH_DAMAGE = 3
 /** Maximum number of nodes in a run, including removed ones. */

@@ -1,4 +1,4 @@
-/** Typed tables and queues that the instances of a service share. See docs/tables.md. */
+/** Typed tables and queues that the instances of a service share. See docs/tables/README.md. */
 export { type ErrorKind, isQuorateError, type QuorateError } from '../base/error-kind.js'
 export type * from './api/api.js'
 export { DuplicateError, TablesError, type TablesErrorKind } from './api/errors.js'

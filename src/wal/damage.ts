@@ -1,6 +1,6 @@
 /**
  * Decides whether a part of a segment without intact records is the end of the log, a torn tail or
- * damage, by what was promised (docs/wal-format.md):
+ * damage, by what was promised (docs/internals/wal-format.md):
  * 1. An invalid record of batch b is damage if a later intact record states that b was on disk, or
  *    everything before itself.
  * 2. It is damage if the part was written to its end without a hole of zeros: nothing is missing,

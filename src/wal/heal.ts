@@ -1,7 +1,7 @@
 /**
  * Decides which records of a damaged log can be trusted, and what replaces the others. A disk that
  * lost a write shows the earlier content: an old record, complete and in its place, that does not
- * count any more. So (docs/wal-format.md):
+ * count any more. So (docs/internals/wal-format.md):
  * 1. A run next to a clash with a later one is not trusted, and neither is anything before it in
  *    its group.
  * 2. A run after a break is trusted if one of its records states that the begin of the run was on

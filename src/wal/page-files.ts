@@ -1,5 +1,5 @@
 /**
- * The files with the pages of checkpoints (docs/wal-format.md). They have the format of a snapshot
+ * The files with the pages of checkpoints (docs/internals/wal-format.md). They have the format of a snapshot
  * and are in the same folder. A checkpoint is a snapshot whose content begins with the list of the
  * files that it needs. A file is deleted when no snapshot lists it and nobody holds it.
  */

@@ -1,5 +1,5 @@
 /**
- * The format of a record (docs/wal-format.md): header, payload, padding and trailer. The header's
+ * The format of a record (docs/internals/wal-format.md): header, payload, padding and trailer. The header's
  * checksum includes its position and its log, so that a record in a wrong place is invalid. Its
  * length is used only after that checksum was verified. All numbers are little-endian.
  */

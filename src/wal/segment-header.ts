@@ -1,7 +1,7 @@
 /**
  * The first 512 bytes of a segment: its log, its position among the others, and its original
  * length. They suffice to reject a segment that belongs to another log or place, is old, or was
- * truncated (docs/wal-format.md).
+ * truncated (docs/internals/wal-format.md).
  */
 
 import { assert } from '../base/assert.js'

@@ -1,5 +1,5 @@
 /**
- * The format of a snapshot's file (docs/wal-format.md): a header, the content, and a table with the
+ * The format of a snapshot's file (docs/internals/wal-format.md): a header, the content, and a table with the
  * checksum of each piece of 64 KiB. So any part can be verified alone, and a damaged snapshot is
  * never sent.
  */

@@ -1,5 +1,5 @@
 // Compares two answers. Values that belong to a cluster and not to its data are left out. Every accepted
-// difference has a name and a reason, here and in docs/etcd-compatibility.md.
+// difference has a name and a reason, here and in docs/reference/etcd-compatibility.md.
 const OWN = new Set(['cluster_id', 'member_id', 'raft_term'])
 /** Longer remaining times are not compared: no lease that stays ends during a run. */
 const LONG_TTL = 1_000

@@ -4,7 +4,7 @@ import { EtcdClient } from '../../src/client/index.js'
 import { etcdctl } from './support/etcdctl.js'
 import { OURS } from './support/targets.js'
 
-/** A new member is slow until Node has compiled its code (docs/performance.md#pbft-beside-raft). */
+/** A new member is slow until Node has compiled its code (docs/reference/performance.md#pbft-beside-raft). */
 async function warmUp(endpoint: string): Promise<void> {
   await using client = new EtcdClient({ endpoints: [endpoint] })
   for (let i = 0; i < 250; i++) await client.put('warm', 'up')

@@ -119,7 +119,7 @@ it('the exit code of a NodeError gives its kind', () => {
 it('the page lists exactly the kinds', () => {
   const found = (path: string, pattern: RegExp) =>
     Array.from(readFileSync(path, 'utf8').matchAll(pattern), ([, kind]) => kind)
-  const listed = found('docs/errors.md', /^\| `([A-Z]\w+)` \| [A-Z]/gm)
+  const listed = found('docs/reference/errors.md', /^\| `([A-Z]\w+)` \| [A-Z]/gm)
   expect(listed).toEqual(found('src/base/error-kind.ts', /^ {2}\| '(\w+)'/gm))
   expect(listed).toContain('Indeterminate')
 })

@@ -1,5 +1,5 @@
 // `node test/projects/simulation.mjs`, after a build: `simulateTables` from the packed package in each test runner, on
-// Node 22 and 24. The program is the example of docs/simulating-tables.md.
+// Node 22 and 24. The program is the example of docs/tables/testing.md.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { INSTALLS } from './installs.mjs'
 
 const VERSIONS = [22, 24]
-const PAGE = readFileSync(join(import.meta.dirname, '../../docs/simulating-tables.md'), 'utf8')
+const PAGE = readFileSync(join(import.meta.dirname, '../../docs/tables/testing.md'), 'utf8')
 const EXAMPLE = /^```js\n(.*?)^```$/ms.exec(PAGE)[1]
 
 const TESTS = `

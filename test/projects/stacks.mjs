@@ -1,4 +1,4 @@
-// `node test/projects/stacks.mjs [--only PATTERN] [--in FOLDER]`, after a build: the files and commands of docs/stacks.md,
+// `node test/projects/stacks.mjs [--only PATTERN] [--in FOLDER]`, after a build: the files and commands of docs/tables/stacks.md,
 // with the packed package and the real tools. `--in` keeps the installed tools in that folder for the next run.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -26,9 +26,13 @@ const QUIET = {
 const BUILD_MS_MAX = 600_000
 const CHECKOUT = resolve(import.meta.dirname, '../..')
 const read = (page) => fs.readFileSync(join(CHECKOUT, page), 'utf8')
-const PAGE = read('docs/stacks.md')
+const PAGE = read('docs/tables/stacks.md')
 /** These have further commands for the same project. */
-const PAGES = [PAGE, read('docs/shared-directory.md'), read('docs/tables-operating.md')].join('')
+const PAGES = [
+  PAGE,
+  read('docs/tables/shared-directory.md'),
+  read('docs/tables/production.md'),
+].join('')
 const FILES = new Map(stepsOf(PAGE).map(({ file, text }) => [file, text]))
 
 const NEXT = ['app/visit/route.js', 'instrumentation.js']

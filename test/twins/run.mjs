@@ -1,5 +1,5 @@
 // `npm run test:twins -- [--count N] [--from N] [--pairs 2] [--jobs N] [--every VIEWS] [--scenario TEXT]`: scenarios of Twins
-// (docs/model-checking.md).
+// (docs/internals/model-checking.md).
 import { fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'

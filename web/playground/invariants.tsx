@@ -4,7 +4,7 @@ import type { Scene } from '../../src/sim/play/scene.js'
 interface Promise {
   readonly name: string
   readonly says: string
-  /** The simulator's checks that belong to it (docs/simulator.md). */
+  /** The simulator's checks that belong to it (docs/internals/simulator.md). */
   readonly checks: readonly string[]
 }
 

@@ -8,7 +8,7 @@
  *    honest primary faulty (Aardvark, 2009).
  *
  * So a replica that orders, forwards or waits for a request verifies the signature, and so does one
- * with an invalid MAC (docs/decisions/0010-pbft-authentication.md).
+ * with an invalid MAC (docs/internals/decisions/0010-pbft-authentication.md).
  *
  * A reply is for its client only. So a replica that got a valid MAC answers with a MAC under the
  * same key instead of a signature. The hashed bytes tell requests and replies apart (decision 16).

@@ -2,7 +2,7 @@
  * Leaves the view of a primary whose process has ended, without a timeout. A backup whose connection
  * from the primary has closed says so in its Status, until it hears the primary again. It leaves
  * once Q say so, itself included. More than f of them are honest, so faulty replicas cannot end a
- * view this way (docs/decisions/0030-lost-primary.md).
+ * view this way (docs/internals/decisions/0030-lost-primary.md).
  *
  * Unlike a VIEW-CHANGE, the report binds nobody. Otherwise:
  * 1. One link breaks, and n2 leaves the view alone.

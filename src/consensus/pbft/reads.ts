@@ -8,7 +8,7 @@
  *
  * So a replica answers only when it has executed every index that it had prepared when the read
  * came. Q replicas prepared whatever anybody has executed, and an honest one of them is among any Q
- * that answer (docs/decisions/0025-reads-without-ordering.md).
+ * that answer (docs/internals/decisions/0025-reads-without-ordering.md).
  */
 import type { ReadFence } from '../contract.js'
 import { isReplica, lowWatermark, type State, unexecuted } from './state.js'

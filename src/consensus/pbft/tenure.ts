@@ -2,7 +2,7 @@
  * Limits how long one replica is the primary (Clement et al., NSDI 2009, §4). A faulty primary that
  * is always just in time gives no reason for a view change and slows the cluster down indefinitely,
  * as does an honest one with a failing disk. So every tenure is limited. One that executes far less
- * than the last ones of other replicas ends at its next trial (docs/decisions/0018-tenures.md).
+ * than the last ones of other replicas ends at its next trial (docs/internals/decisions/0018-tenures.md).
  *
  * A tenure ends when Q replicas agree on it, and for all of them at once: a replica that leaves a
  * view alone takes no part until the next one, and counts as one of the f that may fail.

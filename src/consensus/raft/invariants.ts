@@ -43,7 +43,7 @@ export function checkState(s: State): string | null {
   return checkHoles(s) ?? checkRole(s) ?? checkBounds(s)
 }
 
-/** Nothing from the first missing entry on may count (docs/decisions/0004). */
+/** Nothing from the first missing entry on may count (docs/internals/decisions/0004). */
 function checkHoles(s: State): string | null {
   const { log } = s
   const missing = firstMissing(log)

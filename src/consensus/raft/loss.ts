@@ -1,6 +1,6 @@
 /**
  * Restores what is known of a log after its disk has lost a part: from a shape after the damage, or
- * without the last snapshot (docs/decisions/0004). Nothing that the node ever acknowledged is
+ * without the last snapshot (docs/internals/decisions/0004). Nothing that the node ever acknowledged is
  * forgotten. Each entry is known at least by index and term, or recovery stops.
  */
 import { assert, present } from '../../base/assert.js'

@@ -114,7 +114,7 @@ export interface Forward {
 }
 
 /**
- * A node with a damaged log requests missing entries (docs/decisions/0004). Entries with the same
+ * A node with a damaged log requests missing entries (docs/internals/decisions/0004). Entries with the same
  * index and term are the same everywhere, so any peer can answer, whoever leads. These messages
  * change no term.
  */

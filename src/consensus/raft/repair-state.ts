@@ -1,4 +1,4 @@
-/** State of a log's repair (docs/decisions/0004). */
+/** State of a log's repair (docs/internals/decisions/0004). */
 import type { Index, NodeId } from '../ids.js'
 
 export interface Repair {

@@ -1,5 +1,5 @@
 /**
- * Repairs a damaged log from the peers, whoever leads (docs/decisions/0004). While entries are
+ * Repairs a damaged log from the peers, whoever leads (docs/internals/decisions/0004). While entries are
  * missing, this node asks one peer after the other for them by index and term, and for a snapshot
  * if its own is lost. In turn it answers such requests of others with what it has, in any role and
  * even if its own log is damaged.

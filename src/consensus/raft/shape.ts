@@ -1,7 +1,7 @@
 /**
  * The shape of a log is everything except the content of its entries: term, vote, the end of the
  * snapshot, the configuration in effect, and the runs of equal terms up to the last entry. Each
- * batch on disk is followed by the shape after it (docs/decisions/0004). If a part of the log is
+ * batch on disk is followed by the shape after it (docs/internals/decisions/0004). If a part of the log is
  * damaged, the next shape tells which entries are missing and how this node had voted.
  *
  * A shape has a limited size. Runs are written newest first, and the oldest ones may be left out. A

@@ -1,6 +1,6 @@
 /**
  * A page of a B+ tree: cells in the order of their keys. A slot of four bytes for each cell grows
- * from the front, and the cells grow from the end, without gaps (docs/wal-format.md).
+ * from the front, and the cells grow from the end, without gaps (docs/internals/wal-format.md).
  *
  * A cell is ordered by its key's bytes, then by revision, place in the revision and part.
  */

@@ -1,4 +1,4 @@
-/** The names of an archive's objects (docs/archive-format.md). Listings alone say what can be restored. */
+/** The names of an archive's objects (docs/internals/archive-format.md). Listings alone say what can be restored. */
 import type { Listed } from './objects.js'
 
 export const FORMAT = 1

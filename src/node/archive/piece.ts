@@ -1,4 +1,4 @@
-/** The content of a piece: records in blocks with checksums (docs/archive-format.md). */
+/** The content of a piece: records in blocks with checksums (docs/internals/archive-format.md). */
 import { crc32c } from '../../base/crc32c.js'
 import { latin1Decode } from '../../base/latin1.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'

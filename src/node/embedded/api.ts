@@ -124,7 +124,7 @@ export interface EmbeddedNode extends QuorateNode {
 export class SubmitError extends Error implements QuorateError {
   /** The name of the class, as a stack trace shows it. */
   override readonly name = 'SubmitError'
-  /** What has gone wrong, in the terms of docs/errors.md. It can be more exact than `outcome`. */
+  /** What has gone wrong, in the terms of docs/reference/errors.md. It can be more exact than `outcome`. */
   readonly kind: ErrorKind
   /** Whether the call may have changed something, or may still do so. */
   readonly mayHaveEffect: boolean

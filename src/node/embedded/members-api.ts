@@ -96,7 +96,7 @@ export interface Members {
 export class MemberError extends Error implements QuorateError {
   /** The name of the class, as a stack trace shows it. */
   override readonly name = 'MemberError'
-  /** What has gone wrong, in the terms of docs/errors.md. It can be more exact than `outcome`. */
+  /** What has gone wrong, in the terms of docs/reference/errors.md. It can be more exact than `outcome`. */
   readonly kind: ErrorKind
   /** Whether the call may have changed something, or may still do so. */
   readonly mayHaveEffect: boolean

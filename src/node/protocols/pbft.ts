@@ -62,7 +62,7 @@ import { memberProofOf } from './stream-proof.js'
 
 /**
  * The timeout of a view change is twice that of a request and can grow to eight times that
- * (docs/pbft.md).
+ * (docs/internals/pbft.md).
  */
 const VIEW_CHANGE_FACTOR = 2
 const VIEW_CHANGE_MAX_FACTOR = 16

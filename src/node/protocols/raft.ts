@@ -25,7 +25,7 @@ import { memberProofOf } from './stream-proof.js'
 const LOG_ENTRIES_MIN = 10_000
 
 /**
- * A start applies up to twice so many bytes of small requests (docs/performance.md has the times).
+ * A start applies up to twice so many bytes of small requests (docs/reference/performance.md has the times).
  * Less would slow writes down, as each checkpoint writes the busy pages again.
  */
 const CHECKPOINT_BYTES = 8 * 1024 * 1024

@@ -1,4 +1,4 @@
-/** The types of indexes that a program sees. See docs/indexes.md. */
+/** The types of indexes that a program sees. See docs/tables/indexes.md. */
 import type { CallOptions, Key, Range, Start } from './api.js'
 
 /** The top-level fields that an index can have. */

@@ -1,5 +1,5 @@
 /**
- * The entries of an index (docs/tables-format.md). An entry is an empty key with the values of a row
+ * The entries of an index (docs/internals/tables-format.md). An entry is an empty key with the values of a row
  * and then its key. It is made of the stored JSON alone, so that a writer needs no schema for it.
  */
 import { inspect, types } from 'node:util'

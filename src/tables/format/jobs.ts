@@ -1,4 +1,4 @@
-/** The stored value of a job (docs/tables-format.md). */
+/** The stored value of a job (docs/internals/tables-format.md). */
 import { queueOf, runningOf } from './paths.js'
 import { dateOf } from './timers.js'
 import { membersOf } from './values.js'

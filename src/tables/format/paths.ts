@@ -1,5 +1,5 @@
 /**
- * The keys of the stored format (docs/tables-format.md). A path is a key of the store without the
+ * The keys of the stored format (docs/internals/tables-format.md). A path is a key of the store without the
  * prefix: a folder, a slash and an encoded key. It has one character for each byte, so JavaScript
  * orders paths as the store does.
  */

@@ -1,4 +1,4 @@
-/** The types of `simulateTables` (docs/simulating-tables.md). */
+/** The types of `simulateTables` (docs/tables/testing.md). */
 import type { QuorateError } from '../../base/error-kind.js'
 import type { Layout, Tables, View } from '../api/api.js'
 

@@ -1,4 +1,4 @@
-/** The lines of an export (docs/tables-commands.md): what a stored key becomes, and what a line stores. */
+/** The lines of an export (docs/tables/tools.md): what a stored key becomes, and what a line stores. */
 import { inspect } from 'node:util'
 import type { Key } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'

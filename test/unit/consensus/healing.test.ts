@@ -1,4 +1,4 @@
-/** A node with a damaged log (docs/decisions/0004): one test a rule. */
+/** A node with a damaged log (docs/internals/decisions/0004): one test a rule. */
 import { describe, expect, it } from 'vitest'
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
 import { type Raft, raft, type WalRecord } from '../../../src/consensus/raft/index.js'

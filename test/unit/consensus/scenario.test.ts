@@ -26,11 +26,11 @@ for (const [protocol, play] of [
       })
     }
 
-    it(`docs/${protocol}.md links to every scenario, and its links are valid`, () => {
-      const docs = join(SCENARIOS, '../docs')
+    it(`docs/internals/${protocol}.md links to every scenario, and its links are valid`, () => {
+      const docs = join(SCENARIOS, '../docs/internals')
       const text = readFileSync(join(docs, `${protocol}.md`), 'utf8')
       const links = [...text.matchAll(/\]\(([^)#]+)\)/g)].map((match) => match[1] ?? '')
       for (const link of links) expect(existsSync(join(docs, link)), link).toBe(true)
-      for (const name of files) expect(links).toContain(`../scenarios/${protocol}/${name}`)
+      for (const name of files) expect(links).toContain(`../../scenarios/${protocol}/${name}`)
     })
   })

@@ -1,4 +1,4 @@
-/** The format on disk, as docs/wal-format.md describes it. A change of any of these bytes is a new format version. */
+/** The format on disk, as docs/internals/wal-format.md describes it. A change of any of these bytes is a new format version. */
 import { createHash } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import { crc32c } from '../../../src/base/crc32c.js'

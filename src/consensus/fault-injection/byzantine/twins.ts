@@ -1,6 +1,6 @@
 /**
  * Two honest nodes with one key that do not know of each other (Bano et al. 2020,
- * docs/model-checking.md). Together they contradict themselves, forget, and vote twice. The other
+ * docs/internals/model-checking.md). Together they contradict themselves, forget, and vote twice. The other
  * replicas are divided: each twin communicates with one side only. After four rounds with different
  * divisions the second twin starts again as a copy of the first.
  */

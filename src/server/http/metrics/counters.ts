@@ -1,6 +1,6 @@
 /**
  * Descriptions of the counters of `quorate status --json`. As metrics they are called
- * `quorate_NAME_total`. docs/metrics.md lists them.
+ * `quorate_NAME_total`. docs/reference/metrics.md lists them.
  */
 export const COUNTER_HELP: Readonly<Record<string, string>> = {
   peer_messages_sent: 'Messages sent to peers.',

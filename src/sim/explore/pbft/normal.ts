@@ -1,6 +1,6 @@
 /**
  * Replaces a state by a representative of all states that no future step can distinguish.
- * docs/model-checking.md explains why each line is correct. Invalid proofs are left unchanged, so
+ * docs/internals/model-checking.md explains why each line is correct. Invalid proofs are left unchanged, so
  * that the fault becomes visible.
  */
 import type { Index, NodeId } from '../../../consensus/ids.js'

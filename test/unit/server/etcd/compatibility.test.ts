@@ -1,4 +1,4 @@
-/** docs/etcd-compatibility.md lists the methods that the server does not have. */
+/** docs/reference/etcd-compatibility.md lists the methods that the server does not have. */
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { expect, it } from 'vitest'
@@ -7,7 +7,7 @@ import type { CallContext, Route } from '../../../../src/rpc/types.js'
 import { bcrypt } from '../../../../src/server/etcd/users/bcrypt.js'
 import { Member } from './member.js'
 
-const PAGE = resolve(import.meta.dirname, '../../../../docs/etcd-compatibility.md')
+const PAGE = resolve(import.meta.dirname, '../../../../docs/reference/etcd-compatibility.md')
 
 const CONTEXT: CallContext = {
   certificate: null,

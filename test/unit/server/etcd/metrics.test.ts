@@ -393,8 +393,11 @@ test('a counter that is first used after a scrape appears in the next one', asyn
   expect((await metrics.text()).text).toContain('quorate_wal_syncs_total Syncs of the log.')
 })
 
-test.each(Object.keys(COUNTER_HELP))('docs/metrics.md lists the counter %s', (name) => {
-  const page = readFileSync(resolve(import.meta.dirname, '../../../../docs/metrics.md'), 'utf8')
+test.each(Object.keys(COUNTER_HELP))('docs/reference/metrics.md lists the counter %s', (name) => {
+  const page = readFileSync(
+    resolve(import.meta.dirname, '../../../../docs/reference/metrics.md'),
+    'utf8',
+  )
   // Counters of peers are in a separate table, without their common prefix.
   expect(page).toContain(
     name.startsWith('peer_') ? `\`${name.slice(5)}\`` : `\`quorate_${name}_total\``,
