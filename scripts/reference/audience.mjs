@@ -35,7 +35,7 @@ export const PAGES = {
   },
   sim: {
     file: 'sim.md',
-    about: 'The simulator. The guide is [Your own system](../../library/your-own-system.md).',
+    about: 'The simulator. The guide is [Simulation](../../library/state-machines.md#simulation).',
     first: ['simulate'],
     isForTools: (item) => !item.fileUrlPath.includes('/simulate/') && !isAboutSeeds(item),
   },

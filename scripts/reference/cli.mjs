@@ -9,6 +9,7 @@ import {
   writeOutOption,
 } from '../../dist/cli/program/options.js'
 import { buildProgram, EXAMPLES } from '../../dist/cli/program/program.js'
+import { tablesOptions } from '../../dist/cli/program/tables.js'
 import { code, fenced, page, paragraph, table } from './markdown.mjs'
 
 const HEAD = ['flag', 'default', 'meaning']
@@ -19,6 +20,7 @@ const SHARED = {
   'PBFT addresses': nodesOptions(new Command()).options.filter(({ description }) =>
     description.startsWith('PBFT'),
   ),
+  'Reaching tables': tablesOptions(new Command()).options,
   Output: [writeOutOption()],
   Bytes: [hexOption()],
 }

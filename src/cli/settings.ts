@@ -187,7 +187,7 @@ export const SETTINGS = {
     option: 'restoreAt',
     help: 'restore that archive as of this time, such as 2030-01-01T12:00Z',
     shown: 'its newest state',
-    page: 'backups.md#restore-from-the-archive',
+    page: 'archive.md#point-in-time-recovery',
   },
   'restore-revision': {
     read: whole(1, Number.MAX_SAFE_INTEGER, 'revisions'),
@@ -528,7 +528,7 @@ export const SETTINGS = {
     help: 'compact all history before a write is rejected for the quota',
     shown: 'only under the default retention of tables',
     key: 'limits.compactWhenFull',
-    page: 'operating.md#a-full-store',
+    page: 'sizing.md#a-full-store',
   },
   'watch-progress-notify-interval': {
     read: interval,
@@ -559,7 +559,7 @@ export const SETTINGS = {
     option: 'archive.to',
     help: 'folder or s3://BUCKET/PREFIX that gets backups and the changes of each second',
     shown: 'none',
-    page: 'backups.md#the-archive',
+    page: 'archive.md',
   },
   'archive-keep': {
     read: text('a time such as 36h or 7d'),

@@ -30,7 +30,7 @@ const PAGE = read('docs/tables/stacks.md')
 /** These have further commands for the same project. */
 const PAGES = [
   PAGE,
-  read('docs/tables/shared-directory.md'),
+
   read('docs/tables/production.md'),
 ].join('')
 const FILES = new Map(stepsOf(PAGE).map(({ file, text }) => [file, text]))

@@ -153,7 +153,7 @@ export function addTables(program: Command): void {
   for (const command of tables.commands) tablesOptions(command)
 }
 
-function tablesOptions(command: Command): Command {
+export function tablesOptions(command: Command): Command {
   const prefix = new Option('--tables-prefix <prefix>', 'the option `prefix` of openTables')
   command
     .option('--json', 'print JSON')

@@ -2,6 +2,7 @@
  * The writes of a process wait in a line, and those at its head commit together. So they never
  * conflict with each other, and a hot row costs one Txn for a whole group. Yet no write shares the
  * fate of another: one that is over, slow, refused or in conflict leaves the group.
+ * docs/internals/tables.md follows a write through this folder.
  */
 import crypto from 'node:crypto'
 import { hasKind } from '../api/errors.js'
