@@ -2,6 +2,7 @@
  * `--data-dir`: a command reaches a node through the socket of the process that holds its directory, and
  * follows it to the next holder. That may be the command itself (node/shared/borrow.ts).
  */
+
 import { existsSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -14,9 +15,12 @@ import {
   endpointOf,
 } from '../client/directory.js'
 import { type Holder, readHolder } from '../client/holder.js'
+import { readArchiveRecord } from '../node/data/archive-record.js'
 import { IDENTITY_FILE } from '../node/data/data-dir.js'
 import { isUnlocked } from '../node/host/directory-lock.js'
+import { realDisk } from '../node/host/disk.js'
 import { CliError, complain, EXIT, usageError } from './errors.js'
+import { visible } from './format/visible.js'
 import type { ClientFlags } from './session.js'
 
 const LOOK_MS = 25
@@ -35,7 +39,7 @@ export async function withDirectory<F extends ClientFlags, T>(
   borrows: boolean,
   work: (flags: F) => Promise<T>,
 ): Promise<T> {
-  const visit = new Visit(requireStore(flags.dataDir ?? ''), borrows, flags.commandTimeout)
+  const visit = new Visit(requireStore(flags.dataDir ?? ''), borrows, flags)
   try {
     const dial = await visit.begin()
     const directory = { endpoint: endpointOf(visit.path), dial, isBorrowed: visit.isBorrowed }
@@ -72,6 +76,7 @@ class Visit {
   readonly path: string
   readonly #borrows: boolean
   readonly #timeoutMs: number
+  readonly #archive: string | undefined
   readonly #ending = new AbortController()
   /** Neither a borrowed node nor a connection keeps the process from ending. */
   readonly #keepAlive = setInterval(() => {}, 60_000)
@@ -79,11 +84,13 @@ class Visit {
   /** Set while this process runs the node, or tries to. */
   #borrowing: Promise<void> | null = null
   #failure: unknown
+  #hasWarned = false
 
-  constructor(path: string, borrows: boolean, timeoutMs: number) {
+  constructor(path: string, borrows: boolean, { commandTimeout, archive }: ClientFlags) {
     this.path = path
     this.#borrows = borrows
-    this.#timeoutMs = timeoutMs
+    this.#timeoutMs = commandTimeout
+    this.#archive = archive
   }
 
   /** Whether a command runs the node, and no program. */
@@ -135,6 +142,7 @@ class Visit {
       const connection = await connectToDirectory(path, answered)
       if (connection !== null && (this.#borrows || !connection.holder.offer?.isBorrowed)) {
         this.#connection = connection
+        this.#warnOfArchive(connection.holder)
         return connection
       }
       connection?.close()
@@ -164,10 +172,23 @@ class Visit {
     }
   }
 
+  #warnOfArchive({ name, offer }: Holder): void {
+    if (this.#hasWarned || !this.#borrows || offer?.options?.archive !== undefined) return
+    const to = readArchiveRecord(this.path, realDisk)?.to
+    if (to === undefined && this.#archive === undefined) return
+    this.#hasWarned = true
+    if (to === undefined) warn(`--archive has no effect: ${name} runs the node, and has no archive`)
+    else if (this.#borrowing === null)
+      warn(`no change reaches the archive ${to}, since ${name} runs the node without it`)
+    else warn(`without --archive, no change reaches the archive ${to} until the program starts`)
+  }
+
   #borrow(): void {
     if (!this.#borrows) throw unavailable(`no program has ${this.path} open: start it first`)
     this.#borrowing = import('../node/shared/borrow.js')
-      .then(({ borrow }) => borrow(this.path, this.#ending.signal))
+      .then(({ borrow }) =>
+        borrow(this.path, { signal: this.#ending.signal, archive: this.#archive, warn }),
+      )
       .catch((error: unknown) => {
         this.#failure = error
       })
@@ -187,4 +208,5 @@ function obstacleOf(holder: Holder | null): string {
     : 'its socket cannot be reached from here'
 }
 
+const warn = (text: string): void => complain(`warning: ${visible(text)}`)
 const unavailable = (message: string) => new CliError(EXIT.unavailable, message)

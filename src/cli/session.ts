@@ -32,6 +32,8 @@ export interface ClientFlags extends UserFlags {
   readonly insecureSkipTlsVerify?: boolean
   readonly insecureTransport?: boolean | string
   readonly dataDir?: string
+  /** With `dataDir`: the archive of a node that this command runs. */
+  readonly archive?: string
   /** With `dataDir`, once directory.ts has reached its node: `endpoints` begins with that one. */
   readonly directory?: {
     readonly endpoint: string

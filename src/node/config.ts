@@ -194,6 +194,8 @@ export interface Wanted {
 
 export interface ArchiveConfig {
   readonly location: Location
+  /** As it was given, but absolute. Default: the URL of the location. */
+  readonly to?: string
   readonly keepMs: number
   /** Null: a day, or an hour if there are only whole backups. */
   readonly backupIntervalMs: number | null
@@ -331,6 +333,10 @@ export const RECORDER_BYTES_MAX = 128 * 1024 * 1024
 /** Whether the cluster has no other member that could have a copy of the data. */
 export function isAlone({ initialCluster, remembered }: NodeConfig): boolean {
   return (remembered?.members ?? initialCluster).length <= 1
+}
+
+export function isStrict(config: NodeConfig): boolean {
+  return config.isStrict ?? config.listenClients.length > 0
 }
 
 export const STATE_CHECK_MS = 60_000

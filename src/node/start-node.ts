@@ -202,6 +202,7 @@ async function run<M extends Typed, R extends Typed>(opened: Opened<M, R>): Prom
   const events = replicaEvents(node)
   const recovered = await recoverCore({ storage, consensus, self, log, events })
   const { archive } = config
+  node.data.archiveRecord.begin()
   if (archive !== undefined) {
     const { startArchiver } = await node.host.outside(() => import('./archive/archiver.js'))
     node.data.archiver = await startArchiver(node, archive, recovered.core.status().lastIndex)

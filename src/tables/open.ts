@@ -21,6 +21,9 @@ const HABITS = [
   [/^~[/\\]/, 'needs a shell: join the path with os.homedir()'],
 ] as const
 
+/** A node needs no quorum to name its problems. With the 5 s of the store, this fits into a scrape. */
+const NODE_METRICS_MS_MAX = 2_000
+
 /** The options of `createNode`. The node runs the key-value store. */
 export type DirectoryOptions = Omit<NodeOptions, 'machine'> | Omit<SoleNodeOptions, 'machine'>
 
@@ -109,6 +112,7 @@ function directoryOf(options: DirectoryOptions): Place {
       directory ??= new (await import('../node/shared/directory.js')).SharedDirectory(options)
       return directory.connect(attempt)
     },
+    metrics: () => directory?.metrics?.() ?? '',
   }
 }
 
@@ -171,6 +175,13 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
 
   open(): Promise<void> {
     return this.#opener.open()
+  }
+
+  override async metrics(options?: api.CallOptions): Promise<string> {
+    // This opens the directory, so it comes first.
+    const ofTables = await super.metrics(options)
+    const timeoutMs = Math.min(options?.timeoutMs ?? NODE_METRICS_MS_MAX, NODE_METRICS_MS_MAX)
+    return ofTables + (await this.#opener.metricsOfNode(timeoutMs))
   }
 
   override work<N extends api.QueueName<L>>(

@@ -375,7 +375,7 @@ test('alerts select only this release, and miss daily backups only if they are s
   const all = rulesOf(VARIANTS['cert-manager'])
   for (const { expr, labels } of all) {
     assert.match(labels.severity, /^(critical|warning)$/)
-    const isOfPrograms = /quorate_tables_\w+_total/.test(expr)
+    const isOfPrograms = /quorate_tables_(\w+_total|store_up)/.test(expr)
     assert.match(expr, isOfPrograms ? /\{namespace="shop"\}/ : /\{job="shop\/q"[,}]/)
     const label = isOfPrograms ? 'namespace' : 'job'
     assert.doesNotMatch(

@@ -80,14 +80,20 @@ export async function scrape(
 ): Promise<Scrape> {
   const series = new Map<string, number>()
   for (const url of urls) {
-    const target = `job="quorate",instance="${new URL(url).host}"`
     const text = await page(cluster, `${url}/metrics`)
-    series.set(`up{${target}}`, text === null ? 0 : 1)
-    for (const [, name, labels, value] of (text ?? '').matchAll(
-      /^((?:etcd|quorate)_\w+)(?:\{(.*)\})? (\S+)$/gm,
-    ))
-      series.set(`${name}{${target}${labels ? `,${labels}` : ''}}`, Number(value))
+    for (const [name, value] of scrapeOf(new URL(url).host, text)) series.set(name, value)
   }
+  return series
+}
+
+/** `text`: null if the instance does not answer. */
+export function scrapeOf(instance: string, text: string | null): Scrape {
+  const target = `job="quorate",instance="${instance}"`
+  const series = new Map<string, number>([[`up{${target}}`, text === null ? 0 : 1]])
+  for (const [, name, labels, value] of (text ?? '').matchAll(
+    /^((?:etcd|quorate)_\w+)(?:\{(.*)\})? (\S+)$/gm,
+  ))
+    series.set(`${name}{${target}${labels ? `,${labels}` : ''}}`, Number(value))
   return series
 }
 
@@ -121,7 +127,7 @@ interface Replay {
 
 /** Returns the alerts that fire at any time while Prometheus gets these scrapes. */
 export async function alertsIn(
-  { root }: LocalCluster,
+  { root }: Pick<LocalCluster, 'root'>,
   scrapes: readonly Scrape[],
   { everySeconds = 60, holdMinutes = 30 }: Replay = {},
 ): Promise<string[]> {

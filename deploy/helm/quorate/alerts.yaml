@@ -289,7 +289,16 @@ groups:
           summary: 'Expired rows below {{ $labels.prefix }} are not deleted'
           description: >-
             No instance has the tables open, or their deletions fail. See docs/something-is-wrong.md#overdue-rows
-      # Only `db.metrics()` has these counters.
+      # Only `db.metrics()` has these.
+      - alert: QuorateStoreUnreachable
+        expr: quorate_tables_store_up == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The program {{ $labels.instance }} cannot read its tables'
+          description: >-
+            Its node has failed, is frozen or has no quorum. The errors of its calls say which. See
+            docs/something-is-wrong.md#no-answer
       - alert: QuorateLostClaims
         expr: sum by (prefix, queue) (increase(quorate_tables_lost_claims_total[10m])) > 0
         for: 15m

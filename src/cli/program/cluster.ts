@@ -1,6 +1,7 @@
 /** Commands that look at a running cluster, change it, or inject faults into it. */
 import { type Command, Option } from 'commander'
 import {
+  archiveOption,
   clientOptions,
   dataDirOption,
   duration,
@@ -29,6 +30,7 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
         .preset('warning'),
     )
     .addOption(dataDirOption())
+    .addOption(archiveOption())
     .action(async (options, command) => {
       const { status } = await import('../commands/status.js')
       // A check has to fail while the program is down.

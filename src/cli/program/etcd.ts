@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander'
 import { SERVE_FLAGS, shownDefault } from '../serve-flags.js'
 import type { ClientFlags } from '../session.js'
 import {
+  archiveOption,
   clientOptions,
   dataDirOption,
   hexOption,
@@ -129,6 +130,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
   const member = program.command('member').description('list and change the members of the cluster')
   nodesOptions(member.command('list').description('list all members and their addresses'))
     .option('--hex', 'print ids in hex in all formats')
+    .addOption(archiveOption())
     .addOption(writeOutOption())
     .action(async (_, command) =>
       reaching(command, true, (await import('../commands/member.js')).list),
@@ -262,6 +264,7 @@ function addSnapshot(program: Command): void {
       number('--keep', 1, 100_000),
     )
     .addOption(dataDirOption())
+    .addOption(archiveOption())
     .action(async (file, _, command) => {
       const { save } = await import('../commands/snapshot-save.js')
       await reaching(command, true, (flags) => save(file, flags))
@@ -333,6 +336,11 @@ function addArchive(snapshot: Command): void {
     .argument('<archive>', 'a folder, or s3://BUCKET/PREFIX')
     .requiredOption('--branch <id>', 'the branch to delete, as `snapshot list` shows it')
     .action(async (place, options) => (await commands()).forget(place, options))
+  snapshot
+    .command('detach')
+    .description('make a data directory forget its archive, which is not changed')
+    .argument('<dir>', 'the data directory; its node may be running')
+    .action(async (dir) => (await import('../commands/snapshot-detach.js')).detach(dir))
 }
 
 function addTakeOver(snapshot: Command): void {

@@ -68,6 +68,15 @@ export function dataDirOption(): Option {
   return new Option('--data-dir <dir>', "reach a program's node through its directory, not a port")
 }
 
+/** For the commands that may run the node of `--data-dir`. No variable sets it, as the directory may be a copy. */
+export function archiveOption(): Option {
+  const help = "with --data-dir: the program's archive, for changes while the program is stopped"
+  return new Option('--archive <place>', help).argParser((text) => {
+    if (text.trim() !== '') return text
+    throw usageError('--archive: expected a folder or s3://BUCKET/PREFIX, got nothing')
+  })
+}
+
 /**
  * Runs the action of a command that has `dataDirOption`, with flags that lead to the node. `borrows`: if no
  * program has the directory open, the command may run its node.
@@ -78,6 +87,10 @@ export async function reaching<F extends ClientFlags, T>(
   action: (flags: F) => Promise<T>,
 ): Promise<T> {
   const flags = command.opts<F>()
+  if (flags.dataDir === undefined && flags.archive !== undefined)
+    throw usageError(
+      '--archive: it needs --data-dir; a server uses the archive of its own settings',
+    )
   if (flags.dataDir === undefined) return action(flags)
   if (command.getOptionValueSource('endpoints') === 'cli')
     throw usageError('expected either --data-dir or --endpoints, and got both')

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { usageError } from '../errors.js'
 import { parseDuration } from '../parse/duration.js'
 import type { TablesFlags } from '../tables/session.js'
-import { clientOptions, dataDirOption, env, number, reaching } from './options.js'
+import { archiveOption, clientOptions, dataDirOption, env, number, reaching } from './options.js'
 
 const TIMEOUT_MS = 15_000
 const rows = () => import('../tables/rows.js')
@@ -158,6 +158,7 @@ export function tablesOptions(command: Command): Command {
   command
     .option('--json', 'print JSON')
     .addOption(dataDirOption())
+    .addOption(archiveOption())
     .addOption(env(prefix.default('/tables/')))
   const timeout = clientOptions(command).options.find(({ long }) => long === '--command-timeout')
   if (timeout !== undefined)

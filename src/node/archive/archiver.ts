@@ -1,9 +1,11 @@
 /** When a node writes to its archive, and what it reports about that. No request of a client waits for it. */
+
 import { messageOf } from '../../base/error-code.js'
 import type { ArchiveStatus, Problem } from '../../gen/quorate/v1/quorate.js'
 import { problem } from '../../replica/problems.js'
 import type { ArchiveConfig } from '../config.js'
 import type { Node } from '../node.js'
+import { guarded } from './guard.js'
 import { Journal } from './journal.js'
 import { Interrupted, Leadership, type Surroundings } from './leadership.js'
 import { BRANCHES, type Point } from './names.js'
@@ -88,7 +90,7 @@ export async function startArchiver(
   const { host, life } = node
   const access = { credentials: settings.credentials, holdsProcess: life.holdsProcess }
   const objects = host.archive ?? (await openObjects(settings.location, access))
-  return new Archiver(node, settings, objects, lastIndex)
+  return new Archiver(node, settings, guarded(objects, node), lastIndex)
 }
 
 export class Archiver {

@@ -94,6 +94,15 @@ export class Folder implements Objects {
     return (await this.#namesIn('')).every((name) => name.startsWith('.') || name === 'lost+found')
   }
 
+  volume(): Promise<string> {
+    return this.#io(async () => {
+      const above = await stat(dirname(this.url))
+      // The folder may be the mount point itself.
+      const { dev } = (await unlessAbsent(stat(this.url))) ?? above
+      return `${above.dev} ${above.ino} ${dev}`
+    })
+  }
+
   close(): void {
     this.#isClosed = true
   }

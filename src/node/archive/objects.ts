@@ -38,6 +38,8 @@ export interface Objects {
   isEmpty(): Promise<boolean>
   /** The object as a local file, if it is one. */
   pathOf?(name: string): string
+  /** Of a folder: a text that changes when a disk is mounted or unmounted there. */
+  volume?(): Promise<string>
   /** Ends the requests in progress, and fails later ones. */
   close(): void
 }

@@ -4,7 +4,9 @@ import { releaseOf, unreadable } from '../../consensus/features.js'
 import type { Backups } from '../../server/etcd/backups.js'
 import type { Wal } from '../../wal/wal.js'
 import type { Archiver } from '../archive/archiver.js'
+import { isStrict } from '../config.js'
 import type { Node } from '../node.js'
+import { ArchiveRecord } from './archive-record.js'
 import { backupsOf } from './backups.js'
 import { DiskGuard } from './disk-guard.js'
 import { recordMachine } from './machine-record.js'
@@ -26,15 +28,17 @@ export class Data {
   readonly checks: StateChecks | null
   /** Null without an archive, and until the replica runs. */
   archiver: Archiver | null = null
+  readonly archiveRecord: ArchiveRecord
   readonly #node: Node
 
   constructor(node: Node) {
     const { config, protocol, requests } = node
     const { kv } = node.replica
     this.#node = node
-    this.isStrict = (config.isStrict ?? config.listenClients.length > 0) && requests.users !== null
+    this.isStrict = isStrict(config) && requests.users !== null
     this.disk = new DiskGuard(node)
     this.missing = new MissingFiles(node)
+    this.archiveRecord = new ArchiveRecord(node)
     this.backups = backupsOf(node)
     this.store = kv === null ? null : new StoreMaintenance(node, kv, this)
     this.checks = protocol.certifiesState ? null : new StateChecks(node)
@@ -48,6 +52,7 @@ export class Data {
     this.missing.tick(now)
     this.store?.tick(now)
     this.checks?.tick(now)
+    this.archiveRecord.tick(now)
     this.archiver?.tick(now)
     this.reportCheckpoints()
   }

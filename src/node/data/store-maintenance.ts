@@ -126,7 +126,8 @@ function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
   const { memory } = node.host
   const { maxBytes: memoryBytes } = memory
   const isDefault = limits.quotaBytes === 0
-  const quotaBytes = isDefault ? defaultQuota(memoryBytes) : limits.quotaBytes
+  const recorded = config.isBorrowed && node.dataDir.identity.limits?.defaultQuotaBytes
+  const quotaBytes = isDefault ? (recorded ?? defaultQuota(memoryBytes)) : limits.quotaBytes
   if (!isDefault && quotaBytes !== null && !fits(quotaBytes, memoryBytes))
     log.warn(
       { quotaBytes, memoryBytes, default: defaultQuota(memoryBytes) },

@@ -1,8 +1,10 @@
 /** Distinguishes Quorate's files from others in a directory that it shares with etcd. */
+
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { mkdtemp, readdir, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { dataRefused } from '../../replica/errors.js'
+import { ARCHIVE_FILE } from '../data/archive-record.js'
 import { IDENTITY_FILE } from '../data/data-dir.js'
 import { ETCD_LOG_FILE } from '../data/etcd-directory.js'
 import { requireUnlocked } from '../host/directory-lock.js'
@@ -16,7 +18,7 @@ export const LOCKS: readonly string[] = ['lock', 'node.lock']
 /** All that a node on Raft or a restore creates in a data directory. */
 const OWN: readonly string[] = [
   ...['wal', 'snap', 'committed', 'incidents', 'restoring', 'forming', 'lock'],
-  ...['members.json', 'moved.json', 'peers.json', IDENTITY_FILE, ...HARMLESS],
+  ...['members.json', 'moved.json', 'peers.json', ARCHIVE_FILE, IDENTITY_FILE, ...HARMLESS],
 ]
 
 export function isOwnName(name: string): boolean {

@@ -24,7 +24,7 @@ export function archiveOf({ archive, dataDir }: Asked): Pick<NodeConfig, 'archiv
     throw refusal('--archive: it would be lost with the data directory; name a folder outside it')
   const keepMs = spanOf(keep, '--archive-keep') ?? KEEP_MS
   const backupIntervalMs = spanOf(backupInterval, '--archive-backup-interval')
-  return { archive: { location, keepMs, backupIntervalMs, credentials } }
+  return { archive: { location, to: absolute(to), keepMs, backupIntervalMs, credentials } }
 }
 
 /** Throws NodeError. */

@@ -1,14 +1,21 @@
 /** A command runs the node of a directory that no program has open, until one wants it. */
+
 import { rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { SILENT } from '../../base/log.js'
 import { RECALL_FILE } from '../../client/holder.js'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { STORE } from '../../machine/identity.js'
-import { dataRefused } from '../../replica/errors.js'
+import { dataRefused, NodeError, USAGE } from '../../replica/errors.js'
+import { locationOf } from '../archive/location.js'
+import type { ArchiveOptions } from '../archive/options.js'
 import { DEFAULT_CLUSTER_TOKEN, type NodeConfig } from '../config.js'
+import { detachCommand, readArchiveRecord } from '../data/archive-record.js'
 import { readContents } from '../data/directory-contents.js'
+import type { RecordedLimits } from '../data/recorded-limits.js'
+import { realDisk } from '../host/disk.js'
 import { initialMemberAt } from '../members/known.js'
+import type { Node } from '../node.js'
 import { takeAsOwner } from './directory.js'
 import { hold } from './holder.js'
 
@@ -16,37 +23,84 @@ const LOOK_MS = 50
 /** A program that waits renews its file several times a second. An older one was left behind. */
 const RECALL_MS_MAX = 3_000
 /**
- * The program's limits are not known. The defaults could delete history that it keeps, or raise the
- * alarm of a full store that is within its quota.
+ * For a directory that has not recorded its program's limits. The defaults could delete history that the
+ * program keeps, or raise the alarm of a full store that is within its quota.
  */
-const LIMITS = {
+const NO_LIMITS: RecordedLimits = {
   quotaBytes: null,
   autoCompaction: { mode: 'revision', revisions: Number.MAX_SAFE_INTEGER },
-} as const
+}
+/** Likewise, nothing is pruned from an archive whose retention is not known. */
+const KEEP_ALL = '36500d'
+/** At its end a command waits for the archive in steps, between which a program can take the directory. */
+const DRAIN_MS = { step: 500, max: 600_000 }
+
+interface Borrower {
+  readonly signal: AbortSignal
+  /** The value of `--archive`. */
+  readonly archive: string | undefined
+  warn(text: string): void
+}
 
 /**
  * Serves the directory's socket until a program wants the directory, or the signal is aborted. Returns
  * at once if another process has it. Throws NodeError.
  */
-export async function borrow(dataDir: string, signal: AbortSignal): Promise<void> {
+export async function borrow(
+  dataDir: string,
+  { signal, archive: to, warn }: Borrower,
+): Promise<void> {
   if (isRecalled(dataDir)) return
-  const { name, ...config } = loneMemberOf(dataDir)
+  const { name, limits, ...config } = loneMemberOf(dataDir)
+  const archive = to === undefined ? undefined : archiveFor(dataDir, to)
   const lock = await takeAsOwner(dataDir, { isBorrowed: true })
   if (lock === null) return
   const recalled = new AbortController()
   const looks = setInterval(() => isRecalled(dataDir) && recalled.abort(), LOOK_MS)
   const stop = AbortSignal.any([signal, recalled.signal])
   try {
-    const options = { dataDir, name, limits: LIMITS, log: { ...SILENT } }
-    const node = await hold(options, lock, { signal: stop, mayHold: true, waitsFor() {} }, config)
+    const options = { dataDir, name, limits, archive, log: { ...SILENT } }
+    const { node, ended, close } = await hold(
+      options,
+      lock,
+      { signal: stop, mayHold: true, waitsFor() {} },
+      config,
+    )
     const stopped = new Promise((resolve) => stop.addEventListener('abort', resolve))
-    if (!stop.aborted) await Promise.race([node.ended, stopped])
-    await node.close()
+    if (!stop.aborted) await Promise.race([ended, stopped])
+    if (archive !== undefined) {
+      await drain(node, recalled.signal)
+      // The stop says whether the archive lacks changes.
+      node.status.problems.follow(warn)
+    }
+    await close()
   } catch (error) {
     if (!stop.aborted) throw error
   } finally {
     clearInterval(looks)
     await lock.release()
+  }
+}
+
+/** Adds the program's retention. Throws NodeError, since a mistyped place would begin or fork an archive. */
+function archiveFor(dataDir: string, to: string): ArchiveOptions {
+  const recorded = readArchiveRecord(dataDir, realDisk)
+  const { url } = locationOf(to, '--archive')
+  if (recorded !== null && recorded.url !== url)
+    throw new NodeError(
+      USAGE,
+      `--archive: the archive of ${dataDir} is ${recorded.to}, not ${url}. If it has moved, run ${detachCommand(dataDir)} first`,
+    )
+  return { to, keep: recorded?.keepMs ?? KEEP_ALL, backupInterval: recorded?.backupIntervalMs }
+}
+
+/** A large import takes longer to send than a node waits at its stop. */
+async function drain({ data }: Node, recalled: AbortSignal): Promise<void> {
+  for (let ms = 0; ms < DRAIN_MS.max && !recalled.aborted; ms += DRAIN_MS.step) {
+    const over = AbortSignal.timeout(DRAIN_MS.step)
+    await data.archiver?.drain(DRAIN_MS.step)
+    // It has ended early, so all is sent or an attempt has failed.
+    if (!over.aborted) return
   }
 }
 
@@ -60,7 +114,9 @@ function isRecalled(dataDir: string): boolean {
 }
 
 /** Returns the settings with which a start changes nothing about the member. Throws NodeError. */
-function loneMemberOf(dataDir: string): Pick<NodeConfig, 'name'> & Partial<NodeConfig> {
+function loneMemberOf(
+  dataDir: string,
+): Pick<NodeConfig, 'name'> & Partial<Omit<NodeConfig, 'limits'>> & { limits: RecordedLimits } {
   const { identity, members: known, error } = readContents(dataDir)
   if (error !== null) throw error
   const refused = (why: string) =>
@@ -69,6 +125,7 @@ function loneMemberOf(dataDir: string): Pick<NodeConfig, 'name'> & Partial<NodeC
     )
   if (identity?.formed !== true) throw refused('its cluster has not formed')
   const { nodeId: name, clusterId, initial, machine, protocol } = identity
+  const { defaultQuotaBytes: _, ...limits } = identity.limits ?? NO_LIMITS
   const members = known?.members ?? initial?.members
   // Releases up to 0.3.0 have recorded only the hash of the names.
   const isAlone = members
@@ -78,5 +135,5 @@ function loneMemberOf(dataDir: string): Pick<NodeConfig, 'name'> & Partial<NodeC
   if (machine !== undefined && machine.name !== STORE.name)
     throw refused('it belongs to a state machine of its own')
   const own = initialMemberAt(name, members?.[0]?.peerUrls ?? [])
-  return { name, isBorrowed: true, ...(own && { initialCluster: [own] }) }
+  return { name, limits, isBorrowed: true, ...(own && { initialCluster: [own] }) }
 }

@@ -2,6 +2,7 @@
  * A data directory that any number of processes open. The one that gets its lock runs the node, and the
  * others are its clients. tables/store/opener.ts tries that again whenever a connection has ended.
  */
+
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
@@ -17,8 +18,9 @@ import { makeDirectory } from '../host/disk.js'
 import { onDisk } from '../host/small-file.js'
 import type { NodeOptions } from '../node-options.js'
 import type { SoleNodeOptions } from '../sole-node.js'
-import { hold, removed } from './holder.js'
+import { hold, removed, WAITS } from './holder.js'
 import { differing, digestsOf } from './options.js'
+import { problemsOfHolder, problemsText } from './problems.js'
 
 /** A holder that has ended leaves its offer for a moment. One that stays out of reach for so long is elsewhere. */
 const UNREACHABLE_MS = 300
@@ -49,6 +51,16 @@ export class SharedDirectory implements Place {
     }
   }
 
+  metrics(): string {
+    try {
+      const isWaiting = readHolder(this.#path)?.offer?.obstacle?.startsWith(WAITS)
+      return isWaiting ? problemsText([{ kind: 'not-joined' }]) : ''
+    } catch {
+      // `connect` reports a directory that cannot be read.
+      return ''
+    }
+  }
+
   async #join({ signal, waitsFor }: Attempt): Promise<Connection | null> {
     const holder = this.#readHolder()
     // A command's node lacks the program's options, so the program takes the directory from it.
@@ -65,6 +77,7 @@ export class SharedDirectory implements Place {
       newClient: () =>
         new EtcdClient({ ...connection.clientOptions, attemptTimeoutMs: Number.POSITIVE_INFINITY }),
       silence: frozen,
+      metrics: (timeoutMs) => problemsOfHolder(connection, timeoutMs),
       joining: () => {
         // The file lacks this offer while it is rewritten, and when the holder has ended.
         const newer = offer?.joining === undefined ? null : this.#readHolder()?.offer

@@ -1,4 +1,5 @@
 /** The node of the process that has got the lock of a shared directory. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { abortable } from '../../client/abort.js'
 import { unheld } from '../../client/unheld.js'
@@ -12,6 +13,7 @@ import { localClient } from '../embedded/local-client.js'
 import { type DirectoryLock, writeHolder } from '../host/directory-lock.js'
 import { type Host, realHost } from '../host/host.js'
 import type { NodeOptions } from '../node-options.js'
+import { problemsText } from './problems.js'
 // Loaded before it is needed, so that a take-over neither waits for it nor reads the files of a later deploy.
 import '../protocols/raft.js'
 import { isSole, type SoleNodeOptions } from '../sole-node.js'
@@ -32,6 +34,8 @@ const LAST_CHECKPOINT_MS_MAX = 1_000
 const MEMBERS_MS_MAX = 500
 const IN_PLACE_MS = 500
 const LOOK_MS = 5
+/** Begins the obstacle of a node that waits for its cluster. */
+export const WAITS = 'its node is '
 
 /** Releases the lock when the node ends, or fails to start. Throws NodeError, or the reason of the signal. */
 export async function hold(
@@ -40,7 +44,7 @@ export async function hold(
   { signal, waitsFor }: Attempt,
   /** Set for a command that borrows the directory (borrow.ts). */
   borrowed?: Partial<NodeConfig>,
-): Promise<Connection> {
+): Promise<Connection & { readonly node: RunningNode }> {
   const starts = `this process starts the node of ${options.dataDir}`
   waitsFor(starts)
   const mark = borrowed && { isBorrowed: true as const }
@@ -57,7 +61,7 @@ export async function hold(
       signal: options.signal === undefined ? signal : AbortSignal.any([signal, options.signal]),
       onWaiting: (why) => {
         waitsFor(`${starts}, which is ${why}`)
-        writeHolder(options.dataDir, { ...mark, obstacle: `its node is ${why}` })
+        writeHolder(options.dataDir, { ...mark, obstacle: WAITS + why })
       },
     },
   ).catch(async (error: unknown) => {
@@ -76,8 +80,10 @@ export async function hold(
   await untilServing(node, signal)
   await serveDirectory(node, digestsOf(options), mark)
   return {
+    node,
     isHolder: true,
     newClient: () => localClient(node),
+    metrics: async () => problemsText(node.status.problems.list()),
     joining: () => node.status.joining(),
     ended,
     close: () => stop(node).then(() => ended.catch(() => {})),

@@ -20,7 +20,10 @@ import { bootstrapSet, SecondCluster } from './start-problems.js'
 const LOOK_MS = 2_000
 
 /** Problems that another part of the node finds in its own work. */
-type Noted = Extract<ProblemKind, 'not-joined' | 'other-cluster' | 'other-machine'>
+type Noted = Extract<
+  ProblemKind,
+  'not-joined' | 'other-cluster' | 'other-machine' | 'archive-behind' | 'archive-gap'
+>
 
 export class Problems {
   readonly secondCluster: SecondCluster

@@ -444,6 +444,7 @@ export interface Tables<L> extends AsyncDisposable {
   /**
    * Returns the metrics of queues, expiry and this instance's writes in Prometheus's text format. If
    * the store does not answer within `timeoutMs`, by default 5 s, it returns only the instance's own.
+   * Tables that were opened with a `dataDir` add the problems of their node, which may take 2 s more.
    */
   metrics(options?: CallOptions): Promise<string>
   /** The time by which rows expire and jobs are due: `Date.now()`, unless a test has advanced it. */

@@ -34,6 +34,8 @@ const JOINING_MS = 20
 export interface Place {
   /** Resolves with null if it has to be tried again. Rejects if this process cannot run the node. */
   connect(attempt: Attempt): Promise<Connection | null>
+  /** Returns the metrics of a node to which there is no connection. */
+  metrics?(): string
 }
 
 export interface Attempt {
@@ -52,6 +54,8 @@ export interface Connection {
   readonly silence?: string
   /** Returns why the node, which is a new member, has not been ready yet, or null. */
   joining?(): string | null
+  /** Returns the metrics of a node that belongs to the program. A server has its own page. */
+  metrics?(timeoutMs: number): Promise<string>
   /** Rejects if the node of this process has failed, or was removed. */
   readonly ended: Promise<void>
   close(): Promise<void>
@@ -112,6 +116,15 @@ export class Opener implements Source {
         throw new TablesError(kind, cause.message, { cause: cause.cause })
       })
       .finally(release)
+  }
+
+  async metricsOfNode(timeoutMs: number): Promise<string> {
+    const release = this.hold()
+    try {
+      return (await this.#connection?.metrics?.(timeoutMs)) ?? this.#place.metrics?.() ?? ''
+    } finally {
+      release()
+    }
   }
 
   /** Ends the connection until the next use. */

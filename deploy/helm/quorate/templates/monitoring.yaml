@@ -30,7 +30,7 @@ spec:
         {{- /* Other releases, and the etcd of Kubernetes itself, have metrics of the same names. */}}
         {{- $expr := regexReplaceAll `\b((?:etcd|quorate)_\w+)(?:\{([^}]*)\})?` .expr `${1}{job="quorate",${2}}` | replace ",}" "}" | replace `"quorate"` (quote $job) }}
         {{- /* The application's pods report these, under a job of their own. */}}
-        {{- $expr = regexReplaceAll `(quorate_tables_\w+_total)\{[^}]*\}` $expr (printf `${1}{namespace=%q}` $.Release.Namespace) }}
+        {{- $expr = regexReplaceAll `(quorate_tables_(?:\w+_total|store_up))\{[^}]*\}` $expr (printf `${1}{namespace=%q}` $.Release.Namespace) }}
         {{- list (merge (dict "expr" $expr "labels" (dict "job" $job "namespace" $.Release.Namespace)) .) | toYaml | nindent 8 }}
         {{- end }}
         {{- end }}

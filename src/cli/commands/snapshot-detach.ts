@@ -1,0 +1,20 @@
+/** `snapshot detach`: a data directory forgets its archive. Its node may be running. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { ARCHIVE_FILE, readArchiveRecord } from '../../node/data/archive-record.js'
+import { IDENTITY_FILE } from '../../node/data/data-dir.js'
+import { realDisk } from '../../node/host/disk.js'
+import { onDisk } from '../../node/host/small-file.js'
+import { usageError } from '../errors.js'
+import { visible } from '../format/visible.js'
+import { print } from '../output.js'
+
+/** Throws CliError and NodeError. */
+export async function detach(dir: string): Promise<void> {
+  if (!existsSync(join(dir, IDENTITY_FILE)))
+    throw usageError(`expected a data directory that this user can read, got ${dir}`)
+  const recorded = readArchiveRecord(dir, realDisk)
+  if (recorded === null) return print(`${dir} remembers no archive`)
+  await onDisk(dir, () => realDisk.remove(join(dir, ARCHIVE_FILE)))
+  print(`${dir} has forgotten the archive ${visible(recorded.to)}, in which nothing was deleted`)
+}

@@ -1,0 +1,105 @@
+/**
+ * Notices that an archive in which this member has seen a backup has become empty. A bucket then begins
+ * anew. A folder does not, unless it was emptied in place while the node ran:
+ *
+ * 1. Its disk is not mounted, so the new archive would lie on the disk that it is meant to outlast.
+ * 2. The next mount would hide that archive, and the leader would fork the old one.
+ */
+import { detachCommand } from '../data/archive-record.js'
+import type { Node } from '../node.js'
+import { BACKUPS, BRANCHES } from './names.js'
+import { ObjectError, type Objects } from './objects.js'
+
+/** Between two looks for the first backup, which another member may save. Doubled up to the maximum. */
+const LOOK_MS = { min: 1_000, max: 60_000 }
+const REPORTED_MS = 3_600_000
+
+export function guarded(objects: Objects, node: Node): Objects {
+  const guard = new Guard(objects, node)
+  node.status.listeners.add(() => guard.tick(node.life.clock.now()))
+  return {
+    url: objects.url,
+    async put(name, chunks) {
+      await guard.check()
+      await objects.put(name, chunks)
+      if (name.startsWith(`${BACKUPS}/`)) node.data.archiveRecord.record(true)
+    },
+    async *list(folder, range) {
+      await guard.check()
+      yield* objects.list(folder, range)
+    },
+    get: (name, from, bytes) => objects.get(name, from, bytes),
+    folders: (folder) => objects.folders(folder),
+    delete: (name) => objects.delete(name),
+    isEmpty: () => objects.isEmpty(),
+    close: () => objects.close(),
+  }
+}
+
+class Guard {
+  readonly #objects: Objects
+  readonly #node: Node
+  /** The volume that has passed the check. A bucket has only one. */
+  #volume: string | null = null
+  #lookAt: number
+  #pauseMs = LOOK_MS.min
+  #reportedUntil = Number.POSITIVE_INFINITY
+
+  constructor(objects: Objects, node: Node) {
+    this.#objects = objects
+    this.#node = node
+    this.#lookAt = node.life.clock.now() + LOOK_MS.min
+  }
+
+  /** Throws ObjectError. */
+  async check(): Promise<void> {
+    const volume = (await this.#objects.volume?.()) ?? ''
+    if (volume === this.#volume) return
+    const { isFilled } = this.#node.data.archiveRecord
+    if (!(await this.#findBackup()) && isFilled && !(await this.#has(BRANCHES))) this.#emptied()
+    this.#volume = volume
+  }
+
+  tick(now: number): void {
+    const { data, status, life } = this.#node
+    if (now >= this.#reportedUntil) {
+      this.#reportedUntil = Number.POSITIVE_INFINITY
+      status.problems.note('archive-gap', null)
+    }
+    if (data.archiveRecord.isFilled || now < this.#lookAt) return
+    this.#lookAt = Number.POSITIVE_INFINITY
+    this.#pauseMs = Math.min(LOOK_MS.max, 2 * this.#pauseMs)
+    const pause = (): void => {
+      this.#lookAt = life.clock.now() + this.#pauseMs
+    }
+    // The archiver reports an archive that cannot be read.
+    this.#findBackup().then(pause, pause)
+  }
+
+  #emptied(): void {
+    const { config, status, life } = this.#node
+    const { url } = this.#objects
+    if (this.#objects.volume !== undefined)
+      throw new ObjectError(url, {
+        why: 'the folder has become empty, as if its disk were not mounted',
+        next: `mount it. To begin a new archive there instead, run ${detachCommand(config.dataDir)}`,
+      })
+    this.#reportedUntil = life.clock.now() + REPORTED_MS
+    status.problems.note('archive-gap', {
+      what: `the archive ${url} has become empty, and lacks all moments before its next backup`,
+      cause: 'its objects were deleted, or its endpoint leads to another server',
+      next: 'find out which; the leader saves the backup by itself',
+    })
+  }
+
+  async #findBackup(): Promise<boolean> {
+    const isFound = await this.#has(BACKUPS)
+    if (isFound) this.#node.data.archiveRecord.record(true)
+    return isFound
+  }
+
+  async #has(folder: string): Promise<boolean> {
+    for await (const _ of this.#objects.list(folder, { few: 1 })) return true
+    return false
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * A data directory remembers its archive, so that a node can report that it lacks it. No node writes to an
+ * archive because of this record: the directory may be a copy.
+ */
+import { join } from 'node:path'
+import { messageOf, systemCode } from '../../base/error-code.js'
+import type { Disk } from '../host/disk.js'
+import type { Node } from '../node.js'
+import { amountIn } from './recorded-limits.js'
+
+/** A file of its own, so that `snapshot detach` can delete it beside a running node. */
+export const ARCHIVE_FILE = 'node.archive'
+const LOOK_MS = 2_000
+
+export interface RecordedArchive {
+  /** As in a Location. */
+  readonly url: string
+  /** With the parameters of a bucket, which hold no credentials. */
+  readonly to: string
+  readonly keepMs?: number | undefined
+  readonly backupIntervalMs?: number | undefined
+  /** Whether this member has seen a backup there. */
+  readonly isFilled: boolean
+}
+
+/** Returns null if there is none. An unreadable record matches no archive. */
+export function readArchiveRecord(dataDir: string, disk: Disk): RecordedArchive | null {
+  const file = join(dataDir, ARCHIVE_FILE)
+  try {
+    const { url, to, keepMs, backupIntervalMs, isFilled } = JSON.parse(disk.readNow(file))
+    const times = { keepMs: amountIn(keepMs), backupIntervalMs: amountIn(backupIntervalMs) }
+    if (typeof url === 'string' && typeof to === 'string')
+      return { url, to, ...times, isFilled: isFilled === true }
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') return null
+  }
+  return { url: '', to: `(unknown, as ${file} cannot be read)`, isFilled: false }
+}
+
+export function detachCommand(dataDir: string): string {
+  const path = /^[\w/\\:.-]+$/.test(dataDir) ? dataDir : `'${dataDir.replaceAll("'", "'\\''")}'`
+  return `\`quorate snapshot detach ${path}\``
+}
+
+export class ArchiveRecord {
+  readonly #node: Node
+  #recorded: RecordedArchive | null = null
+  #isSaved = true
+  #lookAt = 0
+
+  constructor(node: Node) {
+    this.#node = node
+  }
+
+  get isFilled(): boolean {
+    return this.#recorded?.isFilled === true
+  }
+
+  /** An archive that the node was given takes the place of the recorded one. */
+  begin(): void {
+    const { config, host, members, name, status } = this.#node
+    const found = readArchiveRecord(config.dataDir, host.disk)
+    this.#recorded = found
+    if (config.archive !== undefined)
+      return this.record(found?.url === config.archive.location.url && found.isFilled)
+    // A command warns by itself, and its `status` is about the program.
+    if (found === null || config.isBorrowed) return
+    const member = members.nameOf(name)
+    status.problems.note('archive-behind', {
+      member,
+      what: `${member} sends no changes to the archive ${found.to}`,
+      cause: 'its data directory has had that archive, and this start was given none',
+      next: `start it with the archive again. If this is a copy, or needs no archive any more, run ${detachCommand(config.dataDir)}`,
+    })
+  }
+
+  record(isFilled: boolean): void {
+    const { config, dataDir, host, life, log } = this.#node
+    if (config.archive === undefined || life.hasEnded) return
+    const { location, to = location.url, keepMs, backupIntervalMs } = config.archive
+    const times = { keepMs: amountIn(keepMs), backupIntervalMs: amountIn(backupIntervalMs) }
+    const before = JSON.stringify(this.#recorded)
+    this.#recorded = { url: location.url, to, ...times, isFilled }
+    const text = JSON.stringify(this.#recorded)
+    if ((text === before && this.#isSaved) || !dataDir.disk.confirmLock()) return
+    try {
+      host.disk.replaceNow(dataDir.file(ARCHIVE_FILE), `${text}\n`)
+      this.#isSaved = true
+    } catch (error) {
+      // A node with a full disk has to stay up. The next look tries again.
+      if (this.#isSaved) log.warn({ why: messageOf(error) }, `cannot write ${ARCHIVE_FILE}`)
+      this.#isSaved = false
+    }
+  }
+
+  /** Notices `snapshot detach`. */
+  tick(now: number): void {
+    if (this.#recorded === null || now < this.#lookAt) return
+    this.#lookAt = now + LOOK_MS
+    if (!this.#isSaved) return this.record(this.isFilled)
+    const { config, data, dataDir, host, status } = this.#node
+    if (readArchiveRecord(config.dataDir, host.disk) !== null || !dataDir.disk.confirmLock()) return
+    this.#recorded = null
+    status.problems.note('archive-behind', null)
+    this.record(false)
+    data.archiver?.hurry()
+  }
+}

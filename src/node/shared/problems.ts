@@ -1,0 +1,29 @@
+/** The problems of a directory's node, for `db.metrics()` in each of its processes. */
+import type { DirectoryConnection } from '../../client/directory.js'
+import { STATUS } from '../../client/methods.js'
+import { PROBLEM_KINDS, problemsIn } from '../../replica/problems.js'
+
+/** Returns the same series as the node's own metrics have. */
+export function problemsText(problems: readonly { readonly kind: string }[]): string {
+  // The holder may run a later release, with further kinds.
+  const found = new Set(problems.map(({ kind }) => kind))
+  const lines = [...new Set([...Object.keys(PROBLEM_KINDS), ...found])].map(
+    (kind) => `quorate_problem{kind=${JSON.stringify(kind)}} ${Number(found.has(kind))}\n`,
+  )
+  return `# HELP quorate_problem Whether this node reports such a problem.\n# TYPE quorate_problem gauge\n${lines.join('')}`
+}
+
+/** Returns no series if the holder does not answer, since zeros would claim that all is well. */
+export async function problemsOfHolder(
+  { clientOptions: { dial, endpoints } }: DirectoryConnection,
+  timeoutMs: number,
+): Promise<string> {
+  const channel = dial(endpoints.join())
+  try {
+    return problemsText(problemsIn(await channel.unary(STATUS, {}, { timeoutMs })))
+  } catch {
+    return ''
+  } finally {
+    channel.close()
+  }
+}

@@ -1,0 +1,51 @@
+/** Members that remember their archive, in simulated time. */
+import { expect, it } from 'vitest'
+import '../../../src/node/archive/archiver.js'
+import { BUCKET_URL, SimBucket } from '../../../src/node-sim/archive/bucket.js'
+import { simulated } from './simulated.js'
+
+it.for([
+  ['raft', 3],
+  ['pbft', 4],
+] as const)(
+  '%s: members report a bucket that has become empty, or is left out',
+  { tags: ['slow'] },
+  ([protocol, count]) =>
+    simulated({ protocol, members: count }, async (cluster) => {
+      cluster.healedAt = 0
+      const numbers = Array.from({ length: count }, (_, at) => at + 1)
+      const members = numbers.map((n) => cluster.newMember(n, numbers))
+      const bucket = new SimBucket(cluster.runtime)
+      const location = { type: 'Folder', url: BUCKET_URL } as const
+      const reporting = (text: string) =>
+        members.filter(({ node }) =>
+          node?.status.problems.list().some(({ what }) => what.includes(text)),
+        )
+      for (const member of members) {
+        member.config = {
+          ...member.config,
+          archive: { location, keepMs: 600_000, backupIntervalMs: null },
+        }
+        member.archiveOf = (process) => bucket.of(process)
+        member.start()
+      }
+      await cluster.until('all have seen a backup', () =>
+        members.every(({ node }) => node?.data.archiveRecord.isFilled),
+      )
+      expect(reporting('archive')).toHaveLength(0)
+
+      for (const member of members) member.kill('process')
+      bucket.objects.clear()
+      for (const member of members) member.start()
+      await cluster.until('it is reported', () => reporting('has become empty').length > 0)
+      await cluster.until('it begins anew', () => bucket.objects.size > 1)
+
+      for (const member of members) {
+        const { archive: _, ...config } = member.config
+        member.kill('process')
+        member.config = config
+        member.start()
+      }
+      await cluster.until('all report it', () => reporting('sends no changes').length === count)
+    }),
+)
