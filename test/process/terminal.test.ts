@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { freePorts } from '../support/ports.js'
 import { MAIN } from '../unit/cli/run.js'
@@ -75,6 +76,11 @@ describe.skipIf(!HAS_SCRIPT)('on a terminal', () => {
       'get hello': 'hello\nworld\n',
       status: expect.stringContaining(`${bold('name')}  ${bold('endpoint')}`),
     })
+    const status = stripVTControlCharacters(screens.status!).split('\n')
+    expect(status.filter((line) => line.length > 80)).toEqual([])
+    expect(await run('wal dump "$DIR/n2" --values', { DIR })).toContain(
+      'Put key="styled" value="\\x1b[1mx',
+    )
 
     dev.keyboard.write(CTRL_C)
     expect(await dev.exitCode).toBe(0)

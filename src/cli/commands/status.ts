@@ -2,6 +2,7 @@
 import type { Client } from '../../client/client.js'
 import { answered, lookAround, type Seen, silence, whySilent } from '../cluster-view.js'
 import { EXIT } from '../errors.js'
+import { columnsOf, narrowed, wrapped } from '../format/narrow.js'
 import { noAnswer, otherHistories, printProblems, problemsSeen } from '../format/problems.js'
 import { archiveLines, statusJson, statusTable, unseenLines } from '../format/status.js'
 import { epochLines, suspicionLines } from '../format/status-pbft.js'
@@ -35,10 +36,12 @@ export async function status(flags: StatusFlags): Promise<number> {
   else {
     const { cause, next } = whySilent(seen)
     printProblems(isSilent && problems.length === 0 ? [noAnswer(cause, next)] : problems)
-    const { head, rows } = statusTable(seen)
+    const columns = columnsOf(process.stdout)
+    const { head, rows, lines } = narrowed(statusTable(seen), columns)
     printTable(head, rows)
     const notes = [epochLines, suspicionLines, unseenLines, archiveLines]
-    for (const line of notes.flatMap((linesOf) => linesOf(seen))) print(line)
+    for (const line of [...lines, ...notes.flatMap((linesOf) => linesOf(seen))])
+      print(wrapped(line, columns))
   }
   if (isSilent) throw silence(seen)
   const fails = problems.some(

@@ -1,6 +1,7 @@
 /** `wal dump` and `wal verify`. They change nothing. */
 
 import { bytesText } from '../../base/bytes-text.js'
+import { STORE } from '../../machine/identity.js'
 import { CliError, EXIT } from '../errors.js'
 import { note, print, printJson } from '../output.js'
 import { type VerifiedSnapshots, verifySnapshots } from '../wal-view/snapshot-view.js'
@@ -9,6 +10,7 @@ import {
   type Inspected,
   inspect,
   lostRecord,
+  machineBeside,
   walFolder,
   wordsOf,
 } from '../wal-view/wal-view.js'
@@ -16,13 +18,22 @@ import type { LogWords } from '../wal-view/words.js'
 
 interface WalFlags {
   readonly json?: boolean
+  readonly values?: boolean
 }
 
 /** Prints all intact records, also those after damage. */
 export async function dump(dir: string, flags: WalFlags): Promise<number> {
-  const { recovered, identity, refusal } = await inspect(walFolder(dir))
+  const folder = walFolder(dir)
+  const { recovered, identity, refusal } = await inspect(folder)
   if (flags.json !== true && identity !== null)
     note(`node ${identity.nodeId} of cluster ${identity.clusterId}, directory ${identity.uid}`)
+  const machine = machineBeside(folder)
+  if (flags.json !== true && machine === undefined)
+    note('no node.json names the state machine: commands are read as those of the key-value store')
+  const view = {
+    isOwnMachine: (machine ?? STORE.name) !== STORE.name,
+    showsValues: flags.values === true,
+  }
   const words = wordsOf(recovered.items)
   for (const item of recovered.items) {
     if (item.kind === 'lost') {
@@ -32,7 +43,7 @@ export async function dump(dir: string, flags: WalFlags): Promise<number> {
       continue
     }
     const { file, offset, batch, durableBatch, kind } = item
-    const records = decoded(item, words)
+    const records = decoded(item, words, view)
     if (flags.json === true)
       printJson({
         file,
@@ -42,7 +53,9 @@ export async function dump(dir: string, flags: WalFlags): Promise<number> {
         kind,
         records: records.map(({ json }) => json),
       })
-    else for (const { line } of records) print(`${file} ${offset} batch ${batch} ${line}`)
+    else
+      for (const { line, commands } of records)
+        print([`${file} ${offset} batch ${batch} ${line}`, ...commands].join('\n'))
   }
   if (recovered.cut !== null) {
     const { file, offset, bytes, reason } = recovered.cut

@@ -5,6 +5,7 @@ import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { mergeProblems, problemsIn, type SharedProblem } from '../../replica/problems.js'
 import { type Answered, answered, leaderOf, MemberNames, type Seen } from '../cluster-view.js'
 import { escapedFor } from '../output.js'
+import { columnsOf, wrapped } from './narrow.js'
 
 const PAGE = 'docs/something-is-wrong.md'
 /** The problems that no node can report. */
@@ -102,17 +103,19 @@ function isSameCluster({ status: a }: Answered, { status: b }: Answered): boolea
 export function printProblems(problems: readonly SharedProblem[]): void {
   const { stdout, env } = process
   const { bold, red, yellow } = colors.createColors(stdout.isTTY === true && !env.NO_COLOR)
+  const fitted = (text: string, indent: number): string =>
+    wrapped(escapedFor(stdout, text), columnsOf(stdout), ' '.repeat(indent))
   for (const { kind, severity, what, cause, next, seenBy } of problems) {
-    const label = severity === 'critical' ? red('CRITICAL') : yellow('WARNING')
+    const [label, color] = severity === 'critical' ? ['CRITICAL', red] : ['WARNING', yellow]
     const details = [
       ['cause', cause],
       ['next', next],
       ['seen by', seenBy.join(', ')],
       ['more', kind !== '' ? `${PAGE}#${kind}` : ''],
     ].filter(([, text]) => text !== '')
-    stdout.write(`${bold(`${label}: ${escapedFor(stdout, what)}`)}\n`)
+    stdout.write(`${bold(fitted(`${label}: ${what}`, 2).replace(label, color(label)))}\n`)
     for (const [name, text = ''] of details)
-      stdout.write(`  ${`${name}:`.padEnd(9)}${escapedFor(stdout, text)}\n`)
+      stdout.write(`${fitted(`  ${name}:`.padEnd(11) + text, 11)}\n`)
     stdout.write('\n')
   }
 }

@@ -15,9 +15,10 @@ function addWal(program: Command, setExitCode: SetExitCode): void {
   const wal = program.command('wal').description("print and verify a node's write-ahead log")
   wal
     .command('dump')
-    .description('print every record')
+    .description('print every record, and the operation and keys of each command')
     .argument('<dir>', "a node's data directory, or its wal folder")
     .option('--json', 'print one JSON object per line')
+    .option('--values', 'also print the values, and the commands of your own state machine')
     .action(async (dir, options) => {
       setExitCode(await (await import('../commands/wal.js')).dump(dir, options))
     })

@@ -1,4 +1,4 @@
-/** Formats PBFT's records. Of commands only the sizes are shown, as they are the users' data. */
+/** Formats PBFT's records. */
 
 import { toHex } from '../../base/bytes.js'
 import type { SnapshotMeta } from '../../consensus/contract.js'
@@ -12,6 +12,7 @@ import type {
   SlotId,
   ViewChange,
 } from '../../consensus/pbft/messages.js'
+import { type CommandView, commandJson, commandLines } from './commands.js'
 import type { LogWords, Shown } from './words.js'
 
 /** Characters of a digest in a line. JSON has all of them. */
@@ -19,7 +20,7 @@ const DIGEST_SHOWN = 12
 
 export const pbftWords: LogWords = {
   protocol: 'pbft',
-  decode: (payload) => pbft.decodeRecords(payload)?.map(shown) ?? null,
+  decode: (payload, shows) => pbft.decodeRecords(payload)?.map((one) => shown(one, shows)) ?? null,
   lost: (shape) => {
     const lost = pbft.lost(shape)
     return lost === null ? null : shown(lost)
@@ -27,14 +28,22 @@ export const pbftWords: LogWords = {
   healing: 'a replica that starts with it follows the others, and never votes again',
 }
 
-function shown(record: WalRecord): Shown {
+function shown(record: WalRecord, shows?: CommandView): Shown {
   return {
-    json: { type: record.type, ...jsonOf(record) },
+    json: { type: record.type, ...jsonOf(record, shows) },
     line: `${record.type}${wordsOf(record)}`,
+    commands: shows === undefined ? [] : commandsOf(record, shows),
   }
 }
 
-function jsonOf(record: WalRecord): Record<string, unknown> {
+function commandsOf(record: WalRecord, shows: CommandView): string[] {
+  if (record.type !== 'Accepted' && record.type !== 'Body') return []
+  const entry =
+    record.type === 'Body' ? `${record.index}` : `${record.proposed.index}@${record.proposed.view}`
+  return record.batch?.requests.flatMap((request) => commandLines(entry, request, shows)) ?? []
+}
+
+function jsonOf(record: WalRecord, shows?: CommandView): Record<string, unknown> {
   switch (record.type) {
     case 'State': {
       const { view, active, mute, checkpoints, newView, viewChange, snapshot, members } = record
@@ -53,9 +62,9 @@ function jsonOf(record: WalRecord): Record<string, unknown> {
     case 'Bootstrap':
       return { members: record.members }
     case 'Accepted':
-      return { ...slotJson(record.proposed), ...batchJson(record.batch) }
+      return { ...slotJson(record.proposed), ...batchJson(record.batch, shows) }
     case 'Body':
-      return { index: record.index, ...batchJson(record.batch) }
+      return { index: record.index, ...batchJson(record.batch, shows) }
     case 'Prepared': {
       const { proposed, prepares } = record.certificate
       return { ...slotJson(proposed), by: [proposed, ...prepares].map((one) => one.sender) }
@@ -87,7 +96,7 @@ function slotJson({ view, index, digest }: SlotId): Record<string, unknown> {
 }
 
 /** Returns null for the null batch, which a new view uses where nothing was prepared. */
-function batchJson(batch: Batch | null): Record<string, unknown> {
+function batchJson(batch: Batch | null, shows?: CommandView): Record<string, unknown> {
   if (batch === null) return { time: null, requests: [] }
   const requests = batch.requests.map((request) => ({
     session: request.session,
@@ -95,6 +104,7 @@ function batchJson(batch: Batch | null): Record<string, unknown> {
     ackedThrough: request.ackedThrough,
     readOnly: request.readOnly ?? false,
     bytes: request.command.length,
+    ...(shows && { command: commandJson(request, shows) }),
   }))
   return { time: batch.time, requests }
 }

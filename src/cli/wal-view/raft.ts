@@ -1,13 +1,14 @@
-/** Formats Raft's records. Of commands only the sizes are shown, as they are the users' data. */
+/** Formats Raft's records. */
 import type { Configuration, SnapshotMeta } from '../../consensus/contract.js'
 import { protocols } from '../../consensus/protocols.js'
 import { decodeRecords } from '../../consensus/raft/codec.js'
 import type { WalRecord } from '../../consensus/raft/records.js'
+import { type CommandView, commandJson, commandLines } from './commands.js'
 import type { LogWords, Shown } from './words.js'
 
 export const raftWords: LogWords = {
   protocol: 'raft',
-  decode: (payload) => decodeRecords(payload)?.map(shown) ?? null,
+  decode: (payload, view) => decodeRecords(payload)?.map((one) => shown(one, view)) ?? null,
   lost: (shape) => {
     const lost = protocols.raft.lost(shape)
     return lost === null ? null : shown(lost)
@@ -15,11 +16,17 @@ export const raftWords: LogWords = {
   healing: 'a node with peers starts and asks them for what is missing',
 }
 
-function shown(record: WalRecord): Shown {
-  return { json: recordJson(record), line: recordLine(record) }
+function shown(record: WalRecord, view?: CommandView): Shown {
+  const commands =
+    view && 'entries' in record
+      ? record.entries.flatMap(({ index, term, requests }) =>
+          requests.flatMap((request) => commandLines(`${index}@${term}`, request, view)),
+        )
+      : []
+  return { json: recordJson(record, view), line: recordLine(record), commands }
 }
 
-function recordJson(record: WalRecord): Record<string, unknown> {
+function recordJson(record: WalRecord, view?: CommandView): Record<string, unknown> {
   switch (record.type) {
     case 'HardState':
       return { ...record }
@@ -50,6 +57,7 @@ function recordJson(record: WalRecord): Record<string, unknown> {
             seq: request.seq,
             ackedThrough: request.ackedThrough,
             bytes: request.command.length,
+            ...(view && { command: commandJson(request, view) }),
           })),
           ...(entry.configuration === null ? {} : { voters: votersOf(entry.configuration) }),
         })),

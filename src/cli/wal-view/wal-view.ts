@@ -6,10 +6,12 @@ import { Sha256 } from '../../base/sha256.js'
 import { decodeCommitMark } from '../../consensus/commit-mark.js'
 import type { EntryId, Protocol } from '../../consensus/contract.js'
 import { type ProtocolName, protocols } from '../../consensus/protocols.js'
+import { IDENTITY_FILE, identityIn } from '../../node/data/data-dir.js'
 import { nodeFileSystem } from '../../node/host/file-system.js'
 import { type Inspection, inspectWal } from '../../wal/inspect.js'
 import { endLostBefore, REPLACE_MEMBER, WalError } from '../../wal/refusal.js'
 import { CliError, EXIT, usageError } from '../errors.js'
+import type { CommandView } from './commands.js'
 import { pbftWords } from './pbft.js'
 import { raftWords } from './raft.js'
 import type { LogWords, Shown } from './words.js'
@@ -76,6 +78,16 @@ function markBeside(dir: string): EntryId | null {
   const file = join(dirname(dir), 'committed')
   if (basename(dir) !== 'wal' || !existsSync(file)) return null
   return decodeCommitMark(readFileSync(file), 0)
+}
+
+/** Returns the name of the state machine, unless the folder `wal` has no readable record of it beside it. */
+export function machineBeside(dir: string): string | undefined {
+  try {
+    const text = readFileSync(join(dirname(dir), IDENTITY_FILE), 'utf8')
+    return identityIn(dirname(dir), text).machine?.name
+  } catch {
+    return undefined
+  }
 }
 
 /** Returns the error with which a node refuses a log without this entry, or null if it is there. */
@@ -148,9 +160,13 @@ function holdsRecords(item: Item): item is RecoveredRecord {
 }
 
 /** Decodes a record. Throws if its bytes are invalid. */
-export function decoded(record: RecoveredRecord, words: LogWords): readonly Shown[] {
+export function decoded(
+  record: RecoveredRecord,
+  words: LogWords,
+  view?: CommandView,
+): readonly Shown[] {
   if (!holdsRecords(record)) return []
-  const shown = words.decode(record.payload)
+  const shown = words.decode(record.payload, view)
   if (shown !== null) return shown
   throw new CliError(
     EXIT.dataRefused,

@@ -1,14 +1,17 @@
 /** How the records of one protocol are shown. */
+import type { CommandView } from './commands.js'
 
 export interface Shown {
   readonly json: Record<string, unknown>
   readonly line: string
+  /** The lines of its commands. */
+  readonly commands: readonly string[]
 }
 
 export interface LogWords {
   readonly protocol: 'raft' | 'pbft'
-  /** Returns the records in a batch, or null if they are not of this protocol. */
-  decode(payload: Uint8Array): readonly Shown[] | null
+  /** Returns the records in a batch, or null if they are not of this protocol. Only a view shows their commands. */
+  decode(payload: Uint8Array, view?: CommandView): readonly Shown[] | null
   /**
    * Returns what recovery puts in the place of a damaged part, or null if `shape` is not of this
    * protocol.

@@ -1,8 +1,20 @@
 import { describe, expect, it } from 'vitest'
 import { wordsOf } from '../../../src/cli/wal-view/wal-view.js'
+import { compare, op } from '../../../src/client/etcd/txn.js'
+import { encodeFeatures } from '../../../src/consensus/features.js'
+import { encodeVersion } from '../../../src/consensus/machine-version.js'
 import { pbft, type WalRecord } from '../../../src/consensus/pbft/index.js'
 import type { Checkpoint, Proposed } from '../../../src/consensus/pbft/messages.js'
 import { raft } from '../../../src/consensus/raft/index.js'
+import {
+  AuthenticateRequest,
+  AuthUserAddRequest,
+  AuthUserChangePasswordRequest,
+  PutRequest,
+  TxnRequest,
+} from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
+import { encodeCall } from '../../../src/machine/auth/caller.js'
+import { CommandTag, encodeCommand } from '../../../src/machine/kv/commands.js'
 
 type Items = Parameters<typeof wordsOf>[0]
 
@@ -74,13 +86,102 @@ describe('printed records', () => {
     expect(linesOf({ type: 'Stable', checkpoints })).toEqual(['Stable 128 by n1,n2,n4'])
     expect(linesOf({ type: 'ViewLeft', view: 3 })).toEqual(['ViewLeft for view 3'])
   })
+})
 
-  it('never show the content of commands', () => {
-    const command = new TextEncoder().encode('the secret')
-    const batch = { time: 1, requests: [{ session: 1, seq: 1, ackedThrough: 0, command }] }
-    const payload = pbft.encodeRecords([{ type: 'Accepted', proposed: proposed(1), batch }])
-    const shown = wordsOf(items([payload])).decode(payload)
-    expect(JSON.stringify(shown)).not.toContain('secret')
-    expect(JSON.stringify(shown)).toContain('"bytes":10')
+describe.each(['raft', 'pbft'])('the commands in a log of %s', (protocol) => {
+  const STORE = { isOwnMachine: false, showsValues: false }
+  const VALUES = { ...STORE, showsValues: true }
+  const empty = new Uint8Array()
+  const put = (key: string | Uint8Array, value: string) =>
+    encodeCommand(
+      CommandTag.PUT,
+      PutRequest.encode(op.put(key, value).request!.value as PutRequest).finish(),
+    )
+
+  function shown(command: Uint8Array, view = STORE, more = {}) {
+    const requests = [{ session: 1, seq: 1, ackedThrough: 0, command, ...more }]
+    const entry = { index: 7, term: 2, time: 1, requests, configuration: null, sizeBytes: 0 }
+    const payload =
+      protocol === 'raft'
+        ? raft.encodeRecords([{ type: 'Append', entries: [entry] }])
+        : pbft.encodeRecords([{ type: 'Accepted', proposed: proposed(7), batch: entry }])
+    const [record] = wordsOf(items([payload])).decode(payload, view)!
+    return {
+      lines: record!.commands,
+      json: JSON.stringify(record!.json),
+      all: JSON.stringify(record),
+    }
+  }
+
+  it('have their operation, key and user, and a value only on demand', () => {
+    const command = encodeCall({ type: 'User', name: 'ada', revision: 3 }, put('größe', 'secret'))
+    expect(shown(command).lines).toEqual(['  7@2 Put key="größe" valueBytes=6 by="ada"'])
+    expect(shown(command).json).toContain(
+      '{"operation":"Put","key":"größe","valueBytes":6,"by":"ada"}',
+    )
+    expect(shown(command, VALUES).lines).toEqual(['  7@2 Put key="größe" value="secret" by="ada"'])
+  })
+
+  it('withhold the values in the comparisons and branches of a nested Txn', () => {
+    const inner = { compare: [], success: [op.put('b', 'secret')], failure: [] }
+    const txn = TxnRequest.encode({
+      compare: [compare.value('a', '=', 'secret'), compare.version('a', '>', 1)],
+      success: [{ request: { $case: 'requestTxn', value: inner } }],
+      failure: [op.delete('c/', { prefix: true })],
+    })
+    const { lines, all } = shown(encodeCommand(CommandTag.TXN, txn.finish()))
+    expect(lines).toEqual([
+      '  7@2 Txn',
+      '  7@2   compare: EQUAL key="a" valueBytes=6',
+      '  7@2   compare: GREATER key="a" version=1',
+      '  7@2   success: Txn',
+      '  7@2     success: Put key="b" valueBytes=6',
+      '  7@2   failure: DeleteRange key="c/" rangeEnd="c0"',
+    ])
+    expect(all).not.toContain('secret')
+  })
+
+  it.each([
+    ['Authenticate', CommandTag.AUTHENTICATE, AuthenticateRequest],
+    ['AuthUserAdd', CommandTag.USER_ADD, AuthUserAddRequest],
+    ['AuthUserChangePassword', CommandTag.USER_CHANGE_PASSWORD, AuthUserChangePasswordRequest],
+  ])('never have the secret of %s, even if it is malformed', (name, tag, codec) => {
+    const request = {
+      name: 'ada',
+      password: 'secret',
+      hashedPassword: 'secret',
+      options: undefined,
+    }
+    const command = encodeCommand(tag, codec.encode(request).finish())
+    expect(shown(command, VALUES).lines).toEqual([`  7@2 ${name} name="ada"`])
+    expect(shown(command, VALUES).all).not.toContain('secret')
+    expect(shown(command.subarray(0, -1), VALUES).lines).toEqual(['  7@2 Unknown'])
+  })
+
+  it('show control characters and other encodings as text', () => {
+    expect(shown(put('a\n"\\\u001b[2J\u202e', '\r\t'), VALUES).lines).toEqual([
+      String.raw`  7@2 Put key="a\n\"\\\x1b[2J\xe2\x80\xae" value="\x0d\t"`,
+    ])
+    const latin1 = shown(put(Uint8Array.of(0x61, 0xe4), ''))
+    expect(latin1.lines).toEqual([String.raw`  7@2 Put key="a\xe4" valueBytes=0`])
+    expect(latin1.json).toContain('"keyBase64":"YeQ="')
+  })
+
+  it("are not taken for the store's if the machine is a program's", () => {
+    const own = { ...STORE, isOwnMachine: true }
+    expect(shown(put('a', 'b'), own).lines).toEqual(['  7@2 Command valueBytes=7'])
+    expect(shown(Buffer.from('sell 7'), { ...own, showsValues: true }).lines).toEqual([
+      '  7@2 Command value="sell 7"',
+    ])
+  })
+
+  it('include those of sessions and of the cluster', () => {
+    const ofCluster = (command: Uint8Array) =>
+      shown(command, STORE, { session: 0, enables: true }).lines
+    expect(shown(empty, STORE, { session: 0 }).lines).toEqual(['  7@2 OpenSession'])
+    expect(ofCluster(encodeFeatures(['upgrade']))).toEqual([
+      '  7@2 EnableFeatures features="upgrade"',
+    ])
+    expect(ofCluster(encodeVersion(3))).toEqual(['  7@2 RaiseMachineVersion version=3'])
   })
 })
