@@ -75,7 +75,9 @@ function checkLink(page, where, target) {
   const [path, anchor] = target.split('#')
   const file = path === '' ? join(root, page) : resolve(root, dirname(page), path)
   if (!existsSync(file)) return problems.push(`${where}: no such file: ${target}`)
-  if (isPackaged(join(root, page)) && !isPackaged(file))
+  // The README is the map of the repository, too.
+  const isMap = page === 'README.md' && path.startsWith('src/')
+  if (!isMap && isPackaged(join(root, page)) && !isPackaged(file))
     return problems.push(
       `${where}: not in the npm package: ${target}; name the path without a link, or add it to "files"`,
     )

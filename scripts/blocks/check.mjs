@@ -9,6 +9,7 @@ const CHECKS = {
   console: ['of commands', commandProblems],
   json: ['of data', jsonProblems],
   yaml: ['of data', yamlProblems],
+  mermaid: ['of diagrams', () => []],
   text: ['of text', () => []],
 }
 

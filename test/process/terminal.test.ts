@@ -11,8 +11,7 @@ import { MAIN } from '../unit/cli/run.js'
 
 const README = readFileSync(join(import.meta.dirname, '../../README.md'), 'utf8')
 const COMMANDS = README.match(/(?<=^ {4}npx quorate ).*?(?= *(#|$))/gm) ?? []
-/** The dashboard of tables needs no cluster, and has the browser's tests. */
-const PBFT_COMMANDS = README.match(/(?<=`npx quorate )(?!tables dashboard)[^`]+/g) ?? []
+const PBFT_COMMANDS = README.match(/(?<=`npx quorate )[^`]+/g) ?? []
 
 /** The `script` of macOS has other flags, and Windows has none. */
 const HAS_SCRIPT = String(spawnSync('script', ['--version']).stdout).includes('util-linux')

@@ -2,11 +2,11 @@
 
 /**
  * Returns the steps in order. A block after "Save this as `NAME`:" is a `{ file, text }`. Each `$` line of a `console`
- * block is a `{ command, output }`. A `text` block is no step. Any other throws, so that none goes untested.
+ * block is a `{ command, output }`. Texts and diagrams are no steps. Any other throws, so that none goes untested.
  */
 export function stepsOf(page) {
   return [...page.matchAll(/^```(\w*)\n(.*?)^```$/gms)].flatMap(({ 1: kind, 2: text, index }) => {
-    if (kind === 'text') return []
+    if (kind === 'text' || kind === 'mermaid') return []
     if (kind === 'console' && text.startsWith('$ ')) return commandsOf(text)
     const file = /Save\sthis\sas\s`([^`]+)`:\s+$/.exec(page.slice(0, index))?.[1]
     if (file === undefined) throw new Error(`this block is neither a file nor commands:\n${text}`)
