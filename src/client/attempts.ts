@@ -19,12 +19,12 @@ export interface AttemptOptions {
 type Settle = (verdict: Verdict) => void
 
 export class Attempts {
-  readonly #channels: Channels
+  readonly channels: Channels
   readonly #transport: 'unary' | 'stream'
   readonly #streams = new Map<NodeId, CommandStream>()
 
   constructor(channels: Channels, transport: 'unary' | 'stream') {
-    this.#channels = channels
+    this.channels = channels
     this.#transport = transport
   }
 
@@ -32,7 +32,7 @@ export class Attempts {
     if (this.#transport === 'stream') {
       let stream = this.#streams.get(to)
       if (stream === undefined) {
-        stream = new CommandStream(this.#channels.to(to))
+        stream = new CommandStream(this.channels.to(to))
         this.#streams.set(to, stream)
       }
       stream.send(request, options.timeoutMs, settle)
@@ -42,17 +42,17 @@ export class Attempts {
     const message = {
       command: { session, seq, ackedThrough, command, timeoutMs: 0, keyValue: markOf(command) },
     }
-    const channel = this.#channels.to(to)
-    this.#channels.call(channel, SUBMIT_COMMAND, message, options).then(
+    const channel = this.channels.to(to)
+    this.channels.call(channel, SUBMIT_COMMAND, message, options).then(
       ({ answer }) => settle({ type: 'Answer', bytes: answer }),
       (error: unknown) => settle(verdictOfError(asRpcError(error))),
     )
   }
 
   query(to: NodeId, query: Uint8Array, options: AttemptOptions, settle: Settle): void {
-    const channel = this.#channels.to(to)
+    const channel = this.channels.to(to)
     const request = { query, consistency: Consistency.LINEARIZABLE, keyValue: markOf(query) }
-    this.#channels.call(channel, QUERY, request, options).then(
+    this.channels.call(channel, QUERY, request, options).then(
       ({ answer }) => settle({ type: 'Answer', bytes: answer }),
       (error: unknown) => settle(verdictOfError(asRpcError(error))),
     )
@@ -62,7 +62,7 @@ export class Attempts {
   forget(node: NodeId): void {
     this.#streams.get(node)?.close()
     this.#streams.delete(node)
-    this.#channels.forget(node)
+    this.channels.forget(node)
   }
 
   close(): void {

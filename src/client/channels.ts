@@ -1,6 +1,7 @@
 /** Keeps one channel per endpoint, opened when first needed, and more if there are many streams. */
 import type { CallOptions, Channel, UnaryMethod } from '../rpc/types.js'
 import { ClientError } from './errors.js'
+import { Liveness, type Waiter } from './liveness.js'
 import type { Dial } from './options.js'
 
 /**
@@ -11,6 +12,7 @@ import type { Dial } from './options.js'
 const STREAMS_MAX = 512
 
 export class Channels {
+  readonly liveness: Liveness = new Liveness((endpoint) => this.to(endpoint))
   readonly #channels = new Map<string, Channel>()
   readonly #dial: Dial
   readonly #dialTimeoutMs: number
@@ -34,6 +36,18 @@ export class Channels {
       this.#channels.set(name, channel)
     }
     return channel
+  }
+
+  /** Whether the endpoint is silent while another one answers. */
+  avoids(endpoint: string): boolean {
+    const channel = this.#channels.get(endpoint)
+    return channel !== undefined && this.liveness.avoids(channel)
+  }
+
+  /** Observes the endpoint of a call until the result is called. Returns null if there is no other. */
+  wait(endpoint: string, waiter: Waiter): (() => void) | null {
+    if (this.#closed || this.liveness.endpoints().length < 2) return null
+    return this.liveness.wait(this.to(endpoint), 'call', waiter)
   }
 
   /** Returns a channel for a long-lived stream. Throws like `to`. */

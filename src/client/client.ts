@@ -136,6 +136,7 @@ export class Client {
           })
     this.#signs = options.pbft !== undefined
     const engine = this.#engine
+    this.#channels.liveness.endpoints = () => engine.nodes
     if (options.syncEndpointsMs === undefined || !(engine instanceof Engine)) return
     const call = { timeoutMs: this.#settings.attemptTimeoutMs }
     this.#sync = new EndpointSync(endpoints, options.syncEndpointsMs, {
@@ -396,7 +397,7 @@ export class Client {
     const timeoutMs = this.#timeoutOf(options)
     const next = (): Attempt<Res> | null => {
       options.signal?.throwIfAborted()
-      const node = open.find((one) => !tried.has(one))
+      const node = this.#firstOf(open.filter((one) => !tried.has(one)))
       if (node === undefined) return null
       tried.add(node)
       return {
@@ -415,7 +416,12 @@ export class Client {
         },
       }
     }
-    const retries = { repeat: 'repeatable', timeoutMs, attemptTimeoutMs } as const
+    const retries = {
+      repeat: 'repeatable',
+      timeoutMs,
+      attemptTimeoutMs,
+      channels: this.#channels,
+    } as const
     return traced(method.path, options.signal, () => retried(retries, next))
   }
 
@@ -448,6 +454,11 @@ export class Client {
     return duration('a timeout', 'ms', options.timeoutMs ?? this.#settings.commandTimeoutMs)
   }
 
+  /** A silent node is asked only after all others. */
+  #firstOf(nodes: readonly string[]): string | undefined {
+    return nodes.find((node) => !this.#channels.avoids(node)) ?? nodes[0]
+  }
+
   /** Asks each node once, and returns the first answer. */
   async #staleQuery(query: Uint8Array, options: CallTimeout): Promise<Uint8Array> {
     const timeoutMs = this.#timeoutOf(options)
@@ -455,10 +466,12 @@ export class Client {
     const open = [...this.endpoints.slice(first), ...this.endpoints.slice(0, first)]
     const request = { query, consistency: Consistency.STALE, keyValue: markOf(query) }
     const { attemptTimeoutMs } = this.#settings
-    const { answer } = await retried({ repeat: 'read', timeoutMs, attemptTimeoutMs }, () => {
+    const retries = { timeoutMs, attemptTimeoutMs, channels: this.#channels }
+    const { answer } = await retried({ repeat: 'read', ...retries }, () => {
       options.signal?.throwIfAborted()
-      const node = open.shift()
+      const node = this.#firstOf(open)
       if (node === undefined) return null
+      open.splice(open.indexOf(node), 1)
       return {
         endpoint: node,
         send: (ms, observer) => this.#attempt(node, QUERY, request, { timeoutMs: ms, observer }),

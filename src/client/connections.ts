@@ -135,6 +135,10 @@ class Connection {
     return this.#clients
   }
 
+  get heardAt(): number {
+    return this.#channel?.heardAt ?? Number.NEGATIVE_INFINITY
+  }
+
   enter(): SharedChannel {
     this.#clients++
     return new ConnectionShare(this, () => this.#leave())
@@ -198,6 +202,10 @@ class ConnectionShare implements SharedChannel {
 
   get calls(): number {
     return this.#channel?.calls ?? 0
+  }
+
+  get heardAt(): number {
+    return this.#channel?.heardAt ?? this.#connection.heardAt
   }
 
   connected(timeoutMs: number): Promise<void> {

@@ -26,6 +26,7 @@ import type { Attempts } from './attempts.js'
 import { publish } from './diagnostics.js'
 import { followsHint } from './endpoints.js'
 import { ClientError } from './errors.js'
+import { SILENT } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { HINTED_ENDPOINTS_MAX, type Settings } from './options.js'
 import { now, Runner } from './runner.js'
@@ -162,6 +163,13 @@ export class Engine {
   #send(effect: Exclude<ClientEffect, { type: 'Done' }>): void {
     const { to, id } = effect
     const call = this.#calls.get(id)
+    const { channels } = this.#attempts
+    if (channels.avoids(to)) {
+      const outcome = { type: 'Unreachable', reason: `${to}: ${SILENT}` } as const
+      if (call === undefined) this.#opening = outcome
+      else if (!saysWhy(call.last)) call.last = outcome
+      return this.#runner.feed({ type: 'Reply', attempt: effect.attempt, id, outcome })
+    }
     const isQuery = effect.type === 'SendQuery'
     if (call !== undefined && isQuery && this.#waitsForOpen(call, to, effect.attempt)) return
     const left = Math.max(1, Math.min(Math.ceil(effect.deadline - now()), TIMER_MS_MAX))
@@ -175,7 +183,13 @@ export class Engine {
       call.open.push(sent)
       if (!isQuery) call.unknown++
     }
+    if (!isQuery) sent.observer.requestBytes = effect.request.command.length
+    sent.observer.waitAt(channels, () => {
+      const outcome = { type: 'Indeterminate', reason: SILENT } as const
+      this.#runner.feed({ type: 'Reply', attempt: sent.latest, id, outcome })
+    })
     const settle = (said: Verdict) => {
+      sent.observer.end()
       const verdict = this.#followed(said)
       if (call !== undefined) {
         const at = call.open.indexOf(sent)

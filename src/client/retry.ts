@@ -4,9 +4,11 @@ import { TIMER_MS_MAX } from '../base/timers.js'
 import { backoffMs, type FailureType, mayRepeat, type Repeat } from '../consensus/client/retry.js'
 import type { RpcError } from '../rpc/status.js'
 import type { CallObserver } from '../rpc/types.js'
+import type { Channels } from './channels.js'
 import { publish } from './diagnostics.js'
 import { shownEndpoint } from './endpoints.js'
 import { ClientError, ofRead } from './errors.js'
+import { SILENT } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { verdictOfError } from './verdict.js'
 
@@ -36,8 +38,12 @@ export interface Retries {
   readonly round?: number
   /** Returns why the caller does not want another attempt, or null. */
   readonly stopped?: () => ClientError | null
-  /** Called once for an attempt that has been silent for `attemptTimeoutMs`. */
-  readonly onSilent?: (endpoint: string) => void
+  /** Called once for an attempt that has had no answer for `attemptTimeoutMs`. */
+  readonly onSlow?: (endpoint: string) => void
+  /** They report a silent endpoint before that. */
+  readonly channels?: Channels
+  /** A write ends as Indeterminate then, instead of using its time. */
+  readonly endsIfSilent?: boolean | undefined
 }
 
 /** Returns an attempt at another endpoint than those that are `asked` now, or null if there is none. */
@@ -96,7 +102,7 @@ class Request<T> {
     }
     if (this.#open.length === 0) return this.#giveUp()
     if (repeat !== 'write' && performance.now() + attemptTimeoutMs < this.#endsAt)
-      this.#timer = setTimeout(() => this.#onSilence(sent), attemptTimeoutMs)
+      this.#timer = setTimeout(() => this.#onSlow(sent), attemptTimeoutMs)
   }
 
   /**
@@ -107,7 +113,8 @@ class Request<T> {
     const open = this.#open
     if (this.#retries.repeat === 'read') {
       const other = this.#next(open.map(({ endpoint }) => endpoint))
-      return other ?? (open.length === 1 ? this.#next([]) : null)
+      const { round = 1 } = this.#retries
+      return other ?? (open.length === 1 && round === 1 ? this.#next([]) : null)
     }
     const attempt = this.#next([])
     const [, dropped] = open
@@ -120,6 +127,7 @@ class Request<T> {
   #send(attempt: Attempt<T>): OpenAttempt {
     const sent = new OpenAttempt(attempt.endpoint)
     const leave = (): void => {
+      sent.end()
       this.#open = this.#open.filter((one) => one !== sent)
     }
     const leftMs = Math.min(this.#endsAt - performance.now(), TIMER_MS_MAX)
@@ -138,14 +146,32 @@ class Request<T> {
       )
       .catch((error) => this.#fail(error))
     this.#open.push(sent)
+    sent.waitAt(this.#retries.channels, () => this.#onSilent(sent))
     return sent
   }
 
-  #onSilence(sent: OpenAttempt | null): void {
-    const { attemptTimeoutMs, onSilent } = this.#retries
+  /** A write that was sent keeps its time, since its member may only be paused. */
+  #onSilent(sent: OpenAttempt): void {
+    const { repeat, endsIfSilent } = this.#retries
+    if (repeat !== 'write') {
+      clearTimeout(this.#timer)
+      return this.ask(performance.now() >= this.#endsAt)
+    }
+    if (sent.hasBegun && endsIfSilent !== true) return
+    this.#end()
+    const text = `${shownEndpoint(sent.endpoint)}: ${SILENT}`
+    this.#onFailure(
+      sent.hasBegun
+        ? { type: 'Unknown', error: new ClientError('Indeterminate', text) }
+        : { type: 'NotExecuted', error: new ClientError('Unavailable', text) },
+    )
+  }
+
+  #onSlow(sent: OpenAttempt | null): void {
+    const { attemptTimeoutMs, onSlow } = this.#retries
     if (sent !== null && !sent.isReceiving(attemptTimeoutMs)) {
       publish('failure', { endpoint: sent.endpoint, reason: NO_ANSWER_YET })
-      onSilent?.(sent.endpoint)
+      onSlow?.(sent.endpoint)
     }
     this.ask(performance.now() >= this.#endsAt)
   }

@@ -2,6 +2,7 @@
 import type { CallOptions, Channel, UnaryMethod } from '../rpc/types.js'
 import type { Login } from './etcd/login.js'
 import { AUTHENTICATE } from './etcd/methods.js'
+import { PROBE } from './liveness.js'
 import { DIAGNOSE } from './methods.js'
 
 /** For unary calls only. `login` may be shared by the channels to all members of a cluster. */
@@ -14,9 +15,12 @@ export function asUser(channel: Channel, login: Login): Channel {
     get calls() {
       return channel.calls
     },
+    get heardAt() {
+      return channel.heardAt
+    },
     connected: (timeoutMs) => channel.connected(timeoutMs),
     unary: <Req, Res>(method: UnaryMethod<Req, Res>, request: Req, options: CallOptions = {}) =>
-      method.path === DIAGNOSE.path
+      method.path === DIAGNOSE.path || method.path === PROBE.path
         ? channel.unary(method, request, options)
         : login.call(
             {

@@ -78,11 +78,6 @@ export class SimStream implements ByteStream {
     return this.#peer === null
   }
 
-  /** Whether it is open, and will never receive anything. */
-  get isDead(): boolean {
-    return (this.#peer ?? this).#isDropped
-  }
-
   connectTo(peer: SimStream): void {
     this.#peer = peer
     peer.#peer = this

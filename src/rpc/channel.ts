@@ -83,6 +83,10 @@ class LinkedChannel implements Channel {
     return this.#calls.size
   }
 
+  get heardAt(): number {
+    return this.#link.heardAt
+  }
+
   get certificate(): X509Certificate | null {
     return this.#link.certificate
   }
@@ -111,7 +115,7 @@ class LinkedChannel implements Channel {
       const bytes = encoded(method, request)
       let answer: Buffer | null = null
       let answers = 0
-      const call = this.#call(method.path, options, (error) => {
+      const call = this.#call(method.path, options, bytes.length, (error) => {
         if (error !== null) return reject(error)
         if (answer === null || answers > 1) return reject(new RpcError(Code.INTERNAL, 'no answer'))
         try {
@@ -134,7 +138,7 @@ class LinkedChannel implements Channel {
     options: CallOptions = {},
   ): ClientStream<Res, Req> {
     if (this.#closed) throw closedError()
-    const call = this.#call(method.path, options, (error) => stream.close(error))
+    const call = this.#call(method.path, options, 0, (error) => stream.close(error))
     const stream = new GrpcStream<Res, Req>(call, {
       incoming: method.response,
       outgoing: method.request,
@@ -157,7 +161,12 @@ class LinkedChannel implements Channel {
     if (!this.#leave()) this.#link.close()
   }
 
-  #call(path: string, options: CallOptions, end: (error: RpcError | null) => void): ClientCall {
+  #call(
+    path: string,
+    options: CallOptions,
+    requestBytes: number,
+    end: (error: RpcError | null) => void,
+  ): ClientCall {
     const call: ClientCall = new ClientCall(this.#link, {
       ...options,
       headers: this.#headersOf(path),
@@ -168,7 +177,7 @@ class LinkedChannel implements Channel {
       },
     })
     this.#calls.add(call)
-    options.observer?.began(() => call.cancel())
+    options.observer?.began(() => call.cancel(), requestBytes)
     return call
   }
 

@@ -54,7 +54,8 @@ export class ClientCall implements StreamUser, RawStream {
       timeoutMs === undefined
         ? null
         : setTimeout(() => this.#onDeadline(), Math.min(timeoutMs, DEADLINE_MS_MAX))
-    link.use(1)
+    if (options.isBackground === true) this.#timer?.unref()
+    else link.use(1)
     this.#giveUp = link.open((session) => {
       if (this.#isOver) return
       if (session instanceof RpcError) return this.#finish(session)
@@ -200,7 +201,7 @@ export class ClientCall implements StreamUser, RawStream {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#giveUp()
     this.#reader.drop()
-    this.#link.use(-1)
+    if (this.#options.isBackground !== true) this.#link.use(-1)
     this.#written()
   }
 

@@ -92,6 +92,10 @@ export class Link {
     return this.#session?.stream.certificate ?? null
   }
 
+  get heardAt(): number {
+    return this.#session?.heardAt ?? Number.NEGATIVE_INFINITY
+  }
+
   /** Why a call that waits has no connection yet. */
   get delay(): string {
     return this.#dialled === null ? NO_CONNECTION : delayOf(this.#dialled)
@@ -197,12 +201,15 @@ export class Link {
       if (isIdle || unanswered !== null) return
       asks.refresh()
       let before = this.receivedBytes
-      const timer = setTimeout(() => {
+      const judge = (): void => {
+        if (unanswered !== timer) return
         // On a slow link the answer to the ping waits behind the data that is arriving.
         if (this.receivedBytes === before) return session.destroy()
         before = this.receivedBytes
         timer.refresh()
-      }, this.#limits.keepaliveTimeoutMs)
+      }
+      // An answer that came while this process stood still is read first.
+      const timer = setTimeout(() => setImmediate(judge), this.#limits.keepaliveTimeoutMs).unref()
       unanswered = timer
       session.connection.pings.send(randomBytes(PING_BYTES), () => {
         clearTimeout(timer)

@@ -174,11 +174,13 @@ export interface CallOptions {
   readonly metadata?: Readonly<Record<string, string>>
   /** A channel may ignore it. */
   readonly observer?: CallObserver | undefined
+  /** The call does not keep the process from ending. */
+  readonly isBackground?: boolean
 }
 
 export interface CallObserver {
   /** `cancel` ends the call with CANCELLED, and does nothing after its end. */
-  began(cancel: () => void): void
+  began(cancel: () => void, requestBytes?: number): void
   /** Some bytes of the answer have arrived. */
   received(): void
 }
@@ -192,6 +194,8 @@ export interface Channel {
   readonly state: ChannelState
   /** Calls in progress. */
   readonly calls: number
+  /** When its connection last received a byte, as `performance.now()`. Absent: it has no network. */
+  readonly heardAt?: number | undefined
   /** The server's verified certificate; null over plaintext or without a connection. */
   readonly certificate?: X509Certificate | null
   /**

@@ -31,12 +31,6 @@ import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type Prefixed, prefixedMethods } from './prefixed-methods.js'
 import { Responses } from './responses.js'
 
-/**
- * An endpoint that did not answer is used last for this time. A suspended process still accepts
- * connections.
- */
-const SILENT_MS = 10_000
-
 /** A member answers these by itself. Operators need them most when it has no leader. */
 const LOCAL_PATHS: readonly string[] = [STATUS, HASH_KV, DEFRAGMENT, REPORT_BACKUP].map(
   ({ path }) => path,
@@ -51,10 +45,18 @@ export interface Call {
   readonly finishesAttempt?: boolean
   /** A member without a leader may answer. */
   readonly serializable?: boolean
+  readonly endsIfSilent?: boolean | undefined
 }
 
-export function callOf(repeat: Repeat, { timeoutMs, signal }: CallTimeout): Call {
-  return { repeat, timeoutMs, signal }
+/** For tables, which can send a write again without harm. Programs cannot. */
+export interface OwnCallOptions extends CallTimeout {
+  /** A write ends as Indeterminate as soon as its endpoint is silent. */
+  readonly endsIfSilent?: boolean
+}
+
+export function callOf(repeat: Repeat, options: OwnCallOptions): Call {
+  const { timeoutMs, signal, endsIfSilent } = options
+  return { repeat, timeoutMs, signal, endsIfSilent }
 }
 
 export class Calls {
@@ -62,8 +64,6 @@ export class Calls {
   readonly #settings: EtcdSettings
   readonly #channels: Channels
   readonly #onClose = new Set<() => void>()
-  /** By endpoint, the time until which it is used last. */
-  readonly #silent = new Map<string, number>()
   readonly #login: Login | null
   readonly #prefixed: Prefixed
   closed = false
@@ -78,6 +78,7 @@ export class Calls {
     this.endpoints = endpoints
     this.#settings = settings
     this.#channels = new Channels(settings.dial, settings.dialTimeoutMs)
+    this.#channels.liveness.endpoints = () => this.endpoints
     this.#login = settings.user === null ? null : new Login(settings.user)
     this.#prefixed = prefixedMethods(KeyPrefix.of(keyPrefix))
     if (syncEndpointsMs === undefined) return
@@ -87,13 +88,14 @@ export class Calls {
         this.#attempt(this.#channels.to(member), MEMBER_LIST, request, settings.attemptTimeoutMs),
       use: (members) => {
         this.endpoints = members
-        for (const name of this.#channels.unused(members)) {
-          this.#channels.forget(name)
-          this.#silent.delete(name)
-        }
+        for (const name of this.#channels.unused(members)) this.#channels.forget(name)
       },
     })
     this.onClose(() => sync.close())
+  }
+
+  get channels(): Channels {
+    return this.#channels
   }
 
   get settings(): EtcdSettings {
@@ -196,7 +198,8 @@ export class Calls {
     first: Req,
     { metadata = METADATA, observer }: Pick<CallOptions, 'metadata' | 'observer'> = {},
   ) {
-    const stream = this.#channels.forStream(endpoint).stream(this.#prefixed(method), {
+    const channel = this.#channels.forStream(endpoint)
+    const stream = channel.stream(this.#prefixed(method), {
       metadata: withToken(metadata, this.#login?.token ?? null),
       observer,
     })
@@ -206,7 +209,7 @@ export class Calls {
       stream.cancel()
       throw new ClientError('InvalidRequest', `not a request: ${String(error)}`)
     }
-    return { endpoint, stream }
+    return { endpoint, channel, stream }
   }
 
   /** Resolves when the user is logged in, for streams to one member. Throws ClientError. */
@@ -225,8 +228,8 @@ export class Calls {
   }
 
   /** Called when an endpoint did not answer in time. */
-  readonly wasSilent = (endpoint: string): void => {
-    this.#silent.set(endpoint, performance.now() + SILENT_MS)
+  readonly wasSlow = (endpoint: string): void => {
+    if (!this.closed) this.#channels.liveness.wasSlow(this.#channels.to(endpoint))
   }
 
   /** Calls back when the client is closed. */
@@ -243,7 +246,7 @@ export class Calls {
   }
 
   #attempts<Res>(
-    { repeat, timeoutMs = this.#settings.requestTimeoutMs, signal }: Call,
+    { repeat, timeoutMs = this.#settings.requestTimeoutMs, signal, endsIfSilent }: Call,
     attempt: (channel: Channel, timeoutMs: number, observer: CallObserver) => Promise<Res>,
   ): Promise<Res> {
     const { attemptTimeoutMs } = this.#settings
@@ -254,7 +257,9 @@ export class Calls {
       attemptTimeoutMs,
       round,
       stopped: this.whyClosed,
-      onSilent: this.wasSilent,
+      onSlow: this.wasSlow,
+      channels: this.#channels,
+      endsIfSilent,
     }
     return retried(retries, (asked) => {
       signal?.throwIfAborted()
@@ -265,7 +270,7 @@ export class Calls {
         send: (ms, observer) => attempt(channel, ms, observer),
         failureOf: (thrown) => {
           const error = asRpcError(thrown)
-          if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
+          if (error.code === Code.DEADLINE_EXCEEDED) this.wasSlow(channel.endpoint)
           publish('failure', { endpoint: channel.endpoint, reason: error.message })
           return failureOf(error, channel.endpoint)
         },
@@ -305,25 +310,26 @@ export class Calls {
   }
 
   /**
-   * Returns the channel of the next endpoint that is not `asked`, or null. Those that do not answer
+   * Returns the channel of the next endpoint that is not `asked` or silent, or null. Slow ones
    * come last, and those that cannot be reached at the moment after them.
    */
   nextBesides(asked: readonly string[]): Channel | null {
     const { endpoints } = this
-    const now = performance.now()
-    let silent: Channel | null = null
+    const { liveness } = this.#channels
+    let slow: Channel | null = null
     let failed: Channel | null = null
     for (let i = 0; i < endpoints.length; i++) {
       const endpoint = endpoints[this.#turn++ % endpoints.length]
       if (endpoint === undefined || asked.includes(endpoint)) continue
       const channel = this.#channels.to(endpoint)
+      if (liveness.avoids(channel)) continue
       if (channel.state === 'failed') failed ??= channel
-      else if (now < (this.#silent.get(endpoint) ?? 0)) silent ??= channel
+      else if (liveness.isSlow(channel)) slow ??= channel
       else return channel
     }
     // All were skipped, so the next call begins with another one.
     this.#turn++
-    return silent ?? failed
+    return slow ?? failed
   }
 
   readonly whyClosed = (): ClientError | null =>

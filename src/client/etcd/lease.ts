@@ -168,7 +168,10 @@ export class Lease {
     // that answers slowly could never renew a lease.
     const asked = failed(this.#state, now + silentMs)
     this.#state = asked
-    keepAlive(this.#calls, this.id, { timeoutMs, silentMs }).then(
+    const onSilent = (): void => {
+      if (!this.#done && this.#state === asked) this.#beat()
+    }
+    keepAlive(this.#calls, this.id, { timeoutMs, silentMs, onSilent }).then(
       (answer) => this.#onAnswer(answer),
       () => {
         // `lost` reports it once the time is over.
@@ -240,7 +243,7 @@ export function askKeepAlive(
     },
   })
   return traced(LEASE_KEEP_ALIVE.path, options.signal, () =>
-    retried({ repeat: 'repeatable', ...retries }, (asked) => {
+    retried({ repeat: 'repeatable', channels: calls.channels, ...retries }, (asked) => {
       options.signal?.throwIfAborted()
       const channel = calls.nextBesides(asked)
       return channel === null ? null : attemptAt(channel.endpoint)
@@ -254,6 +257,8 @@ interface Renewal {
   readonly timeoutMs: number
   /** A member that does not answer within this time is asked last from then on. */
   readonly silentMs: number
+  /** Called if the member does not even answer a probe. The attempt goes on. */
+  readonly onSilent?: () => void
   /** Default: the next endpoint. */
   readonly at?: { readonly endpoint: string; readonly observer: CallObserver }
 }
@@ -262,7 +267,7 @@ interface Renewal {
 function keepAlive(
   calls: Calls,
   id: string,
-  { timeoutMs, silentMs, at }: Renewal,
+  { timeoutMs, silentMs, onSilent, at }: Renewal,
 ): Promise<KeepAliveResult> {
   return new Promise((resolve, reject) => {
     const sentAt = performance.now()
@@ -270,15 +275,18 @@ function keepAlive(
       at === undefined
         ? calls.stream(LEASE_KEEP_ALIVE, { ID: id })
         : calls.streamAt(at.endpoint, LEASE_KEEP_ALIVE, { ID: id }, at)
-    const silent = setTimeout(() => calls.wasSilent(endpoint), silentMs)
+    const silent = setTimeout(() => calls.wasSlow(endpoint), silentMs)
     const limit = setTimeout(() => stream.cancel(), timeoutMs)
+    const stopWaiting = onSilent && calls.channels.wait(endpoint, { onSilent })
     stream.onMessage((response) => {
+      stopWaiting?.()
       clearTimeout(silent)
       clearTimeout(limit)
       resolve({ ttl: response.TTL, sentAt, response })
       stream.end()
     })
     stream.onClose((error) => {
+      stopWaiting?.()
       clearTimeout(silent)
       clearTimeout(limit)
       if (error !== null) publish('failure', { endpoint, reason: error.message })

@@ -23,6 +23,7 @@ import { oneOf, whole } from '../arguments.js'
 import { publish } from '../diagnostics.js'
 import { ClientError, CompactedError, ofRead } from '../errors.js'
 import * as kv from '../kv.js'
+import { SILENT } from '../liveness.js'
 import { failureOf } from '../retry.js'
 import type { Calls } from './calls.js'
 import { WATCH } from './methods.js'
@@ -179,19 +180,31 @@ export class Watch implements AsyncIterable<WatchBatch> {
   #open(): void {
     this.#place = reopened(this.#place)
     const requestUnion = { $case: 'createRequest', value: this.#request() } as const
-    const { endpoint, stream } = this.#calls.stream(WATCH, { requestUnion })
+    const { endpoint, channel, stream } = this.#calls.stream(WATCH, { requestUnion })
     this.#stream = stream
     // Leaves a server that accepts the connection but does not answer.
     this.#timer = setTimeout(() => {
       this.#timer = null
-      this.#calls.wasSilent(endpoint)
+      this.#calls.wasSlow(endpoint)
       stream.cancel()
     }, this.#calls.settings.requestTimeoutMs)
+    const { liveness } = this.#calls.channels
+    let silence: RpcError | null = null
+    const onSilent = (): void => {
+      silence = new RpcError(Code.UNAVAILABLE, SILENT)
+      stream.cancel()
+    }
+    // Until its first response it waits as a call does.
+    const answered = liveness.wait(channel, 'call', { onSilent })
+    const ended = liveness.wait(channel, 'stream', { onSilent })
     stream.onMessage((response) => {
+      answered()
       if (this.#stream === stream) this.#take(response)
     })
     stream.onClose((error) => {
-      if (this.#stream === stream) this.#broken(endpoint, error)
+      answered()
+      ended()
+      if (this.#stream === stream) this.#broken(endpoint, silence ?? error)
     })
   }
 

@@ -55,7 +55,7 @@ interface ClusterOptions {
   /** Shared keyrings by cluster. */
   readonly keyrings: Map<string, Keyring>
   readonly signer: Signer
-  readonly events: Omit<LinkEvents, 'key' | 'proof' | 'expected' | 'learn'> & {
+  readonly events: Omit<LinkEvents, 'liveness' | 'key' | 'proof' | 'expected' | 'learn'> & {
     /** The keyring may know a later epoch now. */
     learned(): void
   }
@@ -93,6 +93,7 @@ export async function connectCluster(meeting: ClusterOptions): Promise<Connected
   const linkTo = (endpoint: string, expected: NodeId | null) =>
     new ReplicaLink(endpoint, channels.to(endpoint), timeoutMs, {
       ...events,
+      liveness: channels.liveness,
       key: signer.publicKey,
       expected,
       proof: (replica) => signListen(voice, replica),
@@ -104,6 +105,7 @@ export async function connectCluster(meeting: ClusterOptions): Promise<Connected
     })
   const names = new Map([...(cluster.endpoints ?? [])].map(([name, endpoint]) => [endpoint, name]))
   const links = endpoints.map((endpoint) => linkTo(endpoint, names.get(endpoint) ?? null))
+  channels.liveness.endpoints = () => links.map(({ endpoint }) => endpoint)
   const relink = (changes: readonly KeyChange[]) =>
     followChanges(links, changes, { endpoints, linkTo })
   // The given endpoints may be older than the file.

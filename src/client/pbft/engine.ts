@@ -94,7 +94,10 @@ export class PbftEngine {
       tick: () => {
         this.#follow()
         const at = now()
-        for (const link of this.#cluster?.links ?? []) link.open(at)
+        for (const link of this.#cluster?.links ?? []) {
+          link.open(at)
+          link.flush()
+        }
         this.#runner.feed({ type: 'Tick', now: at })
       },
       idle: () => this.#calls.size === 0,

@@ -113,7 +113,8 @@ export class InFlightRequests implements SigningClient {
       const entry = this.of(request)
       if (entry === undefined) continue
       for (const link of this.#links) link.claim(request.session)
-      const named = to === null ? [] : this.#links.filter((link) => link.name === to)
+      const named =
+        to === null ? [] : this.#links.filter((link) => link.name === to && !link.isSilent)
       for (const link of named.length > 0 ? named : this.#links) {
         entry.copies.set(link, (entry.copies.get(link) ?? 0) + 1)
         link.send(unordered === true ? { ...entry.signed, unordered } : entry.signed)

@@ -10,6 +10,7 @@ import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel } from '../../rpc/types.js'
 import { asRpcError } from '../attempts.js'
 import { markOf } from '../key-value-mark.js'
+import type { Liveness } from '../liveness.js'
 import { takeMessage } from '../stream.js'
 import {
   type CommandStream,
@@ -27,6 +28,7 @@ const REOPEN_MS_MIN = 100
 const ASK_MS_MIN = 250
 
 export interface LinkEvents {
+  readonly liveness: Liveness
   /** The client's public key. */
   readonly key: Uint8Array
   /** The replica's name in the cluster file; null if the file does not give it. */
@@ -91,7 +93,14 @@ export class ReplicaLink {
     if (this.#stream === null) this.open(performance.now())
   }
 
+  /** Its requests wait here until it has answered a probe. */
+  get isSilent(): boolean {
+    return this.#events.liveness.avoids(this.#channel)
+  }
+
   flush(): void {
+    if (this.#outgoing.length === 0 || this.isSilent) return
+    this.#events.liveness.expect(this.#channel)
     while (this.#stream !== null && this.#outgoing.length > 0 && !this.#held) {
       const commands = takeMessage(this.#outgoing).map(toCommand)
       if (!this.#stream.write({ commands, listen: [] })) this.#held = true
@@ -103,18 +112,19 @@ export class ReplicaLink {
    * client keep all of them.
    */
   forget({ session, seq }: Request): void {
-    if (!this.#held) return
+    if (!this.#held && !this.isSilent) return
     this.#outgoing = this.#outgoing.filter((one) => one.seq !== seq || one.session !== session)
   }
 
   /** Opens the stream unless it is open or was lost just now. `now`: monotonic ms. */
   open(now: number): void {
     if (this.#closed || this.#stream !== null || this.#opening) return
-    if (now < this.#reopenAt) {
+    if (now < this.#reopenAt || this.isSilent) {
       if (this.#outgoing.length > 0) this.#drop()
       return
     }
     this.#opening = true
+    this.#events.liveness.expect(this.#channel)
     replicaReport(this.#channel, this.#dialTimeoutMs).then(
       (report) => this.#onReport(report),
       (error: unknown) => this.#onLost(asRpcError(error)),

@@ -29,6 +29,8 @@ export class Session {
   readonly connection: Connection
   readonly stream: ByteStream
   receivedBytes = 0
+  /** Client: when the last byte arrived. */
+  heardAt: number = Number.NEGATIVE_INFINITY
   #isScheduled = false
   #isEnding = false
   #isHeld = false
@@ -54,6 +56,7 @@ export class Session {
     })
     stream.onData((bytes) => {
       this.receivedBytes += bytes.length
+      if (this.#isClient) this.heardAt = performance.now()
       this.connection.receive(bytes)
     })
     stream.onDrain(this.#send)

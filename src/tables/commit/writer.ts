@@ -61,7 +61,7 @@ export class Writer {
     let isInDoubt = false
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#send(txn, usesReserve, attempt * ATTEMPT_MS)
+        return await this.#send(txn, usesReserve, attempt)
       } catch (error) {
         isInDoubt ||= hasKind(error, 'Indeterminate')
         if (hasLostLease(error)) this.#usableUntil = 0
@@ -76,7 +76,7 @@ export class Writer {
     }
   }
 
-  async #send(txn: TxnRequest, usesReserve: boolean, timeoutMs: number): Promise<Receipt> {
+  async #send(txn: TxnRequest, usesReserve: boolean, attempt: number): Promise<Receipt> {
     const store = this.#store
     const [committed, failed] = [`${this.#version + 1} committed`, `${this.#version + 1} failed`]
     const value = {
@@ -92,7 +92,8 @@ export class Writer {
         success: [nested(value)],
         failure: [store.get(this.#path)],
       },
-      { timeoutMs },
+      // Later attempts keep their time, or a very slow link could end each of them.
+      { timeoutMs: attempt * ATTEMPT_MS, endsIfSilent: attempt === 1 },
     )
     this.#version++
     const inner = responses[0]?.response

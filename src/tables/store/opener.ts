@@ -11,6 +11,7 @@ import { ClientError } from '../../client/errors.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { repeatOf, Txn } from '../../client/etcd/txn.js'
 import type { WatchBatch } from '../../client/etcd/watch.js'
+import { SILENT } from '../../client/liveness.js'
 import { backoffMs } from '../../consensus/client/retry.js'
 import { messageOf, TablesError } from '../api/errors.js'
 import { OWN_STORE, type OwnStore } from './own-store.js'
@@ -168,9 +169,10 @@ export class Opener implements Source {
 
   watch(...[key, options]: Parameters<Source['watch']>): ReturnType<Source['watch']> {
     const { signal } = options
-    const onDisconnect = (): void => {
+    const onDisconnect = (error: Error): void => {
       options.onDisconnect()
-      if (this.#holds === 0) this.#quieten()
+      // After silence another endpoint takes the watch, and a new client would try the silent one again.
+      if (this.#holds === 0 && !error.message.endsWith(SILENT)) this.#quieten()
     }
     const opened = this.#connected(Number.POSITIVE_INFINITY, signal).then((client) =>
       client.watch(key, { ...options, onDisconnect }),

@@ -1,4 +1,5 @@
 /** All that tables need of a cluster, in terms of paths. Its requests reject with a TablesError. */
+import type { OwnCallOptions } from '../../client/etcd/calls.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { isSerializable, op } from '../../client/etcd/txn.js'
 import type { Watch } from '../../client/etcd/watch.js'
@@ -21,6 +22,8 @@ import { median } from './waiting.js'
 const SAMPLES = 5
 const PREFIX_BYTES_MAX = 256
 const SCRATCH_BYTES = 16 * 1024
+/** The tables repeat what has failed, so a write need not wait for a silent endpoint. */
+const REPEATED: OwnCallOptions = { endsIfSilent: true }
 
 /** The part of an EtcdClient that is used. */
 export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
@@ -108,7 +111,7 @@ export class Store {
 
   async txn(
     { compare = [], success = [], failure = [] }: Partial<TxnRequest>,
-    options: { readonly timeoutMs?: number } = {},
+    options: OwnCallOptions = REPEATED,
   ): Promise<TxnResponse & { readonly revision: number }> {
     const [known, sentAt] = [this.#revision, performance.now()]
     const txn = this.source.txn(options).if(...compare)
@@ -133,7 +136,7 @@ export class Store {
   }
 
   async grant(seconds: number, id: string): Promise<string> {
-    return (await this.source.grant(seconds, id).catch(this.#translate)).ID
+    return (await this.source.grant(seconds, id, REPEATED).catch(this.#translate)).ID
   }
 
   /** A program that has passed a node does not know of its client. */

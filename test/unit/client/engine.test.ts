@@ -15,6 +15,7 @@ import type { CallOptions, Channel, UnaryMethod } from '../../../src/rpc/types.j
 it('does not report a waiting command as not executed and then execute it', async () => {
   const sent: { seq: number; settle: (verdict: Verdict) => void }[] = []
   const attempts = {
+    channels: new Channels(() => expect.unreachable(), 1),
     command: (
       _: string,
       { seq, session }: { seq: number; session: number },
@@ -24,7 +25,7 @@ it('does not report a waiting command as not executed and then execute it', asyn
       session === 0
         ? settle({ type: 'Answer', bytes: encodeAnswer({ type: 'SessionOpened', session: 5 }) })
         : sent.push({ seq, settle }),
-  } as Pick<Attempts, 'command'>
+  } as Pick<Attempts, 'channels' | 'command'>
   const settings = settingsOf({ endpoints: ['a'], failFast: true, inflightMax: 1 })
   const engine = new Engine(['a'], settings, attempts as Attempts)
   const first = engine.run('command', new Uint8Array(1), 10_000)
@@ -46,6 +47,7 @@ it('finds a leader that returned under new addresses several times', async () =>
   let leader = 0
   const forget = vi.fn()
   const attempts = {
+    channels: new Channels(() => expect.unreachable(), 1),
     command: (to: string, { session }: { session: number }, _: unknown, settle) => {
       const opened = encodeAnswer({ type: 'SessionOpened', session: 5 })
       if (to === 'given') settle({ type: 'NotLeader', leader: `10.0.0.${leader}:1` })
@@ -53,7 +55,7 @@ it('finds a leader that returned under new addresses several times', async () =>
       else settle({ type: 'Answer', bytes: session === 0 ? opened : encodeOk(Uint8Array.of(1)) })
     },
     forget,
-  } as Pick<Attempts, 'command' | 'forget'>
+  } as Pick<Attempts, 'channels' | 'command' | 'forget'>
   const engine = new Engine(['given'], settingsOf({ endpoints: [] }), attempts as Attempts)
   for (leader = 1; leader <= 20; leader++) await engine.run('command', new Uint8Array(1), 5_000)
   expect(engine.nodes).toHaveLength(17)

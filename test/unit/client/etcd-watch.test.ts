@@ -28,6 +28,7 @@ function watched() {
     settings: { requestTimeoutMs: 5_000 },
     onClose: () => () => {},
     renewsLogin: () => false,
+    channels: { liveness: { wait: () => () => {} } },
     stream: () => ({ endpoint: 'a', stream: stream() }),
   }
   return { said, watch: new Watch(calls as unknown as Calls, 'k', {}) }

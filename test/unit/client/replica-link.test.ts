@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { Liveness } from '../../../src/client/liveness.js'
 import { type Loss, ReplicaLink } from '../../../src/client/pbft/link.js'
 import { Code, RpcError } from '../../../src/rpc/status.js'
 import type { Channel } from '../../../src/rpc/types.js'
@@ -15,6 +16,7 @@ test.each([
     const lost: (() => void)[] = []
     const unary = () => Promise.reject(new RpcError(code, why))
     const link = new ReplicaLink('127.0.0.1:1', { unary } as unknown as Channel, 1_000, {
+      liveness: new Liveness(() => expect.unreachable()),
       expected: null,
       key: new Uint8Array(32),
       learn: () => {},

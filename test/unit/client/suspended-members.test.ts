@@ -13,12 +13,13 @@ afterEach(() => {
 })
 
 it.each(['before', 'after'])(
-  'a suspended member, stopped %s the client connected, delays one write instead of every third',
+  'a suspended member, stopped %s the client connected, fails only a write that was sent to it',
   { tags: 'slow' },
   async (when) => {
     const doors = await Promise.all([1, 2, 3].map(() => freezable(served.channel.endpoint)))
     const endpoints = doors.map(({ endpoint }) => endpoint)
-    const client = new EtcdClient({ endpoints, requestTimeoutMs: 1_000, dialTimeoutMs: 1_000 })
+    const ms = when === 'after' ? 1_000 : 15_000
+    const client = new EtcdClient({ endpoints, requestTimeoutMs: ms, dialTimeoutMs: ms })
     open.push(...doors, client)
     if (when === 'after') for (const _ of doors) await client.put('k', 'v')
     const [first] = doors
@@ -26,7 +27,7 @@ it.each(['before', 'after'])(
     const failed: unknown[] = []
     for (let i = 0; i < 9; i++)
       await client.put('k', 'v').catch((error: unknown) => failed.push(error))
-    expect(failed.length).toBe(1)
+    expect(failed.length).toBe(when === 'after' ? 1 : 0)
   },
 )
 

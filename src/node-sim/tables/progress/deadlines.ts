@@ -56,8 +56,6 @@ export class Deadlines {
     const { world, members } = cluster
     await cluster.until('the store is healthy', async () => {
       if (world.now < cluster.faultsEndAt) return false
-      // A watch would stay on a half-open connection until a ping has failed, for up to 15 s.
-      for (const stream of [...cluster.network.streams]) if (stream.isDead) stream.reset()
       if (!members.every(({ node }) => node?.status.notReady() === null)) return false
       return (await Promise.all(this.#instances.map((one) => one.reachesStore()))).every(Boolean)
     })

@@ -1,0 +1,209 @@
+/**
+ * Decides for every client which endpoints are silent. A lost machine closes no connection, so a
+ * connection that is quiet while something waits on it gets a probe. It is silent if still no byte
+ * arrives, although another endpoint has answered a later probe. Nothing is closed here, so a wrong
+ * verdict lasts only until the probe is answered.
+ */
+import { EMPTY } from '../base/bytes.js'
+import { PassingMap } from '../base/passing-map.js'
+import { Code, RpcError } from '../rpc/status.js'
+import type { Channel, UnaryMethod } from '../rpc/types.js'
+import { publish } from './diagnostics.js'
+
+/** The reason in errors and in the event `failure`. */
+export const SILENT = 'it is silent, while another endpoint answers'
+
+const IGNORED = { encode: () => EMPTY, decode: () => null }
+/** Needs no leader and no login. It is no HTTP/2 PING, because etcd disconnects clients that ping often. */
+export const PROBE: UnaryMethod<null, null> = {
+  kind: 'unary',
+  path: '/grpc.health.v1.Health/Check',
+  request: IGNORED,
+  response: IGNORED,
+}
+
+/**
+ * The probe follows after this time without a byte, those of the others after twice, and the verdict
+ * after 2.5 times as long. An idle stream is probed all day, so its time outlasts three retransmissions.
+ */
+const QUIET_MS = { call: 200, stream: 1_000 } as const
+type Kind = keyof typeof QUIET_MS
+
+const PROBE_TIMEOUT_MS = 5_000
+/** A probe waits behind a large request, which gets the time that it needs at 2 Mbit/s. */
+const UPLOAD_BYTES_PER_MS = 250
+/** A member that answers probes, but has let a request time out, is used last for this time. */
+const SLOW_MS = 10_000
+const NEVER = Number.NEGATIVE_INFINITY
+
+export interface Waiter {
+  readonly requestBytes?: number
+  /** Called at most once. */
+  onSilent(): void
+}
+
+/** The calls, or the streams, of one channel. */
+class Waiting {
+  readonly waiters = new PassingMap<Waiter>()
+  /** Since when a byte is expected. */
+  since = NEVER
+  isObserved = false
+}
+
+class Health {
+  readonly call = new Waiting()
+  readonly stream = new Waiting()
+  isSilent = false
+  slowUntil = NEVER
+  probedAt = NEVER
+  /** Resolves with whether it was answered. A channel has one at a time. */
+  probe: Promise<boolean> | null = null
+}
+
+export class Liveness {
+  /** The endpoints among which the client chooses. */
+  endpoints: () => readonly string[] = () => []
+  readonly #channelTo: (endpoint: string) => Channel
+  readonly #health = new WeakMap<Channel, Health>()
+  #lastWaiter = 0
+
+  constructor(channelTo: (endpoint: string) => Channel) {
+    this.#channelTo = channelTo
+  }
+
+  /** Observes the channel until the returned function is called. */
+  wait(channel: Channel, kind: Kind, waiter: Waiter): () => void {
+    const { waiters } = this.#healthOf(channel)[kind]
+    const key = ++this.#lastWaiter
+    if (waiters.size === 0) this.expect(channel, kind)
+    waiters.set(key, waiter)
+    return () => waiters.delete(key)
+  }
+
+  /** Observes the channel until its next byte. */
+  expect(channel: Channel, kind: Kind = 'call', since = performance.now()): void {
+    const { heardAt } = channel
+    if (heardAt === undefined) return
+    const waiting = this.#healthOf(channel)[kind]
+    if (!waiting.isObserved || heardAt > waiting.since) waiting.since = since
+    if (!waiting.isObserved) void this.#observe(channel, kind)
+  }
+
+  /** Whether the channel must get no call now. Then it gets a probe instead. */
+  avoids(channel: Channel): boolean {
+    const health = this.#health.get(channel)
+    if (health?.isSilent !== true) return false
+    if (performance.now() - health.probedAt >= QUIET_MS.call) void this.#probe(channel)
+    return this.#others(channel).some((other) => !isDown(other) && !this.#healthOf(other).isSilent)
+  }
+
+  wasSlow(channel: Channel): void {
+    this.#healthOf(channel).slowUntil = performance.now() + SLOW_MS
+  }
+
+  isSlow(channel: Channel): boolean {
+    return performance.now() < this.#healthOf(channel).slowUntil
+  }
+
+  /** The last call is followed up after its end, or calls with short timeouts would never lead to a verdict. */
+  async #observe(channel: Channel, kind: Kind): Promise<void> {
+    const waiting = this.#healthOf(channel)[kind]
+    const { waiters } = waiting
+    const quietSince = (): number => Math.max(waiting.since, channel.heardAt ?? NEVER)
+    waiting.isObserved = true
+    for (;;) {
+      const since = quietSince()
+      await pause(since + QUIET_MS[kind] - performance.now())
+      if (channel.state === 'closed') break
+      if (waiters.size === 0 && isHeard(channel, waiting.since)) break
+      if (quietSince() > since) continue
+      // The call may wait for a leader whose machine is lost, and the next one would go there.
+      if (kind === 'call' && waiters.size > 0)
+        for (const other of this.#others(channel))
+          if (other.state === 'ready') this.expect(other, kind, since)
+      if (await this.#staysSilent(channel, kind)) this.#declareSilent(channel, waiting)
+      if (waiters.size === 0 && waiting.since <= since) break
+    }
+    waiting.isObserved = false
+  }
+
+  async #staysSilent(channel: Channel, kind: Kind): Promise<boolean> {
+    const stepMs = QUIET_MS[kind]
+    const probedAt = performance.now()
+    const isOpen = (): boolean => !isDown(channel) && !isHeard(channel, probedAt)
+    if (this.#others(channel).length > 0) void this.#probe(channel)
+    await pause(stepMs)
+    if (!isOpen()) return false
+    // Their round trip shows what the network and this process need at the moment.
+    const askedAt = performance.now()
+    if (!(await isAnyTrue(this.#others(channel).map((other) => this.#probe(other))))) return false
+    const roundTripMs = performance.now() - askedAt
+    let bytes = 0
+    for (const { requestBytes = 0 } of this.#healthOf(channel).call.waiters.values())
+      bytes = Math.max(bytes, requestBytes)
+    let leftMs = Math.max(stepMs / 2, 2 * roundTripMs) + bytes / UPLOAD_BYTES_PER_MS
+    for (; leftMs > 0 && isOpen(); leftMs -= stepMs) await pause(Math.min(leftMs, stepMs))
+    return isOpen()
+  }
+
+  #declareSilent(channel: Channel, { waiters }: Waiting): void {
+    const health = this.#healthOf(channel)
+    if (!health.isSilent) publish('failure', { endpoint: channel.endpoint, reason: SILENT })
+    health.isSilent = true
+    for (const [key, waiter] of waiters) {
+      waiters.delete(key)
+      waiter.onSilent()
+    }
+  }
+
+  #probe(channel: Channel): Promise<boolean> {
+    const health = this.#healthOf(channel)
+    if (health.probe !== null) return health.probe
+    health.probedAt = performance.now()
+    // A refusal is an answer too, as from a learner of etcd or a proxy without this service.
+    const isRefusal = (error: unknown): boolean =>
+      error instanceof RpcError &&
+      error.code !== Code.DEADLINE_EXCEEDED &&
+      isHeard(channel, health.probedAt)
+    health.probe = channel
+      .unary(PROBE, null, { timeoutMs: PROBE_TIMEOUT_MS, isBackground: true })
+      .then(() => true, isRefusal)
+      .then((isAnswered) => {
+        health.probe = null
+        if (isAnswered) health.isSilent = false
+        return isAnswered
+      })
+    return health.probe
+  }
+
+  #others({ endpoint, state }: Channel): Channel[] {
+    if (state === 'closed') return []
+    return this.endpoints().flatMap((other) => (other === endpoint ? [] : this.#channelTo(other)))
+  }
+
+  #healthOf(channel: Channel): Health {
+    let health = this.#health.get(channel)
+    if (health === undefined) {
+      health = new Health()
+      this.#health.set(channel, health)
+    }
+    return health
+  }
+}
+
+const isHeard = ({ heardAt = NEVER }: Channel, since: number): boolean => heardAt > since
+
+/** Its calls fail at once. */
+const isDown = ({ state }: Channel): boolean => state === 'failed' || state === 'closed'
+
+function isAnyTrue(results: readonly Promise<boolean>[]): Promise<boolean> {
+  return new Promise((resolve) => {
+    for (const result of results) void result.then((isTrue) => isTrue && resolve(true))
+    void Promise.all(results).then(() => resolve(false))
+  })
+}
+
+/** Node runs timers before it reads sockets. The immediate lets it read what came while this process stalled. */
+function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(() => setImmediate(resolve), Math.max(1, ms)).unref())
+}

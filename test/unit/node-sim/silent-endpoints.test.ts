@@ -1,0 +1,319 @@
+/** Clients with default options leave an endpoint that is silent, and no other, in simulated time. */
+import { describe, expect, it } from 'vitest'
+import { Client, type ClientOptions, EtcdClient } from '../../../src/client/index.js'
+import { PROBE } from '../../../src/client/liveness.js'
+import { STATUS } from '../../../src/client/methods.js'
+import { type Cluster, ROOT } from '../../../src/node-sim/cluster.js'
+import type { Member } from '../../../src/node-sim/member.js'
+import type { Plan } from '../../../src/node-sim/plan.js'
+import { connect } from '../../../src/rpc/channel.js'
+import type { Channel } from '../../../src/rpc/types.js'
+import { openTables, queue, table } from '../../../src/tables/index.js'
+import { simulated } from './simulated.js'
+
+const LAN = { latencyMs: 0.2, bytesPerMs: 100_000, bufferBytes: 256 * 1024, splitRate: 0 }
+const LAYOUT = { counters: table<number>(), jobs: queue<number>() }
+const SLOW = { tags: 'slow' }
+
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
+
+class Scene {
+  readonly cluster: Cluster
+  readonly leader: Member
+  readonly follower: Member
+  /** Each call, and each message of a stream but the subscriptions of PBFT. */
+  readonly sent: { endpoint: string; path: string; at: number }[] = []
+  closedConnections = 0
+  movedWatches = 0
+
+  constructor(cluster: Cluster, leader: Member) {
+    this.cluster = cluster
+    this.leader = leader
+    this.follower = cluster.members.find((one) => one !== leader)!
+  }
+
+  options(first: Member = this.follower): ClientOptions {
+    const { members, plan } = this.cluster
+    const endpoints = [...new Set([first, ...members])].map(({ endpoint }) => endpoint)
+    return { endpoints, dial: (to) => this.#dial(to), ...(plan.tokens && { user: ROOT }) }
+  }
+
+  async client(more: Partial<ClientOptions> = {}): Promise<Client> {
+    const replicas = this.leader.config.pbft?.replicas
+    const pbft = replicas && { pbft: { cluster: { clusterId: this.cluster.id, replicas } } }
+    const client = new Client({ ...this.options(), ...pbft, ...more })
+    const first = client.get('key')
+    await this.cluster.runtime.real(() => import('../../../src/client/pbft/engine.js'))
+    await first
+    return client
+  }
+
+  async watch(at?: Member) {
+    const onDisconnect = () => void this.movedWatches++
+    const watch = new EtcdClient(this.options(at)).watch('watched', { onDisconnect })
+    await watch.created
+    return watch
+  }
+
+  /** Probes do not count, nor does the question with which a PBFT client connects again. */
+  callsTo({ endpoint }: Member, since: number): number {
+    const calls = this.sent.filter(
+      ({ path, at }) => ![PROBE.path, STATUS.path].includes(path) && at >= since,
+    )
+    return calls.filter((one) => one.endpoint === endpoint).length
+  }
+
+  #dial(endpoint: string): Channel {
+    const { dial } = this.cluster.networkOf('client')
+    const counted: typeof dial = (...values) => {
+      const socket = dial(...values)
+      socket.onClose(() => this.closedConnections++)
+      return socket
+    }
+    const channel = connect(endpoint, {}, { network: { dial: counted } })
+    const [unary, stream] = [channel.unary.bind(channel), channel.stream.bind(channel)]
+    const note = (path: string) => this.sent.push({ endpoint, path, at: performance.now() })
+    channel.unary = (method, ...rest) => {
+      note(method.path)
+      return unary(method, ...rest)
+    }
+    channel.stream = (method, options) => {
+      const opened = stream(method, options)
+      const write = opened.write.bind(opened)
+      opened.write = (message) => {
+        if ((message as { commands?: unknown[] }).commands?.length !== 0) note(method.path)
+        return write(message)
+      }
+      return opened
+    }
+    return channel
+  }
+}
+
+function played(plan: Partial<Plan>, script: (scene: Scene) => Promise<void>): Promise<void> {
+  const { protocol = 'raft', members = protocol === 'raft' ? 3 : 4 } = plan
+  const timing = { electionTimeoutMs: 1_000, heartbeatMs: 100, tickMs: 20 }
+  const plain = { nameLength: 0, syncMs: 1, hasPriorities: false, timing, network: LAN }
+  return simulated({ ...plain, load: 'light', protocol, members, ...plan }, async (cluster) => {
+    for (const member of cluster.members) member.start()
+    await sleep(4_000)
+    const leader = cluster.members.find(({ node }) => node?.status.numbers().isLeader)
+    await script(new Scene(cluster, leader!))
+  })
+}
+
+async function timed(work: Promise<unknown>): Promise<number> {
+  const from = performance.now()
+  await work
+  return performance.now() - from
+}
+
+/** Awaits one call after the other, and returns the sum of the times of those that were delayed. */
+async function pausedMs(forMs: number, call: () => Promise<unknown>): Promise<number> {
+  let sum = 0
+  for (const end = performance.now() + forMs; performance.now() < end; await sleep(400)) {
+    const ms = await timed(call())
+    if (ms > 150) sum += ms
+  }
+  return sum
+}
+
+describe.each([
+  ['raft', 'follower', null, 1_000],
+  ['raft', 'leader', null, 1_000],
+  ['raft', 'leader', 'simple', 1_000],
+  ['pbft', 'follower', null, 1_000],
+  // The replicas wait for their request timeout.
+  ['pbft', 'leader', null, 2_000],
+] as const)(
+  'over %s, after the loss of a %s (tokens: %s)',
+  SLOW,
+  (protocol, role, tokens, msMax) => {
+    it('callers pause briefly, each write runs once, and the machine gets only probes', () =>
+      played({ protocol, tokens }, async (scene) => {
+        const lost = scene[role]
+        const [unary, reader, stale] = [
+          await scene.client(),
+          await scene.client(),
+          await scene.client(),
+        ]
+        const stream = await scene.client({ transport: 'stream' })
+        const [etcd, plain] = [new EtcdClient(scene.options()), new EtcdClient(scene.options())]
+        const db = openTables(scene.options(), LAYOUT)
+        const counts = { unary: 0, stream: 0, tables: 0, plain: 0 }
+        const failed: unknown[] = []
+        const calls = Object.entries({
+          get: () => etcd.get('key'),
+          query: () => reader.get('key'),
+          stale: () => stale.get('key', { consistency: 'stale' }),
+          unary: () => unary.put('unary', `${++counts.unary}`),
+          stream: () => stream.put('stream', `${++counts.stream}`),
+          tables: () => db.write(({ counters }) => void counters.set('n', ++counts.tables)),
+          plain: () =>
+            plain.put('plain', '').then(
+              () => counts.plain++,
+              ({ kind }) => failed.push(kind),
+            ),
+        })
+        for (const [, call] of calls) for (const _ of scene.cluster.members) await call()
+        lost.kill('power')
+        const lostAt = performance.now()
+        const pauses = await Promise.all(calls.map(([, call]) => pausedMs(18_000, call)))
+        for (const [at, [name]] of calls.entries())
+          if (name !== 'plain') expect(pauses[at], name).toBeLessThan(msMax)
+        expect([[], ['Indeterminate']]).toContainEqual(failed)
+        expect(scene.callsTo(lost, lostAt + 3_000)).toBe(0)
+        for (const key of ['unary', 'stream', 'plain'] as const)
+          expect((await etcd.get(key))?.version, key).toBe(counts[key])
+        const { kvs } = await etcd.range('/tables/counters/', { prefix: true })
+        expect(kvs.map(({ version }) => version)).toEqual([counts.tables])
+      }))
+
+    it('idle watches and workers are less than 3 s late, and a lease lasts', () =>
+      played({ protocol, tokens }, async (scene) => {
+        const { members } = scene.cluster
+        const spared = {
+          ...scene.options(),
+          endpoints: [members.findLast((one) => one !== scene[role])!.endpoint],
+        }
+        const lease = await new EtcdClient(scene.options()).lease(5)
+        const watches = await Promise.all(members.map((at) => scene.watch(at)))
+        const prefixes = members.map(({ label }) => ({ prefix: `/${label}/` }))
+        const jobs = members.map(
+          (member, at) =>
+            new Promise((ran) =>
+              openTables(scene.options(member), LAYOUT, prefixes[at]).work('jobs', ran),
+            ),
+        )
+        await sleep(3_000)
+        scene[role].kill('power')
+        const control = new EtcdClient(spared)
+        const changes = [
+          control.put('watched', ''),
+          ...prefixes.map((one) =>
+            openTables(control, LAYOUT, one).write(({ jobs }) => jobs.add(1)),
+          ),
+        ]
+        const seen = [...changes, ...jobs, ...watches.map((watch) => watch.next())]
+        expect(await timed(Promise.all(seen))).toBeLessThan(3_000)
+        await sleep(7_000)
+        expect(lease.lost.aborted).toBe(false)
+      }))
+  },
+)
+
+describe('a silent endpoint', () => {
+  it('keeps its connection and its Put, and gets calls again once it has answered', () =>
+    played({}, async (scene) => {
+      const client = new EtcdClient(scene.options())
+      for (const _ of scene.cluster.members) await client.get('key')
+      scene.follower.process!.suspend(4_000)
+      const put = client.put('key', '')
+      await sleep(600)
+      const since = performance.now()
+      await pausedMs(2_000, () => client.get('key'))
+      expect(scene.callsTo(scene.follower, since)).toBe(0)
+      await put
+      await pausedMs(2_000, () => client.get('key'))
+      expect(scene.callsTo(scene.follower, since)).toBeGreaterThan(0)
+      expect(scene.closedConnections).toBe(0)
+    }))
+
+  it('never gets a Put that has waited for its connection, and has gone elsewhere', () =>
+    played({}, async (scene) => {
+      scene.follower.process!.suspend(1_500)
+      const client = new EtcdClient(scene.options())
+      expect(await timed(client.put('key', ''))).toBeLessThan(1_000)
+      await sleep(3_000)
+      expect((await client.get('key'))?.version).toBe(1)
+    }))
+
+  it('is noticed by calls that time out before the probe', () =>
+    played({}, async (scene) => {
+      const client = new EtcdClient({ ...scene.options(), requestTimeoutMs: 100 })
+      for (const _ of scene.cluster.members) await client.get('key')
+      scene.follower.kill('power')
+      await expect(client.get('key')).rejects.toMatchObject({ kind: 'Unavailable' })
+      await pausedMs(13_000, () => client.get('key'))
+    }))
+
+  it('is asked if all others refuse connections', () =>
+    played({}, async (scene) => {
+      const client = new EtcdClient(scene.options())
+      scene.follower.process!.suspend(2_000)
+      await client.get('key')
+      for (const member of scene.cluster.members)
+        if (member !== scene.follower) member.kill('process')
+      const since = performance.now()
+      await client.get('key', { serializable: true })
+      expect(scene.callsTo(scene.follower, since)).toBeGreaterThan(0)
+    }))
+})
+
+describe('no connection is closed, no watch moved and no call failed', SLOW, () => {
+  const sound = (plan: Partial<Plan>, script: (scene: Scene) => Promise<unknown>) =>
+    played(plan, async (scene) => {
+      await scene.watch()
+      await script(scene)
+      expect([scene.closedConnections, scene.movedWatches]).toEqual([0, 0])
+    })
+
+  it.each([
+    [0.05, 0.4],
+    [0, 150],
+    [0.05, 150],
+  ])('with a loss of %f and a round trip of %f ms', (loss, roundTripMs) =>
+    sound({ network: { ...LAN, latencyMs: roundTripMs / 2 } }, async (scene) => {
+      const { network, world } = scene.cluster
+      network.carries = (...ends) => !ends.includes('client') || !world.chance(loss)
+      const client = new EtcdClient(scene.options())
+      await pausedMs(40_000, () => client.put('key', ''))
+    }),
+  )
+
+  it('during a large slow read, which is sent once', () =>
+    sound({}, async (scene) => {
+      const client = new EtcdClient(scene.options())
+      await client.put('key', new Uint8Array(1_000_000))
+      scene.cluster.network.slow.set('client', 50)
+      scene.sent.length = 0
+      expect(await timed(client.get('key', { timeoutMs: 60_000 }))).toBeGreaterThan(15_000)
+      expect(scene.sent.filter(({ path }) => path !== PROBE.path)).toHaveLength(1)
+    }))
+
+  it('during a large slow command, which is sent once', () =>
+    sound({}, async (scene) => {
+      const client = await scene.client({ ...scene.options(scene.leader) })
+      await client.put('key', '')
+      for (const { machine } of scene.cluster.members) scene.cluster.network.slow.set(machine, 300)
+      scene.sent.length = 0
+      expect(await timed(client.put('key', new Uint8Array(180_000)))).toBeGreaterThan(600)
+      expect(scene.sent.filter(({ path }) => path !== PROBE.path)).toHaveLength(1)
+    }))
+
+  it('while a command waits for a paused majority, and is sent once', () =>
+    sound({}, async (scene) => {
+      const client = await scene.client()
+      await client.put('key', '')
+      const { endpoint } = scene.sent.at(-1)!
+      for (const one of scene.cluster.members)
+        if (one.endpoint !== endpoint) one.process!.suspend(750)
+      scene.sent.length = 0
+      expect(await timed(client.put('key', ''))).toBeGreaterThan(700)
+      expect(scene.sent.filter(({ path }) => path !== PROBE.path)).toHaveLength(1)
+    }))
+
+  it('while no endpoint answers', () =>
+    sound({}, async ({ cluster }) => {
+      for (const { process } of cluster.members) process!.suspend(4_000)
+      await sleep(6_000)
+    }))
+
+  it('while the program stalls', () =>
+    sound({ network: { ...LAN, latencyMs: 20 } }, async ({ cluster }) => {
+      for (const runsMs of [1, 5, 30, 1_005, 1, 1]) {
+        cluster.runtime.outside.suspend(6_000)
+        await sleep(6_000 + runsMs)
+      }
+    }))
+})
