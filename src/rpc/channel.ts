@@ -170,7 +170,7 @@ class LinkedChannel implements Channel {
     const call: ClientCall = new ClientCall(this.#link, {
       ...options,
       headers: this.#headersOf(path),
-      receiveBytesMax: this.#limits.receiveBytesMax,
+      receiveBytesMax: options.answerBytesMax ?? this.#limits.receiveBytesMax,
       onStatus: (error) => {
         this.#calls.delete(call)
         end(error)

@@ -176,6 +176,8 @@ export interface CallOptions {
   readonly observer?: CallObserver | undefined
   /** The call does not keep the process from ending. */
   readonly isBackground?: boolean
+  /** Takes the place of the channel's limit for a message that it receives. A channel may ignore it. */
+  readonly answerBytesMax?: number | undefined
 }
 
 export interface CallObserver {

@@ -92,8 +92,8 @@ export const BUGS: Bugs = {
   },
   'index-fill-passes-a-row': {
     file: 'tables/indexes/filling.ts',
-    find: 'return { from: path, length }',
-    replace: 'return { from: successorOf(path), length }',
+    find: 'return { from: path }',
+    replace: 'return { from: successorOf(path) }',
     why: 'A new index lacks one row for each commit that was full.',
     caughtBy: { test: { file: 'tables/batches.test.ts', title: 'did not fit into a commit' } },
   },

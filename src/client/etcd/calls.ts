@@ -46,17 +46,20 @@ export interface Call {
   /** A member without a leader may answer. */
   readonly serializable?: boolean
   readonly endsIfSilent?: boolean | undefined
+  readonly answerBytesMax?: number | undefined
 }
 
 /** For tables, which can send a write again without harm. Programs cannot. */
 export interface OwnCallOptions extends CallTimeout {
   /** A write ends as Indeterminate as soon as its endpoint is silent. */
   readonly endsIfSilent?: boolean
+  /** For a read: a larger answer is refused before it is received. */
+  readonly answerBytesMax?: number
 }
 
 export function callOf(repeat: Repeat, options: OwnCallOptions): Call {
-  const { timeoutMs, signal, endsIfSilent } = options
-  return { repeat, timeoutMs, signal, endsIfSilent }
+  const { timeoutMs, signal, endsIfSilent, answerBytesMax } = options
+  return { repeat, timeoutMs, signal, endsIfSilent, answerBytesMax }
 }
 
 export class Calls {
@@ -116,7 +119,10 @@ export class Calls {
     try {
       const metadata = call.serializable === true ? {} : METADATA
       return await this.#attempts(call, (channel, ms, observer) =>
-        this.#attempt(channel, method, request, ms, metadata, observer),
+        this.#attempt(channel, method, request, ms, metadata, {
+          observer,
+          answerBytesMax: call.answerBytesMax,
+        }),
       )
     } finally {
       this.#inflight--
@@ -284,13 +290,13 @@ export class Calls {
     request: Req,
     timeoutMs: number,
     withoutToken = METADATA,
-    observer?: CallObserver,
+    { observer, answerBytesMax }: CallOptions = {},
   ): Promise<Res> {
-    const options = { timeoutMs, metadata: withoutToken, observer }
+    const options = { timeoutMs, metadata: withoutToken, observer, answerBytesMax }
     if (this.#login === null) return this.#channels.call(channel, method, request, options)
     return this.#login.call(this.#loginAt(channel, timeoutMs), (token) => {
       const metadata = withToken(withoutToken, token)
-      return this.#channels.call(channel, method, request, { timeoutMs, metadata, observer })
+      return this.#channels.call(channel, method, request, { ...options, metadata })
     })
   }
 

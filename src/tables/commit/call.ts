@@ -11,6 +11,8 @@ export class Call {
   isOver = false
   /** Its writes were sent, and it is not known that they have failed. */
   mayCommit = false
+  /** How many of its commits have failed because of another process. */
+  conflicts = 0
   /** Why the last attempt failed. */
   obstacle: unknown
   /** By `performance.now`. */

@@ -221,6 +221,7 @@ export class Line {
 
   async #conflicted(lane: Lane, members: readonly Ran[]): Promise<void> {
     for (const { write } of members) if (write.lane === 'calls') this.#store.counters.conflicts++
+    for (const { write } of members) write.call.conflicts++
     const parting = members.filter(({ write }) => ++write.conflicts > SHARED_CONFLICTS_MAX)
     const isAlone = members.length === 1 && members[0]?.write.party === ''
     if (parting.length === 0 || isAlone) return

@@ -2,6 +2,7 @@
 import { RequestOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind, TablesError } from '../api/errors.js'
 import { contains, placeOf, type Span, successorOf } from '../format/paths.js'
+import type { Budget } from '../store/budget.js'
 import type { Slices } from '../store/slices.js'
 import type { Snapshot } from '../store/snapshot.js'
 import type { Entry } from '../store/store.js'
@@ -55,6 +56,8 @@ export interface Page {
   readonly isCompared?: boolean
   /** Count as writes of the run. */
   readonly pending?: Writes
+  /** The page ends early if this is spent. */
+  readonly budget?: Budget | undefined
 }
 
 export class Run {
@@ -107,6 +110,11 @@ export class Run {
     this.#slices = slices
     this.#call = call
     this.#earlier = earlier
+  }
+
+  /** How many earlier runs of its call have conflicted. */
+  get conflicts(): number {
+    return this.#call.conflicts
   }
 
   execute<R>(body: Body<R>): Promise<Outcome<R>> {
@@ -180,18 +188,21 @@ export class Run {
   }
 
   list(span: Span, page: Page): Promise<[path: string, text: string][]> {
-    const { limit, reverse = false, isCompared = true } = page
+    const { limit, reverse = false, isCompared = true, budget } = page
     return this.#read(span.from, async () => {
       if (limit === 0 || span.from >= span.to) return []
       const written = this.#writtenIn(span, page.pending)
       const deletions = [...written.values()].filter((text) => text === undefined).length
       const entries = await this.#fetch((snapshot) =>
-        snapshot.list(span, limit + deletions, reverse),
+        snapshot.list(span, limit + deletions, reverse, budget),
       )
       let rows = entries.map(({ path, text }): [string, string] => [path, text])
       if (written.size > 0) {
         rows = rows.filter(([path]) => !written.has(path))
-        for (const [path, text] of written) if (text !== undefined) rows.push([path, text])
+        const end = budget?.isSpent ? entries.at(-1)?.path : undefined
+        const isUnread = (path: string) => end !== undefined && (reverse ? path < end : path > end)
+        for (const [path, text] of written)
+          if (text !== undefined && !isUnread(path)) rows.push([path, text])
         rows = rows.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit)
       }
       // What lies beyond a full page has no effect on it.

@@ -4,12 +4,13 @@
  * if its table has indexes.
  */
 import { compare } from '../../client/etcd/txn.js'
-import { GUARDED_MAX } from '../commit/run.js'
+import { GUARDED_MAX, type Run } from '../commit/run.js'
 import { storedEntryOf } from '../format/entries.js'
 import { deletionMarkOf, EXPIRY, folderOf, successorOf } from '../format/paths.js'
 import { parseTimer } from '../format/timers.js'
 import { membersOf } from '../format/values.js'
-import { nested } from '../store/store.js'
+import { type Entry, nested } from '../store/store.js'
+import { Batches } from './batches.js'
 import type { Engine } from './engine.js'
 import { Schedule } from './schedule.js'
 import type { Transaction } from './transaction.js'
@@ -47,10 +48,10 @@ export async function expire({ run, indexing }: Transaction, timers: readonly st
   const indexes = await indexing.of(paths)
   const indexesOf = (path: string) => indexes.filter(({ table }) => table === folderOf(path))
   const indexed = paths.filter((path) => indexesOf(path).length > 0)
-  const read = await run.peek(`${EXPIRY}/`, (snapshot) => snapshot.getAll(indexed))
-  const rows = new Map(read.map((row) => [row.path, row]))
+  const rows = await firstRows(run, indexed)
   for (const [at, timer] of timers.entries()) {
     const { date, path } = parseTimer(timer)
+    if (indexesOf(path).length > 0 && !rows.has(path)) return at
     const [key, start, row] = [store.keyOf(path), `{"expires":"${date}`, rows.get(path)]
     const members = membersOf(row?.text)
     const entries = indexesOf(path).flatMap((index) => storedEntryOf(index, path, members) ?? [])
@@ -68,4 +69,15 @@ export async function expire({ run, indexing }: Transaction, timers: readonly st
     for (const deleted of [path, ...entries]) run.set(deletionMarkOf(folderOf(deleted)), '')
   }
   return timers.length
+}
+
+/** Reads two batches of the rows, since the first is a short one that shows how large they are. */
+async function firstRows(run: Run, paths: readonly string[]) {
+  const [batches, rows] = [new Batches(), [] as (Entry | undefined)[]]
+  for (let nth = 0; nth < 2; nth++)
+    await batches.next(async (begin) => {
+      const batch = begin()
+      rows.push(...(await batch.fetch(run, paths.slice(rows.length, rows.length + batch.limit))))
+    })
+  return new Map(rows.map((row, at) => [paths[at], row]))
 }

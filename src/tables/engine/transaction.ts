@@ -4,6 +4,7 @@ import { type Body, type Page, RULE, type Run, type Writes } from '../commit/run
 import { replacing, runningMarkOf } from '../format/jobs.js'
 import { deletionMarkOf, EXPIRY, folderOf, placeOf, type Span } from '../format/paths.js'
 import { dateOf, isOverdue, parseTimer, timerOf } from '../format/timers.js'
+import { Budget } from '../store/budget.js'
 import { EXPIRIES_MAX } from './expiry.js'
 import { Indexing } from './indexing.js'
 
@@ -161,7 +162,8 @@ export class Transaction {
     const limit = Math.min(EXPIRIES_MAX, Math.floor(AHEAD_BYTES / rowBytes))
     if (limit <= page.limit) return
     let missing = page.limit
-    for (const [path, text] of await this.run.list(span, { ...page, limit, isCompared: false }))
+    const ahead = { ...page, limit, isCompared: false, budget: new Budget(AHEAD_BYTES) }
+    for (const [path, text] of await this.run.list(span, ahead))
       if (!this.#isOverdue(path, text) && --missing === 0) return
   }
 

@@ -6,7 +6,7 @@ import { compare, op } from '../../client/etcd/txn.js'
 import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
-import { lengthAfter } from '../engine/batches.js'
+import type { Batch } from '../engine/batches.js'
 import { writeCatalog } from '../engine/stored-catalog.js'
 import { type Definition, isNamed, type Named } from '../format/catalog.js'
 import {
@@ -19,24 +19,25 @@ import {
 } from '../format/entries.js'
 import { deletionMarkOf, folderOf, INDEXES, startingWith, successorOf } from '../format/paths.js'
 import { membersOf } from '../format/values.js'
+import type { Budget } from '../store/budget.js'
 import { type Entry, nested } from '../store/store.js'
 
-/** Of entries, if their rows are not read. */
-const ENTRIES_LENGTH = 2_000
+/** Entries have no value, so a batch takes so many in the place of a row. */
+const ENTRIES_PER_ROW = 4
 
 export const progressOf = ({ table, name }: Named): string => `${INDEXES}/${table}/${name}`
 
-export interface Batch {
+export interface Advance {
   /** The new text of the progress. */
   readonly progress: string | undefined
   /** Rows that cannot be indexed, and duplicates. */
   readonly findings: readonly Error[]
 }
 
-/** `length` is the number of rows to read at a time. */
-interface Progress {
+interface Step {
   readonly from: string
-  readonly length: number
+  readonly batch: Batch
+  readonly findings: Error[]
 }
 
 export async function advance(
@@ -44,13 +45,14 @@ export async function advance(
   all: readonly StoredIndex[],
   index: StoredIndex,
   text: string | undefined,
-): Promise<Batch> {
+  batch: Batch,
+): Promise<Advance> {
   const isDropped = index.state === 'dropping'
   const first = `${isDropped ? entriesOf(index) : index.table}/`
-  const { from = first, length = lengthAfter([]) } = membersOf(text) as Partial<Progress>
+  const { from = first } = membersOf(text) as { from?: string }
   const findings: Error[] = []
   const step = isDropped ? remove : folderOf(from) === index.table ? fill : check
-  const next = await step(run, index, { from, length }, findings)
+  const next = await step(run, index, { from, batch, findings })
   const progress = next === null ? undefined : JSON.stringify(next)
   run.set(progressOf(index), progress)
   if (next === null) {
@@ -64,30 +66,32 @@ export async function advance(
 }
 
 /** The store skips each row that has changed since, so no write to the table fails this commit. */
-async function fill(run: Run, index: StoredIndex, progress: Progress, findings: Error[]) {
+async function fill(run: Run, index: StoredIndex, { from, batch, findings }: Step) {
   const { store } = run.snapshot
-  const rows = await listFrom(run, progress.from, progress.length)
-  const length = lengthAfter(rows.map(({ path, text }) => [path, text]))
+  const rows = await listFrom(run, from, batch.limit, batch.budget)
+  batch.take(rows.map(({ path, text }) => [path, text]))
   for (const { path, text, revision } of rows) {
     const entry = entryOf(index, path, membersOf(text))
     if (entry instanceof TablesError) findings.push(entry)
     if (typeof entry !== 'string') continue
     const isUnchanged = compare.modRevision(store.keyOf(path), '=', revision)
     const put = nested({ compare: [isUnchanged], success: [store.set(entry, '')] })
-    if (!run.addOperation(entry, put)) return { from: path, length }
+    if (!run.addOperation(entry, put)) return { from: path }
     run.needsSpace = true
   }
-  const last = rows[progress.length - 1]
-  if (last !== undefined) return { from: successorOf(last.path), length }
+  const last = batch.isLast(rows.length) ? undefined : rows.at(-1)
+  if (last !== undefined) return { from: successorOf(last.path) }
   const isChecked = index.unique || index.state === 'mending'
-  return isChecked ? { from: `${entriesOf(index)}/`, length } : null
+  return isChecked ? { from: `${entriesOf(index)}/` } : null
 }
 
-async function check(run: Run, index: StoredIndex, progress: Progress, findings: Error[]) {
+async function check(run: Run, index: StoredIndex, { from, batch, findings }: Step) {
   const isMended = index.state === 'mending'
-  const length = isMended ? progress.length + 1 : ENTRIES_LENGTH
-  const entries = (await listFrom(run, progress.from, length)).map(({ path }) => path)
-  const stale = new Set(isMended ? await staleAmong(run, index, entries) : [])
+  const limit = 1 + batch.limit * (isMended ? 1 : ENTRIES_PER_ROW)
+  const listed = (await listFrom(run, from, limit, batch.budget)).map(({ path }) => path)
+  const { entries, stale } = isMended
+    ? await compareWithRows(run, index, batch, listed.slice(0, 1), listed.slice(1))
+    : { entries: listed, stale: new Set<string>() }
   // The commit depends on these rows, since a writer may give one of them this entry.
   await run.allBefore(Array.from(stale, (entry) => rowPathOf(index, entry)))
   for (const entry of stale) run.set(entry, undefined)
@@ -95,32 +99,53 @@ async function check(run: Run, index: StoredIndex, progress: Progress, findings:
   for (const [other, entry] of duplicatesAmong(index, kept))
     findings.push(duplicateError(index, entry, other))
   // The last one is read again, as the next may be its duplicate.
-  const last = entries[length - 1]
-  return last === undefined ? null : { ...progress, from: last }
+  const isLast = entries.length === listed.length && listed.length < limit && !batch.budget.isSpent
+  return isLast ? null : { from: entries.at(-1) ?? from }
 }
 
-async function remove(run: Run, index: StoredIndex, progress: Progress) {
+async function remove(run: Run, index: StoredIndex, { from, batch }: Step) {
   const { store } = run.snapshot
-  const [{ from }, folder] = [progress, entriesOf(index)]
-  const last = (await listFrom(run, from, ENTRIES_LENGTH))[ENTRIES_LENGTH - 1]
+  const [folder, limit] = [entriesOf(index), batch.limit * ENTRIES_PER_ROW]
+  const listed = await listFrom(run, from, limit, batch.budget)
+  const last = batch.budget.isSpent ? listed.at(-1) : listed[limit - 1]
   const to = last === undefined ? startingWith(`${folder}/`).to : successorOf(last.path)
   run.addOperation(from, op.delete(store.keyOf(from), { rangeEnd: store.keyOf(to) }))
-  if (last !== undefined) return { ...progress, from: to }
+  if (last !== undefined) return { from: to }
   run.addOperation(deletionMarkOf(folder), store.set(deletionMarkOf(folder), undefined))
   return null
 }
 
-function listFrom(run: Run, from: string, limit: number): Promise<readonly Entry[]> {
+function listFrom(
+  run: Run,
+  from: string,
+  limit: number,
+  budget: Budget,
+): Promise<readonly Entry[]> {
   const { to } = startingWith(`${folderOf(from)}/`)
-  return run.peek(from, (snapshot) => snapshot.list({ from, to }, limit))
+  return run.peek(from, (snapshot) => snapshot.list({ from, to }, limit, false, budget))
 }
 
-/** Returns the entries that their rows do not have. */
-export async function staleAmong(run: Run, index: Definition, entries: readonly string[]) {
-  const paths = entries.map((entry) => rowPathOf(index, entry))
-  const rows = await run.peek(`${index.table}/`, (snapshot) => snapshot.getAll(paths))
-  const right = new Set(rows.map(({ path, text }) => storedEntryOf(index, path, membersOf(text))))
-  return entries.filter((entry) => !right.has(entry))
+/**
+ * Returns the entries whose rows fit into the batch, and those of them that their rows do not have.
+ * `repeated` is the end of the batch before. It does not count, or a large row would stop the work.
+ */
+export async function compareWithRows(
+  run: Run,
+  index: Definition,
+  batch: Batch,
+  repeated: readonly string[],
+  further: readonly string[],
+) {
+  const pathsOf = (some: readonly string[]) => some.map((entry) => rowPathOf(index, entry))
+  const [first, found] = await Promise.all([
+    run.peek(`${index.table}/`, (snapshot) => snapshot.getAll(pathsOf(repeated))),
+    batch.fetch(run, pathsOf(further)),
+  ])
+  const right = new Set(
+    [...first, ...found].map((row) => row && storedEntryOf(index, row.path, membersOf(row.text))),
+  )
+  const entries = [...repeated, ...further.slice(0, found.length)]
+  return { entries, stale: new Set(entries.filter((entry) => !right.has(entry))) }
 }
 
 /** Returns the neighbours that have the same values. */

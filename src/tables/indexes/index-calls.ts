@@ -3,14 +3,15 @@ import type { CallOptions } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import type { IndexReport, StoredIndex, VerifyOptions } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
-import { batchesOf } from '../engine/batches.js'
+import { type Batch, inBatches, type Rows } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
 import { readCatalog, writeCatalog } from '../engine/stored-catalog.js'
+import type { Transaction } from '../engine/transaction.js'
 import { indexError, isNamed, type Named } from '../format/catalog.js'
 import { entriesOf, entryOf, rowKeyOf } from '../format/entries.js'
-import { placeOf, type Span, startingWith } from '../format/paths.js'
+import { placeOf, startingWith } from '../format/paths.js'
 import { membersOf } from '../format/values.js'
-import { duplicatesAmong, staleAmong } from './filling.js'
+import { compareWithRows, duplicatesAmong } from './filling.js'
 import { restart } from './keeper.js'
 
 const FINDINGS_MAX = 100
@@ -59,21 +60,25 @@ export async function verifyIndex(
   let done = 0
   async function scan(
     folder: string,
-    inspect: (run: Run, index: StoredIndex, batch: [string, string][]) => Promise<void>,
+    inspect: (run: Run, index: StoredIndex, rows: Rows, batch: Batch) => Promise<void>,
   ): Promise<void> {
     // A run that has all its answers is not repeated, so each batch is noted once.
-    const take = (span: Span, limit: number) =>
-      engine.read(
-        async ({ run, indexing }) => {
-          const [batch, all] = await Promise.all([run.list(span, { limit }), readCatalog(run)])
-          await indexing.requireReady(require(all))
-          await inspect(run, require(all), batch)
-          return batch
-        },
-        { signal, timeoutMs },
-      )
-    for await (const batch of batchesOf(startingWith(`${folder}/`), false, take)) {
-      done += batch.length
+    const readyIndex = async ({ run, indexing }: Transaction) => {
+      const index = require(await readCatalog(run))
+      await indexing.requireReady(index)
+      return index
+    }
+    const batches = inBatches(startingWith(`${folder}/`), {
+      // A table without rows has no step, and its index has to exist as well.
+      call: (query) =>
+        engine.read((one) => readyIndex(one).then(() => query(one)), { signal, timeoutMs }),
+      async step(transaction, rows, batch) {
+        await inspect(transaction.run, await readyIndex(transaction), rows, batch)
+        return batch.length
+      },
+    })
+    for await (const length of batches) {
+      done += length
       onProgress?.(done)
     }
   }
@@ -95,10 +100,10 @@ export async function verifyIndex(
     )
   })
   let last: string[] = []
-  await scan(entriesOf(named), async (run, index, batch) => {
+  await scan(entriesOf(named), async (run, index, listed, batch) => {
     // The last entry of the batch before counts only if its row still has it.
-    const entries = [...last, ...batch.map(([entry]) => entry)]
-    const stale = new Set(await staleAmong(run, index, entries))
+    const further = listed.map(([entry]) => entry)
+    const { entries, stale } = await compareWithRows(run, index, batch, last, further)
     const kept = entries.filter((entry) => !stale.has(entry))
     const keyOf = (entry: string) => rowKeyOf(index, entry)
     note(report.stale, [...stale].filter((entry) => entry !== last[0]).map(keyOf))

@@ -5,6 +5,7 @@
 import { hasKind, TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
+import { type Batch, Batches } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
 import { LOOK_MS, lookAtFence, mendFence } from '../engine/fence.js'
 import { readCatalog, writeCatalog } from '../engine/stored-catalog.js'
@@ -12,7 +13,7 @@ import { clashOf, type Definition, hasSpace, isNamed } from '../format/catalog.j
 import { FORMAT } from '../format/paths.js'
 import type { Store } from '../store/store.js'
 import { pause, Sleeper } from '../store/waiting.js'
-import { advance, type Batch, progressOf } from './filling.js'
+import { type Advance, advance, progressOf } from './filling.js'
 
 /** After a failure, and at least until it looks whether another instance still makes progress. */
 const RETRY_MS = 1_000
@@ -98,8 +99,10 @@ export class Keeper {
 
   async #work(): Promise<void> {
     const engine = this.#engine
-    for (;;) {
-      const done = await engine.background('indexes', engine.closed, ({ run }) => this.#step(run))
+    for (const batches = new Batches(); ; ) {
+      const done = await batches.next((begin) =>
+        engine.background('indexes', engine.closed, ({ run }) => this.#step(run, begin)),
+      )
       this.#failure = undefined
       if (done === null) return
       this.#progress = done.progress
@@ -112,7 +115,10 @@ export class Keeper {
   }
 
   /** Without findings, the progress is that of another instance. */
-  async #step(run: Run): Promise<Batch | { progress: string; findings: null } | null> {
+  async #step(
+    run: Run,
+    begin: (run: Run) => Batch,
+  ): Promise<Advance | { progress: string; findings: null } | null> {
     const { stored, all, added, fence, isBreached, isDue, open } = await this.#look(run)
     run.isRace = true
     if (isDue) {
@@ -127,7 +133,7 @@ export class Keeper {
     if (open === undefined) return null
     const progress = await run.get(progressOf(open))
     if (progress !== undefined && progress !== this.#progress) return { progress, findings: null }
-    return advance(run, all, open, progress)
+    return advance(run, all, open, progress, begin(run))
   }
 
   async #look(run: Run) {

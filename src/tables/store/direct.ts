@@ -7,6 +7,7 @@ import { ANSWER_BYTES_MAX } from '../../machine/kv/replies.js'
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import type { Version } from '../../machine/kv/version.js'
 import type { Span } from '../format/paths.js'
+import type { Budget } from './budget.js'
 import type { OwnStore } from './own-store.js'
 import type { Slices } from './slices.js'
 import { countEntry, type Entry, type Store } from './store.js'
@@ -18,7 +19,7 @@ const KEY_BYTES = 1_000
 /** The same for a step of the store, which may pass only deleted keys. */
 const STORE_STEP_BYTES = 5_000
 
-export type Query =
+export type Query = { readonly budget?: Budget | undefined } & (
   | { readonly type: 'Get'; readonly path: string }
   | {
       readonly type: 'Page'
@@ -27,6 +28,7 @@ export type Query =
       readonly reverse: boolean
     }
   | { readonly type: 'Count'; readonly span: Span }
+)
 
 export class Direct {
   readonly #store: Store
@@ -87,7 +89,10 @@ export class Direct {
     const take = (version: Version): boolean => {
       bytes += version.key.length + version.length
       const entry = this.#entryOf(version.key.slice(prefix.length), version)
-      return entries.push(entry) < query.limit && bytes <= ANSWER_BYTES_MAX
+      query.budget?.spend(version.key.length + version.length)
+      return (
+        entries.push(entry) < query.limit && bytes <= ANSWER_BYTES_MAX && !query.budget?.isSpent
+      )
     }
     yield* this.#reader.walk(range, take, query.reverse)
     return bytes <= ANSWER_BYTES_MAX ? entries : null

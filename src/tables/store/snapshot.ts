@@ -7,6 +7,7 @@ import { AsyncResource } from 'node:async_hooks'
 import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind } from '../api/errors.js'
 import { beyond, CATALOG, FORMAT, type Span } from '../format/paths.js'
+import { BUDGETED_ANSWER, Budget } from './budget.js'
 import { Direct, type Query } from './direct.js'
 import type { OwnStore } from './own-store.js'
 import type { Slices } from './slices.js'
@@ -27,6 +28,8 @@ const MARGIN_MS = 100
 const REQUESTS_MAX = 4
 /** An answer is encoded and decoded in one piece, so a long list takes several. */
 const PAGE_LENGTH = 5_000
+/** The result of a read of a path whose budget was spent before. */
+const SKIPPED: readonly Entry[] = []
 
 interface Read {
   readonly query: Query
@@ -51,6 +54,8 @@ export class Snapshot {
   readonly #slices: Slices
   readonly #isStale: boolean
   readonly #known = new Map<string, Promise<readonly Entry[]>>()
+  /** What reads with a budget have found, by path. */
+  #fetched: Map<string, readonly Entry[]> | undefined
   readonly #waiting: Read[] = []
   /** Otherwise all that a request sets off would count as a part of the function that read first. */
   readonly #scope = new AsyncResource('quorate.tables')
@@ -87,7 +92,7 @@ export class Snapshot {
   }
 
   get(path: string): Promise<readonly Entry[]> {
-    const entries = this.#direct?.getAtOnce(path) ?? null
+    const entries = this.#fetched?.get(path) ?? this.#direct?.getAtOnce(path) ?? null
     if (entries !== null) return Promise.resolve(entries)
     return this.#read(path, { type: 'Get', path })
   }
@@ -97,7 +102,25 @@ export class Snapshot {
     return (await Promise.all(paths.map((path) => this.get(path)))).flat()
   }
 
-  list(span: Span, limit: number, reverse = false): Promise<readonly Entry[]> {
+  /** Returns the entry of each of the first paths, until they have so many bytes. `get` then knows them. */
+  async getFirst(paths: readonly string[], bytes: number): Promise<(Entry | undefined)[]> {
+    const budget = new Budget(bytes)
+    const sent = this.isDirect ? [] : await this.#getWithin(paths, bytes)
+    const found: (Entry | undefined)[] = []
+    this.#fetched ??= new Map()
+    for (const [at, path] of paths.entries()) {
+      const entries = sent[at] ?? this.#direct?.getAtOnce(path) ?? (await this.get(path))
+      if (entries === SKIPPED) break
+      this.#fetched.set(path, entries)
+      found.push(entries[0])
+      budget.spend(Buffer.byteLength(entries[0]?.text ?? ''))
+      if (budget.isSpent) break
+    }
+    return found
+  }
+
+  list(span: Span, limit: number, reverse = false, budget?: Budget): Promise<readonly Entry[]> {
+    if (budget !== undefined) return this.#listWithin(span, limit, reverse, budget)
     if (limit <= PAGE_LENGTH) return this.#page(span, limit, reverse)
     const name = JSON.stringify([span.from, span.to, limit, reverse])
     const entries = this.#known.get(name) ?? this.#pages(span, limit, reverse)
@@ -108,6 +131,38 @@ export class Snapshot {
   /** Returns one entry, whose text is the number of keys. */
   count(span: Span): Promise<readonly Entry[]> {
     return this.#read(JSON.stringify([span.from, span.to]), { type: 'Count', span })
+  }
+
+  /** Answers arrive in any order, so the paths of each request have a budget of their own. */
+  async #getWithin(paths: readonly string[], bytes: number): Promise<(readonly Entry[])[]> {
+    // The first read decides whether the own store is read directly, which needs no budgets.
+    if (this.store.own !== null && paths[0] !== undefined) await this.get(paths[0])
+    if (this.isDirect) return []
+    let budget: Budget | undefined
+    const reads = paths.map((path, at) => {
+      if (at % READS_PER_REQUEST_MAX === 0) budget = new Budget(bytes)
+      return at === 0 ? this.get(path) : this.#send({ type: 'Get', path, budget })
+    })
+    return Promise.all(reads)
+  }
+
+  async #listWithin(
+    span: Span,
+    limit: number,
+    reverse: boolean,
+    budget: Budget,
+  ): Promise<readonly Entry[]> {
+    try {
+      const entries = await this.#send({ type: 'Page', span, limit, reverse, budget })
+      this.#fetched ??= new Map()
+      for (const entry of entries) this.#fetched.set(entry.path, [entry])
+      return entries
+    } catch (error) {
+      if (!hasKind(error, 'Refused') || limit === 1) throw error
+      const entries = await this.#listWithin(span, Math.ceil(limit / 8), reverse, budget)
+      budget.spend()
+      return entries
+    }
   }
 
   async #pages(span: Span, limit: number, reverse: boolean): Promise<readonly Entry[]> {
@@ -132,15 +187,17 @@ export class Snapshot {
   #read(name: string, query: Query): Promise<readonly Entry[]> {
     const known = this.#known.get(name)
     if (known !== undefined) return known
-    const entries = new Promise<readonly Entry[]>((resolve, reject) =>
-      this.#answer({ query, resolve, reject }),
-    )
+    const entries = this.#send(query)
     this.#known.set(name, entries)
     // A write would otherwise ask for it in a request of its own.
     const { own, catalog } = this.store
     if (this.#known.size === 1 && own === null && catalog?.indexes.length !== 0)
       this.get(CATALOG).catch(() => {})
     return entries
+  }
+
+  #send(query: Query): Promise<readonly Entry[]> {
+    return new Promise((resolve, reject) => this.#answer({ query, resolve, reject }))
   }
 
   #answer(read: Read): void {
@@ -213,7 +270,13 @@ export class Snapshot {
       Object.assign(request?.value ?? {}, { revision, serializable })
     try {
       const timeoutMs = this.endsAt - MARGIN_MS - performance.now()
-      const answer = await store.txn({ success }, timeoutMs > MARGIN_MS ? { timeoutMs } : {})
+      const answer = await store.txn(
+        { success },
+        {
+          ...(timeoutMs > MARGIN_MS && { timeoutMs }),
+          ...(reads.some(({ query }) => query.budget !== undefined) && BUDGETED_ANSWER),
+        },
+      )
       if (revision === 0) requireFormat(store.entriesOf(answer.responses.at(-1)))
       this.revision ||= answer.revision
       for (const [at, { query, resolve }] of reads.entries())
@@ -222,7 +285,10 @@ export class Snapshot {
       if (hasKind(error, 'Unavailable') && serializable && revision > 0)
         await this.#fetch(reads, false)
       else if (hasKind(error, 'Refused') && reads.length > 1)
-        for (const read of reads) await this.#fetch([read])
+        for (const read of reads) {
+          if (isSkipped(read.query)) read.resolve(SKIPPED)
+          else await this.#fetch([read])
+        }
       else for (const read of reads) read.reject(error)
     }
   }
@@ -235,6 +301,9 @@ function operationOf(store: Store, query: Query): RequestOp {
   return store.get(span, { limit, sortOrder: reverse ? 'descend' : 'none' })
 }
 
-function resultOf(store: Store, { type }: Query, answer: ResponseOp | undefined): Entry[] {
-  return type === 'Count' ? [countEntry(countOf(answer))] : store.entriesOf(answer)
+const isSkipped = ({ type, budget }: Query): boolean => type === 'Get' && budget?.isSpent === true
+
+function resultOf(store: Store, query: Query, answer: ResponseOp | undefined): readonly Entry[] {
+  if (query.type === 'Count') return [countEntry(countOf(answer))]
+  return isSkipped(query) ? SKIPPED : store.entriesOf(answer, query.budget)
 }

@@ -15,6 +15,7 @@ import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import { messageOf, TablesError, type TablesErrorKind } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import { FORMAT, type Span } from '../format/paths.js'
+import type { Budget } from './budget.js'
 import { Counters } from './counters.js'
 import { OWN_STORE, type OwnStore } from './own-store.js'
 import { median } from './waiting.js'
@@ -100,13 +101,15 @@ export class Store {
     return text === undefined ? op.delete(key) : op.put(key, Buffer.from(text), { lease })
   }
 
-  entriesOf(answer: ResponseOp | undefined): Entry[] {
+  entriesOf(answer: ResponseOp | undefined, budget?: Budget): Entry[] {
     if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no answer')
-    return answer.response.value.kvs.map(({ key, value, modRevision }) => ({
-      path: this.pathOf(key),
-      text: bufferOf(value).toString(),
-      revision: modRevision,
-    }))
+    const entries: Entry[] = []
+    for (const { key, value, modRevision: revision } of answer.response.value.kvs) {
+      entries.push({ path: this.pathOf(key), text: bufferOf(value).toString(), revision })
+      budget?.spend(key.length + value.length)
+      if (budget?.isSpent) break
+    }
+    return entries
   }
 
   async txn(

@@ -3,7 +3,9 @@
  * already is not written again. Indexes are added last, as a program adds them to a table with rows.
  */
 import type { CallOptions } from '../api/api.js'
-import { hasKind, messageOf, TablesError } from '../api/errors.js'
+import { messageOf, TablesError } from '../api/errors.js'
+import type { Run } from '../commit/run.js'
+import { BATCH_BYTES, BATCH_LENGTH_MAX, type Batch, Batches } from '../engine/batches.js'
 import type { Transaction } from '../engine/transaction.js'
 import type { Definition } from '../format/catalog.js'
 import { isOverdue } from '../format/timers.js'
@@ -11,8 +13,6 @@ import { noTotals } from './export.js'
 import type { Line, Stored } from './export-lines.js'
 import { type Inspector, refuseKind, requireAddable } from './inspector.js'
 import type { Overview } from './inspector-api.js'
-
-const BATCH = { lines: 1_000, bytes: 500_000 }
 
 interface Numbered {
   readonly number: number
@@ -84,7 +84,8 @@ export class Importer {
   line = 0
   readonly #tables: Inspector
   readonly #options: CallOptions
-  #batch: Numbered[] = []
+  readonly #batches = new Batches()
+  readonly #waiting: Numbered[] = []
   #bytes = 0
 
   /** `timeoutMs` is for each batch. */
@@ -95,54 +96,50 @@ export class Importer {
 
   /** Returns true if it is time to `flush`. */
   add(number: number, stored: Stored): boolean {
-    this.#bytes += stored.path.length + stored.text.length
-    return this.#batch.push({ number, stored }) >= BATCH.lines || this.#bytes >= BATCH.bytes
+    this.#bytes += stored.path.length + Buffer.byteLength(stored.text)
+    return this.#waiting.push({ number, stored }) >= BATCH_LENGTH_MAX || this.#bytes >= BATCH_BYTES
   }
 
   /** Throws LineError. All lines before that one are written then. */
   async flush(): Promise<void> {
-    const batch = this.#batch
-    this.#batch = []
+    const lines = this.#waiting.splice(0)
     this.#bytes = 0
-    if (batch.length > 0) await this.#write(batch)
-  }
-
-  async #write(batch: readonly Numbered[]): Promise<void> {
-    const now = Date.now()
-    const live = batch.map(({ stored }) => stored).filter(({ text }) => !isOverdue(text, now))
-    try {
-      const unchanged = await this.#tables.write(
-        (transaction) => store(transaction, live),
-        this.#options,
-      )
-      this.unchanged += unchanged
-    } catch (error) {
-      if (batch.length === 1 || !hasKind(error, 'Invalid', 'Duplicate', 'TooLarge'))
-        throw new LineError(batch[0]?.number ?? 0, error)
-      const half = Math.ceil(batch.length / 2)
-      await this.#write(batch.slice(0, half))
-      return this.#write(batch.slice(half))
+    const fail = (error: unknown): never => {
+      throw error instanceof LineError ? error : new LineError(lines[0]?.number ?? 0, error)
     }
-    for (const { type } of live) this.totals[type]++
-    this.totals.expired += batch.length - live.length
-    this.line = batch.at(-1)?.number ?? 0
+    const write = (begin: (run: Run) => Batch) =>
+      this.#tables.write((one) => store(one, lines, begin(one.run)), this.#options)
+    while (lines.length > 0) {
+      const { length, live, unchanged } = await this.#batches.next(write, fail).catch(fail)
+      for (const { type } of live) this.totals[type]++
+      this.totals.expired += length - live.length
+      this.unchanged += unchanged
+      this.line = lines.splice(0, length).at(-1)?.number ?? 0
+    }
   }
 }
 
-/** Returns how many were stored already. */
-async function store(transaction: Transaction, batch: readonly Stored[]): Promise<number> {
+/** Writes the first lines, as many as the batch takes. */
+async function store(transaction: Transaction, lines: readonly Numbered[], batch: Batch) {
   const { run } = transaction
+  const offered = lines.slice(0, batch.limit).map(({ stored }) => stored)
   const names = new Map(
-    batch.flatMap(({ name, type }) => (name === undefined ? [] : [[name, type]])),
+    offered.flatMap(({ name, type }) => (name === undefined ? [] : [[name, type]])),
   )
-  const [befores] = await Promise.all([
-    run.allBefore(batch.map(({ path }) => path)),
+  const [{ length }] = await Promise.all([
+    batch.fetch(
+      run,
+      offered.map(({ path }) => path),
+    ),
     ...Array.from(names, ([name, type]) =>
       refuseKind(transaction, name, type === 'rows' ? 'queue' : 'table'),
     ),
   ])
+  const now = Date.now()
+  const live = offered.slice(0, length).filter(({ text }) => !isOverdue(text, now))
+  const befores = await run.allBefore(live.map(({ path }) => path))
   let unchanged = 0
-  for (const [at, { path, text, order }] of batch.entries()) {
+  for (const [at, { path, text, order }] of live.entries()) {
     if (text === befores[at] && !run.writes.has(path)) unchanged++
     else if (order === undefined) transaction.set(path, text)
     else {
@@ -150,5 +147,5 @@ async function store(transaction: Transaction, batch: readonly Stored[]): Promis
       transaction.places.set(path, order)
     }
   }
-  return unchanged
+  return { length, live, unchanged }
 }

@@ -4,10 +4,10 @@
  * the indexes that the store lists. It cannot check a schema.
  */
 import type { CallOptions, Key, ReadOptions, TablesOptions } from '../api/api.js'
-import { hasKind, type Place, TablesError } from '../api/errors.js'
+import { type Place, TablesError } from '../api/errors.js'
 import type { IndexReport, StoredIndex, VerifyOptions } from '../api/index-api.js'
 import type { JobListOptions, JobState, ListedCron, ListedJob } from '../api/job-api.js'
-import { batchesOf } from '../engine/batches.js'
+import { inBatches } from '../engine/batches.js'
 import { Engine } from '../engine/engine.js'
 import type { Change, Transaction } from '../engine/transaction.js'
 import {
@@ -40,9 +40,6 @@ import type {
 } from './inspector-api.js'
 import { type Kind, kindOf, overviewOf } from './overview.js'
 import { PAGE_LENGTH, pageOf, shownRowOf, textOfEdit } from './shown-rows.js'
-
-/** A commit compares so many jobs one by one. A larger batch conflicts with each job that a worker ends. */
-const CONTENDED_LENGTH = 40
 
 /** The row has another revision than `ifRevision`. */
 export class RowChanged extends TablesError {
@@ -111,8 +108,12 @@ export class Inspector {
   /** As `retry` for each dead job, in batches. Returns how many it has retried. */
   async retryAll(queue: string, options: BatchOptions = {}): Promise<number> {
     const dead = deadOf(requireName(queue))
-    return this.#forAll(startingWith(`${dead}/`), options, (transaction, path) =>
-      retryJob(transaction, queue + path.slice(dead.length), this.#engine.now()),
+    return this.#forAll(
+      startingWith(`${dead}/`),
+      options,
+      (path) => queue + path.slice(dead.length),
+      (transaction, path) =>
+        retryJob(transaction, queue + path.slice(dead.length), this.#engine.now()),
     )
   }
 
@@ -143,7 +144,8 @@ export class Inspector {
       throw new TablesError('Invalid', 'expected waiting, delayed, running or dead', {
         table: queue,
       })
-    return this.#forAll(spans[state], options, async (transaction, listed) => {
+    const jobPathOf = (listed: string) => (state === 'dead' ? listed : parseTimer(listed).path)
+    return this.#forAll(spans[state], options, jobPathOf, async (transaction, listed) => {
       const { path, date } = state === 'dead' ? { path: listed, date: '' } : parseTimer(listed)
       const text = await transaction.run.get(path)
       const isClaimed = jobOf(text).claim !== undefined
@@ -245,33 +247,29 @@ export class Inspector {
     }, options)
   }
 
-  /** Calls `change` for each path of the span, and returns how often it has returned true. */
+  /** Calls `change` for each path of the span, and returns how often it has returned true. It reads the job at `jobPathOf`. */
   async #forAll(
     all: Span,
     options: BatchOptions,
+    jobPathOf: (path: string) => string,
     change: (transaction: Transaction, path: string) => Promise<boolean>,
   ): Promise<number> {
     const { limit: most = Number.POSITIVE_INFINITY } = options
-    let [done, length] = [0, Number.POSITIVE_INFINITY]
-    const take = async (span: Span, wanted: number): Promise<[string, string][]> => {
-      if (done >= most) return []
-      let runs = 0
-      try {
-        const { batch, results } = await this.write(async (transaction) => {
-          if (runs++ > 0) length = CONTENDED_LENGTH
-          const limit = Math.min(wanted, length, most - done)
-          const batch = await transaction.run.list(span, { limit, isCompared: false })
-          const results = await Promise.all(batch.map(([path]) => change(transaction, path)))
-          return { batch, results }
-        }, options)
-        done += results.filter(Boolean).length
-        return batch
-      } catch (error) {
-        if (!hasKind(error, 'TooLarge') || wanted === 1) throw error
-        return take(span, Math.ceil(wanted / 2))
-      }
+    let done = 0
+    if (most <= 0) return done
+    const batches = inBatches(all, {
+      call: (batch) => this.write(batch, options),
+      async step(transaction, rows, batch) {
+        const paths = rows.slice(0, Math.ceil(most - done)).map(([path]) => path)
+        const { length } = await batch.fetch(transaction.run, paths.map(jobPathOf))
+        return Promise.all(paths.slice(0, length).map((path) => change(transaction, path)))
+      },
+    })
+    for await (const results of batches) {
+      done += results.filter(Boolean).length
+      options.onProgress?.(done)
+      if (done >= most) break
     }
-    for await (const _ of batchesOf(all, false, take)) options.onProgress?.(done)
     return done
   }
 }

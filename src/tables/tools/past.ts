@@ -8,14 +8,15 @@ import { compare } from '../../client/etcd/txn.js'
 import type { WatchEvent } from '../../client/etcd/watch.js'
 import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { hasKind, messageOf, TablesError } from '../api/errors.js'
+import { type Batch, Batches } from '../engine/batches.js'
 import { contains, folderOf, type Span, startingWith, successorOf } from '../format/paths.js'
+import { BUDGETED_ANSWER } from '../store/budget.js'
 import { countOf, type Store } from '../store/store.js'
 import { pause } from '../store/waiting.js'
 
 const NOTED_BYTES_MAX = 128 * 1024 * 1024
 /** What a note takes besides its path and text. */
 const NOTE_BYTES = 100
-const PAGE = { first: 16, max: 1_000, bytes: 1_000_000 }
 const READS_PER_REQUEST = 120
 
 type Pair = readonly [path: string, text: string]
@@ -65,31 +66,8 @@ export class Past {
   async *pagesOf(folder: string): AsyncGenerator<readonly Pair[], void> {
     const { from, to } = startingWith(`${folder}/`)
     this.#cursor = from
-    for (let limit = PAGE.first; this.#cursor < to; ) {
-      const rest = { from: this.#cursor, to }
-      const answers = await this.#read((revision) => [
-        this.#store.get(rest, { limit, revision }),
-      ]).catch((error: unknown) => {
-        // Large rows may follow small ones.
-        if (!hasKind(error, 'Refused') || limit === 1) throw error
-        return null
-      })
-      if (answers === null) {
-        limit = Math.ceil(limit / 8)
-        continue
-      }
-      const entries = this.#store.entriesOf(answers[0])
-      const last = entries[limit - 1]?.path
-      const span = { ...rest, to: last === undefined ? to : successorOf(last) }
-      const page = this.#corrected(
-        span,
-        entries.map(({ path, text }) => [path, text]),
-      )
-      const bytes = entries.reduce((sum, { path, text }) => sum + path.length + text.length, 1)
-      limit = Math.max(1, Math.min(PAGE.max, Math.floor((PAGE.bytes * entries.length) / bytes)))
-      this.#cursor = span.to
-      yield page
-    }
+    for (const batches = new Batches(); this.#cursor < to; )
+      yield await batches.next((begin) => this.#nextPage(to, begin()))
   }
 
   /** For paths that sort after the last page. */
@@ -106,6 +84,17 @@ export class Past {
       }
     }
     return found
+  }
+
+  async #nextPage(to: string, batch: Batch): Promise<Pair[]> {
+    const [store, from] = [this.#store, this.#cursor]
+    const [answer] = await this.#read((revision) => [
+      store.get({ from, to }, { limit: batch.limit, revision }),
+    ])
+    const page = store.entriesOf(answer, batch.budget).map(({ path, text }): Pair => [path, text])
+    batch.take(page)
+    this.#cursor = batch.isLast(page.length) ? to : successorOf(page.at(-1)?.[0] ?? to)
+    return this.#corrected({ from, to: this.#cursor }, page)
   }
 
   #corrected(span: Span, page: Pair[]): Pair[] {
@@ -130,7 +119,7 @@ export class Past {
       try {
         if (isCompacted) await this.#moveOn()
         const success = operationsAt(this.#readAt)
-        const { responses } = await this.#store.txn({ success }, { timeoutMs })
+        const { responses } = await this.#store.txn({ success }, { timeoutMs, ...BUDGETED_ANSWER })
         if (this.#failure === undefined || this.#readAt === this.#revision) return responses
       } catch (error) {
         isCompacted = error instanceof Error && Object(error.cause).kind === 'Compacted'

@@ -4,7 +4,7 @@ import type { Key, ListOptions } from '../api/api.js'
 import { type Place, requireCount, TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
-import { lengthAfter } from '../engine/batches.js'
+import { type Batch, Batches } from '../engine/batches.js'
 import { readCatalog } from '../engine/stored-catalog.js'
 import { indexError, isNamed } from '../format/catalog.js'
 import { rowPathOf, spanOfIndex, storedEntryOf } from '../format/entries.js'
@@ -48,21 +48,26 @@ export async function pageOf(
   let last = after && folder + Buffer.from(after, 'base64url').toString('latin1')
   const counted = run.count(all)
   const rows: ShownRow[] = []
-  let [left, bytes, length] = [Math.min(limit, PAGE_LENGTH.max), 0, lengthAfter([])]
-  while (left > 0 && bytes < PAGE_BYTES) {
-    const [span, wanted] = [last ? beyond(all, last, reverse) : all, Math.min(left, length)]
-    if (span.from >= span.to) return { rows, count: await counted }
+  let [left, bytes] = [Math.min(limit, PAGE_LENGTH.max), 0]
+  /** Returns whether more rows follow. */
+  const addRows = async (batch: Batch): Promise<boolean> => {
+    const [span, wanted] = [last ? beyond(all, last, reverse) : all, Math.min(left, batch.limit)]
+    if (span.from >= span.to) return false
     // One more tells whether any follow.
-    const listed = await run.peek(folder, (snapshot) => snapshot.list(span, wanted + 1, reverse))
-    const batch = listed.slice(0, wanted)
-    const found = index ? await rowsBehind(run, index, batch) : batch
+    const listed = await run.peek(folder, (snapshot) =>
+      snapshot.list(span, wanted + 1, reverse, batch.budget),
+    )
+    const taken = listed.slice(0, wanted)
+    batch.take(taken.map(({ path, text }) => [path, text]))
+    const found = index ? await rowsBehind(run, index, taken, batch) : taken
     rows.push(...found.filter(({ text }) => !isOverdue(text, now)).map(shownRowOf))
-    if (listed.length <= wanted) return { rows, count: await counted }
-    last = batch.at(-1)?.path
-    left -= wanted
-    bytes += found.reduce((sum, { text }) => sum + text.length, 0)
-    length = lengthAfter(found.map(({ path, text }) => [path, text]))
+    last = taken[batch.length - 1]?.path ?? last
+    left -= batch.length
+    bytes += batch.length * batch.rowBytes
+    return listed.length > batch.length || batch.budget.isSpent
   }
+  for (const batches = new Batches(); left > 0 && bytes < PAGE_BYTES; )
+    if (!(await batches.next((begin) => addRows(begin())))) return { rows, count: await counted }
   const next = Buffer.from(last?.slice(folder.length) ?? '', 'latin1').toString('base64url')
   // The cursor of the empty key would be empty too, and so be taken for none.
   return { rows, next: next || 'A', count: await counted }
@@ -77,16 +82,12 @@ async function readyIndex(run: Run, table: string, name: string): Promise<Stored
   throw indexError('Invalid', { table, name }, `is not in the store, which has ${others || 'none'}`)
 }
 
-async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[]) {
+async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[], batch: Batch) {
   const paths = entries.map(({ path }) => rowPathOf(index, path))
-  const rows = await run.peek(`${index.table}/`, (snapshot) =>
-    Promise.all(paths.map((path) => snapshot.get(path))),
-  )
+  const rows = await batch.fetch(run, paths)
   // Another tool may have changed a row without its entry.
-  return rows.flatMap((found, at) =>
-    found.filter(
-      ({ path, text }) => storedEntryOf(index, path, membersOf(text)) === entries[at]?.path,
-    ),
+  return rows.flatMap((row, at) =>
+    row && storedEntryOf(index, row.path, membersOf(row.text)) === entries[at]?.path ? row : [],
   )
 }
 

@@ -269,8 +269,8 @@ describe('an import', () => {
   })
 
   it.each([
-    [1_000, 10],
-    [5, 100_000],
+    [500, 10],
+    [10, 100_000],
   ])('ends a batch with %i lines of %i bytes', (lines, bytes) => {
     const importer = new Importer(place().tables, {})
     const row = { type: 'rows', path: 'a/b', text: 'x'.repeat(bytes - 3) } as const
