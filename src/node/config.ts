@@ -252,6 +252,8 @@ export interface PbftKeys {
    * none.
    */
   readonly client: Signer | null
+  /** Whether that key also signs the `raw` commands of callers for a program's state machine. */
+  readonly signsRawCommands?: boolean
 }
 
 /**

@@ -61,7 +61,9 @@ function writeCommand(out: Uint8Array, at: number, command: Command): number {
 }
 
 function encodeOne(message: SubmitCommandRequest): Uint8Array {
-  if (message.command === undefined) return new Uint8Array(0)
+  const typed = message.put ?? message.get ?? message.delete ?? message.raw
+  if (message.command === undefined || typed !== undefined)
+    return SubmitCommandRequest.encode(message).finish()
   const length = commandLength(message.command)
   const out = new Uint8Array(chunkLength(length))
   writeCommand(out, writeHead(out, 0, 1, length), message.command)
@@ -165,9 +167,18 @@ function readCommand(r: Reader, length: number): Command | null {
   }
 }
 
+/** Throws for a string that is not UTF-8. The default replaces such bytes, which would change a key. */
+class StrictReader extends BinaryReader {
+  override string(): string {
+    return super.string(true)
+  }
+}
+
 export const submitCommandRequestCodec: Codec<SubmitCommandRequest> = {
   encode: encodeOne,
-  decode: (bytes) => SubmitCommandRequest.decode(bytes),
+  // The command of a session, field 1, has no strings.
+  decode: (bytes) =>
+    SubmitCommandRequest.decode(bytes[0] === tag(1, BYTES) ? bytes : new StrictReader(bytes)),
 }
 
 export const commandBatchCodec: Codec<SubmitCommandsRequest> = {

@@ -13,7 +13,7 @@ import { methodsOf } from './methods.js'
 import type { Codec, UnaryMethod } from './types.js'
 
 /** Leaves messages encoded; the handler reads the fields that it needs. */
-const asEncoded: Codec<Uint8Array> = {
+export const asEncoded: Codec<Uint8Array> = {
   encode: (bytes) => bytes,
   decode: (bytes) => bytes,
 }

@@ -28,8 +28,8 @@ import {
 } from './wire.js'
 
 function encodeOne(message: SubmitCommandResponse): Uint8Array {
-  if (message.voucher !== undefined) return SubmitCommandResponse.encode(message).finish()
-  if (message.answer.length === 0) return new Uint8Array(0)
+  if (message.voucher !== undefined || message.answer.length === 0)
+    return SubmitCommandResponse.encode(message).finish()
   const out = new Uint8Array(chunkLength(message.answer.length))
   writeChunk(out, 0, 1, message.answer)
   return out

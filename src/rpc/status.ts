@@ -53,6 +53,9 @@ export class RpcError extends Error {
   }
 }
 
+/** An error whose message reaches every client unchanged; see `messageFor`. */
+export class VerbatimError extends RpcError {}
+
 /** Trailer (`yes`) of servers that have not executed the request and will not do so. */
 export const NOT_EXECUTED = 'quorate-not-executed'
 export const WITH_NOT_EXECUTED: Trailers = { [NOT_EXECUTED]: 'yes' }
@@ -72,7 +75,9 @@ export function isGoClient(userAgent = ''): boolean {
  * - etcd's Go client repeats a write after a single message.
  * - Quorate 0.1.0's client, which uses grpc-js, repeats it after some of etcd's.
  */
-export function messageFor({ code, message, trailers }: RpcError, userAgent = ''): string {
+export function messageFor(error: RpcError, userAgent = ''): string {
+  const { code, message, trailers } = error
+  if (error instanceof VerbatimError) return message
   if (code !== Code.UNAVAILABLE || trailers[NOT_EXECUTED] !== 'yes') return message
   if (isGoClient(userAgent)) return 'there is no connection available'
   if (userAgent.includes('grpc-node-js/') && !message.startsWith('etcdserver: '))

@@ -82,7 +82,10 @@ export type UnaryHandler<Req, Res> = (request: Req, context: CallContext) => Res
 export type StreamHandler<Req, Res> = (stream: ServerStream<Req, Res>, context: CallContext) => void
 
 /** A method with its handler. Created by `unary` and `streaming`. */
-export type Route =
+export type Route = {
+  /** The handler only says why this port does not serve the method. */
+  readonly isShut?: true
+} & (
   | {
       readonly kind: 'unary'
       readonly method: UnaryMethod<unknown, unknown>
@@ -93,6 +96,7 @@ export type Route =
       readonly method: StreamMethod<unknown, unknown>
       readonly handler: StreamHandler<unknown, unknown>
     }
+)
 
 export function unary<Req, Res>(
   method: UnaryMethod<Req, Res>,

@@ -3,12 +3,12 @@
  * it a leader, is it a voter, may the caller do this? Refusals and changes go to the audit trail.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assert } from '../base/assert.js'
+import { assert, present } from '../base/assert.js'
 import { RangeRequest } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import { etcdAuth } from '../rpc/etcd-services.js'
 import { Code, isGoClient, RpcError } from '../rpc/status.js'
-import type { CallContext, Route, StreamHandler, UnaryHandler } from '../rpc/types.js'
+import type { CallContext, Route, StreamHandler, UnaryHandler, UnaryMethod } from '../rpc/types.js'
 import { authError, notServing } from './etcd/errors.js'
 import { LEADERLESS_MAX, LeaderStreams, noLeader, openLater, relayed } from './etcd/streams.js'
 import type { Identity } from './etcd/users/identity.js'
@@ -65,6 +65,15 @@ export function admitted(routes: readonly Route[], gate: Gate): Route[] {
   })
 }
 
+/** The same for a step that a call of this method passes in place of its handler. */
+export function admittedCall<Req>(
+  { path }: UnaryMethod<Req, unknown>,
+  gate: Gate,
+  step: UnaryHandler<Req, unknown>,
+): typeof step {
+  return admitCall({ ...gate, path, rules: present(RULES.get(path)) }, step)
+}
+
 /** Rejects with RpcError unless the caller may use the HTTP route. */
 export async function admitHttp(gate: Gate, path: HttpPath, context: CallContext): Promise<void> {
   const door: Door = { ...gate, path, rules: HTTP_RULES[path] }
@@ -81,7 +90,7 @@ export async function admitHttp(gate: Gate, path: HttpPath, context: CallContext
   }
 }
 
-function admitCall(door: Door, handler: UnaryHandler<unknown, unknown>): typeof handler {
+function admitCall<Req>(door: Door, handler: UnaryHandler<Req, unknown>): typeof handler {
   const { rules, identity, trail, path: method } = door
   const inSteps: typeof handler = async (request, context) => {
     try {

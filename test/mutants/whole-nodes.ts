@@ -57,7 +57,7 @@ export const BUGS: Bugs = {
   },
   'machine-check-skipped': {
     file: 'node/requests/requests.ts',
-    find: '      this.check(request.command)\n',
+    find: '      this.check(command)\n',
     replace: '',
     why: "A client's malformed command enters the log.",
     caughtBy: { mode: 'raft-deploys' },

@@ -7,6 +7,8 @@ import { Counter } from '../../examples/counter/counter.js'
 import { CLUSTER_FILE, writeCluster } from '../../src/cli/dev/folder.js'
 import { keyFileOf, nodeClientOf, withKeys } from '../../src/cli/dev/keys.js'
 import { type ApplyContext, createNode, type QuorateNode } from '../../src/index.js'
+import { connect } from '../../src/rpc/channel.js'
+import { quorate } from '../../src/rpc/services.js'
 import { freePorts } from '../support/ports.js'
 import { embedded, Notes, POLL } from './support/embedded-nodes.js'
 import { submitOnce } from './support/submit.js'
@@ -23,6 +25,8 @@ it('every embedded replica with a client key executes commands and queries, and 
   }))
   writeCluster(root, withKeys(root, { version: 1, protocol: 'pbft', token: 'test', nodes: seats }))
   const peers = Object.fromEntries(seats.map((seat) => [seat.name, `127.0.0.1:${seat.peerPort}`]))
+  const endpointOf = (name: string) =>
+    `127.0.0.1:${seats.find((seat) => seat.name === name)?.clientPort}`
   const nodes: QuorateNode[] = []
   try {
     for (const name of NAMES)
@@ -38,7 +42,9 @@ it('every embedded replica with a client key executes commands and queries, and 
             keyFile: keyFileOf(root, name),
             // n4 takes part in the protocol, but sends no requests.
             ...(name === 'n4' ? {} : { clientKeyFile: keyFileOf(root, nodeClientOf(name)) }),
+            ...(name === 'n1' && { signRawCommands: true }),
           },
+          listenClient: endpointOf(name),
           machine: new Counter(),
         }),
       )
@@ -52,6 +58,14 @@ it('every embedded replica with a client key executes commands and queries, and 
     for (const asked of [n4.submit(Uint8Array.of(1)), n4.query(new Uint8Array(0))])
       await expect(asked).rejects.toThrow('clientKeyFile')
     expect(new TextDecoder().decode(await n1.query(new Uint8Array(0)))).toBe('3')
+    // A caller at the client port gets a signature only where the program allows it.
+    const submitAt = (name: string) => {
+      const channel = connect(endpointOf(name))
+      const request = { command: undefined, raw: Uint8Array.of(1) }
+      return channel.unary(quorate.submitCommand, request).finally(() => channel.close())
+    }
+    for (const name of ['n2', 'n4']) await expect(submitAt(name)).rejects.toThrow('signRawCommands')
+    expect(new TextDecoder().decode((await submitAt('n1')).raw)).toBe('4')
   } finally {
     for (const node of nodes) await node.close()
     await rm(root, { recursive: true, force: true })

@@ -161,6 +161,11 @@ class DevCluster {
     print(`  data in ${this.#dir}`)
     print(`  try, in a second terminal:`)
     for (const line of suggestions(this.#dir, this.#cluster)) print(`    ${line}`)
+    const leading = this.#children.find(({ seat }) => seat.name === leader) ?? this.#children[0]
+    print('  or with any gRPC client:')
+    print(
+      `    grpcurl -plaintext -d '{"put":{"key":"x","value":"1"}}' ${leading?.endpoint} quorate.v1.Quorate/SubmitCommand`,
+    )
   }
 
   #tellWaiting(): void {

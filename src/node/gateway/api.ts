@@ -12,6 +12,7 @@ import { type EtcdParts, etcdRoutesOf } from '../../server/etcd/routes.js'
 import { shutRoute } from '../../server/etcd/shut.js'
 import { SpaceGuard } from '../../server/etcd/space-guard.js'
 import { healthRoutes } from '../../server/health-service.js'
+import { withTypedCommands } from '../../server/typed-commands.js'
 import { type Address, DEFAULT_LIMITS } from '../config.js'
 import { hostPort } from '../ports/addresses.js'
 import type { ChangeFeed } from './change-feed.js'
@@ -24,8 +25,8 @@ const LEADER_LOOK_MS = 1_000
 
 const USERS_ELSEWHERE = 'a gateway has no users and roles: manage them at a replica'
 const USE_ETCD =
-  "this is a gateway, which serves etcd's API only. Quorate's own client verifies the replicas itself: " +
-  'give it the endpoints of the replicas, and the cluster file'
+  "this is a gateway, which serves etcd's API only, and SubmitCommand without a session. Quorate's " +
+  'own client verifies the replicas itself: give it the endpoints of the replicas, and the cluster file'
 
 export interface Identity {
   readonly name: string
@@ -99,12 +100,13 @@ export function gatewayRoutes(parts: ApiParts): Route[] {
   const { authenticate: _, ...ofUsers } = etcdAuth
   const shut = Object.values(ofUsers).map(shutRoute(USERS_ELSEWHERE))
   const paths = new Set(shut.map(({ method }) => method.path))
-  return [
+  const routes = [
     ...etcd.filter(({ method }) => !paths.has(method.path)),
     ...shut,
     ...Object.values(quorate).map(shutRoute(USE_ETCD)),
     ...healthRoutes({ processServing: () => parts.alive(), ready: leaderKnown }),
   ]
+  return withTypedCommands(routes, { commandBytesMax: DEFAULT_LIMITS.requestBytesMax })
 }
 
 function storeOf(feed: ChangeFeed): EtcdParts['store'] {

@@ -27,6 +27,7 @@ import type { Server } from '../../rpc/types.js'
 import type { EtcdBackend } from '../../server/etcd/backend.js'
 import { answerOf } from '../../server/etcd/commands.js'
 import { Outcomes } from '../../server/etcd/outcomes.js'
+import { withReflection } from '../../server/reflection/service.js'
 import { memoryMax } from '../host/memory.js'
 import { bind } from '../ports/addresses.js'
 import { httpListener } from '../ports/http.js'
@@ -187,7 +188,7 @@ export class Gateway {
     const { http, listen } = this.#config
     const known = { http, listenClients: [listen], advertiseClients: [], initialCluster: [] }
     const server = createServer({
-      routes,
+      routes: withReflection(routes),
       tally,
       limits: limitsWithin(CLIENT_PORT_LIMITS, memoryMax()),
       ...(this.#tls.clientPort === null ? {} : { tls: this.#tls.clientPort }),

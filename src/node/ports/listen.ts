@@ -13,6 +13,8 @@ import { faultRoutes } from '../../server/fault-service.js'
 import { healthRoutes } from '../../server/health-service.js'
 import { incidentRoutes } from '../../server/incident-service.js'
 import { quorateRoutes } from '../../server/quorate-service.js'
+import { withReflection } from '../../server/reflection/service.js'
+import { withTypedCommands } from '../../server/typed-commands.js'
 import { gaugesText } from '../../tables/monitoring/gauges.js'
 import { connectionsFor, MORE_FILES, rejections } from '../host/descriptors.js'
 import type { Node } from '../node.js'
@@ -22,6 +24,7 @@ import { bind } from './addresses.js'
 import { dashboardOf } from './dashboard.js'
 import { etcdRoutes } from './etcd.js'
 import { httpListener } from './http.js'
+import { typedPartsOf } from './typed-commands.js'
 
 export interface Listening {
   readonly endpoint: string
@@ -102,8 +105,8 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
     limits.connectionsMax < allowed.clients ? 'raise --max-client-connections' : MORE_FILES
   const onRejected = rejections({ log, metrics }, { port: 'client', ...limits, advice })
   const ready = node.status.readiness.connectable
-  const options = { routes, tally, limits, network, http1, onError, onRejected, ready, ...secure }
-  const server = createServer(options)
+  const options = { tally, limits, network, http1, onError, onRejected, ready, ...secure }
+  const server = createServer({ ...options, routes: withReflection(routes) })
   const bound = await bind(server, config.listenClients, 'the client port')
   const endpoint = config.advertiseClients[0] ?? bound
   node.members.listensAt(endpoint)
@@ -112,7 +115,7 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
   if (config.listenMetrics.length === 0) return { endpoint, close }
   const probeLimits = { ...limits, connectionsMax: allowed.probes }
   const probes = createServer({
-    routes: healthRoutesOf(node),
+    routes: withReflection(healthRoutesOf(node)),
     limits: probeLimits,
     network,
     onRejected: rejections(
@@ -149,12 +152,14 @@ export function clientRoutes(node: Node): Route[] {
     ...incidentRoutes(node.status.incidents),
     ...(config.enableFaultInjection ? faultRoutesOf(node) : []),
   ]
-  return [
-    ...admitted(own, kv === null ? {} : { ...users, trail }),
+  const gate = kv === null ? {} : { ...users, trail }
+  const routes = [
+    ...admitted(own, gate),
     ...backupRoutesOf(node),
     ...etcdRoutes(node),
     ...healthRoutesOf(node),
   ]
+  return withTypedCommands(routes, typedPartsOf(node, gate))
 }
 
 /** Whoever may read a backup may report it. So etcd's rules apply, also where clients sign. */

@@ -10,6 +10,8 @@ import { type Route, type Server, streaming, unary } from '../../rpc/types.js'
 import type { Dashboard } from '../../server/dashboard/dashboard.js'
 import { unavailable } from '../../server/errors.js'
 import { healthRoutes } from '../../server/health-service.js'
+import { withReflection } from '../../server/reflection/service.js'
+import { withTypedCommands } from '../../server/typed-commands.js'
 import type { ListenAddress, NodeConfig } from '../config.js'
 import { connectionsFor } from '../host/descriptors.js'
 import type { Host } from '../host/host.js'
@@ -61,7 +63,10 @@ export class WaitingPorts {
       connectionsMax: number,
       more = {},
     ): ServerOptions => ({
-      routes: [...routes, ...healthRoutes({ processServing: () => true, ready: () => false })],
+      routes: withReflection([
+        ...routes,
+        ...healthRoutes({ processServing: () => true, ready: () => false }),
+      ]),
       http1: httpListener(config, {
         ...pages,
         ...more,
@@ -121,5 +126,8 @@ function clientRoutes({ why, problem }: Waiting): Route[] {
         : streaming(method, (stream) => stream.fail(unavailable(why()))),
     )
   const diagnose = () => ({ name: problem().member, problems: [problem()] })
-  return [...refusing, unary(quorate.diagnose, diagnose)]
+  return withTypedCommands([...refusing, unary(quorate.diagnose, diagnose)], {
+    commandBytesMax: Number.POSITIVE_INFINITY,
+    admit: () => Promise.reject(unavailable(why())),
+  })
 }

@@ -21,6 +21,11 @@ export interface PbftFiles {
    * It must differ from the replica's key. Without it the node only takes part in the cluster.
    */
   readonly clientKeyFile?: string
+  /**
+   * With a state machine of your own: signs each `raw` command of `SubmitCommand` with
+   * `clientKeyFile`. Whoever reaches the client port then acts with that key. Default: false.
+   */
+  readonly signRawCommands?: boolean
   /** @deprecated Older name of `clientKeyFile`. */
   readonly frontDoorKeyFile?: string
 }

@@ -84,8 +84,13 @@ export class Requests implements ServedRequests {
     if (isKeyValue)
       return `this cluster runs ${machineCalled(machine.identity.name)}, not the key-value store`
     if (request === undefined || request.session === 0 || request.readOnly === true) return null
+    return this.checkRefusal(request.command)
+  }
+
+  /** Returns why the state machine's `check` rejects a command, or null. */
+  checkRefusal(command: Uint8Array): string | null {
     try {
-      this.check(request.command)
+      this.check(command)
       return null
     } catch (error) {
       return `${REFUSED_BY_CHECK}: ${messageOf(error).slice(0, REASON_CHARS_MAX)}`

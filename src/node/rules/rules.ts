@@ -121,7 +121,9 @@ function pbftOf(asked: Asked, caller: Caller, read: KeyReader | null): ReadKeys 
   if (clientKeyFile === undefined)
     for (const flag of ownRequestsOf(asked))
       caller.warn(`${flag} has no effect over PBFT without --client-signing-key-file`)
-  return keys
+  if (asked.pbft?.signRawCommands !== true) return keys
+  if (clientKeyFile === undefined) throw refusal('pbft.signRawCommands: needs pbft.clientKeyFile')
+  return { ...keys, keys: { ...keys.keys, signsRawCommands: true } }
 }
 
 /** Returns the given settings for which a node submits requests itself. */

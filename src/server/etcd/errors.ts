@@ -7,7 +7,7 @@ import { notExecuted } from '../errors.js'
 
 type Refused = Exclude<SubmitOutcome, { type: 'Answer' }> | Exclude<ReadOutcome, { type: 'Ready' }>
 
-const TIMED_OUT = 'etcdserver: request timed out'
+export const TIMED_OUT = 'etcdserver: request timed out'
 
 export function etcdError(outcome: Refused): RpcError {
   switch (outcome.type) {

@@ -49,9 +49,12 @@ type Method = UnaryMethod<unknown, unknown> | StreamMethod<unknown, unknown>
 export function shutRoute(why: string): (method: Method) => Route {
   const refusal = () => new RpcError(Code.UNIMPLEMENTED, why)
   return (method) => {
-    if (method.kind === 'stream') return streaming(method, (stream) => stream.fail(refusal()))
-    return unary(method, () => {
-      throw refusal()
-    })
+    const route =
+      method.kind === 'stream'
+        ? streaming(method, (stream) => stream.fail(refusal()))
+        : unary(method, () => {
+            throw refusal()
+          })
+    return { ...route, isShut: true }
   }
 }

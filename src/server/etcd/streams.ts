@@ -31,12 +31,12 @@ export function relayed<In, Out>(
  * Opens a stream once `ready` resolves, and fails it with its RpcError. Keeps the first messages, which are few as the stream is
  * paused.
  */
-export function openLater(
-  stream: AnyStream,
+export function openLater<In, Out>(
+  stream: ServerStream<In, Out>,
   ready: Promise<void>,
-  open: (stream: AnyStream) => void,
+  open: (stream: ServerStream<In, Out>) => void,
 ): void {
-  const kept: unknown[] = []
+  const kept: In[] = []
   let hasEnded = false
   let hasClosed = false
   stream.onMessage((message) => kept.push(message))
@@ -49,7 +49,7 @@ export function openLater(
   stream.pause()
   const begin = (): void => {
     if (hasClosed) return
-    let take: (message: unknown) => void = () => {}
+    let take: (message: In) => void = () => {}
     let end: () => void = () => {}
     open(
       relayed(stream, {

@@ -9,13 +9,14 @@ import {
   AlarmRequest_AlarmAction,
   AlarmType,
 } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
+import { CommandTag } from '../../../src/machine/kv/commands.js'
 import type { GatewayConfig } from '../../../src/node/gateway/config.js'
 import { Gateway } from '../../../src/node/gateway/gateway.js'
 import { connect } from '../../../src/rpc/channel.js'
 import { etcdKv, etcdMaintenance } from '../../../src/rpc/etcd-services.js'
 import { quorate } from '../../../src/rpc/services.js'
 import { FakePbft } from '../client/fake-pbft.js'
-import { b, put } from '../machine/helpers.js'
+import { b, command, put } from '../machine/helpers.js'
 import { refusal } from '../server/etcd/member.js'
 
 const signer = nodeSuite.signer(new Uint8Array(32).fill(50))
@@ -134,9 +135,30 @@ describe('a gateway', () => {
     cleanUp.push(() => channel.close())
     for (const call of [
       channel.unary(quorate.status, {}),
-      channel.unary(quorate.submitCommand, { command: undefined }),
+      channel.unary(quorate.submitCommand, {
+        command: { session: 0, seq: 1, ackedThrough: 0, command: b(''), timeoutMs: 0 },
+      }),
     ])
       expect(await refusal(call)).toMatch(/^12 this is a gateway/)
+  })
+
+  it('signs a command without a session, if its etcd API has that command', async () => {
+    const cluster = await startCluster()
+    cluster.node('n3').lie = 'wrong-result'
+    const channel = connect((await startGateway(cluster)).gateway.endpoint)
+    cleanUp.push(() => channel.close())
+    const submit = (request: object) =>
+      channel.unary(quorate.submitCommand, { command: undefined, ...request })
+    await submit({ put: { key: 'a', value: '1' } })
+    await submit({ raw: command.put(put({ key: 'b' })) })
+    expect((await submit({ get: { key: 'a' } })).get).toEqual({
+      revision: 3,
+      found: true,
+      value: '1',
+    })
+    expect(await refusal(submit({ raw: Uint8Array.of(CommandTag.AUTH_DISABLE) }))).toMatch(
+      /^12 a gateway has no users/,
+    )
   })
 
   it('serves health pages and metrics', async () => {

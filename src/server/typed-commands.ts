@@ -1,0 +1,177 @@
+/**
+ * SubmitCommand without a session: `put`, `get`, `delete` and `raw`.
+ *
+ * A command of the store becomes a call of the port's own etcd API, with the caller's metadata. So
+ * rights, quota and audit are decided in one place. Over PBFT this also means that a node or gateway
+ * signs nothing that the caller could not have had signed through etcd's API.
+ */
+import { isUtf8 } from 'node:buffer'
+import { EMPTY } from '../base/bytes.js'
+import {
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+} from '../gen/etcd/api/etcdserverpb/rpc.js'
+import type {
+  GetResult,
+  SubmitCommandRequest,
+  SubmitCommandResponse,
+} from '../gen/quorate/v1/quorate.js'
+import { CommandTag, encodeCommand } from '../machine/kv/commands.js'
+import { KV_ERRORS } from '../machine/kv/errors.js'
+import { etcdAuth, etcdKv, etcdLease, etcdMaintenance } from '../rpc/etcd-services.js'
+import { quorate } from '../rpc/services.js'
+import { Code, NOT_EXECUTED, RpcError, VerbatimError } from '../rpc/status.js'
+import { type CallContext, type Route, type UnaryHandler, unary } from '../rpc/types.js'
+import { invalid } from './errors.js'
+import { TIMED_OUT } from './etcd/errors.js'
+
+export interface TypedParts {
+  readonly commandBytesMax: number
+  /** Throws RpcError if the command has to be sent elsewhere. */
+  readonly admit?: UnaryHandler<SubmitCommandRequest, unknown>
+  /** Runs `raw` on a program's own state machine. Absent for the store. */
+  readonly runRaw?: UnaryHandler<Uint8Array, Uint8Array>
+}
+
+/**
+ * The commands that are a request of etcd's API as it is. Those with a password are not: the log has
+ * its hash, which the handler would drop, and the user would get an empty password.
+ */
+const METHODS: Readonly<Record<number, { readonly path: string }>> = {
+  [CommandTag.PUT]: etcdKv.put,
+  [CommandTag.DELETE_RANGE]: etcdKv.deleteRange,
+  [CommandTag.TXN]: etcdKv.txn,
+  [CommandTag.COMPACT]: etcdKv.compact,
+  [CommandTag.RANGE]: etcdKv.range,
+  [CommandTag.LEASE_GRANT]: etcdLease.leaseGrant,
+  [CommandTag.LEASE_REVOKE]: etcdLease.leaseRevoke,
+  [CommandTag.LEASE_TIME_TO_LIVE]: etcdLease.leaseTimeToLive,
+  [CommandTag.LEASE_LEASES]: etcdLease.leaseLeases,
+  [CommandTag.ALARM]: etcdMaintenance.alarm,
+  [CommandTag.AUTH_ENABLE]: etcdAuth.authEnable,
+  [CommandTag.AUTH_DISABLE]: etcdAuth.authDisable,
+  [CommandTag.AUTH_STATUS]: etcdAuth.authStatus,
+  [CommandTag.USER_GET]: etcdAuth.userGet,
+  [CommandTag.USER_LIST]: etcdAuth.userList,
+  [CommandTag.USER_DELETE]: etcdAuth.userDelete,
+  [CommandTag.USER_GRANT_ROLE]: etcdAuth.userGrantRole,
+  [CommandTag.USER_REVOKE_ROLE]: etcdAuth.userRevokeRole,
+  [CommandTag.ROLE_ADD]: etcdAuth.roleAdd,
+  [CommandTag.ROLE_GET]: etcdAuth.roleGet,
+  [CommandTag.ROLE_LIST]: etcdAuth.roleList,
+  [CommandTag.ROLE_DELETE]: etcdAuth.roleDelete,
+  [CommandTag.ROLE_GRANT_PERMISSION]: etcdAuth.roleGrantPermission,
+  [CommandTag.ROLE_REVOKE_PERMISSION]: etcdAuth.roleRevokePermission,
+}
+
+const FIELDS = ['put', 'get', 'delete', 'raw', 'command'] as const
+
+/** Returns the routes of a port, whose own SubmitCommand then gets only the commands of sessions. */
+export function withTypedCommands(routes: readonly Route[], parts: TypedParts): Route[] {
+  return routes.map((route) => {
+    if (route.kind !== 'unary' || route.method.path !== quorate.submitCommand.path) return route
+    return unary<SubmitCommandRequest, unknown>(quorate.submitCommand, (request, context) => {
+      const typed = request.put ?? request.get ?? request.delete ?? request.raw
+      if (typed === undefined && request.command !== undefined)
+        return route.handler(request, context)
+      return run({ ...parts, routes }, request, context).catch((error: unknown) => {
+        throw error instanceof RpcError ? reworded(error) : error
+      })
+    })
+  })
+}
+
+async function run(
+  { routes, commandBytesMax, admit, runRaw }: TypedParts & { readonly routes: readonly Route[] },
+  request: SubmitCommandRequest,
+  context: CallContext,
+): Promise<SubmitCommandResponse> {
+  const command = commandOf(request)
+  if (command.length > commandBytesMax)
+    throw invalid(
+      `request is too large: the command has ${command.length} bytes, and the limit is ${commandBytesMax}`,
+    )
+  await admit?.(request, context)
+  const result = await (runRaw?.(command, context) ?? callEtcd(routes, command, context))
+  return { answer: EMPTY, ...resultOf(request, result) }
+}
+
+/** Returns bytes of their own: the log keeps a command, and must not keep a connection's buffer. */
+function commandOf(request: SubmitCommandRequest): Uint8Array {
+  const given = FIELDS.filter((field) => request[field] !== undefined)
+  if (given.length === 0) throw invalid(`command is not provided: set one of ${FIELDS.join(', ')}`)
+  if (given.length > 1)
+    throw invalid(`a request has one command, but this one has ${given.join(' and ')}`)
+  const { put, get, raw } = request
+  if (raw?.length === 0) throw invalid('raw is empty')
+  if (raw !== undefined) return new Uint8Array(raw)
+  const key = Buffer.from((put ?? get ?? request.delete)?.key ?? '')
+  if (put !== undefined) {
+    const value = Buffer.from(put.value)
+    const message = PutRequest.encode({ ...PutRequest.decode(EMPTY), key, value })
+    return encodeCommand(CommandTag.PUT, message.finish())
+  }
+  if (get !== undefined) {
+    const message = RangeRequest.encode({ ...RangeRequest.decode(EMPTY), key })
+    return encodeCommand(CommandTag.RANGE, message.finish())
+  }
+  const message = DeleteRangeRequest.encode({ key, rangeEnd: EMPTY, prevKv: false })
+  return encodeCommand(CommandTag.DELETE_RANGE, message.finish())
+}
+
+/** Returns etcd's encoded response. */
+async function callEtcd(
+  routes: readonly Route[],
+  command: Uint8Array,
+  context: CallContext,
+): Promise<Uint8Array> {
+  const [tag = 0] = command
+  const path = METHODS[tag]?.path
+  const route = routes.find(({ method }) => method.path === path)
+  if (route?.kind !== 'unary') {
+    const [name] = Object.entries(CommandTag).find(([, one]) => one === tag && tag > 0) ?? []
+    throw invalid(
+      name === undefined
+        ? `raw begins with the byte ${tag}, which is no command of the key-value store`
+        : `raw cannot have the command ${name}: use etcd's API for users, keep-alives and watches`,
+    )
+  }
+  let request: unknown
+  try {
+    request = route.method.request.decode(command.subarray(1))
+  } catch {
+    throw invalid(KV_ERRORS.malformed.message)
+  }
+  return route.method.response.encode(await route.handler(request, context))
+}
+
+function resultOf(
+  request: SubmitCommandRequest,
+  result: Uint8Array,
+): Omit<SubmitCommandResponse, 'answer'> {
+  if (request.raw !== undefined) return { raw: result }
+  if (request.get !== undefined) return { get: getResultOf(RangeResponse.decode(result)) }
+  if (request.put !== undefined)
+    return { put: { revision: PutResponse.decode(result).header?.revision ?? 0 } }
+  const { header, deleted } = DeleteRangeResponse.decode(result)
+  return { delete: { revision: header?.revision ?? 0, deleted: deleted > 0 } }
+}
+
+function getResultOf({ header, kvs: [pair] }: RangeResponse): GetResult {
+  const revision = header?.revision ?? 0
+  if (pair === undefined) return { revision, found: false }
+  return isUtf8(pair.value)
+    ? { revision, found: true, value: Buffer.from(pair.value).toString() }
+    : { revision, found: true, valueBytes: pair.value }
+}
+
+/** etcd reports an unknown outcome as UNAVAILABLE, after which gRPC clients commonly retry. */
+function reworded({ code, message, trailers }: RpcError): RpcError {
+  return message === TIMED_OUT && trailers[NOT_EXECUTED] === undefined
+    ? new RpcError(Code.UNKNOWN, 'outcome unknown: no quorum has confirmed the command in time')
+    : new VerbatimError(code, message, trailers)
+}
