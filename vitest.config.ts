@@ -55,6 +55,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
   soak: { soak: { disableConsoleIntercept: true } },
   'take-over': { 'take-over': { disableConsoleIntercept: true } },
   browser: { browser: {} },
+  grpc: { grpc: {} },
   model: { model: { disableConsoleIntercept: true } },
   troubles: { troubles: { maxWorkers: CLUSTERS } },
   interop: {

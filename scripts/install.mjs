@@ -16,7 +16,10 @@ const PROOFS = {
   'nghttp2-client': 'h2load',
   postgresql: 'pg_ctlcluster',
   prometheus: 'promtool',
+  'protobuf-compiler': 'protoc',
   'python3-etcd': '/usr/lib/python3/dist-packages/etcd/__init__.py',
+  'python3-grpcio': '/usr/lib/python3/dist-packages/grpc/__init__.py',
+  'python3-protobuf': '/usr/lib/python3/dist-packages/google/protobuf/message.py',
   systemd: 'systemctl',
 }
 

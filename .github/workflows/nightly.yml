@@ -37,7 +37,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 20
-      - if: contains(fromJSON('["kubernetes", "chart", "helm", "archive"]'), matrix.suite)
+      - if: contains(fromJSON('["kubernetes", "chart", "helm", "archive", "grpc"]'), matrix.suite)
         uses: mamba-org/setup-micromamba@v3
       # The runner has no mirror of Debian, from which these suites would take etcd 3.5.
       - if: contains(fromJSON('["interop", "differential", "take-over"]'), matrix.suite)

@@ -9,7 +9,7 @@ import { ROOT } from './read.mjs'
 const PROGRAMS =
   `quorate bin/etcd .ci/run .ci/long npm npx node git etcd etcdctl etcdutl kubectl kubeadm helm docker
   systemctl journalctl curl jq sed cat echo printf export cd cp mv rm mkdir chmod chown kill sudo ssh scp rsync
-  python3 for`.split(/\s+/)
+  python3 grpcurl for`.split(/\s+/)
 /** Quotes, a substitution, an operator, or other characters. */
 const WORD = /#.*|\n|[|;&]+|\d?[<>]+(?:&\d)?|(?:'[^']*'|"[^"]*"|\$\([^)]*\)|[^\s|;&<>])+/g
 /** The reader replaces it, so any value may stand there. */
