@@ -9,7 +9,7 @@ export const layout = {
 type Layout = typeof layout
 
 export async function enqueue({ events, keys }: Tx<Layout>, key: string, event: string) {
-  const [last] = await events.list({ prefix: [key], reverse: true, limit: 1 })
+  const [last] = await events.list({ equals: [key], reverse: true, limit: 1 })
   events.set([key, (last?.[0][1] ?? 0) + 1], event)
   if (last === undefined) keys.add(key, { id: key })
 }
@@ -17,11 +17,11 @@ export async function enqueue({ events, keys }: Tx<Layout>, key: string, event: 
 /** An event that fails holds up its key. If its job is dead, `keys.retry(key)` lets the key go on. */
 export function workInOrder(db: Tables<Layout>, handle: (key: string, event: string) => unknown) {
   const runFirst = async (key: string, job: Job<Layout>) => {
-    const [first] = await db.read(({ events }) => events.list({ prefix: [key], limit: 1 }))
+    const [first] = await db.read(({ events }) => events.list({ equals: [key], limit: 1 }))
     if (first !== undefined) await handle(key, first[1])
     await job.finish(async ({ events, keys }) => {
       if (first !== undefined) events.delete(first[0])
-      const [next] = await events.list({ prefix: [key], limit: 1 })
+      const [next] = await events.list({ equals: [key], limit: 1 })
       if (next !== undefined) keys.add(key, { id: key })
     })
   }

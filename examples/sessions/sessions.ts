@@ -63,7 +63,7 @@ export class TablesStore extends Store {
 }
 
 export async function logOutEverywhere({ sessions }: Tx<typeof layout>, user: string) {
-  for (const [id] of await sessions.by.user.list({ prefix: [user] })) sessions.delete(id)
+  for (const [id] of await sessions.by.user.list({ equals: user })) sessions.delete(id)
 }
 
 const expiryOf = ({ cookie }: SessionData) => ({ ttlMs: Math.max(1, cookie.maxAge ?? IDLE_MS) })

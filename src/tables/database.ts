@@ -5,6 +5,7 @@ import { hasKind, requirePositive, TablesError } from './api/errors.js'
 import type { IndexReport, StoredIndex, VerifyOptions } from './api/index-api.js'
 import type { CronOptions, ListedCron } from './api/job-api.js'
 import { optionCheck } from './api/options.js'
+import type { RewriteOptions, RewriteReport } from './api/rewrite-api.js'
 import { RULE, type Run } from './commit/run.js'
 import { Engine } from './engine/engine.js'
 import { expirySchedule } from './engine/expiry.js'
@@ -19,6 +20,7 @@ import { checkPattern, firstAfter, planOf } from './format/plan.js'
 import { decode } from './format/values.js'
 import { goThrough, listIndexes, verifyIndex } from './indexes/index-calls.js'
 import { Keeper } from './indexes/keeper.js'
+import { hasOutdated, outdatedWarning } from './indexes/outdated.js'
 import { cronPathOf, listCrons, removeCron, storeCron } from './jobs/crons.js'
 import { type Rules, rulesOf } from './jobs/failures.js'
 import { Running } from './jobs/running.js'
@@ -26,11 +28,14 @@ import { QueueWorker } from './jobs/worker.js'
 import { checkLayout, txOf } from './layout.js'
 import { metricsOf } from './monitoring/metrics.js'
 import { traceJob, traceWrite } from './monitoring/tracing.js'
+import { checkQuery, refuseFields } from './rows/query.js'
+import { checkRewrite, rewrite } from './rows/rewrite.js'
 import { rowsOf, type Scope } from './rows/rows.js'
 import { requirePrefix, type Source, Store } from './store/store.js'
 
 const ONCE_MS = 24 * 3_600_000
 const CRON_ATTEMPTS = 3
+const WARNINGS_MAX = 1_000
 const GRACE_MS = 5_000
 /** The run of the program's function from which the current code was called. */
 const CALLING = new AsyncLocalStorage<Run>()
@@ -41,6 +46,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   readonly now: () => number
   protected readonly engine: Engine
   protected readonly expiry: Schedule
+  protected readonly keeper: Keeper
   protected readonly workers = new Set<QueueWorker>()
   readonly #layout: L
   readonly #prefix: string
@@ -71,6 +77,8 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const waitForIndex = (waits: number): Promise<void> => keeper.hurry(waits)
     this.engine = new Engine(store, { now, onError, isAlone, waitForIndex })
     const keeper = new Keeper(this.engine, store)
+    this.keeper = keeper
+    keeper.onUnready = (index) => void this.#warnOfOutdated(index)
     this.#live = new LiveQueries(this.engine)
     this.expiry = expirySchedule(this.engine)
     void this.expiry.follow()
@@ -80,6 +88,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   write<R>(change: (tx: api.Tx<L>) => R | Promise<R>, options: api.WriteOptions = {}): Promise<R> {
     if (isNested()) return refuseNested('write')
     this.#checkOptions('write', options)
+    this.keeper.endTrial()
     this.engine.counters.writes++
     return traceWrite(this.#prefix, change, (traced) => this.#write(traced, options))
   }
@@ -114,8 +123,11 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     options: api.EachOptions<api.KeyOf<L[N]>, Raw> = {},
   ): AsyncGenerator<[api.KeyOf<L[N]>, Raw extends false ? api.RowOf<L[N]> : unknown], void> {
     if (isNested()) await refuseNested('each')
-    this.#checkOptions('each', options)
     const { schema } = this.#table(table)
+    const unknown = checkQuery(table, options)
+    if (unknown.length > 0)
+      await this.engine.read((one) => refuseFields(one, table, schema, unknown), options)
+    this.#checkOptions('each', options)
     const range = options as api.EachOptions<api.Key>
     yield* each(
       this.engine,
@@ -131,13 +143,31 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   ): Promise<number> {
     if (isNested()) await refuseNested('clear')
     this.#table(table)
+    if (Object.hasOwn(Object(options), 'equals')) checkQuery(table, options)
     return clear(this.engine, table, options as api.KeyRange<api.Key>)
+  }
+
+  async rewrite<N extends api.TableName<L>, Old>(
+    table: N,
+    options: RewriteOptions<api.KeyOf<L[N]>, Old> = {},
+  ): Promise<RewriteReport<api.KeyOf<L[N]>>> {
+    if (isNested()) await refuseNested('rewrite')
+    // A dry run with a wrong argument must add no index either.
+    this.keeper.beginTrial()
+    const { schema } = this.#table(table)
+    checkRewrite(table, options)
+    if (!options.dryRun) this.keeper.endTrial()
+    const declared = this.#declared.filter((index) => index.table === table)
+    const rule = { table, schema, declared, warn: this.#warn }
+    const report = await rewrite(this.engine, rule, options as RewriteOptions<api.Key, unknown>)
+    return report as RewriteReport<api.KeyOf<L[N]>>
   }
 
   async indexes(options?: api.CallOptions): Promise<StoredIndex[]> {
     if (isNested()) return refuseNested('indexes')
     const stored = await listIndexes(this.engine, options)
-    const coming = this.#declared.filter((index) => !stored.some((one) => isNamed(one, index)))
+    const declared = this.keeper.isTrial ? [] : this.#declared
+    const coming = declared.filter((index) => !stored.some((one) => isNamed(one, index)))
     return structuredClone([
       ...stored,
       ...coming.map((one) => ({ ...one, state: 'filling' as const })),
@@ -152,7 +182,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   verifyIndex(table: string, name: string, options?: VerifyOptions): Promise<IndexReport> {
     if (isNested()) return refuseNested('verifyIndex')
     this.#checkOptions('verifyIndex', options)
-    return verifyIndex(this.engine, { table, name }, options)
+    return verifyIndex(this.engine, { table, name, schema: this.#layout[table]?.schema }, options)
   }
 
   work<N extends api.QueueName<L>>(
@@ -255,6 +285,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     handler: (text: string, job: api.Job<L>) => unknown,
   ): api.Worker {
     if (this.#closed !== null) throw new TablesError('Closed', 'the tables are closed')
+    this.keeper.endTrial()
     const { engine } = this
     const counts = engine.counters.of(queue)
     const worker = new QueueWorker(engine, this.#running, queue, rules, async (text, job, end) => {
@@ -293,12 +324,20 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     return part
   }
 
+  async #warnOfOutdated(index: Definition): Promise<void> {
+    const { schema } = this.#table(index.table)
+    // The keeper reports what is wrong with the store.
+    if (schema && (await hasOutdated(this.engine, index, schema).catch(() => false)))
+      this.#warn(outdatedWarning(index))
+  }
+
   #scopeOf(transaction: Transaction): Scope {
     return { transaction, now: this.now, checkOptions: this.#checkOptions, warn: this.#warn }
   }
 
   readonly #warn = (text: string): void => {
-    if (!this.#warned.has(text)) process.emitWarning(`tables: ${text}`, 'QuorateWarning')
+    if (this.#warned.has(text) || this.#warned.size === WARNINGS_MAX) return
+    process.emitWarning(`tables: ${text}`, 'QuorateWarning')
     this.#warned.add(text)
   }
 

@@ -132,6 +132,7 @@ export function verifyIndex(
       )
       for (const [what, found] of findings) print(`${what}: ${found.join(', ')}`)
       if (repair && isWrong) print('Filled the index again')
+      print('This command knows no schema: db.verifyIndex also finds the rows that need db.rewrite')
     }
     if (isWrong && !repair)
       throw new CliError(EXIT.generic, 'the index differs from its table: mend it with --repair')

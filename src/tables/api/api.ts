@@ -1,16 +1,22 @@
 /** The types that a program sees. */
 import type { By, IndexReport, StoredIndex, VerifyOptions } from './index-api.js'
 import type { CronOptions, JobCounts, JobListOptions, ListedCron, ListedJob } from './job-api.js'
+import type { RewriteOptions, RewriteReport } from './rewrite-api.js'
 
 /** The key of a row: any string, a safe integer, or a tuple of them. Rows are ordered by it. */
 export type Key = string | number | readonly (string | number)[]
 
 /** `T`, with `never` in place of what JSON would change, except for `Kept`. */
-export type Json<T, Kept = never> = unknown extends T
+export type Json<T, Kept = Date> = unknown extends T
   ? T
   : T extends string | number | boolean | null | undefined | Kept
     ? T
-    : T extends bigint | symbol | ((...values: never[]) => unknown)
+    : T extends
+          | bigint
+          | symbol
+          | ReadonlySet<unknown>
+          | ReadonlyMap<unknown, unknown>
+          | ((...values: never[]) => unknown)
       ? never
       : // A mapped array is resolved at once, which never ends for a type that contains itself.
         T extends readonly (infer Element)[]
@@ -91,6 +97,8 @@ export type Layout = Readonly<Record<string, Table<unknown, Key> | Queue<unknown
 
 /** A part of a table or index. A bound that has only the first parts of a tuple stands for all that begin so. */
 export interface Range<Bound> {
+  /** Selects this value, or the tuples whose first parts equal it. `undefined` is refused. */
+  readonly equals?: Bound
   /** A string selects the keys that begin with it, and a tuple those whose first parts equal it. */
   readonly prefix?: Bound | undefined
   /** Keys above it. No bound depends on `reverse`. */
@@ -117,7 +125,7 @@ export interface KeyRange<K> extends Omit<Range<K | Start<K>>, 'prefix'> {
 /** Which rows `list` returns. */
 export interface ListOptions<K> extends KeyRange<K> {
   /** The last key of the previous page. */
-  readonly after?: K | undefined
+  readonly after?: K | null | undefined
   /** Returns at most so many rows. Default: all. */
   readonly limit?: number | undefined
   /** Lists from the highest key down. Default: false. */
@@ -152,11 +160,7 @@ export type Patch<Row> = unknown extends Row
  */
 export interface WritableRows<Row, K, Input = Row> extends Rows<Row, K> {
   /** Replaces the row and its expiry. Without `ttlMs` it does not expire. */
-  set(
-    key: K,
-    row: Json<Row> | Json<Row, Date> | Json<Input, Date>,
-    options?: { readonly ttlMs?: number | undefined },
-  ): void
+  set(key: K, row: Json<Row> | Json<Input>, options?: { readonly ttlMs?: number | undefined }): void
   /**
    * Replaces the named top-level fields, and removes those that are `undefined`. It keeps the fields
    * that the schema does not know, and without `ttlMs` the expiry. Returns the new row, or undefined
@@ -406,6 +410,16 @@ export interface Tables<L> extends AsyncDisposable {
     table: N,
     options?: KeyRange<KeyOf<L[N]>> & CallOptions,
   ): Promise<number>
+  /**
+   * Stores each row as this schema reads it, and keeps its expiry and unknown fields. It works in batches beside other
+   * writes, and can be repeated. A row that cannot be written is listed, and stops no other.
+   *
+   *     const { rejected, duplicates } = await db.rewrite('users', { dryRun: true })
+   */
+  rewrite<N extends TableName<L>, Old = Record<string, unknown>>(
+    table: N,
+    options?: RewriteOptions<KeyOf<L[N]>, Old>,
+  ): Promise<RewriteReport<KeyOf<L[N]>>>
   /** Returns the indexes that the store has, and as `filling` those of this layout that it still lacks. */
   indexes(options?: CallOptions): Promise<StoredIndex[]>
   /**

@@ -47,6 +47,8 @@ export class TablesError extends Error implements QuorateError {
   readonly key: Key | undefined
   /** The name of the index, if it is about one. */
   readonly index: string | undefined
+  /** Whether a stored row or job is invalid, and not what the caller has passed. It may need a migration. */
+  readonly isStored: boolean
 
   /**
    * Creates one, for instance for a fake in a test. The message begins with the table and key of
@@ -55,7 +57,7 @@ export class TablesError extends Error implements QuorateError {
   constructor(
     kind: TablesErrorKind,
     message: string,
-    about: Place & { index?: string; cause?: unknown } = {},
+    about: Place & { index?: string; cause?: unknown; isStored?: boolean } = {},
   ) {
     const { table, key, cause } = about
     const shown = key === undefined ? '' : ` ${JSON.stringify(key).slice(0, SHOWN_KEY_LENGTH_MAX)}`
@@ -66,6 +68,7 @@ export class TablesError extends Error implements QuorateError {
     this.table = table
     this.key = key
     this.index = about.index
+    this.isStored = about.isStored ?? false
   }
 }
 
@@ -74,7 +77,8 @@ const WithAnyKind: new (
   kind: TablesErrorKind,
   message: string,
   about: Place & { index: string },
-) => Error & Pick<TablesError, 'mayHaveEffect' | 'table' | 'key' | 'index'> = TablesError
+) => Error & Pick<TablesError, 'mayHaveEffect' | 'table' | 'key' | 'index' | 'isStored'> =
+  TablesError
 
 /**
  * A write would give the row `key` the values that `otherKey` has under a unique index. If both rows

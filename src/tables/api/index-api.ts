@@ -50,7 +50,7 @@ export type IndexBound<Values> = Values extends readonly [infer First, ...unknow
 /** Which rows an index returns. The bounds apply to the values of its fields. */
 export interface IndexListOptions<Values> extends Range<IndexBound<Values>> {
   /** The `next` of the previous page. */
-  readonly after?: string | undefined
+  readonly after?: string | null | undefined
   /** Returns at most so many rows. Default: all. */
   readonly limit?: number | undefined
   /** Lists from the highest values down. Default: false. */
@@ -129,4 +129,9 @@ export interface IndexReport {
   unindexable: Key[]
   /** Pairs of rows that have the same values under a unique index. */
   duplicates: [Key, Key][]
+  /**
+   * Rows whose indexed fields this layout's schema reads otherwise than they are stored. They need `db.rewrite`.
+   * It is absent if there are none.
+   */
+  outdated?: Key[]
 }

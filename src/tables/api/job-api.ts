@@ -32,7 +32,10 @@ export interface JobListOptions {
   /** Only the jobs in this state are listed. */
   readonly state: JobState
   /** The last job of the previous page, which may have been sent as JSON. */
-  readonly after?: { readonly id: string; readonly dueAt?: Date | string | undefined } | undefined
+  readonly after?:
+    | { readonly id: string; readonly dueAt?: Date | string | undefined }
+    | null
+    | undefined
   /** Returns at most so many jobs. Default: all. */
   readonly limit?: number | undefined
 }

@@ -1,7 +1,7 @@
 /** Warns of options that tables do not know. Programs have run with them, so they are not refused. */
 
 const ATTEMPTS = ['attempts', 'claimMs', 'timeoutMs', 'backoffMs', 'jitter', 'deadTtlMs']
-const RANGE = ['prefix', 'gt', 'gte', 'lt', 'lte']
+const RANGE = ['equals', 'prefix', 'gt', 'gte', 'lt', 'lte']
 const KNOWN = {
   openTables: ['prefix', 'onError'],
   write: ['signal', 'timeoutMs', 'once', 'onceTtlMs'],

@@ -299,6 +299,8 @@ export class Run {
     this.requireNoOpenRead()
     await this.#waitFor(new Promise<void>(afterMicrotasks))
     this.#refusesCalls = false
+    // The reads that follow are the tables' own: at most one for each key, to check unique indexes.
+    this.#readsLeft += KEYS_MAX
     for (const { call, error } of this.#failedCalls.splice(0)) if (!call.isAwaited) throw error
     return result
   }

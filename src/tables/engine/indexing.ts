@@ -1,7 +1,7 @@
 /** The part of a transaction that knows indexes: which are ready, and what its writes do to them. */
 import { TablesError } from '../api/errors.js'
 import type { StoredIndex } from '../api/index-api.js'
-import type { Writes } from '../commit/run.js'
+import { KEYS_MAX, type Writes } from '../commit/run.js'
 import {
   clashOf,
   type Definition,
@@ -17,6 +17,8 @@ import { membersOf } from '../format/values.js'
 import { lookAtFence } from './fence.js'
 import { readCatalog } from './stored-catalog.js'
 import type { Transaction } from './transaction.js'
+
+const NONE: ReadonlySet<string> = new Set()
 
 /** Takes the place of a result that needs an index which is not filled. The call tries again. */
 export class Unready extends Error {
@@ -39,6 +41,8 @@ export class Indexing {
   readonly #transaction: Transaction
   readonly #now: number
   readonly #written = new Map<string, Written>()
+  /** Those that it writes. */
+  #tables: ReadonlySet<string> = NONE
   #catalog: Promise<readonly StoredIndex[] | null> | undefined
   #isBreached: Promise<boolean> | undefined
 
@@ -51,6 +55,7 @@ export class Indexing {
   async of(paths: readonly string[]): Promise<StoredIndex[]> {
     const { run } = this.#transaction
     const tables = new Set(paths.map(folderOf))
+    this.#tables = tables
     const isOfThem = ({ table }: Named) => tables.has(table)
     const last = run.snapshot.store.catalog
     const isPlain = last !== null && ![...last.indexes, ...this.declared].some(isOfThem)
@@ -97,7 +102,12 @@ export class Indexing {
   async complete(indexes: readonly StoredIndex[]): Promise<number> {
     const { run } = this.#transaction
     const promised = this.declared.filter(({ unique }) => unique)
+    // The first write of an instance may come before the store lists its new index.
+    for (const index of this.declared)
+      if (this.#tables.has(index.table) && !indexes.some((one) => isNamed(one, index)))
+        for (const row of await this.#writtenTo(index.table)) requireEntry(index, row)
     if (indexes.length + promised.length === 0) return 0
+    if (run.writes.size * (1 + 2 * indexes.length) > KEYS_MAX) await this.#requireSpace(indexes)
     const [, ...changes] = await Promise.all([
       Promise.all(promised.map((index) => this.#keepPromise(index))),
       ...indexes.map((index) => this.#changesOf(index)),
@@ -111,6 +121,17 @@ export class Indexing {
     return bytes
   }
 
+  async #requireSpace(indexes: readonly StoredIndex[]): Promise<void> {
+    const rows = [...this.#transaction.run.writes.values()].filter(
+      (text) => text !== undefined,
+    ).length
+    let entries = 0
+    for (const index of indexes) entries += (await this.pending(index)).size
+    if (rows + entries <= KEYS_MAX) return
+    const message = `the transaction writes ${rows} rows and ${entries} entries of indexes, and the limit is ${KEYS_MAX} keys`
+    throw new TablesError('TooLarge', message, { table: indexes[0]?.table ?? '' })
+  }
+
   /** A layout with a unique index relies on it, and an index that is not filled cannot tell. */
   async #keepPromise(index: Definition): Promise<void> {
     if ([...(await this.pending(index)).values()].includes('')) await this.requireReady(index)
@@ -119,12 +140,9 @@ export class Indexing {
   async #changesOf(index: StoredIndex): Promise<Writes> {
     const changes = await this.pending(index)
     const unchanged: Writes = new Map()
-    for (const { path, before, after } of await this.#writtenTo(index.table)) {
-      const entry = entryOf(index, path, after)
-      // A row that was like this before the index came can still be changed in other ways.
-      if (entry instanceof TablesError) {
-        if (!(entryOf(index, path, before) instanceof TablesError)) throw entry
-      } else if (entry !== undefined && index.state !== 'ready') unchanged.set(entry, '')
+    for (const row of await this.#writtenTo(index.table)) {
+      const entry = requireEntry(index, row)
+      if (entry !== undefined && index.state !== 'ready') unchanged.set(entry, '')
     }
     if (index.unique) await this.#requireUnique(index, changes)
     // Filling skips a row that changes meanwhile, so its writer puts the entry in any case.
@@ -176,4 +194,12 @@ export class Indexing {
       return written
     })
   }
+}
+
+/** Throws if the row cannot be indexed. One that was like this before the index came can still be changed. */
+function requireEntry(index: Definition, { path, before, after }: Written): string | undefined {
+  const entry = entryOf(index, path, after)
+  if (!(entry instanceof TablesError)) return entry
+  if (entryOf(index, path, before) instanceof TablesError) return undefined
+  throw entry
 }

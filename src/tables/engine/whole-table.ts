@@ -8,7 +8,7 @@ import { decode } from '../format/values.js'
 import { inBatches } from './batches.js'
 import type { Engine } from './engine.js'
 
-const CLEAR_OPTIONS = ['prefix', 'gt', 'gte', 'lt', 'lte', 'signal', 'timeoutMs']
+const CLEAR_OPTIONS = ['equals', 'prefix', 'gt', 'gte', 'lt', 'lte', 'signal', 'timeoutMs']
 
 export async function* each(
   engine: Engine,

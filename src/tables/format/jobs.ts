@@ -1,11 +1,21 @@
 /** The stored value of a job (docs/internals/tables-format.md). */
+import type { Schema } from '../api/api.js'
+import type { Place } from '../api/errors.js'
+import { cloneOf, copyOf, withDates } from './json.js'
 import { queueOf, runningOf } from './paths.js'
 import { dateOf } from './timers.js'
-import { membersOf } from './values.js'
+import { membersOf, type Storable, storableOf } from './values.js'
+
+/** Larger data would not fit into a commit twice. */
+const DATED_BYTES_MAX = 500_000
 
 export interface StoredJob {
   readonly due?: string | undefined
   readonly data?: unknown
+  /** Takes the place of `data`, which then lacks the defaults that are dates. */
+  readonly dated?: unknown
+  /** The steps that lead to each Date. */
+  readonly dates?: unknown
   readonly attempts?: number
   readonly error?: string
   /** Of a dead job: when it failed, and where. */
@@ -22,6 +32,39 @@ export interface StoredJob {
 }
 
 export const jobOf = (text: string | undefined): StoredJob => membersOf(text) as StoredJob
+
+/** Returns the members that a job keeps in each of its states. */
+export const payloadOf = ({ data, dated, dates }: StoredJob): StoredJob => ({ data, dated, dates })
+
+export const dataOf = ({ data, dated, dates }: StoredJob): unknown =>
+  dates === undefined ? data : withDates(cloneOf(dated ?? data), dates)
+
+/**
+ * Returns the members for the data of a new job, as JSON without its braces. A worker of 0.5.0 reads and keeps only
+ * `data`. So that has no Date unless the program has passed one, or `z.date()` would reject a default there.
+ */
+export function encode(
+  value: unknown,
+  schema: Schema<unknown> | undefined,
+  place: Place,
+): { readonly members: string; readonly unstored: Storable['unstored'] } {
+  const withItsDates = (start: string, { json, dates, unstored }: Storable) => ({
+    members: `${start}:${json},"dates":${JSON.stringify(dates)}`,
+    unstored,
+  })
+  let plain: Storable
+  try {
+    plain = storableOf(value, schema, false, place)
+  } catch {
+    return withItsDates('"data"', storableOf(value, schema, true, place))
+  }
+  const { json, unstored } = plain
+  if (unstored?.length && Buffer.byteLength(json) <= DATED_BYTES_MAX) {
+    const dated = storableOf(copyOf(plain), schema, true, place)
+    if (dated.dates.length > 0) return withItsDates(`"data":${json},"dated"`, dated)
+  }
+  return { members: `"data":${json}`, unstored }
+}
 
 /** The time has to be the first property. */
 export const textOf = ({ due, ...rest }: StoredJob): string => JSON.stringify({ due, ...rest })

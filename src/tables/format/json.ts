@@ -102,3 +102,14 @@ function flawOf(value: unknown, walk: Walk): string | null {
   }
   return null
 }
+
+/** A schema may change its input. A part that is circular or no JSON is shared, and refused later. */
+export function cloneOf<T>(value: T, parents: readonly unknown[] = []): T {
+  if (typeof value !== 'object' || parents.includes(value)) return value
+  if (types.isDate(value)) return new Date(value) as T
+  const path = [...parents, value]
+  if (Array.isArray(value)) return value.map((element) => cloneOf(element, path)) as T
+  if (!isPlainObject(value)) return value
+  const fields = Object.entries(value).map(([name, field]) => [name, cloneOf(field, path)])
+  return Object.fromEntries(fields)
+}

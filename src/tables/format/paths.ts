@@ -86,7 +86,10 @@ export function keyOf(path: string): Key {
   if (isPlain(text)) return text
   const { key } = placeOf(path)
   if (pathOf(folderOf(path), key) === path) return key
-  throw new TablesError('Invalid', 'another tool has stored this key unescaped', placeOf(path))
+  throw new TablesError('Invalid', 'another tool has stored this key unescaped', {
+    ...placeOf(path),
+    isStored: true,
+  })
 }
 
 export function spanOf(table: string, options: ListOptions<Key>): Span {
@@ -94,12 +97,14 @@ export function spanOf(table: string, options: ListOptions<Key>): Span {
   const span = bounded(spanOfPrefix(table, prefix), options, (bound) =>
     spanOfPrefix(table, Array.isArray(bound) ? bound : [bound as string | number]),
   )
-  return after === undefined ? span : beyond(span, pathOf(table, after), reverse)
+  return after === undefined || after === null ? span : beyond(span, pathOf(table, after), reverse)
 }
 
 /** A bound stands for a span, since it may have only the first parts of a tuple. */
-export function bounded<B>(span: Span, { gt, gte, lt, lte }: Range<B>, of: (bound: B) => Span) {
+export function bounded<B>(span: Span, range: Range<B>, of: (bound: B) => Span) {
+  const { equals, gt, gte, lt, lte } = range
   let { from, to } = span
+  if (equals !== undefined) [from, to] = [later(from, of(equals).from), earlier(to, of(equals).to)]
   if (gt !== undefined) from = later(from, of(gt).to)
   if (gte !== undefined) from = later(from, of(gte).from)
   if (lt !== undefined) to = earlier(to, of(lt).from)

@@ -1,7 +1,8 @@
 /** The values of the stored format, and what a schema makes of those that go in and come out. */
-import { isDeepStrictEqual, types } from 'node:util'
+import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../api/api.js'
 import { messageOf, type Place, TablesError } from '../api/errors.js'
+import { type Settled, settled } from './defaults.js'
 import { copyOf, fieldOf, isPlainObject, type Serialized, serialize, withDates } from './json.js'
 
 /** What to store of a value. */
@@ -10,11 +11,7 @@ export interface Storable extends Serialized {
   readonly isInput?: true
   /** The top-level fields of such an input that are read with another value. */
   readonly changed?: readonly string[]
-}
-
-/** Returns the data of a job as JSON. It has no Date, since a worker of 0.4.0 would not keep it. */
-export function encode(value: unknown, schema: Schema<unknown> | undefined, place: Place): string {
-  return storableOf(value, schema, false, place).json
+  readonly unstored?: Settled['unstored']
 }
 
 /** Prefers the schema's output, in which a random default has its value and no field is unknown. */
@@ -36,11 +33,7 @@ export function storableOf(
     if ((isStorable && isSame(input, output)) || readsAs(output, output, schema)) return output
   }
   if (!isStorable) throw input
-  const settled = serialize(withSettledFields(input, result, schema), allowsDates, place)
-  const isAsGood =
-    !(settled instanceof TablesError) &&
-    isDeepStrictEqual(outputOf(copyOf(settled), schema), result)
-  const stored = isAsGood ? settled : input
+  const stored = settled(input, result, (one) => outputOf(one, schema), allowsDates)
   const changed = isPlainObject(result) ? changedFields(Object(copyOf(stored)), result) : []
   return { ...stored, isInput: true, changed }
 }
@@ -49,22 +42,6 @@ function changedFields(row: object, read: object): string[] {
   return Object.keys({ ...row, ...read }).filter(
     (name) => !isDeepStrictEqual(fieldOf(row, name) ?? null, fieldOf(read, name) ?? null),
   )
-}
-
-/**
- * Returns the input with each simple field of the output that the schema leaves as it is. Otherwise a
- * transform of one field would keep another from being indexed in lower case.
- */
-function withSettledFields(input: Serialized, output: unknown, schema: Schema<unknown>): unknown {
-  const row = copyOf(input)
-  if (!isPlainObject(row) || !isPlainObject(output)) return row
-  const settled = Object.entries(output).filter(([name, value]) => {
-    const isSimple = ['string', 'number', 'boolean'].includes(typeof value) || types.isDate(value)
-    if (!isSimple || isDeepStrictEqual(value, fieldOf(row, name))) return false
-    const read = outputOf({ ...Object(copyOf(input)), [name]: value }, schema)
-    return isDeepStrictEqual(fieldOf(Object(read), name), value)
-  })
-  return { ...row, ...Object.fromEntries(settled) }
 }
 
 /** Whether the schema turns what is stored into what is wanted. */
@@ -103,15 +80,27 @@ export function decode(
   place: Place,
 ): unknown {
   const members = membersOf(text)
-  const value = withDates(members[member], members.dates)
+  const value = withDates(members.dated ?? members[member], members.dates)
   if (value === undefined)
-    throw new TablesError('Invalid', `the stored value is not JSON like {"${member}":...}`, place)
-  return schema === undefined ? value : validate(value, schema, place)
+    throw new TablesError('Invalid', `the stored value is not JSON like {"${member}":...}`, {
+      ...place,
+      isStored: true,
+    })
+  return schema === undefined ? value : validate(value, schema, place, true)
 }
 
-export function validate(value: unknown, schema: Schema<unknown>, place: Place): unknown {
+export function validate(
+  value: unknown,
+  schema: Schema<unknown>,
+  place: Place,
+  isStored = false,
+): unknown {
   const invalid = (message: string, cause?: unknown) =>
-    new TablesError('Invalid', message, { ...place, cause })
+    new TablesError('Invalid', isStored ? `${message} (in the stored value)` : message, {
+      ...place,
+      cause,
+      isStored,
+    })
   let result: ReturnType<Schema<unknown>['~standard']['validate']>
   try {
     result = schema['~standard'].validate(value)

@@ -1,5 +1,5 @@
 /** Dropping and verifying an index. They go by the store's list, and need no layout. */
-import type { CallOptions } from '../api/api.js'
+import type { CallOptions, Schema } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import type { IndexReport, StoredIndex, VerifyOptions } from '../api/index-api.js'
 import type { Run } from '../commit/run.js'
@@ -13,6 +13,7 @@ import { placeOf, startingWith } from '../format/paths.js'
 import { membersOf } from '../format/values.js'
 import { compareWithRows, duplicatesAmong } from './filling.js'
 import { restart } from './keeper.js'
+import { isOutdated } from './outdated.js'
 
 const FINDINGS_MAX = 100
 
@@ -44,7 +45,7 @@ export async function goThrough(
 /** Each batch is compared with the other side at its own revision, so writes can go on. */
 export async function verifyIndex(
   engine: Engine,
-  named: Named,
+  { schema, ...named }: Named & { readonly schema?: Schema<unknown> | undefined },
   options: VerifyOptions = {},
   onProgress?: (rowsAndEntries: number) => void,
 ): Promise<IndexReport> {
@@ -90,6 +91,11 @@ export async function verifyIndex(
     const missing = wanted.filter((_, at) => stored[at] === undefined)
     const refused = rows.filter((_, at) => entries[at] instanceof TablesError)
     report.rows += rows.length
+    for (const [path, text] of rows) {
+      if (schema === undefined || !isOutdated(index, text, schema)) continue
+      report.outdated ??= []
+      note(report.outdated, [placeOf(path).key])
+    }
     note(
       report.missing,
       missing.map((entry) => rowKeyOf(index, entry)),

@@ -23,6 +23,11 @@ const PROMPT_WAITS = 8
 const FINDINGS_MAX = 20
 
 export class Keeper {
+  /** Gets each declared index that it finds not ready, once. */
+  onUnready: (index: Definition) => void = () => {}
+  readonly #unready = new Set<Definition>()
+  /** Undefined until the program has shown whether it only tries its layout. */
+  #isTrial: boolean | undefined
   readonly #engine: Engine
   readonly #sleeper = new Sleeper()
   /** The calls that wait for an index. */
@@ -68,6 +73,20 @@ export class Keeper {
     }
   }
 
+  get isTrial(): boolean {
+    return this.#isTrial === true
+  }
+
+  /** For a dry run. Unless the program relies on its layout already, no index is added until it does. */
+  beginTrial(): void {
+    this.#isTrial ??= true
+  }
+
+  endTrial(): void {
+    if (this.#isTrial) this.#sleeper.wake()
+    this.#isTrial = false
+  }
+
   readonly #onCatalog = (): void => {
     if (!this.#hasCatalog) this.#sleeper.wake()
     this.#hasCatalog = true
@@ -75,6 +94,7 @@ export class Keeper {
 
   /** For a call that waits for an index. Throws if the work on indexes keeps failing. */
   async hurry(waits: number): Promise<void> {
+    this.endTrial()
     this.#sleeper.wake()
     let wake = (): void => {}
     // Under the fake timers of a program's tests, the pause never ends.
@@ -143,8 +163,12 @@ export class Keeper {
     ])
     const all = stored ?? []
     const added: StoredIndex[] = []
-    for (const index of this.#declared) {
+    for (const index of this.#isTrial ? [] : this.#declared) {
       const same = all.find((one) => isNamed(one, index))
+      if (same?.state !== 'ready' && !this.#unready.has(index)) {
+        this.#unready.add(index)
+        this.onUnready(index)
+      }
       if (same !== undefined) this.#reportOnce(clashOf(index, same))
       else if (hasSpace([...all, ...added], index.table)) added.push({ ...index, state: 'filling' })
     }

@@ -8,7 +8,7 @@ import { hasKind, TablesError } from '../api/errors.js'
 import { CONFLICT } from '../commit/line.js'
 import type { Engine } from '../engine/engine.js'
 import type { Change, Transaction } from '../engine/transaction.js'
-import { holderOf, jobOf, renewed, type StoredJob, textOf } from '../format/jobs.js'
+import { holderOf, jobOf, payloadOf, renewed, type StoredJob, textOf } from '../format/jobs.js'
 import { deadPathOf, placeOf } from '../format/paths.js'
 import { nextRunOf } from '../format/plan.js'
 import { dateOf } from '../format/timers.js'
@@ -259,11 +259,11 @@ export class Attempt {
       isFree || isLast ? 0 : pauseAfter(this.#claim, cause, this.#rules, this.#engine.report)
     const { report, instead } = await this.#keep(async (transaction) => {
       const job = jobOf(await transaction.get(path))
-      const { data, behind } = job
-      if (behind?.claim === token) transaction.set(path, textOf({ due: behind.at, data }))
+      const [{ behind }, payload] = [job, payloadOf(job)]
+      if (behind?.claim === token) transaction.set(path, textOf({ due: behind.at, ...payload }))
       if (job.claim !== token) return { report: cause, instead: job }
       if (isFree) {
-        transaction.set(path, textOf({ due, data, attempts: attempt - 1 }))
+        transaction.set(path, textOf({ due, ...payload, attempts: attempt - 1 }))
         return { report: null }
       }
       const at = this.#engine.now()
@@ -271,10 +271,10 @@ export class Attempt {
       const nextRun = nextRunOf(path, job)?.due
       if (isLast || (nextRun !== undefined && nextRun <= next)) {
         const death = { cause, at, ttlMs, stack: this.#isStoreFull ? undefined : stackOf(cause) }
-        return { report: bury(transaction, path, { data, attempts: attempt }, death) }
+        return { report: bury(transaction, path, { ...payload, attempts: attempt }, death) }
       }
       const error = errorOf(cause)
-      transaction.set(path, textOf({ due: next, data, attempts: attempt, error }))
+      transaction.set(path, textOf({ due: next, ...payload, attempts: attempt, error }))
       const message = `attempt ${attempt} failed: ${error}`
       return { report: new TablesError('JobFailed', message, { ...placeOf(path), cause }) }
     })

@@ -5,7 +5,7 @@ import { backoffMs as doubling } from '../../consensus/client/retry.js'
 import type { DeadJob, WorkOptions } from '../api/api.js'
 import { messageOf, type Place, requireCount, requirePositive, TablesError } from '../api/errors.js'
 import type { Transaction } from '../engine/transaction.js'
-import { type StoredJob, textOf } from '../format/jobs.js'
+import { payloadOf, type StoredJob, textOf } from '../format/jobs.js'
 import { deadPathOf, placeOf } from '../format/paths.js'
 import { nextRunOf } from '../format/plan.js'
 import { dateOf } from '../format/timers.js'
@@ -83,11 +83,11 @@ export interface Death {
 
 /** Keeps a job as dead, and returns what to report. A claim that ran out may still finish it. */
 export function bury(transaction: Transaction, path: string, job: StoredJob, death: Death) {
-  const { data, attempts = 0, claim } = job
+  const { attempts = 0, claim } = job
   const { cause, at, ttlMs, stack } = death
   const error = errorOf(cause)
   const expires = Number.isFinite(ttlMs) ? dateOf(at + ttlMs) : undefined
-  const dead = { expires, data, attempts, error, failed: dateOf(at), stack, claim }
+  const dead = { expires, ...payloadOf(job), attempts, error, failed: dateOf(at), stack, claim }
   end(transaction, path, job)
   transaction.set(deadPathOf(path), textOf(dead))
   // Unlike the error, a stack can be left out.

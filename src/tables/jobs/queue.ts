@@ -4,11 +4,11 @@ import { types } from 'node:util'
 import type { Schema, WritableJobs } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import type { Transaction } from '../engine/transaction.js'
-import { jobOf } from '../format/jobs.js'
+import { encode, jobOf, payloadOf } from '../format/jobs.js'
 import { deadOf, deadPathOf, pathOf } from '../format/paths.js'
 import { dateOf } from '../format/timers.js'
-import { encode } from '../format/values.js'
-import type { Scope } from '../rows/rows.js'
+import { refuseConditions } from '../rows/query.js'
+import { type Scope, warnOfUnstored } from '../rows/rows.js'
 import { countJobs, listDead, listJobs } from './states.js'
 
 export function jobsOf(
@@ -27,7 +27,9 @@ export function jobsOf(
       const place = { table: queue, key: id }
       if (!types.isDate(at) || Number.isNaN(at.getTime()))
         throw new TablesError('Invalid', '`at` must be a valid Date', place)
-      const text = `{"due":"${dateOf(at.getTime())}","data":${encode(data, schema, place)}}`
+      const { members, unstored } = encode(data, schema, place)
+      warnOfUnstored(scope, queue, unstored)
+      const text = `{"due":"${dateOf(at.getTime())}",${members}}`
       transaction.add(pathOf(queue, key), text, key !== id)
       return key
     },
@@ -37,7 +39,10 @@ export function jobsOf(
     },
     has: async (id) => (await transaction.get(pathOf(queue, id))) !== undefined,
     counts: () => countJobs(scope, queue),
-    list: (options) => listJobs(scope, queue, options),
+    async list(options) {
+      refuseConditions(queue, options)
+      return listJobs(scope, queue, options)
+    },
     dead: (options) => listDead(scope, queue, options),
     retry: async (id) => retryJob(transaction, pathOf(queue, id), now()),
   }
@@ -49,6 +54,6 @@ export async function retryJob(transaction: Transaction, path: string, now: numb
   const [text, newer] = await Promise.all([transaction.get(dead), transaction.get(path)])
   if (text === undefined || newer !== undefined) return false
   transaction.set(dead, undefined)
-  transaction.add(path, JSON.stringify({ due: dateOf(now), data: jobOf(text).data }), false)
+  transaction.add(path, JSON.stringify({ due: dateOf(now), ...payloadOf(jobOf(text)) }), false)
   return true
 }

@@ -8,7 +8,7 @@ import { requireCount, TablesError } from '../api/errors.js'
 import type { JobCounts, JobListOptions, ListedJob } from '../api/job-api.js'
 import type { Run } from '../commit/run.js'
 import { spansOfQueue } from '../format/job-states.js'
-import { jobOf } from '../format/jobs.js'
+import { dataOf, jobOf } from '../format/jobs.js'
 import { beyond, deadOf, dueOf, pathOf, placeOf, runningOf, type Span } from '../format/paths.js'
 import { dateOf, parseTimer } from '../format/timers.js'
 import { list, type Scope } from '../rows/rows.js'
@@ -39,12 +39,12 @@ export async function listJobs(
     throw invalid(`state must be waiting, delayed, running or dead, and is ${inspect(state)}`)
   const dueAt = new Date(after?.dueAt ?? Number.NaN).getTime()
   const isJob = typeof after?.id === 'string' && (state === 'dead' || !Number.isNaN(dueAt))
-  if (after !== undefined && !isJob)
+  if (after !== undefined && after !== null && !isJob)
     throw invalid('`after` must be the last job of a page, with its `id` and `dueAt`')
   if (state === 'dead') return listDead(scope, queue, { after: after?.id, limit })
   requireCount('limit', limit, 0, { table: queue })
   const { run } = scope.transaction
-  const last = after && `${dueOf(queue)}/${dateOf(dueAt)}/${pathOf(queue, after.id)}`
+  const last = after ? `${dueOf(queue)}/${dateOf(dueAt)}/${pathOf(queue, after.id)}` : undefined
   const claims = state === 'waiting' ? [] : await claimsOf(run, queue, spans.running)
   let timers = claims.filter((timer) => timer > (last ?? ''))
   if (state !== 'running') {
@@ -58,9 +58,10 @@ export async function listJobs(
   const paths = timers.slice(0, limit).map((timer) => parseTimer(timer).path)
   const texts = await run.allBefore(paths)
   return run.convert([...paths.entries()], ([at, path]) => {
-    const { data, attempts, error } = jobOf(texts[at])
+    const job = jobOf(texts[at])
+    const { attempts, error } = job
     return {
-      ...{ id: String(placeOf(path).key), data, attempts: Number(attempts) || 0 },
+      ...{ id: String(placeOf(path).key), data: dataOf(job), attempts: Number(attempts) || 0 },
       dueAt: new Date(parseTimer(timers[at] ?? '').date),
       ...(error && { error }),
     }
@@ -74,7 +75,7 @@ export function listDead(
 ): Promise<DeadJob[]> {
   return list(scope, deadOf(queue), options, (id, text) => {
     const job = jobOf(text)
-    return { id: String(id), data: job.data, ...failureOf(job) }
+    return { id: String(id), data: dataOf(job), ...failureOf(job) }
   })
 }
 

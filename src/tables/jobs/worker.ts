@@ -10,7 +10,7 @@ import type { Run } from '../commit/run.js'
 import type { Engine } from '../engine/engine.js'
 import { Schedule, type Taken } from '../engine/schedule.js'
 import type { Transaction } from '../engine/transaction.js'
-import { holderOf, jobOf, renewed, textOf } from '../format/jobs.js'
+import { holderOf, jobOf, payloadOf, renewed, textOf } from '../format/jobs.js'
 import {
   deadOf,
   deletionMarkOf,
@@ -240,7 +240,7 @@ export class QueueWorker {
       const lost = hasRunOut ? (Number(job.lost) || 0) + 1 : undefined
       const claimed = textOf({
         due: dateOf(until),
-        data: job.data,
+        ...payloadOf(job),
         attempts: attempt,
         claim: token,
         lost,

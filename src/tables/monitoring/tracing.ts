@@ -2,7 +2,7 @@
 import { type TracingChannel, tracingChannel } from 'node:diagnostics_channel'
 import type { Job } from '../api/api.js'
 import type { JobTrace, WriteTrace } from '../api/trace-api.js'
-import { jobOf } from '../format/jobs.js'
+import { dataOf, jobOf } from '../format/jobs.js'
 import { planOf } from '../format/plan.js'
 
 const WRITES: TracingChannel<unknown, WriteTrace> = tracingChannel('quorate.tables.write')
@@ -32,7 +32,7 @@ export function traceJob(
   handle: () => unknown,
 ): unknown {
   if (!JOBS.hasSubscribers) return handle()
-  const { data } = jobOf(text)
+  const data = dataOf(jobOf(text))
   const run = queue.endsWith('~cron') ? `${id}@${planOf({ data }).last}` : id
   const message = { prefix, queue, id: run, attempt, data }
   // A subscriber gets `asyncEnd` also if the handler throws at once.

@@ -1,5 +1,5 @@
 /** What a function can do with an index. */
-import type { Key, Range } from '../api/api.js'
+import type { Key, Range, Schema } from '../api/api.js'
 import { requireCount } from '../api/errors.js'
 import type { Writes } from '../commit/run.js'
 import { type Definition, indexError, isNamed } from '../format/catalog.js'
@@ -13,6 +13,7 @@ import {
 } from '../format/entries.js'
 import { beyond, keyOf, type Span, startingWith } from '../format/paths.js'
 import { membersOf } from '../format/values.js'
+import { checkQuery, refuseFields } from './query.js'
 import type { Scope } from './rows.js'
 
 /** So many rows are asked for in one step. */
@@ -34,6 +35,7 @@ export function queriesOf(
   { transaction, checkOptions }: Scope,
   index: Definition,
   rowOf: (key: Key, text: string) => unknown,
+  schema?: Schema<unknown>,
 ) {
   const { run, indexing } = transaction
   const { table } = index
@@ -66,12 +68,14 @@ export function queriesOf(
 
   /** Looks at `ahead` more entries, to tell whether any follow. */
   async function page(options: Options, ahead: 0 | 1) {
+    const unknown = checkQuery(table, options)
+    if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)
     checkOptions('list', options)
     const { after, limit = Number.POSITIVE_INFINITY } = options
     requireCount('limit', limit, ahead, { table })
     const reverse = Boolean(options.reverse)
     const all = spanOfIndex(index, options)
-    const span = after === undefined ? all : beyond(all, entryAt(after), reverse)
+    const span = after === undefined || after === null ? all : beyond(all, entryAt(after), reverse)
     const { listed, found } = await find(span, limit + ahead, reverse)
     const shown = found.filter(({ entry }) => entry !== listed[limit])
     const rows = await run.convert(shown, ({ key, text }) => [key, rowOf(key, text)])
@@ -101,6 +105,8 @@ export function queriesOf(
     list: async (options: Options = {}) => (await page(options, 0)).rows,
     page: (options: Options = {}) => page(options, 1),
     async count(range: Range<unknown> = {}) {
+      const unknown = checkQuery(table, range)
+      if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)
       checkOptions('count', range)
       const span = spanOfIndex(index, range)
       return whenReady((pending) => transaction.count(span, table, pending))

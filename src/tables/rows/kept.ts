@@ -1,17 +1,9 @@
 /** What `update` keeps of a stored row although its schema drops or replaces it. */
 import { type Place, TablesError } from '../api/errors.js'
-import { copyOf, fieldOf, isPlainObject, serialize } from '../format/json.js'
+import { isAlike, isEqual } from '../format/equality.js'
+import { cloneOf, copyOf, fieldOf, isPlainObject, serialize } from '../format/json.js'
 import type { Storable } from '../format/values.js'
-import {
-  cloneOf,
-  differingFields,
-  type Fields,
-  isAlike,
-  isEqual,
-  neighboursOf,
-  type Reading,
-  TRIES_MAX,
-} from './reading.js'
+import { differingFields, type Fields, neighboursOf, type Reading, TRIES_MAX } from './reading.js'
 
 /** Each group of edits runs the schema. */
 const GROUPS_MAX = 100

@@ -1,7 +1,8 @@
 /** What a schema makes of a row, and whether it makes the same of another. */
-import { isDeepStrictEqual, types } from 'node:util'
+import { types } from 'node:util'
 import type { Schema } from '../api/api.js'
-import { fieldOf, isPlainObject } from '../format/json.js'
+import { agrees, isEqual } from '../format/equality.js'
+import { cloneOf, fieldOf } from '../format/json.js'
 import { rejectedFields, validate } from '../format/values.js'
 
 /** A search tries at most so many fields or values, since each try runs the schema. */
@@ -64,27 +65,6 @@ export function differingFields(a: Fields, b: Fields): string[] {
   return Object.keys({ ...a, ...b }).filter((name) => !isEqual(fieldOf(a, name), fieldOf(b, name)))
 }
 
-/** A property that is undefined equals an absent one. */
-export const isEqual = (a: unknown, b: unknown): boolean => agrees(a, b, a)
-
-/** Whether `first` equals `other` wherever it equals `again`. */
-function agrees(first: unknown, other: unknown, again: unknown): boolean {
-  if (first === other) return true
-  if (isAlike(first, other)) {
-    const [a, b, c] = [Object(first), Object(other), Object(again)]
-    const agreesIn = (name: string) => agrees(fieldOf(a, name), fieldOf(b, name), fieldOf(c, name))
-    return Object.keys({ ...a, ...b }).every(agreesIn)
-  }
-  if (isDeepStrictEqual(first, other)) return true
-  return !isAlike(first, again) && !isDeepStrictEqual(first, again)
-}
-
-/** Whether both are plain objects, or arrays of one length. */
-export function isAlike(a: unknown, b: unknown): boolean {
-  if (Array.isArray(a)) return Array.isArray(b) && a.length === b.length
-  return isPlainObject(a) && isPlainObject(b)
-}
-
 /** Returns two other values that a schema probably accepts as well, if the type has any. */
 export function neighboursOf(value: unknown): unknown[] {
   if (typeof value === 'string') return [`${value}a`, `${value}b`]
@@ -97,15 +77,4 @@ export function merged(row: Fields, fields: Fields): Fields {
   const result = { ...row, ...fields }
   for (const name of Object.keys(fields)) if (fields[name] === undefined) delete result[name]
   return result
-}
-
-/** A schema may change its input. A part that is circular or no JSON is shared, and refused later. */
-export function cloneOf<T>(value: T, parents: readonly unknown[] = []): T {
-  if (typeof value !== 'object' || parents.includes(value)) return value
-  if (types.isDate(value)) return new Date(value) as T
-  const path = [...parents, value]
-  if (Array.isArray(value)) return value.map((element) => cloneOf(element, path)) as T
-  if (!isPlainObject(value)) return value
-  const fields = Object.entries(value).map(([name, field]) => [name, cloneOf(field, path)])
-  return Object.fromEntries(fields)
 }

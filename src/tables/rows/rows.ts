@@ -3,14 +3,20 @@ import type { Key, ListOptions, Rows, Schema, WritableRows } from '../api/api.js
 import { requireCount, requirePositive } from '../api/errors.js'
 import type { CheckOptions } from '../api/options.js'
 import type { Transaction } from '../engine/transaction.js'
-import { indexError } from '../format/catalog.js'
+import { type Definition, indexError } from '../format/catalog.js'
+import { isPlainObject } from '../format/json.js'
 import { keyOf, pathOf, spanOf } from '../format/paths.js'
 import { dateOf, expiryOf } from '../format/timers.js'
-import { decode, type Storable, storableOf } from '../format/values.js'
+import { decode, type Storable, storableOf, validate } from '../format/values.js'
+import { outdatedWarning, placeIn } from '../indexes/outdated.js'
 import { never } from '../store/waiting.js'
 import { queriesOf } from './by.js'
-import { refuseWriteBack } from './rewrites.js'
+import { checkQuery, refuseFields } from './query.js'
 import { updated } from './update.js'
+import { refuseWriteBack } from './write-back.js'
+
+/** So many fields of one value are named in warnings. */
+const UNSTORED_MAX = 8
 
 export interface Scope {
   readonly transaction: Transaction
@@ -26,8 +32,20 @@ export function rowsOf(
   schema?: Schema<unknown>,
 ): WritableRows<unknown, Key> & { readonly by: object } {
   const { transaction, now, checkOptions } = scope
-  const rowOf = (key: Key, text: string) => decode(text, 'row', schema, { table, key })
   const indexes = transaction.indexing.declared.filter((index) => index.table === table)
+  const rawOf = (key: Key, text: string) => decode(text, 'row', undefined, { table, key })
+  const rowOf = (key: Key, text: string): unknown => {
+    if (schema === undefined || indexes.length === 0)
+      return decode(text, 'row', schema, { table, key })
+    const stored = rawOf(key, text)
+    // A schema may change its input, so these come first.
+    const places = indexes.map((index) => placeIn(index, stored))
+    const row = validate(stored, schema, { table, key }, true)
+    for (const [at, index] of indexes.entries())
+      if (isPlainObject(row) && placeIn(index, row) !== places[at])
+        scope.warn(outdatedWarning(index))
+    return row
+  }
   const expiryIn = (key: Key, ttlMs: number | undefined): string | undefined => {
     if (ttlMs === undefined) return undefined
     requirePositive('ttlMs', ttlMs, { table, key })
@@ -41,17 +59,14 @@ export function rowsOf(
     names?: readonly string[],
   ): string => {
     const text = textOf(row, expires)
-    for (const index of indexes)
-      for (const field of index.on.filter((one) => row.changed?.includes(one))) {
-        const what = `cannot have value.${field}, which the schema changes at each read`
-        throw indexError('Invalid', index, what, key)
-      }
+    requireIndexable(indexes, row, key)
     if (schema === undefined || !row.isInput) transaction.set(path, text)
     else {
       scope.warn(
         `${table} stores the input of its schema, as the output cannot be stored or would change ` +
           'again. So the fields that it strips are stored',
       )
+      warnOfUnstored(scope, table, row.unstored)
       transaction.replace(path, text, (old) =>
         refuseWriteBack(old, row, schema, { table, key }, names),
       )
@@ -71,14 +86,16 @@ export function rowsOf(
     return rowOf(key, put(path, key, row, expires ?? expiryOf(old), Object.keys(fields)))
   }
   // This runs for each table in each call, so it avoids spreads.
-  const readers = readersOf(scope, table, schema)
-  const queries = indexes.map((index) => [index.name, queriesOf(scope, index, rowOf)])
+  const readers = readersOf(scope, table, schema, rowOf)
+  const queries = indexes.map((index) => [index.name, queriesOf(scope, index, rowOf, schema)])
   return {
     get: readers.get,
     list: readers.list,
-    raw: readersOf(scope, table, undefined),
+    raw: readersOf(scope, table, schema, rawOf),
     by: queries.length === 0 ? {} : Object.fromEntries(queries),
     async count(range = {}) {
+      const unknown = checkQuery(table, range)
+      if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)
       checkOptions('count', range)
       return transaction.count(spanOf(table, range))
     },
@@ -92,18 +109,37 @@ export function rowsOf(
   }
 }
 
+export function requireIndexable(indexes: readonly Definition[], row: Storable, key: Key): void {
+  for (const index of indexes)
+    for (const field of index.on.filter((one) => row.changed?.includes(one))) {
+      const what = `cannot have value.${field}, which the schema changes at each read`
+      throw indexError('Invalid', index, what, key)
+    }
+}
+
+export function warnOfUnstored(
+  { warn }: Pick<Scope, 'warn'>,
+  table: string,
+  fields: readonly string[] = [],
+): void {
+  for (const field of fields.slice(0, UNSTORED_MAX))
+    warn(
+      `${table} cannot store ${field}, so its schema supplies it again at each read. If it is a default, pass the value`,
+    )
+}
+
 function readersOf(
   scope: Scope,
   table: string,
   schema: Schema<unknown> | undefined,
+  rowOf: (key: Key, text: string) => unknown,
 ): Rows<unknown, Key>['raw'] {
-  const rowOf = (key: Key, text: string) => decode(text, 'row', schema, { table, key })
   return {
     async get(key) {
       const text = await scope.transaction.get(pathOf(table, key))
       return text === undefined ? undefined : rowOf(key, text)
     },
-    list: (options) => list(scope, table, options, (key, text) => [key, rowOf(key, text)]),
+    list: (options) => list(scope, table, options, (key, text) => [key, rowOf(key, text)], schema),
   }
 }
 
@@ -117,7 +153,10 @@ export async function list<T>(
   table: string,
   options: ListOptions<Key> = {},
   convert: (key: Key, text: string) => T,
+  schema?: Schema<unknown>,
 ): Promise<T[]> {
+  const unknown = checkQuery(table, options)
+  if (unknown.length > 0) await refuseFields(transaction, table, schema, unknown)
   checkOptions('list', options)
   const { limit = Number.POSITIVE_INFINITY, reverse } = options
   requireCount('limit', limit, 0, { table })

@@ -13,13 +13,13 @@
  */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
-import { copyOf, fieldOf, isPlainObject } from '../format/json.js'
-import { decode, type Storable, storableOf } from '../format/values.js'
+import { isEqual } from '../format/equality.js'
+import { cloneOf, copyOf, fieldOf, isPlainObject } from '../format/json.js'
+import { decode, type Storable, storableOf, validate } from '../format/values.js'
 import { withKept } from './kept.js'
 import {
   differingFields,
   type Fields,
-  isEqual,
   merged,
   neighboursOf,
   Reading,
@@ -48,7 +48,12 @@ export function updated(
   const found = new Reading(stored, schema)
   // The fields may mend a row that the schema rejects.
   const mended = found.output === undefined ? found.of(merged(stored, fields)) : found
-  if (mended.output === undefined) return storableOf(mended.input, schema, true, place)
+  if (mended.output === undefined) {
+    const { rejected } = mended
+    if (rejected.length === 0 || rejected.some((name) => !Object.hasOwn(fields, name)))
+      validate(cloneOf(mended.input), schema, place, true)
+    return storableOf(mended.input, schema, true, place)
+  }
 
   const { old, rest } = withInputFields(mended, fields)
   const upgraded = upgradedInput(old)

@@ -1,15 +1,8 @@
 /** The search for an input of today's shape that reads as a stored row does (step 1 of update.ts). */
 import { TablesError } from '../api/errors.js'
+import { isAlike, isEqual } from '../format/equality.js'
 import { fieldOf, isPlainObject, serialize } from '../format/json.js'
-import {
-  differingFields,
-  type Fields,
-  isAlike,
-  isEqual,
-  merged,
-  type Reading,
-  TRIES_MAX,
-} from './reading.js'
+import { differingFields, type Fields, merged, type Reading, TRIES_MAX } from './reading.js'
 
 export function upgradedInput(old: Reading): Fields | undefined {
   const { input: stored, output: read } = old

@@ -110,7 +110,7 @@ function rowOf(table: string, key: Key, line: Members): { path: string; text: st
 function requireJob(line: Members, naming: readonly string[], place: Place): boolean {
   const isDead = line.dead === true
   const needed = [...naming, 'data', ...(isDead ? ['attempts', 'error'] : [])]
-  requireMembers(line, needed, isDead ? OF_DEAD : OF_JOB, place)
+  requireMembers(line, needed, [...(isDead ? OF_DEAD : OF_JOB), 'dates', 'dated'], place)
   return isDead
 }
 

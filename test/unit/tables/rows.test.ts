@@ -97,7 +97,7 @@ describe('bad input fails its call alone', () => {
   it.each<[Change, RegExp]>([
     [set({ a: [Number.NaN] }), /^any "k": JSON cannot keep value.a.0, which is NaN$/],
     [set({ at: new Date('') }), /value.at, which is an invalid Date/],
-    [(tx) => tx.mail.add(new Date() as never), /^mail: .* an instance of Date/],
+    [(tx) => tx.mail.add(new Map() as never), /^mail: .* an instance of Map/],
     [set(new Map()), /instance of Map/],
     [set(1n), /a bigint/],
     [set([undefined]), /value.0, which is undefined/],

@@ -82,3 +82,10 @@ export async function pass(ms: number, stepMs = ms): Promise<void> {
     await settle()
   }
 }
+
+/** Returns the warnings of the process from now on, which are not printed. */
+export function warnings() {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  return warn.mock.calls
+}

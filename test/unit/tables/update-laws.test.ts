@@ -1,5 +1,5 @@
 /**
- * The laws of `update`, over schemas of three libraries. Each case draws an input of today's shape, and stores it as
+ * The laws of `update`, `rewrite` and defaults, over schemas of three libraries. Each case draws an input of today's shape, and stores it as
  * an older or a newer release would have. That input says how the row must read, without a look at the stored one.
  */
 import { randomUUID } from 'node:crypto'
@@ -8,7 +8,7 @@ import fc from 'fast-check'
 import * as v from 'valibot'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { indexed, type Schema, table } from '../../../src/tables/index.js'
+import { indexed, queue, type Schema, table, testTables } from '../../../src/tables/index.js'
 import { SharedStore } from './support.js'
 
 // biome-ignore lint/suspicious/noExplicitAny: the schemas are put together at run time
@@ -44,6 +44,8 @@ const withTotal = (row: Row) => ({ ...row, total: row.cents + row.weight })
 const LIBRARIES: Record<string, Row> = {
   zod: {
     object: z.object,
+    array: z.array,
+    drawn: (draw: Any) => z.unknown().default(draw),
     number: z.number(),
     literal: z.literal,
     union: (a: Any, b: Any) => z.union([a, b]),
@@ -65,6 +67,8 @@ const LIBRARIES: Record<string, Row> = {
   },
   valibot: {
     object: v.object,
+    array: v.array,
+    drawn: (draw: Any) => v.optional(v.unknown(), draw),
     number: v.number(),
     literal: v.literal,
     union: (a: Any, b: Any) => v.union([a, b]),
@@ -90,6 +94,8 @@ const LIBRARIES: Record<string, Row> = {
   },
   arktype: {
     object: (fields: Row) => type.raw({ ...fields, '+': 'delete' }),
+    array: (element: Any) => element.array(),
+    drawn: (draw: Any) => ['unknown', '=', draw],
     number: 'number',
     literal: (value: number) => type.unit(value),
     union: (a: Any, b: Any) => a.or(b),
@@ -157,6 +163,7 @@ const CASES = fc.record({
   derives: fc.boolean(),
   hasOldName: fc.boolean(),
   isIndexed: fc.boolean(),
+  rewrites: fc.boolean(),
   row: fc.record(STORED),
   updates: fc.array(
     fc.tuple(fc.record(INPUTS), fc.subarray(Object.keys(INPUTS), { maxLength: 4 })),
@@ -199,13 +206,59 @@ async function* updatesOf(library: Row, drawn: Case) {
       named.filter((name) => names.includes(name)).map((name) => [name, values[name]]),
     )
     const before = await look()
-    const returned = await db.write(({ rows }) => rows.update('k', fields))
+    const isRewrite = drawn.rewrites && Object.keys(fields).length === 0
+    if (isRewrite) {
+      await db.rewrite('rows')
+      expect(await db.rewrite('rows')).toMatchObject({ rows: 1, changed: 0, rejected: 0 })
+    }
+    const returned = await db.write(({ rows }) =>
+      isRewrite ? rows.get('k') : rows.update('k', fields),
+    )
     const after = await look()
     // The first write draws the default.
     input = defined({ id: after.read.id, ...input, ...fields })
     const wanted = (schema['~standard'].validate(structuredClone(input)) as Any).value
     yield { fields, before, after, returned, wanted }
   }
+}
+
+const DRAWS = {
+  text: newId,
+  date: () => new Date(Math.floor(Math.random() * 1e12)),
+  object: () => ({ ids: [newId()], at: new Date(0) }),
+}
+/** Objects within each other, from the innermost on. Each has a default, and fields that may force the input to be stored. */
+const LEVELS = fc.array(
+  fc.record({
+    draw: one('text', 'date', 'object'),
+    beside: fc.subarray(['email', 'title', 'count', 'big', 'at']),
+    values: fc.record(INPUTS),
+    isInArray: fc.boolean(),
+  }),
+  { minLength: 1, maxLength: 3 },
+)
+
+const undrawn = (row: Any): Any =>
+  Array.isArray(row)
+    ? row.map(undrawn)
+    : row && { ...row, drawn: typeof row.drawn, now: 0, inner: undrawn(row.inner) }
+
+async function readTwice(schema: Schema<Row>, input: Row, way: string): Promise<Row[]> {
+  const seen: Row[] = []
+  if (way === 'add') {
+    await using db = testTables({ jobs: queue(schema) }, { onError() {} })
+    db.work('jobs', (data) => Promise.reject(seen.push(data)), { attempts: 2 })
+    await db.write(({ jobs }) => jobs.add(input))
+    await db.advance(5_000)
+    return seen
+  }
+  const store = new SharedStore()
+  await using old = store.open({ rows: table<Row>() })
+  await using db = store.open({ rows: table(schema) })
+  await (way === 'set' ? db : old).write(({ rows }) => rows.set('k', input))
+  if (way === 'update') await db.write(({ rows }) => rows.update('k', { passport: undefined }))
+  if (way === 'rewrite') await db.rewrite('rows')
+  return db.read(async ({ rows }) => [(await rows.get('k'))!, (await rows.get('k'))!])
 }
 
 beforeEach(() => {
@@ -251,4 +304,34 @@ describe.each(Object.entries(LIBRARIES))('with a schema of %s', (_name, library)
         expect(only(after.raw, kept)).toEqual(only(before.raw, kept))
       }
     }))
+
+  it('a default is drawn once at any depth, and what comes from the clock still moves', () =>
+    fc.assert(
+      fc.asyncProperty(
+        LEVELS,
+        fc.boolean(),
+        one('set', 'update', 'rewrite', 'add'),
+        async (levels, hasClock, way) => {
+          let [schema, input, clock]: [Any, Any, number] = [library.object({}), {}, 0]
+          for (const { draw, beside, values, isInArray } of levels) {
+            const inner = isInArray ? library.array(schema) : schema
+            schema = library.object({
+              ...only(library.fields, beside),
+              drawn: library.drawn(DRAWS[draw]),
+              inner,
+            })
+            input = {
+              ...only(values, beside),
+              inner: isInArray ? [input, structuredClone(input)] : input,
+            }
+          }
+          if (hasClock) schema = library.after(schema, (row: Row) => ({ ...row, now: ++clock }))
+          const [first, second] = await readTwice(schema, input, way)
+          expect({ ...second, now: 0 }).toEqual({ ...first, now: 0 })
+          if (hasClock) expect(second!.now).toBeGreaterThan(first!.now)
+          expect(undrawn(first)).toEqual(undrawn(schema['~standard'].validate(input).value))
+        },
+      ),
+      { numRuns: RUNS },
+    ))
 })

@@ -1,18 +1,12 @@
 /** A row keeps its values: between reads, when it is written back, and across releases of a schema. */
 import { randomUUID } from 'node:crypto'
 import fc from 'fast-check'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { queue, table, testTables } from '../../../src/tables/index.js'
-import { SharedStore } from './support.js'
+import { SharedStore, warnings } from './support.js'
 
 const AT = new Date('2030-01-01T00:00:00.000Z')
-
-function warnings() {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
-  return warn.mock.calls
-}
 
 describe('the output of a schema', () => {
   const Key = z.object({ name: z.string().trim(), token: z.string().default(randomUUID) })
@@ -83,7 +77,44 @@ describe('a schema that would change its output', () => {
   })
 })
 
+describe('a default that cannot be stored', () => {
+  const id = z.string().default(randomUUID)
+  it.each<[string, z.ZodType, object]>([
+    [
+      'value.items.id',
+      z.object({ items: z.array(z.object({ id: id.transform((one) => `#${one}`) })) }),
+      { items: [{}, {}] },
+    ],
+    ['value.key', z.object({ id }).transform((row) => ({ key: row.id })), {}],
+    ['value.n', z.object({ n: z.bigint().default(() => BigInt(Date.now())) }), {}],
+  ])('is named in a warning: %s', async (field, schema, value) => {
+    const warned = warnings()
+    const db = testTables({ rows: table(schema), jobs: queue(schema) })
+    await db.write(({ rows, jobs }) => [rows.set('k', value), jobs.add(value)])
+    const named = warned.flatMap(([text]) => /\w+ cannot store [\w.]+/.exec(String(text)) ?? [])
+    expect(named).toEqual([`rows cannot store ${field}`, `jobs cannot store ${field}`])
+  })
+})
+
 describe('a Date', () => {
+  it.each([{ at: AT }, {}])(
+    'stays in a job through attempts, death and retry: %o',
+    async (data) => {
+      let draws = 0
+      const Data = z.object({ at: z.date().default(() => new Date(++draws)) })
+      const db = testTables({ jobs: queue(Data) }, { onError() {} })
+      await db.write(({ jobs }) => jobs.add(data, { id: 'j' }))
+      const seen = [(await db.read(({ jobs }) => jobs.list({ state: 'waiting' })))[0]?.data]
+      db.work('jobs', (one) => Promise.reject(seen.push(one)), { attempts: 2 })
+      await db.advance(10_000)
+      seen.push((await db.read(({ jobs }) => jobs.dead()))[0]?.data)
+      await db.write(({ jobs }) => jobs.retry('j'))
+      await db.advance(10_000)
+      expect(seen[0]).toEqual({ at: expect.any(Date), ...data })
+      expect(seen).toEqual(Array(6).fill(seen[0]))
+    },
+  )
+
   it('comes back wherever it was, and a text stays a text', async () => {
     const db = testTables({ rows: table() })
     const { value } = fc.letrec((tie) => ({

@@ -1,0 +1,132 @@
+/**
+ * For a value that is stored as the input of its schema. The input gets each part of the output that the schema
+ * leaves as it is. Otherwise a transform of one field would have the default of another drawn again at each read.
+ */
+import { types } from 'node:util'
+import { TablesError } from '../api/errors.js'
+import { agrees, isAlike, isEqual } from './equality.js'
+import { cloneOf, copyOf, fieldOf, isPlainObject, type Serialized, serialize } from './json.js'
+
+/** Each group of parts runs the schema. */
+const GROUPS_MAX = 100
+/** A schema that looks at a field rejects this value, or reads the field otherwise. */
+const PROBE = Symbol('probe')
+
+type Path = readonly (string | number)[]
+
+/** A value of the output that the input does not have. */
+interface Part {
+  readonly path: Path
+  readonly value: unknown
+  readonly isAbsent: boolean
+}
+
+export interface Settled extends Serialized {
+  /** The fields that the schema supplies anew at each read, as in `value.items.id`. */
+  readonly unstored: readonly string[]
+}
+
+/** `read` runs the schema, and returns undefined if that rejects the value. */
+export function settled(
+  input: Serialized,
+  output: unknown,
+  read: (value: unknown) => unknown,
+  allowsDates: boolean,
+): Settled {
+  const { kept, refused } = sorted(input, output, read, allowsDates)
+  // A part may change how another is read, as the number of a version does.
+  for (const parts of [kept, kept.filter(({ isAbsent }) => isAbsent), []]) {
+    const stored = serialize(withParts(input, parts), allowsDates, {})
+    if (stored instanceof TablesError) continue
+    const again = read(copyOf(stored))
+    const changing = partsOf(again, output, [])
+    // What comes from the clock or from chance differs for the bare input too.
+    if (parts.length > 0 && !isEqual(output, again) && !agrees(output, again, read(copyOf(input))))
+      continue
+    return { ...stored, unstored: [...new Set([...refused, ...changing].map(nameOf))] }
+  }
+  return { ...input, unstored: [] }
+}
+
+/** Returns the parts that can go into the input, and the defaults that cannot. */
+function sorted(
+  input: Serialized,
+  output: unknown,
+  read: (value: unknown) => unknown,
+  allowsDates: boolean,
+): { kept: Part[]; refused: Part[] } {
+  const [kept, refused]: [Part[][], Part[][]] = [[], []]
+  const readsRight = (group: readonly Part[], given: readonly Part[]) => {
+    // A part may be derived from a random default.
+    const drawn = kept.filter(([first]) => first?.isAbsent).flat()
+    const result = read(withParts(input, [...drawn, ...given]))
+    return group.every(({ path, value }) => isEqual(value, valueAt(result, path)))
+  }
+  const isDerived = (group: readonly Part[]) =>
+    readsRight(
+      group,
+      group.map((part) => ({ ...part, value: PROBE })),
+    )
+  const isStorable = ({ value }: Part) =>
+    !(serialize(value, allowsDates, {}) instanceof TablesError)
+  const groups = groupsOf(partsOf(copyOf(input), output, []).filter(({ path }) => path.length > 0))
+  for (const [tries, group] of groups.entries()) {
+    if (tries === GROUPS_MAX) break
+    if (group.every(isStorable) && readsRight(group, group)) {
+      // An index may need a simple value. A derived list would only double the row.
+      if (group.every(isSimple) || !isDerived(group)) kept.push(group)
+    } else if (group[0]?.isAbsent && !isDerived(group)) {
+      const inner = group.flatMap(({ path, value }) =>
+        isPlainObject(value) ? partsOf({}, value, path) : [],
+      )
+      if (inner.length > 0) groups.push(...groupsOf(inner).slice(0, GROUPS_MAX))
+      else refused.push(group)
+    }
+  }
+  return { kept: kept.flat(), refused: refused.filter((group) => !isDerived(group)).flat() }
+}
+
+function partsOf(input: unknown, output: unknown, path: Path): Part[] {
+  if (output === undefined || isEqual(input, output)) return []
+  if (!isAlike(input, output)) return [{ path, value: output, isAbsent: input === undefined }]
+  const members = Array.isArray(output) ? [...output.entries()] : Object.entries(Object(output))
+  return members.flatMap(([step, value]) =>
+    partsOf(fieldOf(Object(input), step), value, [...path, step]),
+  )
+}
+
+/** The elements of an array go together, and those of a large record too. Defaults come first. */
+function groupsOf(parts: readonly Part[]): Part[][] {
+  const areMany = new Set(parts.map(nameOf)).size > GROUPS_MAX
+  const groups = new Map<string, Part[]>()
+  for (const part of parts.toSorted((a, b) => Number(b.isAbsent) - Number(a.isAbsent))) {
+    const { path, isAbsent } = part
+    const name = `${isAbsent} ${areMany ? `${path.length} ${path.at(-1)}` : nameOf(part)}`
+    if (groups.get(name)?.push(part) === undefined) groups.set(name, [part])
+  }
+  return [...groups.values()]
+}
+
+function withParts(input: Serialized, parts: readonly Part[]): unknown {
+  const row = copyOf(input)
+  for (const { path, value } of parts) {
+    let holder = Object(row)
+    for (const [at, step] of path.entries()) {
+      // A schema may change its input.
+      const member = at < path.length - 1 ? (fieldOf(holder, step) ?? {}) : cloneOf(value)
+      // An assignment to `__proto__` would not make a field.
+      const field = { value: member, enumerable: true, configurable: true, writable: true }
+      Reflect.defineProperty(holder, step, field)
+      holder = member
+    }
+  }
+  return row
+}
+
+const valueAt = (value: unknown, path: Path): unknown =>
+  path.reduce((holder, step) => fieldOf(Object(holder), step), value)
+
+const nameOf = ({ path }: Part): string =>
+  ['value', ...path.filter((step) => typeof step === 'string')].join('.')
+
+const isSimple = ({ value }: Part): boolean => typeof value !== 'object' || types.isDate(value)

@@ -1,0 +1,24 @@
+/** Whether two values are the same to a program. */
+import { isDeepStrictEqual } from 'node:util'
+import { fieldOf, isPlainObject } from './json.js'
+
+/** A property that is undefined equals an absent one. */
+export const isEqual = (a: unknown, b: unknown): boolean => agrees(a, b, a)
+
+/** Whether `first` equals `other` wherever it equals `again`. */
+export function agrees(first: unknown, other: unknown, again: unknown): boolean {
+  if (first === other) return true
+  if (isAlike(first, other)) {
+    const [a, b, c] = [Object(first), Object(other), Object(again)]
+    const agreesIn = (name: string) => agrees(fieldOf(a, name), fieldOf(b, name), fieldOf(c, name))
+    return Object.keys({ ...a, ...b }).every(agreesIn)
+  }
+  if (isDeepStrictEqual(first, other)) return true
+  return !isAlike(first, again) && !isDeepStrictEqual(first, again)
+}
+
+/** Whether both are plain objects, or arrays of one length. */
+export function isAlike(a: unknown, b: unknown): boolean {
+  if (Array.isArray(a)) return Array.isArray(b) && a.length === b.length
+  return isPlainObject(a) && isPlainObject(b)
+}

@@ -1,0 +1,66 @@
+/**
+ * Finds duplicates under unique indexes that the store need not have. The values of a large table would not fit into
+ * the heap, so it keeps a hash of 8 bytes for each. If some repeat, a second pass finds their rows.
+ */
+import { createHash } from 'node:crypto'
+import type { RewriteReport } from '../api/rewrite-api.js'
+import type { Definition } from '../format/catalog.js'
+import { storedEntryOf, valuesOf } from '../format/entries.js'
+import { placeOf } from '../format/paths.js'
+import { membersOf } from '../format/values.js'
+
+type Pairs = RewriteReport['first']['duplicates']
+
+export class DuplicateSearch {
+  readonly #indexes: readonly Definition[]
+  #hashes = new BigUint64Array(64)
+  #length = 0
+
+  constructor(indexes: readonly Definition[]) {
+    this.#indexes = indexes.filter(({ unique }) => unique)
+  }
+
+  add(path: string, text: string | undefined): void {
+    for (const { hash } of this.#hashesOf(path, text)) {
+      if (this.#length === this.#hashes.length) {
+        const larger = new BigUint64Array(2 * this.#length)
+        larger.set(this.#hashes)
+        this.#hashes = larger
+      }
+      this.#hashes[this.#length++] = hash
+    }
+  }
+
+  /** `again` yields the same rows once more. It is read only as far as needed. */
+  async finish(
+    again: AsyncIterable<readonly { path: string; text?: string }[]>,
+    pairsMax: number,
+  ): Promise<{ count: number; pairs: Pairs }> {
+    const sorted = this.#hashes.subarray(0, this.#length).sort()
+    /** The first row with each of these hashes. */
+    const holders = new Map<bigint, string | null>()
+    let count = 0
+    sorted.forEach((hash, at) => {
+      if (hash === sorted[at - 1] && count++ < pairsMax) holders.set(hash, null)
+    })
+    const pairs: Pairs = []
+    for await (const rows of count === 0 ? [] : again)
+      for (const { path, text } of rows)
+        for (const { hash, index } of this.#hashesOf(path, text)) {
+          const other = holders.get(hash)
+          if (other === null) holders.set(hash, path)
+          if (other) pairs.push({ key: placeOf(path).key, otherKey: placeOf(other).key, index })
+          if (pairs.length === Math.min(count, pairsMax)) return { count, pairs }
+        }
+    return { count, pairs }
+  }
+
+  #hashesOf(path: string, text: string | undefined): { hash: bigint; index: string }[] {
+    return this.#indexes.flatMap((index) => {
+      const entry = storedEntryOf(index, path, membersOf(text))
+      if (entry === undefined) return []
+      const digest = createHash('sha256').update(valuesOf(index, entry)).digest()
+      return { hash: digest.readBigUInt64BE(), index: index.name }
+    })
+  }
+}

@@ -1,0 +1,71 @@
+/** Refuses a query whose condition would be ignored, since it would return the rows of others. */
+import { inspect } from 'node:util'
+import type { Schema } from '../api/api.js'
+import { TablesError } from '../api/errors.js'
+import type { Transaction } from '../engine/transaction.js'
+import { isPlainObject } from '../format/json.js'
+import { startingWith } from '../format/paths.js'
+import { membersOf } from '../format/values.js'
+import { Reading, TRIES_MAX } from './reading.js'
+
+const RANGE = ['equals', 'prefix', 'gt', 'gte', 'lt', 'lte']
+const OPTIONS = [...RANGE, 'after', 'limit', 'reverse', 'raw', 'signal', 'timeoutMs']
+/** What other libraries call a condition. */
+const CONDITION =
+  /^(\$.*|where|filters?|query|selector|match|eq|equal(To)?|is|in|only|keys?|values?|neq?|not|like|contains|(starts|begins)With|range|between|above|below|before|from|to|(start|end)(At|After|Before|Key)?)$/i
+const SHOWN = { depth: 0, maxArrayLength: 8, maxStringLength: 100, breakLength: 1_000 }
+
+/** Returns the unknown options, which `refuseFields` has to look at. */
+export function checkQuery(table: string, query: unknown): string[] {
+  const invalid = (message: string) => new TablesError('Invalid', message, { table })
+  if (!isQuery(query))
+    throw invalid(`a query is an object like { equals: value }, not ${inspect(query, SHOWN)}`)
+  if ('equals' in query) {
+    const values = [query.equals].flat()
+    if (values.length === 0 || values.includes(undefined))
+      throw invalid(`\`equals\` needs a value, and is ${inspect(query.equals, SHOWN)}`)
+  }
+  const unknown = Object.keys(query).filter((name) => !OPTIONS.includes(name))
+  const word = unknown.find((name) => CONDITION.test(name))
+  if (word !== undefined) throw invalid(`"${word}" is no condition: there are ${RANGE.join(', ')}`)
+  return unknown
+}
+
+/** A framework may hand a program the options of a request as an instance of a class. */
+function isQuery(query: unknown): query is object {
+  if (isPlainObject(query)) return true
+  const isInstance = Object.prototype.toString.call(query) === '[object Object]'
+  return isInstance && OPTIONS.some((name) => name !== 'equals' && name in Object(query))
+}
+
+/** A name is that of a field if an index, the schema or the first row of the table has it. */
+export async function refuseFields(
+  { run, indexing }: Transaction,
+  table: string,
+  schema: Schema<unknown> | undefined,
+  names: readonly string[],
+): Promise<void> {
+  const [first] = await run.list(startingWith(`${table}/`), { limit: 1, isCompared: false })
+  const { row } = membersOf(first?.[1])
+  const sample = isPlainObject(row) ? row : {}
+  const isChecked = (name: string) =>
+    schema !== undefined &&
+    new Reading({ ...sample, [name]: Symbol() }, schema).rejected.includes(name)
+  const isField = (name: string) =>
+    indexing.declared.some((index) => index.table === table && index.on.includes(name)) ||
+    Object.hasOwn(sample, name) ||
+    // A strict schema rejects any name.
+    (isChecked(name) && !isChecked(`no ${name}`))
+  const field = names.slice(0, TRIES_MAX).find(isField)
+  if (field === undefined) return
+  const message = `a query cannot name the field "${field}": ask an index on it for { equals: value }`
+  throw new TablesError('Invalid', message, { table })
+}
+
+/** The lists of jobs have no range. */
+export function refuseConditions(queue: string, options: unknown): void {
+  const word = Object.keys(Object(options)).find((one) => one === 'equals' || CONDITION.test(one))
+  if (word === undefined) return
+  const message = `"${word}" is no condition: jobs are listed only by \`state\``
+  throw new TablesError('Invalid', message, { table: queue })
+}

@@ -1,0 +1,139 @@
+/** `db.rewrite`. It stores no state: each batch looks at its rows as they are, so it can run again or twice at once. */
+import type { CallOptions, Key } from '../api/api.js'
+import { DuplicateError, messageOf, TablesError } from '../api/errors.js'
+import type { RewriteOptions, RewriteReport } from '../api/rewrite-api.js'
+import { inBatches } from '../engine/batches.js'
+import type { Engine } from '../engine/engine.js'
+import { clashOf, isNamed } from '../format/catalog.js'
+import { isPlainObject } from '../format/json.js'
+import { placeOf, startingWith } from '../format/paths.js'
+import { isOverdue } from '../format/timers.js'
+import { DuplicateSearch } from '../indexes/duplicate-search.js'
+import { listIndexes } from '../indexes/index-calls.js'
+import { BadChange, type Rule, rewritten } from './rewritten.js'
+
+const FINDINGS_MAX = 100
+const MESSAGE_LENGTH_MAX = 1_000
+const OPTIONS = new Map(
+  Object.entries({
+    dryRun: 'boolean',
+    change: 'function',
+    onProgress: 'function',
+    signal: 'object',
+    timeoutMs: 'number',
+  }),
+)
+
+/** What has become of a row. `text` is its value afterwards. */
+interface Result {
+  readonly path: string
+  readonly text?: string
+  readonly isChanged?: boolean
+  readonly error?: unknown
+}
+
+export async function rewrite(
+  engine: Engine,
+  given: Omit<Rule, 'indexes' | 'change'>,
+  options: RewriteOptions<Key, unknown>,
+): Promise<RewriteReport> {
+  const { dryRun = false, change, onProgress, signal, timeoutMs } = options
+  const call = { signal, timeoutMs }
+  const rule = { ...given, change, indexes: await indexesOf(engine, given, call) }
+  // Each batch would wait for such an index, and filling a large table takes longer than a batch may.
+  for (const index of dryRun ? [] : rule.declared.filter(({ unique }) => unique))
+    await engine.read(({ indexing }) => indexing.requireReady(index), {
+      signal,
+      timeoutMs: Number.POSITIVE_INFINITY,
+    })
+
+  const counts = { rows: 0, changed: 0, rejected: 0, duplicates: 0 }
+  const first: RewriteReport['first'] = { changed: [], rejected: [], duplicates: [] }
+  const search = new DuplicateSearch(dryRun ? rule.indexes : [])
+  for await (const results of resultsOf(engine, rule, dryRun, call)) {
+    for (const { path, text, isChanged, error } of results) {
+      counts.rows++
+      search.add(path, text)
+      if (error instanceof DuplicateError) {
+        const { otherKey, index = '' } = error
+        if (counts.duplicates++ < FINDINGS_MAX)
+          first.duplicates.push({ key: placeOf(path).key, otherKey, index })
+      } else if (error !== undefined) {
+        const message = messageOf(error).slice(0, MESSAGE_LENGTH_MAX)
+        if (counts.rejected++ < FINDINGS_MAX)
+          first.rejected.push({ key: placeOf(path).key, message })
+      } else if (isChanged && counts.changed++ < FINDINGS_MAX) first.changed.push(placeOf(path).key)
+    }
+    onProgress?.({ ...counts })
+  }
+  if (dryRun) {
+    const found = await search.finish(resultsOf(engine, rule, dryRun, call), FINDINGS_MAX)
+    counts.duplicates = found.count
+    first.duplicates = found.pairs
+  }
+  return { ...counts, first }
+}
+
+/** A misspelt `dryRun` would write the whole table. */
+export function checkRewrite(table: string, options: unknown): void {
+  const invalid = (what: string) => new TablesError('Invalid', `rewrite: ${what}`, { table })
+  if (!isPlainObject(options)) throw invalid('expected options like { change, dryRun }')
+  for (const [name, value] of Object.entries(options)) {
+    const type = OPTIONS.get(name)
+    if (type === undefined)
+      throw invalid(`"${name}" is none of its options: ${[...OPTIONS.keys()].join(', ')}`)
+    if (value !== undefined && typeof value !== type)
+      throw invalid(`${name} must have the type ${type}, not ${typeof value}`)
+  }
+}
+
+async function indexesOf(
+  engine: Engine,
+  { table, declared }: Pick<Rule, 'table' | 'declared'>,
+  call: CallOptions,
+): Promise<Rule['indexes']> {
+  const all = [...declared]
+  for (const stored of await listIndexes(engine, call)) {
+    const same = declared.find((one) => isNamed(one, stored))
+    const clash = same && clashOf(same, stored)
+    if (clash) throw clash
+    if (!same && stored.table === table && stored.state !== 'dropping') all.push(stored)
+  }
+  return all
+}
+
+async function* resultsOf(
+  engine: Engine,
+  rule: Rule,
+  dryRun: boolean,
+  call: CallOptions,
+): AsyncGenerator<Result[], void> {
+  try {
+    yield* inBatches<Result[]>(startingWith(`${rule.table}/`), {
+      call: (change) => (dryRun ? engine.read(change, call) : engine.write(change, call)),
+      async step(transaction, rows) {
+        const results = rows
+          .filter(([, text]) => !isOverdue(text, engine.now()))
+          .map(([path, text]) => resultOf(path, text, rule))
+        const changed = dryRun ? [] : results.filter(({ isChanged }) => isChanged)
+        // The commit depends on these rows, so it overwrites no other change.
+        await transaction.run.allBefore(changed.map(({ path }) => path))
+        for (const { path, text } of changed) transaction.set(path, text)
+        return results
+      },
+      onRefused: (path, error) => [{ path, error }],
+    })
+  } catch (error) {
+    throw error instanceof BadChange ? error.refusal : error
+  }
+}
+
+function resultOf(path: string, before: string, rule: Rule): Result {
+  try {
+    const text = rewritten(path, before, rule)
+    return { path, text, isChanged: text !== before }
+  } catch (error) {
+    if (!(error instanceof TablesError)) throw error
+    return { path, text: before, error }
+  }
+}

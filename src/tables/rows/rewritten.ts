@@ -1,0 +1,113 @@
+/** What `db.rewrite` makes of one row. */
+import { types } from 'node:util'
+import type { Key, Schema } from '../api/api.js'
+import { messageOf, type Place, TablesError } from '../api/errors.js'
+import type { Definition } from '../format/catalog.js'
+import { entryOf } from '../format/entries.js'
+import { isEqual } from '../format/equality.js'
+import { cloneOf, copyOf, isPlainObject } from '../format/json.js'
+import { keyOf } from '../format/paths.js'
+import { expiryOf } from '../format/timers.js'
+import { decode, outputOf, type Storable, storableOf, validate } from '../format/values.js'
+import { requireIndexable, textOf, warnOfUnstored } from './rows.js'
+import { updated } from './update.js'
+
+export interface Rule {
+  readonly table: string
+  readonly schema: Schema<unknown> | undefined
+  /** The table's indexes in the layout. */
+  readonly declared: readonly Definition[]
+  /** With those that only the store has. */
+  readonly indexes: readonly Definition[]
+  readonly change: ((old: unknown, key: Key) => unknown) | undefined
+  readonly warn: (text: string) => void
+}
+
+/** A fault of `change`, and not of a row, so it ends the rewrite. */
+export class BadChange extends Error {
+  readonly refusal: TablesError
+
+  constructor(what: string, place: Place) {
+    super(what)
+    this.refusal = new TablesError('Invalid', `\`change\` ${what}`, place)
+  }
+}
+
+type At = Place & { readonly key: Key }
+
+/** Returns the new value, which is `text` if nothing changes. Throws a TablesError if the row cannot be written. */
+export function rewritten(path: string, text: string, rule: Rule): string {
+  const place = { table: rule.table, key: keyOf(path) }
+  const stored = decode(text, 'row', undefined, place)
+  let given = changed(stored, rule, place)
+  let row = asRead(given === undefined ? stored : given, rule, place)
+  // What the schema has made of the row may be due for the change, and a second run must find nothing to do.
+  if (rule.change !== undefined && given === undefined && !isEqual(stored, copyOf(row))) {
+    given = changed(copyOf(row), rule, place)
+    if (given !== undefined) row = asRead(given, rule, place)
+  }
+  const result = copyOf(row)
+  if (given !== undefined && !isLeftAlone(result, rule, place))
+    throw new BadChange(
+      'must leave its own result alone, as a rewrite may run twice: return undefined for a row that is done',
+      place,
+    )
+  requireIndexable(rule.declared, row, place.key)
+  warnOfUnstored(rule, rule.table, row.unstored)
+  const members = rule.indexes.length === 0 ? {} : { row: JSON.parse(row.json), dates: row.dates }
+  for (const index of rule.indexes) {
+    const entry = entryOf(index, path, members)
+    if (entry instanceof TablesError) throw entry
+  }
+  return isEqual(stored, result) ? text : textOf(row, expiryOf(text))
+}
+
+/** Returns undefined if the row stays. */
+function changed(row: unknown, { change }: Rule, place: At): unknown {
+  if (change === undefined) return undefined
+  const copy = cloneOf(row)
+  let result: unknown
+  try {
+    result = change(copy, place.key)
+  } catch (cause) {
+    throw new TablesError('Invalid', `\`change\` threw: ${messageOf(cause)}`, { ...place, cause })
+  }
+  if (types.isPromise(result)) {
+    result.catch(() => {})
+    throw new BadChange('must be synchronous', place)
+  }
+  if (result === undefined && !isEqual(row, copy))
+    throw new BadChange('has changed its argument, and must return it', place)
+  // `old.mail && renamed(old)` would replace a whole row by what is false.
+  if (!result && result !== undefined && typeof row === 'object' && row !== null)
+    throw new BadChange(`must return a row or undefined, not ${String(result) || "''"}`, place)
+  return isEqual(row, result) ? undefined : result
+}
+
+function isLeftAlone(row: unknown, rule: Rule, place: At): boolean {
+  try {
+    const again = changed(row, rule, place)
+    return again === undefined || isEqual(row, copyOf(asRead(again, rule, place)))
+  } catch (error) {
+    if (error instanceof TablesError) return false
+    throw error
+  }
+}
+
+/** As `update(key, {})`, for a row of any type. */
+function asRead(row: unknown, { schema, declared }: Rule, place: Place): Storable {
+  const plain = (value: unknown) => storableOf(value, undefined, true, place)
+  if (schema === undefined || isEqual(row, validate(cloneOf(row), schema, place))) return plain(row)
+  const indexed = declared.flatMap(({ on }) => on)
+  const update = (value: unknown, by: Schema<unknown>) =>
+    updated(textOf(plain(value), undefined), {}, { schema: by, indexed }, place)
+  if (isPlainObject(row)) return update(row, schema)
+  if (!Array.isArray(row)) return storableOf(row, schema, true, place)
+  // As the field of an object, an array keeps the unknown fields of its elements.
+  const validateField = (holder: unknown) => {
+    const list = outputOf(Object(holder).list, schema)
+    return list === undefined ? { issues: [] } : { value: { list } }
+  }
+  const holder = update({ list: row }, { '~standard': { validate: validateField } })
+  return plain(Object(copyOf(holder)).list)
+}
