@@ -1,11 +1,13 @@
-/** The table of program.ts as a plain Map. It shares no code with tables, and runs no schema. */
-import { type Any, type Call, INDEXES, perform, type Release, type Row } from './program.ts'
+/** The table and the queue of program.ts as a plain Map. It shares no code with tables, and runs no schema. */
+import { type Any, type Call, FAR_MS, INDEXES, perform, type Release, type Row } from './program.ts'
 
 type Parts = readonly (string | number)[]
 
 export interface Stored {
   readonly key: Parts
   readonly row: Row
+  /** Its `row` has `data` and `due`. */
+  readonly isJob?: true
   readonly ttlMs?: number | undefined
   /** A call that begins later must not see it. */
   readonly expiredBy?: number | undefined
@@ -30,7 +32,7 @@ function readBy(release: Release, row: Row): Row {
   return defined({ v: 2, email: email?.toLowerCase(), cents, team, plan, ...own })
 }
 
-function updatedBy(release: Release, row: Row, fields: Row): Row {
+export function updatedBy(release: Release, row: Row, fields: Row): Row {
   const before = readBy(release, row)
   const isRemoved = (name: string) => name in fields && fields[name] === undefined
   const unknown = without(
@@ -55,15 +57,24 @@ function compare(parts: Parts, bound: Parts): number {
   return Math.sign(signs.find((sign) => sign !== 0) ?? 0)
 }
 
-export function select(state: State, on: readonly string[], query: Row): Stored[] {
+export function select(state: State, on: readonly string[], query: Row, isJob?: true): Stored[] {
   const direction = query.reverse ? -1 : 1
-  const signs = { prefix: [0], gt: [1], gte: [0, 1], lt: [-1], lte: [-1, 0], after: [direction] }
+  const signs = {
+    equals: [0],
+    prefix: [0],
+    gt: [1],
+    gte: [0, 1],
+    lt: [-1],
+    lte: [-1, 0],
+    after: [direction],
+  }
   const partsOf = ({ row, key }: Stored) => [...on.map((name) => row[name]), ...key]
   const isWithin = (parts: Parts) =>
     Object.entries(signs).every(
       ([name, allowed]) => !query[name] || allowed.includes(compare(parts, query[name])),
     )
   return [...state.values()]
+    .filter((stored) => stored.isJob === isJob)
     .filter((stored) => !partsOf(stored).includes(undefined) && isWithin(partsOf(stored)))
     .sort((a, b) => direction * compare(partsOf(a), partsOf(b)))
     .slice(0, query.limit)
@@ -109,7 +120,36 @@ export async function run(before: State, call: Call, ranAt = Number.POSITIVE_INF
       return get(key)
     },
   }
-  const seen = await perform(users, call)
+  const jobsIn = ({ state: name, after, limit }: Row) => {
+    const query = {
+      [name === 'waiting' ? 'lt' : 'gte']: [FAR_MS],
+      after: after && [+after.dueAt, after.id],
+      limit,
+    }
+    return select(state, ['due'], query, true)
+  }
+  const jobs = {
+    add(data: unknown, { id, at }: Row) {
+      state.set(id, { key: [id], row: { data, due: +at }, isJob: true })
+      return id
+    },
+    cancel: (id: string) => void state.delete(id),
+    has: (id: string) => state.has(id),
+    list: (query: Row) =>
+      jobsIn(query).map(({ key: [id], row }) => ({
+        id,
+        data: row.data,
+        attempts: 0,
+        dueAt: new Date(row.due),
+      })),
+    counts() {
+      const [waiting, delayed] = ['waiting', 'delayed'].map(
+        (name) => jobsIn({ state: name }).length,
+      )
+      return { waiting, delayed, running: 0, dead: 0 }
+    },
+  }
+  const seen = await perform({ users, jobs }, call)
   const emails = select(state, INDEXES.email.on, {}).map(({ row }) => row.email)
   const isDuplicate = isAmbiguous || new Set(emails).size < emails.length
   return { state, upgrades, seen: isOverdue ? 'an expired row' : isDuplicate ? 'Duplicate' : seen }

@@ -1,6 +1,6 @@
 /** Three releases of a program whose transactions are random. A seed says what one does, on tables or on the model. */
 import fc from 'fast-check'
-import { indexed, type Tables, table } from 'quorate/tables'
+import { indexed, queue, type Tables, table } from 'quorate/tables'
 import { z } from 'zod'
 
 // biome-ignore lint/suspicious/noExplicitAny: one program runs on three layouts and on the model
@@ -9,6 +9,8 @@ export type Row = Record<string, Any>
 export type Release = 1 | 2 | 3
 
 export const SHORT_MS = 200
+/** Jobs are due long before a run or long after it, so that the time of a call does not decide their state. */
+export const FAR_MS = 1e14
 export const INDEXES = { email: { on: ['email'], unique: true }, team: { on: ['team', 'cents'] } }
 
 const team = z.string()
@@ -43,7 +45,11 @@ const SCHEMAS = {
 /** The first release declares no index, and has to keep those of the others. */
 export function layoutOf(release: Release): Any {
   const users = table<Row>(SCHEMAS[release])
-  return { journal: table(), users: release === 1 ? users : indexed(users, INDEXES as Any) }
+  return {
+    journal: table(),
+    jobs: queue(),
+    users: release === 1 ? users : indexed(users, INDEXES as Any),
+  }
 }
 
 const one = fc.constantFrom
@@ -64,7 +70,7 @@ const FIELDS = {
   3: { ...later, role: one('admin', 'owner'), seen: one({ at: new Date(-1) }, undefined) },
 }
 
-/** A step is the name of a method of the table, and its arguments. */
+/** A step is the name of a method of the table or the queue, and its arguments. */
 function stepsOf(release: Release, isWrite: boolean): fc.Arbitrary<[string, ...unknown[]][]> {
   const step = (name: string, ...args: fc.Arbitrary<unknown>[]) =>
     fc.tuple(fc.constant(name), ...args)
@@ -73,7 +79,7 @@ function stepsOf(release: Release, isWrite: boolean): fc.Arbitrary<[string, ...u
       whole,
       whole.map(([first]) => [first]),
     )
-    return { prefix: bound, gt: bound, gte: bound, lt: bound, lte: bound }
+    return { equals: bound, prefix: bound, gt: bound, gte: bound, lt: bound, lte: bound }
   }
   const [keys, values] = [rangeOf(key), rangeOf(fc.tuple(teams, cents))]
   const page = { limit: one(0, 1, 3), reverse: one(true) }
@@ -98,7 +104,22 @@ function stepsOf(release: Release, isWrite: boolean): fc.Arbitrary<[string, ...u
   )
   const update = step('update', key, some(FIELDS[release], 3), expiry)
   if (isWrite) steps.push(set, set, update, update, update, update, step('delete', key))
-  return fc.noBias(fc.array(fc.oneof(...steps), { minLength: 1, maxLength: 4 }))
+  const id = one('a', 'a#', 'b', 'c', 'é')
+  const at = one(1, 2, FAR_MS, FAR_MS + 1).map((ms) => new Date(ms))
+  const add = step('jobs.add', one<unknown>(7, { at: new Date(-1) }), fc.record({ id, at }))
+  const after = fc.option(fc.record({ id, dueAt: at }), { freq: 2 })
+  const list = step(
+    'jobs.list',
+    fc.record({ state: one('waiting', 'delayed'), limit: one(1, 9), after }),
+  )
+  const ofJobs = isWrite
+    ? [add, add, step('jobs.cancel', id), step('jobs.has', id)]
+    : [list, list, step('jobs.counts')]
+  const both = fc.tuple(
+    fc.array(fc.oneof(...steps), { minLength: 1, maxLength: 4 }),
+    fc.array(fc.oneof(...ofJobs), { maxLength: 1 }),
+  )
+  return fc.noBias(both.map((lists) => lists.flat()))
 }
 const STEPS = ([1, 2, 3] as const).map((release) => [
   stepsOf(release, false),
@@ -126,11 +147,13 @@ export function drawn({ release, kind, seed }: Call) {
   return fc.sample(STEPS[release - 1]![Number(kind === 'write')]!, { seed, numRuns: 1 })[0]!
 }
 
-export async function perform(users: Any, call: Call): Promise<string> {
+export async function perform({ users, jobs }: Any, call: Call): Promise<string> {
   const seen = []
   for (const [name, ...args] of drawn(call))
     try {
-      seen.push(await name.split('.').reduce((holder, part) => holder[part], users)(...args))
+      seen.push(
+        await name.split('.').reduce((holder, part) => holder[part], { ...users, jobs })(...args),
+      )
     } catch (error) {
       // The first release cannot read the rows of the others.
       if (Object(error).kind !== 'Invalid') throw error
@@ -144,13 +167,12 @@ export async function perform(users: Any, call: Call): Promise<string> {
 }
 
 export async function answerTo(db: Tables<Any>, call: Call): Promise<Answer> {
-  const write = async ({ users, journal }: Any) => {
-    const seen = await perform(users, call)
-    journal.set(call.seed, { ...call, seen, ranAt: db.now() })
+  const write = async (tx: Any) => {
+    const seen = await perform(tx, call)
+    tx.journal.set(call.seed, { ...call, seen, ranAt: db.now() })
     return seen
   }
-  const done =
-    call.kind === 'write' ? db.write(write) : db.read(({ users }) => perform(users, call))
+  const done = call.kind === 'write' ? db.write(write) : db.read((view) => perform(view, call))
   const outcome = await done.then(
     (seen) => ({ seen }),
     (error) => ({ error: error.kind ?? String(error) }),
@@ -160,6 +182,6 @@ export async function answerTo(db: Tables<Any>, call: Call): Promise<Answer> {
 
 /** Follows a live query until the tables are closed. */
 export async function follow(db: Tables<Any>, call: Call, report: (answer: Answer) => void) {
-  for await (const seen of db.watch(({ users }) => perform(users, call)))
+  for await (const seen of db.watch((view) => perform(view, call)))
     report({ ...call, seen, endedAt: db.now() })
 }

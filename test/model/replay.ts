@@ -4,7 +4,7 @@ import { expect } from 'vitest'
 import type { WatchBatch } from '../../src/client/etcd/watch.js'
 import { keyOf } from '../../src/tables/format/paths.js'
 import { decode } from '../../src/tables/format/values.js'
-import { run, type State, select } from './model.ts'
+import { run, type State, select, updatedBy } from './model.ts'
 import {
   type Answer,
   type Any,
@@ -25,17 +25,26 @@ interface Change {
 
 const about = (call: Call) => JSON.stringify({ ...call, steps: drawn(call) })
 
-/** `db` is of a release with indexes. All other instances have ended. Returns what has been compared. */
+/** `db` is of the third release. All other instances have ended. Returns what has been compared. */
 export async function replay(
   db: Tables<Any>,
   history: AsyncIterable<WatchBatch>,
   answers: readonly Answer[],
 ) {
+  const last = await db.rewrite('users')
   const indexed = await db.write(async ({ users, journal }: Any) => {
     journal.set('end', true)
     return Promise.all(Object.keys(INDEXES).map((name) => users.by[name].list()))
   })
-  const counts = { commits: 0, upgrades: 0, expiries: 0, duplicates: 0, reads: 0, live: 0 }
+  const counts = {
+    commits: 0,
+    upgrades: 0,
+    expiries: 0,
+    rewrites: 0,
+    duplicates: 0,
+    reads: 0,
+    live: 0,
+  }
   const states: State[] = [new Map()]
   const commits = new Map<number, Commit & { at: number }>()
   const stored = new Map<string, unknown>()
@@ -58,10 +67,21 @@ export async function replay(
       const left = [...states.at(-1)!].filter(
         ([key, { ttlMs }]) => stored.has(key) || ttlMs !== SHORT_MS,
       )
-      states.push(new Map(left))
-      counts.expiries += changes.length
+      const state = new Map(left)
+      // Only a rewrite puts rows without the journal. Its instance makes no other write meanwhile.
+      for (const { key, row } of changes) {
+        counts[row === undefined ? 'expiries' : 'rewrites']++
+        if (row === undefined) continue
+        const old = state.get(key)
+        expect(
+          old && [updatedBy(2, old.row, {}), updatedBy(3, old.row, {})],
+          `a rewrite of ${key}`,
+        ).toContainEqual(row)
+        state.set(key, { ...old!, row: row as Any })
+      }
+      states.push(state)
     }
-    const wanted = [...states.at(-1)!].map(([key, { row }]) => [key, row])
+    const wanted = select(states.at(-1)!, [], {}).map(({ key, row }) => [JSON.stringify(key), row])
     expect(Object.fromEntries(stored), journal.map(about).join()).toEqual(
       Object.fromEntries(wanted),
     )
@@ -69,6 +89,10 @@ export async function replay(
   expect(indexed.map((rows) => rows.map(([key]: Any) => key))).toEqual(
     Object.values(INDEXES).map(({ on }) => select(states.at(-1)!, on, {}).map(({ key }) => key)),
   )
+  const refused = last.first.duplicates.map(({ key }) => String(key))
+  for (const { key, row, ttlMs } of select(states.at(-1)!, [], {}))
+    if (ttlMs !== SHORT_MS && !refused.includes(String(key)))
+      expect(row, 'a row after the last rewrite').toEqual(updatedBy(3, row, {}))
 
   const inOrder = [...commits.values()]
   const acknowledged = new Map(

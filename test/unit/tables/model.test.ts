@@ -11,14 +11,15 @@ import {
   SHORT_MS,
 } from '../../model/program.ts'
 import { PREFIX, replay } from '../../model/replay.ts'
-import { SharedStore } from './support.js'
+import { SharedStore, warnings } from './support.js'
 
 const ROUNDS = process.env.QUORATE_TESTS === 'all' ? 600 : 30
 
 it('instances with three releases of a schema agree with a Map', async () => {
+  warnings()
   const store = new SharedStore()
   const history = store.watch(Buffer.from(PREFIX), new AbortController())
-  let [seed, now] = [Number(process.env.FIRST_SEED || 1), 0]
+  let [seed, now] = [Number(process.env.FIRST_SEED || 1), 1_000]
   const open = (release: Release) => ({ release, db: store.open(layoutOf(release), () => now) })
   const next = (kind: Call['kind'], release: Release) => ({
     kind,
@@ -31,6 +32,7 @@ it('instances with three releases of a schema agree with a Map', async () => {
     Promise.all([users.by.email.count(), users.by.team.count()]),
   )
 
+  const rewriters = [open(2), open(3)]
   const answers: Answer[] = []
   const followed = instances.map(({ db, release }) =>
     follow(db, next('live', release), (answer) => answers.push(answer)),
@@ -40,6 +42,7 @@ it('instances with three releases of a schema agree with a Map', async () => {
     const calls = instances.flatMap(({ db, release }) =>
       kinds.map((kind) => answerTo(db, next(kind, release))),
     )
+    await rewriters[round % 8]?.db.rewrite('users')
     answers.push(...(await Promise.all(calls)))
   }
   await Promise.all([...instances.map(({ db }) => db.close()), ...followed])
