@@ -83,7 +83,11 @@ export const SECTIONS = {
     hasHeadline: true,
   },
   failover: {
-    benches: [bench('failover', '7', '1'), bench('pbft-failover', '7', '1')],
+    benches: [
+      bench('failover', '7', '1'),
+      bench('pbft-failover', '7', '1'),
+      bench('lost-machine', '3 30', '1 8'),
+    ],
     render: failover,
     hasHeadline: true,
   },
@@ -238,24 +242,60 @@ function footprint([start, idle, library]) {
   }
 }
 
-function failover([raft, [primary]]) {
+function failover([raft, [primary], lost]) {
   const cell = (times) =>
     times ? `${duration(times.medianMs)} (${duration(times.longestMs)})` : ''
-  const [killed, frozen, lost] = ['killed, idle', 'frozen, idle', 'lost machine, idle'].map(
-    (failure) =>
-      pairOf(raft, { failure }, ['etcd', 'Quorate']).map(({ clients }) =>
-        duration(clients[0].medianMs),
-      ),
+  const [killed, frozen] = ['killed, idle', 'frozen, idle'].map((failure) =>
+    pairOf(raft, { failure }, ['etcd', 'Quorate']).map(({ clients }) =>
+      duration(clients[0].medianMs),
+    ),
   )
   const rows = raft.map(({ failure, name, clients: [go, etcdClient, client] }) => [
     `${failure}: ${name}`,
     ...[go, etcdClient, client].map(cell),
   ])
   rows.push(['killed, idle: Quorate over PBFT', '', '', cell(primary)])
+  const program = lostMachine(lost)
   return {
-    body: [table(['leader', "etcd's Go client", '`EtcdClient`', '`Client`'], rows)],
-    headline: `When the leader is killed, writes go on after ${killed[1]}; with etcd they wait ${killed[0]}.
-      A lost machine takes ${lost[1]}, and ${lost[0]} with etcd. A frozen leader takes the election timeout: ${frozen[1]}.`,
+    body: [program.table, table(['leader', "etcd's Go client", '`EtcdClient`', '`Client`'], rows)],
+    headline: `${program.headline} A Go client that begins a Put every 50 ms writes again ${killed[1]} after the leader
+      is killed (etcd: ${killed[0]}), and ${frozen[1]} after it freezes.`,
+  }
+}
+
+function lostMachine(rows) {
+  const [{ seconds }] = rows
+  const time = (ms) => (ms < 1_000 * seconds ? duration(ms) : `${seconds} s or more`)
+  const both = (name, client) =>
+    ['follower', 'leader'].map((role) => rowOf(rows, { name, client, role }))
+  const line = (name, client, label) => [
+    `${name}, ${label}`,
+    ...both(name, client).flatMap(({ medianMs, longestMs, pauses, failed }) => [
+      medianMs < 1_000 * seconds ? `${time(medianMs)} (${time(longestMs)})` : time(medianMs),
+      ...(/watch|work/.test(client) ? ['', ''] : [pauses, failed]),
+    ]),
+  ]
+  const lines = [
+    ...['EtcdClient get', 'EtcdClient put', 'EtcdClient watch', 'Client get', 'Client put'].map(
+      (client) => line('Quorate', client, `\`${client.replace(' ', '.')}\``),
+    ),
+    line('Quorate', 'tables write', 'a write of tables'),
+    line('Quorate', 'tables work', 'a job of an idle worker'),
+    ...['Quorate', 'etcd'].flatMap((name) =>
+      ['get', 'put', 'watch'].map((call) => line(name, `Go ${call}`, `Go client's ${call}`)),
+    ),
+  ]
+  const worse = (name, ...clients) =>
+    time(Math.max(...clients.flatMap((one) => both(name, one)).map(({ medianMs }) => medianMs)))
+  const ours = (...clients) => worse('Quorate', ...clients)
+  const head = ['follower', 'leader'].flatMap((role) => [`lost ${role}`, 'pauses', 'failed'])
+  return {
+    table: table(['cluster and client', ...head], lines),
+    headline: `When a machine of a Raft cluster is lost, a caller of \`Client\` waits ${ours('Client get', 'Client put')},
+      one of tables ${ours('tables write')}, and a reader with \`EtcdClient\` ${ours('EtcdClient get')}. A watch or a job
+      is ${ours('EtcdClient watch', 'tables work')} late. A Put that \`EtcdClient\` has sent there fails, which costs
+      ${ours('EtcdClient put')}. With default options, a reader with etcd's Go client waits ${worse('etcd', 'Go get')} of
+      the next ${seconds} s on etcd, and ${ours('Go get')} on Quorate.`,
   }
 }
 
