@@ -228,6 +228,20 @@ describe('a silent endpoint', () => {
       expect((await client.get('key'))?.version).toBe(1)
     }))
 
+  it('delays the renewal of a lease by less than a second', () =>
+    played({}, async (scene) => {
+      const client = new EtcdClient(scene.options())
+      for (const _ of [1, 2]) await client.get('key')
+      await client.lease(9)
+      scene.follower.kill('power')
+      await sleep(4_000)
+      const renewals = scene.sent.filter(({ path }) => path.endsWith('KeepAlive'))
+      expect(renewals.map(({ endpoint }) => endpoint === scene.follower.endpoint)).toEqual([
+        true,
+        false,
+      ])
+    }))
+
   it('is noticed by calls that time out before the probe', () =>
     played({}, async (scene) => {
       const client = new EtcdClient({ ...scene.options(), requestTimeoutMs: 100 })
