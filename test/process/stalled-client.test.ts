@@ -47,11 +47,11 @@ it('an endpoint is not silent if it was heard during a stall', async () => {
       stall(300)
     })
   const other = { endpoint: 'other', state: 'ready', unary: answer }
-  const liveness = new Liveness(() => other as Channel)
+  const liveness = new Liveness(() => other as unknown as Channel)
   liveness.endpoints = () => ['late', 'other']
-  liveness.expect(late as Channel)
+  liveness.expect(late as unknown as Channel)
   await once(port1, 'message')
   late.heardAt = performance.now()
   await new Promise(setImmediate)
-  expect(liveness.avoids(late as Channel)).toBe(false)
+  expect(liveness.avoids(late as unknown as Channel)).toBe(false)
 })

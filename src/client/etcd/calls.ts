@@ -233,8 +233,8 @@ export class Calls {
     return this.#login?.renew(reason, this.#loginAt(this.#next())) ?? false
   }
 
-  /** Called when an endpoint did not answer in time. */
-  readonly wasSlow = (endpoint: string): void => {
+  /** Called when an endpoint did not answer in time. Released types have this name. */
+  readonly wasSilent = (endpoint: string): void => {
     if (!this.closed) this.#channels.liveness.wasSlow(this.#channels.to(endpoint))
   }
 
@@ -263,7 +263,7 @@ export class Calls {
       attemptTimeoutMs,
       round,
       stopped: this.whyClosed,
-      onSlow: this.wasSlow,
+      onSlow: this.wasSilent,
       channels: this.#channels,
       endsIfSilent,
     }
@@ -276,7 +276,7 @@ export class Calls {
         send: (ms, observer) => attempt(channel, ms, observer),
         failureOf: (thrown) => {
           const error = asRpcError(thrown)
-          if (error.code === Code.DEADLINE_EXCEEDED) this.wasSlow(channel.endpoint)
+          if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
           publish('failure', { endpoint: channel.endpoint, reason: error.message })
           return failureOf(error, channel.endpoint)
         },

@@ -275,7 +275,7 @@ function keepAlive(
       at === undefined
         ? calls.stream(LEASE_KEEP_ALIVE, { ID: id })
         : calls.streamAt(at.endpoint, LEASE_KEEP_ALIVE, { ID: id }, at)
-    const silent = setTimeout(() => calls.wasSlow(endpoint), silentMs)
+    const silent = setTimeout(() => calls.wasSilent(endpoint), silentMs)
     const limit = setTimeout(() => stream.cancel(), timeoutMs)
     const stopWaiting = onSilent && calls.channels.wait(endpoint, { onSilent })
     stream.onMessage((response) => {

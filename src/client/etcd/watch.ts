@@ -185,7 +185,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     // Leaves a server that accepts the connection but does not answer.
     this.#timer = setTimeout(() => {
       this.#timer = null
-      this.#calls.wasSlow(endpoint)
+      this.#calls.wasSilent(endpoint)
       stream.cancel()
     }, this.#calls.settings.requestTimeoutMs)
     const { liveness } = this.#calls.channels
