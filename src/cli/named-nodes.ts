@@ -1,5 +1,6 @@
 /** Finds the nodes that a command names, or all of them, and sends each the same request. */
 import type { Client } from '../client/client.js'
+import { followsHint } from '../client/endpoints.js'
 import { Code } from '../rpc/status.js'
 import {
   type Answered,
@@ -11,7 +12,7 @@ import {
   silence,
 } from './cluster-view.js'
 import { CliError, complain, exitCodeOf, lineOf, usageError } from './errors.js'
-import type { ClientFlags } from './session.js'
+import { type ClientFlags, endpointsOf, withEtcd } from './session.js'
 
 /** The nodes that a command names. */
 interface NamedNodes {
@@ -40,6 +41,25 @@ export async function findNodes(
   const all = ids.length > 0 ? ids : membersOf(seen)
   const known = new MemberNames(seen)
   return { here, known, left: all.filter((id) => !reached.has(id)).map((id) => known.of(id)) }
+}
+
+/** Asks the endpoints and, if members are missing then, the addresses in the list of members. */
+export async function findAll(client: Client, flags: ClientFlags): Promise<Seen[]> {
+  const seen = await lookAround(client, flags)
+  const found = new Set(answered(seen).map(({ status }) => status.name))
+  if (membersOf(seen).every((id) => found.has(id))) return seen
+  const brief = { ...flags, commandTimeout: Math.min(flags.commandTimeout, flags.dialTimeout) }
+  // A PBFT replica without a client key has no such list.
+  const list = await withEtcd(brief, (etcd) => etcd.memberList({ linearizable: false })).catch(
+    () => null,
+  )
+  const asked = seen.map(({ endpoint }) => endpoint)
+  const urls = list?.members.flatMap(({ clientURLs }) => clientURLs.slice(0, 1)) ?? []
+  const endpoints = urls.filter((url) => followsHint(asked, url)).join()
+  if (endpoints === '') return seen
+  const others = endpointsOf({ ...flags, endpoints }).filter((one) => !asked.includes(one))
+  if (others.length === 0) return seen
+  return [...seen, ...(await lookAround(client, { ...flags, endpoints: others.join() }))]
 }
 
 /** Returns the ids of members that are given by id or name. Throws CliError if no node answers or one is unknown. */

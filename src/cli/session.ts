@@ -61,14 +61,11 @@ function tlsOf(flags: ClientFlags): { readonly tls?: TlsOptions } {
 }
 
 /** Other members than that of the directory are reached as usual. */
-function dialOf(flags: ClientFlags): { readonly dial?: Dial } {
+export function dialOf(flags: ClientFlags): Dial {
   const { directory } = flags
-  if (directory === undefined) return {}
   const { tls } = tlsOf(flags)
   const usual = dialWith(tls === undefined ? null : clientTls(tls))
-  return {
-    dial: (endpoint) => (endpoint === directory.endpoint ? directory.dial : usual)(endpoint),
-  }
+  return (endpoint) => (endpoint === directory?.endpoint ? directory.dial : usual)(endpoint)
 }
 
 /** Returns them as clients with the same flags take them. */
@@ -114,7 +111,7 @@ export async function withClient<T>(
     failFast: true,
     ...(extra.pbft === undefined ? await loginOf(flags) : {}),
     ...tlsOf(flags),
-    ...dialOf(flags),
+    ...(flags.directory && { dial: dialOf(flags) }),
     ...extra,
   })
   try {
@@ -136,7 +133,7 @@ export async function withEtcd<T>(
     dialTimeoutMs: flags.dialTimeout,
     attemptTimeoutMs: Math.min(1_500, flags.commandTimeout),
     ...tlsOf(flags),
-    ...dialOf(flags),
+    ...(flags.directory && { dial: dialOf(flags) }),
   })
   try {
     return await work(client)
@@ -152,6 +149,7 @@ export async function withEtcd<T>(
 export async function withSubmitter<T>(
   flags: ClientFlags,
   work: (client: Client, isPbft: boolean) => Promise<T>,
+  extra: Pick<ClientOptions, 'dial'> = {},
 ): Promise<T> {
   const { clusterFile, key, cert, signingKey } = flags
   const hasKey = signingKey !== undefined || (key !== undefined && cert === undefined)
@@ -161,15 +159,16 @@ export async function withSubmitter<T>(
   const withKey = (trust: PbftTrust): Promise<T> => {
     if (flags.user !== undefined)
       throw usageError('--user: over PBFT the key of a client is its user: --signing-key')
-    return withClient(flags, (client) => work(client, true), { pbft: trust })
+    return withClient(flags, (client) => work(client, true), { ...extra, pbft: trust })
   }
   if (clusterFile !== undefined) return withKey(pbft)
   const onTrustOnFirstUse = (): void =>
     note('trust on first use: the keys are what the nodes say; name them with --cluster-file')
-  return withClient(flags, async (client) => {
+  const detect = async (client: Client) => {
     if (!(await speaksPbft(client, flags.dialTimeout))) return work(client, false)
     return withKey({ onTrustOnFirstUse, ...pbft })
-  })
+  }
+  return withClient(flags, detect, extra)
 }
 
 /** Reads stdin to its end. */

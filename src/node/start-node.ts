@@ -231,6 +231,13 @@ async function run<M extends Typed, R extends Typed>(opened: Opened<M, R>): Prom
     recording: node.status.incidents.recording(consensus.recordable()),
   })
   node.status.incidents.follow(replica.recorder)
+  const { traces } = node.status
+  traces.follow({
+    core: consensus.traceable(),
+    voters: () => replica.driver.coreStatus.configuration.voters,
+    attach: (steps) => replica.driver.recordSteps(steps),
+  })
+  communicator.watchDrops((to, bytes, reason) => traces.recorder?.dropped(to, bytes, reason))
   life.atEnd('leave', () => leave(opened, replica))
   node.replica.start(replica)
   node.status.begin()

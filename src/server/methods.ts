@@ -114,7 +114,13 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     setJoinToken: ROOT,
     scale: CHANGES_MEMBERS,
   }),
-  ...rows(incidents, { listIncidents: ROOT, captureIncident: ROOT, readIncident: ROOT }),
+  ...rows(incidents, {
+    listIncidents: ROOT,
+    captureIncident: ROOT,
+    readIncident: ROOT,
+    startTrace: ROOT,
+    readTrace: ROOT,
+  }),
   ...rows(faultInjection, {
     setPartition: ROOT,
     setFaults: ROOT,
@@ -147,6 +153,7 @@ export const HTTP_RULES = {
   '/dashboard/incidents': ROOT,
   '/dashboard/capture-incident': ROOT,
   '/dashboard/read-incident': ROOT,
+  '/dashboard/trace': ROOT,
   '/dashboard/partition': ROOT,
   '/dashboard/faults': ROOT,
   '/dashboard/byzantine': ROOT,

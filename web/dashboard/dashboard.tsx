@@ -14,6 +14,7 @@ import { Login } from './login.js'
 import { Nodes } from './nodes.js'
 import { JobsSummary, Problems, Summary } from './summary.js'
 import { Tables } from './tables.js'
+import { Trace } from './trace.js'
 import { type Seen, useCluster } from './use-cluster.js'
 import { judge } from './verdict.js'
 
@@ -23,6 +24,7 @@ const PARTS = [
   { hash: '#keys', title: 'Keys', isOfKeys: true },
   { hash: '#leases', title: 'Locks and leases', isOfKeys: true },
   { hash: '#links', title: 'Links', isOfKeys: false },
+  { hash: '#trace', title: 'Trace', isOfKeys: true },
   { hash: '#incidents', title: 'Incidents', isOfKeys: false },
 ] as const
 type Part = (typeof PARTS)[number]['hash']
@@ -101,6 +103,7 @@ function Body({ seen, part, address }: { seen: Seen; part: Part; address: URLSea
       {part === '#keys' && <Keys mayWrite={cluster.mayWrite} />}
       {part === '#leases' && <Leases />}
       {part === '#links' && <Links cluster={cluster} />}
+      {part === '#trace' && <Trace cluster={cluster} />}
       {part === '#incidents' && <Incidents cluster={cluster} />}
     </>
   )

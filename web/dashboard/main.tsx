@@ -4,6 +4,7 @@ import { applyTheme } from '../shared/theme.js'
 import { Dashboard } from './dashboard.js'
 import './dashboard.css'
 import './tables.css'
+import './trace.css'
 
 applyTheme()
 render(<Dashboard />, document.body)

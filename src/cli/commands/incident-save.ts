@@ -2,23 +2,15 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Client } from '../../client/client.js'
-import { followsHint } from '../../client/endpoints.js'
 import { EXTENSION } from '../../replica/incident/format.js'
 import { Code } from '../../rpc/status.js'
-import {
-  type Answered,
-  answered,
-  lookAround,
-  MemberNames,
-  membersOf,
-  type Seen,
-  silence,
-} from '../cluster-view.js'
+import { type Answered, answered, MemberNames, membersOf, silence } from '../cluster-view.js'
 import { CliError, complain, exitCodeOf, lineOf, usageError } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { visible } from '../format/visible.js'
+import { findAll } from '../named-nodes.js'
 import { note, print } from '../output.js'
-import { type ClientFlags, endpointsOf, withClient, withEtcd, withPassword } from '../session.js'
+import { type ClientFlags, withClient, withPassword } from '../session.js'
 
 interface SaveFlags extends ClientFlags {
   readonly dir: string
@@ -87,25 +79,6 @@ async function askEach(
     for (const { message } of failures) complain(message)
     if (fatal !== undefined) throw fatal
   })
-}
-
-/** Asks the endpoints and, if members are missing then, the addresses in the list of members. */
-async function findAll(client: Client, flags: ClientFlags): Promise<Seen[]> {
-  const seen = await lookAround(client, flags)
-  const found = new Set(answered(seen).map(({ status }) => status.name))
-  if (membersOf(seen).every((id) => found.has(id))) return seen
-  const brief = { ...flags, commandTimeout: Math.min(flags.commandTimeout, flags.dialTimeout) }
-  // A PBFT replica without a client key has no such list.
-  const list = await withEtcd(brief, (etcd) => etcd.memberList({ linearizable: false })).catch(
-    () => null,
-  )
-  const asked = seen.map(({ endpoint }) => endpoint)
-  const urls = list?.members.flatMap(({ clientURLs }) => clientURLs.slice(0, 1)) ?? []
-  const endpoints = urls.filter((url) => followsHint(asked, url)).join()
-  if (endpoints === '') return seen
-  const others = endpointsOf({ ...flags, endpoints }).filter((one) => !asked.includes(one))
-  if (others.length === 0) return seen
-  return [...seen, ...(await lookAround(client, { ...flags, endpoints: others.join() }))]
 }
 
 function whyRefused(error: unknown): string {

@@ -29,6 +29,7 @@ import {
   withPassword,
   withSubmitter,
 } from '../session.js'
+import { runWrite } from '../write.js'
 
 interface JsonFlag extends ClientFlags, WriteOutFlag, HexFlag {
   /** Prints JSON with bytes as text where possible. */
@@ -76,15 +77,19 @@ export async function put(key: string, value: string | undefined, flags: PutFlag
     throw usageError('--ignore-value: expected no value beside it, got one')
   const options = { ...lease, prevKv, ignoreValue, ignoreLease }
   const bytes = ignoreValue ? EMPTY : value === undefined ? await readStdin() : utf8Encode(value)
-  const response = await ask(flags, (client) => client.put(key, bytes, options))
-  if (flags.json === true) return printJson(putJson(response))
-  writeOut(flags, {
-    simple: () => {
-      print('OK')
-      if (response.prevKv !== undefined) printPair(response.prevKv, flags)
-    },
-    json: () => putFields(response),
-    fields: () => putLines(response),
+  await runWrite(flags, {
+    send: (client) => client.put(key, bytes, options),
+    complete: (response, client) => withIds(response, client, flags),
+    json: putJson,
+    print: (response) =>
+      writeOut(flags, {
+        simple: () => {
+          print('OK')
+          if (response.prevKv !== undefined) printPair(response.prevKv, flags)
+        },
+        json: () => putFields(response),
+        fields: () => putLines(response),
+      }),
   })
 }
 
@@ -217,15 +222,19 @@ interface DelFlags extends JsonFlag, SpanFlags {
 export async function del(key: string, end: string | undefined, flags: DelFlags): Promise<void> {
   const range = span(key, end, flags)
   const options = { ...range.options, prevKv: flags.prevKv ?? false }
-  const response = await ask(flags, (client) => client.del(range.key, options))
-  if (flags.json === true) return printJson(deleteJson(response))
-  writeOut(flags, {
-    simple: () => {
-      print(String(response.deleted))
-      for (const kv of response.prevKvs) printPair(kv, flags)
-    },
-    json: () => deleteFields(response),
-    fields: () => deleteLines(response),
+  await runWrite(flags, {
+    send: (client) => client.del(range.key, options),
+    complete: (response, client) => withIds(response, client, flags),
+    json: deleteJson,
+    print: (response) =>
+      writeOut(flags, {
+        simple: () => {
+          print(String(response.deleted))
+          for (const kv of response.prevKvs) printPair(kv, flags)
+        },
+        json: () => deleteFields(response),
+        fields: () => deleteLines(response),
+      }),
   })
 }
 
@@ -240,14 +249,17 @@ const PROMPTS = 'compares:\nsuccess requests (get, put, del):\nfailure requests 
 export async function txn(flags: TxnFlags): Promise<number> {
   if (flags.interactive === true) print(PROMPTS)
   const request = parseTxn(textOf(await readStdin()))
-  const response = await ask(flags, (client) => client.txn(request))
-  if (flags.json === true) printJson(txnJson(response))
-  else
-    writeOut(flags, {
-      simple: () => printTxn(response, flags),
-      json: () => txnFields(response),
-      fields: () => txnLines(response),
-    })
+  const response = await runWrite(flags, {
+    send: (client) => client.txn(request),
+    complete: (response, client) => withIds(response, client, flags),
+    json: txnJson,
+    print: (response) =>
+      writeOut(flags, {
+        simple: () => printTxn(response, flags),
+        json: () => txnFields(response),
+        fields: () => txnLines(response),
+      }),
+  })
   return flags.strict === true && !response.succeeded ? EXIT.compareFailed : EXIT.ok
 }
 

@@ -3,26 +3,28 @@ import { fromHex, toHex } from '../../base/bytes.js'
 import { utf8Encode } from '../../base/utf8.js'
 import { usageError } from '../errors.js'
 import { bytesJson } from '../format/pairs.js'
-import { print, printBytes, printJson } from '../output.js'
-import { type ClientFlags, readStdin, withSubmitter } from '../session.js'
+import { print, printBytes } from '../output.js'
+import { readStdin } from '../session.js'
+import { runWrite, type WriteFlags } from '../write.js'
 import { consistencyOf } from './kv.js'
 
-interface SubmitFlags extends ClientFlags {
+interface SubmitFlags extends WriteFlags {
   readonly hex?: boolean
   readonly query?: boolean
   readonly consistency: string
-  readonly json?: boolean
 }
 
 export async function submit(text: string, flags: SubmitFlags): Promise<void> {
+  if (flags.trace === true && flags.query === true)
+    throw usageError('--trace: only a command has a trace, so leave out --query')
   const bytes = await bytesOf(text, flags.hex === true)
   const consistency = consistencyOf(flags.consistency)
-  const answer = await withSubmitter(flags, (client) =>
-    flags.query === true ? client.query(bytes, { consistency }) : client.submit(bytes),
-  )
-  if (flags.json === true) printJson({ ...bytesJson('answer', answer), answerHex: toHex(answer) })
-  else if (flags.hex === true) print(toHex(answer))
-  else printBytes(answer)
+  await runWrite(flags, {
+    send: (client) =>
+      flags.query === true ? client.query(bytes, { consistency }) : client.submit(bytes),
+    json: (answer) => ({ ...bytesJson('answer', answer), answerHex: toHex(answer) }),
+    print: (answer) => (flags.hex === true ? print(toHex(answer)) : printBytes(answer)),
+  })
 }
 
 async function bytesOf(text: string, hex: boolean): Promise<Uint8Array> {

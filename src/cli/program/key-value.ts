@@ -14,6 +14,7 @@ import {
 } from './options.js'
 
 const SORT_BY = ['CREATE', 'KEY', 'MODIFY', 'VALUE', 'VERSION']
+const TRACE = 'also print the steps of the command at each node'
 
 export function addKeyValue(program: Command, setExitCode: SetExitCode): void {
   const client = (name: string, description: string) =>
@@ -32,6 +33,7 @@ export function addKeyValue(program: Command, setExitCode: SetExitCode): void {
     .option('--prev-kv', 'also print the previous key and value')
     .option('--ignore-value', 'keep the current value')
     .option('--ignore-lease', 'keep the current lease')
+    .option('--trace', TRACE)
     .option('--json', 'print JSON')
     .addOption(writeOutOption())
     .addOption(hexOption())
@@ -57,12 +59,14 @@ export function addKeyValue(program: Command, setExitCode: SetExitCode): void {
     .argument('<key>')
     .argument('[range_end]', 'exclusive')
     .option('--prev-kv', 'also print the deleted keys and values')
+    .option('--trace', TRACE)
     .action(async (key, end, options) => {
       await (await import('../commands/kv.js')).del(key, end, options)
     })
   client('txn', "run a transaction, read from stdin in etcdctl's format")
     .option('-i, --interactive', 'prompt for each part')
     .option('--strict', 'exit with 5 if a comparison fails')
+    .option('--trace', TRACE)
     .option('--json', 'print JSON')
     .addOption(writeOutOption())
     .addOption(hexOption())
@@ -71,6 +75,7 @@ export function addKeyValue(program: Command, setExitCode: SetExitCode): void {
     .argument('<bytes>', 'text, or hex with --hex; -: read from stdin')
     .option('--hex', 'read and print hex')
     .option('--query', 'send a query instead of a command')
+    .option('--trace', TRACE)
     .addOption(consistencyOption())
     .option('--json', 'print JSON')
     .action(async (bytes, options) => {

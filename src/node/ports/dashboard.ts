@@ -39,6 +39,7 @@ export function dashboardOf(
     self: node.name,
     routes,
     store: kv,
+    watchers: requests.client.watchers,
     members: () =>
       node.members.list.map(({ id, name }) => ({
         ...{ id, name: name === '' ? id : name },

@@ -150,6 +150,7 @@ export function clientRoutes(node: Node): Route[] {
   const own = [
     ...quorateRoutes(node, identity, commands),
     ...incidentRoutes(node.status.incidents),
+    ...node.status.traces.routes(),
     ...(config.enableFaultInjection ? faultRoutesOf(node) : []),
   ]
   const gate = kv === null ? {} : { ...users, trail }

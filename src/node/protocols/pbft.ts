@@ -44,6 +44,7 @@ import { nodeSuite } from '../../crypto/node.js'
 import type { PbftStatus, Suspicion } from '../../gen/quorate/v1/quorate.js'
 import { NodeError, USAGE } from '../../replica/errors.js'
 import { recordablePbft } from '../../replica/incident/pbft.js'
+import { traceablePbft } from '../../replica/trace/pbft.js'
 import { SignedReplies } from '../../server/signed-replies.js'
 import type { NodeConfig, PbftKeys } from '../config.js'
 import { PARTS } from '../data/storage.js'
@@ -121,6 +122,7 @@ export function pbftOf(
       codec.follow(core.state)
       return byzantine === null ? recovered : { ...recovered, core: byzantine.around(core) }
     },
+    traceable: () => traceablePbft(present(core)),
     recordable: () => recordablePbft(present(core)),
     isBootstrapped: (records) =>
       records.some(

@@ -7,6 +7,7 @@ import type { Voice } from '../../consensus/authentication/sealed.js'
 import type { PbftStatus } from '../../gen/quorate/v1/quorate.js'
 import type { Recordable } from '../../replica/incident/recordable.js'
 import type { Consensus } from '../../replica/surroundings.js'
+import type { Traceable } from '../../replica/trace/step-recorder.js'
 import type { MemberProof } from '../../rpc/communicator/types.js'
 import type { SignedReplies } from '../../server/signed-replies.js'
 import type { Divergence } from '../data/divergence.js'
@@ -58,6 +59,8 @@ export interface NodeProtocol<M extends Typed, R extends Typed>
   readKeys?(records: readonly R[]): void
   /** Returns the core that was recovered last, for the recorder. */
   recordable(): Recordable<M>
+  /** The same for traces. */
+  traceable(): Traceable<M, R>
 }
 
 /** The keys of a cluster whose replicas do not trust each other. */

@@ -11,6 +11,7 @@ import {
   type WalRecord,
 } from '../../consensus/raft/index.js'
 import { recordableRaft } from '../../replica/incident/raft.js'
+import { traceableRaft } from '../../replica/trace/raft.js'
 import type { NodeConfig } from '../config.js'
 import { logShare, memoryMax } from '../host/memory.js'
 import { Byzantine } from './byzantine.js'
@@ -49,6 +50,7 @@ export function raftOf(
       core = recovered.core
       return recovered
     },
+    traceable: () => traceableRaft(present(core)),
     recordable: () => recordableRaft(present(core)),
     isBootstrapped: (records) =>
       records.some(

@@ -108,7 +108,9 @@ export class Requests implements ServedRequests {
   }
 
   submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {
-    const { members, life } = this.#node
+    const { members, life, status } = this.#node
+    const { recorder } = status.traces
+    if (recorder !== null) done = recorder.received(request, done)
     const opensSession = request.session === 0 && request.enables !== true
     // No command gets past this without a session. The answer is late, as callers try again at once.
     const reason = opensSession ? members.tooFewVoters() : null
@@ -144,7 +146,12 @@ export class Requests implements ServedRequests {
     else
       this.#senders.submit(
         request,
-        (one, answered) => driver.submit(one, options, answered),
+        (one, answered) => {
+          // A follower rejects both at once.
+          if (one.seq !== request.seq && (replica.leads || options.forward))
+            status.traces.recorder?.waits(request, one.seq)
+          driver.submit(one, options, answered)
+        },
         status.recent.timed(done),
       )
   }

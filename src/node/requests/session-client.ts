@@ -12,6 +12,7 @@ import { encodeFeatures, type Features, unreadable } from '../../consensus/featu
 import type { NodeId } from '../../consensus/ids.js'
 import { decodeAnswer } from '../../machine/answers.js'
 import type { ReadOutcome, SubmitDone, SubmitOutcome } from '../../replica/driver/outcomes.js'
+import type { RequestWatcher } from '../../server/dashboard/traced-put.js'
 import type { CommandOutcome, EtcdBackend } from '../../server/etcd/backend.js'
 import { Outcomes } from '../../server/etcd/outcomes.js'
 import type { ServedNode, Way } from '../../server/served-node.js'
@@ -31,6 +32,8 @@ interface Lane {
   session: SessionState | null
   /** The current attempt, shared by all commands that wait for the session. */
   opening: Promise<SessionState | Refusal> | null
+  /** The seq of that attempt. */
+  nonce: number
   inflight: number
 }
 
@@ -62,6 +65,7 @@ export interface SessionClientOptions {
 
 export class SessionClient implements EtcdBackend {
   readonly outcomes: Outcomes = new Outcomes()
+  readonly watchers: Set<RequestWatcher> = new Set()
   readonly #node: ServedNode
   readonly #way: Way
   readonly #requestSigner: RequestSigner | null
@@ -77,7 +81,7 @@ export class SessionClient implements EtcdBackend {
     this.#isRefusal = options.isRefusal ?? (() => false)
     this.#way = { forward }
     this.#requestSigner = requestSigner
-    const newLane = (): Lane => ({ session: null, opening: null, inflight: 0 })
+    const newLane = (): Lane => ({ session: null, opening: null, nonce: 0, inflight: 0 })
     this.#lanes = Array.from({ length: sessions }, newLane)
   }
 
@@ -170,6 +174,7 @@ export class SessionClient implements EtcdBackend {
     const request: Request = readOnly
       ? { session: id, seq, ackedThrough, command, readOnly }
       : { session: id, seq, ackedThrough, command }
+    if (this.watchers.size > 0) for (const watch of this.watchers) watch(command, request)
     const ended = (outcome: SubmitOutcome): void => {
       // The session keeps no answer to a query, and a query does not keep it alive.
       const isKept = outcome.type === 'Answer' && !readOnly
@@ -232,7 +237,7 @@ export class SessionClient implements EtcdBackend {
    * Returns the session, or why the command cannot get one. An attempt that was not answered in time
    * is followed by another for as long as a command waits.
    */
-  async #opened({ lane, deadline }: Submission): Promise<SessionState | Refusal> {
+  async #opened({ lane, command, deadline }: Submission): Promise<SessionState | Refusal> {
     const late = new AbortController()
     const tooLate = sleep(Math.min(msLeft(deadline), TIMER_MS_MAX), null, {
       signal: late.signal,
@@ -242,6 +247,7 @@ export class SessionClient implements EtcdBackend {
       lane.opening ??= this.#open(lane).finally(() => {
         lane.opening = null
       })
+      for (const watch of this.watchers) watch(command, { session: 0, seq: lane.nonce })
       session = await Promise.race([lane.opening, tooLate])
     } while (session !== null && 'type' in session && isUnanswered(session))
     late.abort()
@@ -250,10 +256,10 @@ export class SessionClient implements EtcdBackend {
   }
 
   async #open(lane: Lane): Promise<SessionState | Refusal> {
-    const nonce = randomInt(1, NONCE_MAX)
+    lane.nonce = randomInt(1, NONCE_MAX)
     const sessionAliveAt = performance.now()
     const command = SESSIONS.openCommand
-    const opening = { session: 0, seq: nonce, ackedThrough: 0, command }
+    const opening = { session: 0, seq: lane.nonce, ackedThrough: 0, command }
     const outcome = await this.#answerTo(opening, this.commandTimeoutMs, this.#way)
     if (outcome.type !== 'Answer') return outcome
     const session = SESSIONS.opened(outcome.bytes)

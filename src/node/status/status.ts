@@ -7,6 +7,7 @@ import { Recent } from '../../server/dashboard/recent.js'
 import { Metrics } from '../../server/http/metrics/metrics.js'
 import type { ServerView } from '../../server/http/metrics/server.js'
 import { StoredTables } from '../../server/stored-tables.js'
+import { RECORDER_BYTES } from '../config.js'
 import { type Divergence, divergenceText } from '../data/divergence.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
@@ -17,6 +18,7 @@ import { Notices } from './notices.js'
 import { Problems } from './problems.js'
 import { CatchUp, Readiness } from './readiness.js'
 import { reportOf } from './report.js'
+import { Traces } from './traces.js'
 
 export class Status {
   readonly readiness: Readiness = new Readiness()
@@ -26,6 +28,7 @@ export class Status {
   readonly tables: StoredTables | null
   readonly notices: Notices
   readonly incidents: Incidents
+  readonly traces: Traces
   readonly problems: Problems
   /** Called at each tick. */
   readonly listeners: Set<() => void> = new Set()
@@ -50,6 +53,7 @@ export class Status {
     this.tables = replica.kv === null ? null : new StoredTables(replica.kv)
     this.problems = new Problems(node)
     this.notices = new Notices(config, { log, memberOf, now: life.clock.now })
+    this.traces = new Traces(config.limits.recorderBytes ?? RECORDER_BYTES, life.clock.now)
     this.incidents = new Incidents({ config, log, life, kv: replica.kv, host })
     life.atEnd('replica', () => this.readiness.endWaits(null))
     const { resolver } = host.network
@@ -195,6 +199,7 @@ export class Status {
     })
     if (this.readiness.hasStarted) this.#isNew = false
     this.incidents.tick(now)
+    this.traces.tick(now)
     this.problems.tick(now)
     for (const listener of this.listeners) listener()
     const lateMs = this.metrics.times.ticked(

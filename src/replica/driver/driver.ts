@@ -27,6 +27,7 @@ import type {
 import { NO_FEATURES } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { AnyChange, ChangeOutcome } from '../../consensus/member-change.js'
+import type { StepRecorder } from '../trace/step-recorder.js'
 import { Effects } from './effects.js'
 import { FailoverWaits } from './failover-waits.js'
 import { type FencedReadDone, FencedReads } from './fenced-reads.js'
@@ -88,6 +89,7 @@ export class Driver<M extends { readonly type: string }, R> {
   #askedTerm = 0
   /** Peers whose connection has closed, until a tick has named them. */
   readonly #disconnected = new Set<NodeId>()
+  #steps: StepRecorder<M, R> | null = null
   #turnDue = false
   /** Whether a peer has sent something since the last tick. */
   #hasHeard = false
@@ -270,6 +272,13 @@ export class Driver<M extends { readonly type: string }, R> {
   /** A segment of the log is damaged. */
   logDamaged(): void {
     this.#complete({ type: 'LogDamaged' })
+  }
+
+  /** Reports all steps to this recorder while a command is traced. Null ends that. */
+  recordSteps(steps: StepRecorder<M, R> | null): void {
+    this.#steps = steps
+    this.#effects.steps = steps
+    this.#commit.steps = steps
   }
 
   /** The core's status: the same object until the core gets another input. */
@@ -505,6 +514,7 @@ export class Driver<M extends { readonly type: string }, R> {
 
   #read({ from, bytes }: PeerMessage): void {
     const message = this.#setup.protocol.decodeMessage(bytes)
+    if (message !== null) this.#steps?.arrived(from, bytes, message === 'unneeded' ? null : message)
     if (message === null) {
       this.#note('undecodable-message', from)
       if (this.#invalidMessages.count(from)) this.#note('peer-not-read', from)
@@ -544,6 +554,7 @@ export class Driver<M extends { readonly type: string }, R> {
 
   #step(input: Input<M>): void {
     this.#setup.trace?.input(input)
+    this.#steps?.beginStep()
     const effects = this.#core.step(input)
     this.#coreStatus = null
     this.#effects.carryOut(effects)

@@ -5,6 +5,7 @@
 import { assert, unreachable } from '../../base/assert.js'
 import type { Effect, Entry, Gate, Input, Outcome, SnapshotMeta } from '../../consensus/contract.js'
 import type { Index, NodeId, ReadId, RequestId } from '../../consensus/ids.js'
+import type { StepRecorder } from '../trace/step-recorder.js'
 import type { GroupCommit } from './group-commit.js'
 import type { Pending } from './pending.js'
 import type { Reads } from './reads.js'
@@ -23,6 +24,7 @@ interface EffectsSetup<M extends { readonly type: string }, R> {
 }
 
 export class Effects<M extends { readonly type: string }, R> {
+  steps: StepRecorder<M, R> | null = null
   readonly #setup: DriverSetup<M, R>
   readonly #ports: Ports
   readonly #commit: GroupCommit<M, R>
@@ -49,6 +51,7 @@ export class Effects<M extends { readonly type: string }, R> {
       // A port may have stopped the driver between two effects, as when the disk fails.
       if (this.#stopped) return
       this.#setup.trace?.effect(effect)
+      this.steps?.effect(effect)
       this.#run(effect)
     }
   }
@@ -118,6 +121,10 @@ export class Effects<M extends { readonly type: string }, R> {
 
   #send(to: NodeId, message: M, gate: Gate): void {
     const bytes = this.#setup.protocol.encodeMessage(message)
+    if (this.steps !== null && bytes !== null) {
+      this.steps.encoded(message, bytes)
+      if (gate === 'none') this.steps.sent(to, bytes)
+    }
     if (bytes !== null && gate === 'none') this.#ports.communicator.send(to, bytes)
     else if (bytes === null || !this.#commit.sendDurable(to, bytes))
       this.#ports.notes.note({ rule: 'driver', event: 'not-sent', peer: to })
@@ -151,6 +158,7 @@ export class Effects<M extends { readonly type: string }, R> {
 
   #applied({ index, requests }: Entry, answers: readonly Uint8Array[]): void {
     if (this.#stopped) return
+    this.steps?.applied({ index, requests })
     this.#atIndex(index)
     if (this.#pending.size === 0) return
     assert(requests.length === answers.length, 'the machine answers every request')

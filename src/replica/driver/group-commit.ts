@@ -8,6 +8,7 @@ import { addUsage, NO_USAGE, removeUsage, type Usage } from '../../base/fair-quo
 import { Writer } from '../../base/varint.js'
 import type { Effect } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
+import type { StepRecorder } from '../trace/step-recorder.js'
 import type { Limits } from './limits.js'
 import type { DriverSetup } from './setup.js'
 
@@ -19,6 +20,7 @@ type HeldItem =
 const REUSED_BYTES_MAX = 2 * 1024 * 1024
 
 export class GroupCommit<M extends { readonly type: string }, R> {
+  steps: StepRecorder<M, R> | null = null
   readonly gate: Gate<HeldItem>
   readonly #setup: DriverSetup<M, R>
   readonly #limits: Limits
@@ -119,6 +121,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
 
   #synced(batch: number): void {
     if (this.#stopped) return
+    this.steps?.synced(batch)
     this.#syncing = false
     this.#syncedBatch = Math.max(this.#syncedBatch, batch)
     this.gate.durable(batch)
@@ -129,6 +132,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     const { communicator, wal } = this.#setup.ports
     if (held.type === 'release') return wal.release(held.through, held.snapshotIndex)
     removeUsage(this.#held, held.to, held.bytes.length)
+    this.steps?.sent(held.to, held.bytes)
     communicator.send(held.to, held.bytes)
   }
 }

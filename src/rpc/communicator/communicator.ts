@@ -133,6 +133,11 @@ export class Communicator implements CommunicatorPort {
     else link.send(message)
   }
 
+  /** Reports each message that `send` took and that this node then drops. */
+  watchDrops(onDropped: NonNullable<Host['onDropped']>): void {
+    this.#host.onDropped = onDropped
+  }
+
   /** Sends one snapshot at a time to each peer; a second one fails. */
   sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void {
     const { linkFaults, options } = this.#host

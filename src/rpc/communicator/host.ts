@@ -1,8 +1,10 @@
 /** State shared by the parts of a communicator. */
+
 import type { RandomState } from '../../base/random.js'
 import type { Features } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { Hello } from '../../gen/quorate/peer/v1/peer.js'
+import type { DropReason } from '../../replica/trace/trace.js'
 import type { ByteStream, Network } from '../byte-stream.js'
 import type { ChannelLimits } from '../limits.js'
 import type { Channel } from '../types.js'
@@ -26,6 +28,7 @@ export interface Host {
   readonly limits: CommunicatorLimits
   readonly counters: Counters
   readonly linkFaults: LinkFaults
+  onDropped?: (to: NodeId, message: Uint8Array, reason: DropReason) => void
   readonly frames: Frames
   readonly random: RandomState
   readonly log: ChangeLog

@@ -104,6 +104,7 @@ export class PeerLink {
       limits: host.limits,
       counters: host.counters,
       onReady: () => this.#flush(),
+      onDropped: (bytes, reason) => host.onDropped?.(id, bytes, reason),
     })
   }
 
@@ -157,8 +158,12 @@ export class PeerLink {
       counters.droppedUnformed++
       return
     }
-    if (this.#connection?.up !== true) counters.droppedDisconnected++
-    else if (message.length > limits.messageBytesMax) counters.droppedOversize++
+    if (this.#connection?.up !== true) {
+      counters.droppedDisconnected++
+      // A blocked link is not dialed.
+      const isBlocked = this.#host.linkFaults.isBlocked(this.#id)
+      this.#host.onDropped?.(this.#id, message, isBlocked ? 'blocked' : 'disconnected')
+    } else if (message.length > limits.messageBytesMax) counters.droppedOversize++
     else if (this.#outbox.add(message)) return this.#flushSoon()
     this.traffic.sendsFailed++
   }

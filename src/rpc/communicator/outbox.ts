@@ -6,6 +6,7 @@
 
 import type { LinkClock } from '../../consensus/fault-injection/link.js'
 import type { NodeId } from '../../consensus/ids.js'
+import type { DropReason } from '../../replica/trace/trace.js'
 import { FRAME_MESSAGES_MAX } from '../frame-codec.js'
 import type { Counters } from './counters.js'
 import type { LinkFaults } from './link-faults.js'
@@ -25,12 +26,15 @@ interface DelayedMessage {
   readonly dueMs: number
 }
 
+type OnDropped = (bytes: Uint8Array, reason: DropReason) => void
+
 export class Outbox {
   readonly #to: NodeId
   readonly #linkFaults: LinkFaults
   readonly #limits: CommunicatorLimits
   readonly #counters: Counters
   readonly #onReady: () => void
+  readonly #onDropped: OnDropped | undefined
   readonly #clock: LinkClock = { lastDueMs: 0 }
   #queue: QueuedMessage[] = []
   /** By due time, then in the order of arrival. */
@@ -47,6 +51,7 @@ export class Outbox {
       limits: CommunicatorLimits
       counters: Counters
       onReady: () => void
+      onDropped?: OnDropped
     },
   ) {
     this.#to = to
@@ -54,6 +59,7 @@ export class Outbox {
     this.#limits = by.limits
     this.#counters = by.counters
     this.#onReady = by.onReady
+    this.#onDropped = by.onDropped
   }
 
   get isEmpty(): boolean {
@@ -65,6 +71,7 @@ export class Outbox {
     const { queuedMessagesMax, queuedBytesMax } = this.#limits
     if (this.#queue.length >= queuedMessagesMax || this.#bytes + bytes.length > queuedBytesMax) {
       this.#counters.droppedFull++
+      this.#onDropped?.(bytes, 'full')
       return false
     }
     this.#bytes += bytes.length
@@ -98,6 +105,8 @@ export class Outbox {
   clear(): number {
     const dropped = this.#queue.length + this.#held.length
     this.#counters.droppedDisconnected += dropped
+    for (const { bytes } of [...this.#queue, ...this.#held])
+      this.#onDropped?.(bytes, 'disconnected')
     this.#queue = []
     this.#held = []
     this.#bytes = 0
@@ -116,12 +125,14 @@ export class Outbox {
     if (waiting.decided) {
       if (!this.#linkFaults.isBlocked(this.#to)) return 1
       this.#counters.droppedBlocked++
+      this.#onDropped?.(waiting.bytes, 'blocked')
       return 0
     }
     const fate = this.#linkFaults.fate(this.#to, this.#clock, now)
     if (fate.type === 'drop') {
       if (fate.why === 'blocked') this.#counters.droppedBlocked++
       else this.#counters.droppedLost++
+      this.#onDropped?.(waiting.bytes, fate.why)
       return 0
     }
     if (fate.delaysMs.length > 1) this.#counters.duplicated++
@@ -138,6 +149,7 @@ export class Outbox {
     const room = this.#heldBytes + bytes.length <= delayedBytesMax
     if (!room || this.#held.length >= delayedMessagesMax) {
       this.#counters.droppedDelayed++
+      this.#onDropped?.(bytes, 'full')
       return
     }
     this.#counters.delayed++

@@ -12,19 +12,24 @@ import type {
   Sample,
 } from '../../replica/dashboard-answers.js'
 import type { TablesNotice } from '../../replica/dashboard-tables.js'
+import { etcdKv } from '../../rpc/etcd-services.js'
 import { faultInjection, incidents, quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { CallContext, Channel, Route, UnaryMethod } from '../../rpc/types.js'
 import type { Gauges } from '../../tables/monitoring/gauges.js'
 import type { HttpPath } from '../methods.js'
+import type { TraceTarget } from '../trace-collector.js'
 import { type ChangeLog, listChanges } from './change-list.js'
 import { type Keys, listKeys } from './key-list.js'
 import { type LeaseStore, listLeases } from './lease-list.js'
 import { type PeerReport, PeerReports } from './peer-reports.js'
 import { tableRequests } from './table-requests.js'
+import type { RequestWatcher } from './traced-put.js'
 
 /** Timeout of a call to another member. */
 const TIMEOUT_MS = 5_000
+/** A traced write waits so long for a member that does not answer, and may take so long in all. */
+const TRACE_MS = { call: 2_000, total: 30_000 }
 
 /** The state of a node's own report, which is always current. */
 const HEARD = { ageMs: 0, problem: '', isLate: false } as const
@@ -42,6 +47,8 @@ export interface RequestParts {
   readonly routes: readonly Route[]
   /** Null for an embedder's state machine. */
   readonly store: (Keys & LeaseStore & ChangeLog) | null
+  /** Of the node's own client. */
+  readonly watchers: Set<RequestWatcher>
   members(): readonly Member[]
   /** Of all prefixes, whoever asks. */
   gauges(): Promise<readonly Gauges[]>
@@ -73,6 +80,8 @@ type Fields = {
     | 'to'
     | 'name'
     | 'position'
+    | 'key'
+    | 'value'
     | 'since']?: unknown
 }
 
@@ -98,6 +107,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
     method: UnaryMethod<Req, Res>,
     request: Req,
     context: CallContext,
+    timeoutMs = TIMEOUT_MS,
   ): Promise<Res> => {
     if (id === self) {
       const route = routes.get(method.path)
@@ -113,7 +123,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
     const channel = parts.connect(endpoint)
     peers.expire()
     try {
-      return await channel.unary(method, request, { timeoutMs: TIMEOUT_MS, metadata })
+      return await channel.unary(method, request, { timeoutMs, metadata })
     } finally {
       channel.close()
     }
@@ -196,6 +206,21 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
     return callAt(nameOf(fields, 'node'), incidents.readIncident, request, context)
   }
 
+  const trace = async (fields: Fields, context: CallContext) => {
+    stored(store)
+    const targets = parts.members().map(
+      ({ id, name }): TraceTarget => ({
+        id,
+        name,
+        call: (method, request) => callAt(id, method, request, context, TRACE_MS.call),
+      }),
+    )
+    const put = (request: Uint8Array) => callAt(self, etcdKv.put, request, context)
+    const { tracedPut } = await import('./traced-put.js')
+    const setup = { targets, put, watchers: parts.watchers, timeoutMs: TRACE_MS.total }
+    return tracedPut(setup, nameOf(fields, 'key'), nameOf(fields, 'value'))
+  }
+
   return new Map<HttpPath, PageRequest>([
     ['/dashboard/cluster', { isWrite: false, answer: cluster }],
     ['/dashboard/keys', { isWrite: false, answer: keys }],
@@ -204,6 +229,7 @@ export function pageRequests(parts: RequestParts): ReadonlyMap<HttpPath, PageReq
     ['/dashboard/incidents', { isWrite: false, answer: listIncidents }],
     ['/dashboard/capture-incident', { isWrite: false, answer: captureIncident }],
     ['/dashboard/read-incident', { isWrite: false, answer: readIncident }],
+    ['/dashboard/trace', { isWrite: true, timeoutMs: TRACE_MS.total, answer: trace }],
     ['/dashboard/partition', { isWrite: true, answer: partition }],
     ['/dashboard/faults', { isWrite: true, answer: faults }],
     ['/dashboard/byzantine', { isWrite: true, answer: byzantine }],

@@ -20,6 +20,7 @@ beforeAll(async () => {
     ...{ folder, mayWrite: false, self: 'n1', routes: [], store: null },
     access: { names: new Set(), hasUsers: () => false },
     members: () => [],
+    watchers: new Set(),
     gauges: async () => [],
     samples: () => [],
     agreedTimeMs: () => 0,

@@ -14,6 +14,7 @@ function setup(parts: Partial<RequestParts>) {
     routes: [],
     store: null,
     members: () => [{ id: 'n2', name: 'n2', endpoint: '127.0.0.1:1' }],
+    watchers: new Set(),
     gauges: async () => [],
     samples: () => [],
     agreedTimeMs: () => 0,

@@ -1,0 +1,67 @@
+/** A trace as text: a line for each step, and then the nodes that are missing. */
+import type { CommandTrace, RequestTrace, Step } from '../../replica/trace/trace.js'
+import { milliseconds, sectionsOf } from '../../replica/trace/words.js'
+import { oneLine } from '../errors.js'
+import { visible } from '../format/visible.js'
+
+/** A node's next step continues its line if it is of this kind, and follows within JOINED_MS. */
+const CONTINUED: Partial<Record<Step['kind'], Step['kind']>> = {
+  received: 'appended',
+  synced: 'sent',
+  committed: 'applied',
+  applied: 'answered',
+}
+const JOINED_MS = 1
+/** A larger error of a clock is worth a line. */
+const CLOCK_ERROR_MS = 5
+
+type Row = [time: string, node: string, text: string]
+
+export function traceLines(trace: CommandTrace): string[] {
+  const sections = sectionsOf(trace)
+  if (sections.length === 0) {
+    const rows = trace.nodes.flatMap(({ name, unknown }): Row[] =>
+      unknown === null ? [] : [['', name, `unknown: ${unknown}`]],
+    )
+    return ['The command was not sent.', ...aligned(rows)]
+  }
+  const hasTitles = sections.length > 1 || trace.command === null
+  const lines = sections.flatMap(([title, request]) => [
+    ...(hasTitles ? [`${title}:`] : []),
+    ...aligned(rowsOf(request)),
+  ])
+  const errorMs = Math.max(...trace.nodes.map(({ clockErrorMs }) => clockErrorMs ?? 0))
+  if (errorMs < CLOCK_ERROR_MS) return lines
+  return [...lines, `A node's times may be off by ${milliseconds(errorMs)}.`]
+}
+
+function rowsOf({ steps, missing }: RequestTrace): Row[] {
+  const rows: Row[] = []
+  const open = new Map<string, { readonly row: Row; readonly atMs: number; step: Step }>()
+  for (const step of steps) {
+    const { atMs, node, text } = step
+    const last = open.get(node)
+    if (last !== undefined && continues(step, last.step) && atMs - last.atMs < JOINED_MS) {
+      // A line names its entry once.
+      last.row[2] = `${last.row[2].replace(` [entry ${step.index}]`, '')}, ${text}`
+      last.step = step
+      continue
+    }
+    const row: Row = [milliseconds(atMs), node, text]
+    rows.push(row)
+    open.set(node, { row, atMs, step })
+  }
+  return [...rows, ...missing.map(({ node, text }): Row => ['', node, text])]
+}
+
+function continues({ kind, index }: Step, last: Step): boolean {
+  return CONTINUED[last.kind] === kind && (!index || !last.index || index === last.index)
+}
+
+/** Texts come from the nodes, and must not pass for a line of another one. */
+function aligned(rows: readonly Row[]): string[] {
+  const width = Math.max(...rows.map(([, node]) => node.length))
+  return rows.map(([time, node, text]) =>
+    visible(`${time.padStart(9)}  ${oneLine(node).padEnd(width)}  ${oneLine(text)}`),
+  )
+}

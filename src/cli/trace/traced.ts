@@ -1,0 +1,83 @@
+/** Runs a command while all nodes record their steps. */
+import { messageOf } from '../../base/error-code.js'
+import { Channels } from '../../client/channels.js'
+import type { Client } from '../../client/client.js'
+import { endpointOf } from '../../client/endpoints.js'
+import { Login } from '../../client/etcd/login.js'
+import { STATUS } from '../../client/methods.js'
+import { asUser } from '../../client/user-channel.js'
+import type { CommandTrace } from '../../replica/trace/trace.js'
+import { TraceCollector, type TraceTarget } from '../../server/trace-collector.js'
+import { answered, MemberNames, membersOf, reasonOf, type Seen } from '../cluster-view.js'
+import { CliError, EXIT } from '../errors.js'
+import { findAll } from '../named-nodes.js'
+import { type ClientFlags, dialOf, withClient, withPassword, withSubmitter } from '../session.js'
+import { ClientSteps } from './client-steps.js'
+
+type CallsTo = (endpoint: string) => TraceTarget['call']
+
+/** Throws CliError, before the command is sent, if the user may not trace. */
+export async function traced<T>(
+  given: ClientFlags,
+  send: (client: Client, onResult: () => void) => Promise<T>,
+): Promise<{ readonly outcome: PromiseSettledResult<T>; readonly trace: CommandTrace }> {
+  const flags = await withPassword(given)
+  const { user: name, password = '', dialTimeout: timeoutMs } = flags
+  const dial = dialOf(flags)
+  const login = name === undefined ? null : new Login({ name, password })
+  const channels = new Channels((to) => (login ? asUser(dial(to), login) : dial(to)), timeoutMs)
+  const callsTo: CallsTo = (endpoint) => (method, request) =>
+    channels.call(channels.to(endpointOf(endpoint)), method, request, { timeoutMs })
+  try {
+    const seen = await withClient(flags, (client) => findAll(client, flags))
+    const collector = new TraceCollector(targetsOf(seen, callsTo))
+    await collector.start(flags.commandTimeout).catch((error: unknown) => {
+      throw new CliError(EXIT.notPermitted, `--trace: ${messageOf(error)}`)
+    })
+    const steps = new ClientSteps()
+    const watched = { dial: (endpoint: string) => steps.watch(dial(endpoint)) }
+    const run = (client: Client) => send(client, () => steps.accepted())
+    const [outcome] = await Promise.allSettled([withSubmitter(flags, run, watched)])
+    const idOf = await idsAt(steps.endpoints, seen, callsTo)
+    const trace = await collector.finish({
+      requests: steps.requests,
+      error: outcome.status === 'rejected' ? messageOf(outcome.reason) : null,
+      opening: steps.stepsOf('opening', idOf),
+      command: steps.stepsOf('command', idOf),
+    })
+    return { outcome, trace }
+  } finally {
+    channels.close()
+  }
+}
+
+/** Returns the members, or the endpoints if none of them answers. */
+function targetsOf(seen: readonly Seen[], callsTo: CallsTo): TraceTarget[] {
+  const failing = (why: string) => () => Promise.reject(new Error(why))
+  if (answered(seen).length === 0)
+    return seen.flatMap((one) =>
+      'error' in one ? { id: one.endpoint, name: one.endpoint, call: failing(reasonOf(one)) } : [],
+    )
+  const names = new MemberNames(seen)
+  return membersOf(seen).map((id) => {
+    const node = answered(seen).find(({ status }) => status.name === id)
+    const call = node === undefined ? failing('it does not answer') : callsTo(node.endpoint)
+    return { id, name: names.of(id), call }
+  })
+}
+
+/** The client may have followed a hint to another address of a node. */
+async function idsAt(
+  endpoints: readonly string[],
+  seen: readonly Seen[],
+  callsTo: CallsTo,
+): Promise<(endpoint: string) => string> {
+  const ids = new Map<string, string | undefined>()
+  for (const one of seen)
+    ids.set(endpointOf(one.endpoint), 'status' in one ? one.status.name : undefined)
+  const others = endpoints.filter((endpoint) => !ids.has(endpoint))
+  await Promise.allSettled(
+    others.map(async (to) => ids.set(to, (await callsTo(to)(STATUS, {})).name)),
+  )
+  return (endpoint) => ids.get(endpoint) ?? endpoint
+}

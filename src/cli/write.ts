@@ -1,0 +1,44 @@
+/** Sends the command of `put`, `del`, `txn` or `submit`, and prints its result and, with `--trace`, its trace. */
+import type { Client } from '../client/client.js'
+import type { WriteOutFlag } from './format/etcd/write-out.js'
+import { print, printJson } from './output.js'
+import { type ClientFlags, withSubmitter } from './session.js'
+
+export interface WriteFlags extends ClientFlags, WriteOutFlag {
+  readonly json?: boolean
+  readonly trace?: boolean
+}
+
+interface Write<T> {
+  send(client: Client): Promise<T>
+  /** Adds to the result what further calls give. They are no part of the trace. */
+  complete?(result: T, client: Client): Promise<T>
+  /** For `--json`. */
+  json(result: T): object
+  print(result: T): void
+}
+
+/** A command that fails has its trace printed before its error is thrown. */
+export async function runWrite<T>(flags: WriteFlags, write: Write<T>): Promise<T> {
+  const send = async (client: Client, onResult?: () => void): Promise<T> => {
+    const result = await write.send(client)
+    onResult?.()
+    return write.complete?.(result, client) ?? result
+  }
+  if (flags.trace !== true) {
+    const result = await withSubmitter(flags, (client) => send(client))
+    if (flags.json === true) printJson(write.json(result))
+    else write.print(result)
+    return result
+  }
+  const { outcome, trace } = await (await import('./trace/traced.js')).traced(flags, send)
+  const isDone = outcome.status === 'fulfilled'
+  if (flags.json === true) printJson({ ...(isDone && write.json(outcome.value)), trace })
+  else {
+    if (isDone) write.print(outcome.value)
+    if (flags.writeOut === 'json') printJson({ trace })
+    else for (const line of (await import('./trace/lines.js')).traceLines(trace)) print(line)
+  }
+  if (!isDone) throw outcome.reason
+  return outcome.value
+}

@@ -1,0 +1,54 @@
+/** Says how far a request has come at each node that has not applied it, and whom that node waits for. */
+import { listed } from '../incident/words.js'
+import type { Cluster, Placed } from './assemble.js'
+import type { Missing } from './trace.js'
+
+type Finding = Omit<Missing, 'node'>
+
+export function missingOf(steps: readonly Placed[], cluster: Cluster): Missing[] {
+  const appended = steps.filter(({ kind }) => kind === 'appended')
+  return cluster.nodes.flatMap(({ name: node, unknown }): Missing[] => {
+    if (unknown !== null) return [{ node, state: 'unknown', text: `unknown: ${unknown}` }]
+    if (appended.length === 0) return [{ node, state: 'absent', text: 'has no entry with it' }]
+    // A request that was sent again may be in several entries. One of them is enough.
+    const applied = steps.filter((step) => step.node === node && step.kind === 'applied')
+    const open = appended.filter(({ seq }) => !applied.some((step) => step.seq === seq))
+    const absent: string[] = []
+    const findings: Finding[] = []
+    for (const index of new Set(open.map(({ index }) => index))) {
+      const own = steps.filter((step) => step.node === node && step.index === index)
+      if (own.some(({ kind }) => kind === 'applied' || kind === 'restored')) continue
+      const last = own.findLast(({ kind }) => kind === 'appended' || kind === 'truncated')
+      if (last?.kind === 'appended') findings.push(findingOf(last, own, cluster))
+      else absent.push(String(index))
+    }
+    const text = `does not have ${absent.length > 1 ? 'entries' : 'entry'} ${listed(absent)}`
+    if (absent.length > 0) findings.push({ state: 'absent', text })
+    return findings.map((finding) => ({ node, ...finding }))
+  })
+}
+
+/** `own`: the steps of one node for the entry that it has appended. */
+function findingOf(appended: Placed, own: readonly Placed[], cluster: Cluster): Finding {
+  const entry = `entry ${appended.index}`
+  if (own.some(({ kind }) => kind === 'committed'))
+    return { state: 'unapplied', text: `has committed ${entry}, but not applied it` }
+  const written = own.findLast(({ kind }) => kind === 'appended' || kind === 'prepared') ?? appended
+  const after = own.slice(own.indexOf(written))
+  if (!after.some(({ kind, detail }) => kind === 'synced' && detail === written.kind))
+    return { state: 'unsynced', text: `waits for its WAL to sync ${entry}` }
+  const isRaft = cluster.protocol === 'raft'
+  const vote = isRaft ? 'AppendEntriesReply' : written.kind === 'prepared' ? 'Commit' : 'Prepare'
+  // The primary's proposal counts as its Prepare.
+  const isVote = ({ message }: Placed) => message === vote || message === `Pre${vote}`
+  const votes = own.filter(
+    (one) => one.kind === 'arrived' && one.term === written.term && isVote(one),
+  )
+  const heard = [appended.node, ...votes.map(({ peer }) => peer)]
+  const awaited = cluster.voters.filter((voter) => !heard.includes(voter))
+  if ((isRaft && appended.detail !== 'leader') || awaited.length === 0)
+    return { state: 'uncommitted', text: `has ${entry}, but knows of no commit` }
+  const what = isRaft ? 'acknowledgement' : vote
+  const text = `has no quorum for ${entry}: no ${what} from ${listed(awaited)}`
+  return { state: 'no-quorum', text, awaited }
+}

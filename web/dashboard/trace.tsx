@@ -1,0 +1,103 @@
+/** Writes a key, and shows the way of that write through the nodes. */
+import { useState } from 'preact/hooks'
+import type { ClusterAnswer } from '../../src/replica/dashboard-answers.js'
+import type { CommandTrace, RequestTrace, Step } from '../../src/replica/trace/trace.js'
+import { milliseconds, sectionsOf } from '../../src/replica/trace/words.js'
+import { Badge, Panel } from '../shared/components.js'
+import { post } from './api.js'
+import { Lanes, Legend, phaseOf } from './trace-lanes.js'
+
+export function Trace({ cluster: { mayWrite } }: { cluster: ClusterAnswer }) {
+  const [key, setKey] = useState('')
+  const [value, setValue] = useState('')
+  const [result, setResult] = useState<CommandTrace | Error | 'running' | null>(null)
+  const run = async (event: Event) => {
+    event.preventDefault()
+    setResult('running')
+    setResult(await post<CommandTrace>('trace', { key, value }).catch((error: Error) => error))
+  }
+  if (!mayWrite)
+    return (
+      <Panel title="Trace a write">
+        <p class="muted">
+          This dashboard only reads. Start the node with <code>--dashboard=write</code>, or run{' '}
+          <code>quorate put KEY VALUE --trace</code>.
+        </p>
+      </Panel>
+    )
+  const trace = result === 'running' || result instanceof Error ? null : result
+  return (
+    <>
+      <Panel title="Trace a write">
+        <form class="trace-form" onSubmit={run}>
+          <label>
+            Key <input required value={key} onInput={(e) => setKey(e.currentTarget.value)} />
+          </label>
+          <label>
+            Value <input value={value} onInput={(e) => setValue(e.currentTarget.value)} />
+          </label>
+          <button type="submit" class="primary" disabled={result === 'running'}>
+            Write and trace
+          </button>
+          <p aria-live="polite">
+            {result === null && (
+              <span class="muted">The write is real, and replaces the key's value.</span>
+            )}
+            {result === 'running' && 'Writing …'}
+            {result instanceof Error && `No trace: ${result.message}`}
+            {trace !== null && <Outcome trace={trace} />}
+          </p>
+        </form>
+      </Panel>
+      {trace !== null &&
+        sectionsOf(trace).map(([title, request]) => (
+          <Section key={title} {...{ title, trace, request }} />
+        ))}
+    </>
+  )
+}
+
+function Outcome({ trace: { error, command, nodes } }: { trace: CommandTrace }) {
+  const answered = command?.steps.findLast(({ kind }) => kind === 'answered')
+  const unknown = nodes.flatMap((one) =>
+    one.unknown ? `${one.name} is unknown: ${one.unknown}.` : [],
+  )
+  return (
+    <>
+      <Badge tone={error === null ? 'good' : 'bad'}>{error === null ? 'Written' : 'Error'}</Badge>{' '}
+      {error ?? (answered === undefined ? unknown.join(' ') : `in ${milliseconds(answered.atMs)}`)}
+    </>
+  )
+}
+
+function Section(props: { title: string; trace: CommandTrace; request: RequestTrace }) {
+  const { title, trace, request } = props
+  const [pointed, point] = useState<Step | null>(null)
+  const errorMs = Math.max(0.1, ...trace.nodes.map(({ clockErrorMs }) => clockErrorMs ?? 0))
+  return (
+    <Panel title={title} aside={<Legend steps={request.steps} />}>
+      <Lanes {...{ trace, request, pointed, point }} />
+      {request.missing.length > 0 && (
+        <ul class="trace-missing" aria-label="Missing">
+          {request.missing.map(({ node, state, text }) => (
+            <li key={node + text}>
+              <Badge tone={state === 'no-quorum' ? 'bad' : 'warn'}>{node}</Badge> {text}
+            </li>
+          ))}
+        </ul>
+      )}
+      <ol class="trace-steps" aria-label="Steps" onPointerLeave={() => point(null)}>
+        {request.steps.map((step, i) => (
+          <li key={i} class={step === pointed ? 'pointed' : ''} onPointerEnter={() => point(step)}>
+            <span class="number muted">{milliseconds(step.atMs)}</span> <strong>{step.node}</strong>{' '}
+            <span class={phaseOf(step)}>{step.text}</span>
+          </li>
+        ))}
+      </ol>
+      <p class="muted trace-note">
+        Long waits are drawn shorter. A node's times may be off by {milliseconds(errorMs)}.
+        {trace.protocol === 'pbft' && " Each step is one replica's word."}
+      </p>
+    </Panel>
+  )
+}
