@@ -122,6 +122,18 @@ describe('a trace over Raft', () => {
     expect(at(leader, 'committed').atMs).toBeGreaterThan(at(slow, 'synced').atMs)
   })
 
+  it('shows the partition of a follower to which a new leader sends no entries', async () => {
+    const [, next, cut] = await roles()
+    await cluster.converged()
+    await block(next, [cut])
+    await cluster.client.transferLeadership(next)
+    await cluster.until(
+      'the new leader',
+      async () => (await cluster.statusOf(next))?.role === 'leader' || null,
+    )
+    expect((await tracePut()).text).toContain(`probe to ${cut} (dropped by SetPartition)`)
+  })
+
   it('shows a node as unknown if it does not answer or does not record', async () => {
     const [leader, killed, unrecorded] = await roles()
     await cluster.node(unrecorded).restart({ flags: ['--recorder-bytes', '0'] })

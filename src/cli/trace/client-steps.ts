@@ -72,6 +72,9 @@ export class ClientSteps {
       get calls() {
         return channel.calls
       },
+      get heardAt() {
+        return channel.heardAt
+      },
       connected: (timeoutMs) => channel.connected(timeoutMs),
       close: () => channel.close(),
       unary: (method, request, options) => {

@@ -20,6 +20,8 @@ export class StepFilter {
   readonly #digests = new Set<string>()
   /** PBFT commits an index also without its batch. These wait for the batch, by their digests. */
   readonly #early = new Map<string, Event>()
+  /** The peers to which the requests were sent. */
+  readonly #addressed = new Set<string | undefined>()
   #unsynced: { readonly event: Event; readonly index: Index }[] = []
 
   constructor(filter: TraceFilter) {
@@ -36,6 +38,7 @@ export class StepFilter {
     const { ids = [] } = fact
     for (let i = 0; i < ids.length; i += 3)
       if (ids[i] === this.#filter.session) this.#carries(event, ids[i + 1] ?? 0, ids[i + 2] ?? 0)
+    if (event.dropped !== undefined && fact.message === 'AppendEntries') this.#dropped(event)
     const { kind, index = 0, through, digest } = fact
     if (through !== undefined) this.#covers(event, through)
     else if (digest !== undefined && kind !== 'appended') this.#voted(event, index, digest)
@@ -48,6 +51,7 @@ export class StepFilter {
   #carries(event: Event, seq: number, index: Index): void {
     if (!this.#filter.seqs.includes(seq)) return
     const { kind } = event.fact
+    if (kind === 'sent' && !event.isArrival) this.#addressed.add(event.peer)
     if (index > 0) this.#indices.add(index)
     this.#add(event, index, kind === 'appended' || kind === 'applied' ? { seq } : {})
     if (kind === 'appended') this.#appended(event, index)
@@ -61,6 +65,12 @@ export class StepFilter {
     this.#digests.add(digest)
     const committed = this.#early.get(digest)
     if (committed !== undefined) this.#add(committed, index)
+  }
+
+  /** A leader sends no new entry to a follower that does not answer. Its other messages show why. */
+  #dropped(event: Event): void {
+    if (this.#addressed.has(event.peer)) return
+    for (const index of this.#held.keys()) this.#add(event, index, { message: 'probe' })
   }
 
   /** Raft acknowledges and commits all entries up to an index at once. */

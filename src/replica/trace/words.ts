@@ -25,9 +25,11 @@ export function sectionsOf({ opening, command }: CommandTrace): [title: string, 
   const sections: [string, RequestTrace][] = command === null ? [] : [['The command', command]]
   if (opening === null) return sections
   if (command === null) return [['The session did not open, so the command was not sent', opening]]
+  // A node that is cut off asks for pre-votes all the time.
   const isStruck =
-    opening.steps.some(({ kind }) => kind === 'election' || kind === 'truncated') ||
-    opening.missing.some(({ state }) => state === 'no-quorum')
+    opening.steps.some(
+      ({ kind, detail }) => kind === 'election' && detail !== 'became-pre-candidate',
+    ) || opening.missing.some(({ state }) => state === 'no-quorum')
   return isStruck ? [['Opening the session', opening], ...sections] : sections
 }
 

@@ -125,7 +125,7 @@ function watch<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
   const held = new Map<string, Held[]>()
   const travelling = new Map<string, ReturnType<typeof onlooker.contentOf>>()
   const keyOf = (from: string, m: M) =>
-    from + Buffer.from(sim.protocol.encodeMessage(m)).toString('hex')
+    from + Buffer.from(sim.protocol.encodeMessage(m)!).toString('hex')
   const unsynced = new Set<{ id: string; entry: Content; batch: number }>()
   const checker = cluster.protocolChecker
   const { stepped, synced, sent } = checker
