@@ -138,7 +138,9 @@ export async function alertsIn(
     .filter((name) => rules.includes(name.slice(0, name.indexOf('{'))))
     .map((name) => {
       const values = scrapes.map((one) => one.get(name) ?? 'stale')
-      const growth = name.includes('_age_seconds') ? everySeconds : 0
+      // Tables report 0 if nothing is due.
+      const isNone = name.startsWith('quorate_tables_') && values.at(-1) === 0
+      const growth = name.includes('_age_seconds') && !isNone ? everySeconds : 0
       const held = values.at(-1) === 'stale' ? '' : `+${growth}x${repeats}`
       return { series: name, values: values.join(' ') + held }
     })
