@@ -1,19 +1,4 @@
-/** Durations as Go writes them, in etcd's flags and in its log. */
-
-const UNITS_MS: Readonly<Record<string, number>> = {
-  ...{ ns: 1e-6, us: 1e-3, µs: 1e-3, μs: 1e-3 },
-  ...{ ms: 1, s: 1_000, m: 60_000, h: 3_600_000 },
-}
-const PART = /([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h)/gy
-
-/** Converts `300ms`, `1µs` or `1m30s` to ms. Returns null for other text. */
-export function parseGoDuration(given: string): number | null {
-  const text = given.replace(/^\+/, '')
-  if (text === '0') return 0
-  const parts = [...text.matchAll(PART)]
-  if (text === '' || parts.map(([part]) => part).join('') !== text) return null
-  return parts.reduce((sum, [, count, unit = '']) => sum + Number(count) * (UNITS_MS[unit] ?? 0), 0)
-}
+/** Durations as Go writes them, for etcd's log. */
 
 /** Returns `250µs`, `12.5ms`, `1.2s` or `1h0m5s`, exact to a microsecond. */
 export function goDuration(ms: number): string {

@@ -3,7 +3,7 @@
  * it has, and warns. It leaves other invalid values as they are, so that they are reported.
  */
 import { isIP } from 'node:net'
-import { parseGoDuration } from '../base/go-duration.js'
+import { durationMs } from '../base/duration.js'
 import { addressesOf, hostPort, isSame, isWildcard } from '../node/ports/addresses.js'
 import { JWT_OPTIONS } from './auth-token.js'
 import { plainName } from './etcd-flags.js'
@@ -35,11 +35,11 @@ const duration =
   (min: string, max: string): Nearest =>
   (given) => {
     const text = durationOf(given)
-    const ms = parseGoDuration(text.replace(/^-/, ''))
+    const ms = durationMs(text.replace(/^-/, ''))
     if (ms === null || ms === 0) return undefined
     if (text.startsWith('-')) return null
-    if (ms < (parseGoDuration(min) ?? 0)) return min
-    return ms > (parseGoDuration(max) ?? 0) ? max : undefined
+    if (ms < (durationMs(min) ?? 0)) return min
+    return ms > (durationMs(max) ?? 0) ? max : undefined
   }
 
 const keeping =
@@ -77,7 +77,7 @@ const onlyWith =
 
 /** Above the limit all history is kept, since a shorter time would delete what the user wants. */
 const retention: Nearest = (given, written) => {
-  const [count, ms] = [integerOf(given), parseGoDuration(String(given))]
+  const [count, ms] = [integerOf(given), durationMs(String(given))]
   if (written.get('auto-compaction-mode')?.value !== 'revision')
     return (ms ?? (count ?? 0) * 3_600_000) > RETENTION_MS_MAX ? '0' : undefined
   // etcd takes the nanoseconds of a duration for revisions.

@@ -1,7 +1,7 @@
 /** Translates the settings of `serve` for the rules of a node (node/rules), and words their findings. */
 import { readFileSync } from 'node:fs'
+import { durationMs } from '../base/duration.js'
 import { messageOf } from '../base/error-code.js'
-import { parseGoDuration } from '../base/go-duration.js'
 import { decodeText } from '../crypto/text-file.js'
 import type { InitialMember, ListenAddress, NodeConfig, NodeLimits } from '../node/config.js'
 import { isSame } from '../node/ports/addresses.js'
@@ -153,7 +153,7 @@ function keyFilesOf(values: Values, where: Where): Asked['pbft'] {
 function retentionOf(values: Values, where: Where): NodeLimits['autoCompaction'] | undefined {
   const text = values['auto-compaction-retention']
   if (text === undefined) return undefined
-  if (/^0+$/.test(text) || parseGoDuration(text) === 0) return null
+  if (/^0+$/.test(text) || durationMs(text) === 0) return null
   const from = where('auto-compaction-retention')
   const number = /^[0-9]+$/.test(text) ? Number(text) : null
   if (values['auto-compaction-mode'] === 'revision') {

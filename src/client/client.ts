@@ -37,6 +37,7 @@ import { Login } from './etcd/login.js'
 import { MEMBER_LIST } from './etcd/methods.js'
 import { KeyPrefix } from './key-prefix.js'
 import { markOf } from './key-value-mark.js'
+import { checkOptions } from './known-options.js'
 import * as kv from './kv.js'
 import {
   CAPTURE_INCIDENT,
@@ -120,6 +121,8 @@ export class Client {
 
   /** Throws ClientError (InvalidRequest) if an option is invalid. Does not connect yet. */
   constructor(options: ClientOptions) {
+    checkOptions('Client', options, 'Client')
+    checkOptions('tls', options.tls, 'tls')
     this.#secure = options.tls !== undefined || options.connections?.isSecure === true
     const endpoints = givenEndpoints(options.endpoints, this.#secure)
     this.#settings = settingsOf(options)
@@ -159,11 +162,13 @@ export class Client {
    * ClientError; the command may have been executed only if its kind is `Indeterminate`.
    */
   async submit(command: Uint8Array, options: CallTimeout = {}): Promise<Uint8Array> {
+    checkOptions('submit', options)
     return resultOf(await this.#run('command', payloadOf('command', command), options))
   }
 
   /** Reads from the state machine; linearizable by default. */
   async query(query: Uint8Array, options: ReadOptions = {}): Promise<Uint8Array> {
+    checkOptions('query', options, 'query')
     const payload = payloadOf('query', query)
     if (options.consistency === 'stale')
       return traced(QUERY.path, options.signal, () => this.#staleQuery(payload, options))
@@ -177,9 +182,12 @@ export class Client {
     value: kv.Bytes,
     options: kv.PutOptions & CallTimeout = {},
   ): Promise<PutResponse> {
+    checkOptions('put', options, 'put')
     const request = kv.putRequest(key, value, options)
     const command = kv.encodePut(this.#prefix?.put(request) ?? request)
-    const response = await asAllowed(async () => kv.decodePut(await this.submit(command, options)))
+    const response = await asAllowed(async () =>
+      kv.decodePut(await this.submit(command, timeoutIn(options))),
+    )
     return this.#prefix?.fromPut(response) ?? response
   }
 
@@ -190,9 +198,17 @@ export class Client {
 
   /** Reads a key, or with `prefix` or `rangeEnd` a range of keys. */
   async range(key: kv.Bytes, options: kv.RangeOptions & ReadOptions = {}): Promise<RangeResponse> {
+    checkOptions('get or range', options, 'range')
     const request = kv.rangeRequest(key, options)
     const query = kv.encodeRange(this.#prefix?.span(request) ?? request)
-    const response = await asAllowed(async () => kv.decodeRange(await this.query(query, options)))
+    const response = await asAllowed(async () =>
+      kv.decodeRange(
+        await this.query(query, {
+          ...timeoutIn(options),
+          consistency: options.consistency ?? 'linearizable',
+        }),
+      ),
+    )
     return this.#prefix?.fromRange(response) ?? response
   }
 
@@ -201,19 +217,23 @@ export class Client {
     key: kv.Bytes,
     options: kv.DeleteOptions & CallTimeout = {},
   ): Promise<DeleteRangeResponse> {
+    checkOptions('del', options, 'delete')
     const request = kv.deleteRequest(key, options)
     const command = kv.encodeDelete(this.#prefix?.span(request) ?? request)
     const response = await asAllowed(async () =>
-      kv.decodeDelete(await this.submit(command, options)),
+      kv.decodeDelete(await this.submit(command, timeoutIn(options))),
     )
     return this.#prefix?.fromDelete(response) ?? response
   }
 
   /** Executes a transaction. `compare` and `op` build its parts. */
   async txn(request: TxnRequest, options: CallTimeout = {}): Promise<TxnResponse> {
+    checkOptions('txn', options)
     kv.checkTxn(request)
     const command = kv.encodeTxn(this.#prefix?.txn(request) ?? request)
-    const response = await asAllowed(async () => kv.decodeTxn(await this.submit(command, options)))
+    const response = await asAllowed(async () =>
+      kv.decodeTxn(await this.submit(command, timeoutIn(options))),
+    )
     return this.#prefix?.fromTxn(response) ?? response
   }
 
@@ -227,6 +247,7 @@ export class Client {
     features: readonly string[],
     options: CallTimeout & { readonly machineVersion?: number } = {},
   ): Promise<void> {
+    checkOptions('enable', options, 'enable')
     const { machineVersion = FIRST_VERSION } = options
     resultOf(await this.#run('enable', encodeFeatures(features), options))
     if (machineVersion > FIRST_VERSION)
@@ -238,11 +259,13 @@ export class Client {
    * removed, or gets another key.
    */
   async changeKey(change: KeyChange, options: CallTimeout = {}): Promise<void> {
+    checkOptions('changeKey', options)
     resultOf(await this.#run('enable', encodeKeyChange(change), options))
   }
 
   /** Returns a node's report about itself. */
   status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
+    checkOptions('status', options)
     return this.#ask(endpoint, STATUS, {}, options)
   }
 
@@ -251,11 +274,13 @@ export class Client {
    * needs no login, which such a node cannot give.
    */
   diagnose(endpoint: string, options: CallTimeout = {}): Promise<DiagnoseResponse> {
+    checkOptions('diagnose', options)
     return this.#ask(endpoint, DIAGNOSE, {}, options)
   }
 
   /** Returns the incidents that the node at `endpoint` has written, newest first. */
   async incidents(endpoint: string, options: CallTimeout = {}): Promise<readonly StoredIncident[]> {
+    checkOptions('incidents', options)
     return (await this.#ask(endpoint, LIST_INCIDENTS, {}, options)).incidents
   }
 
@@ -265,6 +290,7 @@ export class Client {
     name: string,
     options: CallTimeout = {},
   ): Promise<Uint8Array> {
+    checkOptions('readIncident', options)
     const parts: Uint8Array[] = []
     let [position, bytes] = [0, 0]
     do {
@@ -288,6 +314,7 @@ export class Client {
     endpoint: string,
     options: CallTimeout = {},
   ): Promise<{ readonly fileName: string; readonly bytes: Uint8Array }> {
+    checkOptions('captureIncident', options)
     const { name, fileName } = await this.#ask(endpoint, CAPTURE_INCIDENT, {}, options)
     return { fileName, bytes: await this.readIncident(endpoint, name, options) }
   }
@@ -301,6 +328,7 @@ export class Client {
     blockedNodeIds: readonly string[],
     options: CallTimeout & { readonly ttlMs?: number } = {},
   ): Promise<void> {
+    checkOptions('setPartition', options, 'fault')
     const request = { blockedNodeIds: [...blockedNodeIds], ttlMs: options.ttlMs ?? 0 }
     await this.#call(endpoint, SET_PARTITION, request, options)
   }
@@ -314,6 +342,7 @@ export class Client {
     targets: readonly TargetFaults[],
     options: CallTimeout & { readonly ttlMs?: number } = {},
   ): Promise<void> {
+    checkOptions('setFaults', options, 'fault')
     const request = { targets: [...targets], ttlMs: options.ttlMs ?? 0 }
     await this.#call(endpoint, SET_FAULTS, request, options)
   }
@@ -327,6 +356,7 @@ export class Client {
     kinds: readonly string[],
     options: CallTimeout = {},
   ): Promise<void> {
+    checkOptions('setByzantine', options)
     await this.#call(endpoint, SET_BYZANTINE, { kinds: [...kinds] }, options)
   }
 
@@ -338,6 +368,7 @@ export class Client {
     endpoint: string,
     options: CallTimeout = {},
   ): Promise<readonly { readonly kind: string; readonly acted: number }[]> {
+    checkOptions('byzantine', options)
     return (await this.#ask(endpoint, GET_FAULTS, {}, options)).byzantine
   }
 
@@ -345,6 +376,7 @@ export class Client {
    * Asks the leader to transfer its leadership to `to`. Check with `status` when that has happened.
    */
   async transferLeadership(to: string, options: CallTimeout = {}): Promise<void> {
+    checkOptions('transferLeadership', options)
     await this.#askLeader(TRANSFER_LEADERSHIP, { to }, options)
   }
 
@@ -357,6 +389,7 @@ export class Client {
     peerUrls: readonly string[],
     options: CallTimeout = {},
   ): Promise<string> {
+    checkOptions('replaceMember', options)
     const request = { member, peerUrls: [...peerUrls] }
     return (await this.#askLeader(REPLACE_MEMBER, request, options)).id
   }
@@ -371,6 +404,7 @@ export class Client {
     tokenHash: Uint8Array,
     options: CallTimeout = {},
   ): Promise<Uint8Array> {
+    checkOptions('setJoinToken', options)
     return (await this.#askLeader(SET_JOIN_TOKEN, { peerUrl, tokenHash }, options)).authority
   }
 
@@ -382,6 +416,7 @@ export class Client {
     wanted: number | readonly string[],
     options: CallTimeout = {},
   ): Promise<{ wanted: string[]; missing: string[] }> {
+    checkOptions('scale', options)
     return await this.#askLeader(SCALE, scaleRequest(wanted), options)
   }
 
@@ -609,4 +644,9 @@ function dialPlainly({ dial, connections, tls }: ClientOptions): Dial {
   if (tls !== undefined)
     throw new ClientError('InvalidRequest', 'clients that share connections have their tls')
   return (endpoint) => connections.channel(endpoint)
+}
+
+/** Leaves out the options that a call has used up. */
+function timeoutIn({ timeoutMs, signal }: CallTimeout): CallTimeout {
+  return timeoutMs === undefined ? { signal } : { timeoutMs, signal }
 }

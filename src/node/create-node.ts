@@ -9,6 +9,7 @@ import { warningOf } from '../replica/problems.js'
 import type { NodeConfig } from './config.js'
 import type { EmbeddedNode, QuorateNodeStatus } from './embedded/api.js'
 import { backupOf } from './embedded/backup.js'
+import { addOptionChecks } from './embedded/call-options.js'
 import { commandsOf } from './embedded/commands.js'
 import { reportFailure, withFailure } from './embedded/failure.js'
 import { whileLeading } from './embedded/leading.js'
@@ -63,7 +64,7 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
     return node.close()
   }
   let client: EtcdClient | undefined
-  return {
+  const embedded: EmbeddedNode = {
     clientEndpoint: node.clientEndpoint,
     ...commandsOf(node, options.forward === true, requireOpen),
     get client() {
@@ -94,6 +95,8 @@ export async function createNode(options: NodeOptions | SoleNodeOptions): Promis
     close,
     [Symbol.asyncDispose]: close,
   }
+  addOptionChecks(embedded, options.log)
+  return embedded
 }
 
 /** Starts a node whose errors and warnings name the options of a program. Throws NodeError. */

@@ -1,10 +1,20 @@
+import { unknownOptions } from '../base/unknown-options.js'
 import { NodeError, USAGE } from '../replica/errors.js'
 import { absolute } from './archive/location.js'
 import type { InitResult } from './auto-join/init.js'
-import { withOptionNames } from './embedded/option-check.js'
+import { isNodeOption, withOptionNames } from './embedded/option-check.js'
 import type { NodeTlsFiles } from './node-options.js'
 
 const TIMEOUT_MS = 60_000
+const KNOWN: readonly (keyof InitOptions)[] = [
+  'peers',
+  'clusterSecretFile',
+  'tls',
+  'restoreFrom',
+  'restoreBumpRevision',
+  'timeoutMs',
+  'signal',
+]
 
 /**
  * The options of `initCluster`. Give `peers`, `clusterSecretFile` and `tls` as the nodes have them.
@@ -41,6 +51,10 @@ export interface InitOptions {
 export async function initCluster(options: InitOptions): Promise<InitResult> {
   const { peers, clusterSecretFile, tls, restoreFrom, signal } = options
   const { restoreBumpRevision: bumpRevision = 0, timeoutMs = TIMEOUT_MS } = options
+  // A program may pass the options of its node.
+  const others = Object.entries(options).filter(([name]) => !isNodeOption(name))
+  const warn = (text: string) => process.emitWarning(text, 'QuorateWarning')
+  unknownOptions({ initCluster: KNOWN }, warn)('initCluster', Object.fromEntries(others))
   const addresses = Object.values(peers ?? {})
   if (addresses.length === 0 || !addresses.every((one) => /^[^/]+:[0-9]{1,5}$/.test(one)))
     throw new NodeError(USAGE, `peers: expected host:port by name, got ${JSON.stringify(peers)}`)

@@ -165,6 +165,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   async indexes(options?: api.CallOptions): Promise<StoredIndex[]> {
     if (isNested()) return refuseNested('indexes')
+    this.#checkOptions('indexes', options)
     const stored = await listIndexes(this.engine, options)
     const declared = this.keeper.isTrial ? [] : this.#declared
     const coming = declared.filter((index) => !stored.some((one) => isNamed(one, index)))
@@ -176,6 +177,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   dropIndex(table: string, name: string, options?: api.CallOptions): Promise<boolean> {
     if (isNested()) return refuseNested('dropIndex')
+    this.#checkOptions('dropIndex', options)
     return goThrough(this.engine, { table, name }, 'dropping', options)
   }
 
@@ -233,6 +235,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   crons(options?: api.ReadOptions): Promise<ListedCron[]> {
     if (isNested()) return refuseNested('crons')
+    this.#checkOptions('crons', options)
     const list = (transaction: Transaction) => listCrons(transaction, this.now())
     if (this.#unstoredCrons === 0) return this.engine.read(list, options)
     // A write waits in line behind those that store them. It has no effect, whatever becomes of its group.
@@ -245,11 +248,13 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
 
   removeCron(name: string, options?: api.CallOptions): Promise<boolean> {
     if (isNested()) return refuseNested('removeCron')
+    this.#checkOptions('removeCron', options)
     return this.engine.write((transaction) => removeCron(transaction, cronPathOf(name)), options)
   }
 
   metrics(options?: api.CallOptions): Promise<string> {
     if (isNested()) return refuseNested('metrics')
+    this.#checkOptions('metrics', options)
     const queues = Object.keys(this.#layout).filter((name) => this.#layout[name]?.kind === 'queue')
     return metricsOf(this.engine, this.#prefix, queues, options)
   }
@@ -289,8 +294,9 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const { engine } = this
     const counts = engine.counters.of(queue)
     const worker = new QueueWorker(engine, this.#running, queue, rules, async (text, job, end) => {
-      const finish: api.Job<L>['finish'] = (change) => {
+      const finish: api.Job<L>['finish'] = (change, options?: unknown) => {
         if (isNested()) return refuseNested('finish')
+        this.#checkOptions('finish', options)
         const finished = traceWrite(this.#prefix, change, (traced) => end(this.bind(traced)))
         // Its failure fails the attempt, so a handler need not await it.
         finished.catch(() => {})

@@ -1,7 +1,9 @@
 /** Tables and queues: how they are declared, and what a function can do with them. */
+
 import type { Key, Layout, QueueOf, Schema, SchemaOf, TableOf, Tx } from './api/api.js'
 import { TablesError } from './api/errors.js'
 import type { Indexes, OnlyKnown } from './api/index-api.js'
+import { optionCheck } from './api/options.js'
 import { NAME } from './format/paths.js'
 import { jobsOf } from './jobs/queue.js'
 import { rowsOf, type Scope } from './rows/rows.js'
@@ -40,7 +42,9 @@ export function table(schema?: Schema<unknown>, options?: unknown): TableOf<unkn
 export function indexed<Row, K extends Key, Input, const I extends Indexes<Row>>(
   table: TableOf<Row, K, Input>,
   indexes: I & OnlyKnown<I>,
-): TableOf<Row, K, Input> & { readonly indexes: I } {
+): TableOf<Row, K, Input> & { readonly indexes: I }
+export function indexed(table: object, indexes: unknown, options?: unknown): object {
+  optionCheck()('indexed', options)
   return { ...table, indexes }
 }
 
@@ -49,7 +53,9 @@ export function indexed<Row, K extends Key, Input, const I extends Indexes<Row>>
  *
  *     const layout = { mail: queue<{ to: string; text: string }>() }
  */
-export function queue<Data, Input = Data>(schema?: SchemaOf<Data, Input>): QueueOf<Data, Input> {
+export function queue<Data, Input = Data>(schema?: SchemaOf<Data, Input>): QueueOf<Data, Input>
+export function queue(schema?: Schema<unknown>, options?: unknown): QueueOf<unknown, unknown> {
+  optionCheck(': pass attempts and their times to `work`')('queue', options)
   return { kind: 'queue', schema }
 }
 

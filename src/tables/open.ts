@@ -1,4 +1,5 @@
 /** Opens tables on a directory, on endpoints, or on a node or client that the program has made. */
+
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { dialEndpoint } from '../client/dial.js'
@@ -11,6 +12,7 @@ import type { SoleNodeOptions } from '../node/sole-node.js'
 import { dialSocket } from '../rpc/socket-stream.js'
 import type * as api from './api/api.js'
 import { TablesError } from './api/errors.js'
+import { optionCheck } from './api/options.js'
 import { Database } from './database.js'
 import { Opener, type Place } from './store/opener.js'
 
@@ -173,7 +175,8 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
     }
   }
 
-  open(): Promise<void> {
+  open(options?: unknown): Promise<void> {
+    optionCheck()('open', options)
     return this.#opener.open()
   }
 

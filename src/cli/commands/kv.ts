@@ -150,16 +150,18 @@ function getInParts(
 ): Promise<RangeResponse> {
   if (flags.order === 'DESCEND' || (flags.sortBy ?? 'KEY') !== 'KEY')
     throw usageError('--stream: only in the ascending order of the keys')
-  const { consistency = 'linearizable' } = options
+  const { consistency = 'linearizable', ...range } = options
   return withSubmitter(flags, async (client, isPbft) => {
     const serializable = consistency === 'stale'
     if (!isPbft)
       return withEtcd(flags, (etcd) =>
-        printParts(etcd.rangeStream(key, { ...options, serializable }), flags),
+        printParts(etcd.rangeStream(key, { ...range, serializable }), flags),
       )
     // A stream would be the word of a single replica.
-    const pages = rangePages(rangeRequest(key, options), (page) =>
-      client.range(page.key, { ...page, sortOrder: 'none', sortTarget: 'key', consistency }),
+    const pages = rangePages(
+      rangeRequest(key, options),
+      ({ key: from, serializable: _, ...page }) =>
+        client.range(from, { ...page, sortOrder: 'none', sortTarget: 'key', consistency }),
     )
     return withIds(await printParts(pages, flags), client, flags)
   })

@@ -1,4 +1,4 @@
-import { parseGoDuration } from '../../base/go-duration.js'
+import { durationMs } from '../../base/duration.js'
 
 export const DAY_MS = 24 * 3_600_000
 
@@ -6,10 +6,10 @@ export const DAY_MS = 24 * 3_600_000
 export const RETENTION_MS_MAX = 10_000 * 3_600_000
 
 /**
- * Converts `5s`, `1.5m` or `1h0m0s` to ms. Returns null if the text is not a positive duration, or
+ * Converts `5s`, `1.5m`, `7d` or `1h0m0s` to ms. Returns null if the text is not a positive duration, or
  * above the maximum.
  */
 export function parseDuration(text: string, msMax = DAY_MS): number | null {
-  const ms = parseGoDuration(text.trim()) ?? 0
+  const ms = durationMs(text) ?? 0
   return ms >= 1 && ms <= msMax ? Math.round(ms) : null
 }

@@ -1,5 +1,5 @@
 /** Readers for the values of settings. */
-import { parseGoDuration } from '../../base/go-duration.js'
+import { durationMs } from '../../base/duration.js'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { Accepted } from '../../node/embedded/option-check.js'
 import { CIPHER_SUITES, ciphersOf, TLS_VERSIONS } from '../../rpc/tls/ciphers.js'
@@ -108,7 +108,7 @@ export function durationOf(given: unknown): string {
 }
 
 function isZero(duration: string): boolean {
-  return /^0[a-z]*$/.test(duration) || parseGoDuration(duration) === 0
+  return /^0[a-z]*$/.test(duration) || durationMs(duration) === 0
 }
 
 /** More frequent reports would only cause load. */
@@ -135,13 +135,13 @@ export const backupAge: Reader<number> = accepting({ min: 0, max: RETENTION_MS_M
   const duration = durationOf(given)
   const ms = isZero(duration) ? 0 : parseDuration(duration, RETENTION_MS_MAX)
   return ms === null
-    ? refused('a time such as 26h or 170h, or 0 for never', duration)
+    ? refused('a time such as 26h or 7d, up to 10000h, or 0 for never', duration)
     : { value: ms }
 })
 
 /** In ms. */
 export const slowAfter: Reader<number> = accepting(MS, (given) => {
-  const ms = typeof given === 'number' ? given / 1e6 : parseGoDuration(plain(given))
+  const ms = typeof given === 'number' ? given / 1e6 : durationMs(plain(given))
   return ms !== null && ms >= 0 ? { value: ms } : refused('a duration such as 300ms', given)
 })
 

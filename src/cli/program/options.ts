@@ -151,7 +151,9 @@ export function duration(flag: string): (text: string) => number {
   return (text) => {
     const ms = parseDuration(text)
     if (ms === null)
-      throw usageError(`${flag}: expected a duration such as 5s or 500ms, got ${quote(text)}`)
+      throw usageError(
+        `${flag}: expected a duration such as 5s or 500ms, up to 24h, got ${quote(text)}`,
+      )
     return ms
   }
 }

@@ -44,6 +44,7 @@ import { leaseId, whole } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
 import { givenEndpoints } from '../endpoints.js'
 import { ClientError, ofRead } from '../errors.js'
+import { checkOptions } from '../known-options.js'
 import * as kv from '../kv.js'
 import { Calls, callOf } from './calls.js'
 import { Election } from './election.js'
@@ -80,6 +81,8 @@ export class EtcdClient {
 
   /** Throws ClientError (InvalidRequest) if an option is invalid. Does not connect yet. */
   constructor(options: EtcdClientOptions) {
+    checkOptions('EtcdClient', options, 'EtcdClient')
+    checkOptions('tls', options.tls, 'tls')
     const endpoints = givenEndpoints(options.endpoints, options.tls !== undefined)
     this.#calls = new Calls(endpoints, etcdSettings(options), options)
   }
@@ -98,6 +101,7 @@ export class EtcdClient {
     value: kv.Bytes,
     options: kv.PutOptions & CallTimeout = {},
   ): Promise<PutResponse> {
+    checkOptions('put', options, 'put')
     const call = callOf('write', options)
     return this.#calls.unary(methods.PUT, kv.putRequest(key, value, options), call)
   }
@@ -115,6 +119,7 @@ export class EtcdClient {
     key: kv.Bytes,
     options: kv.RangeOptions & SerializableOption = {},
   ): Promise<RangeResponse> {
+    checkOptions('get or range', options, 'etcdRange')
     const serializable = options.serializable ?? false
     const request = { ...kv.rangeRequest(key, options), serializable }
     const call = { ...callOf('read', options), serializable }
@@ -134,6 +139,7 @@ export class EtcdClient {
     key: kv.Bytes,
     options: Omit<kv.RangeOptions, `${'sort' | 'min' | 'max'}${string}`> & SerializableOption = {},
   ): AsyncGenerator<RangeResponse, void> {
+    checkOptions('rangeStream', options, 'etcdRange')
     const request = {
       ...kv.rangeRequest(key, options),
       serializable: options.serializable ?? false,
@@ -150,12 +156,14 @@ export class EtcdClient {
     key: kv.Bytes,
     options: kv.DeleteOptions & CallTimeout = {},
   ): Promise<DeleteRangeResponse> {
+    checkOptions('delete', options, 'delete')
     const call = callOf('write', options)
     return this.#calls.unary(methods.DELETE_RANGE, kv.deleteRequest(key, options), call)
   }
 
   /** Starts a transaction, which `commit` sends. It is repeated like a read if it only reads. */
   txn(options: CallTimeout = {}): Txn {
+    checkOptions('txn', options)
     return new Txn(async (request): Promise<TxnResponse> => {
       kv.checkTxn(request)
       const call = { ...callOf(repeatOf(request), options), serializable: isSerializable(request) }
@@ -165,16 +173,19 @@ export class EtcdClient {
 
   /** Reports the changes of a key or a range of keys, in order and across failures of members. */
   watch(key: kv.Bytes, options: WatchOptions = {}): Watch {
+    checkOptions('watch', options, 'watch')
     return new Watch(this.#calls, key, options)
   }
 
   /** Grants a lease and keeps it alive. `ttl` in seconds. */
   lease(ttl: number, options: LeaseOptions = {}): Promise<Lease> {
+    checkOptions('lease', options, 'lease')
     return grantLease(this.#calls, ttl, options)
   }
 
   /** Waits until this client holds the lock; see `Lock.token` and `Lock.lost`. */
   async lock(name: string, options: HoldOptions = {}): Promise<Lock> {
+    checkOptions('lock', options, 'hold')
     return new Lock(await hold(this.#calls, name, '', options))
   }
 
@@ -186,6 +197,7 @@ export class EtcdClient {
    * if (lock !== null) await runJob(lock.lost)
    */
   async tryLock(name: string, options: HoldOptions = {}): Promise<Lock | null> {
+    checkOptions('tryLock', options, 'hold')
     const held = await tryHold(this.#calls, name, options)
     return held === null ? null : new Lock(held)
   }
@@ -200,6 +212,7 @@ export class EtcdClient {
     revision: number,
     options: { readonly physical?: boolean } & CallTimeout = {},
   ): Promise<CompactionResponse> {
+    checkOptions('compact', options, 'compact')
     const request = { revision: whole('a revision', revision), physical: options.physical ?? false }
     const call = callOf('write', options)
     return this.#calls.unary(methods.COMPACT, request, call)
@@ -211,6 +224,7 @@ export class EtcdClient {
    * Grants a lease of `ttl` seconds and does not renew it. By default the cluster chooses the id.
    */
   async grant(ttl: number, id = '0', options: CallTimeout = {}): Promise<LeaseGrantResponse> {
+    checkOptions('grant', options)
     return this.#calls.unary(
       methods.LEASE_GRANT,
       { TTL: String(whole('ttl', ttl)), ID: leaseId(id) },
@@ -220,11 +234,13 @@ export class EtcdClient {
 
   /** Ends a lease and deletes its keys. */
   async revoke(id: string, options: CallTimeout = {}): Promise<LeaseRevokeResponse> {
+    checkOptions('revoke', options)
     return this.#calls.unary(methods.LEASE_REVOKE, { ID: leaseId(id) }, callOf('write', options))
   }
 
   /** Renews a lease once. The answer's TTL is 0 if the cluster does not know the lease. */
   async keepAliveOnce(id: string, options: CallTimeout = {}): Promise<LeaseKeepAliveResponse> {
+    checkOptions('keepAliveOnce', options)
     return (await askKeepAlive(this.#calls, leaseId(id), options)).response
   }
 
@@ -234,6 +250,7 @@ export class EtcdClient {
     keys = false,
     options: CallTimeout = {},
   ): Promise<LeaseTimeToLiveResponse> {
+    checkOptions('timeToLive', options)
     return this.#calls.unary(
       methods.LEASE_TIME_TO_LIVE,
       { ID: leaseId(id), keys },
@@ -243,6 +260,7 @@ export class EtcdClient {
 
   /** Lists the ids of all leases. */
   leases(options: CallTimeout = {}): Promise<LeaseLeasesResponse> {
+    checkOptions('leases', options)
     return this.#calls.unary(methods.LEASE_LEASES, {}, callOf('read', options))
   }
 
@@ -252,6 +270,7 @@ export class EtcdClient {
   memberList(
     options: { readonly linearizable?: boolean } & CallTimeout = {},
   ): Promise<MemberListResponse> {
+    checkOptions('memberList', options, 'memberList')
     const request = { linearizable: options.linearizable ?? true }
     return this.#calls.unary(methods.MEMBER_LIST, request, callOf('read', options))
   }
@@ -264,11 +283,13 @@ export class EtcdClient {
     },
     options: CallTimeout = {},
   ): Promise<MemberAddResponse> {
+    checkOptions('memberAdd', options)
     return this.#calls.unary(methods.MEMBER_ADD, member, callOf('write', options))
   }
 
   /** Removes a member. `id` is decimal, as `memberList` returns it. */
   memberRemove(id: string, options: CallTimeout = {}): Promise<MemberRemoveResponse> {
+    checkOptions('memberRemove', options)
     return this.#calls.unary(methods.MEMBER_REMOVE, { ID: id }, callOf('write', options))
   }
 
@@ -278,16 +299,19 @@ export class EtcdClient {
     peerURLs: string[],
     options: CallTimeout = {},
   ): Promise<MemberUpdateResponse> {
+    checkOptions('memberUpdate', options)
     return this.#calls.unary(methods.MEMBER_UPDATE, { ID: id, peerURLs }, callOf('write', options))
   }
 
   /** Gives a learner a vote. Fails until it has caught up with the leader. */
   memberPromote(id: string, options: CallTimeout = {}): Promise<MemberPromoteResponse> {
+    checkOptions('memberPromote', options)
     return this.#calls.unary(methods.MEMBER_PROMOTE, { ID: id }, callOf('write', options))
   }
 
   /** Lists the active alarms, such as NOSPACE. */
   alarms(options: CallTimeout = {}): Promise<AlarmResponse> {
+    checkOptions('alarms', options)
     return this.#calls.unary(
       methods.ALARM,
       { action: 0, memberID: '0', alarm: 0 },
@@ -297,6 +321,7 @@ export class EtcdClient {
 
   /** Ends one alarm, or all of them by default. Returns the alarms that were active. */
   async disarm(alarm: AlarmMember = NO_ALARM, options: CallTimeout = {}): Promise<AlarmResponse> {
+    checkOptions('disarm', options)
     const clear = (one: AlarmMember) =>
       this.#calls.unary(methods.ALARM, { action: 2, ...one }, callOf('repeatable', options))
     if (alarm.memberID !== NO_ALARM.memberID || alarm.alarm !== NO_ALARM.alarm) return clear(alarm)
@@ -310,16 +335,19 @@ export class EtcdClient {
 
   /** Turns authentication on. A user with the role `root` has to exist: see docs/users.md. */
   authEnable(options: CallTimeout = {}): Promise<AuthEnableResponse> {
+    checkOptions('authEnable', options)
     return this.#calls.unary(methods.AUTH_ENABLE, {}, callOf('write', options))
   }
 
   /** Turns authentication off. Users and roles are kept. */
   authDisable(options: CallTimeout = {}): Promise<AuthDisableResponse> {
+    checkOptions('authDisable', options)
     return this.#calls.unary(methods.AUTH_DISABLE, {}, callOf('write', options))
   }
 
   /** Reports whether authentication is on. */
   authStatus(options: CallTimeout = {}): Promise<AuthStatusResponse> {
+    checkOptions('authStatus', options)
     return this.#calls.unary(methods.AUTH_STATUS, {}, callOf('read', options))
   }
 
@@ -329,6 +357,7 @@ export class EtcdClient {
     password: string | null,
     options: CallTimeout = {},
   ): Promise<AuthUserAddResponse> {
+    checkOptions('userAdd', options)
     const noPassword = password === null
     const request = { name, password: password ?? '', options: { noPassword }, hashedPassword: '' }
     return this.#calls.unary(methods.USER_ADD, request, callOf('write', options))
@@ -336,16 +365,19 @@ export class EtcdClient {
 
   /** Returns the roles of a user. */
   userGet(name: string, options: CallTimeout = {}): Promise<AuthUserGetResponse> {
+    checkOptions('userGet', options)
     return this.#calls.unary(methods.USER_GET, { name }, callOf('read', options))
   }
 
   /** Lists the names of all users. */
   userList(options: CallTimeout = {}): Promise<AuthUserListResponse> {
+    checkOptions('userList', options)
     return this.#calls.unary(methods.USER_LIST, {}, callOf('read', options))
   }
 
   /** Deletes a user. */
   userDelete(name: string, options: CallTimeout = {}): Promise<AuthUserDeleteResponse> {
+    checkOptions('userDelete', options)
     return this.#calls.unary(methods.USER_DELETE, { name }, callOf('write', options))
   }
 
@@ -355,6 +387,7 @@ export class EtcdClient {
     password: string,
     options: CallTimeout = {},
   ): Promise<AuthUserChangePasswordResponse> {
+    checkOptions('userChangePassword', options)
     const request = { name, password, hashedPassword: '' }
     return this.#calls.unary(methods.USER_CHANGE_PASSWORD, request, callOf('write', options))
   }
@@ -365,6 +398,7 @@ export class EtcdClient {
     role: string,
     options: CallTimeout = {},
   ): Promise<AuthUserGrantRoleResponse> {
+    checkOptions('userGrantRole', options)
     return this.#calls.unary(methods.USER_GRANT_ROLE, { user, role }, callOf('write', options))
   }
 
@@ -374,26 +408,31 @@ export class EtcdClient {
     role: string,
     options: CallTimeout = {},
   ): Promise<AuthUserRevokeRoleResponse> {
+    checkOptions('userRevokeRole', options)
     return this.#calls.unary(methods.USER_REVOKE_ROLE, { name, role }, callOf('write', options))
   }
 
   /** Adds a role without permissions. */
   roleAdd(name: string, options: CallTimeout = {}): Promise<AuthRoleAddResponse> {
+    checkOptions('roleAdd', options)
     return this.#calls.unary(methods.ROLE_ADD, { name }, callOf('write', options))
   }
 
   /** Returns the permissions of a role. */
   roleGet(role: string, options: CallTimeout = {}): Promise<AuthRoleGetResponse> {
+    checkOptions('roleGet', options)
     return this.#calls.unary(methods.ROLE_GET, { role }, callOf('read', options))
   }
 
   /** Lists the names of all roles. */
   roleList(options: CallTimeout = {}): Promise<AuthRoleListResponse> {
+    checkOptions('roleList', options)
     return this.#calls.unary(methods.ROLE_LIST, {}, callOf('read', options))
   }
 
   /** Deletes a role, and takes it away from its users. */
   roleDelete(role: string, options: CallTimeout = {}): Promise<AuthRoleDeleteResponse> {
+    checkOptions('roleDelete', options)
     return this.#calls.unary(methods.ROLE_DELETE, { role }, callOf('write', options))
   }
 
@@ -403,6 +442,7 @@ export class EtcdClient {
     perm: Permission,
     options: CallTimeout = {},
   ): Promise<AuthRoleGrantPermissionResponse> {
+    checkOptions('roleGrantPermission', options)
     return this.#calls.unary(
       methods.ROLE_GRANT_PERMISSION,
       { name, perm },
@@ -416,6 +456,7 @@ export class EtcdClient {
     range: Pick<Permission, 'key' | 'rangeEnd'>,
     options: CallTimeout = {},
   ): Promise<AuthRoleRevokePermissionResponse> {
+    checkOptions('roleRevokePermission', options)
     const { key, rangeEnd } = range
     const request = { role, key, rangeEnd }
     return this.#calls.unary(methods.ROLE_REVOKE_PERMISSION, request, callOf('write', options))
@@ -425,11 +466,13 @@ export class EtcdClient {
 
   /** Returns one member's version, leader, term, indices and size of the store. */
   status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
+    checkOptions('status', options)
     return this.#ask(endpoint, methods.STATUS, {}, options)
   }
 
   /** Resolves when the member has given back the memory and disk space that compactions have freed. */
   async defragment(endpoint: string, options: CallTimeout = {}): Promise<void> {
+    checkOptions('defragment', options)
     await this.#calls.at(endpoint, methods.DEFRAGMENT, {}, options.timeoutMs, options.signal)
   }
 
@@ -438,6 +481,7 @@ export class EtcdClient {
    * newest.
    */
   hashKv(endpoint: string, revision = 0, options: CallTimeout = {}): Promise<HashKVResponse> {
+    checkOptions('hashKv', options)
     return this.#ask(endpoint, methods.HASH_KV, { revision }, options)
   }
 
@@ -450,6 +494,7 @@ export class EtcdClient {
     endpoint: string,
     options: Pick<CallTimeout, 'signal'> & { readonly reports?: boolean } = {},
   ): AsyncGenerator<Uint8Array, void> {
+    checkOptions('snapshot', options, 'snapshot')
     return readSnapshot(this.#calls, endpoint, options)
   }
 
@@ -470,12 +515,14 @@ export class EtcdClient {
 
   /** Makes a linearizable read. It succeeds if the member is healthy. */
   async ping(endpoint: string, options: CallTimeout = {}): Promise<void> {
+    checkOptions('ping', options)
     const request = kv.rangeRequest('health')
     await this.#ask(endpoint, methods.RANGE, request, options)
   }
 
   /** Transfers leadership from the member at `endpoint` to the member `target`. */
   async moveLeader(endpoint: string, target: string, options: CallTimeout = {}): Promise<void> {
+    checkOptions('moveLeader', options)
     await this.#calls.at(
       endpoint,
       methods.MOVE_LEADER,

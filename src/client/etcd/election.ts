@@ -7,6 +7,7 @@ import type { KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
 import { abortable } from '../abort.js'
 import type { CallTimeout } from '../client.js'
 import { ClientError, CompactedError } from '../errors.js'
+import { checkOptions } from '../known-options.js'
 import { type Bytes, rangeRequest } from '../kv.js'
 import { type Calls, callOf } from './calls.js'
 import { writePlace } from './line.js'
@@ -40,13 +41,16 @@ export class Leadership {
   }
 
   /** Changes the value that observers see. Throws `LeaseLost` if the leadership is lost. */
-  proclaim(value: Bytes, { signal }: Pick<CallTimeout, 'signal'> = {}): Promise<void> {
+  proclaim(value: Bytes, options: Pick<CallTimeout, 'signal'> = {}): Promise<void> {
+    checkOptions('proclaim', options, 'signal')
+    const { signal } = options
     const { place, lease } = this.#held
     return abortable(signal, () => writePlace(this.#calls, place, lease, { value, signal }))
   }
 
   /** Ends the leadership, so that the next candidate leads. The signal ends only the wait. */
   resign(options?: Pick<CallTimeout, 'signal'>): Promise<void> {
+    checkOptions('resign', options, 'signal')
     return giveBackUntil(this.#held, options?.signal)
   }
 
@@ -69,6 +73,7 @@ export class Election {
 
   /** Waits until this client leads. Observers see `value`. */
   async campaign(value: Bytes, options: HoldOptions = {}): Promise<Leadership> {
+    checkOptions('campaign', options, 'hold')
     return new Leadership(this.#calls, await hold(this.#calls, this.name, value, options))
   }
 
@@ -82,6 +87,7 @@ export class Election {
     work: (scope: { readonly signal: AbortSignal; readonly leadership: Leadership }) => Promise<T>,
     options: HoldOptions = {},
   ): Promise<T> {
+    checkOptions('run', options, 'hold')
     const leadership = await this.campaign(value, options)
     const { lost } = leadership
     const signal = options.signal === undefined ? lost : AbortSignal.any([options.signal, lost])
@@ -96,6 +102,7 @@ export class Election {
    * Returns the current leader's key and value, confirmed by a quorum, or null if there is none.
    */
   async leader(options: CallTimeout = {}): Promise<KeyValue | null> {
+    checkOptions('leader', options)
     return (await this.#look(options)).leader
   }
 
@@ -104,6 +111,7 @@ export class Election {
    * be reported.
    */
   async *observe(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<KeyValue> {
+    checkOptions('observe', options, 'signal')
     let told = 0
     while (options.signal?.aborted !== true && !this.#calls.closed) {
       const { leader, revision } = await this.#look(options).catch((error: unknown) => {

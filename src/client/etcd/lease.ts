@@ -21,6 +21,7 @@ import type { CallTimeout } from '../client.js'
 import { publish, traced } from '../diagnostics.js'
 import { shownEndpoint } from '../endpoints.js'
 import { ClientError } from '../errors.js'
+import { checkOptions } from '../known-options.js'
 import { type Attempt, type Failure, failureOf, retried } from '../retry.js'
 import { type Calls, callOf } from './calls.js'
 import { LockQueues } from './lock-queue.js'
@@ -103,6 +104,7 @@ export class Lease {
    * it.
    */
   async keepAliveOnce(options: CallTimeout = {}): Promise<number> {
+    checkOptions('keepAliveOnce', options)
     const { ttl, sentAt } = await askKeepAlive(this.#calls, this.id, options)
     if (ttl <= 0) throw lost(this.id, 'it has expired')
     if (!this.#keeps) this.#state = kept(ttl, sentAt, true)
@@ -115,12 +117,14 @@ export class Lease {
   timeToLive(
     options: { readonly keys?: boolean } & CallTimeout = {},
   ): Promise<LeaseTimeToLiveResponse> {
+    checkOptions('timeToLive', options, 'timeToLive')
     const request = { ID: this.id, keys: options.keys ?? false }
     return this.#calls.unary(LEASE_TIME_TO_LIVE, request, callOf('read', options))
   }
 
   /** Ends the lease and deletes its keys. */
   async revoke(options: CallTimeout = {}): Promise<void> {
+    checkOptions('revoke', options)
     this.release()
     try {
       await this.#calls.unary(LEASE_REVOKE, { ID: this.id }, callOf('repeatable', options))

@@ -3,6 +3,7 @@
 import { abortable, throwIfAborted } from '../abort.js'
 import { invalid } from '../arguments.js'
 import type { CallTimeout } from '../client.js'
+import { checkOptions } from '../known-options.js'
 import { type Bytes, toBytes } from '../kv.js'
 import type { Calls } from './calls.js'
 import { grantLease, type Lease } from './lease.js'
@@ -150,6 +151,7 @@ export class Lock {
    * this name by the lease. The signal ends only the wait for that.
    */
   release(options?: Pick<CallTimeout, 'signal'>): Promise<void> {
+    checkOptions('release', options, 'signal')
     return giveBackUntil(this.#held, options?.signal)
   }
 

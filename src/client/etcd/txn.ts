@@ -9,6 +9,7 @@ import type {
   TxnResponse,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { leaseId, oneOf, whole } from '../arguments.js'
+import { checkOptions } from '../known-options.js'
 import * as kv from '../kv.js'
 
 /** How a comparison relates what the key has, on the left, to the given value. */
@@ -54,15 +55,18 @@ function made(
 
 /** The operations of a transaction. */
 export const op = {
-  put: (key: kv.Bytes, value: kv.Bytes, options?: kv.PutOptions): RequestOp => ({
-    request: { $case: 'requestPut', value: kv.putRequest(key, value, options) },
-  }),
-  get: (key: kv.Bytes, options?: kv.RangeOptions): RequestOp => ({
-    request: { $case: 'requestRange', value: kv.rangeRequest(key, options) },
-  }),
-  delete: (key: kv.Bytes, options?: kv.DeleteOptions): RequestOp => ({
-    request: { $case: 'requestDeleteRange', value: kv.deleteRequest(key, options) },
-  }),
+  put: (key: kv.Bytes, value: kv.Bytes, options?: kv.PutOptions): RequestOp => {
+    checkOptions('op.put', options, 'putOp')
+    return { request: { $case: 'requestPut', value: kv.putRequest(key, value, options) } }
+  },
+  get: (key: kv.Bytes, options?: kv.RangeOptions): RequestOp => {
+    checkOptions('op.get', options, 'getOp')
+    return { request: { $case: 'requestRange', value: kv.rangeRequest(key, options) } }
+  },
+  delete: (key: kv.Bytes, options?: kv.DeleteOptions): RequestOp => {
+    checkOptions('op.delete', options, 'deleteOp')
+    return { request: { $case: 'requestDeleteRange', value: kv.deleteRequest(key, options) } }
+  },
   /** A nested transaction. It sees the effects of earlier operations in the list. */
   txn: (inner: Txn): RequestOp => ({ request: { $case: 'requestTxn', value: inner.request } }),
 } as const

@@ -41,6 +41,10 @@ const KNOWN: readonly string[] = [
   ...Object.keys(DEFAULT_LIMITS).map((field) => `limits.${field}`),
 ]
 
+export function isNodeOption(name: string): boolean {
+  return KNOWN.some((known) => known.split('.')[0] === name)
+}
+
 /** Programs of 0.3.0 may run with values of these that `serve` refuses. */
 const LENIENT = /^(timing|limits)\./
 

@@ -1,7 +1,10 @@
 /** The meaning of the settings of an archive, and of those that say what to restore. */
+
 import { resolve, sep } from 'node:path'
+import { durationMs } from '../../base/duration.js'
+import { parseTime } from '../../tables/format/written-time.js'
 import { absolute, isUrl, locationOf } from '../archive/location.js'
-import { parseSpan, parseTime, timeText } from '../archive/times.js'
+import { timeText } from '../archive/times.js'
 import type { ArchiveConfig, NodeConfig, Wanted } from '../config.js'
 import { type Asked, type Given, refusal } from './asked.js'
 
@@ -74,7 +77,7 @@ function timeOf(given: string | number | Date, flag: string): number {
 
 function spanOf(given: string | number | undefined, flag: string): number | null {
   if (given === undefined) return null
-  const ms = typeof given === 'number' ? given : parseSpan(String(given))
-  if (ms !== null && ms >= SPAN_MS_MIN) return ms
+  const ms = typeof given === 'number' ? given : durationMs(String(given))
+  if (ms !== null && ms >= SPAN_MS_MIN) return Math.round(ms)
   throw refusal(`${flag}: expected a time from 1s, such as 36h or 7d, got ${JSON.stringify(given)}`)
 }

@@ -1,4 +1,5 @@
-/** Warns of options that tables do not know. Programs have run with them, so they are not refused. */
+/** The options that each call of tables knows. */
+import { type OptionCheck, unknownOptions } from '../../base/unknown-options.js'
 
 const ATTEMPTS = ['attempts', 'claimMs', 'timeoutMs', 'backoffMs', 'jitter', 'deadTtlMs']
 const RANGE = ['equals', 'prefix', 'gt', 'gte', 'lt', 'lte']
@@ -18,24 +19,21 @@ const KNOWN = {
   'list of a queue': ['state', 'after', 'limit'],
   verifyIndex: ['repair', 'signal', 'timeoutMs'],
   add: ['id', 'at'],
+  indexes: ['signal', 'timeoutMs'],
+  dropIndex: ['signal', 'timeoutMs'],
+  crons: ['signal', 'timeoutMs', 'consistency'],
+  removeCron: ['signal', 'timeoutMs'],
+  metrics: ['signal', 'timeoutMs'],
+  // Other libraries have options here, so programs without types try them.
+  ...{ queue: [], indexed: [], open: [], finish: [], get: [], keyOf: [], delete: [] },
+  ...{ cancel: [], has: [], counts: [], retry: [] },
 }
-const WARNINGS_MAX = 100
 
-export type CheckOptions = (call: keyof typeof KNOWN, options: unknown) => void
+export type CheckOptions = OptionCheck<keyof typeof KNOWN>
 
-/** Returns a check that warns once of each name. */
-export function optionCheck(): CheckOptions {
-  const warned = new Set<string>()
-  return (call, options) => {
-    if (options === undefined || options === null) return
-    const known = KNOWN[call]
-    for (const name of typeof options === 'object' ? Object.keys(options) : [null]) {
-      if (name !== null && known.includes(name)) continue
-      const what = name === null ? 'options that are not an object' : `the unknown option "${name}"`
-      const text = `tables: ${call} ignores ${what}. It knows ${known.join(', ')}`
-      if (warned.has(text) || warned.size === WARNINGS_MAX) continue
-      warned.add(text)
-      process.emitWarning(text, 'QuorateWarning')
-    }
-  }
+/** Returns a check that warns once of each name. `hint` ends each warning. */
+export function optionCheck(hint = ''): CheckOptions {
+  return unknownOptions(KNOWN, (text) =>
+    process.emitWarning(`tables: ${text}${hint}`, 'QuorateWarning'),
+  )
 }

@@ -33,18 +33,28 @@ export function jobsOf(
       transaction.add(pathOf(queue, key), text, key !== id)
       return key
     },
-    cancel(id) {
+    cancel(id, options?: unknown) {
+      checkOptions('cancel', options)
       transaction.set(pathOf(queue, id), undefined)
       transaction.set(pathOf(deadOf(queue), id), undefined)
     },
-    has: async (id) => (await transaction.get(pathOf(queue, id))) !== undefined,
-    counts: () => countJobs(scope, queue),
+    async has(id, options?: unknown) {
+      checkOptions('has', options)
+      return (await transaction.get(pathOf(queue, id))) !== undefined
+    },
+    counts(options?: unknown) {
+      checkOptions('counts', options)
+      return countJobs(scope, queue)
+    },
     async list(options) {
       refuseConditions(queue, options)
       return listJobs(scope, queue, options)
     },
     dead: (options) => listDead(scope, queue, options),
-    retry: async (id) => retryJob(transaction, pathOf(queue, id), now()),
+    async retry(id, options?: unknown) {
+      checkOptions('retry', options)
+      return retryJob(transaction, pathOf(queue, id), now())
+    },
   }
 }
 

@@ -111,7 +111,13 @@ export function queriesOf(
       const span = spanOfIndex(index, range)
       return whenReady((pending) => transaction.count(span, table, pending))
     },
-    get: (values: unknown) => only(values).then((one) => one && rowOf(one.key, one.text)),
-    keyOf: (values: unknown) => only(values).then((one) => one?.key),
+    get(values: unknown, options?: unknown) {
+      checkOptions('get', options)
+      return only(values).then((one) => one && rowOf(one.key, one.text))
+    },
+    keyOf(values: unknown, options?: unknown) {
+      checkOptions('keyOf', options)
+      return only(values).then((one) => one?.key)
+    },
   }
 }

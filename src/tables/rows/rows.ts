@@ -105,7 +105,10 @@ export function rowsOf(
       put(path, key, storableOf(row, schema, true, { table, key }), expires)
     },
     update: (key, fields, options) => transaction.run.watched(update(key, fields, options)),
-    delete: (key) => transaction.set(pathOf(table, key), undefined),
+    delete(key, options?: unknown) {
+      checkOptions('delete', options)
+      transaction.set(pathOf(table, key), undefined)
+    },
   }
 }
 
@@ -135,7 +138,8 @@ function readersOf(
   rowOf: (key: Key, text: string) => unknown,
 ): Rows<unknown, Key>['raw'] {
   return {
-    async get(key) {
+    async get(key, options?: unknown) {
+      scope.checkOptions('get', options)
       const text = await scope.transaction.get(pathOf(table, key))
       return text === undefined ? undefined : rowOf(key, text)
     },

@@ -1,4 +1,5 @@
 /** Rows as they are stored, for tools that have no layout: pages of them, and the text of an edited one. */
+
 import { inspect } from 'node:util'
 import type { Key, ListOptions } from '../api/api.js'
 import { type Place, requireCount, TablesError } from '../api/errors.js'
@@ -8,17 +9,18 @@ import { type Batch, Batches } from '../engine/batches.js'
 import { readCatalog } from '../engine/stored-catalog.js'
 import { indexError, isNamed } from '../format/catalog.js'
 import { rowPathOf, spanOfIndex, storedEntryOf } from '../format/entries.js'
-import { copyOf, fieldOf, type Serialized, serialize } from '../format/json.js'
+import { fieldOf, type Serialized, serialize } from '../format/json.js'
 import { beyond, folderOf, placeOf, spanOf } from '../format/paths.js'
 import { dateOf, expiryOf, isOverdue } from '../format/timers.js'
 import { membersOf } from '../format/values.js'
+import { parseTime } from '../format/written-time.js'
 import { textOf } from '../rows/rows.js'
 import type { Entry } from '../store/store.js'
 import type { DatePlaces, RowEdit, RowPage, RowQuery, ShownRow } from './inspector-api.js'
+import { withStoredTimes } from './time-bounds.js'
 
 export const PAGE_LENGTH = { usual: 100, max: 1_000 }
 const PAGE_BYTES = 4_000_000
-const TIME = /^((?:[+-]\d\d)?\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/
 
 export function shownRowOf({ path, text, revision }: Entry): ShownRow {
   const [{ key }, { row, dates }, expires] = [placeOf(path), membersOf(text), expiryOf(text)]
@@ -43,7 +45,9 @@ export async function pageOf(
   requireCount('limit', limit, 1, { table })
   const [reverse, range] = [Boolean(query.reverse), { prefix, gt, gte, lt, lte }]
   const index = query.index === undefined ? undefined : await readyIndex(run, table, query.index)
-  const all = index ? spanOfIndex(index, range) : spanOf(table, range as ListOptions<Key>)
+  const all = index
+    ? spanOfIndex(index, await withStoredTimes(index, range, now, () => endsOf(run, index)))
+    : spanOf(table, range as ListOptions<Key>)
   const folder = `${folderOf(all.from)}/`
   let last = after && folder + Buffer.from(after, 'base64url').toString('latin1')
   const counted = run.count(all)
@@ -82,6 +86,18 @@ async function readyIndex(run: Run, table: string, name: string): Promise<Stored
   throw indexError('Invalid', { table, name }, `is not in the store, which has ${others || 'none'}`)
 }
 
+/** Returns the first and the last row of an index. */
+async function endsOf(run: Run, index: StoredIndex): Promise<ShownRow[]> {
+  const all = spanOfIndex(index, {})
+  const ends = await run.peek(`${folderOf(all.from)}/`, (snapshot) =>
+    Promise.all([false, true].map((reverse) => snapshot.list(all, 1, reverse))),
+  )
+  const rows = await run.peek(`${index.table}/`, (snapshot) =>
+    Promise.all(ends.flat().map(({ path }) => snapshot.get(rowPathOf(index, path)))),
+  )
+  return rows.flat().map(shownRowOf)
+}
+
 async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[], batch: Batch) {
   const paths = entries.map(({ path }) => rowPathOf(index, path))
   const rows = await batch.fetch(run, paths)
@@ -103,11 +119,26 @@ export function textOfEdit(edit: RowEdit, before: string | undefined, place: Pla
   })
   // An index compares the stored strings, so each Date gets the form that a program writes.
   const stored =
-    inexact.length === 0 ? { ...plain, dates } : storable(copyOf({ ...plain, dates }), true, place)
+    inexact.length === 0
+      ? { ...plain, dates }
+      : storable(withDates(plain, dates, place), true, place)
   return textOf(
     stored,
     expires === null || expires === undefined ? undefined : timeOf('expires', expires, place),
   )
+}
+
+function withDates({ json }: Serialized, dates: DatePlaces, place: Place): unknown {
+  const top = { value: JSON.parse(json) }
+  for (const steps of dates) {
+    const path = ['value', ...steps]
+    const text = valueAt(top, path)
+    // A place may be listed twice.
+    if (typeof text !== 'string') continue
+    const date = new Date(isoOf(path.join('.'), text, place))
+    Object(valueAt(top, path.slice(0, -1)))[path.at(-1) ?? ''] = date
+  }
+  return top.value
 }
 
 function storable(row: unknown, allowsDates: boolean, place: Place): Serialized {
@@ -131,13 +162,8 @@ export const timeOf = (name: string, value: unknown, place: Place): string =>
 
 /** It needs a zone, or the time would depend on the machine. */
 function isoOf(name: string, value: unknown, place: Place): string {
-  const day = typeof value === 'string' ? TIME.exec(value)?.[1] : undefined
-  const date = new Date(day === undefined ? Number.NaN : String(value))
-  // `Date` takes 30 February for a day of March.
-  const exists =
-    day !== undefined &&
-    (day.slice(-2) <= '28' || new Date(day).getUTCDate() === Number(day.slice(-2)))
-  if (exists && !Number.isNaN(date.getTime())) return date.toISOString()
+  const ms = typeof value === 'string' ? parseTime(value, Number.NaN, 'refused') : null
+  if (ms !== null) return new Date(ms).toISOString()
   const message = `${name} must be a time like 2030-01-01T00:00:00Z, and is ${inspect(value, { maxStringLength: 64 })}`
   throw new TablesError('Invalid', message, place)
 }

@@ -1,8 +1,9 @@
 /** Places and times as people write them. Nothing here connects to an address. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { durationMs } from '../../../src/base/duration.js'
 import { locationOf } from '../../../src/node/archive/location.js'
-import { parseSpan, parseTime } from '../../../src/node/archive/times.js'
 import { wantedOf } from '../../../src/node/rules/archive.js'
+import { parseTime } from '../../../src/tables/format/written-time.js'
 
 describe('the address of a bucket', () => {
   const OWN = { AWS_ENDPOINT_URL: 'http://127.0.0.1:9000/' }
@@ -49,6 +50,9 @@ describe('a time', () => {
     ['2030-01-01 12:00', '2030-01-01T11:00:00Z'],
     ['2030-06-01', '2030-05-31T22:00:00Z'],
     ['2029-10-28 02:30', '2029-10-28T00:30:00Z'],
+    ['0050-01-01T00:00Z', '0050-01-01T00:00:00Z'],
+    ['-000001-01-01T00:00Z', '-000001-01-01T00:00:00Z'],
+    ['2030-01-01T24:00Z', '2030-01-02T00:00:00Z'],
     ['1:05', '2030-07-01T23:05:00Z'],
     ['14:05 UTC', '2030-07-01T14:05:00Z'],
     ['yesterday 18:00', '2030-07-01T16:00:00Z'],
@@ -65,6 +69,8 @@ describe('a time', () => {
       '2030-02-30',
       '2030-03-31 02:30',
       '24:00',
+      '2030-01-01T12:00+25:00',
+      '99999999999d ago',
       '01/02/2030',
       '12:00 CST',
       '3 months ago',
@@ -81,7 +87,7 @@ describe('a time', () => {
   })
 
   it('needs a unit as a span', () => {
-    expect(['7d', '1.5 hours', '7', '7x', '-1d'].map(parseSpan)).toEqual([
+    expect(['7d', '1.5 hours', '7', '7x', '-1d'].map(durationMs)).toEqual([
       6048e5,
       54e5,
       null,

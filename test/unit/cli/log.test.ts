@@ -1,4 +1,5 @@
 /** etcd's forms of the log: its settings, its lines and the rotation of its files. */
+
 import {
   chmodSync,
   mkdtempSync,
@@ -13,7 +14,8 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { goDuration, parseGoDuration } from '../../../src/base/go-duration.js'
+import { durationMs } from '../../../src/base/duration.js'
+import { goDuration } from '../../../src/base/go-duration.js'
 import { formatLine } from '../../../src/cli/log/etcd-line.js'
 import { openLog } from '../../../src/cli/log/open-log.js'
 import { RotatingFile } from '../../../src/cli/log/rotating-file.js'
@@ -139,13 +141,13 @@ describe("Go's durations", () => {
     [1_200, '1.2s'],
     [3_605_000, '1h0m5s'],
   ])('%d ms is %s', (ms, text) => {
-    expect([goDuration(ms), parseGoDuration(text)]).toEqual([text, ms])
+    expect([goDuration(ms), durationMs(text)]).toEqual([text, ms])
   })
 
   it('reads what it writes', () => {
     fc.assert(
       fc.property(fc.nat(), (us) => {
-        expect(parseGoDuration(goDuration(us / 100))).toBeCloseTo(us / 100, 3)
+        expect(durationMs(goDuration(us / 100))).toBeCloseTo(us / 100, 3)
       }),
       { seed: 1 },
     )

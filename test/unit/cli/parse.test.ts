@@ -13,11 +13,13 @@ describe('durations', () => {
     ['500ms', 500],
     ['1.5m', 90_000],
     ['1h', 3_600_000],
+    ['1d', 86_400_000],
+    ['10 minutes', 600_000],
   ])('%s is %d ms', (text, ms) => {
     expect(parseDuration(text)).toBe(ms)
   })
 
-  it.each(['5', 's', '-1s', '0s', '1d', '1e3s', '', '25h', '5 s'])(
+  it.each(['5', 's', '-1s', '0s', '2d', '1e3s', '', '25h', '1 month'])(
     '%j is rejected as a duration',
     (text) => {
       expect(parseDuration(text)).toBe(null)

@@ -62,6 +62,32 @@ it('warns of a number in the place of options, but not of known ones or of a sig
   expect(warnings).toEqual([expect.stringContaining('set ignores options that are not an object')])
 })
 
+const ODD = bad({ odd: 1 })
+const untyped = (call: unknown) => call as (...values: unknown[]) => unknown
+
+it.each<[string, () => unknown]>([
+  ['queue', () => untyped(queue)(undefined, ODD)],
+  ['indexes', () => open().indexes(ODD)],
+  ['dropIndex', () => open().dropIndex('rows', 'none', ODD)],
+  ['crons', () => open().crons(ODD)],
+  ['removeCron', () => open().removeCron('none', ODD)],
+  ['metrics', () => open().metrics(ODD)],
+  [
+    'get',
+    () => write(({ rows }) => Promise.all([untyped(rows.get)('k', ODD), ...['a'].map(rows.get)])),
+  ],
+  ['delete', () => write(({ rows }) => untyped(rows.delete)('k', ODD))],
+  ['retry', () => write(({ jobs }) => untyped(jobs.retry)('k', ODD))],
+  ['cancel', () => write(({ jobs }) => untyped(jobs.cancel)('k', ODD))],
+])('%s warns of an unknown option', async (name, call) => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  await call()
+  expect(warn.mock.calls.map(([text]) => text)).toEqual([
+    expect.stringContaining(`${name} ignores the unknown option "odd"`),
+  ])
+})
+
 it.each([
   [{ prefix: 'b', after: 'a' }, ['b1', 'b2']],
   [{ prefix: 'b', after: 'd', reverse: true }, ['b2', 'b1']],

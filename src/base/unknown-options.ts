@@ -1,0 +1,29 @@
+/** Warns of options that a call does not know. Programs have run with them, so they are not refused. */
+
+const WARNINGS_MAX = 100
+
+/** `shown`: the call's name in a warning, if several calls share their options. */
+export type OptionCheck<Call> = (call: Call, options: unknown, shown?: string) => void
+
+/** Returns a check that warns once of each name. `all` has the options of each call. */
+export function unknownOptions<Call extends string>(
+  all: Readonly<Record<Call, readonly string[]>>,
+  warn: (text: string) => void,
+  isExempt: (name: string, options: object) => boolean = () => false,
+): OptionCheck<Call> {
+  const warned = new Set<string>()
+  return (call, options, shown = call) => {
+    if (options === undefined || options === null) return
+    const known = all[call]
+    // A call without options may be a callback, as in `keys.map(rows.get)`.
+    if (known.length === 0 && options.constructor?.name !== 'Object') return
+    for (const name of typeof options === 'object' ? Object.keys(options) : [null]) {
+      if (name !== null && (known.includes(name) || isExempt(name, options))) continue
+      const what = name === null ? 'options that are not an object' : `the unknown option "${name}"`
+      const text = `${shown} ignores ${what}. It knows ${known.join(', ') || 'none'}`
+      if (warned.has(text) || warned.size === WARNINGS_MAX) continue
+      warned.add(text)
+      warn(text)
+    }
+  }
+}

@@ -1,0 +1,73 @@
+/** The options that the clients' calls know. */
+import { unknownOptions } from '../base/unknown-options.js'
+
+const CALL = ['timeoutMs', 'signal']
+const SPAN = ['prefix', 'rangeEnd']
+const PUT = ['lease', 'prevKv', 'ignoreValue', 'ignoreLease']
+const DELETE = [...SPAN, 'prevKv']
+const RANGE = [
+  ...[...SPAN, 'limit', 'revision', 'keysOnly', 'countOnly', 'sortOrder', 'sortTarget'],
+  ...['minModRevision', 'maxModRevision', 'minCreateRevision', 'maxCreateRevision'],
+]
+const CONNECTION = [
+  ...['endpoints', 'syncEndpointsMs', 'keyPrefix', 'tls', 'user', 'dial'],
+  ...['dialTimeoutMs', 'attemptTimeoutMs', 'inflightMax'],
+]
+
+const KNOWN = {
+  Client: [
+    ...CONNECTION,
+    'commandTimeoutMs',
+    'transport',
+    'queuedMax',
+    'failFast',
+    'pbft',
+    'primaryMs',
+    'connections',
+  ],
+  EtcdClient: [...CONNECTION, 'requestTimeoutMs'],
+  tls: ['ca', 'caFile', 'cert', 'certFile', 'key', 'keyFile', 'serverName', 'insecureSkipVerify'],
+  call: CALL,
+  signal: ['signal'],
+  put: [...PUT, ...CALL],
+  delete: [...DELETE, ...CALL],
+  query: ['consistency', ...CALL],
+  range: [...RANGE, 'consistency', ...CALL],
+  etcdRange: [...RANGE, 'serializable', ...CALL],
+  enable: ['machineVersion', ...CALL],
+  fault: ['ttlMs', ...CALL],
+  watch: [...SPAN, 'startRevision', 'prevKv', 'progressNotify', 'only', 'signal', 'onDisconnect'],
+  lease: ['id', 'keepAlive', ...CALL],
+  timeToLive: ['keys', ...CALL],
+  hold: ['ttl', 'lease', 'signal'],
+  compact: ['physical', ...CALL],
+  memberList: ['linearizable', ...CALL],
+  snapshot: ['reports', 'signal'],
+  putOp: PUT,
+  getOp: RANGE,
+  deleteOp: DELETE,
+}
+
+/** One for the process, since a program may make a client for each request. */
+const check = unknownOptions(
+  KNOWN,
+  (text) => process.emitWarning(`client: ${text}`, 'QuorateWarning'),
+  isExempt,
+)
+
+function isExempt(name: string, options: object): boolean {
+  // Tables pass `endsIfSilent` (etcd/calls.ts).
+  if (Reflect.get(options, name) === undefined || name === 'endsIfSilent') return true
+  // One object may configure both clients.
+  const timeouts = ['commandTimeoutMs', 'requestTimeoutMs']
+  return timeouts.includes(name) && timeouts.every((one) => one in options)
+}
+
+/** Warns once of each option that calls of this kind do not know. */
+export function checkOptions(
+  call: string,
+  options: unknown,
+  kind: keyof typeof KNOWN = 'call',
+): void {
+  check(kind, options, call)
+}

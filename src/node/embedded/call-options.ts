@@ -1,0 +1,47 @@
+/** The options that the calls of an embedded node know. */
+import type { Log } from '../../base/log.js'
+import { unknownOptions } from '../../base/unknown-options.js'
+import type { EmbeddedNode } from './api.js'
+import { warnProgram } from './option-check.js'
+
+/** The position of the options among the arguments, and their names. */
+type Known = readonly [at: number, ...names: string[]]
+
+const OF_NODE = {
+  submit: [1, 'timeoutMs'],
+  query: [1, 'consistency', 'timeoutMs'],
+  leaderKnown: [0, 'timeoutMs'],
+  finishUpgrade: [0, 'timeoutMs'],
+  whileLeading: [1, 'signal'],
+  backup: [1, 'consistency', 'timeoutMs'],
+  close: [0],
+} as const satisfies Partial<Record<keyof EmbeddedNode, Known>>
+
+const OF_MEMBERS: Record<keyof EmbeddedNode['members'], Known> = {
+  list: [0],
+  add: [2, 'learner', 'timeoutMs'],
+  replace: [1, 'address', 'timeoutMs'],
+  remove: [1, 'timeoutMs'],
+  scale: [1, 'timeoutMs'],
+  promote: [1, 'timeoutMs'],
+  update: [2, 'timeoutMs'],
+  propose: [1, 'timeoutMs'],
+  sign: [1, 'timeoutMs'],
+  commit: [1, 'timeoutMs'],
+}
+
+/** Replaces the calls of this node by ones that warn of other options. */
+export function addOptionChecks(node: EmbeddedNode, log: Log | undefined): void {
+  const add = (calls: object, all: Readonly<Record<string, Known>>): void => {
+    for (const [name, [at, ...known]] of Object.entries(all)) {
+      const call: (...values: unknown[]) => unknown = Reflect.get(calls, name)
+      const check = unknownOptions({ [name]: known }, (text) => warnProgram(log, text))
+      Reflect.set(calls, name, (...values: unknown[]) => {
+        check(name, values[at])
+        return call(...values)
+      })
+    }
+  }
+  add(node, OF_NODE)
+  add(node.members, OF_MEMBERS)
+}
