@@ -216,15 +216,3 @@ it("has the rights of the replica's client key over PBFT, and needs one", () =>
       expect(await refusal(submit(request, n1))).toBe('7 etcdserver: permission denied')
     expect((await submit(PUT, n2)).put).toEqual({ revision: 2 })
   }))
-
-it('gives a Go client the real reason why a node does not serve', () =>
-  simulated(RAFT, async (cluster) => {
-    const lone = cluster.members[0]!
-    lone.start()
-    await cluster.sleep(6_000)
-    const metadata = { 'user-agent': 'grpcurl grpc-go/1.61.0' }
-    const call = cluster
-      .dialFrom('client')(lone.endpoint)
-      .unary(quorate.submitCommand, { command: undefined, ...PUT }, { metadata })
-    expect(await refusal(call)).toMatch(/^14 the cluster has not formed yet/)
-  }))

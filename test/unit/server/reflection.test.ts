@@ -1,6 +1,6 @@
 import { fromBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import {
   ServerReflectionDefinition,
   type ServerReflectionRequest,
@@ -12,6 +12,7 @@ import { CLIENT_PORT_LIMITS } from '../../../src/rpc/limits.js'
 import { methodsOf } from '../../../src/rpc/methods.js'
 import { createServer } from '../../../src/rpc/server.js'
 import { Code } from '../../../src/rpc/status.js'
+import type { CallContext } from '../../../src/rpc/types.js'
 import { shutEtcdRoutes } from '../../../src/server/etcd/shut.js'
 import { healthRoutes } from '../../../src/server/health-service.js'
 import { RULES } from '../../../src/server/methods.js'
@@ -25,8 +26,7 @@ const INFO = methodsOf(ServerReflectionDefinition).serverReflectionInfo
 async function open() {
   const health = healthRoutes({ processServing: () => true, ready: () => true })
   const routes = withReflection([...health, ...shutEtcdRoutes()])
-  const limits = { ...CLIENT_PORT_LIMITS, streamQueuedBytesMax: 2 ** 20 }
-  const server = createServer({ routes, limits })
+  const server = createServer({ routes, limits: CLIENT_PORT_LIMITS })
   const channel = connect(`127.0.0.1:${(await server.listen('127.0.0.1', 0)).port}`)
   onTestFinished(() => {
     channel.close()
@@ -68,9 +68,9 @@ it.each(['v1', 'v1alpha'])('%s lists only the services that the port serves', as
   expect(files.map((one) => filesOf(one).length)).toEqual([1, 1, 2])
 })
 
-it('describes each method of the client port, with more answers than the queue holds', async () => {
+it('describes each method of the client port', async () => {
   const names = Array.from(RULES.keys(), (path) => path.slice(1).replace('/', '.'))
-  const answers = await ask([...names, ...names].map(symbol))
+  const answers = await ask(names.map(symbol))
   expect(new Set(answers.map((one) => one?.$case))).toEqual(new Set(['fileDescriptorResponse']))
 })
 
@@ -103,4 +103,20 @@ it('ends the stream after a malformed request', async () => {
   expect(await new Promise((resolve) => stream.onClose(resolve))).toMatchObject({
     code: Code.INVALID_ARGUMENT,
   })
+})
+
+it('reads no further requests until the client has read the answers', async () => {
+  const stream = {
+    ...{ onMessage: vi.fn(), onDrain: vi.fn(), onEnd: vi.fn(), onClose: vi.fn() },
+    ...{ pause: vi.fn(), resume: vi.fn(), end: vi.fn(), fail: vi.fn() },
+    write: () => false,
+    queuedBytes: 0,
+  }
+  withReflection([])[0]!.handler(stream, {} as CallContext)
+  await expect.poll(() => stream.resume).toHaveBeenCalledOnce()
+  stream.pause.mockClear()
+  stream.onMessage.mock.lastCall![0](new Uint8Array(0))
+  expect(stream.pause).toHaveBeenCalledOnce()
+  stream.onDrain.mock.lastCall![0]()
+  expect(stream.resume).toHaveBeenCalledTimes(2)
 })
