@@ -28,8 +28,14 @@ async function put({ endpoints }, ...flags) {
     endpoints.join(),
     ...flags,
   ]
-  const { stdout } = await promisify(execFile)(process.execPath, args)
-  return { ms: Math.round(performance.now() - fromMs), trace: JSON.parse(stdout).trace }
+  const { stdout, code = 0 } = await promisify(execFile)(process.execPath, args).catch(
+    (failed) => failed,
+  )
+  return {
+    ms: Math.round(performance.now() - fromMs),
+    code,
+    trace: JSON.parse(stdout || '{}').trace,
+  }
 }
 
 async function measure(cluster) {
@@ -53,7 +59,8 @@ async function measure(cluster) {
       untracedMs: median(untraced.map(({ ms }) => ms)),
       tracedMs: median(traced.map(({ ms }) => ms)),
       tracedMsMax: Math.max(...traced.map(({ ms }) => ms)),
-      incomplete: traced.filter(({ trace }) => trace.command.missing.length > 0).length,
+      incomplete: traced.filter(({ trace }) => trace?.command?.missing.length !== 0).length,
+      failedCommands: [...untraced, ...traced].filter(({ code }) => code !== 0).length,
       elections: (await termNow()) - before.term,
       writesPerSecond: Math.round(
         (1_000 * (writes - before.writes)) / (performance.now() - before.ms),
