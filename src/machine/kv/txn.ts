@@ -21,7 +21,7 @@ import { keyRange, runRange } from './range.js'
 import { type Reply, sized } from './replies.js'
 import type { Store } from './store.js'
 import type { Version } from './version.js'
-import { walk } from './walk.js'
+import { hasNewer, walk } from './walk.js'
 import { checkTxnPutState, runDeleteRange, runPut } from './writes.js'
 
 /** Operations of one step. Each Put may have to read or copy a page of both trees. */
@@ -186,6 +186,12 @@ function* holds(store: Store, compare: Compare, revision: number): Steps<boolean
   let found = false
   let all = true
   const range = keyRange(compare.key, compare.rangeEnd)
+  const { target, result, targetUnion: wanted } = compare
+  // "Nothing here has changed since I read it" may span millions of keys, of which few are new.
+  if (target === 2 && result === 2 && wanted?.$case === 'modRevision' && range.end !== '') {
+    const isChanged = yield* hasNewer(store, range, wanted.value, revision)
+    if (isChanged !== null) return !isChanged
+  }
   yield* walk(store, range, revision, (version) => {
     found = true
     all = satisfies(compare, version)

@@ -92,3 +92,29 @@ export function* countAt(store: Store, range: KeyRange, revision: number): Steps
   }
   return count
 }
+
+/**
+ * Returns whether a reader at `revision` sees a key of the range that was changed at `since` or later. It
+ * searches the changes, and returns null if those are compacted, or more than the keys. The range is no single key.
+ */
+export function* hasNewer(
+  store: Store,
+  { key: low, end: high }: KeyRange,
+  since: number,
+  revision: number,
+): Steps<boolean | null> {
+  const { versions, limits } = store
+  if (since > revision) return false
+  if (since <= Math.max(0, store.compactRevision)) return null
+  if (versions.changesFrom(since) > versions.count({ low, high })) return null
+  for (let from: Position = { mod: since, sub: 0 }; ; yield) {
+    let [left, isFound] = [limits.stepKeys, false]
+    versions.changes(from, ({ key, mod, sub }) => {
+      if (mod > revision) return false
+      isFound = key >= low && (high === null || key < high) && versions.get(key, revision) !== null
+      from = { mod, sub: sub + 1 }
+      return !isFound && --left > 0
+    })
+    if (left > 0) return isFound
+  }
+}
