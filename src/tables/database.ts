@@ -167,7 +167,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     if (isNested()) return refuseNested('indexes')
     this.#checkOptions('indexes', options)
     const stored = await listIndexes(this.engine, options)
-    const declared = this.keeper.isTrial ? [] : this.#declared
+    const declared = this.keeper.wanted
     const coming = declared.filter((index) => !stored.some((one) => isNamed(one, index)))
     return structuredClone([
       ...stored,
@@ -277,6 +277,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     const caller = new AsyncResource('quorate.tables')
     return (transaction) => {
       transaction.indexing.declared = this.#declared
+      transaction.indexing.abandoned = this.keeper.abandoned
       const tx = txOf(this.#layout, this.#scopeOf(transaction))
       const { run } = transaction
       const result = caller.runInAsyncScope(() => CALLING.run(run, change, tx))

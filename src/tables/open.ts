@@ -166,7 +166,11 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
     let isFirstUse = true
     opener.onUse = () => {
       // Otherwise each hot reload would leave a connection behind.
-      if (isFirstUse) this.#replace('connection', () => opener.retire())
+      if (isFirstUse)
+        this.#replace('connection', () => {
+          this.keeper.isReplaced = true
+          opener.retire()
+        })
       isFirstUse = false
     }
     opener.onHolding = (isHolder) => {

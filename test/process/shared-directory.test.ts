@@ -11,7 +11,7 @@ import { readHolder } from '../../src/client/holder.js'
 import { Client, EtcdClient } from '../../src/client/index.js'
 import { createNode } from '../../src/index.js'
 import { DirectoryLock } from '../../src/node/host/directory-lock.js'
-import { type DirectoryOptions, openTables, queue, table } from '../../src/tables/index.js'
+import { type DirectoryOptions, indexed, openTables, queue, table } from '../../src/tables/index.js'
 import { freePorts } from '../support/ports.js'
 import { tablesContract } from '../support/tables-contract.js'
 import { testCluster } from './support/cluster.js'
@@ -367,6 +367,21 @@ describe('a hot reload', () => {
         .toBe(false)
     }
     expect(ran.sort()).toEqual(['0 a', '0 b', '1 a', '1 b', '2 a', '2 b'])
+  })
+
+  it('leaves a dropped index away, which only the earlier tables declare', async () => {
+    const place = { dataDir: newPath() }
+    const posts = table<{ title: string }>()
+    await using old = openTables(place, {
+      posts: indexed(posts, { title: { on: ['title'], unique: true } }),
+    })
+    await using db = openTables(place, { posts })
+    // The later tables come before the index is added.
+    await Promise.all([old.write(({ posts }) => posts.set('a', { title: 'x' })), db.open()])
+    expect(await db.dropIndex('posts', 'title')).toBe(true)
+    await old.write(({ posts }) => posts.set('b', { title: 'x' }))
+    await expect(old.read(({ posts }) => posts.by.title.count())).rejects.toThrow('was dropped')
+    expect(await db.indexes()).toEqual([])
   })
 
   it('leaves no connection of the earlier tables open, and they still work', async () => {

@@ -38,6 +38,8 @@ interface Written {
 export class Indexing {
   /** By the layout of the function. */
   declared: readonly Definition[] = []
+  /** Those of them that nothing adds to the store again (keeper.ts). */
+  abandoned: ReadonlySet<Definition> | undefined
   readonly #transaction: Transaction
   readonly #now: number
   readonly #written = new Map<string, Written>()
@@ -78,6 +80,10 @@ export class Indexing {
     this.#isBreached ??= lookAtFence(run, this.#now).then(({ isBreached }) => isBreached)
     const [all, isBreached] = await Promise.all([this.#stored(), this.#isBreached])
     const stored = all.find((one) => isNamed(one, index))
+    if (stored === undefined && this.abandoned?.has(index))
+      return run.stop(
+        indexError('Invalid', index, 'was dropped, and a later openTables has replaced this one'),
+      )
     if (stored === undefined && !hasSpace(all, index.table)) {
       const what = `cannot be added: the table has ${INDEXES_MAX} in the store, so drop one`
       return run.stop(indexError('TooLarge', index, what))
@@ -101,7 +107,7 @@ export class Indexing {
   /** Writes the entries for all rows of the transaction. Returns the bytes of those that it puts. */
   async complete(indexes: readonly StoredIndex[]): Promise<number> {
     const { run } = this.#transaction
-    const promised = this.declared.filter(({ unique }) => unique)
+    const promised = this.declared.filter((index) => index.unique && !this.abandoned?.has(index))
     // The first write of an instance may come before the store lists its new index.
     for (const index of this.declared)
       if (this.#tables.has(index.table) && !indexes.some((one) => isNamed(one, index)))

@@ -28,12 +28,18 @@ export class Keeper {
   readonly #unready = new Set<Definition>()
   /** Undefined until the program has shown whether it only tries its layout. */
   #isTrial: boolean | undefined
+  /** After a hot reload, a later copy of the program's module has opened the same tables. */
+  isReplaced = false
+  /** The declared indexes that were dropped since. */
+  readonly abandoned = new Set<Definition>()
   readonly #engine: Engine
   readonly #sleeper = new Sleeper()
   /** The calls that wait for an index. */
   readonly #waiting = new Set<() => void>()
   readonly #reported = new Set<string>()
   #declared: readonly Definition[] = []
+  /** Those that it has seen in the store. */
+  readonly #seen = new WeakSet<Definition>()
   /** Why its last step has failed. */
   #failure: unknown
   /** The progress that it has last written or seen. */
@@ -47,6 +53,11 @@ export class Keeper {
   constructor(engine: Engine, store: Store) {
     this.#engine = engine
     store.onCatalog = this.#onCatalog
+  }
+
+  /** The indexes that it adds if the store lacks them. */
+  get wanted(): readonly Definition[] {
+    return this.#isTrial ? [] : this.#declared.filter((index) => !this.abandoned.has(index))
   }
 
   /** Resolves when the tables are closed. */
@@ -162,8 +173,9 @@ export class Keeper {
       lookAtFence(run, this.#engine.now()),
     ])
     const all = stored ?? []
+    this.#abandonDropped(all)
     const added: StoredIndex[] = []
-    for (const index of this.#isTrial ? [] : this.#declared) {
+    for (const index of this.wanted) {
       const same = all.find((one) => isNamed(one, index))
       if (same?.state !== 'ready' && !this.#unready.has(index)) {
         this.#unready.add(index)
@@ -179,6 +191,18 @@ export class Keeper {
     const open =
       all.find(({ state }) => state === 'dropping') ?? all.find(({ state }) => state !== 'ready')
     return { stored, all, added, fence, isBreached, isDue, open }
+  }
+
+  /**
+   * A replaced module must not put an index back. It still adds each one once, since a program may also
+   * open its tables twice, with two layouts.
+   */
+  #abandonDropped(all: readonly StoredIndex[]): void {
+    for (const index of this.#declared) {
+      const same = all.find((one) => isNamed(one, index) && one.state !== 'dropping')
+      if (same !== undefined && clashOf(index, same) === null) this.#seen.add(index)
+      else if (this.isReplaced && this.#seen.has(index)) this.abandoned.add(index)
+    }
   }
 
   #reportOnce(error: unknown): void {
