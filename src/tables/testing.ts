@@ -79,6 +79,7 @@ class TestDatabase<L extends Layout> extends Database<L> {
 
   async #settle(): Promise<void> {
     for (const { sleeper } of this.#schedules) sleeper.wake()
+    for (const sleeper of this.engine.liveSleepers) sleeper.wake()
     do await nextTurn()
     while (this.engine.openCalls > 0 || [...this.workers].some(({ attempts }) => attempts.size > 0))
   }

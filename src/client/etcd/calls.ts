@@ -252,7 +252,13 @@ export class Calls {
   }
 
   #attempts<Res>(
-    { repeat, timeoutMs = this.#settings.requestTimeoutMs, signal, endsIfSilent }: Call,
+    {
+      repeat,
+      timeoutMs = this.#settings.requestTimeoutMs,
+      signal,
+      endsIfSilent,
+      answerBytesMax,
+    }: Call,
     attempt: (channel: Channel, timeoutMs: number, observer: CallObserver) => Promise<Res>,
   ): Promise<Res> {
     const { attemptTimeoutMs } = this.#settings
@@ -277,6 +283,12 @@ export class Calls {
         failureOf: (thrown) => {
           const error = asRpcError(thrown)
           if (error.code === Code.DEADLINE_EXCEEDED) this.wasSilent(channel.endpoint)
+          // Each member would give the same answer.
+          if (answerBytesMax !== undefined && error.message.includes('message larger than max'))
+            return {
+              type: 'Refused',
+              error: new ClientError('InvalidRequest', error.message, error.code),
+            }
           publish('failure', { endpoint: channel.endpoint, reason: error.message })
           return failureOf(error, channel.endpoint)
         },

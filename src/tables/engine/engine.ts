@@ -39,6 +39,8 @@ export class Engine {
   readonly onError: Owner['onError']
   readonly isAlone: boolean
   readonly waitForIndex: Owner['waitForIndex']
+  /** Of the live queries. An owner that sets the clock wakes them. */
+  readonly liveSleepers = new Set<Sleeper>()
   openCalls = 0
   readonly #store: Store
   readonly #line: Line

@@ -6,11 +6,20 @@
 import { compare } from '../../client/etcd/txn.js'
 import { GUARDED_MAX, type Run } from '../commit/run.js'
 import { storedEntryOf } from '../format/entries.js'
-import { deletionMarkOf, EXPIRY, folderOf, successorOf } from '../format/paths.js'
-import { parseTimer } from '../format/timers.js'
+import {
+  beyond,
+  contains,
+  deletionMarkOf,
+  EXPIRY,
+  folderOf,
+  type Span,
+  successorOf,
+} from '../format/paths.js'
+import { dueTimers, isOverdue, parseTimer, timerOf } from '../format/timers.js'
 import { membersOf } from '../format/values.js'
+import { Budget } from '../store/budget.js'
 import { type Entry, nested } from '../store/store.js'
-import { Batches } from './batches.js'
+import { BATCH_BYTES, Batches } from './batches.js'
 import type { Engine } from './engine.js'
 import { Schedule } from './schedule.js'
 import type { Transaction } from './transaction.js'
@@ -18,6 +27,8 @@ import type { Transaction } from './transaction.js'
 export const EXPIRIES_MAX = GUARDED_MAX
 /** The pause between two commits that have left no overdue row. */
 const GATHER_MS = 50
+/** Of a page of timers that is searched for those of one table. */
+const SEARCH_LENGTH = 5_000
 
 export function expirySchedule(engine: Engine): Schedule {
   return new Schedule(engine, EXPIRY, {
@@ -41,11 +52,42 @@ export function expirySchedule(engine: Engine): Schedule {
   })
 }
 
+/**
+ * Returns the timers of some overdue rows of the span, if it has any. Other tables may have very many timers
+ * that are due. It then reads those and the rows in turns, until one of the two ends.
+ */
+export async function overdueIn(run: Run, span: Span, now: number): Promise<string[]> {
+  const [batches, found] = [new Batches(), new Set<string>()]
+  const scan = (part: Span, limit: number, budget: Budget) =>
+    run.peek(span.from, (snapshot) => snapshot.scan(part, limit, false, budget))
+  let [due, rows] = [dueTimers(EXPIRY, Math.floor(now)), span]
+  let timers = await run.peek(span.from, (snapshot) => snapshot.list(due, EXPIRIES_MAX))
+  for (let isLast = timers.length < EXPIRIES_MAX; ; isLast = timers.length === 0) {
+    for (const { path } of timers) if (contains(span, parseTimer(path).path)) found.add(path)
+    if (isLast || found.size >= EXPIRIES_MAX) return [...found]
+    const hasAllRows = await batches.next(async (begin) => {
+      const batch = begin()
+      const entries = await scan(rows, batch.limit, batch.budget)
+      batch.take(entries.map(({ path, text }) => [path, text]))
+      for (const { path, text } of entries)
+        if (isOverdue(text, now)) found.add(timerOf(path, text) ?? '')
+      rows = beyond(rows, entries.at(-1)?.path ?? '')
+      return batch.isLast(entries.length) || rows.from >= rows.to
+    })
+    if (hasAllRows) return [...found]
+    due = beyond(due, timers.at(-1)?.path ?? '')
+    timers = await scan(due, SEARCH_LENGTH, new Budget(BATCH_BYTES))
+  }
+}
+
 /** Deletes the first timers with their rows, as many as fit into one Txn. Returns their number. */
 export async function expire({ run, indexing }: Transaction, timers: readonly string[]) {
   const { store } = run.snapshot
   const paths = timers.map((timer) => parseTimer(timer).path)
-  const indexes = await indexing.of(paths)
+  // It fetches the rows that it is given, so it gets one of each table.
+  const indexes = await indexing.of([
+    ...new Map(paths.map((path) => [folderOf(path), path])).values(),
+  ])
   const indexesOf = (path: string) => indexes.filter(({ table }) => table === folderOf(path))
   const indexed = paths.filter((path) => indexesOf(path).length > 0)
   const rows = await firstRows(run, indexed)

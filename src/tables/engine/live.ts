@@ -17,6 +17,8 @@ import type { Change, Transaction } from './transaction.js'
 const NOTICES_MAX = 1_000
 /** As the revision that a run has to see: all that is committed. */
 const NEWEST = Number.POSITIVE_INFINITY
+/** A query that waits for a time looks at the clock so often, since that may be set. */
+const CLOCK_MS = 1_000
 
 interface Viewer {
   /** The number of the first run that it may see, which has begun after it came. */
@@ -132,15 +134,19 @@ class LiveQuery {
   readonly #kept: Notice[] = []
   /** The revision that the next run has to see, or 0 if none is needed. */
   #outdatedAt = 0
+  /** When a job of a queue that it has read comes due. */
+  #validUntil = Number.POSITIVE_INFINITY
 
   /** It listens for changes until its last viewer has left, or a run has failed. Then it calls `onEnd`. */
   constructor(engine: Engine, query: Change, onEnd: () => void) {
     this.#engine = engine
     this.#query = query
     const release = engine.hold()
+    engine.liveSleepers.add(this.#sleeper)
     this.#stop.signal.addEventListener('abort', () => {
       onEnd()
       release()
+      engine.liveSleepers.delete(this.#sleeper)
       engine.feed.forget(this.#listener)
       this.#sleeper.wake()
     })
@@ -187,10 +193,12 @@ class LiveQuery {
     const needsRun = () => this.#outdatedAt > 0 && this.#waiting.size > 0
     try {
       for (let last: Run | null = null; !signal.aborted; ) {
+        if (this.#engine.now() >= this.#validUntil) this.#outdatedAt ||= NEWEST
         if (needsRun()) last = await this.#run(last)
         const due = [...this.#waiting].filter((viewer) => this.#hasNewsFor(viewer))
         if (due.length > 0) await this.#wake(due)
-        else if (!needsRun() && !signal.aborted) await this.#sleeper.sleep()
+        else if (!needsRun() && !signal.aborted)
+          await this.#sleeper.sleep(this.#sleepMs(), { ref: false })
       }
     } catch (error) {
       this.#failure = { error }
@@ -199,17 +207,24 @@ class LiveQuery {
     }
   }
 
+  #sleepMs(): number | undefined {
+    if (this.#outdatedAt > 0 || this.#validUntil === Number.POSITIVE_INFINITY) return undefined
+    return Math.min(CLOCK_MS, Math.max(1, this.#validUntil - this.#engine.now()))
+  }
+
   async #run(before: Run | null): Promise<Run> {
     const { signal } = this.#stop
     const revision = this.#outdatedAt
     this.#runs++
     this.#last = null
     this.#outdatedAt = 0
-    const query = async (transaction: Transaction) => ({
-      value: await this.#query(transaction),
-      run: transaction.run,
-    })
-    const { value, run } = await this.#engine.readLive(query, signal, revision)
+    const query = async (transaction: Transaction) => {
+      transaction.validUntil = Number.POSITIVE_INFINITY
+      const value = await this.#query(transaction)
+      return { value, run: transaction.run, validUntil: transaction.validUntil }
+    }
+    const { value, run, validUntil } = await this.#engine.readLive(query, signal, revision)
+    this.#validUntil = validUntil
     if (signal.aborted) return run
     this.#last = run
     for (const notice of this.#kept.splice(0)) this.#listener(notice)

@@ -2,10 +2,10 @@
 import { TablesError } from '../api/errors.js'
 import { type Body, type Page, RULE, type Run, type Writes } from '../commit/run.js'
 import { replacing, runningMarkOf } from '../format/jobs.js'
-import { deletionMarkOf, EXPIRY, folderOf, placeOf, type Span } from '../format/paths.js'
-import { dateOf, isOverdue, parseTimer, timerOf } from '../format/timers.js'
+import { deletionMarkOf, folderOf, placeOf, type Span, startingWith } from '../format/paths.js'
+import { isOverdue, parseTimer, timerOf } from '../format/timers.js'
 import { Budget } from '../store/budget.js'
-import { EXPIRIES_MAX } from './expiry.js'
+import { EXPIRIES_MAX, overdueIn } from './expiry.js'
 import { Indexing } from './indexing.js'
 
 /** A page that has overdue rows is read again with so many more bytes. */
@@ -34,6 +34,8 @@ export class Transaction {
   readonly places = new Map<string, number>()
   /** It takes rows whose time is over as they are, so that a read never has to write (inspector.ts). */
   showsOverdue = false
+  /** Null unless it is a run of a live query: the time at which its result may change without a write. */
+  validUntil: number | null = null
   readonly #calledAt: number
   /** The timers of the overdue rows that it has met. */
   readonly #overdue = new Set<string>()
@@ -83,7 +85,8 @@ export class Transaction {
 
   /** `table` has the rows that the keys of the span stand for. */
   async count(span: Span, table = folderOf(span.from), pending?: Writes): Promise<number> {
-    const [count] = await Promise.all([this.run.count(span, pending), this.#findOverdue(table)])
+    const rows = table === folderOf(span.from) ? span : startingWith(`${table}/`)
+    const [count] = await Promise.all([this.run.count(span, pending), this.#findOverdue(rows)])
     return count
   }
 
@@ -167,14 +170,10 @@ export class Transaction {
       if (!this.#isOverdue(path, text) && --missing === 0) return
   }
 
-  /** A count sees no values, so it asks the timers. If too many are due to tell, all go first. */
-  async #findOverdue(table: string): Promise<void> {
-    if (this.showsOverdue) return
-    const due = { from: `${EXPIRY}/`, to: `${EXPIRY}/${dateOf(Math.floor(this.#calledAt) + 1)}` }
-    const timers = await this.run.peek(`${table}/`, (snapshot) => snapshot.list(due, EXPIRIES_MAX))
-    for (const { path: timer } of timers)
-      if (timers.length === EXPIRIES_MAX || folderOf(parseTimer(timer).path) === table)
-        this.#overdue.add(timer)
+  /** A count sees no values, so it has to look for overdue rows. */
+  async #findOverdue(rows: Span): Promise<void> {
+    if (this.showsOverdue || rows.from >= rows.to) return
+    for (const timer of await overdueIn(this.run, rows, this.#calledAt)) this.#overdue.add(timer)
   }
 
   /** Whether the commit needs to know what the write replaces. */

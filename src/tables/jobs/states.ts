@@ -22,6 +22,7 @@ export async function countJobs(scope: Scope, queue: string): Promise<JobCounts>
     transaction.run.count(spans.delayed),
     claimsOf(transaction.run, queue, spans.running),
     transaction.count(spans.dead),
+    followTime(scope, spans.delayed),
   ])
   return { waiting, delayed: later - running, running, dead }
 }
@@ -44,6 +45,7 @@ export async function listJobs(
   if (state === 'dead') return listDead(scope, queue, { after: after?.id, limit })
   requireCount('limit', limit, 0, { table: queue })
   const { run } = scope.transaction
+  await followTime(scope, spans.delayed)
   const last = after ? `${dueOf(queue)}/${dateOf(dueAt)}/${pathOf(queue, after.id)}` : undefined
   const claims = state === 'waiting' ? [] : await claimsOf(run, queue, spans.running)
   let timers = claims.filter((timer) => timer > (last ?? ''))
@@ -86,6 +88,17 @@ function spansOf({ transaction, now }: Scope, queue: string) {
     throw new TablesError('Invalid', message, { table: queue })
   }
   return spansOfQueue(queue, now())
+}
+
+/** Makes a live query run again when the next timer is due, or an earlier one is added. */
+async function followTime({ transaction }: Scope, later: Span): Promise<void> {
+  if (transaction.validUntil === null) return
+  const { run } = transaction
+  // With a plain list, the viewers would get the same result again whenever this timer changes.
+  const [next] = await run.peek(later.from, (snapshot) => snapshot.list(later, 1))
+  run.listings.push({ ...later, to: next?.path ?? later.to, isCompared: false, isEmpty: true })
+  const dueAt = Date.parse(parseTimer(next?.path ?? '').date)
+  if (dueAt < transaction.validUntil) transaction.validUntil = dueAt
 }
 
 /** Returns the timers of the jobs that run. An instance of 0.4.0 that cancels one leaves its mark. */

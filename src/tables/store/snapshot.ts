@@ -128,6 +128,23 @@ export class Snapshot {
     return entries
   }
 
+  /** As `list`, and keeps nothing. So one run can pass any number of keys. */
+  async scan(
+    span: Span,
+    limit: number,
+    reverse: boolean,
+    budget: Budget,
+  ): Promise<readonly Entry[]> {
+    try {
+      return await this.#send({ type: 'Page', span, limit, reverse, budget })
+    } catch (error) {
+      if (!hasKind(error, 'Refused') || limit === 1) throw error
+      const entries = await this.scan(span, Math.ceil(limit / 8), reverse, budget)
+      budget.spend()
+      return entries
+    }
+  }
+
   /** Returns one entry, whose text is the number of keys. */
   count(span: Span): Promise<readonly Entry[]> {
     return this.#read(JSON.stringify([span.from, span.to]), { type: 'Count', span })
@@ -146,23 +163,11 @@ export class Snapshot {
     return Promise.all(reads)
   }
 
-  async #listWithin(
-    span: Span,
-    limit: number,
-    reverse: boolean,
-    budget: Budget,
-  ): Promise<readonly Entry[]> {
-    try {
-      const entries = await this.#send({ type: 'Page', span, limit, reverse, budget })
-      this.#fetched ??= new Map()
-      for (const entry of entries) this.#fetched.set(entry.path, [entry])
-      return entries
-    } catch (error) {
-      if (!hasKind(error, 'Refused') || limit === 1) throw error
-      const entries = await this.#listWithin(span, Math.ceil(limit / 8), reverse, budget)
-      budget.spend()
-      return entries
-    }
+  async #listWithin(...query: Parameters<Snapshot['scan']>): Promise<readonly Entry[]> {
+    const entries = await this.scan(...query)
+    this.#fetched ??= new Map()
+    for (const entry of entries) this.#fetched.set(entry.path, [entry])
+    return entries
   }
 
   async #pages(span: Span, limit: number, reverse: boolean): Promise<readonly Entry[]> {

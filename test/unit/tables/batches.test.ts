@@ -50,10 +50,10 @@ describe('an index', () => {
     expect(await addIndex((await filled(upTo(400), long)).store)).toBe(400)
   })
 
-  it('of one entry more than a batch has its last duplicate reported, and is dropped whole', async () => {
-    const { store, db } = await filled([...upTo(2_000), 1_999])
+  it('of several batches of entries has its last duplicate reported, and is dropped whole', async () => {
+    const { store, db } = await filled([...upTo(65), 64])
     await addIndex(store, unique)
-    expect(store.errors).toMatchObject([{ kind: 'Duplicate', key: '2000', otherKey: '1999' }])
+    expect(store.errors).toMatchObject([{ kind: 'Duplicate', key: '0065', otherKey: '0064' }])
     await db.dropIndex('rows', 'v')
     expect(await store.dump('rows~by')).toEqual({})
   })
@@ -119,3 +119,24 @@ it.each([
   await set(rowOf(2_048))
   await expect(set(rowOf(2_049))).rejects.toMatchObject({ kind: 'TooLarge' })
 })
+
+it.each([1, 600])(
+  'counts %i rows without deleting the expired ones of another table',
+  async (length) => {
+    stopTime()
+    let now = Date.now()
+    const store = new SharedStore()
+    const db = store.open({ ...plain, sessions: table<number, number>() }, () => now)
+    await db.write(({ rows, sessions }) => {
+      for (const n of upTo(EXPIRIES_MAX + 1)) sessions.set(n, n, { ttlMs: 1_000 })
+      for (const n of upTo(length)) rows.set(short(n), { v: n })
+      rows.set('expiring', { v: 0 }, { ttlMs: 2_000 })
+    })
+    await pass(0)
+    now += 2_000
+    const { commits } = store
+    expect(await db.read(({ rows }) => rows.count({ lt: 'e' }))).toBe(length)
+    expect(store.commits).toBe(commits)
+    expect(await db.read(({ rows }) => rows.count())).toBe(length)
+  },
+)

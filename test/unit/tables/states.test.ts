@@ -151,3 +151,39 @@ it.each([
 
 it('refuses to count in a write', () =>
   expect(testTables(layout).write(({ jobs }) => jobs.counts())).rejects.toThrow('not in a write'))
+
+it('shows in live lists and counts the jobs that are added, and those that come due', async () => {
+  const { db, add } = instance()
+  const seen: Record<string, unknown[]> = { waiting: [], delayed: [], counts: [] }
+  const follow = async (name: string, query: Parameters<Db['watch']>[0]) => {
+    for await (const result of db.watch(query)) seen[name]?.push(result)
+  }
+  for (const state of ['waiting', 'delayed'] as const)
+    void follow(state, async ({ jobs }) => (await jobs.list({ state })).map(({ id }) => id).join())
+  void follow('counts', async ({ jobs }) => (await jobs.counts()).waiting)
+  for (const [id, inMs] of [
+    ['a', 0],
+    ['c', HOUR],
+    ['b', 500],
+  ] as const) {
+    await pass(10)
+    await add(id, inMs)
+  }
+  await pass(500)
+  await pass(HOUR)
+  expect(seen).toEqual({
+    waiting: ['', 'a', 'a,b', 'a,b,c'],
+    delayed: ['', 'c', 'b,c', 'c', ''],
+    counts: [0, 1, 1, 1, 2, 3],
+  })
+})
+
+it('shows a job to a live query when a test advances the time', async () => {
+  stopTime()
+  await using db = testTables(layout)
+  await db.write(({ jobs }) => jobs.add('a', { at: new Date(db.now() + HOUR) }))
+  const results = db.watch(({ jobs }) => jobs.list({ state: 'waiting' }))
+  expect((await results.next()).value).toEqual([])
+  await db.advance(HOUR)
+  expect((await results.next()).value).toMatchObject([{ data: 'a' }])
+})
