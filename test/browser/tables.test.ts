@@ -108,6 +108,22 @@ describe('`quorate tables dashboard` beside a program with only a directory', ()
     await shows(page, ids.slice(70).reverse())
   })
 
+  it('shows a long key whole where the window is wide enough', async () => {
+    const key = 'account-0b0e2f6c-5d0a-4c53-9a57-3f1c7d1e8a42'
+    await db.write(({ users }) =>
+      users.set(key, { email: 'long@example.org', name: 'L', team: 'blue', joined: JOINED }),
+    )
+    onTestFinished(() => db.write(({ users }) => users.delete(key)))
+    const page = await at('users')
+    const isCut = async (width: number) => {
+      await page.setViewportSize({ width, height: 800 })
+      return button(page, key).evaluate((one) =>
+        [one, one.parentElement!].some((box) => box.scrollWidth > box.clientWidth),
+      )
+    }
+    expect([await isCut(1_280), await isCut(400)]).toEqual([false, true])
+  })
+
   it('searches by key and by index', async () => {
     const page = await at('users')
     const search = page.getByRole('searchbox')
