@@ -118,13 +118,41 @@ describe('the tables of a program that runs', () => {
     expect(fs.readFileSync(file, 'utf8')).toBe(text)
   })
 
+  it('keep the other dates of a row when --date makes one', async () => {
+    const { tables } = await program()
+    const text = '{"zip":"1","at":"2030-01-01T00:00Z","to":"2031-01-01T00:00Z"}'
+    for (const _ of [1, 2]) await tables('set', 'users', '7', text, '--date', 'to')
+    expect(JSON.parse((await tables('get', 'users', '7', '--json')).stdout).dates).toEqual([
+      ['at'],
+      ['to'],
+    ])
+  })
+
+  it('say if an import has keys of another type, or a string for a Date', async () => {
+    const { tables } = await program()
+    const file = newPath('rows.json')
+    const imported = (text: string, ...flags: string[]) => {
+      fs.writeFileSync(file, text)
+      return tables('import', file, ...flags)
+    }
+    const flags = ['--table', 'users', '--key', 'id']
+    const stderr = expect.stringContaining(
+      'the key is a number, and the table\'s key "7" is a string',
+    )
+    expect(await imported('[{"id":7}]', ...flags)).toMatchObject({ code: 2, stderr })
+    expect(await imported('{"table":"users","key":7,"row":{}}')).toMatchObject({ code: 0, stderr })
+    expect((await imported('[{"id":"7","at":"2030-01-01"}]', ...flags)).stderr).toContain(
+      'a string has replaced a Date in 1 row',
+    )
+  })
+
   it('say what an interrupted import has written', async () => {
     const { db, dataDir } = await program()
     const child = spawn(process.execPath, [MAIN, 'tables', 'import', '--data-dir', dataDir])
     onTestFinished(() => void child.kill('SIGKILL'))
     // Each fills a batch, and the second is sent only after the answer to the first.
     for (const key of [1, 2])
-      child.stdin.write(`{"table":"users","key":${key},"row":"${'x'.repeat(500_000)}"}\n`)
+      child.stdin.write(`{"table":"users","key":${key},"row":"${'x'.repeat(1_000_000)}"}\n`)
     await vi.waitUntil(async () => (await db.read(({ users }) => users.count())) === 3, 60_000)
     child.kill('SIGINT')
     expect(String(await child.stderr.toArray())).toMatch(/interrupted. Written up to line [12]/)
@@ -235,4 +263,29 @@ describe('--data-dir', () => {
     const { stderr } = await runHere(['tables', '--data-dir', folder, '--command-timeout', '100ms'])
     expect(stderr).toContain('does not share it')
   })
+})
+
+it('imports plain objects into a new directory, which a bad file does not begin', async () => {
+  const [dataDir, file] = [newPath(), newPath('users.json')]
+  const imported = (text: string) => {
+    fs.writeFileSync(file, text)
+    return run([
+      'tables',
+      'import',
+      file,
+      '--table',
+      'users',
+      '--key',
+      'zip',
+      '--data-dir',
+      dataDir,
+    ])
+  }
+  expect((await imported('[{"zip":"1"},{}]')).stderr).toContain(
+    'line 1 (object 2): the key "zip" is missing',
+  )
+  expect(fs.existsSync(dataDir)).toBe(false)
+  expect(await imported('[{"zip":"1"},{"zip":"2"}]')).toMatchObject({ code: 0 })
+  const { db } = await program(dataDir)
+  expect(await db.read(({ users }) => users.get('2'))).toEqual({ zip: '2' })
 })

@@ -85,6 +85,7 @@ export async function reaching<F extends ClientFlags, T>(
   command: Command,
   borrows: boolean,
   action: (flags: F) => Promise<T>,
+  prepare?: (dataDir: string) => Promise<void>,
 ): Promise<T> {
   const flags = command.opts<F>()
   if (flags.dataDir === undefined && flags.archive !== undefined)
@@ -94,6 +95,7 @@ export async function reaching<F extends ClientFlags, T>(
   if (flags.dataDir === undefined) return action(flags)
   if (command.getOptionValueSource('endpoints') === 'cli')
     throw usageError('expected either --data-dir or --endpoints, and got both')
+  await prepare?.(flags.dataDir)
   return (await import('../directory.js')).withDirectory(flags, borrows, action)
 }
 

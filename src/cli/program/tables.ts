@@ -2,6 +2,7 @@
 import { type Command, Option } from 'commander'
 import { usageError } from '../errors.js'
 import { parseDuration } from '../parse/duration.js'
+import type { ImportFlags } from '../tables/import.js'
 import type { TablesFlags } from '../tables/session.js'
 import { archiveOption, clientOptions, dataDirOption, env, number, reaching } from './options.js'
 
@@ -9,7 +10,6 @@ const TIMEOUT_MS = 15_000
 const rows = () => import('../tables/rows.js')
 const jobs = () => import('../tables/jobs.js')
 const overview = () => import('../tables/overview.js')
-const transfer = () => import('../tables/transfer.js')
 
 export function addTables(program: Command): void {
   const tables = program
@@ -130,15 +130,22 @@ export function addTables(program: Command): void {
   sub(
     'export',
     'write the tables as JSON lines, all of one revision',
-    async () => (await transfer()).exportAll,
+    async () => (await import('../tables/export.js')).exportAll,
   )
     .argument('[file]', 'default: stdout')
     .option('--only <names>', 'these tables and queues, comma-separated')
-  sub(
-    'import',
-    'add or replace what an export has; no schema is checked',
-    async () => (await transfer()).importAll,
-  ).argument('[file]', 'default: stdin')
+  const importing = tables
+    .command('import')
+    .description('add or replace what an export has, or plain objects; no schema is checked')
+    .allowExcessArguments(false)
+    .argument('[file]', 'default: stdin')
+    .option('--table <name>', 'the input is a JSON array or JSON lines of rows for this table')
+    .action(async (file: string | undefined, flags: ImportFlags, command: Command) => {
+      const keyField = flags.table === undefined ? undefined : takeKeyField(command)
+      const { Import } = await import('../tables/import.js')
+      const { run, prepare } = new Import({ ...flags, keyField }, file)
+      await reaching(command, true, run, prepare)
+    })
   sub(
     'dashboard',
     'serve a page on 127.0.0.1 that shows and edits the tables',
@@ -151,6 +158,22 @@ export function addTables(program: Command): void {
     )
     .option('--read-only', 'the page changes nothing')
   for (const command of tables.commands) tablesOptions(command)
+  for (const option of importing.options.filter(({ long }) => long === '--key'))
+    option.description = `with --table: the field that has the key of each row; else ${option.description}`
+}
+
+/** Elsewhere `--key` is the private key for TLS. Beside `--table`, only the variable names that. */
+function takeKeyField(command: Command): string {
+  const { key, cert } = command.opts<ImportFlags>()
+  if (key === undefined || command.getOptionValueSource('key') !== 'cli')
+    throw usageError('--table needs the field that has the key of each row, as in --key id')
+  const file = process.env.QUORATE_KEY || undefined
+  if (cert !== undefined && file === undefined)
+    throw usageError(
+      'with --table, --key is a field: name the private key for --cert in QUORATE_KEY',
+    )
+  command.setOptionValueWithSource('key', file, 'env')
+  return key
 }
 
 export function tablesOptions(command: Command): Command {

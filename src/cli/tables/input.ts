@@ -5,7 +5,8 @@ import { LineError } from '../../tables/tools/import.js'
 import { usageError } from '../errors.js'
 
 /** A row has 1 MiB, and an escape six bytes. */
-const LINE_BYTES_MAX = 8 * 1024 * 1024
+export const LINE_BYTES_MAX = 8 * 1024 * 1024
+export const NOT_UTF8 = 'it is not UTF-8, or was cut short: save the file as UTF-8'
 const [LF, CR] = [10, 13]
 const OTHER_FILES = [
   [/^1f8b/, 'is compressed: unpack it with gunzip'],
@@ -15,8 +16,8 @@ const OTHER_FILES = [
 
 type Bytes = AsyncIterable<Buffer>
 
-/** Yields the lines of each piece with their numbers, without empty ones. Throws LineError and CliError. */
-export async function* linesOf(bytes: Bytes): AsyncGenerator<[number, string][], void> {
+/** Yields the lines of each piece with their numbers, without empty ones. Throws LineError. */
+export async function* linesOf(utf8: Bytes): AsyncGenerator<[number, string][], void> {
   let [number, rest, last]: [number, Buffer, number | undefined] = [0, Buffer.alloc(0), undefined]
   const split = function* (piece: Buffer): Generator<[number, string][]> {
     const lines: [number, string][] = []
@@ -30,10 +31,7 @@ export async function* linesOf(bytes: Bytes): AsyncGenerator<[number, string][],
       number++
       if (!isUtf8(line)) {
         yield lines
-        throw new LineError(
-          number,
-          new Error('it is not UTF-8, or was cut short: save the file as UTF-8'),
-        )
+        throw new LineError(number, new Error(NOT_UTF8))
       }
       // This also removes a byte order mark.
       const text = line.toString().trim()
@@ -47,7 +45,7 @@ export async function* linesOf(bytes: Bytes): AsyncGenerator<[number, string][],
         new Error(`it has over ${LINE_BYTES_MAX} bytes: a line is one row`),
       )
   }
-  for await (const piece of asUtf8(bytes)) yield* split(piece)
+  for await (const piece of utf8) yield* split(piece)
   yield* split(Buffer.from([LF]))
 }
 
@@ -91,8 +89,11 @@ export function parseJson(text: string): unknown {
   if (!/\d{16}/.test(text)) return value
   for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g)) {
     if (!/^-?\d{16,}$/.test(token) || String(Number(token)) === token) continue
-    if (!Number.isFinite(Number(token)) || BigInt(token) !== BigInt(Number(token)))
+    // A double may have its exact value, and yet be written with other digits.
+    if (digitsOf(Number(token).toExponential()) !== digitsOf(token))
       throw new Error(`the number ${token.slice(0, 40)} would be rounded: write it as a string`)
   }
   return value
 }
+
+const digitsOf = (number: string): string => number.replace(/e.*|\D/g, '').replace(/0+$/, '')

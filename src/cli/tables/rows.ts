@@ -148,11 +148,11 @@ export async function set(
       )
     const never = flags.expires === 'never' ? null : flags.expires
     const expires = flags.ttl === undefined ? never : dateOf(Date.now() + flags.ttl)
-    const dates = flags.date?.map((path) =>
+    const addedDates = flags.date?.map((path) =>
       path === '.' ? [] : path.split('.').map((step) => (/^\d+$/.test(step) ? Number(step) : step)),
     )
     await tables
-      .set(table, key, { row, dates, expires }, { ...call, ifRevision: flags.ifRevision })
+      .set(table, key, { row, addedDates, expires }, { ...call, ifRevision: flags.ifRevision })
       .catch(ifChanged)
     print(flags.json === true ? json({ table, key }) : `Set ${table} ${shownKey(key)}`)
   })

@@ -84,10 +84,6 @@ export class Keeper {
     }
   }
 
-  get isTrial(): boolean {
-    return this.#isTrial === true
-  }
-
   /** For a dry run. Unless the program relies on its layout already, no index is added until it does. */
   beginTrial(): void {
     this.#isTrial ??= true

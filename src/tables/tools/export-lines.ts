@@ -3,7 +3,7 @@ import { inspect } from 'node:util'
 import type { Key } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
 import { type Definition, definitionOf } from '../format/catalog.js'
-import { isPlainObject, serialize } from '../format/json.js'
+import { fieldOf, isPlainObject, serialize } from '../format/json.js'
 import { CRONS, deadOf, deadPathOf, folderOf, keyOf, ONCE, pathOf } from '../format/paths.js'
 import { checkPattern, type Pattern } from '../format/plan.js'
 import { membersOf } from '../format/values.js'
@@ -98,7 +98,28 @@ export function parseLine(value: unknown): Line {
   }
   if (line.end === true) return { type: 'end' }
   const isList = Array.isArray(value) ? 'a list is no line: put each row on its own line. ' : ''
-  throw invalid(`${isList}expected a line like {"table":"users","key":"ada","row":{...}}`)
+  throw invalid(
+    `${isList}expected a line like {"table":"users","key":"ada","row":{...}}, or --table and --key for plain objects`,
+  )
+}
+
+/** Returns a plain object as a row, whose key is in these fields. Throws a TablesError. */
+export function parseObject(row: unknown, table: string, fields: readonly string[]): Stored {
+  const parts = fields.map((field) => {
+    const part = fieldOf(Object(row), field)
+    if ((typeof part === 'string' && part !== '') || Number.isSafeInteger(part)) return part
+    const shown = (value: unknown) => JSON.stringify(value).slice(0, 200)
+    const flaw =
+      part === undefined
+        ? `is missing: the object has ${shown(Object.keys(Object(row)))}`
+        : `is ${shown(part)}: expected a string that is not empty, or a safe integer`
+    throw invalid(`the key ${shown(field)} ${flaw}`)
+  })
+  return {
+    type: 'rows',
+    name: table,
+    ...rowOf(table, (parts.length > 1 ? parts : parts[0]) as Key, { row }),
+  }
 }
 
 function rowOf(table: string, key: Key, line: Members): { path: string; text: string } {

@@ -8,21 +8,38 @@ import type { Run } from '../commit/run.js'
 import { BATCH_BYTES, BATCH_LENGTH_MAX, type Batch, Batches } from '../engine/batches.js'
 import type { Transaction } from '../engine/transaction.js'
 import type { Definition } from '../format/catalog.js'
+import { jobOf } from '../format/jobs.js'
+import { planOf } from '../format/plan.js'
 import { isOverdue } from '../format/timers.js'
+import { membersOf } from '../format/values.js'
 import { noTotals } from './export.js'
 import type { Line, Stored } from './export-lines.js'
+import type { ObjectPosition } from './import-keys.js'
 import { type Inspector, refuseKind, requireAddable } from './inspector.js'
 import type { Overview } from './inspector-api.js'
+import { keptDates } from './shown-rows.js'
+
+/** The number of a line, or the place of a plain object. */
+export type Position = number | ObjectPosition
+
+export function shownPosition(position: Position): string {
+  if (typeof position === 'number') return `line ${position}`
+  const { line, object } = position
+  return line === object ? `line ${line}` : `line ${line} (object ${object})`
+}
+
+/** What the store has before the import. */
+export type Present = Pick<Overview, 'tables' | 'queues' | 'empty' | 'indexes'>
 
 interface Numbered {
-  readonly number: number
+  readonly position: Position
   readonly stored: Stored
 }
 
 /** What is wrong with a line, or has kept it from being written. */
 export class LineError extends Error {
-  constructor(number: number, cause: unknown) {
-    super(`line ${number}: ${messageOf(cause)}`, { cause })
+  constructor(position: Position, cause: unknown) {
+    super(`${shownPosition(position)}: ${messageOf(cause)}`, { cause })
   }
 }
 
@@ -31,14 +48,18 @@ export class Structure {
   readonly indexes: Definition[] = []
   /** The tables and queues that the store lacks. */
   readonly added: string[] = []
-  readonly #store: Overview
+  readonly #store: Present
   readonly #types = new Map<string, Stored['type']>()
   #isOpen = false
 
-  constructor(store: Overview) {
+  constructor(store: Present) {
     this.#store = store
     for (const { name } of store.tables) this.#types.set(name, 'rows')
     for (const { name } of store.queues) this.#types.set(name, 'jobs')
+  }
+
+  get isInExport(): boolean {
+    return this.#isOpen
   }
 
   /** Throws TablesError. */
@@ -80,8 +101,12 @@ export class Importer {
   readonly totals = noTotals()
   /** So many of them were stored already. */
   unchanged = 0
+  /** So many further ones are records of crons of which the store has a later state. */
+  newer = 0
+  /** So many rows had a Date where they now have a string. */
+  undated = 0
   /** All lines up to this one are written. */
-  line = 0
+  line: Position = 0
   readonly #tables: Inspector
   readonly #options: CallOptions
   readonly #batches = new Batches()
@@ -95,9 +120,11 @@ export class Importer {
   }
 
   /** Returns true if it is time to `flush`. */
-  add(number: number, stored: Stored): boolean {
+  add(position: Position, stored: Stored): boolean {
     this.#bytes += stored.path.length + Buffer.byteLength(stored.text)
-    return this.#waiting.push({ number, stored }) >= BATCH_LENGTH_MAX || this.#bytes >= BATCH_BYTES
+    return (
+      this.#waiting.push({ position, stored }) >= BATCH_LENGTH_MAX || this.#bytes >= BATCH_BYTES
+    )
   }
 
   /** Throws LineError. All lines before that one are written then. */
@@ -105,16 +132,21 @@ export class Importer {
     const lines = this.#waiting.splice(0)
     this.#bytes = 0
     const fail = (error: unknown): never => {
-      throw error instanceof LineError ? error : new LineError(lines[0]?.number ?? 0, error)
+      throw error instanceof LineError ? error : new LineError(lines[0]?.position ?? 0, error)
     }
     const write = (begin: (run: Run) => Batch) =>
       this.#tables.write((one) => store(one, lines, begin(one.run)), this.#options)
     while (lines.length > 0) {
-      const { length, live, unchanged } = await this.#batches.next(write, fail).catch(fail)
+      const { length, live, unchanged, newer, undated } = await this.#batches
+        .next(write, fail)
+        .catch(fail)
       for (const { type } of live) this.totals[type]++
       this.totals.expired += length - live.length
+      this.totals.crons -= newer
       this.unchanged += unchanged
-      this.line = lines.splice(0, length).at(-1)?.number ?? 0
+      this.newer += newer
+      this.undated += undated
+      this.line = lines.splice(0, length).at(-1)?.position ?? 0
     }
   }
 }
@@ -138,14 +170,31 @@ async function store(transaction: Transaction, lines: readonly Numbered[], batch
   const now = Date.now()
   const live = offered.slice(0, length).filter(({ text }) => !isOverdue(text, now))
   const befores = await run.allBefore(live.map(({ path }) => path))
-  let unchanged = 0
-  for (const [at, { path, text, order }] of live.entries()) {
+  let [unchanged, newer, undated] = [0, 0, 0]
+  for (const [at, { type, path, text, order }] of live.entries()) {
+    if (type === 'rows' && losesDate(befores[at], text)) undated++
     if (text === befores[at] && !run.writes.has(path)) unchanged++
+    else if (type === 'crons' && setsBack(befores[at], text)) newer++
     else if (order === undefined) transaction.set(path, text)
     else {
       transaction.add(path, text, false)
       transaction.places.set(path, order)
     }
   }
-  return { length, live, unchanged }
+  return { length, live, unchanged, newer, undated }
+}
+
+/** A cron would repeat a run. That includes the last one of the export, which may have finished since. */
+function setsBack(before: string | undefined, text: string): boolean {
+  const [stored, imported = ''] = [before, text]
+    .map(jobOf)
+    .map((job) => job.failed ?? planOf(job).last)
+  return stored !== undefined && stored >= imported
+}
+
+function losesDate(before: string | undefined, text: string): boolean {
+  if (before === text || !before?.includes('"dates":')) return false
+  const { row } = membersOf(text)
+  const dates = new Set(keptDates(row, text).map(String))
+  return keptDates(row, before).some((steps) => !dates.has(String(steps)))
 }

@@ -61,6 +61,8 @@ export interface RowEdit {
   readonly row: unknown
   /** Default: the places that had a Date before, and still have the ISO string of one. */
   readonly dates?: DatePlaces | undefined
+  /** Places that become a Date besides those. */
+  readonly addedDates?: DatePlaces | undefined
   /** An ISO string, or null for never. Default: as before. */
   readonly expires?: string | null | undefined
 }

@@ -109,10 +109,16 @@ async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[
 
 /** Returns what to store in the place of `before`. Throws if a program could not read it as it is meant. */
 export function textOfEdit(edit: RowEdit, before: string | undefined, place: Place): string {
-  const { row, expires = expiryOf(before), dates = keptDates(row, before) } = edit
+  const {
+    row,
+    expires = expiryOf(before),
+    dates: listed = keptDates(row, before),
+    addedDates,
+  } = edit
   const plain = storable(row, false, place)
-  if (!Array.isArray(dates) || !dates.every(Array.isArray))
+  if (!Array.isArray(listed) || !listed.every(Array.isArray))
     throw new TablesError('Invalid', 'dates must be a list like [["createdAt"]]', place)
+  const dates = addedDates === undefined ? listed : distinct([...listed, ...addedDates])
   const inexact = dates.filter((steps) => {
     const value = valueAt(row, steps)
     return isoOf(['value', ...steps].join('.'), value, place) !== value
@@ -141,6 +147,10 @@ function withDates({ json }: Serialized, dates: DatePlaces, place: Place): unkno
   return top.value
 }
 
+const distinct = (places: DatePlaces): DatePlaces => [
+  ...new Map(places.map((steps) => [JSON.stringify(steps.map(String)), steps])).values(),
+]
+
 function storable(row: unknown, allowsDates: boolean, place: Place): Serialized {
   const serialized = serialize(row, allowsDates, place)
   if (serialized instanceof TablesError) throw serialized
@@ -148,7 +158,7 @@ function storable(row: unknown, allowsDates: boolean, place: Place): Serialized 
 }
 
 /** What begins like a date is meant to stay one, and is refused if it is no whole time. */
-function keptDates(row: unknown, before: string | undefined): DatePlaces {
+export function keptDates(row: unknown, before: string | undefined): DatePlaces {
   const { dates } = membersOf(before)
   return (Array.isArray(dates) ? dates : []).filter((steps) => {
     const value = Array.isArray(steps) && valueAt(row, steps)

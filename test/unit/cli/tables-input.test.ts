@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import { gzipSync } from 'node:zlib'
 import { expect, it } from 'vitest'
-import { linesOf, parseJson } from '../../../src/cli/tables/input.js'
+import { asUtf8, linesOf, parseJson } from '../../../src/cli/tables/input.js'
 
 const TEXT = '{"a":"é😀"}\n\n  {"b":"\u2028"}\n'
 const utf16 = (text: string) => Buffer.from(text, 'utf16le')
@@ -11,7 +11,7 @@ async function read(bytes: Buffer, pieceBytes: number) {
     bytes.subarray(at * pieceBytes, (at + 1) * pieceBytes),
   )
   const all = []
-  for await (const lines of linesOf(Readable.from(pieces))) all.push(...lines)
+  for await (const lines of linesOf(asUtf8(Readable.from(pieces)))) all.push(...lines)
   return all
 }
 
@@ -45,6 +45,14 @@ it.each([
 
 it('refuses a whole number that would be rounded, and no other', () => {
   expect(() => parseJson('{"id":9007199254740993}')).toThrow('would be rounded')
-  const kept = ['"9007199254740993"', '"\\"9007199254740993"', 12345678901234567000, 0.1 + 0.2]
+  // A double has this value, and is written as 1573334441849667600.
+  expect(() => parseJson('1573334441849667584')).toThrow('would be rounded')
+  const kept = [
+    '1500000000000000000000000',
+    '"9007199254740993"',
+    '"\\"9007199254740993"',
+    12345678901234567000,
+    0.1 + 0.2,
+  ]
   for (const text of kept.map(String)) expect(parseJson(text)).toEqual(JSON.parse(text))
 })

@@ -261,6 +261,23 @@ describe('an import', () => {
     })
   })
 
+  it('moves a cron on, and never back to a run that has begun', async () => {
+    const { tables } = place()
+    const cron = (year: number, more = {}) =>
+      JSON.stringify({
+        cron: 'bill',
+        data: { pattern: '0 0 1 1 *', timezone: 'UTC', last: `${year}-01-01T00:00:00.000Z` },
+        ...more,
+      })
+    for (const year of [2020, 2021]) await imported(tables, [cron(year)])
+    const running = cron(2021, { claim: 'c', due: '2999-01-01T00:00Z' })
+    expect(await imported(tables, [running, cron(2020)])).toMatchObject({
+      newer: 2,
+      totals: { crons: 0 },
+    })
+    expect(await tables.crons()).toMatchObject([{ lastAt: new Date('2021'), isRunning: false }])
+  })
+
   it('takes the last line of a key, also if that one was stored before', async () => {
     const { tables, dump } = place()
     await imported(tables, [user('a', 'last')])

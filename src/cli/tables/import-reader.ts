@@ -1,0 +1,134 @@
+/** One pass over the input of `tables import`: the lines of an export, or plain objects for one table. */
+import { messageOf } from '../../base/error-code.js'
+import type { Key } from '../../tables/api/api.js'
+import { TablesError } from '../../tables/api/errors.js'
+import { keyOf } from '../../tables/format/paths.js'
+import { type Line, parseLine, parseObject, type Stored } from '../../tables/tools/export-lines.js'
+import {
+  LineError,
+  type Position,
+  type Present,
+  Structure,
+  shownPosition,
+} from '../../tables/tools/import.js'
+import {
+  type KeySamples,
+  keyMismatchOf,
+  SEEN_KEYS_MAX,
+  SeenKeys,
+} from '../../tables/tools/import-keys.js'
+import { usageError } from '../errors.js'
+import { asUtf8, linesOf, parseJson } from './input.js'
+import { objectsOf } from './objects.js'
+import { type Names, otherFormatOf } from './other-formats.js'
+
+/** Another format is recognised by so much. */
+const HEAD_BYTES = 2_048
+
+export interface ReaderOptions extends Names {
+  /** With `table`: the fields of an object that make its key. */
+  readonly fields: readonly string[]
+  readonly present: Present
+  /** Null if an earlier pass has checked the keys. */
+  readonly samples: KeySamples | null
+  warn(text: string): void
+}
+
+export class ImportReader {
+  readonly structure: Structure
+  /** Of the lines or objects so far. */
+  count = 0
+  readonly #options: ReaderOptions
+  readonly #samples: Map<string, readonly Key[]>
+  readonly #seen = new SeenKeys()
+  #head = Buffer.alloc(0)
+
+  constructor(options: ReaderOptions) {
+    this.structure = new Structure(options.present)
+    this.#options = options
+    this.#samples = new Map(options.samples)
+  }
+
+  /** Passes on all that comes before a bad line. Throws LineError, TablesError and CliError. */
+  async read(
+    bytes: AsyncIterable<Buffer>,
+    take: (position: Position, stored: Stored) => Promise<void> | void,
+  ): Promise<void> {
+    const split = this.#options.table === undefined ? linesOf : objectsOf
+    try {
+      for await (const texts of split(this.#keepingHead(asUtf8(bytes))))
+        for (const [position, text] of texts) {
+          const line = this.#parse(position, text)
+          this.count++
+          if ('path' in line) await take(position, line)
+        }
+    } catch (error) {
+      const cause = this.count === 0 ? otherFormatOf(String(this.#head), this.#options) : null
+      throw cause === null ? error : usageError(cause)
+    }
+    // An export or a query that has failed at its start leaves such a file. `[]` is a whole result.
+    if (this.count === 0 && !this.#head.includes('[')) throw usageError('it is empty')
+    this.structure.end()
+  }
+
+  async *#keepingHead(utf8: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
+    for await (const piece of utf8) {
+      // psql centres its heading over a line that may be very long.
+      if (String(this.#head).trim() === '')
+        this.#head = Buffer.from(String(piece).trimStart().slice(0, HEAD_BYTES))
+      else if (this.#head.length < HEAD_BYTES)
+        this.#head = Buffer.concat([this.#head, piece.subarray(0, HEAD_BYTES)])
+      yield piece
+    }
+  }
+
+  #parse(position: Position, text: string): Line {
+    const { table, fields, samples } = this.#options
+    try {
+      const line =
+        table === undefined ? parseLine(valueIn(text)) : parseObject(parseJson(text), table, fields)
+      this.structure.add(line)
+      if (line.type === 'rows' && samples !== null) this.#checkKey(position, line)
+      return line
+    } catch (error) {
+      throw new LineError(position, error)
+    }
+  }
+
+  /** A line states its key, and the last line of a key counts. So only plain objects are refused. */
+  #checkKey(position: Position, { name: table = '', path }: Stored): void {
+    const { warn } = this.#options
+    const key = keyOf(path)
+    const invalid = (message: string) => new TablesError('Invalid', message, { table, key })
+    // An export has the keys that its table had.
+    if (!this.#samples.has(table)) this.#samples.set(table, this.structure.isInExport ? [] : [key])
+    const mismatch = keyMismatchOf(key, this.#samples.get(table) ?? [])
+    if (typeof position === 'number') {
+      if (mismatch === null) return
+      this.#samples.set(table, [])
+      return warn(
+        `line ${position}: ${invalid(mismatch).message}. Keys of two types never name the same row`,
+      )
+    }
+    if (mismatch !== null) throw invalid(`${mismatch}: convert the field, as with CAST in SQL`)
+    const earlier = this.#seen.add(path, position)
+    if (earlier !== null) throw invalid(`the key is repeated: ${shownPosition(earlier)} has it too`)
+    if (this.count === SEEN_KEYS_MAX)
+      warn(
+        `from ${shownPosition(position)} on, a new key that is repeated replaces its row unnoticed`,
+      )
+  }
+}
+
+function valueIn(text: string): unknown {
+  if (text === '{')
+    throw new Error(
+      'this JSON is spread over many lines: put each row on one, as jq -c does, or pass --table and --key',
+    )
+  try {
+    return parseJson(text)
+  } catch (error) {
+    const isCut = text.startsWith('{') && !/[},]$/.test(text)
+    throw isCut ? new Error(`${messageOf(error)}: the line or the file was cut short`) : error
+  }
+}

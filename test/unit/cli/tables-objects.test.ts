@@ -1,0 +1,117 @@
+/** The input of `tables import --table --key`. */
+import { Readable } from 'node:stream'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { ImportReader, type ReaderOptions } from '../../../src/cli/tables/import-reader.js'
+import { keyOf } from '../../../src/tables/format/paths.js'
+
+const ROWS = [
+  { id: 1, name: 'Zoë "}\\', score: 0.1 },
+  { id: 2, name: '😀\n', score: null },
+]
+/** What the two programs print for these rows. */
+const SQLITE =
+  '[{"id":1,"name":"Zoë \\"}\\\\","score":0.10000000000000000555},\n{"id":2,"name":"😀\\n","score":null}]\n'
+const POSTGRES =
+  '[{"id":1,"name":"Zoë \\"}\\\\","score":0.1}, \n {"id":2,"name":"😀\\n","score":null}]\n'
+
+async function read(
+  input: string | Buffer,
+  pieceBytes = 65_536,
+  options: Partial<ReaderOptions> = {},
+) {
+  const bytes = Buffer.from(input)
+  const pieces = Array.from({ length: Math.ceil(bytes.length / pieceBytes) }, (_, at) =>
+    bytes.subarray(at * pieceBytes, (at + 1) * pieceBytes),
+  )
+  const present = { tables: [], queues: [], empty: [], indexes: [] }
+  const reader = new ImportReader({
+    file: 'in',
+    table: 'users',
+    fields: ['id'],
+    present,
+    samples: new Map(),
+    warn() {},
+    ...options,
+  })
+  const rows: unknown[] = []
+  await reader.read(
+    Readable.from(pieces),
+    (_, { path, text }) => void rows.push([keyOf(path), JSON.parse(text).row]),
+  )
+  return rows
+}
+
+it.each([
+  ['sqlite3 -json', SQLITE],
+  ['json_agg', POSTGRES],
+  ['JSON lines', ROWS.map((row) => JSON.stringify(row)).join('\n')],
+])('reads %s in each encoding, however it arrives', async (_, text) => {
+  const windows = `\ufeff${text.replaceAll('\n', '\r\n')}`
+  for (const input of [
+    text,
+    windows,
+    Buffer.from(windows, 'utf16le'),
+    Buffer.from(text, 'utf16le').swap16(),
+  ])
+    for (const pieceBytes of [1, 7, 1_000])
+      expect(await read(input, pieceBytes)).toEqual(ROWS.map((row) => [row.id, row]))
+})
+
+it('reads any array of objects as JSON.parse does, and refuses each part of it', async () => {
+  const property = fc.asyncProperty(
+    fc.array(fc.jsonValue(), { maxLength: 4 }),
+    fc.nat(2),
+    fc.nat(),
+    async (values, indent, cut) => {
+      const text = JSON.stringify(
+        values.map((value, id) => ({ id, value })),
+        null,
+        indent,
+      )
+      expect(await read(text, 1 + (cut % 50))).toEqual([...JSON.parse(text).entries()])
+      await expect(read(text.slice(0, cut % text.length))).rejects.toThrow(/cut short|empty/)
+    },
+  )
+  await fc.assert(property, { seed: 1 })
+})
+
+it('makes a tuple of several fields', async () => {
+  expect(await read('{"a":"x","b":1}', 9, { fields: ['b', 'a'] })).toEqual([
+    [[1, 'x'], { a: 'x', b: 1 }],
+  ])
+})
+
+it.each([
+  [
+    'line 3 (object 2): the key "id" is missing: the object has ["ID"]',
+    '[\r\n{"id":1},\r\n{"ID":2}]',
+  ],
+  ['line 1: the key "id" is null', '{"id":null}'],
+  ['line 1: the key "id" is 1.5', '{"id":1.5}'],
+  [
+    'line 1 (object 2001): users 4: the key is repeated: line 1 (object 5) has it too',
+    JSON.stringify([...Array(2_000).keys(), 4].map((id) => ({ id }))),
+  ],
+  ['line 2: users "1": the key is a string', '{"id":1}\n{"id":"1"}'],
+  ['line 1: expected { or ] and found "["', '[[1]]'],
+  ['line 1: it is not UTF-8', Buffer.from('{"id":"é"}', 'latin1')],
+  ['line 1: it has over 8388608 bytes', `{"id":"${'x'.repeat(8_500_000)}`],
+  ['COPY escapes JSON', '[{"id":1}, \\n {"id":2}]'],
+  ['run it with -At', `${' '.repeat(5_000)}json_agg${' '.repeat(5_000)}\n-----\n [{"id":1}]`],
+  ['sqlite3 -csv :memory: ".import in t"', '\ufeff"id","name"\r\n1,Ada'],
+  ['".separator ;"', 'id;name\n1;Ada'],
+  ['sqlite3 -json :memory: ".read in"', 'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;'],
+  ['sqlite3 -json in ', 'SQLite format 3\0'],
+  ['a dump of Postgres', '--\n-- PostgreSQL database dump\n'],
+  ['leave out --table', '{"format":"quorate-tables","version":1}'],
+])('refuses a file with: %s', async (message, input) => {
+  await expect(read(input)).rejects.toThrow(message)
+})
+
+it.each([SQLITE, '{"id":1}', 'id,name\n1,Ada'])(
+  'names the flags if they are missing for %j',
+  async (text) => {
+    await expect(read(text, 1_000, { table: undefined })).rejects.toThrow(/--table.*--key/)
+  },
+)
