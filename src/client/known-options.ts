@@ -1,5 +1,8 @@
 /** The options that the clients' calls know. */
+
 import { unknownOptions } from '../base/unknown-options.js'
+import type { CallTimeout } from './client.js'
+import type { OwnCallOptions } from './etcd/calls.js'
 
 const CALL = ['timeoutMs', 'signal']
 const SPAN = ['prefix', 'rangeEnd']
@@ -48,6 +51,12 @@ const KNOWN = {
   deleteOp: DELETE,
 }
 
+/** Tables pass these. A further one does not compile until it is listed. */
+const OWN: Record<Exclude<keyof OwnCallOptions, keyof CallTimeout>, true> = {
+  endsIfSilent: true,
+  answerBytesMax: true,
+}
+
 /** One for the process, since a program may make a client for each request. */
 const check = unknownOptions(
   KNOWN,
@@ -56,8 +65,7 @@ const check = unknownOptions(
 )
 
 function isExempt(name: string, options: object): boolean {
-  // Tables pass `endsIfSilent` (etcd/calls.ts).
-  if (Reflect.get(options, name) === undefined || name === 'endsIfSilent') return true
+  if (Reflect.get(options, name) === undefined || Object.hasOwn(OWN, name)) return true
   // One object may configure both clients.
   const timeouts = ['commandTimeoutMs', 'requestTimeoutMs']
   return timeouts.includes(name) && timeouts.every((one) => one in options)

@@ -3,7 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { Client, op } from '../../src/client/index.js'
 import { initCluster } from '../../src/index.js'
-import { openTables } from '../../src/tables/index.js'
+import { openTables, table } from '../../src/tables/index.js'
 import { quorate } from './support/cluster.js'
 import { embedded, PATIENT } from './support/embedded-nodes.js'
 
@@ -40,8 +40,12 @@ it('clients warn of unknown options, and of none that they or tables pass on', a
   await node.client.get('k', { ...PATIENT, ...{ consistency: 'stale' } })
   await (await node.client.lock('lock', { ttl: 30, ...PATIENT })).release()
   op.put('k', 'v', { prevKv: true, ...{ ttl: 5 } })
-  const db = openTables({ endpoints, ...{ dataDir: undefined, archive: 'folder' } }, {})
+  const db = openTables(
+    { endpoints, ...{ dataDir: undefined, archive: 'folder' } },
+    { rows: table() },
+  )
   await db.write(() => 1, { ...PATIENT, once: 'id' })
+  await db.clear('rows')
   await db.close()
   const streamed = await quorate(['get', 'k', '--stream', '--endpoints', endpoints.join()])
   expect(streamed).toMatchObject({ code: 0, stderr: '' })
