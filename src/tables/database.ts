@@ -147,7 +147,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     return clear(this.engine, table, options as api.KeyRange<api.Key>)
   }
 
-  async rewrite<N extends api.TableName<L>, Old>(
+  async rewrite<N extends api.TableName<L>, Old = Record<string, unknown>>(
     table: N,
     options: RewriteOptions<api.KeyOf<L[N]>, Old> = {},
   ): Promise<RewriteReport<api.KeyOf<L[N]>>> {
