@@ -163,8 +163,9 @@ function Arrow({
   fate,
 }: Record<'x' | 'y' | 'toX' | 'toY', number> & { fate: string }) {
   const hasArrived = fate === 'arrived'
-  const endX = hasArrived ? toX : x + 40
-  const endY = toY - Math.sign(toY - y) * (hasArrived ? 1 : 34)
+  // Upright, so that its end does not lie on a slanted arrow of the same broadcast.
+  const endX = hasArrived ? toX : x
+  const endY = toY - Math.sign(toY - y) * (hasArrived ? 1 : 14)
   const degrees = (Math.atan2(endY - y, endX - x) * 180) / Math.PI
   const end = `translate(${endX} ${endY})`
   return (
