@@ -71,7 +71,7 @@ describe.skipIf(!HAS_SCRIPT)('on a terminal', () => {
     const screens: Record<string, string> = {}
     for (const command of commands) screens[command] = await run(command, env)
     expect(screens).toMatchObject({
-      'put hello world': 'OK\n',
+      'put hello world --trace': expect.stringContaining('committed by'),
       'get hello': 'hello\nworld\n',
       status: expect.stringContaining(`${bold('name')}  ${bold('endpoint')}`),
     })
