@@ -7,12 +7,10 @@ import type { StateMachine } from '../machine/state-machine.js'
 import { dataRefused } from '../replica/errors.js'
 import type { Storage } from '../replica/storage.js'
 import { CallTally } from '../rpc/call-tally.js'
-import { isStrict, type NodeConfig } from './config.js'
+import type { NodeConfig } from './config.js'
 import { machineRefusal } from './data/machine-record.js'
-import { type RecordedLimits, recordedLimitsIn } from './data/recorded-limits.js'
 import { openDirectory, openFiles } from './data/storage.js'
 import type { Host } from './host/host.js'
-import { defaultQuota } from './host/memory.js'
 import { CLOSE_GRACE_MS, type Life } from './life.js'
 import { recordInitialCluster } from './members/initial-cluster.js'
 import { StartsFile } from './members/starts-file.js'
@@ -47,9 +45,7 @@ export async function open<M extends Typed, R extends Typed>(
 ): Promise<Opened<M, R>> {
   const { log, life, host, machine = new KvMachine() } = parts
   const tls = openTls(given, log, life.closed)
-  const dataDir = await openDirectory(given, life, host.disk, {
-    limits: limitsInForce(given, host),
-  })
+  const dataDir = await openDirectory(given, life, host.disk)
   const refusal = machineRefusal(dataDir, identityOf(machine))
   if (refusal !== null) {
     await dataDir.uncount()
@@ -116,12 +112,4 @@ export async function open<M extends Typed, R extends Typed>(
   node.members.opened()
   await node.data.disk.start()
   return { node, consensus, storage, clients, peerEndpoint: peers.endpoint }
-}
-
-/** The default quota follows the memory, of which a command may have more or less than this process. */
-function limitsInForce(config: NodeConfig, { memory }: Host): RecordedLimits | undefined {
-  const { limits } = config
-  if (limits.quotaBytes !== 0) return recordedLimitsIn(limits)
-  if (!isStrict(config)) return recordedLimitsIn({ ...limits, quotaBytes: null })
-  return recordedLimitsIn({ ...limits, defaultQuotaBytes: defaultQuota(memory.maxBytes) })
 }

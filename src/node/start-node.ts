@@ -14,6 +14,7 @@ import { Replica } from '../replica/replica.js'
 import { isAlone, type NodeConfig } from './config.js'
 import { readContents } from './data/directory-contents.js'
 import { recordMachine } from './data/machine-record.js'
+import { recordLimits } from './data/recorded-limits.js'
 import { setFailedStartAside } from './data/set-aside.js'
 import { recoverCore } from './data/storage.js'
 import { warnProgram } from './embedded/option-check.js'
@@ -202,6 +203,7 @@ async function run<M extends Typed, R extends Typed>(opened: Opened<M, R>): Prom
   const events = replicaEvents(node)
   const recovered = await recoverCore({ storage, consensus, self, log, events })
   const { archive } = config
+  recordLimits(node)
   node.data.archiveRecord.begin()
   if (archive !== undefined) {
     const { startArchiver } = await node.host.outside(() => import('./archive/archiver.js'))

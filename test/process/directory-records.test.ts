@@ -75,7 +75,7 @@ it("a command has the program's quota and compaction", async () => {
 it("a command has the default quota of the program's memory", async () => {
   const { dataDir, runOnce } = await site()
   await runOnce({ listenClient: '127.0.0.1:0' })
-  const file = join(dataDir, 'node.json')
+  const file = join(dataDir, 'node.limits')
   writeFileSync(file, readFileSync(file, 'utf8').replace(/(?<="defaultQuotaBytes": )\d+/, '500000'))
   await expect((await borrowed(dataDir)).put('large', new Uint8Array(1e6))).rejects.toThrow(/space/)
 })

@@ -26,7 +26,6 @@ import { REPLACE_OR_RESTORE } from '../../wal/refusal.js'
 import { type Disk, type Lock, realDisk } from '../host/disk.js'
 import { onDisk } from '../host/small-file.js'
 import { LockedDisk } from './locked-disk.js'
-import { type RecordedLimits, recordedLimitsIn } from './recorded-limits.js'
 
 const FORMAT = 1
 export const IDENTITY_FILE = 'node.json'
@@ -62,8 +61,6 @@ export interface DataDirIdentity extends Owner, Mark {
   readonly formedBy?: string | undefined
   /** Whether 0.5.0 or later has started here without a first password for root (first-users.ts). */
   readonly ranWithoutPassword?: true | undefined
-  /** Those of the last start by a program or `serve`. Releases up to 0.5.0 drop them. */
-  readonly limits?: RecordedLimits | undefined
   /** Number of starts, including the current one. Most of those without a peer port are left out. */
   readonly starts: number
   /** Why this directory must not be used any more. */
@@ -131,7 +128,7 @@ export class DataDir {
     owner: Owner,
     ofNew = randomMark(),
     disk: Disk = realDisk,
-    ofStart: Pick<DataDirIdentity, 'ranWithoutPassword' | 'limits'> = {},
+    ofStart: Pick<DataDirIdentity, 'ranWithoutPassword'> = {},
     hasPeerPort = true,
   ): Promise<DataDir> {
     await onDisk(path, () => disk.makeDirectory(path))
@@ -389,7 +386,6 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
     format,
     ...of,
     ranWithoutPassword,
-    limits: recordedLimitsIn(value.limits),
     archiveOrigin: typeof value.archiveOrigin === 'string' ? value.archiveOrigin : undefined,
     protocol,
     formed,

@@ -1,6 +1,15 @@
-/** The limits that `node.json` records for a command that runs the node without its program. */
+/** The limits that a directory records for a command that runs the node without its program. */
+
+import { join } from 'node:path'
+import { messageOf } from '../../base/error-code.js'
 import type { Retention } from '../../server/etcd/auto-compaction.js'
-import type { NodeLimits } from '../config.js'
+import { isStrict, type NodeLimits } from '../config.js'
+import type { Disk } from '../host/disk.js'
+import { defaultQuota } from '../host/memory.js'
+import type { Node } from '../node.js'
+
+/** Not in `node.json`: two programs may differ in them, and nodemon restarts one when a JSON file changes. */
+export const LIMITS_FILE = 'node.limits'
 
 const SIZES = ['segmentBytes', 'diskReserveBytes', 'defaultQuotaBytes'] as const
 
@@ -9,8 +18,35 @@ export type RecordedLimits = Pick<
   'quotaBytes' | 'autoCompaction' | 'compactWhenFull'
 > & { readonly [size in (typeof SIZES)[number]]?: number }
 
+/** Returns undefined if they are not known. */
+export function readLimits(dataDir: string, disk: Disk): RecordedLimits | undefined {
+  try {
+    return recordedLimitsIn(JSON.parse(disk.readNow(join(dataDir, LIMITS_FILE))))
+  } catch {
+    return undefined
+  }
+}
+
+export function recordLimits({ config, dataDir, host, life, log }: Node): void {
+  if (config.isBorrowed || life.hasEnded) return
+  // The default quota follows the memory, of which a command may have more or less than this process.
+  const byDefault = isStrict(config)
+    ? { defaultQuotaBytes: defaultQuota(host.memory.maxBytes) }
+    : { quotaBytes: null }
+  const limits = { ...config.limits, ...(config.limits.quotaBytes === 0 && byDefault) }
+  const textOf = (one: RecordedLimits | undefined) => `${JSON.stringify(one ?? {}, null, 2)}\n`
+  const text = textOf(recordedLimitsIn(limits))
+  if (text === textOf(readLimits(dataDir.path, host.disk))) return dataDir.disk.keep([LIMITS_FILE])
+  try {
+    dataDir.disk.replaceNow(dataDir.file(LIMITS_FILE), text)
+  } catch (error) {
+    // A node with a full disk has to come up.
+    log.warn({ why: messageOf(error) }, `cannot write ${LIMITS_FILE}`)
+  }
+}
+
 /** Takes them from a node's limits or from JSON. Returns undefined unless quota and compaction are valid. */
-export function recordedLimitsIn(value: unknown): RecordedLimits | undefined {
+function recordedLimitsIn(value: unknown): RecordedLimits | undefined {
   const given: Readonly<Record<string, unknown>> = Object(value)
   const quotaBytes = given.quotaBytes === null ? null : amountIn(given.quotaBytes)
   const autoCompaction = given.autoCompaction === null ? null : retentionIn(given.autoCompaction)

@@ -21,7 +21,6 @@ import { markOfNewKey } from '../protocols/new-key.js'
 import type { NodeProtocol } from '../protocols/protocol.js'
 import { DataDir } from './data-dir.js'
 import { requireNoEtcdData } from './etcd-directory.js'
-import type { RecordedLimits } from './recorded-limits.js'
 
 export function nativeHasher(): Hasher {
   return createHash('sha256')
@@ -31,12 +30,7 @@ export function nativeHasher(): Hasher {
 export const PARTS: Hashing = { newHasher: nativeHasher, cutting: CUTTING }
 
 /** It stays locked until the end of `life`. Throws NodeError. */
-export async function openDirectory(
-  config: NodeConfig,
-  life: Life,
-  disk: Disk,
-  recorded: { readonly limits?: RecordedLimits | undefined } = {},
-): Promise<DataDir> {
+export async function openDirectory(config: NodeConfig, life: Life, disk: Disk): Promise<DataDir> {
   await requireNoEtcdData(config, disk)
   const owner = ownerOf(config)
   const isAdded = addedAt(config.name) > 1
@@ -46,12 +40,9 @@ export async function openDirectory(
     owner,
     uid === null ? markOfNewKey(config) : { uid },
     disk,
-    config.isBorrowed
-      ? {}
-      : {
-          ...recorded,
-          ...(config.users?.rootPassword === undefined && { ranWithoutPassword: true }),
-        },
+    config.users?.rootPassword === undefined && !config.isBorrowed
+      ? { ranWithoutPassword: true }
+      : {},
     config.listenPeers.length > 0,
   )
   life.atEnd('lock', () => dataDir.close())

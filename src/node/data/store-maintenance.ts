@@ -11,6 +11,7 @@ import type { Node } from '../node.js'
 import type { Data } from './data.js'
 import { Defragmenter } from './defragmenter.js'
 import { PageReserve } from './page-reserve.js'
+import { readLimits } from './recorded-limits.js'
 import { loggedCompactions, RevisionCollector } from './revision-collector.js'
 
 const CHECK_EVERY_MS = 500
@@ -126,7 +127,8 @@ function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
   const { memory } = node.host
   const { maxBytes: memoryBytes } = memory
   const isDefault = limits.quotaBytes === 0
-  const recorded = config.isBorrowed && node.dataDir.identity.limits?.defaultQuotaBytes
+  const recorded =
+    config.isBorrowed && readLimits(config.dataDir, node.host.disk)?.defaultQuotaBytes
   const quotaBytes = isDefault ? (recorded ?? defaultQuota(memoryBytes)) : limits.quotaBytes
   if (!isDefault && quotaBytes !== null && !fits(quotaBytes, memoryBytes))
     log.warn(

@@ -7,6 +7,7 @@ import { dataRefused } from '../../replica/errors.js'
 import { ARCHIVE_FILE } from '../data/archive-record.js'
 import { IDENTITY_FILE } from '../data/data-dir.js'
 import { ETCD_LOG_FILE } from '../data/etcd-directory.js'
+import { LIMITS_FILE } from '../data/recorded-limits.js'
 import { requireUnlocked } from '../host/directory-lock.js'
 import { onDisk, syncDirectory } from '../host/small-file.js'
 
@@ -18,7 +19,15 @@ export const LOCKS: readonly string[] = ['lock', 'node.lock']
 /** All that a node on Raft or a restore creates in a data directory. */
 const OWN: readonly string[] = [
   ...['wal', 'snap', 'committed', 'incidents', 'restoring', 'forming', 'lock'],
-  ...['members.json', 'moved.json', 'peers.json', ARCHIVE_FILE, IDENTITY_FILE, ...HARMLESS],
+  ...[
+    'members.json',
+    'moved.json',
+    'peers.json',
+    ARCHIVE_FILE,
+    LIMITS_FILE,
+    IDENTITY_FILE,
+    ...HARMLESS,
+  ],
 ]
 
 export function isOwnName(name: string): boolean {

@@ -12,7 +12,7 @@ import type { ArchiveOptions } from '../archive/options.js'
 import { DEFAULT_CLUSTER_TOKEN, type NodeConfig } from '../config.js'
 import { detachCommand, readArchiveRecord } from '../data/archive-record.js'
 import { readContents } from '../data/directory-contents.js'
-import type { RecordedLimits } from '../data/recorded-limits.js'
+import { type RecordedLimits, readLimits } from '../data/recorded-limits.js'
 import { realDisk } from '../host/disk.js'
 import { initialMemberAt } from '../members/known.js'
 import type { Node } from '../node.js'
@@ -125,7 +125,7 @@ function loneMemberOf(
     )
   if (identity?.formed !== true) throw refused('its cluster has not formed')
   const { nodeId: name, clusterId, initial, machine, protocol } = identity
-  const { defaultQuotaBytes: _, ...limits } = identity.limits ?? NO_LIMITS
+  const { defaultQuotaBytes: _, ...limits } = readLimits(dataDir, realDisk) ?? NO_LIMITS
   const members = known?.members ?? initial?.members
   // Releases up to 0.3.0 have recorded only the hash of the names.
   const isAlone = members
