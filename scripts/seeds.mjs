@@ -22,6 +22,7 @@ const COUNTS = {
   'raft-auto-join': [20, 300],
   'raft-moves': [8, 1_000],
   'raft-archive': [3, 500],
+  'raft-writers': [3, 500],
   'raft-tables': [3, 400],
   'raft-progress': [2, 200],
   'raft-reads': [5, 1_000],

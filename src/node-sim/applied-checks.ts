@@ -28,6 +28,12 @@ export function appliedChecks(
     return { 'strictly-serializable': saw('read-at-follower', 'read-at-learner') }
   if (load === 'archive')
     return { 'real-state': saw('restored-time', 'restored-revision'), kept: saw('archive-pruned') }
+  if (load === 'writers')
+    return {
+      'stays-archived': saw('behind-reported', 'undone'),
+      'way-on': saw('fork-ended', 'undo-refused'),
+      'few-requests': saw('requests-counted'),
+    }
   if (load === 'quota') return { 'no-space': saw('no-space') }
   if (load === 'emptied') return { 'space-back': saw('store-emptied', 'disk-emptied') }
   if (load === 'journal')

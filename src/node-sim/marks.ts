@@ -133,7 +133,18 @@ export const ARCHIVE_MARKS = {
   'archive-forked': 'an old copy of a directory wrote to the archive of its original',
 } as const
 
+export const WRITERS_MARKS = {
+  undone: 'a restore to a named moment took writes out of the newest state',
+  'undo-refused': 'a start was refused, since its settings would have repeated an undo',
+  'behind-reported': 'a node that lacked archived writes reported that',
+  'fork-ended': 'the steps of a message ended a fork',
+  'fork-outlived': 'a node ran on while its fork was ended',
+  'first-start-repeated': 'a node began an archive whose first backup had never arrived',
+  'requests-counted': 'the requests of idle and of busy minutes were counted',
+} as const
+
 export type NodeMark =
+  | keyof typeof WRITERS_MARKS
   | keyof typeof ARCHIVE_MARKS
   | keyof typeof MOVES_MARKS
   | keyof typeof AUTO_JOIN_MARKS

@@ -55,6 +55,8 @@ export class Member {
   isStopping = false
   /** The bucket, if its settings have an archive. */
   archiveOf: ((process: SimProcess) => Objects) | null = null
+  /** Runs in each process before its node starts. A NodeError ends the process. */
+  prepare: ((process: SimProcess) => Promise<void>) | null = null
   powerLosses = 0
   /** Why its last process ended by itself. */
   error: NodeError | null = null
@@ -149,6 +151,7 @@ export class Member {
     await this.node?.life.released
     this.node = null
     try {
+      if (this.prepare !== null) await this.prepare(process)
       this.node = await startNode(config, {
         machine: this.#newMachine(this),
         log: this.#log(),

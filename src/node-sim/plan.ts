@@ -30,6 +30,8 @@ export const AUTO_JOIN = 'auto-join'
 export const MOVES = 'moves'
 /** The same for the folder archive. */
 export const ARCHIVE = 'archive'
+/** The same for archive/writers.ts. */
+export const SECOND_WRITER = 'second-writer'
 /** The size up to which a cluster of nodes that join by themselves is scaled. */
 export const JOINING_MACHINES = 5
 
@@ -42,7 +44,7 @@ export interface Plan {
    * machine instead of the store. `light`: one client, while nodes join by themselves.
    * `sparse`: one client with long pauses, while members move and are copied.
    * `progress`: tables that have to get their work done in time. `archive`: few keys, leases and users.
-   * `reads`: tables in each member, while the members change.
+   * `reads`: tables in each member, while the members change. `writers`: lone nodes share an archive.
    */
   readonly load:
     | 'mixed'
@@ -56,6 +58,7 @@ export interface Plan {
     | 'light'
     | 'sparse'
     | 'archive'
+    | 'writers'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -190,4 +193,10 @@ export function withArchive(plan: Plan, random: RandomState, nodes: number | nul
     changesMembers: false,
     nameLength: 0,
   }
+}
+
+/** The run makes its own nodes and faults. Long ticks make minutes of waiting cheap. */
+export function withWriters(plan: Plan, random: RandomState): Plan {
+  const timing = { electionTimeoutMs: 5_000, heartbeatMs: 500, tickMs: 500 }
+  return { ...withArchive(plan, random, 0), load: 'writers', faults: [], tokens: null, timing }
 }

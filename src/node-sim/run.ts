@@ -18,6 +18,7 @@ import { World } from '../sim/world.js'
 import { appliedChecks } from './applied-checks.js'
 import { Archiving } from './archive/archiving.js'
 import { BUCKET_FAULTS } from './archive/bucket.js'
+import { WRITERS_FAULTS, Writers } from './archive/writers.js'
 import { AUTO_JOIN_FAULTS, AutoJoin } from './auto-join/auto-join.js'
 import { Contest, holdLeases } from './clients/holders.js'
 import { maintain, observe, useKeys, watchKey, write } from './clients/keys.js'
@@ -38,11 +39,13 @@ import {
   drawPlan,
   FIRST_START,
   MOVES,
+  SECOND_WRITER,
   withArchive,
   withAutoJoin,
   withMoves,
   withProgress,
   withReads,
+  withWriters,
 } from './plan.js'
 import { ReplicaOperator } from './replica-operator.js'
 import { Runtime } from './runtime.js'
@@ -87,7 +90,8 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   const loaded = options.progress === true ? withProgress(usual) : reading
   const isMoves = faults?.includes(MOVES) === true
   const joining = isAutoJoin ? withAutoJoin(drawn, faults) : loaded
-  const plan = isMoves ? withMoves(drawn, faults, nodes) : joining
+  const moving = isMoves ? withMoves(drawn, faults, nodes) : joining
+  const plan = faults?.includes(SECOND_WRITER) === true ? withWriters(drawn, random) : moving
   const kinds = [
     ...plan.faults,
     ...(isFirstStart ? FIRST_START_FAULTS : []),
@@ -95,6 +99,7 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
     ...(isMoves ? MOVES_FAULTS : []),
     ...(plan.load === 'journal' ? [DEPLOY] : []),
     ...(plan.load === 'archive' ? BUCKET_FAULTS : []),
+    ...(plan.load === 'writers' ? WRITERS_FAULTS : []),
   ]
   world.tell(() => JSON.stringify(plan))
   const runtime = new Runtime(world)
@@ -132,6 +137,7 @@ interface Direction {
 
 async function direct(cluster: Cluster, { forMs, struck, starter }: Direction): Promise<void> {
   const { world, plan, members, network, runtime } = cluster
+  if (plan.load === 'writers') return new Writers(cluster, struck).run(forMs)
   const Own = plan.load === 'journal' ? Deploys : plan.load === 'archive' ? Archiving : null
   const own = Own === null ? null : new Own(cluster, struck)
   for (const member of starter === null ? members : []) {

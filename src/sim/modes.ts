@@ -64,6 +64,7 @@ const TABLE = {
     ],
   },
   'raft-archive': { ...RAFT_NODES, forMs: 12_000, faults: ARCHIVE },
+  'raft-writers': { ...RAFT_NODES, forMs: 30_000, faults: ['second-writer'] },
   'raft-tables': { ...RAFT_NODES, tables: true, forMs: 10_000 },
   'raft-progress': { ...RAFT_NODES, tables: true, progress: true, forMs: 5_000 },
   'raft-reads': { ...RAFT_NODES, tables: true, reads: true, forMs: 5_000 },

@@ -16,8 +16,17 @@ import {
   READS_MARKS,
   TABLES_MARKS,
   WHOLE_ARCHIVE_MARKS,
+  WRITERS_MARKS,
 } from '../../node-sim/marks.js'
-import { ARCHIVE, AUTO_JOIN, DEPLOY, FIRST_START, MOVES, NODE_FAULTS } from '../../node-sim/plan.js'
+import {
+  ARCHIVE,
+  AUTO_JOIN,
+  DEPLOY,
+  FIRST_START,
+  MOVES,
+  NODE_FAULTS,
+  SECOND_WRITER,
+} from '../../node-sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
 import type { Job, SimMachineName } from '../../sim/job.js'
 import { CHECKPOINT_MARKS } from '../../sim/marks/raft-table.js'
@@ -99,7 +108,7 @@ export async function sim(flags: SimFlags): Promise<number> {
     (flags.tables !== true || flags.progress || flags.protocol !== 'raft')
   )
     throw usageError('--reads: needs --tables and --protocol raft, without --progress')
-  const ownLoad = ([DEPLOY, AUTO_JOIN, MOVES, ARCHIVE] as const).find((kind) =>
+  const ownLoad = ([DEPLOY, AUTO_JOIN, MOVES, ARCHIVE, SECOND_WRITER] as const).find((kind) =>
     flags.faults?.includes(kind),
   )
   if (flags.tables === true && ownLoad !== undefined)
@@ -121,6 +130,7 @@ export async function sim(flags: SimFlags): Promise<number> {
           [AUTO_JOIN]: AUTO_JOIN_MARKS,
           [MOVES]: MOVES_MARKS,
           [ARCHIVE]: ofArchive,
+          [SECOND_WRITER]: WRITERS_MARKS,
         }[ownLoad]
   const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
   const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
@@ -193,11 +203,11 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
     ...NODE_FAULTS,
     DEPLOY,
     ARCHIVE,
-    ...(protocol === 'raft' ? [FIRST_START, AUTO_JOIN, MOVES] : []),
+    ...(protocol === 'raft' ? [FIRST_START, AUTO_JOIN, MOVES, SECOND_WRITER] : []),
   ]
   const kinds = text === 'none' ? [] : text.split(',').map((kind) => kind.trim())
-  const [one, another] = [DEPLOY, FIRST_START, AUTO_JOIN, MOVES, ARCHIVE].filter((kind) =>
-    kinds.includes(kind),
+  const [one, another] = [DEPLOY, FIRST_START, AUTO_JOIN, MOVES, ARCHIVE, SECOND_WRITER].filter(
+    (kind) => kinds.includes(kind),
   )
   if (another !== undefined) throw usageError(`--faults: ${one} not together with ${another}`)
   const unknown = kinds.find((kind) => !known.includes(kind))

@@ -15,14 +15,13 @@ import {
 } from '../../node/archive/moments.js'
 import { RENEW, type Stored } from '../../node/archive/names.js'
 import { type Listed, type Objects, openObjects } from '../../node/archive/objects.js'
-import { dropLine } from '../../node/archive/retention.js'
+import { forgetBranch } from '../../node/archive/retention.js'
 import { datedBackupsIn, findSource, requireEmpty, withFile } from '../../node/archive/sources.js'
 import { type Line, strays, survey, undoneTo } from '../../node/archive/survey.js'
 import { timeText } from '../../node/archive/times.js'
 import { verifiedPosition } from '../../node/restore/backup-folder.js'
 import { withBackup } from '../../node/restore/restore.js'
 import { dataRefused, NodeError } from '../../replica/errors.js'
-import { usageError } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { note, print, printJson } from '../output.js'
 
@@ -122,14 +121,7 @@ export function renew(place: string): Promise<void> {
 
 export function forget(place: string, { branch }: { readonly branch: string }): Promise<void> {
   return withObjects(place, async (objects) => {
-    const found = await survey(objects)
-    const line = lineIn(objects, found, branch)
-    const others = found.lines.filter((one) => one !== line)
-    if (others.length === 0)
-      throw usageError(`${objects.url} is not forked, and ${branch} is its only history`)
-    // The late points of this history would be left as a fork.
-    for (const one of [...found.late, line]) await dropLine(objects, found, one, others)
-    print(`Deleted the history that ended at ${pointText(line.head)}`)
+    print(`Deleted the history that ended at ${pointText(await forgetBranch(objects, branch))}`)
   })
 }
 

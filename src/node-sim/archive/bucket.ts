@@ -14,8 +14,6 @@ import type { Runtime, SimProcess } from '../runtime.js'
 export const BUCKET_FAULTS = ['bucket-down', 'bucket-slow', 'bucket-loses-answers'] as const
 export const BUCKET_URL = 's3://simulated'
 
-/** So few that a listing often sees the bucket change between its pages. */
-const PAGE_KEYS = 4
 const SLOW_MS_MAX = 5_000
 
 /** Carries a request out. */
@@ -28,6 +26,10 @@ export class SimBucket {
   fault: (typeof BUCKET_FAULTS)[number] | null = null
   /** Added to each way of a request. */
   distanceMs = 0
+  /** Called when a request has been carried out, before its answer. */
+  onRequest: (process: SimProcess) => void = () => {}
+  /** So few that a listing often sees the bucket change between its pages. */
+  pageKeys = 4
   readonly #runtime: Runtime
 
   constructor(runtime: Runtime) {
@@ -44,6 +46,7 @@ export class SimBucket {
         check(equalBytes(before, bytes), 'never-overwritten', () => `${name} gets other content`)
         this.everPut.set(name, bytes)
       },
+      this,
     )
   }
 
@@ -62,6 +65,7 @@ export class SimBucket {
       // One that was given up may arrive after later ones.
       world.after(isLost ? world.int(1, SLOW_MS_MAX) : delay(), () => {
         const result = act()
+        this.onRequest(process)
         if (!isLost) process.after(delay(), () => resolve(result))
       })
     })
@@ -74,6 +78,7 @@ export function frozen(objects: ReadonlyMap<string, Uint8Array>): Objects {
     new Map(objects),
     async (act) => act(),
     () => {},
+    { pageKeys: 1_000 },
   )
 }
 
@@ -82,12 +87,15 @@ class Reached implements Objects {
   readonly #objects: Map<string, Uint8Array>
   readonly #send: Send
   readonly #onPut: (name: string, bytes: Uint8Array) => void
+  readonly #paging: Pick<SimBucket, 'pageKeys'>
 
   constructor(
     objects: Map<string, Uint8Array>,
     send: Send,
     onPut: (name: string, bytes: Uint8Array) => void,
+    paging: Pick<SimBucket, 'pageKeys'>,
   ) {
+    this.#paging = paging
     this.#objects = objects
     this.#send = send
     this.#onPut = onPut
@@ -115,17 +123,18 @@ class Reached implements Objects {
 
   async *list(folder: string, { after = '' }: ListRange = {}): AsyncGenerator<Listed> {
     for (let last = `${folder}/${after}`; ; ) {
+      const { pageKeys } = this.#paging
       const page = await this.#send(() =>
         [...this.#objects]
           .filter(([name]) => name > last && name.startsWith(`${folder}/`))
           .sort(([a], [b]) => (a < b ? -1 : 1))
-          .slice(0, PAGE_KEYS),
+          .slice(0, pageKeys),
       )
       for (const [name, { length }] of page) {
         yield { name: name.slice(folder.length + 1), bytes: length }
         last = name
       }
-      if (page.length < PAGE_KEYS) return
+      if (page.length < pageKeys) return
     }
   }
 

@@ -49,23 +49,31 @@ export async function restoreArchived(
       requireNoMoment(objects.url, options)
       options.chosen?.(`${objects.url}/${source.backup.name}`)
     }
-    const state = await withFile(objects, source.backup, scratch, (path) =>
-      withBackup(path, options, (backup) => stateOf(source, backup, target, options)),
+    const { state, mark } = await withFile(objects, source.backup, scratch, (path) =>
+      withBackup(path, options, (backup) => rebuild(source, backup, target, options)),
     )
-    let archiveOrigin: string | undefined
-    if (source.type === 'Archive') {
-      const revision = 'chunks' in state ? 0 : state.revision - (options.bumpRevision ?? 0)
-      const restored = { sequence: endOf(source.chain).sequence, revision }
-      if (undoneTo(source.line, restored) !== null) options.warn(UNDONE)
-      archiveOrigin = originName(source.line.branch.id, restored)
-    }
     await options.beforeWriting?.()
-    await writeRestored(state, { ...target, archiveOrigin })
+    await writeRestored(state, { ...target, ...mark })
     return state
   } finally {
     objects.close()
     await rmdir(scratch).catch(() => {})
   }
+}
+
+/** Returns the wanted state, and what its directory notes about the archive. Throws NodeError. */
+export async function rebuild(
+  source: Source,
+  backup: OpenBackup,
+  target: Target,
+  options: RestoreOptions,
+): Promise<{ state: Store | MachineBackup; mark: Pick<Target, 'archiveOrigin'> }> {
+  const state = await stateOf(source, backup, target, options)
+  if (source.type !== 'Archive') return { state, mark: {} }
+  const revision = 'chunks' in state ? 0 : state.revision - (options.bumpRevision ?? 0)
+  const restored = { sequence: endOf(source.chain).sequence, revision }
+  if (undoneTo(source.line, restored) !== null) options.warn(UNDONE)
+  return { state, mark: { archiveOrigin: originName(source.line.branch.id, restored) } }
 }
 
 async function stateOf(

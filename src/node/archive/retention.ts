@@ -1,7 +1,9 @@
 /** What is deleted from an archive. An interruption at any step leaves all kept moments whole. */
-import { type Branch, branchName, RENEW } from './names.js'
+import { NodeError, USAGE } from '../../replica/errors.js'
+import { lineIn } from './moments.js'
+import { type Branch, branchName, type Point, RENEW } from './names.js'
 import { all, inParallel, type Objects } from './objects.js'
-import { type Line, piecesOf, REQUESTS_AT_ONCE, type Survey } from './survey.js'
+import { type Line, piecesOf, REQUESTS_AT_ONCE, type Survey, survey } from './survey.js'
 
 /**
  * Deletes what no moment from `since` on needs. It deletes nothing while the archive is forked, or if
@@ -33,6 +35,18 @@ export async function prune(
   // Their leaders have ended before the first point.
   for (const branch of without(found.branches, used))
     if (branch.time < base.time) await objects.delete(branchName(branch))
+}
+
+/** Ends a fork: deletes the history that ends in this branch, and returns its last point. Throws NodeError. */
+export async function forgetBranch(objects: Objects, id: string): Promise<Point> {
+  const found = await survey(objects)
+  const line = lineIn(objects, found, id)
+  const others = found.lines.filter((one) => one !== line)
+  if (others.length === 0)
+    throw new NodeError(USAGE, `${objects.url} is not forked, and ${id} is its only history`)
+  // The late points of this history would be left as a fork.
+  for (const one of [...found.late, line]) await dropLine(objects, found, one, others)
+  return line.head
 }
 
 /** Deletes what only this line has, and none of the others. */

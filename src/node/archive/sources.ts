@@ -30,28 +30,34 @@ export async function findSource(
 ): Promise<Source> {
   const objects = await openObjects(location, access)
   try {
-    const found = await survey(objects)
-    if (found.branches.length > 0) {
-      const line = lineIn(objects, found, wanted.branch)
-      const { head } = line
-      const isPastHead =
-        wanted.revision === undefined && (wanted.at ?? Number.POSITIVE_INFINITY) > head.time
-      const stray = isPastHead && (await strays(objects)).find(({ time }) => time >= head.time)
-      if (stray)
-        throw dataRefused(
-          `${objects.url}: ${strayText(stray)}; the last moment before it is ${pointText(head)}`,
-        )
-      const chain = await chainTo(objects, line, wanted)
-      return { type: 'Archive', objects, line, chain, backup: chain.backup }
-    }
-    const backup = (await datedBackupsIn(objects)).at(-1)
-    if (backup !== undefined) return { type: 'Backup', objects, backup }
-    await requireEmpty(objects)
+    const source = await sourceIn(objects, wanted)
+    return (source.type === 'Empty' && (await singleObject(location, access))) || source
   } catch (error) {
     objects.close()
     throw error
   }
-  return (await singleObject(location, access)) ?? { type: 'Empty', objects }
+}
+
+/** As `findSource`, for a place that is no single object. */
+export async function sourceIn(objects: Objects, wanted: Wanted): Promise<Source> {
+  const found = await survey(objects)
+  if (found.branches.length > 0) {
+    const line = lineIn(objects, found, wanted.branch)
+    const { head } = line
+    const isPastHead =
+      wanted.revision === undefined && (wanted.at ?? Number.POSITIVE_INFINITY) > head.time
+    const stray = isPastHead && (await strays(objects)).find(({ time }) => time >= head.time)
+    if (stray)
+      throw dataRefused(
+        `${objects.url}: ${strayText(stray)}; the last moment before it is ${pointText(head)}`,
+      )
+    const chain = await chainTo(objects, line, wanted)
+    return { type: 'Archive', objects, line, chain, backup: chain.backup }
+  }
+  const backup = (await datedBackupsIn(objects)).at(-1)
+  if (backup !== undefined) return { type: 'Backup', objects, backup }
+  await requireEmpty(objects)
+  return { type: 'Empty', objects }
 }
 
 /** For a place without a branch or a dated backup. Throws NodeError. */

@@ -24,8 +24,7 @@ import { DataDir, IDENTITY_FILE, type InitialCluster, type Owner } from '../data
 import { RESTORING_FOLDER, readContents } from '../data/directory-contents.js'
 import { FORMER_FOLDER, setFailedStartAside } from '../data/set-aside.js'
 import { nativeHasher, PARTS } from '../data/storage.js'
-import { makeDirectory, realDisk } from '../host/disk.js'
-import { logFileSystem, nodeFileSystem } from '../host/file-system.js'
+import { type Disk, makeDirectory, realDisk } from '../host/disk.js'
 import { onDisk, syncDirectory } from '../host/small-file.js'
 import { MEMBERS_FILE, writeMembers } from '../members/known.js'
 import { type FirstBatch, firstBatch } from './first-batch.js'
@@ -77,7 +76,7 @@ export async function writeRestored(state: Store | MachineBackup, target: Target
       await rm(join(dataDir, name), { recursive: true, force: true })
   })
   await onDisk(dataDir, () => mkdir(unfinished, { mode: 0o700 }))
-  await writeParts(state, target, unfinished)
+  await writeParts(state, target, unfinished, realDisk)
   await onDisk(dataDir, async () => {
     for (const name of partsOf(isGrowing)) await rename(join(unfinished, name), join(dataDir, name))
     await syncDirectory(dataDir)
@@ -139,17 +138,19 @@ export function notEmpty(dataDir: string): NodeError {
   return dataRefused(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`)
 }
 
-async function writeParts(
+/** Writes the files of a data directory into a folder. A crash may leave any part of them. */
+export async function writeParts(
   state: Store | MachineBackup,
   target: Target,
   folder: string,
+  disk: Disk,
 ): Promise<void> {
   const { owner, members, growing } = target
-  const file = await writeSnapshotFile(state, target, join(folder, 'snap'))
+  const file = await writeSnapshotFile(state, target, join(folder, 'snap'), disk)
   const all = members.map((id): Member => ({ id, uid: uidOf(owner, id, file.digest) }))
   const uid = uidOf(owner, owner.nodeId, file.digest)
   const mark = { uid, restoredFrom: file.digest, archiveOrigin: target.archiveOrigin }
-  const directory = await DataDir.open(folder, owner, mark)
+  const directory = await DataDir.open(folder, owner, mark, disk)
   try {
     const configuration =
       growing === undefined
@@ -157,10 +158,10 @@ async function writeParts(
         : growingConfiguration({ id: owner.nodeId, uid }, growing)
     const batch = firstBatch(owner, configuration, file, 'chunks' in state ? state.place.time : 0)
     const identity = { clusterId: owner.clusterId, nodeId: owner.nodeId, uid }
-    await writeLog(join(folder, 'wal'), identity, batch)
+    await writeLog(join(folder, 'wal'), identity, batch, disk)
     if (growing !== undefined) {
       const remembered = rememberedOf(owner, configuration, { ...growing, state: file.digest })
-      if (!(await writeMembers(folder, remembered, realDisk)))
+      if (!(await writeMembers(folder, remembered, disk)))
         throw diskFailed(`${folder}: no space left on the disk`)
       await directory.setFeatures(READABLE)
     }
@@ -189,6 +190,7 @@ function writeSnapshotFile(
   state: Store | MachineBackup,
   { owner: { protocol }, growing }: Target,
   folder: string,
+  { files }: Disk,
 ): Promise<SnapshotFile> {
   // An embedder's machine sees the indices, so they go on where the protocol allows that.
   const kept = 'chunks' in state && protocol === 'raft' ? state.place.appliedIndex : 0
@@ -198,12 +200,12 @@ function writeSnapshotFile(
     'chunks' in state
       ? ownSnapshot(state, index)
       : machineSnapshot(state, index, growing === undefined ? undefined : READABLE)
-  const snapshots = new SnapshotStore(nodeFileSystem, folder, {
+  const snapshots = new SnapshotStore(files, folder, {
     newHasher: snapshotHasher(nativeHasher, protocol === 'pbft' ? PARTS : undefined),
     soon: setImmediate,
   })
   return new Promise((resolve, reject) =>
-    nodeFileSystem.mkdir(folder, (unmade) => {
+    files.mkdir(folder, (unmade) => {
       if (unmade !== null) return reject(diskFailed(unmade.message))
       snapshots.write(index, content, (error, file) => {
         if (error !== null || file === null) reject(diskFailed(String(error?.message)))
@@ -218,6 +220,7 @@ function writeLog(
   folder: string,
   identity: { clusterId: string; nodeId: NodeId; uid: string },
   { records, about }: FirstBatch,
+  disk: Disk,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     const { segmentBytes } = DEFAULT_LIMITS
@@ -225,7 +228,7 @@ function writeLog(
     // A log that has failed answers no sync.
     const onFailure = (error: Error): void => close(() => reject(diskFailed(error.message)))
     const options = { identity, segmentBytes, newHasher: nativeHasher, onFailure }
-    openWal(logFileSystem(), folder, options, (error, opened) => {
+    openWal(disk.logFiles(), folder, options, (error, opened) => {
       if (error !== null || opened === null) return reject(diskFailed(String(error?.message)))
       const { wal } = opened
       close = (done) => wal.close(done)

@@ -31,7 +31,10 @@ export function archiveOf({ archive, dataDir }: Asked): Pick<NodeConfig, 'archiv
 }
 
 /** Throws NodeError. */
-export function restoreOf(asked: Asked, archive?: ArchiveConfig): Pick<NodeConfig, 'restore'> {
+export function restoreOf(
+  asked: Pick<Asked, keyof Asked & `restore${string}`>,
+  archive?: ArchiveConfig,
+): Pick<NodeConfig, 'restore'> {
   const { restoreFrom: from, restoreBumpRevision: bumpRevision = 0 } = asked
   const { restoreAt: at, restoreRevision: revision, restoreBranch: branch } = asked
   const wanted = wantedOf({ at, revision, branch }, '--restore-')

@@ -1,0 +1,151 @@
+/** A program with `archive` and `restoreFrom`, on a machine of its own. Each write has a number. */
+
+import { present } from '../../base/assert.js'
+import { concat } from '../../base/bytes.js'
+import { utf8Decode, utf8Encode } from '../../base/utf8.js'
+import { Client } from '../../client/client.js'
+import { clusterIdOf } from '../../crypto/cluster-id.js'
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
+import { isMachineBackup, type MachineBackup } from '../../machine/backup/own-machine.js'
+import type { Store } from '../../machine/kv/store.js'
+import type { Objects } from '../../node/archive/objects.js'
+import { rebuild } from '../../node/archive/restore.js'
+import { sourceIn } from '../../node/archive/sources.js'
+import type { ArchiveConfig, Restore } from '../../node/config.js'
+import { type Target, writeParts } from '../../node/restore/data-dir.js'
+import { restoreOf } from '../../node/rules/archive.js'
+import type { Asked } from '../../node/rules/asked.js'
+import { attempt, type Cluster, DATA_DIR } from '../cluster.js'
+import { Journal } from '../journal.js'
+import { type Member, PEER_PORT } from '../member.js'
+import { BUCKET_URL, type SimBucket } from './bucket.js'
+import { describe } from './past.js'
+
+const SUM_BYTES = 32
+const NAME = 'n1'
+const TOKEN = 'writers'
+const TARGET: Target = {
+  dataDir: DATA_DIR,
+  members: [NAME],
+  owner: { clusterId: clusterIdOf(TOKEN, [NAME]), nodeId: NAME, protocol: 'raft' },
+}
+
+export type Settings = Pick<Asked, 'restoreAt' | 'restoreRevision'>
+
+export interface Site {
+  readonly cluster: Cluster
+  readonly bucket: SimBucket
+  readonly archive: ArchiveConfig
+  /** Whether the program has a machine of its own, and so only whole backups. */
+  readonly isWhole: boolean
+  /** `writes`: those that a new directory got. Null: it begins empty. */
+  restored(settings: Settings, writes: readonly number[] | null): Promise<void>
+}
+
+export class Instance {
+  readonly member: Member
+  /** Whether its directory is past the restore. */
+  isFilled = false
+  readonly #site: Site
+
+  constructor(site: Site, n: number, settings: Settings) {
+    const { cluster, bucket, archive } = site
+    const initialCluster = [
+      { name: NAME, address: { host: cluster.machineOf(n), port: PEER_PORT } },
+    ]
+    const member = cluster.newMember(n, [n], {
+      name: NAME,
+      clusterToken: TOKEN,
+      initialCluster,
+      archive,
+      stateCheckMs: 0,
+    })
+    this.#site = site
+    this.member = member
+    const empty = member.disk.files.snapshotImage()
+    member.mayEnd = true
+    member.archiveOf = (process) => bucket.of(process)
+    // The real restore, except for its temporary files and the last renames.
+    member.prepare = async (process) => {
+      if (this.isFilled) return
+      member.disk.files.restoreImage(empty)
+      const { restore } = restoreOf({ ...settings, restoreFrom: BUCKET_URL }, archive)
+      const result = await restoreIn(bucket.of(process), present(restore))
+      await site.restored(settings, result && writesIn(result.state))
+      if (result !== null)
+        await writeParts(result.state, { ...TARGET, ...result.mark }, DATA_DIR, member.disk)
+      this.isFilled = true
+    }
+  }
+
+  get isUp(): boolean {
+    return this.member.process !== null
+  }
+
+  get writes(): number[] {
+    const { kv, machine } = present(this.member.node).replica
+    return numbersIn(
+      kv === null
+        ? machine.hash()
+        : describe(present(this.member.node?.data.archiver?.journal).store),
+    )
+  }
+
+  get fork(): Problem | undefined {
+    return this.member.node?.status.problems.list().find(({ kind }) => kind === 'archive-forked')
+  }
+
+  /** Resolves once it serves, or has ended. */
+  async start(): Promise<void> {
+    const { member } = this
+    member.start()
+    await this.#site.cluster.until(
+      `${member.label} starts`,
+      () => !this.isUp || member.node?.status.notReady() === null,
+    )
+  }
+
+  async stop(): Promise<void> {
+    this.member.stop()
+    await this.#site.cluster.until(`${this.member.label} stops`, () => !this.isUp)
+  }
+
+  async write(n: number): Promise<void> {
+    const { cluster, isWhole } = this.#site
+    const { endpoint, label } = this.member
+    const client = new Client({ endpoints: [endpoint], dial: cluster.dialFrom('c1') })
+    const [text, options] = [`${n} needs 1`, { timeoutMs: 500 }]
+    cluster.world.tell(() => `${label} gets write ${n}`)
+    const result = await attempt<unknown>(() =>
+      isWhole ? client.submit(utf8Encode(text), options) : client.put(text, '', options),
+    )
+    if (!(result instanceof Error)) cluster.history.operations.ok++
+    client.close()
+  }
+}
+
+export function newJournal(): Journal {
+  return new Journal({ name: 'journal', version: 1 }, { advanced() {}, applied() {} })
+}
+
+/** Returns null if the archive is empty. Throws NodeError. */
+export async function restoreIn(objects: Objects, from: Partial<Restore>) {
+  const source = await sourceIn(objects, from.wanted ?? {})
+  if (source.type === 'Empty') return null
+  const bytes = await objects.get(source.backup.name, 0, source.backup.bytes - SUM_BYTES)
+  const read = (at: number, length: number) => bytes.subarray(at, at + length)
+  const backup = {
+    file: { bytes: bytes.length, read },
+    isOfStore: !isMachineBackup(bytes),
+    close() {},
+  }
+  return rebuild(source, backup, TARGET, { ...from, warn() {} })
+}
+
+export function writesIn(state: Store | MachineBackup): number[] {
+  return numbersIn('chunks' in state ? utf8Decode(concat(state.chunks)) : describe(state))
+}
+
+function numbersIn(text: string): number[] {
+  return [...text.matchAll(/(\d+) needs/g)].map(([, n]) => Number(n))
+}

@@ -1,0 +1,101 @@
+/** Follows which writes an archive has had, and who has asked to drop which. It takes no simulated time. */
+
+import type { Objects } from '../../node/archive/objects.js'
+import { forgetBranch } from '../../node/archive/retention.js'
+import { type Line, survey } from '../../node/archive/survey.js'
+import { check, Violation } from '../../sim/checkers/violation.js'
+import { frozen, type SimBucket } from './bucket.js'
+import { restoreIn, writesIn } from './instance.js'
+
+/** A history that `snapshot list` shows, and the writes of its newest state. */
+export interface Shown extends Line {
+  readonly writes: readonly number[]
+}
+
+export class Witness {
+  hasUndone = false
+  readonly #bucket: SimBucket
+  readonly #archived = new Set<number>()
+  readonly #mayGo = new Set<number>()
+  /** By the objects that lead to them. */
+  readonly #states = new Map<string, readonly number[]>()
+  /** The ends of the last fork that was forgotten on trial. */
+  #tried = ''
+
+  constructor(bucket: SimBucket) {
+    this.#bucket = bucket
+  }
+
+  /** Somebody has asked for a state with these writes, in place of what is archived now. */
+  async undoesTo(writes: readonly number[]): Promise<void> {
+    await this.audit()
+    for (const n of this.#archived) if (!writes.includes(n)) this.#mayGo.add(n)
+  }
+
+  /** Somebody forgets all other histories. */
+  keepsOnly({ writes }: Shown): void {
+    for (const n of this.#archived) if (!writes.includes(n)) this.#archived.delete(n)
+  }
+
+  async audit(): Promise<Shown[]> {
+    const shown = await this.#shownIn(frozen(this.#bucket.objects))
+    const kept = new Set(shown.flatMap(({ writes }) => writes))
+    for (const n of this.#archived) {
+      if (kept.has(n)) continue
+      check(
+        this.#mayGo.delete(n),
+        'stays-archived',
+        () => `write ${n} has left the newest state unasked`,
+      )
+      this.#archived.delete(n)
+      this.hasUndone = true
+    }
+    for (const n of kept) this.#archived.add(n)
+    if (shown.length > 1 && idsOf(shown) !== this.#tried) await this.#forgetEach(shown)
+    return shown
+  }
+
+  async #forgetEach(shown: readonly Shown[]): Promise<void> {
+    this.#tried = idsOf(shown)
+    for (const { branch } of shown) {
+      const objects = frozen(this.#bucket.objects)
+      await forgetBranch(objects, branch.id).catch(refused)
+      const left = idsOf(await this.#shownIn(objects))
+      const others = idsOf(shown.filter((one) => one.branch !== branch))
+      check(
+        left === others,
+        'listed-branch',
+        () => `without ${branch.id}, ${left} is left of ${others}`,
+      )
+    }
+  }
+
+  async #shownIn(objects: Objects): Promise<Shown[]> {
+    const shown: Shown[] = []
+    const { lines } = await survey(objects)
+    for (const line of lines) {
+      const key = [line.head.name, line.backups.at(-1)?.name, idsOf(lines)].join()
+      let writes = this.#states.get(key)
+      if (writes === undefined) {
+        const result = await restoreIn(objects, { wanted: { branch: line.branch.id } }).catch(
+          refused,
+        )
+        writes = result === null ? [] : writesIn(result.state)
+        this.#states.set(key, writes)
+      }
+      shown.push({ ...line, writes })
+    }
+    return shown
+  }
+}
+
+function idsOf(lines: readonly Line[]): string {
+  return lines
+    .map(({ branch }) => branch.id)
+    .sort()
+    .join()
+}
+
+function refused({ message }: Error): never {
+  throw new Violation('listed-branch', message)
+}

@@ -1,0 +1,286 @@
+/**
+ * Instances of one program share an archive. They overlap, come back with old disks, are copied, keep the
+ * settings of an undo, and crash after any request. An operator does only what their messages say.
+ */
+import { present } from '../../base/assert.js'
+import { locationOf } from '../../node/archive/location.js'
+import { forgetBranch } from '../../node/archive/retention.js'
+import { check, Violation } from '../../sim/checkers/violation.js'
+import type { Cluster } from '../cluster.js'
+import { SimProcess } from '../runtime.js'
+import { BUCKET_URL, SimBucket } from './bucket.js'
+import { Instance, newJournal, type Settings, type Site } from './instance.js'
+import { type Shown, Witness } from './witness.js'
+
+export const WRITERS_FAULTS = [
+  'new-disk',
+  'overlap',
+  'spare',
+  'old-disk',
+  'copy',
+  'undo',
+  'crash',
+] as const
+
+const MINUTE_MS = 60_000
+/** What the manual promises, and the time of the requests. */
+const REPORT_MS_MAX = 2 * MINUTE_MS + 10_000
+/** Ten minutes of the days in docs/archive.md. */
+const REQUESTS_MAX = { idle: 15, busy: 680 }
+
+export class Writers {
+  readonly #cluster: Cluster
+  readonly #struck: Map<string, number>
+  readonly #site: Site
+  readonly #witness: Witness
+  readonly #instances: Instance[] = []
+  /** For each new instance, until a message says otherwise. */
+  #settings: Settings = {}
+  /** The newest point when settings first took effect. They ask for no undo of a later one. */
+  readonly #askedAt = new Map<Settings, string | undefined>()
+  #writes = 0
+  #requests = 0
+  /** The number of the request after which its process is killed. */
+  #crashAt = 0
+
+  constructor(cluster: Cluster, struck: Map<string, number>) {
+    this.#cluster = cluster
+    this.#struck = struck
+    const bucket = new SimBucket(cluster.runtime)
+    const isWhole = cluster.world.chance(0.3)
+    const archive = {
+      location: locationOf(BUCKET_URL, 'the archive'),
+      keepMs: cluster.one(8_000, 1_440 * MINUTE_MS),
+      backupIntervalMs: isWhole ? 1_000 : cluster.one(5_000, null),
+    }
+    this.#site = { cluster, bucket, archive, isWhole, restored: (...all) => this.#restored(...all) }
+    this.#witness = new Witness(bucket)
+    if (isWhole) cluster.newMachine = newJournal
+    bucket.onRequest = (process) => {
+      if (++this.#requests !== this.#crashAt) return
+      const victim = this.#instances.find(({ member }) => member.process === process)?.member
+      cluster.world.tell(() => `${victim?.label ?? 'the command'} crashes`)
+      victim?.kill('process')
+      process.isAlive = false
+    }
+  }
+
+  async run(forMs: number): Promise<void> {
+    const cluster = this.#cluster
+    const { world } = cluster
+    // No fault lasts, so each wait has its deadline from the start.
+    cluster.healedAt = 0
+    if (world.chance(0.4)) this.#crashAt = world.int(1, 14)
+    await this.#deploy()
+    await this.#work()
+    while (world.now < forMs) {
+      const fault = cluster.one(...WRITERS_FAULTS)
+      world.tell(() => `fault: ${fault}`)
+      this.#struck.set(fault, (this.#struck.get(fault) ?? 0) + 1)
+      await this.#strike(fault)
+      await this.#work()
+    }
+    this.#crashAt = 0
+    await this.#requireReports()
+    await this.#outliveFork()
+    await this.#requireSound()
+    if (this.#witness.hasUndone) cluster.mark('undone')
+    await this.#stop()
+  }
+
+  get #running(): Instance[] {
+    return this.#instances.filter(({ isUp }) => isUp)
+  }
+
+  async #strike(fault: (typeof WRITERS_FAULTS)[number]): Promise<void> {
+    const cluster = this.#cluster
+    const { world } = cluster
+    const old = cluster.one(...this.#instances.slice(-4))
+    switch (fault) {
+      case 'new-disk':
+        await this.#stop()
+        return void (await this.#deploy())
+      case 'overlap': {
+        const before = this.#running
+        await this.#deploy()
+        await this.#work()
+        return this.#stop(before.slice(0, cluster.one(-1, before.length)))
+      }
+      case 'spare':
+        return (await this.#deploy()).stop()
+      case 'old-disk':
+        if (world.chance(0.6)) await this.#stop()
+        return old.start()
+      case 'copy': {
+        // Whole backups cannot tell a copy that has run further in its log from its original.
+        if (this.#site.isWhole || !old.isFilled) return
+        const copy = this.#add()
+        copy.member.disk.files.restoreImage(old.member.disk.files.snapshotImage())
+        copy.isFilled = true
+        return world.chance(0.5) ? copy.start() : undefined
+      }
+      case 'undo':
+        if (world.chance(0.8)) await this.#stop()
+        await this.#nameMoment()
+        return void (await this.#deploy())
+      case 'crash':
+        this.#crashAt = this.#requests + world.int(1, cluster.one(3, 30))
+    }
+  }
+
+  async #nameMoment(): Promise<void> {
+    const cluster = this.#cluster
+    const [line] = await this.#witness.audit()
+    if (line === undefined) return
+    const { head } = line
+    const first = present(line.backups[0])
+    const at = cluster.world.int(first.time, Math.max(first.time, head.time))
+    const restoreRevision = Math.max(1, head.revision - cluster.world.int(0, 3))
+    this.#settings = cluster.one<Settings>(
+      { restoreAt: at },
+      { restoreAt: `${Math.max(1, Date.now() - at)}ms ago` },
+      { restoreRevision },
+    )
+  }
+
+  async #restored(settings: Settings, writes: readonly number[] | null): Promise<void> {
+    const { cluster, bucket } = this.#site
+    if (writes === null && bucket.objects.size > 0) cluster.mark('first-start-repeated')
+    if (writes === null || Object.keys(settings).length === 0) return
+    const head = (await this.#witness.audit())[0]?.head.name
+    if (!this.#askedAt.has(settings)) this.#askedAt.set(settings, head)
+    if (this.#askedAt.get(settings) === head) await this.#witness.undoesTo(writes)
+  }
+
+  async #work(): Promise<void> {
+    const cluster = this.#cluster
+    for (let left = cluster.world.int(1, 4); left > 0; left--) {
+      for (const one of this.#running)
+        if (cluster.world.chance(0.55)) await one.write(++this.#writes)
+      await cluster.sleep(cluster.one(50, 600, 1_300))
+      await this.#witness.audit()
+    }
+  }
+
+  #add(): Instance {
+    const instance = new Instance(this.#site, this.#instances.length + 1, this.#settings)
+    this.#instances.push(instance)
+    return instance
+  }
+
+  async #stop(instances = this.#running): Promise<void> {
+    await Promise.all(instances.map((one) => one.stop()))
+    await this.#witness.audit()
+  }
+
+  /** Starts an instance on a new disk, and follows each refusal. The instance may have crashed. */
+  async #deploy(): Promise<Instance> {
+    const cluster = this.#cluster
+    for (let refusals = 0; ; refusals++) {
+      const instance = this.#add()
+      await instance.start()
+      const message = instance.member.error?.message
+      if (message === undefined) return instance
+      check(refusals < 4, 'way-on', () => `the starts are refused again and again: ${message}`)
+      if (message.includes('name a branch')) {
+        await this.#stop()
+        await this.#keepOnly(cluster.one(...(await this.#witness.audit())))
+      } else if (/remove that setting/i.test(message)) {
+        cluster.mark('undo-refused')
+        this.#settings = {}
+      } else if (/does not (know|have revision)|nothing as old/.test(message)) this.#settings = {}
+      else throw new Violation('way-on', `a refusal names no step: ${message}`)
+    }
+  }
+
+  /** Runs `snapshot forget` for each other branch, also after the command has crashed. */
+  async #keepOnly(kept: Shown): Promise<void> {
+    const { cluster, bucket } = this.#site
+    for (;;) {
+      const other = (await this.#witness.audit()).find(({ branch }) => branch.id !== kept.branch.id)
+      if (other === undefined) return cluster.mark('fork-ended')
+      cluster.world.tell(() => `the operator forgets ${other.branch.id}`)
+      this.#witness.keepsOnly(kept)
+      const command = new SimProcess(cluster.runtime)
+      void forgetBranch(bucket.of(command), other.branch.id).then(() => {
+        command.isAlive = false
+      })
+      await cluster.until('the command ends', () => !command.isAlive)
+      // Its last requests are still on their way.
+      await cluster.sleep(100)
+    }
+  }
+
+  /** Nobody writes any more. Each instance reports a fork, and that it lacks archived writes. */
+  async #requireReports(): Promise<void> {
+    const cluster = this.#cluster
+    for (let waitedMs = 0; ; waitedMs += 5_000) {
+      await cluster.sleep(5_000)
+      const [line, other] = await this.#witness.audit()
+      const lacks = ({ writes }: Instance) => line?.writes.some((n) => !writes.includes(n))
+      const due = this.#running.filter((one) => other !== undefined || lacks(one))
+      const silent = due.find(({ fork }) => fork === undefined)
+      if (silent === undefined) return due.some(lacks) ? cluster.mark('behind-reported') : undefined
+      check(
+        waitedMs < REPORT_MS_MAX,
+        'reported',
+        () => `${silent.member.label} reports no second writer`,
+      )
+    }
+  }
+
+  /** The operator keeps a running instance, whose problem names its branch. */
+  async #outliveFork(): Promise<void> {
+    const cluster = this.#cluster
+    const right = this.#running.at(-1)
+    await this.#stop(this.#running.slice(0, -1))
+    const shown = await this.#witness.audit()
+    const own = shown.find(({ branch }) => right?.fork?.next.includes(branch.id))
+    if (right === undefined || own === undefined) return
+    const isIts = right.writes.every((n) => own.writes.includes(n))
+    check(isIts, 'way-on', () => `${right.member.label} names the branch of another store`)
+    await this.#keepOnly(own)
+    await cluster.sleep(5_000)
+    await cluster.until('the report of the fork ends', () => right.fork === undefined, 2_000)
+    await this.#requireArchived(right)
+    cluster.mark('fork-outlived')
+  }
+
+  /** Two deploys without an overlap have to go well, wherever the faults have led. */
+  async #requireSound(): Promise<void> {
+    const { cluster, archive } = this.#site
+    for (let i = 0; i < 2; i++) {
+      await this.#stop()
+      await this.#requireArchived(await this.#deploy())
+    }
+    const hasDefaults = archive.keepMs > MINUTE_MS && archive.backupIntervalMs === null
+    if (hasDefaults && cluster.world.chance(0.2))
+      await this.#countRequests(present(this.#running[0]))
+  }
+
+  async #requireArchived(instance: Instance): Promise<void> {
+    const n = ++this.#writes
+    await instance.write(n)
+    const hasIt = async () => (await this.#witness.audit()).some(({ writes }) => writes.includes(n))
+    await this.#cluster.until(`write ${n} is archived`, hasIt, 500)
+    const isSound = (await this.#witness.audit()).length === 1 && instance.fork === undefined
+    check(isSound, 'way-on', () => `${instance.member.label} is the only writer, and has a fork`)
+  }
+
+  async #countRequests(instance: Instance): Promise<void> {
+    const { cluster, bucket } = this.#site
+    bucket.pageKeys = 1_000
+    await cluster.sleep(3 * MINUTE_MS)
+    for (const day of ['idle', 'busy'] as const) {
+      const before = this.#requests
+      for (const end = cluster.world.now + 10 * MINUTE_MS; cluster.world.now < end; ) {
+        if (day === 'busy') await instance.write(++this.#writes)
+        await cluster.sleep(900)
+      }
+      const count = this.#requests - before
+      cluster.world.tell(() => `${count} requests in ten ${day} minutes`)
+      check(count <= REQUESTS_MAX[day], 'few-requests', () => `${count} in ten ${day} minutes`)
+    }
+    cluster.mark('requests-counted')
+  }
+}
