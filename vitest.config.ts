@@ -54,6 +54,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
   chaos: { chaos: {} },
   soak: { soak: { disableConsoleIntercept: true } },
   'take-over': { 'take-over': { disableConsoleIntercept: true } },
+  archive: { archive: {} },
   browser: { browser: {} },
   grpc: { grpc: {} },
   model: { model: { disableConsoleIntercept: true } },

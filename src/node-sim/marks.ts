@@ -140,6 +140,7 @@ export const WRITERS_MARKS = {
   'fork-ended': 'the steps of a message ended a fork',
   'fork-outlived': 'a node ran on while its fork was ended',
   'first-start-repeated': 'a node began an archive whose first backup had never arrived',
+  'full-bucket-pruned': 'a leader made space in a bucket that took no upload',
   'requests-counted': 'the requests of idle and of busy minutes were counted',
 } as const
 

@@ -182,6 +182,8 @@ export interface Restore {
   readonly wanted?: Wanted
   /** Whether that is this node's own archive, which is empty at the very first start. */
   readonly isOwnArchive?: boolean
+  /** The moment as it was written, if it is one of this node's own archive (archive/undo.ts). */
+  readonly undoSetting?: string
 }
 
 /** A moment in an archive. Default: the newest. */

@@ -2,6 +2,7 @@
 import type { Bugs, CaughtBy } from './support/mutant.js'
 
 const BY_SEEDS: CaughtBy = { mode: 'raft-archive' }
+const BY_WRITERS: CaughtBy = { mode: 'raft-writers' }
 
 export const BUGS: Bugs = {
   'archive-without-changes-of-users': {
@@ -45,6 +46,48 @@ export const BUGS: Bugs = {
     replace: 'if (revision > this.store.revision) return true',
     why: 'An old copy of a directory appends its changes to the history of its original.',
     caughtBy: BY_SEEDS,
+  },
+  'archive-undone-by-a-plain-restore': {
+    file: 'node/archive/restore.ts',
+    find: 'mayUndo && isEarlier ? head.sequence : undefined',
+    replace: 'isEarlier ? head.sequence : Number.MAX_SAFE_INTEGER',
+    why: 'A spare that was restored once makes its old state the newest when it starts again.',
+    caughtBy: BY_WRITERS,
+  },
+  'archive-undone-again-by-old-settings': {
+    file: 'node/archive/undo.ts',
+    find: 'if (time === undefined) {',
+    replace: 'if (time !== 0) {',
+    why: 'Each start on a new disk undoes what was written since the last.',
+    caughtBy: BY_WRITERS,
+  },
+  'archive-refuses-a-listed-branch': {
+    file: 'node/archive/moments.ts',
+    find: 'shareOf(one) === most',
+    replace: 'shareOf(one) > 0',
+    why: 'The branch of the old instance of an overlap cannot be named, since both histories have its start.',
+    caughtBy: BY_WRITERS,
+  },
+  'archive-unwatched-while-idle': {
+    file: 'node/archive/leadership.ts',
+    find: 'this.lastBackup !== null && this.#lookout.seesChange(this.lastBackup.name)',
+    replace: 'false',
+    why: 'An idle leader does not notice a second writer.',
+    caughtBy: BY_WRITERS,
+  },
+  'archive-blocked-by-its-first-start': {
+    file: 'node/archive/sources.ts',
+    find: 'const isUnused = neverHadState(found)',
+    replace: 'const isUnused = false',
+    why: 'After a crash before the first backup, no instance can start on a new disk.',
+    caughtBy: BY_WRITERS,
+  },
+  'archive-pruned-only-after-an-upload': {
+    file: 'node/archive/leadership.ts',
+    find: 'if (prunes) await prune(',
+    replace: 'if (prunes && own !== null) await prune(',
+    why: 'A full bucket stays full.',
+    caughtBy: BY_WRITERS,
   },
   'archive-without-its-last-piece': {
     file: 'node/start-node.ts',

@@ -45,6 +45,8 @@ it('restores the newest state, a time and a revision, and goes on after an undo'
   lease.release()
   await node.client.roleAdd('readers')
   await node.close()
+  // With the mark of a first start, an archive that loses its backup would pass for empty.
+  expect(files('branches')).toHaveLength(1)
   node = await archiving('a', own)
   const revision = (await node.client.put('good', '1')).header?.revision
   await sleep(250)
@@ -149,11 +151,27 @@ it('reports a copy that writes to the same archive, and restores only a named br
   await expect.poll(() => copy.status().warnings?.join(), POLL).toMatch(/histories of several/)
   await copy.close()
   await expect(start('b', { restoreFrom: archive })).rejects.toThrow('name a branch')
+  expect(await quorate(['snapshot', 'list', archive, '--verify'])).toMatchObject({ code: 7 })
   const [ofCopy] = JSON.parse((await quorate(['snapshot', 'list', archive, '--json'])).stdout)
   const named = await start('b', { restoreFrom: archive, restoreBranch: ofCopy.branch })
   expect(await keysOf(named)).toBe('both=1 copied=1')
   await quorate(['snapshot', 'forget', archive, '--branch', ofCopy.branch])
   expect(await keysOf(await start('c', { restoreFrom: archive }))).toBe('both=1 original=1')
+})
+
+it('does not take an original for a former leader of its copy, which is further in its log', async () => {
+  const { root, archive, start, archiving } = await site()
+  await (await archiving('a')).close()
+  cpSync(join(root, 'a'), join(root, 'copy'), { recursive: true })
+  const original = await archiving('a', { archive: { to: archive, keep: '1s' } })
+  const copy = await start('copy')
+  for (let n = 0; n < 20; n++) await copy.client.put('copied', '1')
+  await copy.close()
+  await (await archiving('copy')).close()
+  await original.client.put('original', '1')
+  await expect.poll(() => original.status().warnings?.join(), POLL).toMatch(/histories of several/)
+  await original.close()
+  await expect(start('b', { restoreFrom: archive })).rejects.toThrow('name a branch')
 })
 
 it('never begins empty, or passes over a piece, if the archive is unreadable or damaged', async () => {

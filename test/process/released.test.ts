@@ -297,13 +297,14 @@ describe.each(WITH_INDEXES)('an archive of %s', (release) => {
     const restoreFrom = join(root, 'archive')
     const { stdout } = await runHere(['snapshot', 'list', restoreFrom, '--json'])
     expect(JSON.parse(stdout)).toMatchObject(sample.spans)
-    async function keysOf(moment: object) {
+    async function keysOf(moment: object, added?: string) {
       const dataDir = mkdtempSync(join(root, 'restored-'))
       await using db = openTables({ dataDir, restoreFrom, ...moment }, { rows: table() })
       await db.open()
+      if (added !== undefined) await db.write(({ rows }) => rows.set(added, 1))
       return (await db.read(({ rows }) => rows.list())).map(([key]) => key)
     }
-    return { ...sample, keysOf }
+    return { ...sample, keysOf, root, archive: restoreFrom }
   }
 
   it('with an undone span restores the newest state, and moments before and in the span', async () => {
@@ -311,6 +312,25 @@ describe.each(WITH_INDEXES)('an archive of %s', (release) => {
     expect(await keysOf({})).toEqual(['early', 'later'])
     expect(await keysOf({ restoreAt: goodAt })).toEqual(['early'])
     expect(await keysOf({ restoreAt: spans[0]!.to.time })).toEqual(['bad', 'early'])
+  })
+
+  it('with an undone span is continued, and not undone again by the same settings', async () => {
+    const { keysOf, goodAt, root, archive } = await unpacked('raft-undone')
+    await expect(keysOf({ archive, restoreAt: goodAt })).rejects.toThrow('Remove that setting')
+    await keysOf({ archive, dataDir: join(root, 'second') }, 'more')
+    await keysOf({ archive }, 'new')
+    expect(await keysOf({})).toEqual(['early', 'later', 'more', 'new'])
+  })
+
+  it.each([
+    [0, 'first', ['early', 'stray']],
+    [1, 'second', ['early', 'later', 'latest']],
+  ])('with a fork goes on with branch %i once the other is forgotten', async (at, name, keys) => {
+    const { keysOf, spans, root, archive } = await unpacked('raft-forked')
+    expect(await keysOf({ restoreBranch: spans[at]!.branch })).toEqual(keys)
+    await runHere(['snapshot', 'forget', archive, '--branch', spans[1 - at]!.branch])
+    await keysOf({ archive, dataDir: join(root, name) }, 'then')
+    expect(await keysOf({})).toEqual([...keys, 'then'])
   })
 
   it('with a fork restores only a branch that is named', async () => {

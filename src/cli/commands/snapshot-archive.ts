@@ -15,9 +15,23 @@ import {
 } from '../../node/archive/moments.js'
 import { RENEW, type Stored } from '../../node/archive/names.js'
 import { type Listed, type Objects, openObjects } from '../../node/archive/objects.js'
+import { everyFewSeconds, progressOf } from '../../node/archive/progress.js'
 import { forgetBranch } from '../../node/archive/retention.js'
-import { datedBackupsIn, findSource, requireEmpty, withFile } from '../../node/archive/sources.js'
-import { type Line, strays, survey, undoneTo } from '../../node/archive/survey.js'
+import {
+  datedBackupsIn,
+  despitePruning,
+  requireEmpty,
+  withFile,
+  withSource,
+} from '../../node/archive/sources.js'
+import {
+  type Line,
+  neverHadState,
+  type Survey,
+  strays,
+  survey,
+  undoneTo,
+} from '../../node/archive/survey.js'
 import { timeText } from '../../node/archive/times.js'
 import { verifiedPosition } from '../../node/restore/backup-folder.js'
 import { withBackup } from '../../node/restore/restore.js'
@@ -45,65 +59,102 @@ interface Span {
 }
 
 const ADVICE = {
+  forked:
+    'the archive is forked: a restore needs --branch until `quorate snapshot forget` has deleted the wrong one',
   intact: 'the newest state is intact, and what is damaged is pruned in its time',
   broken:
     'the newest state cannot be restored; if the store is healthy, `quorate snapshot renew` has it save a new backup',
 }
 
+/** The fault of each chain that was verified, by its first and last object. */
+type Verified = Map<string, string | null>
+
 /** Throws NodeError after the list if something is missing or damaged. */
 export function list(place: string, flags: ListFlags): Promise<void> {
   return withObjects(place, async (objects) => {
-    const found = await survey(objects)
-    const faults: string[] = []
-    const check = async (verify: () => Promise<unknown>): Promise<boolean> => {
-      try {
-        if (flags.verify === true) await verify()
-        return true
-      } catch (error) {
-        if (!(error instanceof NodeError) || error.kind !== 'DataRefused') throw error
-        faults.push(error.message)
-        return false
-      }
-    }
-    if (found.branches.length === 0) {
-      const backups = await datedBackupsIn(objects)
-      if (backups.length === 0) {
-        await requireEmpty(objects)
-        throw dataRefused(`${objects.url} has no archive and no backup`)
-      }
-      for (const one of backups)
-        await check(() => withFile(objects, one, tmpdir(), verifiedPosition))
-      printBackups(backups, flags)
-    } else {
-      // It throws if no branch has a backup.
-      if (found.lines.length === 0) lineIn(objects, found, undefined)
-      const spans: Span[] = []
-      let isNewestBroken = false
-      for (const line of found.lines) {
-        let end: Stored | null = null
-        let isIntact = false
-        for (const backup of line.backups) {
-          const chain = await chainFrom(objects, line, backup)
-          isIntact = await check(() => verify(objects, chain))
-          extend(spans, line, chain, end?.sequence === backup.sequence)
-          end = endOf(chain)
+    const verified: Verified | null = flags.verify === true ? new Map() : null
+    let show = (): void => {}
+    const { lines } = await despitePruning(objects, async () => {
+      const found = await survey(objects)
+      const faults: string[] = []
+      if (found.branches.length === 0 || neverHadState(found)) {
+        const backups = await datedBackupsIn(objects)
+        if (backups.length === 0) {
+          if (!neverHadState(found)) await requireEmpty(objects)
+          throw dataRefused(`${objects.url} has no archive and no backup`)
         }
-        if (end?.sequence !== line.head.sequence) faults.push(unreachable(line, end))
-        isNewestBroken ||= !isIntact || end?.sequence !== line.head.sequence
+        const progress = progressOf(backups, everyFewSeconds(note))
+        for (const one of verified === null ? [] : backups) {
+          const fault = await faultOf(withFile(objects, one, tmpdir(), verifiedPosition, progress))
+          if (
+            fault !== null &&
+            (await datedBackupsIn(objects)).some(({ name }) => name === one.name)
+          )
+            faults.push(fault)
+        }
+        show = () => printBackups(backups, flags)
+      } else {
+        const spans = await spansIn(objects, found, verified, faults)
+        show = () => printSpans(spans, flags)
       }
-      // Older ones have arrived after their branch was pruned.
-      const oldest = found.backups.reduce((least, { time }) => Math.min(least, time), Date.now())
-      const lost = (await strays(objects)).filter(({ time }) => time >= oldest)
-      faults.push(...lost.map(strayText))
-      isNewestBroken ||= lost.some(({ time }) => found.lines.some(({ head }) => time >= head.time))
-      if (isNewestBroken) faults.push(ADVICE.broken)
-      else if (faults.length > 0 && flags.verify === true) faults.push(ADVICE.intact)
-      printSpans(spans, flags)
-      if (found.lines.length > 1) note('the archive is forked: a restore needs --branch')
-    }
-    if (faults.length > 0) throw dataRefused(faults.join('\n'))
-    if (flags.verify === true) note('verified: all of it can be restored')
+      if (faults.length === 0) return found
+      throw dataRefused([...faults, ...(found.lines.length > 1 ? [ADVICE.forked] : [])].join('\n'))
+    }).finally(() => show())
+    if (lines.length > 1 && verified !== null) throw dataRefused(ADVICE.forked)
+    if (lines.length > 1) note(ADVICE.forked)
+    if (verified !== null) note('verified: all of it can be restored')
   })
+}
+
+/** Adds to `faults`. Without `verified`, it reads only listings. */
+async function spansIn(
+  objects: Objects,
+  found: Survey,
+  verified: Verified | null,
+  faults: string[],
+): Promise<Span[]> {
+  // It throws if no branch has a backup.
+  if (found.lines.length === 0) lineIn(objects, found, undefined)
+  const spans: Span[] = []
+  let isNewestBroken = false
+  const report = everyFewSeconds(note)
+  for (const line of found.lines) {
+    let end: Stored | null = null
+    let fault: string | null = null
+    for (const [at, backup] of line.backups.entries()) {
+      const chain = await chainFrom(objects, line, backup)
+      const key = backup.name + endOf(chain).name
+      if (verified?.has(key) === false) {
+        const shown = (text: string) =>
+          report(`backup ${at + 1} of ${line.backups.length}, with its pieces: ${text}`)
+        verified.set(key, await faultOf(verify(objects, chain, shown)))
+      }
+      fault = verified?.get(key) ?? null
+      if (fault !== null) faults.push(fault)
+      extend(spans, line, chain, end?.sequence === backup.sequence)
+      end = endOf(chain)
+    }
+    if (end?.sequence !== line.head.sequence) faults.push(unreachable(line, end))
+    isNewestBroken ||= fault !== null || end?.sequence !== line.head.sequence
+  }
+  // Older ones have arrived after their branch was pruned.
+  const oldest = found.backups.reduce((least, { time }) => Math.min(least, time), Date.now())
+  const lost = (await strays(objects)).filter(({ time }) => time >= oldest)
+  faults.push(...lost.map(strayText))
+  isNewestBroken ||= lost.some(({ time }) => found.lines.some(({ head }) => time >= head.time))
+  if (isNewestBroken) faults.push(ADVICE.broken)
+  else if (faults.length > 0 && verified !== null) faults.push(ADVICE.intact)
+  return spans
+}
+
+async function faultOf(verifying: Promise<unknown>): Promise<string | null> {
+  try {
+    await verifying
+    return null
+  } catch (error) {
+    if (!(error instanceof NodeError) || error.kind !== 'DataRefused') throw error
+    return error.message
+  }
 }
 
 /** The request lies in the archive, so it reaches any leader, also one without a port or a later one. */
@@ -126,31 +177,35 @@ export function forget(place: string, { branch }: { readonly branch: string }): 
 }
 
 /** Calls `use` with the newest backup of a place, as a local file. */
-export async function withNewest(place: string, use: (path: string) => void): Promise<void> {
-  const source = await findSource(locationOf(place, 'the backup'), {}, {})
-  const { objects } = source
-  try {
+export function withNewest(place: string, use: (path: string) => void): Promise<void> {
+  return withSource(locationOf(place, 'the backup'), {}, { report: note }, async (source) => {
+    const { objects } = source
     if (source.type === 'Empty') throw dataRefused(`${objects.url} has no archive and no backup`)
     note(`the backup is ${objects.url}/${source.backup.name}`)
     if (source.type === 'Archive') note('`quorate snapshot list` shows the changes after it')
-    await withFile(objects, source.backup, tmpdir(), use)
-  } finally {
-    objects.close()
-  }
+    await withFile(
+      objects,
+      source.backup,
+      tmpdir(),
+      use,
+      progressOf([source.backup], everyFewSeconds(note)),
+    )
+  })
 }
 
 async function withObjects(place: string, use: (objects: Objects) => Promise<void>) {
-  const objects = await openObjects(locationOf(place, 'the archive'))
+  const objects = await openObjects(locationOf(place, 'the archive'), { report: note })
   await use(objects).finally(() => objects.close())
 }
 
-function verify(objects: Objects, chain: Chain): Promise<unknown> {
-  return withFile(objects, chain.backup, tmpdir(), (path) =>
+function verify(objects: Objects, chain: Chain, report: (text: string) => void): Promise<unknown> {
+  const progress = progressOf([chain.backup, ...chain.pieces], report)
+  const use = (path: string) =>
     withBackup(path, {}, async ({ file, isOfStore }) => {
-      if (isOfStore) await new Replay(objects, chain, new BoltReader(file)).run({})
+      if (isOfStore) await new Replay(objects, chain, new BoltReader(file)).run({}, progress)
       else importMachine(file)
-    }),
-  )
+    })
+  return withFile(objects, chain.backup, tmpdir(), use, progress)
 }
 
 function extend(spans: Span[], line: Line, chain: Chain, follows: boolean): void {

@@ -61,6 +61,7 @@ export async function restore(
     skipHashCheck,
     bumpRevision,
     warn: complain,
+    report: note,
     chosen: (file) => note(`the newest backup is ${file}`),
   })
   const state = present(restored)

@@ -19,11 +19,15 @@ const SLOW_MS_MAX = 5_000
 /** Carries a request out. */
 type Send = <T>(act: () => T) => Promise<T>
 
+type Limits = Pick<SimBucket, 'pageKeys' | 'isFull'>
+
 export class SimBucket {
   readonly objects: Map<string, Uint8Array> = new Map()
   /** Also those that were deleted. */
   readonly everPut: Map<string, Uint8Array> = new Map()
   fault: (typeof BUCKET_FAULTS)[number] | null = null
+  /** Whether it refuses uploads until an object is deleted. */
+  isFull = false
   /** Added to each way of a request. */
   distanceMs = 0
   /** Called when a request has been carried out, before its answer. */
@@ -78,7 +82,7 @@ export function frozen(objects: ReadonlyMap<string, Uint8Array>): Objects {
     new Map(objects),
     async (act) => act(),
     () => {},
-    { pageKeys: 1_000 },
+    { pageKeys: 1_000, isFull: false },
   )
 }
 
@@ -87,21 +91,22 @@ class Reached implements Objects {
   readonly #objects: Map<string, Uint8Array>
   readonly #send: Send
   readonly #onPut: (name: string, bytes: Uint8Array) => void
-  readonly #paging: Pick<SimBucket, 'pageKeys'>
+  readonly #limits: Limits
 
   constructor(
     objects: Map<string, Uint8Array>,
     send: Send,
     onPut: (name: string, bytes: Uint8Array) => void,
-    paging: Pick<SimBucket, 'pageKeys'>,
+    limits: Limits,
   ) {
-    this.#paging = paging
+    this.#limits = limits
     this.#objects = objects
     this.#send = send
     this.#onPut = onPut
   }
 
   async put(name: string, chunks: Chunks): Promise<void> {
+    if (this.#limits.isFull) throw new ObjectError(BUCKET_URL, { why: 'it is full', next: 'prune' })
     const parts: Uint8Array[] = []
     for await (const chunk of chunks) {
       parts.push(chunk)
@@ -123,7 +128,7 @@ class Reached implements Objects {
 
   async *list(folder: string, { after = '' }: ListRange = {}): AsyncGenerator<Listed> {
     for (let last = `${folder}/${after}`; ; ) {
-      const { pageKeys } = this.#paging
+      const { pageKeys } = this.#limits
       const page = await this.#send(() =>
         [...this.#objects]
           .filter(([name]) => name > last && name.startsWith(`${folder}/`))
@@ -138,13 +143,18 @@ class Reached implements Objects {
     }
   }
 
+  namesFrom(prefix: string, after: string): Promise<string[]> {
+    const isListed = (name: string) => name > after && name.startsWith(prefix)
+    return this.#send(() => [...this.#objects.keys()].filter(isListed).sort())
+  }
+
   folders(folder: string): Promise<string[]> {
     const names = () => [...this.#objects.keys()].filter((name) => name.startsWith(`${folder}/`))
     return this.#send(() => [...new Set(names().flatMap((name) => name.split('/').slice(1, -1)))])
   }
 
   async delete(name: string): Promise<void> {
-    await this.#send(() => this.#objects.delete(name))
+    if (await this.#send(() => this.#objects.delete(name))) this.#limits.isFull = false
   }
 
   isEmpty(): Promise<boolean> {

@@ -9,8 +9,8 @@ import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { isMachineBackup, type MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import type { Objects } from '../../node/archive/objects.js'
-import { rebuild } from '../../node/archive/restore.js'
-import { sourceIn } from '../../node/archive/sources.js'
+import { type Rebuilt, rebuild } from '../../node/archive/restore.js'
+import { despitePruning, sourceIn } from '../../node/archive/sources.js'
 import type { ArchiveConfig, Restore } from '../../node/config.js'
 import { type Target, writeParts } from '../../node/restore/data-dir.js'
 import { restoreOf } from '../../node/rules/archive.js'
@@ -70,10 +70,17 @@ export class Instance {
       if (this.isFilled) return
       member.disk.files.restoreImage(empty)
       const { restore } = restoreOf({ ...settings, restoreFrom: BUCKET_URL }, archive)
-      const result = await restoreIn(bucket.of(process), present(restore))
+      const objects = bucket.of(process)
+      const result = await despitePruning(objects, () => restoreIn(objects, present(restore)))
       await site.restored(settings, result && writesIn(result.state))
       if (result !== null)
-        await writeParts(result.state, { ...TARGET, ...result.mark }, DATA_DIR, member.disk)
+        await writeParts(
+          result.state,
+          { ...TARGET, ...result.mark },
+          DATA_DIR,
+          member.disk,
+          member.config.limits.segmentBytes,
+        )
       this.isFilled = true
     }
   }
@@ -129,7 +136,7 @@ export function newJournal(): Journal {
 }
 
 /** Returns null if the archive is empty. Throws NodeError. */
-export async function restoreIn(objects: Objects, from: Partial<Restore>) {
+export async function restoreIn(objects: Objects, from: Partial<Restore>): Promise<Rebuilt | null> {
   const source = await sourceIn(objects, from.wanted ?? {})
   if (source.type === 'Empty') return null
   const bytes = await objects.get(source.backup.name, 0, source.backup.bytes - SUM_BYTES)

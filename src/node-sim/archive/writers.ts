@@ -56,7 +56,13 @@ export class Writers {
     this.#site = { cluster, bucket, archive, isWhole, restored: (...all) => this.#restored(...all) }
     this.#witness = new Witness(bucket)
     if (isWhole) cluster.newMachine = newJournal
+    // The first start is short, so its steps would seldom be hit.
+    let fatalObjects = cluster.one(1, 2, 3, -1, -1, -1)
     bucket.onRequest = (process) => {
+      if (bucket.objects.size === fatalObjects) {
+        fatalObjects = -1
+        this.#crashAt = this.#requests + 1
+      }
       if (++this.#requests !== this.#crashAt) return
       const victim = this.#instances.find(({ member }) => member.process === process)?.member
       cluster.world.tell(() => `${victim?.label ?? 'the command'} crashes`)
@@ -70,7 +76,6 @@ export class Writers {
     const { world } = cluster
     // No fault lasts, so each wait has its deadline from the start.
     cluster.healedAt = 0
-    if (world.chance(0.4)) this.#crashAt = world.int(1, 14)
     await this.#deploy()
     await this.#work()
     while (world.now < forMs) {
@@ -84,6 +89,7 @@ export class Writers {
     await this.#requireReports()
     await this.#outliveFork()
     await this.#requireSound()
+    await this.#fillBucket()
     if (this.#witness.hasUndone) cluster.mark('undone')
     await this.#stop()
   }
@@ -182,7 +188,7 @@ export class Writers {
       const message = instance.member.error?.message
       if (message === undefined) return instance
       check(refusals < 4, 'way-on', () => `the starts are refused again and again: ${message}`)
-      if (message.includes('name a branch')) {
+      if (message.includes('quorate snapshot forget')) {
         await this.#stop()
         await this.#keepOnly(cluster.one(...(await this.#witness.audit())))
       } else if (/remove that setting/i.test(message)) {
@@ -254,8 +260,21 @@ export class Writers {
       await this.#requireArchived(await this.#deploy())
     }
     const hasDefaults = archive.keepMs > MINUTE_MS && archive.backupIntervalMs === null
-    if (hasDefaults && cluster.world.chance(0.2))
+    if (hasDefaults && cluster.world.chance(0.15))
       await this.#countRequests(present(this.#running[0]))
+  }
+
+  /** A new leader finds a full bucket, in which a backup has expired. */
+  async #fillBucket(): Promise<void> {
+    const { cluster, bucket, archive } = this.#site
+    const instance = present(this.#running[0])
+    await this.#stop()
+    if (archive.keepMs > MINUTE_MS || (await this.#witness.audit())[0]?.backups.length === 1) return
+    await cluster.sleep(archive.keepMs)
+    bucket.isFull = true
+    await instance.start()
+    await this.#requireArchived(instance)
+    cluster.mark('full-bucket-pruned')
   }
 
   async #requireArchived(instance: Instance): Promise<void> {

@@ -8,6 +8,7 @@ import type { Node } from '../node.js'
 import { guarded } from './guard.js'
 import { Journal } from './journal.js'
 import { Interrupted, Leadership, type Surroundings } from './leadership.js'
+import { endsText } from './moments.js'
 import { BRANCHES, type Point } from './names.js'
 import { type Failure, ObjectError, type Objects, openObjects } from './objects.js'
 import { timeText } from './times.js'
@@ -16,9 +17,11 @@ const PIECE_MS = 1_000
 const BACKUP_MS = { changes: 24 * 3_600_000, whole: 3_600_000 }
 /** After a failure, doubled up to the maximum. */
 const RETRY_MS = { min: 500, passing: 5_000, lasting: 30_000 }
-/** Both are at most half of the retention. If nothing was sent, an inspection is a single listing. */
+/** Both are at most half of the retention. If nothing was sent, an inspection is one or two listings. */
 const INSPECT_MS = 60_000
 const PRUNE_MS = 3_600_000
+/** For what those listings cannot show: a piece on a branch from before the leader's predecessor. */
+const SURVEY_MS = 3_600_000
 /** An archive that is further behind, or fails for longer, is reported. */
 const BEHIND_MS_MAX = 30_000
 const GAP_REPORTED_MS = 3_600_000
@@ -88,7 +91,11 @@ export async function startArchiver(
   lastIndex: number,
 ): Promise<Archiver> {
   const { host, life } = node
-  const access = { credentials: settings.credentials, holdsProcess: life.holdsProcess }
+  const access = {
+    credentials: settings.credentials,
+    holdsProcess: life.holdsProcess,
+    isBrief: true,
+  }
   const objects = host.archive ?? (await openObjects(settings.location, access))
   return new Archiver(node, settings, guarded(objects, node), lastIndex)
 }
@@ -109,6 +116,7 @@ export class Archiver {
   #progressAt = Number.NEGATIVE_INFINITY
   #inspectedAt = 0
   #pruneAt = 0
+  #surveyAt = 0
   #uninspectedBackups = 0
   #holdAt = 0
   #renewedAt = Number.NEGATIVE_INFINITY
@@ -230,14 +238,8 @@ export class Archiver {
       const what = `${member} cannot keep the archive ${url} up to date`
       found.push(problem('archive-behind', { member, what, cause: why, next }))
     }
-    if (this.#isForked())
-      found.push(
-        problem('archive-forked', {
-          what: `the archive ${url} has the histories of several stores, so nothing is pruned, and a restore has to name one`,
-          cause: 'another cluster, a copy of this one or a new, empty store has written to it',
-          next: 'give each its own archive; `quorate snapshot list` shows the branches, and `quorate snapshot forget` deletes one',
-        }),
-      )
+    if (this.#leadership !== null && this.#isForked())
+      found.push(forkProblem(url, this.#leadership))
     if (this.#gap !== null && now - this.#gap.at < GAP_REPORTED_MS)
       found.push(gapProblem(url, this.#gap.from))
     return found
@@ -251,6 +253,7 @@ export class Archiver {
     this.#leadership = leadership
     this.#dueSince = leadership === null ? null : now
     this.#inspectedAt = now
+    this.#surveyAt = now + SURVEY_MS
     this.#hasReached &&= this.#sending.failure === null
     for (const lane of [this.#sending, this.#backingUp, this.#inspecting]) {
       lane.dueAt = 0
@@ -264,8 +267,11 @@ export class Archiver {
       return lane.run(async () => {
         await leadership.begin()
         this.#hasReached = true
+        // A script may end before the next look for problems.
+        if (this.#isForked()) this.#with.node.status.problems.log()
       })
     if (!leadership.mayRead) return
+    if (leadership.needsBranch) return lane.run(async () => void (await leadership.announce()))
     if (leadership.needsBase || (this.journal === null && leadership.isBackupDue)) {
       this.#dueSince ??= this.journal?.first?.beganAt ?? now
       return lane.run(async () => {
@@ -292,10 +298,13 @@ export class Archiver {
     const backups = this.#uninspectedBackups
     if (backups === 0 && now < this.#inspectedAt + this.#inspectMs) return
     const hasNews = backups > 0 || this.#progressAt >= this.#inspectedAt || this.#isForked()
-    const prunes = now >= this.#pruneAt || backups > 0
+    // A full bucket takes no upload until it is pruned.
+    const hasWork = hasNews || leadership.hasExpired || this.#sending.failure !== null
+    const prunes = backups > 0 || (hasWork && now >= this.#pruneAt)
     this.#inspecting.run(async () => {
-      if (hasNews || !(await leadership.isBackupInPlace())) {
+      if (hasNews || prunes || now >= this.#surveyAt || (await leadership.seesChange())) {
         await leadership.inspect(prunes)
+        this.#surveyAt = now + SURVEY_MS
         if (prunes) this.#pruneAt = now + Math.min(PRUNE_MS, this.#with.settings.keepMs / 2)
       }
       this.#inspectedAt = now
@@ -326,7 +335,8 @@ export class Archiver {
   }
 
   #isForked(): boolean {
-    return (this.#leadership?.lines.length ?? 0) > 1
+    const one = this.#leadership
+    return one !== null && (one.lines.length > 1 || one.isOvertaken)
   }
 
   #isBehind(): boolean {
@@ -342,6 +352,24 @@ export class Archiver {
     const first = leadership.hasBegun ? this.journal?.first?.beganAt : undefined
     return now - Math.min(this.#dueSince ?? now, leadership.pieceSince ?? now, first ?? now)
   }
+}
+
+function forkProblem(url: string, { lines, ownLine, isFork }: Leadership): Problem {
+  const others = endsText(lines.filter((one) => one !== ownLine))
+  if (ownLine === null && !isFork)
+    return problem('archive-forked', {
+      what: `this store is behind its archive ${url}, and its next write forks the archive`,
+      cause: `another store has continued it: ${others}`,
+      next: 'stop this store, move its data directory away, and restore it. If the other store is the wrong one, stop that, let this one write, and delete the other branch with `quorate snapshot forget`',
+    })
+  const own = ownLine === null ? 'a new branch' : ownLine.branch.id
+  return problem('archive-forked', {
+    what: `the archive ${url} has the histories of several stores, so nothing is pruned, and a restore has to name one`,
+    cause: isFork
+      ? `this store is behind the archive, or is another one, and lacks what is archived: ${others}`
+      : `another instance, a copy of this one or a new, empty store has written to it: ${others}`,
+    next: `stop the wrong store, move its data directory away, and delete its branch with \`quorate snapshot forget\`; this store writes ${own}, and \`quorate snapshot list\` shows all`,
+  })
 }
 
 function gapProblem(url: string, from: number | null): Problem {

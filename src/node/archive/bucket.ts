@@ -74,6 +74,11 @@ export class Bucket implements Objects {
       if (name !== prefix) yield { name: name.slice(prefix.length), bytes }
   }
 
+  async namesFrom(prefix: string, after: string): Promise<string[]> {
+    const range = { prefix: this.#prefix + prefix, 'start-after': this.#prefix + after }
+    return (await all(this.#keys(range))).map(({ name }) => name.slice(this.#prefix.length))
+  }
+
   async folders(folder: string): Promise<string[]> {
     const prefix = `${this.#prefix}${folder}/`
     const pages = await all(this.#pages({ prefix, delimiter: '/' }))

@@ -29,6 +29,7 @@ export function guarded(objects: Objects, node: Node): Objects {
       yield* objects.list(folder, range)
     },
     get: (name, from, bytes) => objects.get(name, from, bytes),
+    namesFrom: objects.namesFrom?.bind(objects),
     folders: (folder) => objects.folders(folder),
     delete: (name) => objects.delete(name),
     isEmpty: () => objects.isEmpty(),

@@ -11,21 +11,14 @@ import type { ArchiveConfig } from '../config.js'
 import type { Node } from '../node.js'
 import { askQuorum } from '../status/health.js'
 import { hashOf, type Journal, type Moment } from './journal.js'
+import { Lookout } from './lookout.js'
 import { chainFrom, endOf } from './moments.js'
-import {
-  BACKUPS,
-  type Branch,
-  backupName,
-  branchName,
-  type Point,
-  parseOrigin,
-  pieceName,
-  RENEW,
-} from './names.js'
+import { type Branch, backupName, branchName, FIRST, type Point, pieceName } from './names.js'
 import type { Listed, Objects } from './objects.js'
 import { HistoryLost, writePiece } from './piece.js'
+import { type Place, placeOf } from './place.js'
 import { prune } from './retention.js'
-import { isKin, type Line, type Survey, survey } from './survey.js'
+import { isKin, type Line, type Survey } from './survey.js'
 
 /** Of a backlog, a piece takes ten seconds of steady writes. */
 const PIECE_MOMENTS_MAX = 100
@@ -38,6 +31,8 @@ const EARLY_BYTES_MIN = 16 * 1024 * 1024
 const EARLY_MS_MIN = 600_000
 const SLICE_MS = 2
 const MEMBERS_MAX = 12
+/** With the pauses between them, some seconds. */
+const PBFT_LOOKS_MAX = 5
 
 /** The work is given up for a reason that is no fault of the archive. */
 export class Interrupted extends Error {}
@@ -76,11 +71,21 @@ export class Leadership {
   lastBackup: (Point & Listed) | null = null
   /** The ends of the archive's histories, as of the last survey. */
   lines: readonly Line[] = []
+  /** The one that this store writes. Null: other stores have written all of them, if there are any. */
+  ownLine: Line | null = null
+  /** Whether it has begun beside histories that it could not continue. */
+  isFork = false
   hasBegun = false
   /** Whether pieces can follow the head. */
   #isSeamless = false
   #since = { since: 0, sinceRevision: 0 }
-  #isFork = false
+  #looks = 0
+  /** Whether it has saved a backup since the last survey. */
+  #hasParted = false
+  /** Whether it continues the point of a restore. */
+  #isRestored = false
+  /** How far it follows each earlier branch. */
+  #ancestors = new Map<string, number>()
   /** The index that the store had reached when it was last read. */
   #index = 0
   #parent: Branch['parent'] = null
@@ -92,9 +97,11 @@ export class Leadership {
   #piece: Piece | null = null
   #bytesSinceBackup = 0
   readonly #with: Surroundings
+  readonly #lookout: Lookout
 
   constructor(surroundings: Surroundings) {
     this.#with = surroundings
+    this.#lookout = new Lookout(surroundings.objects)
     this.term = surroundings.node.replica.term
   }
 
@@ -136,44 +143,62 @@ export class Leadership {
     return isEarly || ageMs >= backupIntervalMs
   }
 
+  /** Whether the archive has gone on without this store, which has no history of its own there. */
+  get isOvertaken(): boolean {
+    return this.lines.length > 0 && this.ownLine === null
+  }
+
+  /** Whether its oldest backup is not needed any more. */
+  get hasExpired(): boolean {
+    return (this.ownLine?.backups[1]?.time ?? Number.POSITIVE_INFINITY) <= this.#keptSince
+  }
+
   /** Finds the point that this store continues. */
   async begin(): Promise<void> {
-    const { node, objects, journal } = this.#with
+    const { node, journal } = this.#with
     await this.#confirm()
     if (this.#since.since === 0) this.#markSince()
-    const { lines, renewed } = await survey(objects, { own: null })
+    let found = await this.#lookout.survey(false)
+    // Its line may end in an old branch that another store has continued.
+    if (found.lines.length > 0 && this.#placeIn(found) === null)
+      found = await this.#lookout.survey(true)
     // Otherwise the points of a later leader would look like those of a stranger.
     await this.#confirm()
     this.#index = node.replica.appliedIndex()
+    const { lines, renewed } = found
+    const place = this.#placeIn(found)
     const own = { members: membersOf(node) }
-    const isOwn = (line: Line) => isKin(line.branch, own)
-    const hasHad = ({ branch, head }: Line) =>
-      (branch.isWhole ? null : journal?.hasHad(head)) ?? null
-    const replaced = lines.find((line) => isRestoredFrom(node, line, isOwn))
-    const continued = lines.find((line) => (isOwn(line) || line === replaced) && hasHad(line))
-    const left = lines.find(
-      (one) => isOwn(one) && hasHad(one) === null && one.head.index <= this.#index,
-    )
-    const line = continued ?? replaced ?? left
     // The last primary of PBFT may have been a few entries ahead.
-    if (line === undefined && !node.protocol.electsLeader && lines.some(isOwn))
-      throw new Interrupted()
+    const mayLag = !node.protocol.electsLeader && lines.some(({ branch }) => isKin(branch, own))
+    if (place === null && mayLag && ++this.#looks < PBFT_LOOKS_MAX) throw new Interrupted()
     this.lines = lines
+    this.ownLine = place?.line ?? null
+    this.isFork = this.isOvertaken
     this.hasBegun = true
-    this.#isFork = line === undefined && lines.length > 0
-    if (line === undefined) return
+    if (place === null) return
+    const { line, isOwn, hasHead, restored } = place
     const { head } = line
     this.head = head
     this.lastBackup = line.backups.at(-1) ?? null
-    const origin = parseOrigin(node.dataDir.identity.archiveOrigin) ?? undefined
-    const restored = line === replaced && line !== continued ? origin : undefined
     this.#parent = { id: line.branch.id, sequence: head.sequence, index: head.index, restored }
+    this.#ancestors = new Map(line.stretches.map(({ branch, sequence }) => [branch.id, sequence]))
+    this.#lookout.rival = line.branch.isWhole ? null : this.#parent
     this.#sequence = head.sequence
-    this.#isSeamless = line === continued || (journal === null && line !== replaced)
-    if (line === continued) journal?.markLate(node.replica.machine.time)
-    else if (journal !== null && line !== replaced) this.#with.skipped(head)
+    this.#isSeamless = hasHead || (journal === null && restored === undefined)
+    if (hasHead) journal?.markLate(node.replica.machine.time)
+    else if (journal !== null && isOwn) this.#with.skipped(head)
+    this.#isRestored = !isOwn
     if (this.lastBackup === null) this.#renew('Deleted')
     else if (renewed.has(this.lastBackup.name)) this.#renew('Asked')
+  }
+
+  /**
+   * Whether a branch has to come before any change. Members that join a restored one learn only from it
+   * which history they continue.
+   */
+  get needsBranch(): boolean {
+    if (!this.#isRestored || this.#isAnnounced || this.isOvertaken) return false
+    return membersOf(this.#with.node).length > 1
   }
 
   /** Saves a backup that needs no earlier point, unless the head has that state. Call it if `mayRead`. */
@@ -185,6 +210,7 @@ export class Leadership {
       hash: digestOf(replica.machine.hash(), 16),
     }
     if (!this.needsBase && state.hash === this.head?.hash) return
+    if (this.isOvertaken) this.#part()
     this.#index = replica.appliedIndex()
     const point = {
       ...state,
@@ -204,6 +230,7 @@ export class Leadership {
     if (!protocol.electsLeader) this.#parent = { id: present<Branch>(this.#branch).id, ...point }
     this.head = point
     this.#isSeamless = true
+    this.#hasParted = true
   }
 
   /**
@@ -214,6 +241,11 @@ export class Leadership {
     const { node, objects } = this.#with
     const journal = present(this.#with.journal)
     const head = present(this.head)
+    // The other store may have pruned what this piece would follow.
+    if (this.isOvertaken && !this.#hasParted) {
+      this.#isSeamless = false
+      return true
+    }
     let captured: Captured | null = null
     let isAll = false
     try {
@@ -228,7 +260,7 @@ export class Leadership {
         if (isAll && backUp !== undefined) captured = this.#capture()
       }
       const { point, moments } = this.#piece
-      const name = pieceName(await this.#announce(), point)
+      const name = pieceName(await this.announce(), point)
       const count = (bytes: number) => {
         this.#bytesSinceBackup += bytes
       }
@@ -252,14 +284,9 @@ export class Leadership {
     }
   }
 
-  /** With one listing: whether the newest backup is there, and nobody has asked for another. */
-  async isBackupInPlace(): Promise<boolean> {
-    const name = this.lastBackup?.name.slice(BACKUPS.length + 1)
-    if (name === undefined) return true
-    const names: string[] = []
-    for await (const one of this.#with.objects.list(BACKUPS, { after: name.slice(0, -1), few: 2 }))
-      if (names.push(one.name) === 2) break
-    return names[0] === name && names[1] !== name + RENEW
+  /** With one or two listings: whether somebody else may have changed the archive. */
+  async seesChange(): Promise<boolean> {
+    return this.lastBackup !== null && this.#lookout.seesChange(this.lastBackup.name)
   }
 
   /**
@@ -267,29 +294,76 @@ export class Leadership {
    * newest backup, and applies the retention.
    */
   async inspect(prunes: boolean): Promise<void> {
-    const { objects, settings, node } = this.#with
+    const { objects } = this.#with
     const hasPoint = (this.head?.sequence ?? 0) > (this.#branch?.parent?.sequence ?? 0)
     const own = hasPoint ? this.#branch : null
-    const tip = (own ?? this.#parent)?.id ?? null
+    const tip = (own ?? this.#parent)?.id
     const { lastBackup, head, needsBase } = this
-    const found = await survey(objects, prunes ? undefined : { own: tip })
+    const found = await this.#lookout.survey(prunes, tip)
+    // A later leader is no other store.
+    if (this.#lineIn(found) === undefined) await this.#confirm()
+    const ownLine = this.#lineIn(found)
+    // The inspection after a backup judges it.
+    if (ownLine === undefined && lastBackup !== this.lastBackup) return
     this.lines = found.lines
+    this.ownLine = ownLine ?? null
+    this.#hasParted = false
+    if (this.isOvertaken) {
+      if (found.late.some(({ branch }) => branch.id === own?.id)) this.#isSeamless = false
+      return
+    }
     if (head !== null && !needsBase) {
       const base = await this.#baseIn(found, tip, head, prunes)
       // A later leader may have pruned it.
       if (base === null) await this.#confirm()
-      // The inspection after a backup judges it.
       if (lastBackup !== this.lastBackup || this.needsBase) return
       this.lastBackup = base
       if (base === null) return this.#renew('Deleted')
       if (found.renewed.has(base.name)) return this.#renew('Asked')
     }
-    if (prunes && own !== null)
-      await prune(objects, found, own.id, node.life.clock.wall() - settings.keepMs)
+    if (ownLine === undefined) return
+    if (prunes) await prune(objects, found, ownLine.branch.id, this.#keptSince)
+    for (const name of found.names) if (name.startsWith(FIRST)) await objects.delete(name)
+  }
+
+  get #keptSince(): number {
+    return this.#with.node.life.clock.wall() - this.#with.settings.keepMs
+  }
+
+  #lineIn(found: Survey): Line | undefined {
+    return (
+      found.lines.find(({ branch }) => branch.id === this.#branch?.id) ??
+      this.#placeIn(found)?.line ??
+      // Its own points were deleted.
+      found.lines.find(({ branch, head }) => head.sequence <= (this.#ancestors.get(branch.id) ?? 0))
+    )
+  }
+
+  /** Before the backup of an overtaken store, whose branch may have been pruned. */
+  #part(): void {
+    this.#isAnnounced = false
+    const own = { members: membersOf(this.#with.node) }
+    if (!this.lines.some(({ branch }) => isKin(branch, own))) return
+    const isNewRoot = this.#branch?.isFork === true && this.#branch.time > (this.head?.time ?? 0)
+    if (this.#hasParted || isNewRoot) return
+    // Beside a copy that is further in its log, its points would pass for those of a former leader.
+    this.isFork = true
+    this.#parent = null
+    this.#branch = null
+  }
+
+  #placeIn(found: Survey): Place | null {
+    const { node, journal } = this.#with
+    return placeOf(found, {
+      members: membersOf(node),
+      index: node.replica.appliedIndex(),
+      mark: node.dataDir.identity,
+      hasHad: (point) => journal?.hasHad(point) ?? null,
+    })
   }
 
   /** Returns the backup from which the head, a point of the branch `tip`, can be restored. */
-  async #baseIn(found: Survey, tip: string | null, head: Point, listsPieces: boolean) {
+  async #baseIn(found: Survey, tip: string | undefined, head: Point, listsPieces: boolean) {
     const line = [...found.lines, ...found.late].find(({ stretches }) =>
       stretches.some(({ branch, sequence }) => branch.id === tip && sequence >= head.sequence),
     )
@@ -335,16 +409,18 @@ export class Leadership {
   }
 
   /** Returns the id of the branch. It is made with its first point, so an idle leader writes nothing. */
-  async #announce(): Promise<string> {
+  async announce(): Promise<string> {
     const { node, objects, journal } = this.#with
     if (this.#branch === null) this.#isAnnounced = false
     this.#branch ??= {
       ...{ id: randomBytes(6).toString('hex'), time: node.life.clock.wall() },
-      ...{ isWhole: journal === null, ...this.#since, isFork: this.#isFork, parent: this.#parent },
+      ...{ isWhole: journal === null, ...this.#since, isFork: this.isFork, parent: this.#parent },
       members: membersOf(node),
     }
     const branch = this.#branch
-    if (!this.#isAnnounced) await objects.put(branchName(branch), [])
+    if (this.#isAnnounced) return branch.id
+    if (this.head === null && !this.isFork) await objects.put(FIRST + branch.id, [])
+    await objects.put(branchName(branch), [])
     this.#isAnnounced = true
     return branch.id
   }
@@ -384,7 +460,7 @@ export class Leadership {
       yield hash.digest()
     }
     try {
-      const name = backupName(await this.#announce(), point)
+      const name = backupName(await this.announce(), point)
       const count = (more: number) => {
         bytes += more
       }
@@ -427,13 +503,6 @@ export class Leadership {
 function membersOf({ replica }: Node): string[] {
   const members = replica.core?.configuration.members ?? []
   return members.flatMap(({ uid }) => (uid === '' ? [] : digestOf(uid, 8))).slice(0, MEMBERS_MAX)
-}
-
-/** Whether this cluster was restored from that line, and has not written to it since. */
-function isRestoredFrom({ dataDir }: Node, line: Line, isOwn: (one: Line) => boolean): boolean {
-  const origin = parseOrigin(dataDir.identity.archiveOrigin)
-  const at = line.stretches.findIndex(({ branch }) => branch.id === origin?.id)
-  return at >= 0 && !line.stretches.slice(at + 1).some(({ branch }) => isOwn({ ...line, branch }))
 }
 
 function digestOf(text: string, digits: number): string {

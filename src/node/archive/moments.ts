@@ -12,6 +12,7 @@ import type { Point, Stored } from './names.js'
 import { chunksOf, inParallel, type Objects, READ_BYTES } from './objects.js'
 import { Others } from './others.js'
 import { type PieceRecord, readPiece } from './piece.js'
+import type { Progress } from './progress.js'
 import { type Line, piecesOf, REQUESTS_AT_ONCE, type Survey, undoneTo } from './survey.js'
 import { timeText } from './times.js'
 
@@ -36,24 +37,29 @@ export function pointText({
 }
 
 export function strayText(stray: Stored): string {
-  return `the branch ${stray.branch} is missing in branches/, so its changes up to ${pointText(stray)} cannot be restored`
+  return `the branch ${stray.branch} is missing in branches/, so its changes up to ${pointText(stray)} cannot be restored (\`quorate snapshot forget\` deletes them)`
 }
 
-/** `id` may name any branch that only one of the lines has. Throws NodeError. */
+/** `id` names the line that has the most of that branch, so it stays valid when the line goes on. Throws NodeError. */
 export function lineIn({ url }: Objects, { lines }: Survey, id: string | undefined): Line {
   if (lines.length === 0)
     throw dataRefused(
-      `${url} has no backup: its store ended before the first, or they were deleted`,
+      `${url} has no backup: they were deleted, or its store ended before the first. A store that still has the data saves a new one when it runs. To begin with an empty store instead, delete the objects that are left`,
     )
-  const named = lines.filter(({ stretches }) => stretches.some((one) => one.branch.id === id))
-  const [line, other] = id === undefined ? lines : named
+  const shareOf = ({ stretches }: Line) =>
+    stretches.find((one) => one.branch.id === id)?.sequence ?? 0
+  const most = Math.max(1, ...lines.map(shareOf))
+  const [line, other] = id === undefined ? lines : lines.filter((one) => shareOf(one) === most)
   if (line !== undefined && other === undefined) return line
-  const ends = lines.map(({ branch, head }) => `${branch.id} ends at ${pointText(head)}`).join('; ')
   throw dataRefused(
     id === undefined
-      ? `${url} has the histories of several stores, so name a branch: ${ends}`
-      : `${url} has no single history with the branch ${id}: ${ends}`,
+      ? `${url} has the histories of several stores, so name a branch: ${endsText(lines)}. To end the fork, stop the wrong store, and delete its branch with \`quorate snapshot forget\``
+      : `${url} has no single history with the branch ${id}: ${endsText(lines)}`,
   )
+}
+
+export function endsText(lines: readonly Line[]): string {
+  return lines.map(({ branch, head }) => `${branch.id} ends at ${pointText(head)}`).join('; ')
 }
 
 /** Returns the chain from a backup of the line up to its next backup, or its head. */
@@ -85,7 +91,9 @@ export async function chainTo(objects: Objects, line: Line, wanted: Wanted): Pro
   if (revision !== undefined) return chainToRevision(objects, line, revision)
   const backup = line.backups.findLast(({ time }) => time <= at)
   if (backup === undefined)
-    throw refusal(`has nothing as old as ${timeText(at)}: it begins at ${pointText(oldest)}`)
+    throw refusal(
+      `has nothing as old as ${timeText(at)}: it begins at ${pointText(oldest)}; name a later moment, or none for the newest state`,
+    )
   const chain = await chainFrom(objects, line, backup)
   const count = chain.pieces.findIndex(({ time }) => time > at) + 1
   if (count > 0) return { backup, pieces: chain.pieces.slice(0, count) }
@@ -155,7 +163,7 @@ export class Replay {
   }
 
   /** Throws NodeError. */
-  async run(wanted: Wanted): Promise<void> {
+  async run(wanted: Wanted, progress?: Progress): Promise<void> {
     const objects = this.#objects
     const begin = async (piece: Stored) => {
       return { piece, start: await objects.get(piece.name, 0, Math.min(piece.bytes, READ_BYTES)) }
@@ -172,6 +180,7 @@ export class Replay {
         const hash = hashOf(this.#store, { revision, othersHash: this.#others.hash })
         if (revision !== piece.revision || hash !== piece.hash)
           throw new BackupError('it does not lead to the state that its name says')
+        progress?.(piece.bytes)
       } catch (error) {
         if (!(error instanceof BackupError)) throw error
         const before =

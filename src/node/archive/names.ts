@@ -5,6 +5,9 @@ export const FORMAT = 1
 export const BRANCHES = 'branches'
 export const CHANGES = 'changes'
 export const BACKUPS = 'backups'
+export const UNDOS = 'undos'
+/** Before the id of an archive's first branch: an empty object that is there until a backup has arrived. */
+export const FIRST: string = `${BRANCHES}/first_`
 /** After the name of a backup: an empty object that asks the leader for a newer one. */
 export const RENEW = '.renew'
 
@@ -61,6 +64,7 @@ const ID = '([0-9a-f]{12})'
 const STATE = String.raw`${TIME}_(\d{1,16})_(\d{1,16})_([0-9a-f]{16})`
 const PIECE = new RegExp(String.raw`^(\d{12})_${STATE}$`)
 const BACKUP = new RegExp(String.raw`^${STATE}_${ID}_(\d{1,12})\.db$`)
+const UNDO = new RegExp(String.raw`^${TIME}_([0-9a-f]{16})_(${ID}-\d{1,12})$`)
 const BRANCH = new RegExp(
   String.raw`^v${FORMAT}_${TIME}_${ID}_(changes|whole)_(\d{1,16})-(\d{1,16})_(root|fork|${ID}-(\d{1,12})-(\d{1,16})(?:-(\d{1,12})-(\d{1,16}))?)_((?:[0-9a-f]{8})*)$`,
 )
@@ -137,6 +141,24 @@ export function originName(id: string, { sequence, revision }: Restored): string
 export function parseOrigin(text = ''): (Restored & { readonly id: string }) | null {
   const [, id, sequence, revision] = /^(\w+)-(\d+)-(\d+)$/.exec(text) ?? []
   return id === undefined ? null : { id, sequence: Number(sequence), revision: Number(revision) }
+}
+
+/** A start whose settings have named a moment. */
+interface UndoRecord {
+  readonly time: number
+  /** 16 hex digits. */
+  readonly setting: string
+  /** `ID-SEQUENCE` of the newest point at that time. */
+  readonly head: string
+}
+
+export function undoName({ time, setting, head }: UndoRecord): string {
+  return `${UNDOS}/${timeName(time)}_${setting}_${head}`
+}
+
+export function parseUndo(name: string): UndoRecord | null {
+  const [, time, setting = '', head] = UNDO.exec(name) ?? []
+  return head === undefined ? null : { time: timeOf(time), setting, head }
 }
 
 function reversed(sequence: number): string {

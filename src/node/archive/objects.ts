@@ -30,6 +30,8 @@ export interface Objects {
   get(name: string, from: number, bytes: number): Promise<Uint8Array>
   /** Yields the objects directly in a folder, by name. '' is the top. */
   list(folder: string, range?: ListRange): AsyncIterable<Listed>
+  /** Where requests are billed: the whole names at any depth that have a prefix, and sort after a name. */
+  readonly namesFrom?: ((prefix: string, after: string) => Promise<string[]>) | undefined
   /** Returns the names of the folders directly in a folder. */
   folders(folder: string): Promise<string[]>
   /** An object that is not there is no error. */
@@ -48,6 +50,10 @@ export interface Access {
   readonly credentials?: (() => Credentials | Promise<Credentials>) | undefined
   /** Whether a request keeps the process from ending. Default: it does. */
   readonly holdsProcess?: boolean
+  /** Whether a request is given up within seconds, since its caller tries again by itself. */
+  readonly isBrief?: boolean
+  /** Gets a line about the progress of long work, or about a failure that it waits out. */
+  readonly report?: ((text: string) => void) | undefined
   /** The place is known to be that of an archive, and no single object. */
   readonly isArchive?: boolean
 }

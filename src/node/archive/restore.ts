@@ -19,12 +19,16 @@ import {
   withBackup,
 } from '../restore/restore.js'
 import { locationOf } from './location.js'
-import { endOf, Replay } from './moments.js'
+import { endOf, pointText, Replay } from './moments.js'
 import { originName } from './names.js'
-import { findSource, type Source, withFile } from './sources.js'
+import { everyFewSeconds, type Progress, progressOf } from './progress.js'
+import { type Source, withFile, withSource } from './sources.js'
 import { undoneTo } from './survey.js'
+import { claimUndo } from './undo.js'
 
 const UNDONE = 'an earlier restore has undone this state; `quorate snapshot list` shows the spans'
+const UNDONE_BEFORE =
+  'the archive was restored to this moment a short while ago; this member can join that cluster, and undoes nothing'
 
 /** As `restoreMember`. */
 export async function restoreArchived(
@@ -32,15 +36,14 @@ export async function restoreArchived(
   target: Target,
   options: RestoreOptions,
 ): Promise<Store | MachineBackup | null> {
-  const { wanted = {}, credentials, isOwnArchive = false } = options
+  const { wanted = {}, credentials, report, isOwnArchive = false } = options
   const { dataDir } = target
   if (readContents(dataDir).type === 'Member') throw notEmpty(dataDir)
-  const access = { credentials, isArchive: isOwnArchive }
-  const source = await findSource(locationOf(from, '--restore-from'), wanted, access)
-  const { objects } = source
+  const access = { credentials, report, isArchive: isOwnArchive }
   // The volume of the data has space for a backup, and the next restore deletes what is left there.
   const scratch = join(dataDir, RESTORING_FOLDER)
-  try {
+  const read = async (source: Source): Promise<Rebuilt | null> => {
+    const { objects } = source
     if (source.type === 'Empty') {
       if (isOwnArchive) return null
       throw dataRefused(`${objects.url} has no archive and no backup: nothing is there`)
@@ -49,31 +52,57 @@ export async function restoreArchived(
       requireNoMoment(objects.url, options)
       options.chosen?.(`${objects.url}/${source.backup.name}`)
     }
-    const { state, mark } = await withFile(objects, source.backup, scratch, (path) =>
-      withBackup(path, options, (backup) => rebuild(source, backup, target, options)),
-    )
+    const pieces = source.type === 'Archive' ? source.chain.pieces : []
+    const progress = progressOf([source.backup, ...pieces], everyFewSeconds(report))
+    const use = (path: string) =>
+      withBackup(path, options, (backup) => rebuild(source, backup, target, options, progress))
+    return withFile(objects, source.backup, scratch, use, progress)
+  }
+  try {
+    const rebuilt = await withSource(locationOf(from, '--restore-from'), wanted, access, read)
+    if (rebuilt === null) return null
     await options.beforeWriting?.()
-    await writeRestored(state, { ...target, ...mark })
-    return state
+    await writeRestored(rebuilt.state, { ...target, ...rebuilt.mark })
+    return rebuilt.state
   } finally {
-    objects.close()
     await rmdir(scratch).catch(() => {})
   }
 }
 
-/** Returns the wanted state, and what its directory notes about the archive. Throws NodeError. */
+export interface Rebuilt {
+  readonly state: Store | MachineBackup
+  /** What its directory notes about the archive. */
+  readonly mark: Pick<Target, 'archiveOrigin' | 'archiveUndoes'>
+}
+
+/** Throws NodeError. */
 export async function rebuild(
   source: Source,
   backup: OpenBackup,
   target: Target,
   options: RestoreOptions,
-): Promise<{ state: Store | MachineBackup; mark: Pick<Target, 'archiveOrigin'> }> {
-  const state = await stateOf(source, backup, target, options)
+  progress?: Progress,
+): Promise<Rebuilt> {
+  const { wanted = {}, bumpRevision = 0, undoSetting: setting } = options
+  const state = await stateOf(source, backup, target, options, progress)
   if (source.type !== 'Archive') return { state, mark: {} }
-  const revision = 'chunks' in state ? 0 : state.revision - (options.bumpRevision ?? 0)
+  const { objects, line } = source
+  const { head } = line
+  const revision = 'chunks' in state ? 0 : state.revision - bumpRevision
   const restored = { sequence: endOf(source.chain).sequence, revision }
-  if (undoneTo(source.line, restored) !== null) options.warn(UNDONE)
-  return { state, mark: { archiveOrigin: originName(source.line.branch.id, restored) } }
+  const hasPeers = target.members.length > 1
+  const mayUndo =
+    setting === undefined ||
+    (await claimUndo(objects, line, { setting, wanted, restored, hasPeers }))
+  if (!mayUndo) options.warn(UNDONE_BEFORE)
+  if (undoneTo(line, restored) !== null) options.warn(UNDONE)
+  const isEarlier = restored.sequence < head.sequence || revision < head.revision
+  const archiveUndoes = mayUndo && isEarlier ? head.sequence : undefined
+  if (archiveUndoes !== undefined && setting !== undefined)
+    options.warn(
+      `this start undoes the writes in ${objects.url} up to ${pointText(head)}; remove the setting that names the moment before the next start`,
+    )
+  return { state, mark: { archiveOrigin: originName(line.branch.id, restored), archiveUndoes } }
 }
 
 async function stateOf(
@@ -81,6 +110,7 @@ async function stateOf(
   backup: OpenBackup,
   target: Target,
   options: RestoreOptions,
+  progress?: Progress,
 ): Promise<Store | MachineBackup> {
   if (source.type !== 'Archive') return stateIn(backup, target, options)
   if (source.chain.pieces.length === 0) {
@@ -93,7 +123,7 @@ async function stateOf(
   options.check?.(STORE)
   refuseOldKeys(originOf(file), target.owner)
   const replay = new Replay(source.objects, source.chain, file)
-  await replay.run(wanted)
+  await replay.run(wanted, progress)
   if (isPbft && replay.hasUsers) options.warn(USERS_LOST)
   options.dated?.(replay.time)
   const store = replay.finish({ users: !isPbft, leasesRest: isPbft })

@@ -1,9 +1,9 @@
 /** What is deleted from an archive. An interruption at any step leaves all kept moments whole. */
-import { NodeError, USAGE } from '../../replica/errors.js'
-import { lineIn } from './moments.js'
+import { dataRefused, NodeError, USAGE } from '../../replica/errors.js'
+import { endsText } from './moments.js'
 import { type Branch, branchName, type Point, RENEW } from './names.js'
 import { all, inParallel, type Objects } from './objects.js'
-import { type Line, piecesOf, REQUESTS_AT_ONCE, type Survey, survey } from './survey.js'
+import { type Line, piecesOf, REQUESTS_AT_ONCE, type Survey, strays, survey } from './survey.js'
 
 /**
  * Deletes what no moment from `since` on needs. It deletes nothing while the archive is forked, or if
@@ -40,13 +40,28 @@ export async function prune(
 /** Ends a fork: deletes the history that ends in this branch, and returns its last point. Throws NodeError. */
 export async function forgetBranch(objects: Objects, id: string): Promise<Point> {
   const found = await survey(objects)
-  const line = lineIn(objects, found, id)
+  // Any other id would let the same command delete a second history when it is repeated.
+  const line = found.lines.find(({ branch }) => branch.id === id)
+  if (line === undefined) return forgetStray(objects, found, id)
   const others = found.lines.filter((one) => one !== line)
   if (others.length === 0)
     throw new NodeError(USAGE, `${objects.url} is not forked, and ${id} is its only history`)
   // The late points of this history would be left as a fork.
   for (const one of [...found.late, line]) await dropLine(objects, found, one, others)
   return line.head
+}
+
+/** A store that ran on while its branch was forgotten leaves such objects. */
+async function forgetStray(objects: Objects, found: Survey, id: string): Promise<Point> {
+  const stray = (await strays(objects)).find(({ branch }) => branch === id)
+  if (stray === undefined)
+    throw dataRefused(
+      `${objects.url} has no history that ends in the branch ${id}: ${endsText(found.lines) || 'it has none at all'}`,
+    )
+  await deletePieces(objects, id, 0)
+  for (const { branch, name } of found.backups)
+    if (branch === id) await deleteBackup(objects, found, name)
+  return stray
 }
 
 /** Deletes what only this line has, and none of the others. */

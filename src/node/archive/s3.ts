@@ -1,5 +1,6 @@
 /** Signed requests to a bucket, with their retries, and the causes of their failures. */
 import { createHash } from 'node:crypto'
+import { setMaxListeners } from 'node:events'
 import http, { type IncomingHttpHeaders } from 'node:http'
 import https from 'node:https'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -55,8 +56,10 @@ const COMPLETING_FACTOR = 12
 /** A server may keep a request alive with blanks. */
 const REQUEST_MS_MAX = 600_000
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024
-/** Before the second and the third attempt, at most. */
-const PAUSES_MS = [100, 1_000]
+/** Before each further attempt, at most. Together they are about two minutes. */
+const PAUSES_MS = [100, 1_000, 2_000, 4_000, ...Array<number>(20).fill(8_000)]
+const BRIEF_ATTEMPTS = 3
+const SENTENCE_LENGTH_MAX = 200
 /** A function is asked again after so long, and after each failure. */
 const CREDENTIALS_MS = 60_000
 const PASSING_CODES = ['RequestTimeout', 'InternalError', 'SlowDown', 'OperationAborted']
@@ -68,13 +71,17 @@ export class S3 {
   readonly #transport: typeof http | typeof https
   readonly #agent: http.Agent
   #signer: { credentials: Credentials; keys: Map<string, ArrayBuffer>; until: number } | null = null
-  #isClosed = false
+  /** An endpoint that has never answered is more likely wrong than busy. */
+  #hasAnswered = false
+  #reportAt = 0
+  readonly #closing = new AbortController()
 
   constructor(location: BucketLocation, options: S3Options) {
     this.#location = location
     this.#options = options
     this.#transport = location.address.startsWith('https:') ? https : http
     this.#agent = new this.#transport.Agent({ keepAlive: true, ...options.agent })
+    setMaxListeners(0, this.#closing.signal)
   }
 
   /** Each request can be repeated without harm. Throws ObjectError. */
@@ -84,15 +91,30 @@ export class S3 {
       if (!('why' in result)) return result
       this.#signer = null
       const pauseMs = PAUSES_MS[attempt]
-      if (result.isLasting !== false || pauseMs === undefined || this.#isClosed)
-        throw new ObjectError(this.#location.url, result)
-      await sleep((pauseMs * (1 + Math.random())) / 2, null, { ref: this.#holdsProcess })
+      const isLong = attempt + 1 >= BRIEF_ATTEMPTS
+      const isOver = isLong && (this.#options.isBrief === true || !this.#hasAnswered)
+      const error = new ObjectError(this.#location.url, result)
+      if (result.isLasting !== false || pauseMs === undefined || isOver || this.#isClosed)
+        throw error
+      if (isLong && performance.now() >= this.#reportAt) {
+        this.#reportAt = performance.now() + pauseMs
+        this.#options.report?.(`${result.why}; trying again`)
+      }
+      // The other requests of work that has failed must not keep the process from ending.
+      const options = { ref: this.#holdsProcess, signal: this.#closing.signal }
+      await sleep((pauseMs * (1 + Math.random())) / 2, null, options).catch(() =>
+        Promise.reject(error),
+      )
     }
   }
 
   close(): void {
-    this.#isClosed = true
+    this.#closing.abort()
     this.#agent.destroy()
+  }
+
+  get #isClosed(): boolean {
+    return this.#closing.signal.aborted
   }
 
   get #holdsProcess(): boolean {
@@ -122,12 +144,15 @@ export class S3 {
     if (request.body !== undefined) headers['content-length'] = String(body.bytes)
     try {
       const answer = await this.#exchange(url, { method, headers }, body)
+      this.#hasAnswered = true
       // The end of a multipart upload has its status before it is known whether it succeeds.
       const mayFail = answer.status >= 300 || method === 'POST'
       const [error] = mayFail ? elements(answer.body.toString(), 'Error') : []
       if (answer.status < 300 && error === undefined) return answer
       const code = /^[\w.]{1,64}$/.exec(textOf(error ?? '', 'Code'))?.[0] ?? ''
-      return code === request.accepts ? answer : failureOf(this.#location, request, answer, code)
+      if (code === request.accepts) return answer
+      const sentence = harmless(textOf(error ?? '', 'Message'), credentials)
+      return failureOf(this.#location, request, answer, code, sentence)
     } catch (error) {
       const code = systemCode(error) ?? 'an unknown error'
       const { origin } = new URL(address)
@@ -197,16 +222,31 @@ export class S3 {
   }
 }
 
-/** The server's own sentence is left out, as some repeat the access key in it. */
+/** Some servers repeat a key or the signature in their sentence. It goes to terminals and logs. */
+function harmless(sentence: string, credentials: Credentials): string {
+  const secrets = Object.values(credentials).flatMap((one) => (one ? [one, escaped(one)] : []))
+  return secrets
+    .sort((a, b) => b.length - a.length)
+    .reduce((text, secret) => text.replaceAll(secret, '***'), sentence)
+    .replace(/[\w+/=%]{40,}/g, '***')
+    .replace(/[\p{C}\s]+/gu, ' ')
+    .slice(0, SENTENCE_LENGTH_MAX)
+    .replace(/^ |[. ]+$/g, '')
+}
+
 function failureOf(
   { bucket, region, address }: BucketLocation,
   { method, key }: S3Request,
   { status, headers, body }: S3Answer,
   code: string,
+  sentence: string,
 ): Failure {
-  const shown = code === '' ? `HTTP ${status}` : code
+  const shown = (code || `HTTP ${status}`) + (sentence && `: ${sentence}`)
   const said = (why: string, next: string): Failure => ({ why: `${why} (${shown})`, next })
   if (status === 501) return said(`the server lacks this kind of ${method}`, 'use another server')
+  const refuses = `${new URL(address).origin} refuses a ${method}`
+  if (status === 507 || (status < 500 && status !== 429 && /Quota/.test(code)))
+    return said(refuses, 'make space or raise the quota, or keep less')
   if (status >= 500 || [200, 307, 408, 429].includes(status) || PASSING_CODES.includes(code))
     return { ...said('the server fails', 'wait, or check the server'), isLasting: false }
   const aheadS = Math.round((Date.now() - Date.parse(headers.date ?? '')) / 1_000)
@@ -235,12 +275,16 @@ function failureOf(
     return said(`${key} is in cold storage`, 'bring it back, and exempt the prefix from that rule')
   if (method === 'PUT' && status === 400 && /Content-MD5/i.test(body.toString()))
     return said('the bucket has a default retention of Object Lock', 'use a bucket without one')
+  // Some servers also deny access to a bucket that is full or unpaid.
   if (status === 401 || status === 403) {
     const needed = { GET: 'GetObject', PUT: 'PutObject', POST: 'PutObject', DELETE: 'DeleteObject' }
     const right = key === undefined ? 'ListBucket' : needed[method]
-    return said('the credentials lack a right', `allow s3:${right}`)
+    return said(refuses, `mend what the server names; if that is a right, allow s3:${right}`)
   }
-  return said(`${new URL(address).origin} refuses a ${method}`, 'check the endpoint and the region')
+  return said(
+    refuses,
+    sentence ? 'mend what the server names' : 'check the endpoint and the region',
+  )
 }
 
 /** As the signature has it: everything but letters, digits and `-._~`. */

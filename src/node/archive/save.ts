@@ -20,7 +20,7 @@ export async function saveInBucket(
   pieces: () => Chunks,
   { name: given, keep = Number.POSITIVE_INFINITY, warn }: SaveOptions,
 ): Promise<string> {
-  const bucket = new Bucket(location)
+  const bucket = new Bucket(location, { report: warn })
   const read = <T>(object: Listed, use: (path: string) => T) =>
     withFile(bucket, object, tmpdir(), use)
   try {

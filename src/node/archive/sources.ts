@@ -1,16 +1,19 @@
 /** What a restore can be given besides a local backup: an archive, or backups in a bucket. */
 import { mkdir, mkdtemp, open, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { dataRefused } from '../../replica/errors.js'
+import { dataRefused, NodeError } from '../../replica/errors.js'
 import type { Wanted } from '../config.js'
 import { onDisk } from '../host/small-file.js'
 import { isBackup } from '../restore/backup-folder.js'
 import { type Location, parentOf } from './location.js'
 import { type Chain, chainTo, lineIn, pointText, strayText } from './moments.js'
+import { BACKUPS, BRANCHES } from './names.js'
 import { type Access, all, chunksOf, type Listed, type Objects, openObjects } from './objects.js'
-import { type Line, strays, survey } from './survey.js'
+import type { Progress } from './progress.js'
+import { type Line, neverHadState, strays, survey } from './survey.js'
 
-/** The caller closes `objects`. */
+const READS_MAX = 10
+
 export type Source = { readonly objects: Objects } & (
   | {
       readonly type: 'Archive'
@@ -22,26 +25,44 @@ export type Source = { readonly objects: Objects } & (
   | { readonly type: 'Empty' }
 )
 
-/** Throws NodeError, also if the place has objects and nothing to restore. */
-export async function findSource(
+/** Calls `use` with what a place has, again if that was pruned meanwhile. Throws NodeError. */
+export async function withSource<T>(
   location: Location,
   wanted: Wanted,
   access: Access,
-): Promise<Source> {
+  use: (source: Source) => Promise<T>,
+): Promise<T> {
   const objects = await openObjects(location, access)
-  try {
+  return despitePruning(objects, async () => {
     const source = await sourceIn(objects, wanted)
-    return (source.type === 'Empty' && (await singleObject(location, access))) || source
-  } catch (error) {
-    objects.close()
-    throw error
-  }
+    const single = source.type === 'Empty' ? await singleObject(location, access) : null
+    return use(single ?? source).finally(() => single?.objects.close())
+  }).finally(() => objects.close())
 }
 
-/** As `findSource`, for a place that is no single object. */
+/**
+ * Repeats a read that is refused if the backups have changed meanwhile. A leader deletes a backup before
+ * its pieces, so otherwise pruning is not the cause.
+ */
+export async function despitePruning<T>(objects: Objects, read: () => Promise<T>): Promise<T> {
+  const backups = async () => (await all(objects.list(BACKUPS))).map(({ name }) => name).join()
+  for (let count = 1, before = await backups(); ; count++)
+    try {
+      return await read()
+    } catch (error) {
+      const mayRepeat =
+        error instanceof NodeError && error.kind === 'DataRefused' && count < READS_MAX
+      const after = mayRepeat ? await backups() : before
+      if (after === before) throw error
+      before = after
+    }
+}
+
+/** Throws NodeError, also if the place has objects and nothing to restore. */
 export async function sourceIn(objects: Objects, wanted: Wanted): Promise<Source> {
   const found = await survey(objects)
-  if (found.branches.length > 0) {
+  const isUnused = neverHadState(found)
+  if (found.branches.length > 0 && !isUnused) {
     const line = lineIn(objects, found, wanted.branch)
     const { head } = line
     const isPastHead =
@@ -56,18 +77,26 @@ export async function sourceIn(objects: Objects, wanted: Wanted): Promise<Source
   }
   const backup = (await datedBackupsIn(objects)).at(-1)
   if (backup !== undefined) return { type: 'Backup', objects, backup }
-  await requireEmpty(objects)
+  if (!isUnused) await requireEmpty(objects)
   return { type: 'Empty', objects }
 }
 
 /** For a place without a branch or a dated backup. Throws NodeError. */
 export async function requireEmpty(objects: Objects): Promise<void> {
-  if (await objects.isEmpty()) return
+  if ((await objects.isEmpty()) || (await hasBareFolder(objects))) return
   const why =
     (await strays(objects)).length > 0
       ? ': what it had in branches/ was deleted, and a running leader begins anew within a minute'
       : ', and no quorate-TIME.db'
   throw dataRefused(`${objects.url} is not empty, but has no archive${why}`)
+}
+
+/** In a folder, a crash may come between the making of `branches` and its first object. */
+async function hasBareFolder(objects: Objects): Promise<boolean> {
+  if (objects.pathOf === undefined) return false
+  const folders = (await objects.folders('')).filter((name) => !/^(\.|lost\+found$)/.test(name))
+  const files = [...(await all(objects.list(''))), ...(await all(objects.list(BRANCHES)))]
+  return folders.join() === BRANCHES && files.length === 0
 }
 
 /** The oldest comes first. */
@@ -94,8 +123,12 @@ export async function withFile<T>(
   object: Listed,
   scratch: string,
   use: (path: string) => T | Promise<T>,
+  progress?: Progress,
 ): Promise<T> {
-  if (objects.pathOf !== undefined) return use(objects.pathOf(object.name))
+  if (objects.pathOf !== undefined) {
+    progress?.(object.bytes)
+    return use(objects.pathOf(object.name))
+  }
   const folder = await onDisk(scratch, async () => {
     await mkdir(scratch, { recursive: true, mode: 0o700 })
     return mkdtemp(join(scratch, 'quorate-'))
@@ -105,7 +138,10 @@ export async function withFile<T>(
     await onDisk(scratch, async () => {
       const file = await open(path, 'wx', 0o600)
       try {
-        for await (const chunk of chunksOf(objects, object)) await file.appendFile(chunk)
+        for await (const chunk of chunksOf(objects, object)) {
+          await file.appendFile(chunk)
+          progress?.(chunk.length)
+        }
       } finally {
         await file.close()
       }

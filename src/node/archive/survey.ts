@@ -6,6 +6,7 @@ import {
   type Branch,
   beforePiece,
   CHANGES,
+  FIRST,
   FORMAT,
   parseBackup,
   parseBranch,
@@ -15,7 +16,7 @@ import {
   type Restored,
   type Stored,
 } from './names.js'
-import { all, inParallel, type ListRange, type Objects } from './objects.js'
+import { all, inParallel, type Listed, type ListRange, type Objects } from './objects.js'
 
 /** A branch, as far as a line follows it. */
 export interface Stretch {
@@ -34,6 +35,10 @@ export interface Line {
 }
 
 export interface Survey {
+  /** Of all objects in the folders of the backups and the branches, in their order. */
+  readonly names: readonly string[]
+  /** The newest point of each branch that it has looked at. */
+  readonly heads: ReadonlyMap<string, Stored | undefined>
   readonly branches: readonly Branch[]
   readonly backups: readonly Stored[]
   /** The names of the backups after which an operator has asked for a new one. */
@@ -50,18 +55,26 @@ export const REQUESTS_AT_ONCE = 16
 
 /**
  * With `quickly`, the number of requests does not grow with the number of branches: it takes old ones
- * to end where their successors begin, except that which it names. Throws NodeError.
+ * to end where their successors begin, except those which it names. Throws NodeError.
  */
-export async function survey(objects: Objects, quickly?: { own: string | null }): Promise<Survey> {
-  const branches = await branchesIn(objects)
+export async function survey(
+  objects: Objects,
+  quickly?: readonly (string | undefined)[],
+): Promise<Survey> {
+  const announced = await all(objects.list(BRANCHES))
+  const branches = branchesOf(objects, announced)
   const listed = await all(objects.list(BACKUPS))
+  const names = [
+    ...listed.map(({ name }) => `${BACKUPS}/${name}`),
+    ...announced.map(({ name }) => `${BRANCHES}/${name}`),
+  ]
   const backups = listed.flatMap((one) => parseBackup(one) ?? [])
   const asked = listed.filter(({ name }) => name.endsWith(RENEW))
   const renewed = new Set(asked.map(({ name }) => `${BACKUPS}/${name.slice(0, -RENEW.length)}`))
   backups.sort((a, b) => a.sequence - b.sequence)
   const heads = new Map<string, Stored | undefined>()
   const recent = branches.slice(-RECENT_BRANCHES)
-  const isWanted = (one: Branch) => !quickly || one.id === quickly.own || recent.includes(one)
+  const isWanted = (one: Branch) => !quickly || quickly.includes(one.id) || recent.includes(one)
   const findHead = async ({ id, isWhole }: Branch): Promise<void> => {
     const backup = backups.findLast(({ branch }) => branch === id)
     const piece = isWhole ? undefined : (await piecesOf(objects, id, { few: 1 }).next()).value
@@ -89,8 +102,16 @@ export async function survey(objects: Objects, quickly?: { own: string | null })
     })
     ends.sort((a, b) => b.head.time - a.head.time)
     const late = ends.filter((one) => ends.some((other) => other !== one && covers(other, one)))
-    return { branches, backups, renewed, late, lines: ends.filter((one) => !late.includes(one)) }
+    const lines = ends.filter((one) => !late.includes(one))
+    return { names, heads, branches, backups, renewed, late, lines }
   }
+}
+
+/** Whether stores have begun an archive, and each has ended before its first backup arrived. */
+export function neverHadState({ names, branches, backups, lines }: Survey): boolean {
+  const isBegun = names.some((name) => name.startsWith(FIRST))
+  const hasPoints = backups.length > 0 || lines.length > 0
+  return isBegun && !hasPoints && branches.every(({ id }) => names.includes(FIRST + id))
 }
 
 /** If a restore has undone this state of the line, returns the state that it has gone back to. */
@@ -116,7 +137,7 @@ export async function strays(objects: Objects): Promise<Stored[]> {
   // The branches are listed last, since a leader writes its branch first.
   const folders = await objects.folders(CHANGES)
   const backups = (await all(objects.list(BACKUPS))).flatMap((one) => parseBackup(one) ?? [])
-  const known = new Set((await branchesIn(objects)).map(({ id }) => id))
+  const known = new Set(branchesOf(objects, await all(objects.list(BRANCHES))).map(({ id }) => id))
   const found = backups.filter(({ branch }) => !known.has(branch))
   for (const id of folders) {
     const head = known.has(id) ? undefined : (await piecesOf(objects, id, { few: 1 }).next()).value
@@ -143,8 +164,8 @@ export function isKin(a: Pick<Branch, 'members'>, b: Pick<Branch, 'members'>): b
   return a.members.some((member) => b.members.includes(member))
 }
 
-async function branchesIn(objects: Objects): Promise<Branch[]> {
-  return (await all(objects.list(BRANCHES))).flatMap(({ name }) => {
+function branchesOf(objects: Objects, listed: readonly Listed[]): Branch[] {
+  return listed.flatMap(({ name }) => {
     if (Number(/^v(\d+)_/.exec(name)?.[1]) > FORMAT)
       throw dataRefused(`${objects.url}: a later release has written this archive; use that one`)
     return parseBranch(name) ?? []

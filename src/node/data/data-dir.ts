@@ -46,8 +46,10 @@ export interface Mark {
    * earlier ones with the same token.
    */
   readonly restoredFrom?: string | undefined
-  /** The history in an archive whose place it takes, and the state that was restored (archive/names.ts). */
+  /** The history in an archive, and the state of it that was restored (archive/names.ts). */
   readonly archiveOrigin?: string | undefined
+  /** Set if that was an earlier state: the sequence of the newest point then. It undoes no later one. */
+  readonly archiveUndoes?: number | undefined
   /** A random number, where the uid is none (members/new-key.ts). */
   readonly firstIncarnation?: number | undefined
 }
@@ -387,6 +389,7 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
     ...of,
     ranWithoutPassword,
     archiveOrigin: typeof value.archiveOrigin === 'string' ? value.archiveOrigin : undefined,
+    archiveUndoes: typeof value.archiveUndoes === 'number' ? value.archiveUndoes : undefined,
     protocol,
     formed,
     starts,

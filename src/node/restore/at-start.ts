@@ -85,6 +85,7 @@ function optionsOf(
     ...from,
     credentials: archive?.credentials,
     dated: (time) => log.info({ asOf: new Date(time).toISOString() }, 'restoring the archive'),
+    report: (progress) => log.info({ progress }, 'the restore goes on'),
     check: (saved) => requireMachine(saved, machine),
   }
 }

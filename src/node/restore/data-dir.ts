@@ -4,7 +4,7 @@
  * the same list of members. A member that was restored from another file, or not at all, is
  * rejected by the others.
  */
-import { createHash } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import { constants, existsSync } from 'node:fs'
 import { access, mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -20,7 +20,13 @@ import { snapshotHasher } from '../../replica/storage.js'
 import { openWal } from '../../wal/open.js'
 import { type SnapshotFile, SnapshotStore } from '../../wal/snapshot-store.js'
 import { DEFAULT_LIMITS } from '../config.js'
-import { DataDir, IDENTITY_FILE, type InitialCluster, type Owner } from '../data/data-dir.js'
+import {
+  DataDir,
+  IDENTITY_FILE,
+  type InitialCluster,
+  type Mark,
+  type Owner,
+} from '../data/data-dir.js'
 import { RESTORING_FOLDER, readContents } from '../data/directory-contents.js'
 import { FORMER_FOLDER, setFailedStartAside } from '../data/set-aside.js'
 import { nativeHasher, PARTS } from '../data/storage.js'
@@ -31,7 +37,7 @@ import { type FirstBatch, firstBatch } from './first-batch.js'
 import { type Growing, growingConfiguration, rememberedOf } from './growing.js'
 import { HARMLESS, hasEtcdLog, isOwnName, LOCKS, requireNoCollision } from './own-files.js'
 
-export interface Target {
+export interface Target extends Pick<Mark, 'archiveOrigin' | 'archiveUndoes'> {
   readonly dataDir: string
   readonly owner: Owner
   /** All members, including this one. */
@@ -40,8 +46,6 @@ export interface Target {
   readonly initial?: InitialCluster
   /** Set if this member is the only one with data. */
   readonly growing?: Growing
-  /** As in `Mark`. */
-  readonly archiveOrigin?: string | undefined
   /** Whether the caller holds the lock of the directory. */
   readonly isLocked?: boolean
 }
@@ -144,12 +148,15 @@ export async function writeParts(
   target: Target,
   folder: string,
   disk: Disk,
+  segmentBytes: number = DEFAULT_LIMITS.segmentBytes,
 ): Promise<void> {
-  const { owner, members, growing } = target
+  const { owner, members, growing, archiveOrigin, archiveUndoes } = target
   const file = await writeSnapshotFile(state, target, join(folder, 'snap'), disk)
-  const all = members.map((id): Member => ({ id, uid: uidOf(owner, id, file.digest) }))
-  const uid = uidOf(owner, owner.nodeId, file.digest)
-  const mark = { uid, restoredFrom: file.digest, archiveOrigin: target.archiveOrigin }
+  // An archive knows its writers by their uids, and must not take two restores of one state for one store.
+  const seed = archiveOrigin !== undefined && members.length === 1 ? randomUUID() : file.digest
+  const all = members.map((id): Member => ({ id, uid: uidOf(owner, id, seed) }))
+  const uid = uidOf(owner, owner.nodeId, seed)
+  const mark = { uid, restoredFrom: file.digest, archiveOrigin, archiveUndoes }
   const directory = await DataDir.open(folder, owner, mark, disk)
   try {
     const configuration =
@@ -158,7 +165,7 @@ export async function writeParts(
         : growingConfiguration({ id: owner.nodeId, uid }, growing)
     const batch = firstBatch(owner, configuration, file, 'chunks' in state ? state.place.time : 0)
     const identity = { clusterId: owner.clusterId, nodeId: owner.nodeId, uid }
-    await writeLog(join(folder, 'wal'), identity, batch, disk)
+    await writeLog(join(folder, 'wal'), identity, batch, disk, segmentBytes)
     if (growing !== undefined) {
       const remembered = rememberedOf(owner, configuration, { ...growing, state: file.digest })
       if (!(await writeMembers(folder, remembered, disk)))
@@ -221,9 +228,9 @@ function writeLog(
   identity: { clusterId: string; nodeId: NodeId; uid: string },
   { records, about }: FirstBatch,
   disk: Disk,
+  segmentBytes: number,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const { segmentBytes } = DEFAULT_LIMITS
     let close = (done: () => void): void => done()
     // A log that has failed answers no sync.
     const onFailure = (error: Error): void => close(() => reject(diskFailed(error.message)))

@@ -15,7 +15,7 @@ import { backupAt } from './backup-folder.js'
 import { type Target, writeRestored } from './data-dir.js'
 
 export interface RestoreOptions
-  extends Pick<Restore, 'wanted' | 'isOwnArchive'>,
+  extends Pick<Restore, 'wanted' | 'isOwnArchive' | 'undoSetting'>,
     Pick<ArchiveConfig, 'credentials'> {
   readonly skipHashCheck?: boolean
   /** The store's revision is raised by this, and its history is dropped. */
@@ -25,6 +25,8 @@ export interface RestoreOptions
   chosen?(file: string): void
   /** Gets the time of the state, if an archive was named. */
   dated?(time: number): void
+  /** Gets a line now and then while an archive or a bucket is read. */
+  report?(text: string): void
   beforeWriting?(): Promise<void>
   /** Throws BackupError to refuse the file, before anything is written. */
   check?(saved: MachineIdentity): void

@@ -46,8 +46,10 @@ export function restoreOf(
   if (typeof from !== 'string') throw refusal('--restore-from: expected a path or a URL, as text')
   const location = isUrl(from) || archive ? locationOf(from, '--restore-from') : null
   const restore = { path: absolute(from), bumpRevision }
-  if (Object.keys(wanted).length > 0) return { restore: { ...restore, wanted } }
   const isOwn = JSON.stringify(location) === JSON.stringify(archive?.location)
+  if (isOwn && (at ?? revision) !== undefined)
+    return { restore: { ...restore, wanted, undoSetting: JSON.stringify({ at, revision }) } }
+  if (Object.keys(wanted).length > 0) return { restore: { ...restore, wanted } }
   return { restore: isOwn ? { ...restore, isOwnArchive: true } : restore }
 }
 

@@ -146,3 +146,24 @@ it('reads a range that the server ignores, and refuses one that lacks a byte', a
   expect(String(await bucket.get('key', 1, 2))).toBe('bc')
   await expect(bucket.get('key', 1, 2)).rejects.toThrow('cut short')
 })
+
+it("gives the server's sentence as the cause, without secrets and control characters", async () => {
+  const sentence = `The bucket of hidden-id is&#27;\n full (hidden-secret, ${'a1'.repeat(32)}).`
+  const body = `<Error><Code>QuotaExceeded</Code><Message>${sentence}</Message></Error>`
+  const { bucket } = await scripted([answer(403, body)])
+  await expect(bucket.put('key', [])).rejects.toThrow(
+    '(QuotaExceeded: The bucket of *** is full (***, ***)); make space',
+  )
+})
+
+it('outlasts a busy server and says so, unless it is to be brief', { tags: 'slow' }, async () => {
+  const busy = () => [...Array<Answer>(3).fill(error(503, 'SlowDown')), answer(204)]
+  const lines: string[] = []
+  const long = await scripted(busy(), { report: (line) => void lines.push(line) })
+  const brief = await scripted(busy(), { isBrief: true })
+  await Promise.all([
+    long.bucket.delete('key'),
+    expect(brief.bucket.delete('key')).rejects.toThrow('SlowDown'),
+  ])
+  expect(lines).toEqual([expect.stringContaining('trying again')])
+})

@@ -1,10 +1,9 @@
 /** Which state a restore from an archive gives, and what it refuses. */
 import { describe, expect, it } from 'vitest'
 import { Folder } from '../../../src/node/archive/folder.js'
-import { locationOf } from '../../../src/node/archive/location.js'
 import { FORMAT } from '../../../src/node/archive/names.js'
 import { all, chunksOf, READ_BYTES } from '../../../src/node/archive/objects.js'
-import { findSource } from '../../../src/node/archive/sources.js'
+import { sourceIn } from '../../../src/node/archive/sources.js'
 import type { Wanted } from '../../../src/node/config.js'
 import { frozen } from '../../../src/node-sim/archive/bucket.js'
 import { folderWith } from '../../support/disk-steps.js'
@@ -79,9 +78,9 @@ describe('a restore refuses', () => {
     const archive = begun()
     archive.objects.delete(archive.branch('b'))
     archive.piece()
-    const location = locationOf(folderWith(...archive.objects.keys()), 'from')
-    await expect(findSource(location, {}, {})).rejects.toThrow('is missing in branches/')
-    expect(await findSource(location, { at: 1_000 }, {})).toMatchObject({ type: 'Archive' })
+    const folder = new Folder(folderWith(...archive.objects.keys()))
+    await expect(sourceIn(folder, {})).rejects.toThrow('is missing in branches/')
+    expect(await sourceIn(folder, { at: 1_000 })).toMatchObject({ type: 'Archive' })
   })
 
   it('a file that is a byte shorter than it was listed', async () => {

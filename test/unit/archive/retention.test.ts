@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { all, type Objects } from '../../../src/node/archive/objects.js'
-import { dropLine, prune } from '../../../src/node/archive/retention.js'
+import { dropLine, forgetBranch, prune } from '../../../src/node/archive/retention.js'
+import { despitePruning, sourceIn } from '../../../src/node/archive/sources.js'
 import { piecesOf, strays, survey } from '../../../src/node/archive/survey.js'
 import { frozen } from '../../../src/node-sim/archive/bucket.js'
 import { begun, restoredRevision, type Written } from './written.js'
@@ -77,4 +78,28 @@ it('drops one history of a fork, and keeps the last piece that both have', async
   await dropLine(objects, found, newest!, others)
   expect(await contentOf(objects)).toEqual({ backups: [1], pieces: [2, 3, 4] })
   expect(await restoredRevision(objects)).toBe(4)
+})
+
+it('forgets only a branch that is listed, or one whose objects are in no history', async () => {
+  const objects = forked()
+  await expect(forgetBranch(objects, 'b'.repeat(12))).rejects.toThrow('no history that ends in')
+  await objects.delete((await survey(objects)).names.find((name) => name.includes('_dddd'))!)
+  await forgetBranch(objects, 'd'.repeat(12))
+  expect(await strays(objects)).toEqual([])
+  expect(await restoredRevision(objects)).toBe(6)
+})
+
+it('repeats a read whose backup is pruned meanwhile, and no other', async () => {
+  const archive = ofThreeLeaders()
+  const objects = frozen(archive.objects)
+  const oldest = await despitePruning(objects, async () => {
+    const found = await survey(objects)
+    await prune(objects, found, archive.id, 5_000)
+    await objects.get(found.backups[0]!.name, 0, 1)
+    return found.backups[0]
+  })
+  expect(oldest).toMatchObject({ revision: 5 })
+  const tooOld = vi.fn(() => sourceIn(objects, { at: 1_000 }))
+  await expect(despitePruning(objects, tooOld)).rejects.toThrow('nothing as old')
+  expect(tooOld).toHaveBeenCalledOnce()
 })

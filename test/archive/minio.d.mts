@@ -1,0 +1,1 @@
+export function startMinio(): Promise<{ readonly root: string; close(): void }>

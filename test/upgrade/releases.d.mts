@@ -1,0 +1,1 @@
+export function buildRelease(version: string, checkouts: string): string
