@@ -89,7 +89,8 @@ export class Writers {
     await this.#requireReports()
     await this.#outliveFork()
     await this.#requireSound()
-    await this.#fillBucket()
+    if (this.#site.archive.keepMs < MINUTE_MS) await this.#fillBucket()
+    else if (world.chance(0.4)) await this.#overtakeIdle()
     if (this.#witness.hasUndone) cluster.mark('undone')
     await this.#stop()
   }
@@ -264,12 +265,25 @@ export class Writers {
       await this.#countRequests(present(this.#running[0]))
   }
 
+  /** Two instances have been idle for so long that neither surveys any more. Then one of them writes. */
+  async #overtakeIdle(): Promise<void> {
+    const cluster = this.#cluster
+    const next = await this.#deploy()
+    if (cluster.world.chance(0.5)) await next.write(++this.#writes)
+    await cluster.sleep(REPORT_MS_MAX)
+    const writer = cluster.one(...this.#running)
+    await writer.write(++this.#writes)
+    await cluster.sleep(2_000)
+    await writer.stop()
+    await this.#requireReports()
+  }
+
   /** A new leader finds a full bucket, in which a backup has expired. */
   async #fillBucket(): Promise<void> {
     const { cluster, bucket, archive } = this.#site
     const instance = present(this.#running[0])
     await this.#stop()
-    if (archive.keepMs > MINUTE_MS || (await this.#witness.audit())[0]?.backups.length === 1) return
+    if ((await this.#witness.audit())[0]?.backups.length === 1) return
     await cluster.sleep(archive.keepMs)
     bucket.isFull = true
     await instance.start()
