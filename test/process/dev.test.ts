@@ -118,6 +118,7 @@ it('`quorate dev` serves, survives a partition, restarts killed nodes, stops cle
     expect(twin).toMatchObject({ code: 2, stderr: expect.stringContaining('is taken') })
     dev.child.kill('SIGTERM')
     expect(await dev.exit).toBe(0)
+    expect((await runHere(['wal', 'dump', join(dir, 'data')])).stderr).toContain('of one node')
     const verified = await runHere(['wal', 'verify', join(dir, 'data', 'n1')])
     expect(verified).toMatchObject({ code: 0, stdout: expect.stringMatching(/^OK: /) })
 

@@ -2,6 +2,7 @@
 import { Client } from '../../client/client.js'
 import { ClientError } from '../../client/errors.js'
 import type { PbftTrust } from '../../client/index.js'
+import { PROBE } from './probe.js'
 
 /** Interval of the checks before there is a leader, and afterwards. */
 const FIRST_POLL_MS = 50
@@ -85,8 +86,6 @@ export class ClusterWatch {
   }
 }
 
-/** Any query will do, as only its confirmation matters. */
-const PROBE = Uint8Array.of(0)
 const REFUSALS: readonly string[] = ['InvalidRequest', 'NotPermitted']
 
 /** The same from pages that need no user. A leader that is ready has been confirmed by a quorum. */

@@ -3,6 +3,7 @@
  * passwords and tokens cannot get into a dump.
  */
 import { isUtf8 } from 'node:buffer'
+import { equalBytes } from '../../base/bytes.js'
 import type { Request } from '../../consensus/contract.js'
 import { decodeFeatures } from '../../consensus/features.js'
 import { decodeKeyChange, kindOf } from '../../consensus/key-change.js'
@@ -11,6 +12,7 @@ import * as etcd from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { decodeCall } from '../../machine/auth/caller.js'
 import type { AuthRequest } from '../../machine/auth/requests.js'
 import { type Command, decodeCommand } from '../../machine/kv/commands.js'
+import { PROBE } from '../dev/probe.js'
 import { visibleBytes } from '../format/visible.js'
 
 export interface CommandView {
@@ -42,6 +44,7 @@ function operationOf(request: Request, { isOwnMachine }: CommandView): Operation
   if (request.session === 0) return { name: 'OpenSession' }
   if (isOwnMachine)
     return { name: request.readOnly ? 'Query' : 'Command', fields: { value: request.command } }
+  if (request.readOnly && equalBytes(request.command, PROBE)) return { name: 'Probe' }
   const { caller, command } = decodeCall(request.command)
   const operation = command.length === 0 ? { name: 'Empty' } : ofStore(decodeCommand(command))
   const by = caller?.type === 'User' ? caller.name : undefined

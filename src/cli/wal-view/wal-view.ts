@@ -53,7 +53,8 @@ export function inspect(dir: string): Promise<Inspected> {
         if (inspection !== null && inspection.recovered.segments.length > 0)
           done(withMark({ ...inspection, refusal: error }, mark))
         else if (error !== null) reject(new CliError(exitCodeOf(error), error.message))
-        else reject(usageError(`wal: there is no log in ${dir}`))
+        else
+          reject(usageError(`wal: there is no log in ${dir}; name the data directory of one node`))
       },
     )
   })

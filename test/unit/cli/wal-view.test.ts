@@ -175,6 +175,12 @@ describe.each(['raft', 'pbft'])('the commands in a log of %s', (protocol) => {
     ])
   })
 
+  if (protocol === 'pbft')
+    it('include the query with which `dev` probes a primary', () => {
+      expect(shown(Uint8Array.of(0), STORE, { readOnly: true }).lines).toEqual(['  7@2 Probe'])
+      expect(shown(Uint8Array.of(0)).lines).toEqual(['  7@2 Unknown'])
+    })
+
   it('include those of sessions and of the cluster', () => {
     const ofCluster = (command: Uint8Array) =>
       shown(command, STORE, { session: 0, enables: true }).lines
