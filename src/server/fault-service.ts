@@ -4,10 +4,16 @@ import type { TargetFaults } from '../gen/quorate/v1/faults.js'
 import { faultInjection } from '../rpc/services.js'
 import { type Route, unary } from '../rpc/types.js'
 import { invalid } from './errors.js'
+import { shutRoute } from './etcd/shut.js'
 import type { FaultSwitch } from './served-node.js'
 
 /** A day. Beyond the limit of timers the fault would end at once. */
 const TTL_MS_MAX = 86_400_000
+
+export function shutFaultRoutes(): Route[] {
+  const why = 'this node injects no faults: start it with --enable-fault-injection'
+  return Object.values(faultInjection).map(shutRoute(why))
+}
 
 export function faultRoutes(faults: FaultSwitch): Route[] {
   return [

@@ -2,7 +2,7 @@
 import { toHex } from '../../base/bytes.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
 import { etcdAuth } from '../../rpc/etcd-services.js'
-import { quorate } from '../../rpc/services.js'
+import { faultInjection, quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Route } from '../../rpc/types.js'
 import type { EtcdBackend } from '../../server/etcd/backend.js'
@@ -24,6 +24,7 @@ import type { ChangeFeed } from './change-feed.js'
 const LEADER_LOOK_MS = 1_000
 
 const USERS_ELSEWHERE = 'a gateway has no users and roles: manage them at a replica'
+const FAULTS_ELSEWHERE = 'this is a gateway, which has no peers: inject faults at a replica'
 const USE_ETCD =
   "this is a gateway, which serves etcd's API only, and SubmitCommand without a session. Quorate's " +
   'own client verifies the replicas itself: give it the endpoints of the replicas, and the cluster file'
@@ -104,6 +105,7 @@ export function gatewayRoutes(parts: ApiParts): Route[] {
     ...etcd.filter(({ method }) => !paths.has(method.path)),
     ...shut,
     ...Object.values(quorate).map(shutRoute(USE_ETCD)),
+    ...Object.values(faultInjection).map(shutRoute(FAULTS_ELSEWHERE)),
     ...healthRoutes({ processServing: () => parts.alive(), ready: leaderKnown }),
   ]
   return withTypedCommands(routes, { commandBytesMax: DEFAULT_LIMITS.requestBytesMax })

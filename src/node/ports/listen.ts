@@ -9,7 +9,7 @@ import { quorate } from '../../rpc/services.js'
 import { type Route, unary } from '../../rpc/types.js'
 import { admitted } from '../../server/admission.js'
 import { CommandAudit } from '../../server/etcd/users/command-audit.js'
-import { faultRoutes } from '../../server/fault-service.js'
+import { faultRoutes, shutFaultRoutes } from '../../server/fault-service.js'
 import { healthRoutes } from '../../server/health-service.js'
 import { incidentRoutes } from '../../server/incident-service.js'
 import { quorateRoutes } from '../../server/quorate-service.js'
@@ -106,7 +106,8 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
   const onRejected = rejections({ log, metrics }, { port: 'client', ...limits, advice })
   const ready = node.status.readiness.connectable
   const options = { tally, limits, network, http1, onError, onRejected, ready, ...secure }
-  const server = createServer({ ...options, routes: withReflection(routes) })
+  const shut = config.enableFaultInjection ? [] : shutFaultRoutes()
+  const server = createServer({ ...options, routes: withReflection([...routes, ...shut]) })
   const bound = await bind(server, config.listenClients, 'the client port')
   const endpoint = config.advertiseClients[0] ?? bound
   node.members.listensAt(endpoint)

@@ -14,7 +14,7 @@ import type { GatewayConfig } from '../../../src/node/gateway/config.js'
 import { Gateway } from '../../../src/node/gateway/gateway.js'
 import { connect } from '../../../src/rpc/channel.js'
 import { etcdKv, etcdMaintenance } from '../../../src/rpc/etcd-services.js'
-import { quorate } from '../../../src/rpc/services.js'
+import { faultInjection, quorate } from '../../../src/rpc/services.js'
 import { FakePbft } from '../client/fake-pbft.js'
 import { b, command, put } from '../machine/helpers.js'
 import { refusal } from '../server/etcd/member.js'
@@ -135,6 +135,7 @@ describe('a gateway', () => {
     cleanUp.push(() => channel.close())
     for (const call of [
       channel.unary(quorate.status, {}),
+      channel.unary(faultInjection.setPartition, { blockedNodeIds: [], ttlMs: 0 }),
       channel.unary(quorate.submitCommand, {
         command: { session: 0, seq: 1, ackedThrough: 0, command: b(''), timeoutMs: 0 },
       }),

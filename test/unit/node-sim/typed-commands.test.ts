@@ -9,7 +9,7 @@ import type { NodeConfig } from '../../../src/node/config.js'
 import { type Cluster, QUOTA_BYTES, ROOT } from '../../../src/node-sim/cluster.js'
 import type { Member } from '../../../src/node-sim/member.js'
 import { asEncoded, etcdAuth } from '../../../src/rpc/etcd-services.js'
-import { quorate } from '../../../src/rpc/services.js'
+import { faultInjection, quorate } from '../../../src/rpc/services.js'
 import { Code } from '../../../src/rpc/status.js'
 import { Notes } from '../../process/support/embedded-nodes.js'
 import { b, command as encoded, put } from '../machine/helpers.js'
@@ -95,6 +95,13 @@ describe.each([RAFT, PBFT])('over $protocol', (plan) => {
       const call = dial().unary({ ...quorate.submitCommand, request: asEncoded }, keyNotUtf8)
       expect(await refusal(call)).toBe('3 request cannot be decoded')
       expect((await submit(GET)).get).toEqual({ revision: 1, found: false })
+    }))
+
+  it('names the flag that SetPartition needs', () =>
+    simulated(plan, async (cluster) => {
+      const { dial } = await started(cluster, () => ({ enableFaultInjection: false }))
+      const call = dial().unary(faultInjection.setPartition, { blockedNodeIds: [], ttlMs: 0 })
+      expect(await refusal(call)).toMatch(/^12 .*--enable-fault-injection/)
     }))
 
   it('keeps the quota', () =>
