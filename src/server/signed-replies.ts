@@ -60,6 +60,8 @@ export interface SignedRepliesSetup {
   readUnordered?(request: Request, done: (read: UnorderedAnswer | null) => void): void
   /** Fault injection: returns what is sent instead of an answer, or null for nothing. */
   readonly lie?: ((answer: Uint8Array) => Uint8Array | null) | null
+  /** Called when a reply is queued, also for a request that came through another replica. */
+  onReply?(request: Request): void
   /** Runs a task after this turn of the event loop (setImmediate). */
   later(task: () => void): void
 }
@@ -217,6 +219,7 @@ export class SignedReplies implements SignedSubmissions {
     const named = readEpoch === undefined ? digest : readDigest(voice, digest, readEpoch)
     const answered = { session, seq, request: named, answer: told ?? EMPTY, readEpoch }
     const due = { request, digest, answered, hear: told === null ? [] : of.hear, waiting }
+    if (due.hear.length > 0) this.#setup.onReply?.(request)
     if (this.#due.push(due) === 1) this.#setup.later(() => this.#flush())
   }
 

@@ -161,6 +161,10 @@ describe('a trace over Raft', () => {
     await post('enable', {})
     const denied = await run(['put', 'own', '1', '--user', 'ann:secret'])
     expect([denied.code, denied.stdout]).toEqual([6, ''])
+    for (const flags of [[], ['--user', 'root:wrong']]) {
+      const { code, stdout } = await run(['put', 'own', '1', '--endpoints', endpoint, ...flags])
+      expect([code, stdout]).toEqual([6, 'The command was not sent.\n'])
+    }
     const ann = new EtcdClient({ endpoints: [endpoint], user: { name: 'ann', password: 'secret' } })
     onTestFinished(() => ann.close())
     expect(await ann.get('own')).toBeNull()
@@ -170,6 +174,12 @@ describe('a trace over Raft', () => {
 
 describe('a trace over PBFT', () => {
   useCluster({ protocol: 'pbft', electionTimeoutMs: 1_000 })
+
+  it('shows the answer of each replica whose reply the client has accepted', async () => {
+    const { at } = await tracePut()
+    const answers = at('(client)', 'accepted').quorum!.map((name) => at(name, 'answered')?.text)
+    expect(new Set(answers)).toEqual(new Set(['answered']))
+  })
 
   it('shows a silent primary as a view change, and who made each quorum', async () => {
     const [primary, ...backups] = await roles()

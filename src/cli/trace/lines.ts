@@ -14,16 +14,20 @@ const CONTINUED: Partial<Record<Step['kind'], Step['kind']>> = {
 const JOINED_MS = 1
 /** A larger error of a clock is worth a line. */
 const CLOCK_ERROR_MS = 5
+const NOT_SENT = 'The command was not sent.'
 
 type Row = [time: string, node: string, text: string]
 
 export function traceLines(trace: CommandTrace): string[] {
+  // After a failed login or at a gateway, each line would only repeat the error.
+  const isExplained = trace.nodes.every(({ unknown }) => unknown && trace.error?.includes(unknown))
+  if (trace.command === null && isExplained) return [NOT_SENT]
   const sections = sectionsOf(trace)
   if (sections.length === 0) {
     const rows = trace.nodes.flatMap(({ name, unknown }): Row[] =>
       unknown === null ? [] : [['', name, `unknown: ${unknown}`]],
     )
-    return ['The command was not sent.', ...aligned(rows)]
+    return [NOT_SENT, ...aligned(rows)]
   }
   const hasTitles = sections.length > 1 || trace.command === null
   const lines = sections.flatMap(([title, request]) => [

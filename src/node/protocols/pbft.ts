@@ -197,16 +197,19 @@ function traitsOf(
     behindMax: 32,
     byzantine,
     submitting: client === null ? { refusal } : { requestSigner: new RequestSigner(client) },
-    signedReplies: ({ name, replica }: Node) =>
-      new SignedReplies({
+    signedReplies: (node: Node) => {
+      const { name, replica } = node
+      return new SignedReplies({
         ...{ replica: name, voice, keyring, replicaKeys },
         view: () => replica.term,
         machine: replica.machine,
         readUnordered: (request, done) =>
           replica.running === null ? done(null) : replica.running.readUnordered(request, done),
         lie: faulty === null ? null : (answer) => faulty.answer(answer),
+        onReply: (request) => node.status.traces.recorder?.replied(request),
         later: setImmediate,
-      }),
+      })
+    },
     counters: ({ replica, status }: Node): [string, number][] => {
       const { fetched = 0, ours = 0, wrong = 0 } = replica.running?.transfer?.counts ?? {}
       return [

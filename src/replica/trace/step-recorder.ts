@@ -100,6 +100,11 @@ export class StepRecorder<M, R> {
     }
   }
 
+  /** A PBFT replica also replies to requests that the client has sent to another one. */
+  replied({ session, seq }: RequestId): void {
+    this.#record({ kind: 'answered', ids: [session, seq, 0] })
+  }
+
   waits({ session, seq }: RequestId, awaitedSeq: number): void {
     this.#record({ kind: 'waiting', ids: [session, seq, 0], seq: awaitedSeq })
   }
