@@ -19,6 +19,8 @@ interface Part {
   readonly path: Path
   readonly value: unknown
   readonly isAbsent: boolean
+  /** The schema has made an instance of a class, whose other members must stay out of the row. */
+  readonly isOfInstance?: true
 }
 
 export interface Settled extends Serialized {
@@ -88,6 +90,8 @@ function sorted(
 
 function partsOf(input: unknown, output: unknown, path: Path): Part[] {
   if (output === undefined || isEqual(input, output)) return []
+  if (isPlainObject(input) && isObject(output) && !isPlainObject(output))
+    return partsOf(input, { ...output }, path).map((part) => ({ ...part, isOfInstance: true }))
   if (!isAlike(input, output)) return [{ path, value: output, isAbsent: input === undefined }]
   const members = Array.isArray(output) ? [...output.entries()] : Object.entries(Object(output))
   return members.flatMap(([step, value]) =>
@@ -129,4 +133,8 @@ const valueAt = (value: unknown, path: Path): unknown =>
 const nameOf = ({ path }: Part): string =>
   ['value', ...path.filter((step) => typeof step === 'string')].join('.')
 
-const isSimple = ({ value }: Part): boolean => typeof value !== 'object' || types.isDate(value)
+const isObject = (value: unknown): value is object =>
+  Object.prototype.toString.call(value) === '[object Object]'
+
+const isSimple = ({ value, isOfInstance }: Part): boolean =>
+  !isOfInstance && (typeof value !== 'object' || types.isDate(value))

@@ -22,6 +22,17 @@ describe('the output of a schema', () => {
     expect(JSON.parse(stored['jobs/j']!).data).toEqual({ name: 'ci', token: expect.any(String) })
   })
 
+  it('keeps its default if it is an instance of a class', async () => {
+    warnings()
+    class Own {
+      cache = 'not stored'
+    }
+    const db = testTables({ keys: table(Key.transform((key) => Object.assign(new Own(), key))) })
+    await db.write(({ keys }) => keys.set('k', { name: 'ci' }))
+    const { token } = (await db.read(({ keys }) => keys.get('k')))!
+    expect(await db.read(({ keys }) => keys.raw.get('k'))).toEqual({ name: 'ci', token })
+  })
+
   it('may come from an input that could not be stored', async () => {
     const db = testTables({ sizes: table(z.coerce.number()) })
     await db.write(({ sizes }) => sizes.set('k', 7n))
