@@ -57,6 +57,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
   archive: { archive: {} },
   browser: { browser: {} },
   grpc: { grpc: {} },
+  migrations: { migrations: {} },
   model: { model: { disableConsoleIntercept: true } },
   troubles: { troubles: { maxWorkers: CLUSTERS } },
   interop: {
