@@ -73,10 +73,16 @@ export function tickTenure(s: State): boolean {
   return tenure.isOver && !wasOver
 }
 
-/** Records what another replica finds of this tenure, and whether it could lead the next view. */
+/**
+ * Records what another replica finds of this tenure, and whether it could lead the next view. One that
+ * is leaving for a later view has ended the tenure, too:
+ * 1. D is down. A, B and C find that the tenure is over, and A is the first to hear both others.
+ * 2. A leaves the view, so its next report is about another one.
+ * 3. B and C would stay without a quorum until their requests time out.
+ */
 export function recordTenureStatus(s: State, from: NodeId, m: Status): void {
   const { isOverFor } = s.tenure
-  if (m.active && m.view === s.view && m.isOver) isOverFor.add(from)
+  if (m.active ? m.view === s.view && m.isOver : m.view > s.view) isOverFor.add(from)
   else isOverFor.delete(from)
   const isBehind = m.executed + s.options.pipelineIndices < s.lastExecuted
   if (m.isUnfit || isBehind) s.unfit.add(from)
@@ -91,7 +97,9 @@ export function nextTenure(s: State): number | null {
   const { isOver, overElapsed, isOverFor } = s.tenure
   if (!s.active || !isOver || isOverFor.size + 1 < quorum(s.replicas.length)) return null
   const toAgree = s.lastExecuted - s.stable.index
-  if (toAgree > INDICES_TO_AGREE_MAX && overElapsed < s.options.trialTicks) return null
+  const mayWait = toAgree > INDICES_TO_AGREE_MAX && overElapsed < s.options.trialTicks
+  // The trials of a replica that has restarted end at other times, so another may have left already.
+  if (mayWait && ![...s.viewChanges.values()].some(({ view }) => view > s.view)) return null
   for (let view = s.view + 1; view < s.view + s.replicas.length; view++) {
     const id = primaryOf(s.replicas, view)
     if (isReachable(s, id) && !s.unfit.has(id)) return view

@@ -125,6 +125,28 @@ describe('a primary', () => {
       expect([core.state.view, core.state.active]).toEqual([view, true])
   })
 
+  it('is left by all once the first has waited a whole trial for a checkpoint', () => {
+    const cluster = new PbftCluster(4, {
+      ...OPTIONS,
+      trialTicks: 1_000,
+      checkpointInterval: 32,
+      windowIndices: 64,
+      snapshotIndices: 64,
+    })
+    cluster.replica('n2').crash()
+    for (let index = 0; index < 20; index++) {
+      cluster.ask(['n1'])
+      cluster.pass(2)
+    }
+    for (const { core } of cluster.up) core.state.tenure.isOver = true
+    const views = () => cluster.up.map(({ core }) => core.state.view)
+    cluster.pass(8)
+    expect(views()).toEqual([0, 0, 0])
+    cluster.replica('n1').core.state.tenure.overElapsed = 1_000
+    cluster.pass(8)
+    expect(views()).toEqual([2, 2, 2])
+  })
+
   it('is not followed by a replica that may not sign, or is behind', () => {
     const busy = new Busy()
     busy.cluster.replica('n2').core.state.mute = true
