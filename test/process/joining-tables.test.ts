@@ -102,7 +102,8 @@ it.each(['voter', 'learner', 'replica'] as const)(
     const state = as === 'learner' ? as : 'voter'
     expect(nodes[0]?.members.list()).toContainEqual(expect.objectContaining({ name: 'n5', state }))
     await Promise.all(opening)
-    expect(await holder.read(({ rows }) => rows.get('a'), PATIENT)).toBe(1)
+    for (const db of [holder, second])
+      expect(await db.read(({ rows }) => rows.get('a'), PATIENT)).toBe(1)
 
     for (const one of [second, holder, ...nodes]) await one.close()
     const again = open(options)

@@ -21,7 +21,6 @@ import type { CallTimeout } from '../client.js'
 import { publish, traced } from '../diagnostics.js'
 import { EndpointSync } from '../endpoint-sync.js'
 import { endpointOf } from '../endpoints.js'
-
 import { ClientError, ofRead } from '../errors.js'
 import { KeyPrefix } from '../key-prefix.js'
 import { failureOf, retried } from '../retry.js'
@@ -29,6 +28,7 @@ import { Login, type LoginMember } from './login.js'
 import { AUTHENTICATE, DEFRAGMENT, HASH_KV, MEMBER_LIST, REPORT_BACKUP, STATUS } from './methods.js'
 import type { EtcdClientOptions, EtcdSettings } from './options.js'
 import { type Prefixed, prefixedMethods } from './prefixed-methods.js'
+import { isOfLearner, LastingRefusals } from './refusals.js'
 import { Responses } from './responses.js'
 
 /** A member answers these by itself. Operators need them most when it has no leader. */
@@ -65,6 +65,7 @@ export function callOf(repeat: Repeat, options: OwnCallOptions): Call {
 export class Calls {
   endpoints: readonly string[]
   readonly #settings: EtcdSettings
+  readonly refusals: LastingRefusals = new LastingRefusals(() => this.endpoints)
   readonly #channels: Channels
   readonly #onClose = new Set<() => void>()
   readonly #login: Login | null
@@ -290,6 +291,7 @@ export class Calls {
               error: new ClientError('InvalidRequest', error.message, error.code),
             }
           publish('failure', { endpoint: channel.endpoint, reason: error.message })
+          if (isOfLearner(error.message)) this.refusals.note(channel.endpoint, 'learner')
           return failureOf(error, channel.endpoint)
         },
       }

@@ -27,6 +27,7 @@ import { SILENT } from '../liveness.js'
 import { failureOf } from '../retry.js'
 import type { Calls } from './calls.js'
 import { WATCH } from './methods.js'
+import { isOfLearner } from './refusals.js'
 
 /** Maximum number of unread batches. Beyond it the stream is paused. */
 const BATCHES_MAX = 64
@@ -199,6 +200,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     const ended = liveness.wait(channel, 'stream', { onSilent })
     stream.onMessage((response) => {
       answered()
+      if (response.cancelReason === FULL) this.#calls.refusals.note(endpoint, 'watches')
       if (this.#stream === stream) this.#take(response)
     })
     stream.onClose((error) => {
@@ -282,6 +284,7 @@ export class Watch implements AsyncIterable<WatchBatch> {
     this.#stream = null
     const broken = error ?? new RpcError(Code.UNAVAILABLE, 'the server ended the stream')
     publish('failure', { endpoint, reason: broken.message })
+    if (isOfLearner(broken.message)) this.#calls.refusals.note(endpoint, 'learner')
     const failure = failureOf(broken, endpoint)
     if (failure.type === 'Refused' && !this.#calls.renewsLogin(broken.message))
       return this.#finish(failure.error)

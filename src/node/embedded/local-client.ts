@@ -30,7 +30,7 @@ class LocalClient extends EtcdClient {
 export function localClient(node: Node): EtcdClient {
   const { requests, tls, life, log } = node
   const server: LocalServer = {
-    routes: new Map(etcdRoutes(node).map((route) => [route.method.path, route])),
+    routes: new Map(etcdRoutes(node, 'own').map((route) => [route.method.path, route])),
     metadata: requests.users?.identity.proofOfProcess() ?? {},
     onError: (error, path) => log.error({ err: error, path }, 'a call failed'),
   }

@@ -8,12 +8,15 @@ import { memberListing } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
 import { untilCurrent } from '../status/health.js'
 
-export function etcdRoutes(node: Node): Route[] {
+/** `own`: the node's process, and those that share its directory. */
+export type Callers = 'remote' | 'own'
+
+export function etcdRoutes(node: Node, callers: Callers): Route[] {
   const { config, requests, status, data } = node
   const { users, audit: trail } = requests
   if (data.store === null)
     return routesWithoutStore({
-      ...memberParts(node),
+      ...memberParts(node, callers),
       isStateClosed: node.protocol.submitting.refusal !== undefined,
       diskBytes: () => data.disk.usedBytes.log + data.disk.usedBytes.snapshots,
       unhealthy: async () =>
@@ -27,7 +30,7 @@ export function etcdRoutes(node: Node): Route[] {
     return shutEtcdRoutes(admitted([ownListRoute(memberListing(node))], { needsSignature, trail }))
   }
   return etcdRoutesOf({
-    ...memberParts(node),
+    ...memberParts(node, callers),
     ...{ users, store: kv, hub, space, defragmenter },
     progressMs: config.limits.watchProgressMs,
     times: status.metrics.times,
@@ -35,14 +38,17 @@ export function etcdRoutes(node: Node): Route[] {
 }
 
 /** What does not depend on the state machine. */
-function memberParts(node: Node) {
+function memberParts(node: Node, callers: Callers) {
   const { config, replica, requests, members, status, data } = node
   const changes = members.changes()
   return {
     ...memberListing(node),
     ...{ backend: requests.client, trail: requests.audit, backups: data.backups },
     ...(changes === null ? {} : { changes }),
-    isLearner: () => members.list.some(({ id, isLearner }) => isLearner && id === node.name),
+    // As in etcd, a learner sends clients to a voter. Its own programs have no other endpoint.
+    isLearner: () =>
+      callers === 'remote' &&
+      members.list.some(({ id, isLearner }) => isLearner && id === node.name),
     electionTimeoutMs: config.timing.electionTimeoutMs,
     leaderKnown: () => status.leaderKnown,
     leaderlessMs: () => status.leaderlessMs,

@@ -22,7 +22,7 @@ import { askQuorum } from '../status/health.js'
 import { readMetrics } from '../status/metrics.js'
 import { bind } from './addresses.js'
 import { dashboardOf } from './dashboard.js'
-import { etcdRoutes } from './etcd.js'
+import { type Callers, etcdRoutes } from './etcd.js'
 import { httpListener } from './http.js'
 import { typedPartsOf } from './typed-commands.js'
 
@@ -60,7 +60,7 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
   const { network, memory, descriptorsMax } = host
   const onError = errorLog(log)
   const { times } = metrics
-  const routes = clientRoutes(node)
+  const routes = clientRoutes(node, 'remote')
   const tally = new CallTally(routes, {
     ms: notices.slow.requestMs,
     report: (path, ms) => notices.answeredLate(path, ms),
@@ -139,7 +139,7 @@ function errorLog(log: Log): (error: unknown, path: string) => void {
   return (error, path) => log.error({ err: error, path }, 'a call failed')
 }
 
-export function clientRoutes(node: Node): Route[] {
+export function clientRoutes(node: Node, callers: Callers): Route[] {
   const { config, requests } = node
   const { kv } = node.replica
   const trail = requests.audit
@@ -158,7 +158,7 @@ export function clientRoutes(node: Node): Route[] {
   const routes = [
     ...admitted(own, gate),
     ...backupRoutesOf(node),
-    ...etcdRoutes(node),
+    ...etcdRoutes(node, callers),
     ...healthRoutesOf(node),
   ]
   return withTypedCommands(routes, typedPartsOf(node, gate))

@@ -202,7 +202,7 @@ function serverOf(node: Node): { server: Server; accept: PortOptions['onHttp2'] 
     return NO_PORT
   }
   const server = createServer({
-    routes: clientRoutes(node).map((route) => withMetadata(route, proof)),
+    routes: clientRoutes(node, 'own').map((route) => withMetadata(route, proof)),
     limits: {
       ...limitsWithin(CLIENT_PORT_LIMITS, host.memory.maxBytes),
       onReserved: (bytes: number) => void host.memory.isLow(bytes),

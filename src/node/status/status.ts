@@ -169,6 +169,8 @@ export class Status {
   /** Also true during a failover: calls that require a leader wait for it, and watches stay open. */
   get leaderKnown(): boolean {
     const { leader, core } = this.#node.replica
+    // A learner begins no election, so it keeps the name of a leader that it no longer hears.
+    if (core?.role === 'learner' && core.isLeaderSilent === true) return false
     return leader !== null || core?.isFailingOver === true
   }
 

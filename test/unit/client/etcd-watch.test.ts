@@ -24,21 +24,24 @@ function watched() {
       cancel: () => closed(new RpcError(Code.CANCELLED, 'called off')),
     }
   }
+  const noted: string[] = []
   const calls = {
+    refusals: { note: (_: string, cause: string) => noted.push(cause) },
     settings: { requestTimeoutMs: 5_000 },
     onClose: () => () => {},
     renewsLogin: () => false,
     channels: { liveness: { wait: () => () => {} } },
     stream: () => ({ endpoint: 'a', stream: stream() }),
   }
-  return { said, watch: new Watch(calls as unknown as Calls, 'k', {}) }
+  return { said, noted, watch: new Watch(calls as unknown as Calls, 'k', {}) }
 }
 
 it('a watch that a full member rejects goes to the next member', async () => {
-  const { said, watch } = watched()
+  const { said, noted, watch } = watched()
   const refusal = { canceled: true, cancelReason: 'etcdserver: too many requests' }
   said[0]?.({ ...empty, created: true, ...refusal })
   await expect.poll(() => said.length).toBe(2)
+  expect(noted).toEqual(['watches'])
   const header = { clusterId: '1', memberId: '1', revision: 7, raftTerm: 1 }
   said[1]?.({ ...empty, created: true, header })
   expect(await watch.created).toBe(7)

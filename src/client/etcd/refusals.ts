@@ -1,0 +1,41 @@
+/**
+ * Watches, live queries and workers try again for ever, and an outage is not worth a report. But some
+ * refusals last until an operator acts. If every endpoint keeps giving one, the program is warned once.
+ */
+import { shownEndpoint } from '../endpoints.js'
+
+/** A member that joins is a learner for a moment, too. Refusals that are further apart are unrelated. */
+const LASTING_MS = 10_000
+
+const CAUSES = {
+  learner: 'is a learner: add a voter to the endpoints',
+  watches: 'has its maximum of watches: close some',
+} as const
+
+export const isOfLearner = (reason: string): boolean =>
+  reason.endsWith('rpc not supported for learner')
+
+export class LastingRefusals {
+  readonly #endpoints: () => readonly string[]
+  readonly #refusing = new Map<string, { readonly since: number; readonly last: number }>()
+  #hasWarned = false
+
+  constructor(endpoints: () => readonly string[]) {
+    this.#endpoints = endpoints
+  }
+
+  note(endpoint: string, cause: keyof typeof CAUSES): void {
+    if (this.#hasWarned) return
+    const now = performance.now()
+    for (const [one, { last }] of this.#refusing)
+      if (now - last > LASTING_MS) this.#refusing.delete(one)
+    const sinceOf = (one: string): number => this.#refusing.get(one)?.since ?? now
+    this.#refusing.set(endpoint, { since: sinceOf(endpoint), last: now })
+    this.#hasWarned = this.#endpoints().every((one) => now - sinceOf(one) >= LASTING_MS)
+    if (this.#hasWarned)
+      process.emitWarning(
+        `all endpoints keep refusing this client. ${shownEndpoint(endpoint)} ${CAUSES[cause]}`,
+        'QuorateWarning',
+      )
+  }
+}
