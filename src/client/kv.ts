@@ -19,7 +19,7 @@ import { chunkLength, writeChunk } from '../rpc/wire.js'
 import { invalid, leaseId, oneOf, whole } from './arguments.js'
 import { ClientError } from './errors.js'
 import { marked } from './key-value-mark.js'
-import { REJECTIONS } from './verdict.js'
+import { rejection } from './verdict.js'
 
 /** A string stands for its UTF-8 bytes. */
 export type Bytes = string | Uint8Array
@@ -219,9 +219,9 @@ function decode<T>(result: Uint8Array, type: { decode(bytes: Uint8Array): T }): 
   if (code === undefined)
     throw new ClientError('InvalidRequest', 'the answer is not one of the key-value store')
   const known = toCode(code)
-  const kind =
-    known === Code.RESOURCE_EXHAUSTED ? 'Overloaded' : (REJECTIONS.get(known) ?? 'InvalidRequest')
-  throw new ClientError(kind, utf8Decode(body), known)
+  const message = utf8Decode(body)
+  if (known === Code.RESOURCE_EXHAUSTED) throw new ClientError('Overloaded', message, known)
+  throw rejection(known, message)
 }
 
 /**

@@ -53,7 +53,7 @@ const NOT_TAKEN_UP: readonly (readonly [Meaning, RegExp])[] = [
  * Servers and proxies (HTTP's 401 and 403) use these codes to reject a request before it is
  * executed.
  */
-export const REJECTIONS: ReadonlyMap<Code, ClientErrorKind> = new Map([
+const REJECTIONS: ReadonlyMap<Code, ClientErrorKind> = new Map([
   [Code.INVALID_ARGUMENT, 'InvalidRequest'],
   [Code.NOT_FOUND, 'InvalidRequest'],
   [Code.ALREADY_EXISTS, 'InvalidRequest'],
@@ -75,7 +75,7 @@ export function verdictOfError(failure: Failure): Verdict {
     case 'Overloaded':
       return { type: 'Overloaded', reason }
     case 'Rejected':
-      return rejected(failure)
+      return { type: 'Rejected', error: rejection(code, reason) }
     case null:
       return { type: 'Indeterminate', reason: `${codeName(code)}: ${reason}`, code }
   }
@@ -95,10 +95,11 @@ function meaningOf({ code, message, trailers }: Failure): Meaning | null {
   return REJECTIONS.has(code) ? 'Rejected' : null
 }
 
-function rejected({ code, message }: Failure): Verdict {
+/** For a request that a server or the store has rejected, through either API. */
+export function rejection(code: Code, message: string): ClientError {
   const isCompacted = message.endsWith('required revision has been compacted')
   const kind = isCompacted ? 'Compacted' : (REJECTIONS.get(code) ?? 'InvalidRequest')
-  return { type: 'Rejected', error: new ClientError(kind, message, code) }
+  return new ClientError(kind, message, code)
 }
 
 export function verdictOfResult(outcome: Result['outcome']): Verdict {

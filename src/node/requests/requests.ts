@@ -120,6 +120,12 @@ export class Requests implements ServedRequests {
         reason,
         timedOut: true,
       })
+    const decided = way === undefined ? this.#spaceDecided(request) : null
+    if (decided !== null) {
+      const endsAt = life.clock.now() + timeoutMs
+      const go = () => this.#submit(request, Math.max(0, endsAt - life.clock.now()), done)
+      return void decided.then(go).catch(life.fail)
+    }
     if (!opensSession || !members.machines.holdsFirstCommand)
       return this.#submit(request, timeoutMs, done, way)
     members.machines
@@ -130,13 +136,23 @@ export class Requests implements ServedRequests {
       .catch(life.fail)
   }
 
+  /**
+   * A command in a client's own session cannot be refused here, as it may repeat one that was executed.
+   * So above the quota it waits for the compaction or the alarm, and the store then decides.
+   */
+  #spaceDecided({ session }: Request): Promise<void> | null {
+    const { data, replica } = this.#node
+    if (session === 0 || this.signed !== null || !replica.leads) return null
+    return data.store?.space.enforceQuota() ?? null
+  }
+
   #submit(request: Request, timeoutMs: number, done: SubmitDone, way?: Way): void {
     const { replica, status, data } = this.#node
     if (replica.running === null) return done({ type: 'NotLeader', leader: null })
     const reason = data.disk.refusal(request)
     if (reason !== null) return done({ type: 'Overloaded', reason, noSpace: true })
     const refusal = data.missing.refusalOf(request)
-    if (refusal !== null) return done({ type: 'Overloaded', reason: refusal })
+    if (refusal !== null) return done({ type: 'Overloaded', reason: refusal, outOfService: true })
     const { driver, machine } = replica.running
     const options = this.#within(timeoutMs, way)
     // A member's own commands are most of all, and need nothing more than their session.

@@ -8,13 +8,15 @@ export type SubmitOutcome =
   | { readonly type: 'NotLeader'; readonly leader: NodeId | null }
   /**
    * Never appended on this node. Retry later. `noSpace`: the disk is full, and retries fail until
-   * space is freed. `timedOut`: it has waited in vain, probably for a leader.
+   * space is freed. `timedOut`: it has waited in vain, probably for a leader. `outOfService`: the
+   * reason is no load, and lasts until an operator acts.
    */
   | {
       readonly type: 'Overloaded'
       readonly reason: string
       readonly noSpace?: true
       readonly timedOut?: true
+      readonly outOfService?: true
     }
   /**
    * It may have been executed, or may be later. Retry only with the same session and seq.

@@ -15,6 +15,7 @@ export function etcdError(outcome: Refused): RpcError {
       return notExecuted(Code.UNAVAILABLE, 'etcdserver: no leader')
     case 'Overloaded':
       if ('noSpace' in outcome) return noSpace()
+      if ('outOfService' in outcome) return notServing(outcome.reason)
       if ('timedOut' in outcome) return notExecuted(Code.UNAVAILABLE, TIMED_OUT)
       return new RpcError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
     case 'Indeterminate':

@@ -90,7 +90,8 @@ export class SpaceGuard {
   /** Whether the alarm was last raised for the disk alone. */
   #isForDisk = false
   #raises = 0
-  #asking = false
+  #asking: Promise<unknown> | null = null
+  #enforcing: Promise<void> | null = null
   #isConfirming = false
   #isCompacting = false
 
@@ -140,6 +141,24 @@ export class SpaceGuard {
     }
     if (this.enforcesAlarm) throw this.#refusal()
     if (command !== null) this.#admitDeletions(command)
+  }
+
+  /**
+   * For commands that do not pass `admit`. Returns null unless the store is above its quota without an
+   * alarm. Otherwise it resolves when history was compacted, or the alarm was raised.
+   */
+  enforceQuota(): Promise<void> | null {
+    if (!this.#exceedsQuota(0) || !this.#isOver(0) || this.#isAnyActive()) return this.#enforcing
+    this.#enforcing ??= this.#compactOrRaise().finally(() => {
+      this.#enforcing = null
+    })
+    return this.#enforcing
+  }
+
+  async #compactOrRaise(): Promise<void> {
+    await this.#parts.compaction?.makeSpace(() => this.#isShort(null, 0))
+    if (this.#isOver(0)) this.#raise(0)
+    await this.#asking
   }
 
   /** Returns what this member lacks for the writes that it has refused, apart from its disk. */
@@ -219,7 +238,7 @@ export class SpaceGuard {
 
   /** Whether the command lacks space that a compaction may give it at once. */
   #isShort(command: Command | null, bytes: number): boolean {
-    if (!this.#isSettled || (command !== null && !needsSpace(command))) return false
+    if (!this.#trySettle() || (command !== null && !needsSpace(command))) return false
     if (this.#usesReserve(command)) return !this.#isCovered(command, bytes)
     return this.#exceedsQuota(bytes) && !this.#isAnyActive()
   }
@@ -258,14 +277,16 @@ export class SpaceGuard {
   }
 
   #isOver(more: number): boolean {
-    const { store, backend } = this.#parts
-    if (!this.#isSettled) {
-      // Until then the store is smaller than before this start.
-      if (!backend.caughtUp()) return false
-      this.#settle()
-    }
+    const { store } = this.#parts
+    if (!this.#trySettle()) return false
     if (this.#exceedsQuota(more)) return true
     return (this.#lacksMemory(more) || this.#lacksDisk()) && store.space?.needsWrite !== true
+  }
+
+  /** Until the member has caught up, the store is smaller than before this start. */
+  #trySettle(): boolean {
+    if (!this.#isSettled && this.#parts.backend.caughtUp()) this.#settle()
+    return this.#isSettled
   }
 
   #exceedsQuota(more: number): boolean {
@@ -339,12 +360,11 @@ export class SpaceGuard {
   #ask(action: typeof ACTIVATE | typeof DEACTIVATE, member = this.#parts.member): void {
     const { backend } = this.#parts
     if (this.#asking || !backend.serving()) return
-    this.#asking = true
     const request = AlarmRequest.encode({ action, memberID: member, alarm: NOSPACE }).finish()
     const command = encodeCommand(CommandTag.ALARM, request)
     // If it fails, the next check tries again.
-    void backend.submit(command, backend.commandTimeoutMs).finally(() => {
-      this.#asking = false
+    this.#asking = backend.submit(command, backend.commandTimeoutMs).finally(() => {
+      this.#asking = null
     })
   }
 }

@@ -112,7 +112,10 @@ it('a lone node without its directory rejects writes and serves reads until it i
     // Both scrubbers make a pass.
     await cluster.sleep(40_000)
     const client = cluster.etcd('other')
-    await expect(client.put('lost', 'value')).rejects.toThrow()
+    await expect(client.put('lost', 'value')).rejects.toMatchObject({
+      message: expect.stringContaining('was removed'),
+      mayHaveEffect: false,
+    })
     expect((await client.range('key/', { prefix: true })).kvs).toHaveLength(30)
     expect(dataProblems(node!)).toMatchObject([{ cause: expect.stringContaining('was removed') }])
     expect(node!.status.notReady()).toContain('was removed')
