@@ -17,7 +17,7 @@ import {
 import { type Holder, readHolder } from '../client/holder.js'
 import { readArchiveRecord } from '../node/data/archive-record.js'
 import { IDENTITY_FILE } from '../node/data/data-dir.js'
-import { isUnlocked } from '../node/host/directory-lock.js'
+import { isUnlocked, LOCKED_FILE } from '../node/host/directory-lock.js'
 import { realDisk } from '../node/host/disk.js'
 import { CliError, complain, EXIT, usageError } from './errors.js'
 import { visible } from './format/visible.js'
@@ -32,6 +32,8 @@ const AGAIN_MS = 500
 const NOTE_MS = 2_000
 /** A node that starts may have a long log to apply. */
 const START_MS_MAX = 120_000
+const NO_CLUSTER_YET =
+  'its node is in no cluster yet: it starts, or waits for its peers or for `quorate init`'
 
 /** `borrows`: if no program has the directory open, this process runs its node. Throws CliError and NodeError. */
 export async function withDirectory<F extends ClientFlags, T>(
@@ -39,7 +41,7 @@ export async function withDirectory<F extends ClientFlags, T>(
   borrows: boolean,
   work: (flags: F) => Promise<T>,
 ): Promise<T> {
-  const visit = new Visit(requireStore(flags.dataDir ?? ''), borrows, flags)
+  const visit = new Visit(await requireStore(flags.dataDir ?? ''), borrows, flags)
   try {
     const dial = await visit.begin()
     const directory = { endpoint: endpointOf(visit.path), dial, isBorrowed: visit.isBorrowed }
@@ -51,7 +53,7 @@ export async function withDirectory<F extends ClientFlags, T>(
 }
 
 /** Returns the absolute path. A mistyped one must not become a new store. */
-function requireStore(given: string): string {
+async function requireStore(given: string): Promise<string> {
   const path = resolve(given)
   const isStore = (dir: string) => existsSync(join(dir, IDENTITY_FILE))
   let names: string[]
@@ -65,6 +67,11 @@ function requireStore(given: string): string {
     throw new CliError(EXIT.notPermitted, `--data-dir: ${path} cannot be read: ${why}`)
   }
   if (given !== '' && isStore(path)) return path
+  if (given !== '' && names.includes(LOCKED_FILE) && !(await isUnlocked(path))) {
+    const holder = readHolder(path)
+    const why = holder?.offer?.obstacle ?? NO_CLUSTER_YET
+    throw unavailable(`${holder?.name ?? 'another process'} holds ${path}, and ${why}`)
+  }
   const inside = names.map((name) => join(given, name)).filter(isStore)
   const hint = inside.length === 0 ? '' : `; did you mean ${inside.slice(0, 3).join(' or ')}?`
   throw usageError(

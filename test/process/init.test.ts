@@ -140,6 +140,10 @@ describe('quorate init', () => {
       onTestFinished(() => node.close())
       return node
     })
+    const status = () => quorate(['status', '--data-dir', cluster.node('n1').dataDir])
+    await expect
+      .poll(status)
+      .toMatchObject({ code: 3, stderr: expect.stringMatching(/no cluster yet/) })
     expect(await initCluster(common)).toMatchObject({ outcome: 'formed' })
     const [n1, n2] = await Promise.all(starting)
     await write(n1!, 'a')

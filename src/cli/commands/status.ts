@@ -32,7 +32,7 @@ export async function status(flags: StatusFlags): Promise<number> {
   if (flags.directory?.isBorrowed)
     note(`no program has ${flags.dataDir} open; a command runs its node`)
   const isSilent = answered(seen).length === 0
-  if (flags.json === true) printJson(statusJson(seen))
+  if (flags.json === true) printJson(statusJson(seen, problems))
   else {
     const { cause, next } = whySilent(seen)
     printProblems(isSilent && problems.length === 0 ? [noAnswer(cause, next)] : problems)

@@ -16,6 +16,22 @@ export function problemsOf(one: Seen): readonly Problem[] {
   return 'status' in one ? problemsIn(one.status) : (one.diagnosed?.problems ?? [])
 }
 
+/** Returns those of the problems that only the command can find, and that concern this node. */
+export function findingsAbout(
+  one: Seen,
+  seen: readonly Seen[],
+  all: readonly SharedProblem[],
+): Problem[] {
+  if (!('status' in one)) return []
+  const name = new MemberNames(seen).of(one.status.name)
+  return all
+    .filter(
+      ({ kind, member }) => kind === TWO_CLUSTERS || (kind === OTHER_HISTORY && member === name),
+    )
+    .filter(({ seenBy }) => seenBy.length === 0)
+    .map(({ seenBy: _, ...problem }) => problem)
+}
+
 export function problemsSeen(seen: readonly Seen[]): SharedProblem[] {
   const names = new MemberNames(seen)
   const reported = mergeProblems(

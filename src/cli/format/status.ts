@@ -3,6 +3,7 @@
 import { bytesText } from '../../base/bytes-text.js'
 import { EVERY_PEER } from '../../consensus/fault-injection/link.js'
 import type { TargetFaults } from '../../gen/quorate/v1/faults.js'
+import type { SharedProblem } from '../../replica/problems.js'
 import {
   type Answered,
   answered,
@@ -12,7 +13,7 @@ import {
   reasonOf,
   type Seen,
 } from '../cluster-view.js'
-import { problemsOf } from './problems.js'
+import { findingsAbout, problemsOf } from './problems.js'
 import {
   honestProgress,
   PBFT_STATUS_HEAD,
@@ -31,10 +32,13 @@ export interface StatusRow {
   readonly [field: string]: unknown
 }
 
-export function statusJson(seen: readonly Seen[]): StatusRow[] {
+export function statusJson(
+  seen: readonly Seen[],
+  found: readonly SharedProblem[] = [],
+): StatusRow[] {
   const lagOf = lagIn(seen)
   return seen.map((one) => {
-    const problems = problemsOf(one)
+    const problems = [...findingsAbout(one, seen, found), ...problemsOf(one)]
     if ('error' in one) return { name: null, endpoint: one.endpoint, error: one.error, problems }
     const { status } = one
     const number = status.protocol === 'pbft' ? { view: status.term } : { term: status.term }

@@ -76,7 +76,11 @@ export class SharedDirectory implements Place {
       // A second copy of a request would only add to the work of the holder.
       newClient: () =>
         new EtcdClient({ ...connection.clientOptions, attemptTimeoutMs: Number.POSITIVE_INFINITY }),
-      silence: frozen,
+      // A request also runs into its deadline while a sound holder waits for its peers.
+      silence:
+        offer?.options?.peers === undefined
+          ? frozen
+          : `${holder.name} holds ${this.#path} and has not answered in time: its node has no quorum, or the process is blocked`,
       metrics: (timeoutMs) => problemsOfHolder(connection, timeoutMs),
       joining: () => {
         // The file lacks this offer while it is rewritten, and when the holder has ended.

@@ -21,14 +21,16 @@ const START_OTHERS = 'start the other members, and compare their settings'
 const RESTART_OR_RESTORE =
   'start the missing members, or mend the way to them. If a majority is lost for good, see docs/recovery.md#a-lost-majority'
 
-export function memberProblems(node: Node): Problem[] {
+export function memberProblems(node: Node, newcomers: Newcomers): Problem[] {
   if (node.replica.hasStopped) return []
   const peers = [...endpointsOf(node.members.list, node.name)]
   return [
     ...notJoined(node),
     ...stillJoining(node),
     ...noQuorum(node),
-    ...peers.flatMap(([id, address]) => unreachable(node, id, address)),
+    ...peers.flatMap(([id, address]) =>
+      newcomers.isStarting(node, id) ? [] : unreachable(node, id, address),
+    ),
   ]
 }
 
@@ -56,7 +58,14 @@ export function noQuorum(node: Node): Problem[] {
   const { replica, config, members, status, life } = node
   const { core } = replica
   if (core === undefined) return []
-  const { configuration } = core
+  // The log of a new member is empty, but it was told the members when it joined.
+  const told = members.list
+    .filter(({ id, isLearner }) => !isLearner && id !== node.name)
+    .map(({ id }) => id)
+  const configuration =
+    core.configuration.voters.length > 0
+      ? core.configuration
+      : { ...core.configuration, voters: told }
   const isReached = (id: NodeId) => whyCutOff(node, id) === null
   const missing = configuration.voters.filter((id) => !isReached(id))
   const { length: voters } = configuration.voters
@@ -116,11 +125,31 @@ function unreachable(node: Node, id: NodeId, address: string): Problem[] {
   const isRestarting = failure.isAnnounced && !isRunning
   if (now - failure.since < (isRestarting ? RESTART_GRACE_MS : GRACE_MS)) return []
   const at = address.replace(/^https:\/\//, '')
-  if (addedAt(id) > 1 && members.uidOf(id) === '') return [notStarted(node, id, at)]
+  if (isUnstarted(node, id)) return [notStarted(node, id, at)]
   const member = members.nameOf(id)
   const what = `${member} cannot be reached at ${at}`
   const { cause, next } = linkCause(failure, { member, isRunning })
   return [problem('peer-unreachable', { member, what, cause, next })]
+}
+
+function isUnstarted({ members }: Node, id: NodeId): boolean {
+  return addedAt(id) > 1 && members.uidOf(id) === ''
+}
+
+/** An added member joins before it opens its port. The calls that failed until then say nothing about it. */
+export class Newcomers {
+  /** When each was last seen unstarted (ms). */
+  readonly #unstartedAt = new Map<NodeId, number>()
+
+  note(node: Node, now: number): void {
+    for (const { id } of node.members.list)
+      if (isUnstarted(node, id)) this.#unstartedAt.set(id, now)
+    for (const [id, at] of this.#unstartedAt) if (now - at > GRACE_MS) this.#unstartedAt.delete(id)
+  }
+
+  isStarting(node: Node, id: NodeId): boolean {
+    return this.#unstartedAt.has(id) && !isUnstarted(node, id)
+  }
 }
 
 /** It has no name yet, and commands know it by its id in etcd's API. */

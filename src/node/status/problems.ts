@@ -13,7 +13,7 @@ import {
 } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 import { dataProblems } from './data-problems.js'
-import { Laggards, memberProblems } from './member-problems.js'
+import { Laggards, memberProblems, Newcomers } from './member-problems.js'
 import { securityProblems } from './security-problems.js'
 import { bootstrapSet, SecondCluster } from './start-problems.js'
 
@@ -30,6 +30,7 @@ export class Problems {
   readonly #node: Node
   readonly #noted = new Map<Noted, Problem>()
   readonly #laggards = new Laggards()
+  readonly #newcomers = new Newcomers()
   /** Those of the last look, by their keys. */
   #logged = new Map<string, Problem>()
   #onBegin: (warning: string) => void = () => {}
@@ -44,7 +45,7 @@ export class Problems {
   list(): Problem[] {
     const node = this.#node
     return [
-      ...memberProblems(node),
+      ...memberProblems(node, this.#newcomers),
       ...this.#laggards.problems(node),
       ...dataProblems(node),
       ...(node.data.archiver?.problems() ?? []),
@@ -77,6 +78,7 @@ export class Problems {
   tick(now: number): void {
     if (now < this.#lookAt) return
     this.#lookAt = now + LOOK_MS
+    this.#newcomers.note(this.#node, now)
     this.#laggards.note(this.#node, now)
     this.log()
   }

@@ -4,7 +4,7 @@
  */
 import { crc32c } from '../../base/crc32c.js'
 import { NO_FEATURES, unreadable } from '../../consensus/features.js'
-import type { NodeId } from '../../consensus/ids.js'
+import { addedAt, type NodeId } from '../../consensus/ids.js'
 import {
   type ExchangeRequest,
   type ExchangeResponse,
@@ -119,6 +119,9 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   // Each restart begins like this.
   if (isUnconfirmed) return { reply, outcome: 'refused' }
   counters.refusals++
+  // The entry that adds the caller may be on its way. The caller logs a refusal that lasts.
+  if (refusal.code === RefusalCode.MEMBER && addedAt(hello.nodeId) > 1)
+    return { reply, outcome: 'refused' }
   // A stranger could vary its text to fill the log.
   const text = peer === '?' ? 'by a stranger to this cluster' : refusal.text
   log.tell({ type: 'peer-refused', peer, code: refusalName(refusal), text })

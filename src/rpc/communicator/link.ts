@@ -35,7 +35,10 @@ export const PEER_CHANNEL = {
 /** A stream that is open for so long has answered a ping that was sent behind its first data. */
 const PROVEN_MS = 2 * (PEER_CHANNEL.keepaliveMs + PEER_CHANNEL.keepaliveTimeoutMs)
 
-/** The peer needs some round trips to call a start back. So many refusals until then are no news. */
+/**
+ * The peer needs some round trips to call a start back, or to learn that a member was added. So many
+ * refusals until then are no news.
+ */
 const QUIET_REFUSALS_MAX = 5
 /** Limits the processes that call as one member, and are remembered. */
 const UNCONFIRMED_MAX = 8
@@ -289,7 +292,8 @@ export class PeerLink {
       const { refusal } = verdict
       const text = refusal.text.slice(0, 256)
       const isUnconfirmed = refusal.code === RefusalCode.UNCONFIRMED
-      if (!isUnconfirmed || ++this.#quietRefusals > QUIET_REFUSALS_MAX) {
+      const mayPass = isUnconfirmed || refusal.code === RefusalCode.MEMBER
+      if (!mayPass || ++this.#quietRefusals > QUIET_REFUSALS_MAX) {
         counters.refusals++
         log.tell({ type: 'refused-by-peer', peer: this.#id, code: refusalName(refusal), text })
       }

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import type { Seen } from '../../../src/cli/cluster-view.js'
-import { otherHistories } from '../../../src/cli/format/problems.js'
+import { otherHistories, problemsSeen } from '../../../src/cli/format/problems.js'
+import { statusJson } from '../../../src/cli/format/status.js'
 import { Configuration, StatusResponse } from '../../../src/gen/quorate/v1/quorate.js'
 
 function node(name: string, index: number, more: Partial<StatusResponse> = {}): Seen {
@@ -20,6 +21,16 @@ it('status names a member that has committed more than its leader has', async ()
   expect(await otherHistories(seen, async () => seen)).toMatchObject([
     { kind: 'other-history', severity: 'critical', member: 'n2' },
   ])
+})
+
+it('the JSON has what the command finds, at the nodes that it concerns', async () => {
+  const kinds = async (...seen: Seen[]) => {
+    const found = [...(await otherHistories(seen, async () => seen)), ...problemsSeen(seen)]
+    return statusJson(seen, found).map(({ problems }) => problems)
+  }
+  expect(await kinds(LEADER, AHEAD)).toMatchObject([[], [{ kind: 'other-history' }]])
+  const apart = ['a', 'b'].map((clusterId) => node(clusterId, 8, { clusterId, formed: true }))
+  expect(await kinds(...apart)).toMatchObject(apart.map(() => [{ kind: 'two-clusters' }]))
 })
 
 it.each<[string, Seen[], Seen[] | null]>([
