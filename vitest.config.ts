@@ -59,6 +59,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
   grpc: { grpc: {} },
   migrations: { migrations: {} },
   model: { model: { disableConsoleIntercept: true } },
+  contract: { contract: { maxConcurrency: CLUSTERS } },
   troubles: { troubles: { maxWorkers: CLUSTERS } },
   interop: {
     interop: { exclude: CHECK_PERF, maxWorkers: CLUSTERS },

@@ -155,7 +155,7 @@ export class Member {
       this.node = await startNode(config, {
         machine: this.#newMachine(this),
         log: this.#log(),
-        host: this.#host(process),
+        host: this.hostOf(process),
         signal,
       })
       if (signal.aborted) await this.node.close()
@@ -174,7 +174,8 @@ export class Member {
     return this.config.autoJoin !== undefined && isOut && !hasFailed && !this.isStopping
   }
 
-  #host(process: SimProcess): Host {
+  /** This machine, as a node in that process has it. */
+  hostOf(process: SimProcess): Host {
     return {
       isProcess: false,
       network: this.#network.of(this.machine, process),

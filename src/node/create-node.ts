@@ -30,8 +30,8 @@ import { type NodeParts, type RunningNode, startNode } from './start-node.js'
 const FILES_MS_MAX = 30_000
 
 /**
- * Starts a node. Resolves once it listens; commands wait until the cluster has formed. Throws
- * NodeError.
+ * Starts a node. Resolves once it listens; commands wait until the cluster has formed.
+ * `status().ready` says when the cluster can count on the node. Throws NodeError.
  *
  * Without `peers` the node is a cluster of its own, and without `machine` it runs the key-value
  * store.
@@ -48,9 +48,15 @@ const FILES_MS_MAX = 30_000
  */
 export async function createNode(options: NodeOptions | SoleNodeOptions): Promise<EmbeddedNode> {
   const node = await startForProgram(options)
+  const embedded = embed(node, options)
+  await serveDirectory(node, digestsOf(options))
+  return embedded
+}
+
+/** Returns what a program gets of its node, on whichever host that runs. */
+export function embed(node: RunningNode, options: NodeOptions | SoleNodeOptions): EmbeddedNode {
   let isHeard = options.log !== undefined
   node.closed.catch((error: Error) => isHeard || reportFailure(node, error))
-  await serveDirectory(node, digestsOf(options))
   const closing = new AbortController()
   setMaxListeners(0, closing.signal)
   const end = (): void => closing.abort()

@@ -1,5 +1,4 @@
 /** etcd's API on real nodes: any member accepts any request, whichever node leads. */
-import { EventEmitter, once } from 'node:events'
 import { expect, it } from 'vitest'
 import {
   PutRequest,
@@ -10,7 +9,7 @@ import {
   TxnResponse,
 } from '../../src/gen/etcd/api/etcdserverpb/rpc.js'
 import { connect } from '../../src/rpc/channel.js'
-import { etcdCluster, etcdKv, etcdMaintenance, etcdWatch } from '../../src/rpc/etcd-services.js'
+import { etcdCluster, etcdKv, etcdMaintenance } from '../../src/rpc/etcd-services.js'
 import { RpcError } from '../../src/rpc/status.js'
 import type { Channel } from '../../src/rpc/types.js'
 import { sharedCluster } from './support/shared.js'
@@ -151,42 +150,6 @@ it('a follower executes each request once, although the leader is killed meanwhi
     // As many versions as answers: no write was executed twice.
     expect(kvs[0]).toMatchObject({ version: 400 })
     expect(header?.revision).toBe(before + 400)
-  } finally {
-    channel.close()
-  }
-})
-
-it('a watch reports every change once and in order, although the leader is killed meanwhile', async () => {
-  const { cluster } = shared
-  const leader = await cluster.leader()
-  const follower = cluster.names.find((name) => name !== leader)!
-  const channel = connect(cluster.endpoint(follower))
-  try {
-    const { header } = PutResponse.decode(await channel.unary(etcdKv.put, put('w/0', '0'), TIMEOUT))
-    const first = header?.revision ?? 0
-    const told: number[] = []
-    const ends = new EventEmitter()
-    const stream = channel.stream(etcdWatch.watch)
-    stream.onMessage((response) => {
-      for (const event of response.events) told.push(event.kv?.modRevision ?? 0)
-      ends.emit('told')
-    })
-    const flags = { progressNotify: false, prevKv: true, fragment: false, watchId: 0, filters: [] }
-    const range = { key: bytes('w/'), rangeEnd: bytes('w0'), startRevision: first }
-    const value = { ...range, ...flags }
-    stream.write({ requestUnion: { $case: 'createRequest', value } })
-    const writes: Promise<unknown>[] = []
-    for (let i = 1; i < 100; i++) {
-      writes.push(channel.unary(etcdKv.put, put(`w/${i}`, 'x'), TIMEOUT))
-      if (i === 50) {
-        await writes[10]
-        await cluster.node(leader).stop('SIGKILL')
-      }
-    }
-    await Promise.all(writes)
-    while (told.length < 100) await once(ends, 'told', { signal: AbortSignal.timeout(10_000) })
-    expect(told).toEqual(Array.from({ length: 100 }, (_, i) => first + i))
-    stream.cancel()
   } finally {
     channel.close()
   }

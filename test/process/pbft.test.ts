@@ -159,20 +159,6 @@ it('continues when the primary is cut off, and the old primary catches up afterw
   expect(status).toMatchObject({ faultyMax: 1, active: true, mute: false, diverged: false })
 })
 
-it('a replica is not ready while it reaches too few others', async () => {
-  const { cluster } = shared
-  const readiness = async () => {
-    const answer = await fetch(`http://${cluster.endpoint('n1')}/health`)
-    return [answer.status, await answer.text()]
-  }
-  await expect.poll(readiness).toEqual([200, '{"health":"true","reason":""}'])
-  await Promise.all(['n3', 'n4'].map((name) => cluster.node(name).stop('SIGKILL')))
-  const reason = 'no quorum: 2 of 4 replicas are connected'
-  await expect.poll(readiness).toEqual([503, `{"health":"false","reason":"${reason}"}`])
-  for (const name of ['n3', 'n4']) cluster.node(name).start()
-  await expect.poll(readiness).toEqual([200, '{"health":"true","reason":""}'])
-})
-
 it('keeps every acknowledged write when all four replicas are killed at once under load', async () => {
   const { cluster } = shared
   const client = cluster.newClient({ commandTimeoutMs: 3_000 })

@@ -7,8 +7,8 @@ import { EMPTY } from '../../base/bytes.js'
 import { type Log, SILENT } from '../../base/log.js'
 import { Channels } from '../../client/channels.js'
 import { Client } from '../../client/client.js'
-import { dialWith } from '../../client/dial.js'
-import { settingsOf } from '../../client/options.js'
+import { dialEndpoint } from '../../client/dial.js'
+import { type Dial, settingsOf } from '../../client/options.js'
 import { replyKeyring } from '../../client/pbft/connect-cluster.js'
 import { protocolOf } from '../../client/pbft/detect.js'
 import { PbftEngine } from '../../client/pbft/engine.js'
@@ -20,6 +20,7 @@ import { alarmName } from '../../machine/kv/alarms.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import { WatchHub } from '../../machine/watch/hub.js'
 import { NodeError } from '../../replica/errors.js'
+import type { Network } from '../../rpc/byte-stream.js'
 import { CallTally } from '../../rpc/call-tally.js'
 import { CLIENT_PORT_LIMITS, limitsWithin } from '../../rpc/limits.js'
 import { createServer } from '../../rpc/server.js'
@@ -51,6 +52,8 @@ export class Gateway {
   readonly #config: GatewayConfig
   readonly #log: Log
   readonly #tls: NodeTls
+  readonly #network: Network | undefined
+  readonly #dial: Dial
   readonly #channels: Channels
   readonly #keyring: Keyring
   readonly #engine: PbftEngine
@@ -69,7 +72,8 @@ export class Gateway {
   #alarms: readonly string[] = []
   endpoint = ''
 
-  private constructor(config: GatewayConfig, log: Log) {
+  private constructor(config: GatewayConfig, log: Log, network: Network | undefined) {
+    this.#network = network
     this.#config = config
     this.#log = log
     this.closed = new Promise((resolve) => {
@@ -78,8 +82,9 @@ export class Gateway {
     const { cluster, signer, endpoints, commandTimeoutMs, dialTimeoutMs } = config
     this.#tls = openTls(config, log, this.closed)
     const { replicaTls } = config
-    const dial = dialWith(replicaTls === undefined ? null : clientTls(replicaTls))
-    this.#channels = new Channels(dial, dialTimeoutMs)
+    const way = { ...(replicaTls && { tls: clientTls(replicaTls) }), ...(network && { network }) }
+    this.#dial = (endpoint) => dialEndpoint(endpoint, way)
+    this.#channels = new Channels(this.#dial, dialTimeoutMs)
     this.#keyring = replyKeyring(cluster)
     const settings = settingsOf({ endpoints, commandTimeoutMs, dialTimeoutMs })
     this.#engine = new PbftEngine(endpoints, settings, {
@@ -123,10 +128,14 @@ export class Gateway {
 
   /**
    * Starts a gateway. Resolves once it listens, even if the replicas do not answer yet. Throws
-   * NodeError.
+   * NodeError. A simulation passes its own `network`.
    */
-  static async start(config: GatewayConfig, log: Log = SILENT): Promise<Gateway> {
-    const gateway = new Gateway(config, log)
+  static async start(
+    config: GatewayConfig,
+    log: Log = SILENT,
+    network?: Network,
+  ): Promise<Gateway> {
+    const gateway = new Gateway(config, log, network)
     try {
       await gateway.#listen()
       await gateway.#refuseRaft()
@@ -192,6 +201,7 @@ export class Gateway {
       tally,
       limits: limitsWithin(CLIENT_PORT_LIMITS, memoryMax()),
       ...(this.#tls.clientPort === null ? {} : { tls: this.#tls.clientPort }),
+      ...(this.#network && { network: this.#network }),
       http1: httpListener(known, {
         routes,
         onError,
@@ -214,7 +224,7 @@ export class Gateway {
   async #refuseRaft(): Promise<void> {
     const { endpoints, dialTimeoutMs, replicaTls } = this.#config
     const tls = replicaTls === undefined ? {} : { tls: replicaTls }
-    const client = new Client({ endpoints, dialTimeoutMs, ...tls })
+    const client = new Client({ endpoints, dialTimeoutMs, ...tls, dial: this.#dial })
     try {
       if ((await protocolOf(client, dialTimeoutMs)) !== 'raft') return
     } finally {
