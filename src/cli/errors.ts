@@ -117,6 +117,8 @@ export function whenUnreachable(reasons: string): string {
   if (/not speak TLS/.test(reasons))
     return 'write http:// before nodes without TLS; is this the client port?'
   if (/certificate/.test(reasons)) return 'check --cacert, --cert and --key'
+  if (/^unix:.*Deadline exceeded/.test(reasons))
+    return 'check with quorate status whether the node answers, and has a quorum'
   if (/no connection in time|Deadline exceeded/.test(reasons))
     return 'check --endpoints and the firewall, and whether the nodes are frozen or their disks hang'
   return 'check --endpoints; nodes with TLS need https:// and --cacert'

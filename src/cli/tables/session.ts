@@ -1,6 +1,6 @@
 /** What the commands of `quorate tables` share: the connection, names, errors and safe output. */
 import { once } from 'node:events'
-import type { ErrorKind } from '../../base/error-kind.js'
+import { type ErrorKind, isQuorateError } from '../../base/error-kind.js'
 import type { EtcdClient } from '../../client/etcd/client.js'
 import { TablesError } from '../../tables/api/errors.js'
 import { FORMAT } from '../../tables/format/paths.js'
@@ -64,6 +64,8 @@ const CODES: Partial<Record<ErrorKind, number>> = {
 }
 
 export function codeOf(error: unknown): number {
+  // A read whose time has run out leaves nothing in doubt.
+  if (isQuorateError(error) && error.kind === 'Unavailable') return EXIT.unavailable
   if (!(error instanceof TablesError)) return exitCodeOf(error)
   return CODES[error.kind] ?? exitCodeOf(error.cause)
 }
