@@ -55,6 +55,8 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   readonly #running = new Running()
   readonly #checkOptions = optionCheck()
   readonly #warned = new Set<string>()
+  /** The tables for which this instance has begun a rewrite. */
+  readonly #rewritten = new Set<string>()
   #unstoredCrons = 0
   #closed: Promise<void> | null = null
 
@@ -156,7 +158,10 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     this.keeper.beginTrial()
     const { schema } = this.#table(table)
     checkRewrite(table, options)
-    if (!options.dryRun) this.keeper.endTrial()
+    if (!options.dryRun) {
+      this.#rewritten.add(table)
+      this.keeper.endTrial()
+    }
     const declared = this.#declared.filter((index) => index.table === table)
     const rule = { table, schema, declared, warn: this.#warn }
     const report = await rewrite(this.engine, rule, options as RewriteOptions<api.Key, unknown>)
@@ -334,8 +339,8 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
   async #warnOfOutdated(index: Definition): Promise<void> {
     const { schema } = this.#table(index.table)
     // The keeper reports what is wrong with the store.
-    if (schema && (await hasOutdated(this.engine, index, schema).catch(() => false)))
-      this.#warn(outdatedWarning(index))
+    const isFound = schema && (await hasOutdated(this.engine, index, schema).catch(() => false))
+    if (isFound && !this.#rewritten.has(index.table)) this.#warn(outdatedWarning(index))
   }
 
   #scopeOf(transaction: Transaction): Scope {

@@ -70,10 +70,18 @@ export function withKept(row: Storable, old: Reading, update: Update, place: Pla
     row: base,
     next: { ...next.output },
   }
-  const parts = [...differencesOf(versions, [], [])].filter(({ path, isDropped }) => {
+  // The schema returns the field as undefined, so it knows it. A value that it only hides is not given up.
+  const isCleared = ({ storedAt, value }: Difference) => {
+    const name = String(storedAt.at(-1))
+    const isIndexed = storedAt.length === 1 && indexed.includes(name)
+    const isDue = isIndexed || (isRewrite && (value === null || value === ''))
+    return isDue && Object.hasOwn(holderOf(versions.read, storedAt), name)
+  }
+  const parts = [...differencesOf(versions, [], [])].filter((part) => {
+    const { path, isDropped } = part
     const name = String(path[0])
     if (isRemovedBy(fields, path) || (isMended && Object.hasOwn(fields, name))) return false
-    return isDropped || (path.length > 1 && isUntouched(name))
+    return isDropped ? !isCleared(part) : path.length > 1 && isUntouched(name)
   })
   const dropped = parts.filter(({ isDropped }) => isDropped)
   const renamed = renamedOf(dropped, old, place)
@@ -98,7 +106,33 @@ function renamedOf(dropped: readonly Difference[], old: Reading, place: Place): 
   }
   const isRenamed = ([part]: readonly Difference[]) =>
     part !== undefined && leavesOf(part.value, part.storedAt).slice(0, TRIES_MAX).every(isCarried)
-  return new Set(groupsOf(read, place).filter(isRenamed).flat())
+  const atDefault = convertedOf(
+    [...unread].map(({ part }) => part),
+    old,
+    place,
+  )
+  return new Set([...groupsOf(read, place).filter(isRenamed).flat(), ...atDefault])
+}
+
+/** Of the fields without which the row reads the same, those that the schema converts into a default. */
+function convertedOf(unread: readonly Difference[], old: Reading, place: Place): Difference[] {
+  const variants = unread.flatMap((part) => {
+    const others = typeof part.value === 'boolean' ? [!part.value] : neighboursOf(part.value)
+    return others.length === 0 ? [] : [{ part, others, path: part.storedAt, value: others[0] }]
+  })
+  const ignored = new Set(passing(variants, old.input, (tried) => old.isSameWith(tried), place))
+  const isConverted = ([first]: typeof variants): boolean => {
+    const [a, b] = first?.others.map((value) => edited(old.input, [{ ...first, value }])) ?? []
+    if (first === undefined || a === undefined || !old.changesWith(a)?.length) return false
+    // The schema drops only this value, and not the field.
+    const holder = holderOf({ ...old.of(a).output }, first.path)
+    if (fieldOf(holder, String(first.path.at(-1))) !== undefined) return false
+    return b === undefined || (!old.isSameWith(b) && !old.of(a).isSameWith(b))
+  }
+  const read = variants.filter((one) => !ignored.has(one))
+  return groupsOf(read, place)
+    .filter(isConverted)
+    .flatMap((group) => group.map(({ part }) => part))
 }
 
 function leavesOf(value: unknown, path: Path): Edit[] {
@@ -184,11 +218,14 @@ function groupsOf<E extends Edit>(edits: readonly E[], place: Place): E[][] {
   throw new TablesError('TooLarge', message, place)
 }
 
+const holderOf = (row: Fields, path: Path): Fields =>
+  path.slice(0, -1).reduce((part, step) => Object(fieldOf(part, step)), row)
+
 function edited(row: Fields, edits: readonly Edit[]): Fields {
   if (edits.length === 0) return row
   const result = cloneOf(row)
   for (const { path, value } of edits) {
-    const holder = path.slice(0, -1).reduce((part, step) => Object(fieldOf(part, step)), result)
+    const holder = holderOf(result, path)
     const name = String(path.at(-1))
     if (value === undefined) Reflect.deleteProperty(holder, name)
     // An assignment to `__proto__` would not make a field.

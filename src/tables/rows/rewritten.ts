@@ -54,12 +54,22 @@ export function rewritten(path: string, text: string, rule: Rule): string {
     )
   requireIndexable(rule.declared, row, place.key)
   warnOfUnstored(rule, rule.table, row.unstored)
+  if (row.isInput) warnOfUnconverted(rule, row, result)
   const members = rule.indexes.length === 0 ? {} : { row: JSON.parse(row.json), dates: row.dates }
   for (const index of rule.indexes) {
     const entry = entryOf(index, path, members)
     if (entry instanceof TablesError) throw entry
   }
   return isEqual(stored, result) ? text : textOf(row, expiryOf(text))
+}
+
+/** The report does not count such a row, so it looks as if the schema could be narrowed. */
+function warnOfUnconverted({ table, warn }: Rule, row: Storable, stored: unknown): void {
+  const field = row.changed?.find((name) => Object.hasOwn(Object(stored), name))
+  warn(
+    `a rewrite of ${table} cannot store ${field === undefined ? 'rows' : `value.${field}`} as read. ` +
+      'For that, the schema must accept its own output and leave it unchanged',
+  )
 }
 
 /** Returns undefined if the row stays. */

@@ -17,6 +17,7 @@ import { isEqual } from '../format/equality.js'
 import { cloneOf, copyOf, fieldOf, isPlainObject } from '../format/json.js'
 import { decode, type Storable, storableOf, validate } from '../format/values.js'
 import { withKept } from './kept.js'
+import { withNewNames } from './moved.js'
 import {
   differingFields,
   type Fields,
@@ -64,7 +65,7 @@ export function updated(
   return withKept(row, old, { fields, indexed, found }, place)
 }
 
-/** Applies the fields that only the stored shape has, such as the old name of a renamed one. */
+/** Applies the fields that only the stored shape has, such as the old name of a renamed one, and renames them. */
 function withInputFields(stored: Reading, fields: Fields): { old: Reading; rest: Fields } {
   if (isEqual(stored.input, stored.output)) return { old: stored, rest: fields }
   let old = stored
@@ -77,7 +78,7 @@ function withInputFields(stored: Reading, fields: Fields): { old: Reading; rest:
     old = next
     delete rest[name]
   }
-  return { old, rest }
+  return { old: withNewNames(old, fields), rest }
 }
 
 /** The named fields may make the schema read stored ones that it has dropped, as by another variant of a union. */

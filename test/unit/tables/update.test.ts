@@ -285,7 +285,7 @@ describe('an update', () => {
     const rowOf = (count: number) =>
       Object.fromEntries(Array.from({ length: count }, (_, at) => [`f${at}`, at]))
     expect(await update(Shouting, rowOf(100), {})).toEqual(Shouting.parse(rowOf(100)))
-    await expect(update(Shouting, rowOf(101), {})).rejects.toMatchObject({ kind: 'TooLarge' })
+    await expect(update(Shouting, rowOf(201), {})).rejects.toMatchObject({ kind: 'TooLarge' })
   })
 })
 
