@@ -117,3 +117,24 @@ it('a rewrite with a new index does not ask for a rewrite', async () => {
   expect(await rewritten()).toEqual({ plan: 'free' })
   expect(warned).toEqual([])
 })
+
+it.each(['free', 'gold'])(
+  'two releases that prefer one name see each update of %s under a catch',
+  async (plan) => {
+    const store = new SharedStore()
+    await store.open({ rows: table() }).write(({ rows }) => rows.set('k', { plan }))
+    const releases = ['tier', 'plan'].map((name) => {
+      const schema = z.preprocess(
+        ({ plan, tier = plan }: Row) => ({ [name]: tier }),
+        z.object({ [name]: z.enum(['free', 'pro']).catch('free') }),
+      )
+      return { name, db: store.open({ rows: table(schema as Schema<Row>) }) }
+    })
+    for (const [at, value] of ['pro', 'free', 'free', 'pro', 'free', 'free', 'pro'].entries()) {
+      const writer = releases[at % 2]!
+      await writer.db.write(({ rows }) => rows.update('k', { [writer.name]: value }))
+      for (const { name, db } of releases)
+        expect(await db.read(({ rows }) => rows.get('k'))).toEqual({ [name]: value })
+    }
+  },
+)
