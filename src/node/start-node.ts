@@ -205,9 +205,11 @@ async function run<M extends Typed, R extends Typed>(opened: Opened<M, R>): Prom
   const { archive } = config
   recordLimits(node)
   node.data.archiveRecord.begin()
+  const { lastIndex } = recovered.core.status()
+  node.data.ownBranches.begin(lastIndex)
   if (archive !== undefined) {
     const { startArchiver } = await node.host.outside(() => import('./archive/archiver.js'))
-    node.data.archiver = await startArchiver(node, archive, recovered.core.status().lastIndex)
+    node.data.archiver = await startArchiver(node, archive, lastIndex)
   }
   if (life.hasEnded) return
   const members = node.members.directoriesIn(recovered.core.status().configuration)

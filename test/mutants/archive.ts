@@ -61,6 +61,13 @@ export const BUGS: Bugs = {
     why: 'Each start on a new disk undoes what was written since the last.',
     caughtBy: BY_WRITERS,
   },
+  'archive-continued-by-a-copy': {
+    file: 'node/archive/leadership.ts',
+    find: 'isRecorded: isAlone(node) &&',
+    replace: 'isRecorded: false &&',
+    why: 'A copy that has run further in its log replaces the newest state of its original.',
+    caughtBy: BY_WRITERS,
+  },
   'archive-refuses-a-listed-branch': {
     file: 'node/archive/moments.ts',
     find: 'shareOf(one) === most',

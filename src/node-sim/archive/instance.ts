@@ -4,6 +4,7 @@ import { present } from '../../base/assert.js'
 import { concat } from '../../base/bytes.js'
 import { utf8Decode, utf8Encode } from '../../base/utf8.js'
 import { Client } from '../../client/client.js'
+import { EtcdClient } from '../../client/etcd/client.js'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { isMachineBackup, type MachineBackup } from '../../machine/backup/own-machine.js'
@@ -115,6 +116,25 @@ export class Instance {
   async stop(): Promise<void> {
     this.member.stop()
     await this.#site.cluster.until(`${this.member.label} stops`, () => !this.isUp)
+  }
+
+  /** Runs once without the archive, takes these writes, and compacts its history. */
+  async runAhead(writes: readonly number[]): Promise<void> {
+    const { member } = this
+    const { cluster } = this.#site
+    const { config } = member
+    const { archive: _, ...without } = config
+    member.config = without
+    await this.start()
+    for (const n of writes) await this.write(n)
+    const revision = member.node?.replica.kv?.revision
+    if (revision !== undefined) {
+      const client = new EtcdClient({ endpoints: [member.endpoint], dial: cluster.dialFrom('c1') })
+      await attempt(() => client.compact(revision))
+      client.close()
+    }
+    await this.stop()
+    member.config = config
   }
 
   async write(n: number): Promise<void> {

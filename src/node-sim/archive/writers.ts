@@ -119,12 +119,15 @@ export class Writers {
         if (world.chance(0.6)) await this.#stop()
         return old.start()
       case 'copy': {
-        // Whole backups cannot tell a copy that has run further in its log from its original.
-        if (this.#site.isWhole || !old.isFilled) return
+        const original = cluster.one(old, ...this.#running)
+        if (!original.isFilled) return
         const copy = this.#add()
-        copy.member.disk.files.restoreImage(old.member.disk.files.snapshotImage())
+        copy.member.disk.files.restoreImage(original.member.disk.files.snapshotImage())
         copy.isFilled = true
-        return world.chance(0.5) ? copy.start() : undefined
+        if (world.chance(0.5)) await copy.runAhead(Array.from({ length: 8 }, () => ++this.#writes))
+        if (world.chance(0.7)) await this.#work()
+        if (world.chance(0.3)) await this.#stop([original])
+        return world.chance(0.7) ? copy.start() : undefined
       }
       case 'undo':
         if (world.chance(0.8)) await this.#stop()

@@ -176,6 +176,7 @@ export class Leadership {
     this.isFork = this.isOvertaken
     this.hasBegun = true
     if (place === null) return
+    this.#claimSince(found, place)
     const { line, isOwn, hasHead, restored } = place
     const { head } = line
     this.head = head
@@ -359,7 +360,20 @@ export class Leadership {
       index: node.replica.appliedIndex(),
       mark: node.dataDir.identity,
       hasHad: (point) => journal?.hasHad(point) ?? null,
+      through: isAlone(node) ? (id) => node.data.ownBranches.through(id) : undefined,
     })
+  }
+
+  /**
+   * A member without peers claims all indices since its last branch, also those of starts that sent nothing.
+   * So the range of a copy overlaps that of its original, however far it has run meanwhile.
+   */
+  #claimSince({ branches }: Survey, { isOwn, line }: Place): void {
+    const { node } = this.#with
+    if (!isAlone(node) || (isOwn && !line.branch.isRecorded)) return
+    const { ownBranches } = node.data
+    const last = branches.reduce((most, { id }) => Math.max(most, ownBranches.through(id)), 0)
+    this.#since.since = Math.min(this.#since.since, last + 1)
   }
 
   /** Returns the backup from which the head, a point of the branch `tip`, can be restored. */
@@ -410,19 +424,25 @@ export class Leadership {
 
   /** Returns the id of the branch. It is made with its first point, so an idle leader writes nothing. */
   async announce(): Promise<string> {
-    const { node, objects, journal } = this.#with
+    const { objects } = this.#with
     if (this.#branch === null) this.#isAnnounced = false
-    this.#branch ??= {
-      ...{ id: randomBytes(6).toString('hex'), time: node.life.clock.wall() },
-      ...{ isWhole: journal === null, ...this.#since, isFork: this.isFork, parent: this.#parent },
-      members: membersOf(node),
-    }
+    this.#branch ??= this.#newBranch()
     const branch = this.#branch
     if (this.#isAnnounced) return branch.id
     if (this.head === null && !this.isFork) await objects.put(FIRST + branch.id, [])
     await objects.put(branchName(branch), [])
     this.#isAnnounced = true
     return branch.id
+  }
+
+  #newBranch(): Branch {
+    const { node, journal } = this.#with
+    const id = randomBytes(6).toString('hex')
+    return {
+      ...{ id, time: node.life.clock.wall(), members: membersOf(node) },
+      ...{ isWhole: journal === null, ...this.#since, isFork: this.isFork, parent: this.#parent },
+      isRecorded: isAlone(node) && node.data.ownBranches.add(id, this.#parent?.id),
+    }
   }
 
   #capture(): Captured {
@@ -503,6 +523,10 @@ export class Leadership {
 function membersOf({ replica }: Node): string[] {
   const members = replica.core?.configuration.members ?? []
   return members.flatMap(({ uid }) => (uid === '' ? [] : digestOf(uid, 8))).slice(0, MEMBERS_MAX)
+}
+
+function isAlone(node: Node): boolean {
+  return node.protocol.electsLeader && membersOf(node).length === 1
 }
 
 function digestOf(text: string, digits: number): string {

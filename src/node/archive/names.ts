@@ -38,7 +38,7 @@ export interface Branch {
   readonly isWhole: boolean
   /** An index that the leader had applied before it wrote anything, and no earlier leader had. */
   readonly since: number
-  /** The revision at that index. */
+  /** The revision that it had reached by then. */
   readonly sinceRevision: number
   /** Whether it is a root, although its leader has found other histories in the archive. */
   readonly isFork: boolean
@@ -46,6 +46,8 @@ export interface Branch {
   readonly parent: Parent | null
   /** 8 hex digits for each data directory of the cluster. */
   readonly members: readonly string[]
+  /** Whether its only member has noted it in its directory (data/own-branches.ts). */
+  readonly isRecorded?: boolean
 }
 
 export interface Parent extends Pick<Point, 'sequence' | 'index'> {
@@ -75,7 +77,9 @@ export function branchName(branch: Branch): string {
   const back = parent?.restored ? `-${parent.restored.sequence}-${parent.restored.revision}` : ''
   const follows = parent === null ? root : `${parent.id}-${parent.sequence}-${parent.index}${back}`
   const begins = `${timeName(time)}_${id}_${isWhole ? 'whole' : 'changes'}_${since}-${sinceRevision}`
-  return `${BRANCHES}/v${FORMAT}_${begins}_${follows}_${members.join('')}`
+  // 0.5.0 takes it for another member, which it never meets.
+  const mark = branch.isRecorded ? id.slice(0, 8) : ''
+  return `${BRANCHES}/v${FORMAT}_${begins}_${follows}_${members.join('')}${mark}`
 }
 
 export function piecesFolder(branch: string): string {
@@ -103,13 +107,15 @@ export function parseBranch(name: string): Branch | null {
   const restored = backTo
     ? { sequence: Number(backTo), revision: Number(backToRevision) }
     : undefined
+  const isRecorded = members.slice(8) === id.slice(0, 8)
   return {
     ...{ id, time: timeOf(time), isWhole: mode === 'whole', since: Number(since) },
     ...{ sinceRevision: Number(revision), isFork: follows === 'fork' },
     parent: parent
       ? { id: parent, sequence: Number(sequence), index: Number(index), restored }
       : null,
-    members: members.match(/.{8}/g) ?? [],
+    members: isRecorded ? [members.slice(0, 8)] : (members.match(/.{8}/g) ?? []),
+    ...(isRecorded && { isRecorded }),
   }
 }
 

@@ -1,6 +1,6 @@
 /** Which history of an archive a store may go on with. A store without one is behind, or a stranger. */
 import type { Mark } from '../data/data-dir.js'
-import { type Point, parseOrigin, type Restored } from './names.js'
+import { type Branch, type Point, parseOrigin, type Restored } from './names.js'
 import { isKin, type Line, type Survey } from './survey.js'
 
 export interface Writer {
@@ -11,6 +11,8 @@ export interface Writer {
   readonly mark: Pick<Mark, 'archiveOrigin' | 'archiveUndoes'>
   /** Null if its history does not say. */
   hasHad(point: Point): boolean | null
+  /** The last index that its directory can have written to a branch. Absent if it has peers. */
+  readonly through?: ((id: string) => number) | undefined
 }
 
 export interface Place {
@@ -28,10 +30,10 @@ export function placeOf({ lines, branches }: Survey, writer: Writer): Place | nu
     const { branch, head } = line
     const hasHad = branch.isWhole ? null : writer.hasHad(head)
     const hasHead = hasHad === true
-    if (hasHad !== false && isKin(branch, writer) && head.index <= writer.index)
+    if (hasHad !== false && mayHaveWritten(writer, branch, head.index))
       return { line, isOwn: true, hasHead }
     // A member that has joined since the restore has no mark, but the first leader has left a branch.
-    const begun = branches.filter((one) => isKin(one, writer) && one.since <= writer.index)
+    const begun = branches.filter((one) => mayHaveWritten(writer, one, one.since))
     const seen = [seenBy(writer, head), ...begun.map(({ parent }) => parent)].find(
       (one) => one?.id === branch.id && head.sequence <= one.sequence,
     )
@@ -42,6 +44,11 @@ export function placeOf({ lines, branches }: Survey, writer: Writer): Place | nu
   return (
     places.sort((a, b) => rank(b) - rank(a) || b.line.head.index - a.line.head.index)[0] ?? null
   )
+}
+
+function mayHaveWritten(writer: Writer, branch: Branch, index: number): boolean {
+  if (!isKin(branch, writer) || index > writer.index) return false
+  return !branch.isRecorded || index <= (writer.through?.(branch.id) ?? index)
 }
 
 /** Returns the newest point that the restore of a directory has seen. */

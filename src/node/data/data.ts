@@ -11,6 +11,7 @@ import { backupsOf } from './backups.js'
 import { DiskGuard } from './disk-guard.js'
 import { recordMachine } from './machine-record.js'
 import { MissingFiles } from './missing-files.js'
+import { OwnBranches } from './own-branches.js'
 import { StateChecks } from './state-checks.js'
 import { StoreMaintenance } from './store-maintenance.js'
 
@@ -29,6 +30,7 @@ export class Data {
   /** Null without an archive, and until the replica runs. */
   archiver: Archiver | null = null
   readonly archiveRecord: ArchiveRecord
+  readonly ownBranches: OwnBranches
   readonly #node: Node
 
   constructor(node: Node) {
@@ -39,6 +41,7 @@ export class Data {
     this.disk = new DiskGuard(node)
     this.missing = new MissingFiles(node)
     this.archiveRecord = new ArchiveRecord(node)
+    this.ownBranches = new OwnBranches(node)
     this.backups = backupsOf(node)
     this.store = kv === null ? null : new StoreMaintenance(node, kv, this)
     this.checks = protocol.certifiesState ? null : new StateChecks(node)

@@ -7,6 +7,7 @@ import { dataRefused } from '../../replica/errors.js'
 import { ARCHIVE_FILE } from '../data/archive-record.js'
 import { IDENTITY_FILE } from '../data/data-dir.js'
 import { ETCD_LOG_FILE } from '../data/etcd-directory.js'
+import { BRANCHES_FILE } from '../data/own-branches.js'
 import { LIMITS_FILE } from '../data/recorded-limits.js'
 import { requireUnlocked } from '../host/directory-lock.js'
 import { onDisk, syncDirectory } from '../host/small-file.js'
@@ -24,6 +25,7 @@ const OWN: readonly string[] = [
     'moved.json',
     'peers.json',
     ARCHIVE_FILE,
+    BRANCHES_FILE,
     LIMITS_FILE,
     IDENTITY_FILE,
     ...HARMLESS,

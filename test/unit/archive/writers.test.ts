@@ -40,6 +40,18 @@ describe('the place of a store', () => {
     expect(await place(upToThree(), writer)).toBeNull()
   })
 
+  it.each([
+    [0, false],
+    [3, false],
+    [4, true],
+  ])('without a history follows its record: through %i, %s', async (index, isOwn) => {
+    const archive = upToThree()
+    archive.branch('b', { members: STRANGER.members, isRecorded: true })
+    archive.piece()
+    const found = await place(archive, { through: () => index })
+    expect(found?.isOwn ?? false).toBe(isOwn)
+  })
+
   it('undoes only what its restore has asked for', async () => {
     const plain = await place(upToThree(), { mark: { archiveOrigin: `${A}-3-3` } })
     expect(plain).not.toHaveProperty('restored')
