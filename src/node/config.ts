@@ -184,6 +184,11 @@ export interface Restore {
   readonly isOwnArchive?: boolean
   /** The moment as it was written, if it is one of this node's own archive (archive/undo.ts). */
   readonly undoSetting?: string
+  /**
+   * Set with `wanted` if the node's archive is another place. That may be a second name of the same one,
+   * where each start would undo unrecorded, so this restore undoes nothing.
+   */
+  readonly isOtherArchive?: boolean
 }
 
 /** A moment in an archive. Default: the newest. */

@@ -113,7 +113,9 @@ async function carryOutPlan(flags: NodeConfig, parts: Parts): Promise<NodeConfig
   } else if (restore !== undefined && restore.isOwnArchive !== true && autoJoin === undefined)
     warnProgram(
       log === SILENT ? undefined : log,
-      'restoreFrom has no effect on a member of a cluster: remove it',
+      restore.wanted && flags.archive && !restore.isOtherArchive
+        ? 'the directory has data, so nothing is restored: remove the setting that names a moment or a branch, and keep restoreFrom'
+        : 'restoreFrom has no effect on a member of a cluster: remove it',
     )
   await makeOwnCertificates(flags, log)
   if (plan.type === 'Wait') {

@@ -1,7 +1,8 @@
 /** The recipes of docs/archive.md and docs/two-machines.md, and the way back to 0.5.0, against MinIO. */
+
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { rmSync, writeFileSync } from 'node:fs'
+import { rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -87,6 +88,26 @@ describe('on disks that do not last', () => {
     await expect(visit(undo)).rejects.toThrow(/restoreAt: .* Remove that setting/)
     expect(await visit(own, 'd')).toBe('acd')
     await expectNewest(own.archive, 'acd')
+  })
+
+  it('a start with data advises to remove the moment, and to keep restoreFrom', async () => {
+    const own = ownArchive()
+    await visit(own, 'a')
+    const undo = { ...own, dataDir: newDisk(), restoreAt: new Date().toISOString() }
+    await visit(undo, 'b')
+    const again = program(undo)
+    await again.open()
+    expect(again.warnings.join()).toContain('keep restoreFrom')
+  })
+
+  it('a start undoes nothing in an archive that restoreFrom spells differently', async () => {
+    const [archive, link] = [newDisk(), newDisk()]
+    await visit({ archive }, 'a')
+    symlinkSync(archive, link)
+    const restoreAt = new Date().toISOString()
+    await visit({ archive, restoreFrom: link }, 'b')
+    await visit({ archive, restoreFrom: link, restoreAt }, 'c')
+    await expect(visit({ restoreFrom: archive })).rejects.toThrow('several stores')
   })
 
   it('an idle instance reports the fork of an overlap, and runs on while it is ended', async () => {

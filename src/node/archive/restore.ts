@@ -97,7 +97,7 @@ export async function rebuild(
   if (!mayUndo) options.warn(UNDONE_BEFORE)
   if (undoneTo(line, restored) !== null) options.warn(UNDONE)
   const isEarlier = restored.sequence < head.sequence || revision < head.revision
-  const archiveUndoes = mayUndo && isEarlier ? head.sequence : undefined
+  const archiveUndoes = !options.isOtherArchive && mayUndo && isEarlier ? head.sequence : undefined
   if (archiveUndoes !== undefined && setting !== undefined)
     options.warn(
       `this start undoes the writes in ${objects.url} up to ${pointText(head)}; remove the setting that names the moment before the next start`,

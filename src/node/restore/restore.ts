@@ -15,7 +15,7 @@ import { backupAt } from './backup-folder.js'
 import { type Target, writeRestored } from './data-dir.js'
 
 export interface RestoreOptions
-  extends Pick<Restore, 'wanted' | 'isOwnArchive' | 'undoSetting'>,
+  extends Pick<Restore, 'wanted' | 'isOwnArchive' | 'isOtherArchive' | 'undoSetting'>,
     Pick<ArchiveConfig, 'credentials'> {
   readonly skipHashCheck?: boolean
   /** The store's revision is raised by this, and its history is dropped. */

@@ -49,7 +49,8 @@ export function restoreOf(
   const isOwn = JSON.stringify(location) === JSON.stringify(archive?.location)
   if (isOwn && (at ?? revision) !== undefined)
     return { restore: { ...restore, wanted, undoSetting: JSON.stringify({ at, revision }) } }
-  if (Object.keys(wanted).length > 0) return { restore: { ...restore, wanted } }
+  if (Object.keys(wanted).length > 0)
+    return { restore: { ...restore, wanted, ...(archive && { isOtherArchive: !isOwn }) } }
   return { restore: isOwn ? { ...restore, isOwnArchive: true } : restore }
 }
 
