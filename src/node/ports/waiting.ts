@@ -117,8 +117,10 @@ function reasonPage(config: NodeConfig, why: () => string): Dashboard {
 
 /** An unknown method would be a final error. After a refusal, a client tries its next endpoint. */
 function clientRoutes({ why, problem }: Waiting): Route[] {
-  const refusing = [quorate, ...Object.values(etcdServices)]
-    .flatMap((service): Route['method'][] => Object.values(service))
+  const { asEncoded: _, ...etcd } = etcdServices
+  const services: Readonly<Record<string, Route['method']>>[] = [quorate, ...Object.values(etcd)]
+  const refusing = services
+    .flatMap((service) => Object.values(service))
     .filter((method) => method !== quorate.diagnose)
     .map((method) =>
       method.kind === 'unary'
