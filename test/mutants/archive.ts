@@ -45,7 +45,7 @@ export const BUGS: Bugs = {
     find: 'if (revision > this.store.revision) return false',
     replace: 'if (revision > this.store.revision) return true',
     why: 'An old copy of a directory appends its changes to the history of its original.',
-    caughtBy: BY_SEEDS,
+    caughtBy: { test: { file: 'archive/writers.test.ts', title: 'a lower revision' } },
   },
   'archive-undone-by-a-plain-restore': {
     file: 'node/archive/restore.ts',

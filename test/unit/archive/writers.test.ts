@@ -2,7 +2,9 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { Folder } from '../../../src/node/archive/folder.js'
+import { Journal } from '../../../src/node/archive/journal.js'
 import { FIRST } from '../../../src/node/archive/names.js'
 import { placeOf, type Writer } from '../../../src/node/archive/place.js'
 import { sourceIn } from '../../../src/node/archive/sources.js'
@@ -50,6 +52,12 @@ describe('the place of a store', () => {
     archive.piece()
     const found = await place(archive, { through: () => index })
     expect(found?.isOwn ?? false).toBe(isOwn)
+  })
+
+  it('is none for a copy of a cluster with a higher index and a lower revision', async () => {
+    const journal = new Journal(new KvMachine(), { now: () => 0, wall: () => 0 }, 0)
+    const copy = { members: ['00000000'], hasHad: journal.hasHad.bind(journal) }
+    expect(await place(upToThree(), copy)).toBeNull()
   })
 
   it('undoes only what its restore has asked for', async () => {
