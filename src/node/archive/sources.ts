@@ -77,7 +77,11 @@ export async function sourceIn(objects: Objects, wanted: Wanted): Promise<Source
   }
   const backup = (await datedBackupsIn(objects)).at(-1)
   if (backup !== undefined) return { type: 'Backup', objects, backup }
-  if (!isUnused) await requireEmpty(objects)
+  if (!isUnused)
+    await requireEmpty(objects).catch(async (error: unknown) => {
+      // The first request of a start that has crashed may have arrived since the survey.
+      if (!neverHadState(await survey(objects))) throw error
+    })
   return { type: 'Empty', objects }
 }
 

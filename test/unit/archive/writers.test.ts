@@ -113,6 +113,12 @@ describe('an archive without a backup', () => {
     await expect(source()).rejects.toThrow('the backup before them is missing')
   })
 
+  it('is empty if the first object of a crashed start arrives during the look', async () => {
+    const objects = frozen(new Written().objects)
+    objects.isEmpty = () => objects.put(FIRST + A, []).then(() => false)
+    expect(await sourceIn(objects, {})).toMatchObject({ type: 'Empty' })
+  })
+
   it('is empty if a crash has left only its first folder', async () => {
     const path = folderWith()
     mkdirSync(join(path, 'branches'))
