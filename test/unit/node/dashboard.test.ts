@@ -18,7 +18,11 @@ function open(protocol: NodeConfig['protocol'], identity: object | null) {
     config,
     name: 'n1',
     replica: { kv },
-    requests: { users: identity && { identity }, signed: protocol === 'pbft' ? {} : null },
+    requests: {
+      client: {},
+      users: identity && { identity },
+      signed: protocol === 'pbft' ? {} : null,
+    },
     status: { catchingUp: () => null, diagnose: () => ({ problems: [] }) },
     tls: {},
   }
