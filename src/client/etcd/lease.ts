@@ -52,7 +52,9 @@ export async function grantLease(
     TTL: String(Math.ceil(duration('ttl', 'seconds', ttl))),
     ID: leaseId(options.id ?? '0'),
   }
-  const granted = await calls.unary(LEASE_GRANT, request, callOf('write', options))
+  // If the cluster chooses the id, a repeat leaves at most a lease without keys, which expires.
+  const repeat = request.ID === '0' ? 'repeatable' : 'write'
+  const granted = await calls.unary(LEASE_GRANT, request, callOf(repeat, options))
   if (granted.error !== '') throw new ClientError('InvalidRequest', granted.error)
   return new Lease(calls, granted.ID, {
     ttl: granted.TTL,

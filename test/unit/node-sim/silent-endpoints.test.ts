@@ -228,6 +228,20 @@ describe('a silent endpoint', () => {
       expect((await client.get('key'))?.version).toBe(1)
     }))
 
+  it('delays a new lock, campaign or lease by less than a second, unless the lease has a given id', () =>
+    played({}, async (scene) => {
+      const connected = async () => {
+        const client = new EtcdClient(scene.options())
+        for (const _ of scene.cluster.members) await client.get('key')
+        return client
+      }
+      const [a, b, c, d] = await Promise.all([connected(), connected(), connected(), connected()])
+      scene.follower.kill('power')
+      const begun = [a.lock('a'), b.election('b').campaign(''), c.lease(10)]
+      expect(await timed(Promise.all(begun))).toBeLessThan(1_000)
+      await expect(d.lease(10, { id: '7' })).rejects.toMatchObject({ kind: 'Indeterminate' })
+    }))
+
   it('delays the renewal of a lease by less than a second', () =>
     played({}, async (scene) => {
       const client = new EtcdClient(scene.options())
