@@ -104,6 +104,9 @@ export function whenUnreachable(reasons: string): string {
   if (WITHOUT_USER.test(reasons)) return NAME_USER
   if (/has not formed yet/.test(reasons)) return 'the first start needs all initial members'
   if (/node is (starting|stopping)/.test(reasons)) return 'try again in a moment'
+  if (/too few endpoints/.test(reasons)) return 'name all replicas with --endpoints'
+  // All have answered, and the message has its advice.
+  if (/too few were asked/.test(reasons)) return ''
   if (/replicas agreed/.test(reasons))
     return 'check with quorate status how many replicas answer, and try again'
   if (LOGIN_FAILED.test(reasons)) return 'check --user and its password'

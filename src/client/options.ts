@@ -43,8 +43,8 @@ export interface ClientOptions {
   /** Waiting operations. Further ones fail as Overloaded. Default 16,384. */
   readonly queuedMax?: number
   /**
-   * Fail as soon as every endpoint has refused the connection, instead of retrying until the
-   * timeout.
+   * Fail as soon as every endpoint has refused the connection, or if they are too few for PBFT,
+   * instead of retrying until the timeout.
    */
   readonly failFast?: boolean
   /** For PBFT clusters: accepts only results that f+1 replicas agree on. */

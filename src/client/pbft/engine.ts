@@ -99,6 +99,7 @@ export class PbftEngine {
           link.flush()
         }
         this.#runner.feed({ type: 'Tick', now: at })
+        if (this.#settings.failFast) this.#failIfTooFew()
       },
       idle: () => this.#calls.size === 0,
       tickMs: TICK_MS,
@@ -288,6 +289,20 @@ export class PbftEngine {
     if (this.#settings.failFast) this.#failFast()
   }
 
+  /** Returns why no result can be accepted even if all endpoints answer, or null. */
+  #whyTooFew(): string | null {
+    const known = this.#cluster?.links.length ?? this.nodes.length
+    if (known > this.#faultyMax) return null
+    return `too few endpoints: ${this.#faultyMax + 1} replicas have to agree, and the client knows only ${known}`
+  }
+
+  /** Waits for the report of each endpoint, which may name replicas that were added. */
+  #failIfTooFew(): void {
+    const why = this.#whyTooFew()
+    if (why !== null && this.#cluster?.links.every(({ name }) => name !== null))
+      this.#rejectAll(new ClientError('Unavailable', why))
+  }
+
   #failFast(): void {
     const nodes = this.#cluster?.links.map(({ endpoint }) => endpoint) ?? this.nodes
     if (!nodes.every((node) => this.#unreachable.has(node))) return
@@ -352,7 +367,7 @@ export class PbftEngine {
     if (reason === SESSION_EXPIRED) return new ClientError('Indeterminate', reason)
     if (reason === QUEUE_FULL) return new ClientError('Overloaded', reason)
     const unreachable = [...this.#unreachable].map(([node, why]) => `${node}: ${why}`)
-    const why = `${reason} before ${this.#faultyMax + 1} replicas agreed`
+    const why = this.#whyTooFew() ?? `${reason} before ${this.#faultyMax + 1} replicas agreed`
     const text = unreachable.length === 0 ? why : `${why} (${unreachable.join('; ')})`
     return new ClientError(type === 'Failed' ? 'Unavailable' : 'Indeterminate', text)
   }

@@ -21,6 +21,8 @@ it.each([
   ['no endpoint answers (10.0.0.1:2379: connection refused)', /start its nodes/],
   ['no endpoint answers (https://127.0.0.1:1: it does not speak TLS)', /write http:/],
   ['the cluster has not formed yet: waiting for n3', /needs all initial members$/],
+  ['too few endpoints: 2 replicas have to agree', /; name all replicas with --endpoints$/],
+  ['(too few were asked); name their keys with --cluster-file', /--cluster-file$/],
   ['the node is starting', /try again/],
   ['no node answers: 127.0.0.1:2380: unknown method', /port for other nodes/],
   [

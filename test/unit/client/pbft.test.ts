@@ -358,6 +358,21 @@ describe('trust on first use', () => {
     await expect(alone.get('a')).rejects.toThrow(/too few were asked.*--cluster-file/)
   })
 
+  it.each([{ failFast: true }, { commandTimeoutMs: 50 }])(
+    'says that its endpoints are too few, with %j',
+    async (options) => {
+      const cluster = await start()
+      const client = clientOf(cluster, { ...options, endpoints: cluster.endpoints.slice(0, 1) })
+      for (const _ of [1, 2])
+        await expect(client.put('a', '1')).rejects.toMatchObject({
+          kind: 'Unavailable',
+          message: 'too few endpoints: 2 replicas have to agree, and the client knows only 1',
+        })
+      const endpoints = cluster.endpoints.slice(0, 2)
+      expect(await clientOf(cluster, { failFast: true, endpoints }).get('a')).toBeNull()
+    },
+  )
+
   it('does not accept a false answer if it has the cluster file but only one endpoint', async () => {
     const cluster = await start()
     cluster.node('n4').lie = 'wrong-result'
