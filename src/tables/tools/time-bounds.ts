@@ -6,6 +6,8 @@ import { parseTime } from '../format/written-time.js'
 import type { ShownRow } from './inspector-api.js'
 
 const STORED_FORM = '0000-00-00T00:00:00.000Z'
+/** From the year to the second. Day 31 serves as the end of any month. */
+const PARTS_MAX = [9999, 12, 31, 24, 59, 59]
 
 /**
  * Tools have no schema, so `samples` tells which fields are Dates. A time without a zone is in UTC, as the
@@ -27,7 +29,7 @@ export async function withStoredTimes(
     if (dated.length === 0 || (typeof value !== 'string' && typeof value !== 'number')) return value
     // The beginning of a time, such as 2030-01, sorts right as it is.
     const start = String(value).replace(' ', 'T')
-    const isStart = takesStart !== 'never' && STORED_FORM.startsWith(start.replace(/\d/g, '0'))
+    const isStart = takesStart !== 'never' && beginsTime(start)
     if (isStart && takesStart === 'first') return start
     const ms = parseTime(String(value), now, 'utc')
     if (ms !== null) return new Date(ms).toISOString()
@@ -48,4 +50,10 @@ export async function withStoredTimes(
         : [name, stored(bound, 0, name === 'prefix' ? 'first' : ofValue)]
     }),
   )
+}
+
+function beginsTime(text: string): boolean {
+  if (!STORED_FORM.startsWith(text.replace(/\d/g, '0'))) return false
+  const parts = text.split(/\D/)
+  return PARTS_MAX.every((max, at) => Number(parts[at] ?? 0) <= max)
 }

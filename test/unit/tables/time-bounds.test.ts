@@ -33,6 +33,8 @@ it.each<[RowQuery, string]>([
   [{ lte: '2030-01-01 11:00' }, '00,11'],
   [{ gte: '2030-01-01' }, '00,11'],
   [{ gte: '2030-01' }, '00,11'],
+  [{ lte: '2030-02-31' }, '00,11'],
+  [{ prefix: '2030-0' }, '00,11'],
   [{ gte: '2h ago' }, '11'],
   [{ prefix: '2030-01-01' }, '00,11'],
   [{ prefix: '2030-01-01 11' }, '11'],
@@ -43,14 +45,17 @@ it.each<[RowQuery, string]>([
   expect(rows.map(({ key }) => key).join()).toBe(keys)
 })
 
-it.each<RowQuery>([{ gte: '01/02/2030' }, { gte: '2030-01', lte: '2030-01' }])(
-  'an index on a Date refuses %j',
-  async (query) => {
-    await expect((await inspector()).rows('orders', { index: 'at', ...query })).rejects.toThrow(
-      'needs a time',
-    )
-  },
-)
+it.each<RowQuery>([
+  { gte: '01/02/2030' },
+  { gte: '2030-31-01' },
+  { prefix: '2030-13' },
+  { lte: '2030-01-01 25:00' },
+  { gte: '2030-01', lte: '2030-01' },
+])('an index on a Date refuses %j', async (query) => {
+  await expect((await inspector()).rows('orders', { index: 'at', ...query })).rejects.toThrow(
+    'needs a time',
+  )
+})
 
 it('an edit stores each spelling of a time in one form', async () => {
   const tables = await inspector()
