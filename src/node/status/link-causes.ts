@@ -50,7 +50,7 @@ export function linkCause(
   if (breaks > 1)
     return known(
       'connections open, and break within seconds',
-      'check whether the network drops large packets (MTU), and any proxy between the members',
+      'check whether the network drops large packets (MTU), whether either member was frozen, and any proxy between the members',
     )
   const mendDns = 'mend the DNS server, or the way to it (/etc/resolv.conf)'
   if (reason === NO_DNS_ANSWER) return known(NO_DNS_ANSWER, mendDns)
