@@ -292,7 +292,10 @@ export interface Timing {
 
 /** The bounds on a node's requests, log, store and connections. */
 export interface NodeLimits {
-  /** A larger command is rejected. Default: 1.5 MiB. */
+  /**
+   * A larger command of `submit` or `Client` is rejected. Default: 1.5 MiB. The key-value store never
+   * takes more than that, and a client port no message above 2 MiB.
+   */
   readonly requestBytesMax: number
   /** Timeout of commands without one of their own. */
   readonly commandTimeoutMs: number
