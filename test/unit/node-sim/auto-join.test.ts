@@ -98,7 +98,7 @@ describe('a node that joins by itself', { tags: ['slow'] }, () => {
       expect((await Promise.all(early)).flat()).toEqual([])
     }))
 
-  it('reports that it does not vote, and serves stale reads after a restart without a quorum', () =>
+  it('reports that it is not ready, and serves stale reads after a restart without a quorum', () =>
     started(3, async ({ cluster, fleet, n, votes }) => {
       await votes(n(3))
       await openTables(cluster.etcd('client'), LAYOUT).write(({ rows }) => rows.set('key', 'kept'))
@@ -111,7 +111,7 @@ describe('a node that joins by itself', { tags: ['slow'] }, () => {
       await cluster.sleep(11_000)
       const cause = 'this member has joined, and does not vote yet'
       expect(status.problems.list()).toContainEqual(
-        expect.objectContaining({ kind: 'not-joined', cause }),
+        expect.objectContaining({ kind: 'not-joined', cause: 'no leader' }),
       )
       n(3).kill('process')
       n(3).start()
