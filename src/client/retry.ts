@@ -2,7 +2,7 @@
 
 import { TIMER_MS_MAX } from '../base/timers.js'
 import { backoffMs, type FailureType, mayRepeat, type Repeat } from '../consensus/client/retry.js'
-import type { RpcError } from '../rpc/status.js'
+import { Code, type RpcError } from '../rpc/status.js'
 import type { CallObserver } from '../rpc/types.js'
 import type { Channels } from './channels.js'
 import { publish } from './diagnostics.js'
@@ -67,7 +67,7 @@ class Request<T> {
   #open: OpenAttempt[] = []
   #timer: NodeJS.Timeout | undefined
   #failures = 0
-  #last: ClientError | null = null
+  #rejection: ClientError | null = null
   /** An attempt that may have begun is reported rather than the rejections of others. */
   #unknown: ClientError | null = null
 
@@ -186,7 +186,7 @@ class Request<T> {
       )
     }
     if (type === 'Unknown') this.#unknown = error
-    this.#last = error
+    else this.#rejection = error
     const n = ++this.#failures
     const pauseMs = n % round === 0 ? backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, n / round - 1) : 0
     const isLate = performance.now() + pauseMs >= this.#endsAt
@@ -196,9 +196,14 @@ class Request<T> {
   }
 
   #giveUp(): void {
-    const unknown = this.#unknown
-    if (unknown !== null) this.#fail(this.#retries.repeat === 'read' ? ofRead(unknown) : unknown)
-    else this.#fail(this.#last ?? new ClientError('Unavailable', 'no endpoint answered'))
+    const [unknown, rejection] = [this.#unknown, this.#rejection]
+    if (unknown === null)
+      return this.#fail(rejection ?? new ClientError('Unavailable', 'no endpoint answered'))
+    if (this.#retries.repeat !== 'read') return this.#fail(unknown)
+    // The last attempt may have had only a moment, and then says nothing of the cause.
+    if (rejection !== null && unknown.code === Code.DEADLINE_EXCEEDED)
+      unknown.message += `; before that: ${rejection.message}`
+    this.#fail(ofRead(unknown))
   }
 
   #fail(error: unknown): void {

@@ -64,3 +64,20 @@ it.each([
     await expect(result).rejects.toMatchObject({ message: 'no such lease', mayHaveEffect })
   },
 )
+
+it('a read whose last attempt meets the deadline still names the refusal before it', async () => {
+  const errors = [
+    new RpcError(Code.UNAVAILABLE, 'etcdserver: no leader'),
+    new RpcError(Code.DEADLINE_EXCEEDED, 'Deadline exceeded'),
+  ]
+  const attempt = {
+    endpoint: 'n1',
+    send: () => Promise.reject(errors.shift()),
+    failureOf: (thrown: unknown) => failureOf(thrown as RpcError, 'n1'),
+  }
+  const retries = { repeat: 'read', timeoutMs: 60_000, attemptTimeoutMs: 60_000 } as const
+  await expect(retried(retries, () => (errors.length > 0 ? attempt : null))).rejects.toMatchObject({
+    kind: 'Unavailable',
+    message: expect.stringMatching(/Deadline exceeded; before that: .*no leader/),
+  })
+})
