@@ -90,7 +90,7 @@ const orAbsent = (text: string | null | undefined) => text || undefined
 
 describe.each([
   ['zod', z.object({ fax: z.string().nullish().transform(orAbsent) })],
-  ['valibot', v.object({ fax: v.optional(v.pipe(v.nullable(v.string()), v.transform(orAbsent))) })],
+  ['valibot', v.object({ fax: v.optional(v.pipe(v.nullish(v.string()), v.transform(orAbsent))) })],
 ])('an empty value that %s reads as undefined', (_name, schema) => {
   it.each([null, ''])('is kept by an update, and removed by a rewrite: %j', async (fax) => {
     const { rewritten, updated } = await tableWith({ fax, newer: fax }, schema)
