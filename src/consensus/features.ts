@@ -8,7 +8,8 @@
  * older ones are rejected.
  *
  * A rule that changes the result of an entry is a feature, too. A new cluster enables all features
- * by itself (node/requests/first-features.ts), and an upgraded one when the upgrade is finished.
+ * by itself (genesis.ts, node/requests/first-features.ts), and an upgraded one when the upgrade is
+ * finished.
  */
 import { utf8Decode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
@@ -48,6 +49,8 @@ export const FEATURES = {
   autoJoin: '0.4.0',
   /** Commands with the mark of tables pass the alarm NOSPACE. */
   reserve: '0.5.0',
+  /** A state before the first entry that the cluster file of PBFT names (genesis.ts). */
+  genesis: '0.6.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES

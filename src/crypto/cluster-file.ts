@@ -1,7 +1,7 @@
 /**
  * `cluster.json` of a PBFT cluster: its replicas and clients with their public keys. It has no
- * secrets, but determines which keys are trusted, so restrict who can change it. `quorate pki`
- * writes it, and `quorate dev` adds the ports.
+ * secrets, but determines which keys are trusted, so restrict who can change it. `quorate pki` or
+ * `quorate cluster-file` writes it, and `quorate dev` adds the ports.
  */
 
 import { z } from 'zod'
@@ -9,6 +9,7 @@ import { fromHex, toHex } from '../base/bytes.js'
 import { messageOf } from '../base/error-code.js'
 import type { NamedKey } from '../consensus/authentication/keyring.js'
 import { KeyError } from '../consensus/authentication/suite.js'
+import { GENESIS_FEATURES, type Genesis } from '../consensus/genesis.js'
 import { isReplicaId } from '../consensus/ids.js'
 import { type KeyChange, kindOf, NO_ENDPOINT, replicasBefore } from '../consensus/key-change.js'
 import { clusterIdOf } from './cluster-id.js'
@@ -46,6 +47,8 @@ const ClusterFile = z.looseObject({
     .max(NODES_MAX),
   clients: z.array(z.looseObject({ name: Name, publicKey: PublicKey })).default([]),
   allowAnonymousClients: z.boolean().default(false),
+  features: z.array(Name).optional(),
+  root: PublicKey.optional(),
   keyChanges: z.array(KeyChangeJson).default([]),
 })
 
@@ -59,13 +62,16 @@ export interface ClusterKeys {
   readonly allowAnonymousClients: boolean
   /** Changes of the replicas and their keys, oldest first. `replicas` are the newest. */
   readonly changes?: readonly KeyChange[]
+  /** The features and the user that the cluster begins with. Files up to 0.5.0 name none. */
+  readonly genesis?: Genesis | undefined
   /** `host:port` by name, as far as the file has them. */
   readonly endpoints: ReadonlyMap<string, string>
 }
 
 export interface ClusterFileContent {
   readonly token: string
-  readonly nodes: readonly NamedKey[]
+  readonly genesis?: Genesis
+  readonly nodes: readonly (NamedKey & { readonly endpoint?: string })[]
   readonly clients: readonly NamedKey[]
   readonly allowAnonymousClients: boolean
 }
@@ -75,15 +81,17 @@ export function encodeClusterFile({
   nodes,
   clients,
   allowAnonymousClients,
+  genesis,
 }: ClusterFileContent): string {
   const named = ({ name, publicKey }: NamedKey) => ({ name, publicKey: toHex(publicKey) })
   const content = {
     version: CLUSTER_FILE_VERSION,
     protocol: 'pbft',
     token,
-    nodes: nodes.map(named),
+    nodes: nodes.map((one) => ({ ...named(one), endpoint: one.endpoint })),
     clients: clients.map(named),
     allowAnonymousClients,
+    ...genesis,
   }
   return `${JSON.stringify(content, null, 2)}\n`
 }
@@ -141,8 +149,18 @@ export function parseClusterFile(text: string): ClusterKeys {
     changes,
     clients: clients.map(toNamedKey),
     allowAnonymousClients,
+    genesis: genesisOf(parsed.data),
     endpoints,
   }
+}
+
+function genesisOf({ features, root, clients }: z.output<typeof ClusterFile>): Genesis | undefined {
+  if (features === undefined && root === undefined) return undefined
+  if (features === undefined || GENESIS_FEATURES.some((name) => !features.includes(name)))
+    throw new KeyFileError(`features: expected at least ${GENESIS_FEATURES.join(', ')}`)
+  if (root !== undefined && !clients.some(({ publicKey }) => publicKey === root))
+    throw new KeyFileError('root: expected the public key of one of the clients')
+  return { features, root }
 }
 
 /** Returns the file after a change of a replica. Everything else in it stays. It must be valid. */

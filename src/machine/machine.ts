@@ -52,7 +52,7 @@ export class SessionMachine {
   readonly #hasher = new Hasher()
   readonly #limits: MachineLimits
   #sessions: Sessions
-  #features: Features = NO_FEATURES
+  #features: Features
   #appliedIndex: Index = 0
   #time = 0
   #version: number = FIRST_VERSION
@@ -62,7 +62,13 @@ export class SessionMachine {
   #commandBytes = 0
   #isBetweenEntries = true
 
-  constructor(inner: StateMachine, limits: MachineLimits = MACHINE_LIMITS) {
+  /** `features`: those that hold from the first entry. */
+  constructor(
+    inner: StateMachine,
+    limits: MachineLimits = MACHINE_LIMITS,
+    features: Features = NO_FEATURES,
+  ) {
+    this.#features = features
     this.#inner = inner
     this.identity = identityOf(inner)
     this.#steps = stepsOf(inner)

@@ -3,6 +3,7 @@
 import type { SecureVersion } from 'node:tls'
 import type { NamedKey } from '../consensus/authentication/keyring.js'
 import type { Signer } from '../consensus/authentication/suite.js'
+import type { Genesis } from '../consensus/genesis.js'
 import type { KeyChange } from '../consensus/key-change.js'
 import type { ProtocolName } from '../consensus/protocols.js'
 import type { JoinToken } from '../crypto/join-token.js'
@@ -250,6 +251,8 @@ export interface PbftKeys {
   readonly allowAnonymousClients: boolean
   /** Key changes that the cluster file lists, oldest first. */
   readonly changes?: readonly KeyChange[]
+  /** The features and the user that the cluster begins with. */
+  readonly genesis?: Genesis | undefined
   /** The cluster file as it was at the start. */
   readonly clusterFileText?: string
   /** The replica's own key. */

@@ -1,9 +1,12 @@
 /** The replica of a node, which runs from the forming of the cluster until the node stops. */
+
 import type { CoreStatus } from '../consensus/contract.js'
 import { type Features, NO_FEATURES } from '../consensus/features.js'
+import { featuresAt, type Genesis } from '../consensus/genesis.js'
 import type { NodeId } from '../consensus/ids.js'
 import { isolated } from '../machine/isolated.js'
 import { KvMachine } from '../machine/kv/kv-machine.js'
+import { MACHINE_LIMITS } from '../machine/limits.js'
 import { SessionMachine } from '../machine/machine.js'
 import type { StateMachine } from '../machine/state-machine.js'
 import type { Driver } from '../replica/driver/driver.js'
@@ -28,10 +31,15 @@ export class LocalReplica {
   why = 'the node is starting'
   readonly #name: NodeId
 
-  constructor(name: NodeId, machine: StateMachine) {
+  constructor(name: NodeId, machine: StateMachine, genesis?: Genesis) {
     this.#name = name
-    this.machine = new SessionMachine(isolated(machine, programBytes))
+    this.machine = new SessionMachine(
+      isolated(machine, programBytes),
+      MACHINE_LIMITS,
+      featuresAt(genesis),
+    )
     this.kv = machine instanceof KvMachine ? machine : null
+    if (genesis?.root !== undefined) this.kv?.installRoot(genesis.root)
   }
 
   start(running: Running): void {

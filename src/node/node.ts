@@ -56,7 +56,7 @@ export class Node implements ServedNode {
     this.tls = given.tls
     this.dataDir = given.dataDir
     this.self = { id: this.name, seed: randomInt(1, SEED_MAX), incarnation: randomInt(1, SEED_MAX) }
-    this.replica = new LocalReplica(this.name, machine)
+    this.replica = new LocalReplica(this.name, machine, this.dataDir.identity.genesis)
     this.members = this.protocol.membership(this)
     this.status = new Status(this)
     this.communicator = communicatorOf(this, randomInt(1, SEED_MAX))

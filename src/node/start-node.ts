@@ -8,6 +8,7 @@ import { type Log, SILENT } from '../base/log.js'
 import { addedAt } from '../consensus/ids.js'
 import { AlarmType } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { identityOf, STORE } from '../machine/identity.js'
+import { KvMachine } from '../machine/kv/kv-machine.js'
 import { pagesOf, type StateMachine } from '../machine/state-machine.js'
 import { diskFailed, NodeError } from '../replica/errors.js'
 import { Replica } from '../replica/replica.js'
@@ -85,6 +86,12 @@ export async function startNode(given: NodeConfig, parts: NodeParts = {}): Promi
   const log = parts.log ?? SILENT
   const host = parts.host ?? realHost(parts.collect)
   const all = { ...parts, log, host }
+  const hasUsers = parts.machine === undefined || parts.machine instanceof KvMachine
+  if (given.pbft?.genesis?.root !== undefined && !hasUsers)
+    throw new NodeError(
+      2,
+      'pbft.clusterFile: it names a root, but only the key-value store has users; make the file without --root',
+    )
   const config = await findPlace(given, await carryOutPlan(given, all), all)
   if (config.listenPeers.length === 0 && !isAlone(config))
     throw new NodeError(2, `listenPeer: ${config.dataDir} belongs to a cluster of several members`)

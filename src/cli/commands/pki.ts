@@ -3,10 +3,13 @@
  * These are certificates for TLS, for Raft a shared secret for members without certificates, and
  * for PBFT the signing keys and a file with all public keys.
  */
+
 import { randomUUID } from 'node:crypto'
 import { existsSync, mkdirSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { toHex } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
+import { newGenesis } from '../../consensus/genesis.js'
 import { isNodeId, isReplicaId } from '../../consensus/ids.js'
 import type { Role } from '../../crypto/certificate-names.js'
 import {
@@ -46,6 +49,7 @@ type Protocol = 'raft' | 'pbft'
 export interface PkiFlags {
   readonly nodes?: string
   readonly clients?: string
+  readonly root?: string
   readonly dir?: string
   readonly protocol?: Protocol
   readonly token?: string
@@ -75,7 +79,12 @@ export async function pki(flags: PkiFlags): Promise<void> {
     ...machinesOf('member', '--nodes', names),
     ...machinesOf('client', '--clients', flags.clients ?? ''),
   ]
+  const { root } = flags
+  if (root !== undefined && !machines.some(({ role, name }) => role === 'client' && name === root))
+    machines.push({ role: 'client', name: root, hosts: [] })
   const protocol = protocolOf(flags, machines)
+  if (root !== undefined && protocol === 'raft')
+    throw usageError('--root: only for PBFT; over Raft, use --initial-root-password-file of serve')
   check(machines, protocol)
   // A Raft cluster then needs no flag for it.
   const token =
@@ -87,7 +96,7 @@ export async function pki(flags: PkiFlags): Promise<void> {
     ...(await certificatesOf(machines, authority, token, flags.days)),
     // Written last: if it exists, all files do.
     ...(protocol === 'pbft'
-      ? signingFilesOf(machines, token, flags.allowAnonymousClients ?? false)
+      ? signingFilesOf(machines, token, flags)
       : [{ name: SECRET_FILE, text: generateSecret(), isPrivate: true }]),
   ]
   asUsage(() => writeAll(dir, files))
@@ -152,12 +161,14 @@ export async function certificatesOf(
 function signingFilesOf(
   machines: readonly Machine[],
   token: string,
-  allowAnonymousClients: boolean,
+  { allowAnonymousClients = false, root }: PkiFlags,
 ): NewFile[] {
   const signers = machines.map(({ role, name }) => ({ role, name, ...generateKey() }))
   const nodes = signers.filter(({ role }) => role === 'member')
   const clients = signers.filter(({ role }) => role === 'client')
-  const text = encodeClusterFile({ token, nodes, clients, allowAnonymousClients })
+  const rootKey = clients.find(({ name }) => name === root)?.publicKey
+  const genesis = newGenesis(rootKey && toHex(rootKey))
+  const text = encodeClusterFile({ token, nodes, clients, allowAnonymousClients, genesis })
   return [
     ...signers.map(({ name, pem }) => ({
       name: signingKeyFileOf(name),

@@ -1,4 +1,5 @@
 import { present } from '../../base/assert.js'
+import type { Genesis } from '../../consensus/genesis.js'
 import { clusterIdOf } from '../../crypto/cluster-id.js'
 import { isUrl, locationOf } from '../../node/archive/location.js'
 import { timeText } from '../../node/archive/times.js'
@@ -82,13 +83,13 @@ async function targetOf(values: Values): Promise<Target> {
   const protocol = settingOf(values, 'protocol')
   const initial = values['initial-cluster']?.map((member) => member.name)
   const dataDir = dataDirOf(values)
-  const { members, clusterId } =
+  const { members, clusterId, genesis } =
     protocol === 'pbft'
       ? await signingCluster(values, initial)
       : clusterOf(values, initial ?? [name])
   if (!members.includes(name))
     throw usageError(`--name: expected one of ${members.join(', ')}, got ${name}`)
-  const target = { dataDir, members, owner: { clusterId, nodeId: name, protocol } }
+  const target = { dataDir, members, owner: { clusterId, nodeId: name, protocol, genesis } }
   if (protocol === 'pbft') return target
   const token = settingOf(values, 'initial-cluster-token')
   const listed = values['initial-cluster']?.map(listedAs) ?? [{ name, peerUrls: [] }]
@@ -98,6 +99,7 @@ async function targetOf(values: Values): Promise<Target> {
 interface Cluster {
   readonly members: readonly string[]
   readonly clusterId: string
+  readonly genesis?: Genesis | undefined
 }
 
 function clusterOf(values: Values, members: readonly string[]): Cluster {
@@ -114,11 +116,11 @@ async function signingCluster(
   if (path === undefined)
     throw usageError('--cluster-file: required with PBFT; create it with `quorate pki`')
   const { readClusterFile } = await import('../../crypto/cluster-file.js')
-  const { replicas, clusterId } = readClusterFile(path)
+  const { replicas, clusterId, genesis } = readClusterFile(path)
   const members = replicas.map((replica) => replica.name)
   if (initial !== undefined && [...initial].sort().join() !== [...members].sort().join())
     throw usageError(
       `--initial-cluster: expected ${members.join(', ')} as in ${path}, got ${initial.join(', ')}`,
     )
-  return { members, clusterId }
+  return { members, clusterId, genesis }
 }

@@ -2,11 +2,13 @@
  * The folder of a development cluster. `cluster.json` describes the cluster, so that a later start
  * repeats it.
  */
+
 import { randomUUID } from 'node:crypto'
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { z } from 'zod'
 import { messageOf } from '../../base/error-code.js'
+import { newGenesis } from '../../consensus/genesis.js'
 import { KeyChangeJson } from '../../crypto/key-change-file.js'
 import { readTextFile } from '../../crypto/text-file.js'
 import { replaceFileSync } from '../../node/host/small-file.js'
@@ -36,6 +38,9 @@ const ClusterSchema = z.object({
    */
   clients: z.array(z.object({ name: z.string(), publicKey: z.string() })).optional(),
   allowAnonymousClients: z.boolean().optional(),
+  /** PBFT: the state before the first entry (consensus/genesis.ts). */
+  features: z.array(z.string()).readonly().optional(),
+  root: z.string().optional(),
   /** PBFT: replaced keys of replicas, without which nobody can verify the newer ones. */
   keyChanges: z.array(KeyChangeJson).optional(),
 })
@@ -140,6 +145,7 @@ export function planCluster(
     protocol,
     token: found?.token ?? `dev-${randomUUID()}`,
     nodes,
+    ...(found === null && protocol === 'pbft' && newGenesis()),
   }
 }
 

@@ -33,7 +33,11 @@ export function secretFileOf(dir: string): string {
  * cluster has agreed on it, whatever the folder has. Clients that somebody has added stay, too.
  * Throws CliError.
  */
-export function withKeys(dir: string, cluster: Cluster): Cluster {
+export function withKeys(
+  dir: string,
+  cluster: Cluster,
+  clients: readonly string[] = cluster.nodes.map(({ name }) => nodeClientOf(name)),
+): Cluster {
   const folder = join(dir, FOLDER)
   if (!existsSync(folder)) mkdirSync(folder)
   chmodSync(folder, FOLDER_MODE)
@@ -51,14 +55,13 @@ export function withKeys(dir: string, cluster: Cluster): Cluster {
       return toHex(publicKey)
     })
   const replaced = new Set(cluster.keyChanges?.map(({ replica }) => replica))
-  const nodeClients = cluster.nodes.map(({ name }) => nodeClientOf(name))
-  const added = cluster.clients?.filter(({ name }) => !nodeClients.includes(name)) ?? []
+  const added = cluster.clients?.filter(({ name }) => !clients.includes(name)) ?? []
   return {
     ...cluster,
     nodes: cluster.nodes.map((seat) =>
       replaced.has(seat.name) ? seat : { ...seat, publicKey: publicKeyOf(seat.name) },
     ),
-    clients: [...nodeClients.map((name) => ({ name, publicKey: publicKeyOf(name) })), ...added],
+    clients: [...clients.map((name) => ({ name, publicKey: publicKeyOf(name) })), ...added],
     allowAnonymousClients: cluster.allowAnonymousClients ?? true,
   }
 }

@@ -6,6 +6,7 @@
  *     await cluster.client.put('key', 'value')
  *     await cluster.close()
  */
+
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,14 +14,22 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from '../../client/client.js'
 import type { ClientOptions } from '../../client/options.js'
+import { newGenesis } from '../../consensus/genesis.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import type { ProtocolName } from '../../consensus/protocols.js'
 import { type ClusterKeys, readClusterFile } from '../../crypto/cluster-file.js'
+import { readKeyFile } from '../../crypto/key-file.js'
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import type { NodeTlsFiles } from '../../node/node-options.js'
 import { keyArguments } from '../dev/child.js'
-import { CLUSTER_FILE, DEFAULT_NODES, type Seat, writeCluster } from '../dev/folder.js'
-import { secretFileOf, withKeys } from '../dev/keys.js'
+import {
+  CLUSTER_FILE,
+  type Cluster,
+  DEFAULT_NODES,
+  type Seat,
+  writeCluster,
+} from '../dev/folder.js'
+import { keyFileOf, secretFileOf, withKeys } from '../dev/keys.js'
 import { LocalNode, type ProgramOptions, QUORATE } from './node.js'
 import { type PortBlock, reservePorts, reservePortsAt } from './ports.js'
 import { LocalProcess, POLL_MS, WAIT_MS_MAX } from './process.js'
@@ -44,6 +53,13 @@ export interface LocalOptions extends ProgramOptions {
   readonly secret?: boolean
   /** PBFT: keys that the caller has made. Default: new ones in `root`, as `quorate dev` has them. */
   readonly keys?: { readonly clusterFile: string; readonly flags: (name: string) => string[] }
+  /**
+   * PBFT: the set-up of docs/four-parties.md. No replica has a client's key, and users are on. The
+   * file lists `root`, as which this cluster's clients sign, and `app` and `other` without rights.
+   */
+  readonly parties?: boolean
+  /** PBFT: whether the cluster file names the first features. Default: if the program is this build. */
+  readonly firstFeatures?: boolean
   /** A folder that stays, and also gets `logs/NAME.log`. Default: a temporary one in `parentDir`. */
   readonly root?: string
   readonly parentDir?: string | null
@@ -104,11 +120,25 @@ export class LocalCluster {
     process.once('exit', this.#destroy)
     const plan = { version: 1 as const, protocol, token: PBFT_TOKEN, nodes: seats }
     if (protocol === 'pbft') {
-      if (keys === undefined) writeCluster(this.root, withKeys(this.root, plan))
-      this.trust = readClusterFile(keys?.clusterFile ?? join(this.root, CLUSTER_FILE))
+      if (keys === undefined) writeCluster(this.root, this.#withSigningKeys(plan))
+      this.trust = readClusterFile(this.clusterFile)
     } else if (options.secret === true) withKeys(this.root, plan)
     if (options.tls === true) this.#makeCertificates()
     this.client = this.newClient({ commandTimeoutMs: COMMAND_MS_MAX })
+  }
+
+  get clusterFile(): string {
+    return this.#options.keys?.clusterFile ?? join(this.root, CLUSTER_FILE)
+  }
+
+  /** PBFT: the private key of a replica or client. */
+  keyFile(name: string): string {
+    return keyFileOf(this.root, name)
+  }
+
+  /** PBFT: the flags with which a command acts as this client. */
+  flagsOf(client: string): string[] {
+    return ['--cluster-file', this.clusterFile, '--signing-key', this.keyFile(client)]
   }
 
   get names(): string[] {
@@ -167,9 +197,10 @@ export class LocalCluster {
 
   /** Returns a client of all nodes, which the caller closes. */
   newClient(options: Partial<ClientOptions> = {}): Client {
+    const own = this.#options.parties === true && { signer: readKeyFile(this.keyFile('root')) }
     return new Client({
       endpoints: this.endpoints,
-      ...(this.trust === null ? {} : { pbft: { cluster: this.trust } }),
+      ...(this.trust === null ? {} : { pbft: { cluster: this.trust, ...own } }),
       ...(this.tls === null ? {} : { tls: this.tls }),
       ...options,
     })
@@ -314,12 +345,23 @@ export class LocalCluster {
     })
   }
 
+  #withSigningKeys(plan: Cluster): Cluster {
+    const { parties, program = QUORATE, firstFeatures = program === QUORATE } = this.#options
+    if (parties !== true)
+      return { ...withKeys(this.root, plan), ...(firstFeatures && newGenesis()) }
+    const listed = withKeys(this.root, plan, ['root', 'app', 'other'])
+    const genesis = newGenesis(listed.clients?.[0]?.publicKey)
+    return { ...listed, allowAnonymousClients: false, ...genesis }
+  }
+
   #keyFlags(name: string): string[] {
-    const { keys, secret } = this.#options
+    const { keys, secret, parties } = this.#options
     if (this.protocol === 'raft')
       return secret === true ? ['--cluster-secret-file', secretFileOf(this.root)] : []
-    if (keys === undefined) return ['--protocol', 'pbft', ...keyArguments(this.root, name)]
-    return ['--protocol', 'pbft', '--cluster-file', keys.clusterFile, ...keys.flags(name)]
+    if (keys === undefined && parties !== true)
+      return ['--protocol', 'pbft', ...keyArguments(this.root, name)]
+    const own = keys?.flags(name) ?? ['--signing-key-file', this.keyFile(name)]
+    return ['--protocol', 'pbft', '--cluster-file', this.clusterFile, ...own]
   }
 
   #tlsOf(name: string): NodeTlsFiles | null {

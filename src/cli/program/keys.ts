@@ -10,7 +10,41 @@ export function addKeys(program: Command): void {
     .option('--public', 'print the public key of an existing file')
     .option('--json', 'print JSON')
     .action(async (file, options) => (await import('../commands/keygen.js')).keygen(file, options))
+  addClusterFile(program)
   addPki(program)
+}
+
+function addClusterFile(program: Command): void {
+  const load = () => import('../commands/cluster-file.js')
+  const clients = ['--clients <files>', 'public keys of clients, comma-separated: app.pub'] as const
+  const group = program
+    .command('cluster-file')
+    .description('make the file of a PBFT cluster from public keys')
+  group
+    .command('create')
+    .description('create the file of a new cluster; NAME.pub has what keygen has printed')
+    .argument('<file>', 'the cluster file, which must not exist')
+    .requiredOption(
+      '--replicas <files>',
+      'public keys with client endpoints, comma-separated: n1.pub=10.0.0.1:2379',
+    )
+    .option('--root <file>', 'public key of the first user; users are then on from the start')
+    .option(...clients)
+    .option('--json', 'print JSON')
+    .action(async (file, options) => (await load()).create(file, options))
+  group
+    .command('add')
+    .description('list further clients; a replica accepts them after its restart')
+    .argument('<file>', 'the cluster file')
+    .requiredOption(...clients)
+    .option('--json', 'print JSON')
+    .action(async (file, options) => (await load()).add(file, options))
+  group
+    .command('show')
+    .description('print the keys of a file, and a fingerprint to compare with other copies')
+    .argument('<file>', 'the cluster file')
+    .option('--json', 'print JSON')
+    .action(async (file, options) => (await load()).show(file, options))
 }
 
 function days(): Option {
@@ -31,6 +65,10 @@ function addPki(program: Command): void {
         '--protocol <name>',
         'protocol of the cluster (default: pbft with 4 nodes or more)',
       ).choices(['raft', 'pbft']),
+    )
+    .option(
+      '--root <name>',
+      'PBFT: client that is the first user; users are then on from the start',
     )
     .option('--allow-anonymous-clients', 'PBFT: accept requests of clients with any key')
     .option(

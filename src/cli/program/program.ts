@@ -49,7 +49,7 @@ const GROUPS: readonly Group[] = [
   },
   { add: addIncident, names: ['incident'] },
   { add: addTools, names: ['wal', 'bench', 'sim', 'check', 'explore'] },
-  { add: addKeys, names: ['keygen', 'pki'] },
+  { add: addKeys, names: ['keygen', 'cluster-file', 'pki'] },
 ]
 
 /**
@@ -88,7 +88,7 @@ export function buildProgram(setExitCode: SetExitCode, args: readonly string[] =
 
 /** The order of commands in the help; all others follow. */
 const ORDER: readonly string[] = [
-  ...['dev', 'serve', 'init', 'gateway', 'pki', 'keygen'],
+  ...['dev', 'serve', 'init', 'gateway', 'pki', 'keygen', 'cluster-file'],
   ...['put', 'get', 'del', 'txn', 'watch', 'lease', 'lock', 'elect', 'submit', 'tables'],
   ...[
     'status',
@@ -157,6 +157,10 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   check: ['quorate check history.jsonl', 'quorate check jepsen.log --html history.html'],
   explore: ['quorate explore --list', 'quorate explore --world elections'],
   keygen: ['quorate keygen alice.key', 'quorate keygen --public alice.key'],
+  'cluster-file': [
+    'quorate cluster-file show cluster.json',
+    'quorate cluster-file add cluster.json --clients bob.pub',
+  ],
   pki: [
     'quorate pki --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3 --clients alice --dir pki',
     'quorate pki --nodes n1,n2,n3,n4 --protocol pbft --clients alice,bob --dir pki',

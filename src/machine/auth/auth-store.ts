@@ -121,6 +121,14 @@ export class AuthStore {
     return null
   }
 
+  /** Turns users on, with this key in hex as a user that has the role `root`. No limit prevents it. */
+  installRoot(name: string): void {
+    const roles = [...new Set([ROOT, ...(this.#users.get(name)?.roles ?? [])])].sort(compareNames)
+    this.#setUser({ name, noPassword: true, passwordHash: '', roles })
+    this.#enabled = true
+    this.#changed()
+  }
+
   /** Returns whether users were on. */
   disable(): boolean {
     if (!this.#enabled) return false

@@ -168,6 +168,11 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return this.#store.leases
   }
 
+  /** Turns users on, with this key in hex as `root`. Only before the first entry. */
+  installRoot(name: string): void {
+    this.#store.auth.installRoot(name)
+  }
+
   /** Returns why the caller may not send the command now, or null. */
   permit(caller: Caller | null, command: Command): KvError | null {
     return permit(this.#store, caller, command)

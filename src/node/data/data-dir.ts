@@ -14,10 +14,10 @@ import {
   type Features,
   featureSet,
   isFeature,
-  NO_FEATURES,
   READABLE,
   releaseOf,
 } from '../../consensus/features.js'
+import { featuresAt, type Genesis, genesisText } from '../../consensus/genesis.js'
 import { addedAt } from '../../consensus/ids.js'
 import type { ProtocolName } from '../../consensus/protocols.js'
 import type { MachineIdentity } from '../../machine/state-machine.js'
@@ -36,6 +36,8 @@ export interface Owner {
   readonly nodeId: string
   /** The protocol that wrote the log; another one could not read it. */
   readonly protocol: ProtocolName
+  /** PBFT: the state to which the log's first entry applies. */
+  readonly genesis?: Genesis | undefined
 }
 
 /** What else is recorded in a new directory. */
@@ -151,7 +153,7 @@ export class DataDir {
         await writeIdentity(disk, path, started)
         return new DataDir(path, disk, lock, started)
       }
-      const first = { formed: false, starts: 1, features: NO_FEATURES }
+      const first = { formed: false, starts: 1, features: featuresAt(owner.genesis) }
       const formedBy = addedAt(owner.nodeId) === 1 ? releaseOf(READABLE) : undefined
       const fresh = markedIfNew({ ...owner, ...ofNew, ...ofStart, ...first, formedBy })
       await writeIdentity(disk, path, fresh)
@@ -376,7 +378,8 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
   const newCluster = newClusterOf(value.newCluster)
   const machine = machineOf(value.machine)
   if (newCluster === null || machine === null) return null
-  const { initial } = value
+  const { initial, genesis } = value
+  if (genesis !== undefined && !isGenesis(genesis)) return null
   if (initial !== undefined && !isInitialCluster(initial)) return null
   const isNew = value.isNew === true || undefined
   const firstIncarnation =
@@ -396,8 +399,14 @@ function parse(value: Json | null): (DataDirIdentity & { format: number }) | nul
     refused,
     features,
     machine,
+    genesis,
     initial,
   }
+}
+
+function isGenesis(value: unknown): value is Genesis {
+  if (!isJson(value) || !Array.isArray(value.features)) return false
+  return [value.root ?? '', ...value.features].every((one) => typeof one === 'string')
 }
 
 function isInitialCluster(value: unknown): value is InitialCluster {
@@ -466,6 +475,13 @@ function checkOwner(path: string, found: DataDirIdentity, owner: Owner): void {
   if (![found.clusterId, found.newCluster?.id, found.newCluster?.follows].includes(owner.clusterId))
     throw dataRefused(
       `${path} belongs to cluster ${found.clusterId}, not ${owner.clusterId}; check --initial-cluster, --initial-cluster-token and --data-dir`,
+    )
+  if (genesisText(found.genesis) !== genesisText(owner.genesis))
+    throw dataRefused(
+      `${path}: "features" and "root" of a cluster file cannot change once the cluster has formed; ` +
+        (found.genesis === undefined
+          ? 'it formed without them, so remove them from the file'
+          : `it formed with ${genesisText(found.genesis)}`),
     )
 }
 

@@ -129,7 +129,12 @@ export function initialNames({ initialCluster, pbft }: NodeConfig): NodeId[] {
 export function ownerOf(config: NodeConfig): Owner {
   const clusterId =
     config.remembered?.clusterId ?? clusterIdOf(config.clusterToken, initialNames(config))
-  return { clusterId, nodeId: config.name, protocol: config.protocol }
+  return {
+    clusterId,
+    nodeId: config.name,
+    protocol: config.protocol,
+    genesis: config.pbft?.genesis,
+  }
 }
 
 /** Returns PBFT's replicas after the changes. An added one is at the addresses that Q have signed. */

@@ -7,6 +7,7 @@ import { EMPTY } from '../../base/bytes.js'
 import { type RandomState, seededRandom } from '../../base/random.js'
 import { lieAboutParts } from '../../consensus/fault-injection/byzantine/lie-about-parts.js'
 import { decodeAnnouncement } from '../../consensus/formation/announcement.js'
+import { genesisText } from '../../consensus/genesis.js'
 import { addedAt } from '../../consensus/ids.js'
 import { Communicator } from '../../rpc/communicator/communicator.js'
 import type {
@@ -41,6 +42,7 @@ export function communicatorOf(node: Node, seed: number): Communicator {
   return new Communicator({
     identity: {
       clusterId: clusterOf(identity),
+      ...(identity.genesis === undefined ? {} : { genesis: genesisText(identity.genesis) }),
       ...(identity.newCluster === undefined ? {} : { formerClusterId: identity.clusterId }),
       ...{ nodeId: config.name, uid: identity.uid, incarnation },
       protocol: config.protocol,

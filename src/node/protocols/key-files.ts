@@ -2,6 +2,7 @@
 
 import { equalBytes, toHex } from '../../base/bytes.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
+import { isFeature } from '../../consensus/features.js'
 import { kindOf } from '../../consensus/key-change.js'
 import { type ClusterKeys, readClusterFile } from '../../crypto/cluster-file.js'
 import { readKeyFile } from '../../crypto/key-file.js'
@@ -45,7 +46,13 @@ const USAGE = 2
 export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
   try {
     const cluster = readClusterFile(files.clusterFile)
-    const { replicas, clients, allowAnonymousClients, changes = [], token } = cluster
+    const { replicas, clients, allowAnonymousClients, changes = [], token, genesis } = cluster
+    const unknown = genesis?.features.filter((name) => !isFeature(name)) ?? []
+    if (unknown.length > 0)
+      throw new NodeError(
+        USAGE,
+        `${files.clusterFile} names features that this release lacks (${unknown.join(', ')}): start the release that made the file`,
+      )
     const told = replicas.map((one) => one.name)
     if (!areSameNodes(cluster, names))
       throw new NodeError(
@@ -60,6 +67,7 @@ export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
         clients,
         allowAnonymousClients,
         changes,
+        genesis,
         clusterFileText: readTextFile(files.clusterFile),
         signer: readKeyFile(files.keyFile),
         client: clientKeyFile === undefined ? null : clientKeyOf(clientKeyFile, files, cluster),

@@ -35,7 +35,12 @@ export async function restoreAtStart(
 ): Promise<void> {
   const { name, dataDir, protocol } = config
   const members = initialNames(config)
-  const owner = { clusterId: clusterIdOf(config.clusterToken, members), nodeId: name, protocol }
+  const owner = {
+    clusterId: clusterIdOf(config.clusterToken, members),
+    nodeId: name,
+    protocol,
+    genesis: config.pbft?.genesis,
+  }
   const warn = (text: string) => warnProgram(log === SILENT ? undefined : log, text)
   const isPlain = from.isOwnArchive !== true && !isArchived(from.path)
   const path = isPlain ? backupAt(from.path) : from.path

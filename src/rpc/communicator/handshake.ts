@@ -52,6 +52,7 @@ export function makeHello(
 ): Hello {
   return {
     clusterId: self.clusterId,
+    genesis: self.genesis,
     nodeId: self.nodeId,
     targetNodeId: target,
     uid: self.uid,
@@ -99,6 +100,8 @@ export function refusalOf(self: Identity, members: Members, hello: Hello): Refus
     return refuse(RefusalCode.VERSION, `this node speaks version ${PROTOCOL_VERSION}`)
   const old = tooOld(members, hello, hello.nodeId)
   if (old !== null) return old
+  if (hello.genesis !== self.genesis)
+    return refuse(RefusalCode.CLUSTER, 'the cluster files differ in "root" or "features"')
   if (hello.groupId !== self.groupId)
     return refuse(RefusalCode.GROUP, `this is group ${self.groupId}`)
   if (!isSaneIdentity(hello)) return refuse(RefusalCode.MALFORMED, 'malformed Hello')

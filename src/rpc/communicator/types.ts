@@ -24,6 +24,8 @@ export interface Identity {
   readonly clusterId: string
   /** The previous cluster, if this node has started a new one with its data. */
   readonly formerClusterId?: string
+  /** PBFT: the state before the first entry, as `genesisText` returns it. */
+  readonly genesis?: string
   readonly nodeId: NodeId
   /** The uid of the data directory. */
   readonly uid: string

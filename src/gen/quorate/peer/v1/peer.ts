@@ -372,7 +372,11 @@ export interface Hello {
     | PeerCondition
     | undefined;
   /** Raft, once the members have changed. Releases up to 0.4.0 send none, and ignore it. */
-  address?: PeerAddress | undefined;
+  address?:
+    | PeerAddress
+    | undefined;
+  /** PBFT: the first features and the root of the sender's cluster file, if it names any. See src/consensus/genesis.ts. */
+  genesis?: string | undefined;
 }
 
 /** Where the sender listens, for a receiver that has missed its move. */
@@ -2374,6 +2378,7 @@ function createBaseHello(): Hello {
     machine: undefined,
     condition: undefined,
     address: undefined,
+    genesis: undefined,
   };
 }
 
@@ -2438,6 +2443,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.address !== undefined) {
       PeerAddress.encode(message.address, writer.uint32(186).fork()).join();
+    }
+    if (message.genesis !== undefined) {
+      writer.uint32(194).string(message.genesis);
     }
     return writer;
   },
@@ -2613,6 +2621,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.address = PeerAddress.decode(reader, reader.uint32());
+            continue;
+          }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.genesis = reader.string();
             continue;
           }
         }
