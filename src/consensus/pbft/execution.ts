@@ -134,12 +134,25 @@ function historyAfter(s: State, slot: Slot): Digest {
 function takeSnapshotIfDue(s: State, isLast: boolean, out: PbftOut): void {
   const { checkpointInterval, snapshotIndices, snapshotBytes } = s.options
   const every = checkpointInterval * Math.ceil(snapshotIndices / checkpointInterval)
-  const isLate = s.lastExecuted - (s.snapshot?.index ?? 0) > 2 * every
-  const isDue = isLast || s.lastExecuted % every === 0 || s.executedBytes >= snapshotBytes
-  if (isDue) s.executedBytes = 0
+  const stride = strideOf(every, s.indicesWhileWriting ?? 0)
+  const isLate = s.lastExecuted - (s.snapshot?.index ?? 0) > 2 * stride
+  const isDue = isLast || s.lastExecuted % stride === 0 || s.executedBytes >= snapshotBytes
+  if (isDue || s.lastExecuted % every === 0) s.executedBytes = 0
   const { snapshotWanted = 0 } = s
   const isWanted = (s.snapshot?.index ?? 0) < snapshotWanted && snapshotWanted <= s.lastExecuted
   if (isDue || isLate || isWanted) takeSnapshot(s, out)
+}
+
+/**
+ * Returns the indices between two snapshots of a replica that may be too slow for each. Powers of two
+ * have common multiples, so its files are among those of any faster replica. Otherwise:
+ * 1. Each replica begins its next file as soon as it has written the last, at an index of its own.
+ * 2. No file gets W votes, and a replica that is behind stays there while the load lasts.
+ */
+function strideOf(every: number, indicesWhileWriting: number): number {
+  let stride = every
+  while (stride <= indicesWhileWriting) stride *= 2
+  return stride
 }
 
 /**

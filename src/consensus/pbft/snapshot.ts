@@ -23,6 +23,7 @@ export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: PbftOut):
   if (s.diverged) return
   const history = s.histories.get(snapshot.index)
   if (snapshot.index <= (s.snapshot?.index ?? 0) || history === undefined) return
+  s.indicesWhileWriting = s.lastExecuted - snapshot.index
   s.snapshot = snapshot
   s.snapshotHistory = history
   s.snapshotProof = null

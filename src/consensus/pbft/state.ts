@@ -183,6 +183,8 @@ export interface State {
   readonly answered: Map<string, number>
   executedInView: number
   tenure: Tenure
+  /** Ticks until another tenure may be cut short. */
+  cutPauseTicks?: number
   /** Requests executed in the last trial of each replica as primary. */
   readonly rates: Map<NodeId, number>
   /** The last seq of each session by `sessionKey`, so that no request is counted twice. */
@@ -243,6 +245,8 @@ export interface State {
   /** The primary signed two proposals for one index, or something that no honest primary signs. */
   primarySuspected: boolean
   takingSnapshot: SnapshotMeta | null
+  /** Indices that were executed while the last snapshot was written. */
+  indicesWhileWriting?: number
   /** This replica's state differs from that of Q others. It executes nothing more. */
   diverged: boolean
   ownStatements: OwnStatement[]
