@@ -22,6 +22,7 @@ export const PROBLEM_KINDS = {
   'not-joined': { severity: 'warning', title: 'Not joined' },
   'peer-unreachable': { severity: 'warning', title: 'Peer unreachable' },
   'member-behind': { severity: 'warning', title: 'Member behind' },
+  'replica-not-voting': { severity: 'warning', title: 'Replica not voting' },
   'store-almost-full': { severity: 'warning', title: 'Store almost full' },
   'backup-failed': { severity: 'warning', title: 'Backup failed' },
   'backup-overdue': { severity: 'warning', title: 'Backup overdue' },

@@ -252,6 +252,42 @@ export function countOwn`,
       defence: 'a primary that executes less than others has a short tenure',
     },
   },
+  'pbft-lone-replica-stays-out': {
+    file: 'consensus/pbft/tenure.ts',
+    find: 'if (tickAlone(s)) tenure.isOver = true',
+    replace: 'tickAlone(s)',
+    why: 'A replica that has left its view alone never votes again in an idle cluster.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/tenure.test.ts',
+        title: 'is followed by an idle cluster, but once in a tenure at most',
+      },
+    },
+  },
+  'pbft-lone-replica-ends-each-view': {
+    file: 'consensus/pbft/tenure.ts',
+    find: 'cutPauseTicks === 0 ||',
+    replace: 'cutPauseTicks >= 0 ||',
+    why: 'One faulty replica ends each view until its own comes.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/tenure.test.ts',
+        title: 'is followed by an idle cluster, but once in a tenure at most',
+      },
+    },
+  },
+  'pbft-view-without-quorum-stays': {
+    file: 'consensus/pbft/tenure.ts',
+    find: ' || inView.length < quorum(s.replicas.length)',
+    replace: '',
+    why: 'Three running replicas stay in two views, and the clients of one find no primary.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/tenure.test.ts',
+        title: 'is followed at any time if the view has no quorum without it',
+      },
+    },
+  },
   'pbft-view-change-never-timed-out': {
     file: 'consensus/pbft/view-change.ts',
     find: 'if (s.viewChangeElapsed < s.viewChangeTicks) return',

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { SILENT } from '../../src/base/log.js'
 import type { LocalCluster } from '../../src/cli/local/cluster.js'
+import { EtcdClient } from '../../src/client/index.js'
 import { createNode } from '../../src/index.js'
 import { quorate } from '../process/support/cluster.js'
 import { Notes } from '../process/support/embedded-nodes.js'
@@ -13,6 +14,7 @@ import { freePorts } from '../support/ports.js'
 import {
   alertsIn,
   alertsNow,
+  POLL,
   prepared,
   ready,
   recovers,
@@ -292,4 +294,34 @@ it('all nodes are gone', async () => {
   expect(await alertsNow(cluster)).toEqual(['QuorateClusterDown', 'QuorateNodeDown'])
   // Without pods, Prometheus has no target either.
   expect(await alertsIn(cluster, [new Map()])).toEqual(['QuorateClusterDown'])
+})
+
+it('a replica that has left its view alone', async () => {
+  const cluster = await started({ protocol: 'pbft', nodes: 4, flags: ['--enable-fault-injection'] })
+  const n4 = cluster.endpoint('n4')
+  const isActive = async () => (await cluster.statusOf('n4'))?.pbft?.active
+  const client = new EtcdClient({ endpoints: [n4] })
+  onTestFinished(() => client.close())
+  await client.put('key', 'first')
+  // It hears the others, but they never get its request.
+  async function leave() {
+    await cluster.client.setPartition(n4, ['n1', 'n2', 'n3'])
+    const put = client.put('key', 'value', { timeoutMs: POLL.timeout })
+    await expect.poll(isActive, POLL).toBe(false)
+    await cluster.client.setPartition(n4, [])
+    await put
+  }
+  await leave()
+  await expect.poll(isActive, POLL).toBe(true)
+  await leave()
+  await statusNames(cluster, {
+    what: /n4 does not vote/,
+    cause: /left the view of n2 alone/,
+    next: /restart n2/,
+  })
+  expect(await alertsNow(cluster)).toEqual(['QuorateReplicaNotVoting'])
+  await cluster.node('n2').stop('SIGTERM')
+  cluster.node('n2').start()
+  await recovers(cluster)
+  expect(await isActive()).toBe(true)
 })

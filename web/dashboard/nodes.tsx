@@ -112,6 +112,7 @@ function Role({ node, isAlive }: { node: NodeReport; isAlive: boolean }) {
   if (!isAlive) return <Badge tone="bad">{node.isLate ? 'no answer' : 'down'}</Badge>
   const role = node.status?.role
   if (role === undefined) return <Badge tone="warn">no report</Badge>
+  if (node.status?.pbft?.active === false) return <Badge tone="warn">changes view</Badge>
   return <Badge tone={role === 'leader' || role === 'primary' ? 'good' : 'plain'}>{role}</Badge>
 }
 

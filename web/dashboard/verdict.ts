@@ -1,5 +1,5 @@
 /** What the reports of the nodes come to: who takes part, whether there is a quorum, and what an operator should do. */
-import type { ClusterAnswer, NodeReport } from '../../src/replica/dashboard-answers.js'
+import type { ClusterAnswer, NodeReport, NodeStatus } from '../../src/replica/dashboard-answers.js'
 import {
   isProblemKind,
   mergeProblems,
@@ -55,12 +55,18 @@ export function linkState(from: NodeReport, to: string): LinkState {
   return isTarget ? 'slow' : 'up'
 }
 
-/** By the newest term that anybody reports; null: no leader is known. */
+/**
+ * By the newest term that anybody reports; null: no leader is known. Over PBFT it is the view that
+ * most are in, since one replica may be ahead alone, or lie.
+ */
 export function leaderOf(cluster: ClusterAnswer): { id: string; term: number } | null {
   const terms = cluster.nodes.flatMap((node) =>
     node.status !== null && isHeard(node) && node.status.leader !== '' ? [node.status] : [],
   )
-  const newest = terms.toSorted((a, b) => b.term - a.term)[0]
+  const inViews = isPbft(cluster) ? terms.filter(({ pbft }) => pbft?.active !== false) : []
+  const support = ({ term, leader }: NodeStatus) =>
+    inViews.filter((other) => other.term === term && other.leader === leader).length
+  const newest = terms.toSorted((a, b) => support(b) - support(a) || b.term - a.term)[0]
   const leader = cluster.nodes.find(({ id }) => id === newest?.leader)
   if (newest === undefined || leader === undefined || !isAlive(leader, cluster)) return null
   return { id: newest.leader, term: newest.term }
@@ -198,6 +204,10 @@ function takesPart(
   }: { readonly cluster: ClusterAnswer; readonly leader: { readonly id: string } | null },
 ): boolean {
   if (!isAlive(node, cluster)) return false
+  const { pbft, leader: itsLeader } = node.status ?? {}
+  // It is in no view, but knows a primary that the others follow.
+  const hasLeftAlone = pbft?.active === false && itsLeader !== ''
+  if (isHeard(node) && (hasLeftAlone || pbft?.mute === true)) return false
   const reaches = (other: NodeReport) =>
     other.id === node.id ||
     (isOpen(linkState(node, other.id)) &&

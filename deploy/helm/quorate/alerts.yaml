@@ -99,6 +99,14 @@ groups:
           summary: 'A follower of {{ $labels.instance }} does not catch up'
           description: >-
             `quorate status` names it. See docs/something-is-wrong.md#member-behind
+      - alert: QuorateReplicaNotVoting
+        expr: quorate_problem{kind="replica-not-voting"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has left its view alone'
+          description: >-
+            Check its links, disk and clock. See docs/something-is-wrong.md#replica-not-voting
       - alert: QuorateStoreAlmostFull
         expr: quorate_problem{kind="store-almost-full"} == 1
         for: 5m

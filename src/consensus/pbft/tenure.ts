@@ -5,7 +5,8 @@
  * than the last ones of other replicas ends at its next trial (docs/internals/decisions/0018-tenures.md).
  *
  * A tenure ends when Q replicas agree on it, and for all of them at once: a replica that leaves a
- * view alone takes no part until the next one, and counts as one of the f that may fail.
+ * view alone takes no part until the next one, and counts as one of the f that may fail. If one
+ * has done so, the others cut the tenure short for it.
  */
 import { keepNewest } from '../../base/oldest.js'
 import { sessionKey } from '../auth.js'
@@ -20,9 +21,12 @@ import { primary, type State } from './state.js'
 const JUDGED_REQUESTS_MIN = 64
 /**
  * A new view has to agree again on each index above h, which takes 5 ms for one and 0.2 s for a
- * hundred. With more than this the view change waits, one trial at most.
+ * hundred. With more than this the view change waits, for a part of a trial at most.
  */
 const INDICES_TO_AGREE_MAX = 16
+const WAIT_SHARE_OF_TRIAL = 0.1
+/** Request timeouts after which nobody is expected to follow a replica out of the view. */
+const ALONE_TIMEOUTS = 2
 
 export interface Tenure {
   /** Ticks of this view with requests, or within a request timeout after one. */
@@ -34,10 +38,13 @@ export interface Tenure {
   /** Ticks since this replica found that the tenure is over. */
   overElapsed: number
   readonly isOverFor: Set<NodeId>
+  /** Ticks for which the tenure should have been cut short. Absent in recordings of 0.5.0. */
+  aloneElapsed?: number
 }
 
 export function newTenure(): Tenure {
-  return { elapsed: 0, requests: 0, isOver: false, overElapsed: 0, isOverFor: new Set() }
+  const isOverFor = new Set<NodeId>()
+  return { elapsed: 0, requests: 0, isOver: false, overElapsed: 0, isOverFor, aloneElapsed: 0 }
 }
 
 /** Counts new requests only. A faulty primary could fill its batches with old ones. */
@@ -54,11 +61,19 @@ export function countNew(s: State, requests: readonly Request[]): void {
 
 /** Returns whether this replica has just found that the tenure is over. */
 export function tickTenure(s: State): boolean {
+  const { tenure } = s
+  const wasOver = tenure.isOver
+  if (wasOver) tenure.overElapsed++
+  if (!s.active || !hasQuorumContact(s)) return false
+  tickTrial(s)
+  if (tickAlone(s)) tenure.isOver = true
+  return tenure.isOver && !wasOver
+}
+
+function tickTrial(s: State): void {
   const { requestTicks, trialTicks, tenureTicks } = s.options
   const { tenure, replicas } = s
-  if (tenure.isOver) tenure.overElapsed++
-  if (!s.active || !hasQuorumContact(s) || s.movedElapsed > requestTicks) return false
-  if (++tenure.elapsed % trialTicks !== 0) return false
+  if (s.movedElapsed > requestTicks || ++tenure.elapsed % trialTicks !== 0) return
   const done = tenure.requests
   tenure.requests = 0
   s.rates.set(primary(s), done)
@@ -66,11 +81,30 @@ export function tickTenure(s: State): boolean {
   const rates = replicas.map((id) => (isReachable(s, id) ? (s.rates.get(id) ?? 0) : 0))
   const usual = rates.sort((a, b) => b - a)[faultsMax(replicas.length)] ?? 0
   const isSlow = 2 * done < usual && usual >= JUDGED_REQUESTS_MIN
-  const wasOver = tenure.isOver
   // In the first round each replica has one trial only. Otherwise a faulty first primary would lead
   // for ten minutes before it is compared with another.
   tenure.isOver = isSlow || tenure.elapsed >= tenureTicks || s.view < replicas.length
-  return tenure.isOver && !wasOver
+}
+
+/**
+ * Returns whether the tenure is cut short for a replica that has left the view alone. A faulty one
+ * could leave each view until its own comes, so a whole tenure passes before the next time. There
+ * is no such pause if the view lacks a quorum:
+ * 1. D has left the view, and C fails. The cluster is idle, so no timer of A or B runs.
+ * 2. D knows no primary, and refuses the clients that need one.
+ * 3. If D has all clients, no request ever ends the view.
+ */
+function tickAlone(s: State): boolean {
+  const { tenure, options, cutPauseTicks = 0 } = s
+  const { aloneElapsed = 0 } = tenure
+  const isCut = aloneElapsed >= ALONE_TIMEOUTS * options.requestTicks
+  s.cutPauseTicks = isCut ? options.tenureTicks : Math.max(0, cutPauseTicks - 1)
+  if (isCut || s.viewChanges.size === 0) return isCut
+  const reachable = s.replicas.filter((id) => isReachable(s, id))
+  const inView = reachable.filter((id) => (s.viewChanges.get(id)?.view ?? 0) <= s.view)
+  const mayCut = cutPauseTicks === 0 || inView.length < quorum(s.replicas.length)
+  tenure.aloneElapsed = mayCut && inView.length < reachable.length ? aloneElapsed + 1 : 0
+  return false
 }
 
 /**
@@ -97,7 +131,8 @@ export function nextTenure(s: State): number | null {
   const { isOver, overElapsed, isOverFor } = s.tenure
   if (!s.active || !isOver || isOverFor.size + 1 < quorum(s.replicas.length)) return null
   const toAgree = s.lastExecuted - s.stable.index
-  const mayWait = toAgree > INDICES_TO_AGREE_MAX && overElapsed < s.options.trialTicks
+  const waitTicks = WAIT_SHARE_OF_TRIAL * s.options.trialTicks
+  const mayWait = toAgree > INDICES_TO_AGREE_MAX && overElapsed < waitTicks
   // The trials of a replica that has restarted end at other times, so another may have left already.
   if (mayWait && ![...s.viewChanges.values()].some(({ view }) => view > s.view)) return null
   for (let view = s.view + 1; view < s.view + s.replicas.length; view++) {

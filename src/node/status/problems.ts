@@ -13,6 +13,7 @@ import {
 } from '../../replica/problems.js'
 import type { Node } from '../node.js'
 import { dataProblems } from './data-problems.js'
+import { LoneView } from './lone-view.js'
 import { Laggards, memberProblems, Newcomers } from './member-problems.js'
 import { securityProblems } from './security-problems.js'
 import { bootstrapSet, SecondCluster } from './start-problems.js'
@@ -30,6 +31,7 @@ export class Problems {
   readonly #node: Node
   readonly #noted = new Map<Noted, Problem>()
   readonly #laggards = new Laggards()
+  readonly #loneView = new LoneView()
   readonly #newcomers = new Newcomers()
   /** Those of the last look, by their keys. */
   #logged = new Map<string, Problem>()
@@ -47,6 +49,7 @@ export class Problems {
     return [
       ...memberProblems(node, this.#newcomers),
       ...this.#laggards.problems(node),
+      ...this.#loneView.problems(node),
       ...dataProblems(node),
       ...(node.data.archiver?.problems() ?? []),
       ...securityProblems(node),
@@ -80,6 +83,7 @@ export class Problems {
     this.#lookAt = now + LOOK_MS
     this.#newcomers.note(this.#node, now)
     this.#laggards.note(this.#node, now)
+    this.#loneView.note(this.#node, now)
     this.log()
   }
 

@@ -85,6 +85,16 @@ describe('the verdict on a cluster', () => {
     expect(judge(clusterOf(FOUR, { protocol, down: ['n3', 'n4'] })).title).toBe('No quorum')
   })
 
+  it.each([
+    ['has left its view alone', { term: 4, pbft: { active: false } }, 3],
+    ['signs nothing', { pbft: { mute: true } }, 3],
+    ['claims a later view', { term: 7, leader: 'n4' }, 4],
+  ])('names the primary and the voters beside a replica that %s', (_, fields, voting) => {
+    const cluster = clusterOf(FOUR, { protocol: 'pbft' })
+    Object.assign(cluster.nodes[3]!.status!, fields)
+    expect(judge(cluster).text).toContain(`n1 is primary in view 3. ${voting} of 4 replicas take`)
+  })
+
   it('counts a replica that contradicted itself as one of those that may fail', () => {
     const cluster = clusterOf(FOUR, { protocol: 'pbft' })
     const suspicions = [{ replica: 'n4' }]

@@ -61,6 +61,7 @@ export function normalise(s: State, setting: Setting, normal: Normal = new WeakS
   s.heardElapsed = options.statusTicks
   s.executedInView = 0
   s.tenure = newTenure()
+  s.cutPauseTicks = 0
   s.rates.clear()
   s.lastSeqs.clear()
   s.activeIn.clear()

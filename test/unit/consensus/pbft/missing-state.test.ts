@@ -56,7 +56,8 @@ it('continues after a power loss of all replicas whose last checkpoint is not st
 })
 
 it('gets a state although each other replica has a snapshot of another index', () => {
-  const cluster = new PbftCluster(4)
+  // A view change would add an index, at which a snapshot is due anyway.
+  const cluster = new PbftCluster(4, { requestTicks: 100 })
   const [n1, n2, n3, n4] = cluster.replicas as [TestReplica, TestReplica, TestReplica, TestReplica]
   cluster.isolate('n3')
   const ask = (times: number) => {

@@ -125,7 +125,7 @@ describe('a primary', () => {
       expect([core.state.view, core.state.active]).toEqual([view, true])
   })
 
-  it('is left by all once the first has waited a whole trial for a checkpoint', () => {
+  it('is left by all once the first has waited a tenth of a trial for a checkpoint', () => {
     const cluster = new PbftCluster(4, {
       ...OPTIONS,
       trialTicks: 1_000,
@@ -142,7 +142,7 @@ describe('a primary', () => {
     const views = () => cluster.up.map(({ core }) => core.state.view)
     cluster.pass(8)
     expect(views()).toEqual([0, 0, 0])
-    cluster.replica('n1').core.state.tenure.overElapsed = 1_000
+    cluster.replica('n1').core.state.tenure.overElapsed = 100
     cluster.pass(8)
     expect(views()).toEqual([2, 2, 2])
   })
@@ -162,5 +162,44 @@ describe('a primary', () => {
     n3.start()
     expect(n3.core.state.lastExecuted).toBeGreaterThan(5)
     expect(n3.core.state.tenure).toMatchObject({ elapsed: 0, requests: 0 })
+  })
+})
+
+describe('a replica that has left its view alone', () => {
+  const idle = () => new PbftCluster(4, { tenureTicks: 200 })
+  const views = ({ up }: PbftCluster) =>
+    up.map(({ core: { state } }) => (state.active ? state.view : `asks for ${state.view}`))
+  const leave = (cluster: PbftCluster) => {
+    cluster.replica('n4').core.state.primarySuspected = true
+    cluster.pass(30)
+  }
+
+  it('is followed by an idle cluster, but once in a tenure at most', () => {
+    const cluster = idle()
+    leave(cluster)
+    expect(views(cluster)).toEqual([1, 1, 1, 1])
+    leave(cluster)
+    cluster.pass(150)
+    expect(views(cluster)).toEqual([1, 1, 1, 'asks for 2'])
+    cluster.pass(50)
+    expect(views(cluster)).toEqual([2, 2, 2, 2])
+    cluster.pass(250)
+    expect(views(cluster)).toEqual([2, 2, 2, 2])
+  })
+
+  it('is followed at any time if the view has no quorum without it', () => {
+    const cluster = idle()
+    leave(cluster)
+    leave(cluster)
+    cluster.replica('n1').crash()
+    cluster.pass(40)
+    expect(views(cluster)).toEqual([2, 2, 2])
+  })
+
+  it('does not choose the next view', () => {
+    const cluster = idle()
+    cluster.replica('n4').core.state.view = 2
+    leave(cluster)
+    expect(views(cluster)).toEqual([1, 1, 1, 'asks for 3'])
   })
 })

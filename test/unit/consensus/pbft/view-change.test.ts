@@ -58,6 +58,8 @@ describe('view changes (TOCS 2002 §4.4)', () => {
 
   it('9: one replica alone causes no view change', () => {
     const cluster = new PbftCluster(4)
+    // A tenure has just been cut short (tenure.test.ts).
+    for (const { core } of cluster.replicas) core.state.cutPauseTicks = 1_000
     // n4 receives messages, but its own are lost.
     for (const id of ['n1', 'n2', 'n3']) cluster.block('n4', id)
     const [lonely] = cluster.ask(['n4'])

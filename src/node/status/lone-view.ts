@@ -1,0 +1,40 @@
+/** The problem of a PBFT replica that has left a view in which the others go on. */
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
+import { problem } from '../../replica/problems.js'
+import type { Node } from '../node.js'
+
+/** In election timeouts. A replica that only enters a view later than the others has no problem. */
+const GRACE = 2
+
+export class LoneView {
+  #asked: { readonly view: number; readonly since: number } | null = null
+
+  note(node: Node, now: number): void {
+    const view = loneViewOf(node)
+    if (view !== this.#asked?.view) this.#asked = view === null ? null : { view, since: now }
+  }
+
+  problems(node: Node): Problem[] {
+    const { members, replica, life, config } = node
+    const asked = this.#asked
+    if (asked === null || asked.view !== loneViewOf(node)) return []
+    if (life.clock.now() - asked.since < GRACE * config.timing.electionTimeoutMs) return []
+    const member = members.nameOf(node.name)
+    const primary = members.nameOf(replica.core?.leader ?? '')
+    return [
+      problem('replica-not-voting', {
+        member,
+        what: `${member} does not vote`,
+        cause: `it has left the view of ${primary} alone, as after a partition or a stall, and waits for view ${asked.view}`,
+        next: `wait until the others change the view for it, or restart ${primary} to change it now`,
+      }),
+    ]
+  }
+}
+
+/** A replica that is in no view knows a primary only if a quorum follows one without it. */
+function loneViewOf({ protocol, replica: { core } }: Node): number | null {
+  if (core?.leader == null) return null
+  const details = protocol.details()
+  return details?.active === false && !details.mute ? core.term : null
+}
