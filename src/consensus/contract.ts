@@ -28,7 +28,8 @@ export interface Request extends RequestId {
   readonly readOnly?: boolean
   /**
    * The command concerns the cluster itself and does not reach the state machine: it enables
-   * features (features.ts), or changes the replicas of PBFT (key-change.ts). It has no session.
+   * features (features.ts), changes the replicas of PBFT (key-change.ts), or is the vote of one
+   * (maintenance-vote.ts). It has no session.
    */
   readonly enables?: true
 }
@@ -40,6 +41,17 @@ export interface Entry {
   readonly index: Index
   readonly time: number
   readonly requests: readonly Request[]
+  /** Present if one of the requests is a replica's vote for maintenance. */
+  readonly voters?: Voters
+}
+
+/** PBFT's replicas at one index. */
+export interface Voters {
+  readonly epoch: number
+  /** f+1. */
+  readonly needed: number
+  /** The keys that were replaced or removed before. */
+  readonly formerKeys: readonly Uint8Array[]
 }
 
 /**

@@ -7,6 +7,7 @@ import type { Configuration, Member, MemberDetails, Request, SnapshotMeta } from
 import { decodeFeatures } from './features.js'
 import { decodeKeyChange } from './key-change.js'
 import { decodeVersion } from './machine-version.js'
+import { decodeVote } from './maintenance-vote.js'
 
 /** Maximum length of a received list. Longer ones are rejected before memory is allocated. */
 export const LIST_MAX: number = 1 << 20
@@ -206,11 +207,16 @@ export function readEnabling(r: Reader, requests: Request[]): Request[] | null {
   const marked = requests.map((request): Request => {
     const { session, command, readOnly } = request
     if (session !== 0 || command.length === 0 || readOnly === true) return request
-    known &&=
-      (decodeFeatures(command) ?? decodeKeyChange(command) ?? decodeVersion(command)) !== null
+    known &&= isClusterCommand(command)
     return { ...request, enables: true }
   })
   return known && marked.some((request) => request.enables === true) ? marked : null
+}
+
+/** Whether this release can read the command of a request with `enables`. */
+export function isClusterCommand(command: Uint8Array): boolean {
+  const decoders = [decodeFeatures, decodeKeyChange, decodeVersion, decodeVote]
+  return decoders.some((decode) => decode(command) !== null)
 }
 
 /** Average command length from which a copy takes more memory than it saves. */

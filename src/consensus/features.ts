@@ -51,6 +51,8 @@ export const FEATURES = {
   reserve: '0.5.0',
   /** A state before the first entry that the cluster file of PBFT names (genesis.ts). */
   genesis: '0.6.0',
+  /** Votes of PBFT's replicas for alarms, compactions and other maintenance, and their tally in a snapshot. */
+  maintenanceVotes: '0.6.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES

@@ -1,6 +1,8 @@
 /** The command that raises the version of an embedder's state machine. Like features, it needs no session. */
+
 import { Reader, Writer } from '../base/varint.js'
 import type { Request } from './contract.js'
+import { decodeVote } from './maintenance-vote.js'
 
 /** The version of every cluster until an entry raises it, and of a machine that names none. */
 export const FIRST_VERSION = 1
@@ -19,7 +21,12 @@ export function decodeVersion(bytes: Uint8Array): number | null {
   return r.ok && r.left === 0 && version > FIRST_VERSION && version <= VERSION_MAX ? version : null
 }
 
-/** Whether one of the requests raises the version above this one. */
+/** Whether one of the requests raises the version above this one, or votes for that. */
 export function raisesAbove(version: number, requests: readonly Request[]): boolean {
-  return requests.some((one) => one.enables === true && (decodeVersion(one.command) ?? 0) > version)
+  return requests.some((one) => one.enables === true && versionIn(one.command) > version)
+}
+
+function versionIn(command: Uint8Array): number {
+  const vote = decodeVote(command)
+  return vote?.subject === 'version' ? vote.value : (decodeVersion(command) ?? 0)
 }

@@ -8,7 +8,7 @@ import { assert } from '../base/assert.js'
 import { EMPTY, equalBytes } from '../base/bytes.js'
 import { finish, type Steps } from '../base/steps.js'
 import { principalOf, type RequestIdentity } from '../consensus/auth.js'
-import type { Entry, Request } from '../consensus/contract.js'
+import type { Entry, Request, Voters } from '../consensus/contract.js'
 import {
   decodeFeatures,
   encodeFeatures,
@@ -18,7 +18,8 @@ import {
 } from '../consensus/features.js'
 import type { Index } from '../consensus/ids.js'
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
-import { decodeVersion, FIRST_VERSION } from '../consensus/machine-version.js'
+import { decodeVersion, encodeVersion, FIRST_VERSION } from '../consensus/machine-version.js'
+import { type Vote, voteIn } from '../consensus/maintenance-vote.js'
 import { encodeAnswer, encodeOk, encodeOkInSteps } from './answers.js'
 import { Hasher } from './hash.js'
 import { identityOf, needsVersion } from './identity.js'
@@ -36,12 +37,14 @@ import {
   type StateMachine,
   stepsOf,
 } from './state-machine.js'
+import { agreed, counted, disarmed, encodeTally, NO_VOTES, type Tally } from './tally.js'
 
 /** Answers without a body, encoded once. Never modified. */
 const EXPIRED = encodeAnswer({ type: 'SessionExpired' })
 const OVERLOADED = encodeAnswer({ type: 'Overloaded' })
 /** The answer to a read for which the state machine threw. It is invalid on purpose. */
 const UNANSWERED = Uint8Array.of(0)
+const VOTED = encodeOk(EMPTY)
 const FULL_SEED = 0x71
 
 export class SessionMachine {
@@ -56,6 +59,7 @@ export class SessionMachine {
   #appliedIndex: Index = 0
   #time = 0
   #version: number = FIRST_VERSION
+  #tally: Tally = NO_VOTES
   #ordinal = 0
   /** Bytes of the answers to reads in the current entry. */
   #readBytes = 0
@@ -109,6 +113,12 @@ export class SessionMachine {
     return this.#version
   }
 
+  /** What PBFT's replicas have asked for. */
+  get tally(): Tally {
+    const isDisarmed = this.#tally.isFull && this.#steps.hasVotedAlarm === false
+    return isDisarmed ? disarmed(this.#tally) : this.#tally
+  }
+
   get hasPages(): boolean {
     return pagesOf(this.#inner) !== null
   }
@@ -149,7 +159,11 @@ export class SessionMachine {
     this.#commandBytes = 0
     const answers: Uint8Array[] = []
     for (const request of entry.requests) {
-      const answer = this.#applyRequest(request, context)
+      const vote = voteIn(request)
+      const answer =
+        vote === null
+          ? this.#applyRequest(request, context)
+          : this.#count(vote, principalOf(request.auth), entry.voters, context)
       answers.push(ArrayBuffer.isView(answer) ? answer : yield* answer)
     }
     this.#appliedIndex = entry.index
@@ -217,6 +231,7 @@ export class SessionMachine {
     // Left out without features, so that the result is the same as in 0.1.0.
     if (this.#features.size > 0) outer.bytes(encodeFeatures(this.#features))
     if (this.#version > FIRST_VERSION) outer.number(this.#version)
+    if (this.#tally.ballots.size > 0) outer.bytes(encodeTally(this.#tally))
     return `${this.#inner.hash()}:${outer.finish().hex()}`
   }
 
@@ -248,6 +263,7 @@ export class SessionMachine {
       ordinal: this.#ordinal,
       features: this.#features,
       version: this.#version,
+      tally: this.#tally,
     }
     return writeSnapshot(place, { view, inner, onClose: () => sessions.close(view) }, this.#limits)
   }
@@ -280,6 +296,7 @@ export class SessionMachine {
     this.#ordinal = place.ordinal
     this.#features = place.features
     this.#version = place.version ?? FIRST_VERSION
+    this.#tally = place.tally ?? NO_VOTES
   }
 
   #applyRequest(
@@ -357,6 +374,31 @@ export class SessionMachine {
     const all = new Set([...this.#features, ...features])
     if (all.size > this.#features.size) this.#features = all
     return encodeOk(encodeFeatures(this.#features))
+  }
+
+  /** Counts a replica's vote, and does what f+1 have asked for. */
+  #count(
+    vote: Vote,
+    key: Uint8Array,
+    voters: Voters | undefined,
+    context: ApplyContext,
+  ): Uint8Array {
+    if (voters === undefined || !this.#features.has('maintenanceVotes')) return VOTED
+    const before = this.tally
+    const tally = counted(before, key, vote, voters)
+    this.#tally = tally
+    const snapshot = agreed(tally, 'snapshot', voters)
+    const decision = {
+      isFull: tally.isFull,
+      compactRevision: agreed(tally, 'compaction', voters),
+      snapshotAfter: snapshot > agreed(before, 'snapshot', voters) ? snapshot : 0,
+    }
+    this.#steps.maintain?.(decision, context)
+    // Older votes may be for a deploy that was undone. Q replicas have the version of this one.
+    const asked = vote.subject === 'version' ? vote.value : FIRST_VERSION
+    const version = Math.min(asked, agreed(tally, 'version', voters))
+    if (version > this.#version) this.#enable(encodeVersion(version))
+    return VOTED
   }
 
   /** Returns the features that a higher version needs, or null if the command names none. */

@@ -25,6 +25,7 @@ import type { MachineLimits } from './limits.js'
 import { SessionsReader, writeSessions } from './session-records.js'
 import { Sessions, type SessionsView } from './sessions.js'
 import { demand, demandBytes, type MachineSteps, SnapshotError } from './state-machine.js'
+import { decodeTally, encodeTally, NO_VOTES, type Tally } from './tally.js'
 
 const MAGIC = utf8Encode('QRM1')
 
@@ -38,6 +39,8 @@ const CHUNK = 3
 const FEATURES = 4
 /** Follows them once the state machine's version has risen. */
 const VERSION = 5
+/** Follows once a replica of PBFT has voted for maintenance. */
+const TALLY = 6
 
 /** The position in the order of entries. */
 export interface SnapshotPosition {
@@ -47,6 +50,7 @@ export interface SnapshotPosition {
   readonly features: Features
   /** Of the state machine. Default: the first. */
   readonly version?: number
+  readonly tally?: Tally
 }
 
 /** What is written: captured before, and released with `onClose`. */
@@ -114,8 +118,9 @@ function* writePieces(
   const head = new Writer(64).raw(MAGIC).varint(place.appliedIndex).varint(place.time)
   yield* frames.frame(HEAD, head.varint(place.ordinal).varint(view.size).finish())
   if (place.features.size > 0) yield* frames.frame(FEATURES, encodeFeatures(place.features))
-  const { version = FIRST_VERSION } = place
+  const { version = FIRST_VERSION, tally = NO_VOTES } = place
   if (version > FIRST_VERSION) yield* frames.frame(VERSION, encodeVersion(version))
+  if (tally.ballots.size > 0) yield* frames.frame(TALLY, encodeTally(tally))
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
   for (let next = first; next.done !== true; next = chunks.next()) {
     demandBytes(next.value, 'snapshot')
@@ -145,7 +150,10 @@ export function* readSnapshot(
   demand(version !== null, 'malformed version of the state machine')
   demand(version <= versionMax, needsVersion(version, versionMax))
   if (version > FIRST_VERSION) next = frames.next()
-  const place = { ...at, features, version }
+  const tally = next?.kind === TALLY ? decodeTally(next.payload) : NO_VOTES
+  demand(tally !== null, 'malformed votes of the replicas')
+  if (tally.ballots.size > 0) next = frames.next()
+  const place = { ...at, features, version, tally }
   const sessions = new Sessions(limits)
   const reader = new SessionsReader(sessions, place.ordinal, place.time)
   for (; next !== null && next.kind === SESSIONS; next = frames.next()) {

@@ -118,6 +118,17 @@ export interface MachineSteps {
   restoreInSteps(chunks: Iterable<Uint8Array>): Steps<void>
   /** Returns, once, the user that the steps of the last command have added or deleted, or null. */
   takeChangedUser?(): string | null
+  /** Whether the alarm that PBFT's replicas raise together is active. */
+  readonly hasVotedAlarm?: boolean
+  maintain?(decision: Decision, context: ApplyContext): void
+}
+
+/** What f+1 replicas of PBFT ask of the store. */
+export interface Decision {
+  readonly isFull: boolean
+  readonly compactRevision: number
+  /** The compact revision after which they want a snapshot, or 0 if that is no news. */
+  readonly snapshotAfter: number
 }
 
 /** The state as of one moment: the pages that have changed, and a snapshot that refers to pages. */

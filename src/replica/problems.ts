@@ -32,6 +32,7 @@ export const PROBLEM_KINDS = {
   'certificate-ends': { severity: 'warning', title: 'Certificate ends' },
   'other-cluster': { severity: 'warning', title: 'Other cluster' },
   'other-machine': { severity: 'warning', title: 'Other state machine' },
+  'upgrade-unfinished': { severity: 'warning', title: 'Upgrade unfinished' },
   'bootstrap-set': { severity: 'warning', title: 'Bootstrap set' },
   'proof-optional': { severity: 'warning', title: 'Proof optional' },
 } as const satisfies Record<string, { readonly severity: Severity; readonly title: string }>

@@ -179,6 +179,14 @@ groups:
           summary: '{{ $labels.instance }} has a peer that runs another state machine'
           description: >-
             Run the same program on all members. See docs/something-is-wrong.md#other-machine
+      - alert: QuorateUpgradeUnfinished
+        expr: quorate_problem{kind="upgrade-unfinished"} == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} lacks a protection until the upgrade is finished'
+          description: >-
+            Run quorate upgrade finish. See docs/something-is-wrong.md#upgrade-unfinished
       - alert: QuorateBootstrapSet
         expr: quorate_problem{kind="bootstrap-set"} == 1
         for: 15m

@@ -1,10 +1,12 @@
 /** `upgrade`: shows which release each member runs, and enables the new features at the end. */
+
 import type { Client } from '../../client/client.js'
 import type { MachineStatus } from '../../gen/quorate/v1/quorate.js'
+import { type ProblemKind, problemsIn, warningOf } from '../../replica/problems.js'
 import { answered, lookAround, MemberNames, type Seen, silence } from '../cluster-view.js'
 import { CliError, EXIT } from '../errors.js'
 import { printTable } from '../format/table.js'
-import { print, printJson } from '../output.js'
+import { note, print, printJson } from '../output.js'
 import { type ClientFlags, withClient, withSubmitter } from '../session.js'
 
 /** The first release does not report formats. It reads only its own. */
@@ -111,7 +113,9 @@ export function summary(upgrade: Upgrade, wasFinished = upgrade.finished): strin
 export async function upgradeStatus(
   flags: ClientFlags & { readonly json?: boolean },
 ): Promise<void> {
-  const upgrade = await withClient(flags, (client) => look(client, flags))
+  const upgrade = await withClient(flags, (client) =>
+    look(client, flags, ['upgrade-unfinished', 'store-almost-full']),
+  )
   if (flags.json === true) return printJson({ ...upgrade, waitsFor: waitsFor(upgrade) })
   const rows = upgrade.members.map((one) => [one.name, one.version ?? '-', one.reads ?? '-'])
   printTable(['member', 'version', 'reads up to'], rows)
@@ -125,7 +129,7 @@ export async function upgradeStatus(
 
 export async function finishUpgrade(flags: ClientFlags): Promise<void> {
   await withSubmitter(flags, async (client) => {
-    const upgrade = await look(client, flags)
+    const upgrade = await look(client, flags, ['store-almost-full'])
     const isWaiting = waitsFor(upgrade).length > 0
     if (isWaiting && !upgrade.finished) throw new CliError(EXIT.generic, summary(upgrade))
     // Repeated even if it is finished, as the node that answered may not know that yet.
@@ -137,9 +141,21 @@ export async function finishUpgrade(flags: ClientFlags): Promise<void> {
   })
 }
 
-async function look(client: Client, flags: ClientFlags): Promise<Upgrade> {
+/** Prints the problems of these kinds while the upgrade is not finished. */
+async function look(
+  client: Client,
+  flags: ClientFlags,
+  kinds: readonly ProblemKind[],
+): Promise<Upgrade> {
   const seen = await lookAround(client, flags)
   const upgrade = upgradeOf(seen)
-  if (upgrade !== null) return upgrade
-  throw silence(seen)
+  if (upgrade === null) throw silence(seen)
+  if (!upgrade.finished) warn(seen, kinds)
+  return upgrade
+}
+
+function warn(seen: readonly Seen[], kinds: readonly ProblemKind[]): void {
+  const problems = answered(seen).flatMap(({ status }) => problemsIn(status))
+  const warnings = problems.filter((one) => kinds.some((kind) => kind === one.kind)).map(warningOf)
+  for (const warning of new Set(warnings)) note(`warning: ${warning}`)
 }

@@ -2,12 +2,14 @@
  * Names what the commands of a log do. Each field that is shown is picked by name, so the hashes of
  * passwords and tokens cannot get into a dump.
  */
+
 import { isUtf8 } from 'node:buffer'
 import { equalBytes } from '../../base/bytes.js'
 import type { Request } from '../../consensus/contract.js'
 import { decodeFeatures } from '../../consensus/features.js'
 import { decodeKeyChange, kindOf } from '../../consensus/key-change.js'
 import { decodeVersion } from '../../consensus/machine-version.js'
+import { decodeVote } from '../../consensus/maintenance-vote.js'
 import * as etcd from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { decodeCall } from '../../machine/auth/caller.js'
 import type { AuthRequest } from '../../machine/auth/requests.js'
@@ -55,6 +57,8 @@ function ofCluster(command: Uint8Array): Operation {
   const change = decodeKeyChange(command)
   if (change !== null)
     return { name: 'ChangeReplicas', fields: { [kindOf(change)]: change.replica } }
+  const vote = decodeVote(command)
+  if (vote !== null) return { name: 'Vote', fields: { [vote.subject]: vote.value } }
   const version = decodeVersion(command)
   if (version !== null) return { name: 'RaiseMachineVersion', fields: { version } }
   const features = decodeFeatures(command)

@@ -3,11 +3,13 @@
  * statement signs is defined in its own file. Verified signatures are remembered for all of them
  * (signatures.ts).
  */
+
 import { latin1Decode } from '../../base/latin1.js'
 import { principalOf, proofOf } from '../auth.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import type { KeyChange } from '../key-change.js'
+import { isVote, type Vote, voteBytes, voteIn } from '../maintenance-vote.js'
 import { batchDigest, signedBytes } from '../pbft/encoding.js'
 import { type EpochProof, type Message, type Statement, statementsOf } from '../pbft/messages.js'
 import type { Crypto } from '../pbft/options.js'
@@ -31,6 +33,8 @@ export interface KeyringOptions extends ClientKeysOptions {
   readonly clients: readonly NamedKey[]
   /** Takes the keys of the replicas, which may change. Without it they stay the same. */
   readonly replicaKeys?: ReplicaKeys
+  /** Whether the cluster has enabled the replicas' votes for maintenance. Default: it has not. */
+  readonly acceptsVotes?: () => boolean
 }
 
 export class Keyring {
@@ -38,10 +42,12 @@ export class Keyring {
   readonly #replicas: ReplicaKeys
   readonly #clients: ClientKeys
   readonly #signatures: Signatures
+  readonly #acceptsVotes: () => boolean
 
   /** Throws KeyError for an invalid key, a duplicate name, or one key with two names. */
   constructor(options: KeyringOptions) {
     this.#realm = options
+    this.#acceptsVotes = options.acceptsVotes ?? (() => false)
     this.#signatures = new Signatures(options.suite)
     this.#replicas = options.replicaKeys ?? new ReplicaKeys(options)
     this.#clients = new ClientKeys(options, this.#signatures, this.#replicas)
@@ -120,9 +126,11 @@ export class Keyring {
       const { suite, clusterId } = this.#realm
       const digest = batchDigest(suite.digest, clusterId, message.batch)
       if (digest !== message.proposed.digest) return null
-      const bad = message.batch.requests.find((one) => !this.#clients.verifyProposed(one))
+      const bad = message.batch.requests.find((one) => !this.#verifyProposed(one))
       const isUnsigned = (one: Request) => this.#replicas.problem(one) !== null
       if (bad === undefined && message.batch.requests.some(isUnsigned)) return null
+      // This replica may not have applied the entry that enables votes.
+      if (bad !== undefined && isVote(bad)) return 'unneeded'
       // During a change of the permitted clients the primary may still know this one, so it is not
       // at fault.
       if (bad !== undefined) return this.#clients.isStranger(bad) ? 'unneeded' : null
@@ -132,9 +140,11 @@ export class Keyring {
 
   /**
    * Whether a permitted client has signed the request, itself or through a warrant, and Q replicas
-   * have if it changes a key.
+   * have if it changes a key. A vote needs the signature of a replica instead.
    */
   verifyRequest(request: Request): boolean {
+    const vote = voteIn(request)
+    if (vote !== null) return this.#verifyVote(request, vote)
     return this.#clients.verifyRequest(request) && this.#replicas.problem(request) === null
   }
 
@@ -149,6 +159,22 @@ export class Keyring {
    */
   replyKey(auth: Uint8Array, request: Uint8Array): Uint8Array | null {
     return this.#clients.replyKey(auth, request)
+  }
+
+  #verifyProposed(request: Request): boolean {
+    return isVote(request) ? this.verifyRequest(request) : this.#clients.verifyProposed(request)
+  }
+
+  /**
+   * A vote of a former key stays valid, and the machine ignores it. Otherwise one that waits during a
+   * change of the replicas would make each primary that proposes it look faulty.
+   */
+  #verifyVote(request: Request, { epoch }: Vote): boolean {
+    const { auth, manifest } = request
+    if (!this.#acceptsVotes() || auth === undefined || manifest !== undefined) return false
+    const voter = this.#replicas.find(principalOf(auth), epoch)
+    const bytes = voteBytes(this.#realm.clusterId, request)
+    return voter !== undefined && this.#signatures.verify(voter, bytes, proofOf(auth))
   }
 
   /** Returns the signed requests of a Forward, or null if its sender has not verified them. */

@@ -72,6 +72,13 @@ export class ReplicaKeys {
     return this.#keys.get(name)?.findLast(({ since }) => since <= epoch)?.verifier
   }
 
+  /** Returns the key if it is a replica's in that epoch, and the epoch is known. */
+  find(publicKey: Uint8Array, epoch: number): Verifier | undefined {
+    if (epoch > this.epoch) return undefined
+    const keys = [...this.#keys.keys()].flatMap((name) => this.at(name, epoch) ?? [])
+    return keys.find((one) => equalBytes(one.publicKey, publicKey))
+  }
+
   /** Returns the newest key of a replica, even if it was removed. */
   lastOf(name: NodeId): Verifier | undefined {
     return this.#keys.get(name)?.findLast(({ verifier }) => verifier !== undefined)?.verifier

@@ -17,7 +17,7 @@
  * before the change, and only then is the change executed (execution.ts).
  */
 import { assert } from '../../base/assert.js'
-import type { Request } from '../contract.js'
+import type { Request, Voters } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import {
   decodeKeyChange,
@@ -32,7 +32,7 @@ import { executeCommitted, takeSnapshot } from './execution.js'
 import type { Checkpoint, Digest, EpochEnd, EpochProof, SnapshotVote } from './messages.js'
 import { lead } from './new-view.js'
 import { type Rules, stableProblem } from './proofs.js'
-import { epochOf, firstView } from './quorum.js'
+import { epochOf, firstView, weakQuorum } from './quorum.js'
 import { forwardToPrimary } from './requests/forwarding.js'
 import { enterView, forgetRest } from './slot.js'
 import { agreeing, voteForSnapshot } from './snapshot.js'
@@ -112,6 +112,13 @@ export function replicasIn(s: State, epoch: number): readonly NodeId[] {
   if (epoch >= s.epoch) return s.replicas
   const changes = s.epochs.slice(epoch).map(({ change }) => change)
   return replicasBefore(s.replicas, changes)
+}
+
+/** Returns whose votes for maintenance count at an index. */
+export function votersAt(s: State, index: Index): Voters {
+  const epoch = epochAt(s, index)
+  const formerKeys = s.epochs.slice(0, epoch).map(({ change }) => change.formerKey)
+  return { epoch, needed: weakQuorum(replicasIn(s, epoch).length), formerKeys }
 }
 
 /**

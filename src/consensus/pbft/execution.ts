@@ -3,10 +3,11 @@
  * (TOCS 2002 §4.2).
  */
 
-import type { Entry } from '../contract.js'
+import type { Entry, Request } from '../contract.js'
+import { isVote } from '../maintenance-vote.js'
 import { sizeOf } from '../request-size.js'
 import { historyBytes } from './encoding.js'
-import { changeIn, isLastOfEpoch, noteEnding } from './epochs.js'
+import { changeIn, isLastOfEpoch, noteEnding, votersAt } from './epochs.js'
 import type { Digest } from './messages.js'
 import { executed } from './requests/forwarding.js'
 import { largeBytesOf, manifestBytes } from './requests/size.js'
@@ -51,7 +52,7 @@ export function executeCommitted(s: State, out: PbftOut): void {
     // index, but this is no progress.
     const isOld = isOfView && requests.length > 0 && s.tenure.requests === before
     if (!isOld) s.askedInVainElapsed = null
-    entries.push({ index: slot.index, time: s.agreedTime, requests })
+    entries.push(entryAt(s, requests))
     s.executedBytes += manifestBytes(requests)
     for (const request of requests) {
       s.executedBytes += REQUEST_BYTES + sizeOf(request)
@@ -75,6 +76,11 @@ export function executeCommitted(s: State, out: PbftOut): void {
   }
   if (entries.length > 0) out.apply(entries)
   if (waits) takeSnapshotBeforeChange(s, out)
+}
+
+function entryAt(s: State, requests: readonly Request[]): Entry {
+  const entry = { index: s.lastExecuted, time: s.agreedTime, requests }
+  return requests.some(isVote) ? { ...entry, voters: votersAt(s, entry.index) } : entry
 }
 
 /**

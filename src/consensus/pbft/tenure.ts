@@ -8,10 +8,12 @@
  * view alone takes no part until the next one, and counts as one of the f that may fail. If one
  * has done so, the others cut the tenure short for it.
  */
+
 import { keepNewest } from '../../base/oldest.js'
 import { sessionKey } from '../auth.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
+import { isVote } from '../maintenance-vote.js'
 import { hasQuorumContact, isReachable } from './connectivity.js'
 import type { Status } from './messages.js'
 import { faultsMax, primaryOf, quorum } from './quorum.js'
@@ -50,6 +52,8 @@ export function newTenure(): Tenure {
 /** Counts new requests only. A faulty primary could fill its batches with old ones. */
 export function countNew(s: State, requests: readonly Request[]): void {
   for (const request of requests) {
+    // A slow primary could look busy with votes of its own.
+    if (isVote(request)) continue
     const { seq } = request
     const key = sessionKey(request)
     if (seq <= (s.lastSeqs.get(key) ?? 0)) continue

@@ -10,6 +10,7 @@ import type { Store } from '../kv/store.js'
 import { MACHINE_LIMITS } from '../limits.js'
 import { Sessions } from '../sessions.js'
 import { type SnapshotPosition, writeSnapshot } from '../snapshot.js'
+import { NO_VOTES } from '../tally.js'
 import type { MachineBackup } from './own-machine.js'
 
 const ORDINAL_DIGITS = 11
@@ -31,14 +32,14 @@ export function machineSnapshot(
   return withoutSessions(place, new SnapshotView(store, () => {}))
 }
 
-/** The same for an embedder's machine, whose time goes on. */
+/** The same for an embedder's machine, whose time goes on. The old replicas' votes do not count. */
 export function ownSnapshot(
   { clusterId, place, chunks }: MachineBackup,
   index: Index,
 ): IterableIterator<Uint8Array> {
   const hasher = new Hasher().begin(0).bytes(utf8Encode(clusterId)).number(place.ordinal)
   const ordinal = ordinalOf(hasher.finish().hex())
-  return withoutSessions({ ...place, appliedIndex: index, ordinal }, chunks)
+  return withoutSessions({ ...place, appliedIndex: index, ordinal, tally: NO_VOTES }, chunks)
 }
 
 function ordinalOf(hash: string): number {

@@ -21,6 +21,9 @@ export interface Alarm {
   readonly alarm: AlarmType
 }
 
+/** The alarm of f+1 replicas together. In place of a member's id it has the letters "pbft". */
+export const VOTED_ALARM: Alarm = { memberID: String(0x7062_6674), alarm: NOSPACE }
+
 /** Returns null for an unknown type. Enums of proto3 are open, so any number may arrive. */
 export function alarmTypeOf(number: number): AlarmType | null {
   return [NONE, NOSPACE, CORRUPT].find((type) => type === number) ?? null

@@ -13,13 +13,14 @@ import type { StoredPages } from '../pages/files.js'
 import type {
   ApplyContext,
   Checkpoint,
+  Decision,
   MachineIdentity,
   MachineSteps,
   PagedMachine,
   StateMachine,
 } from '../state-machine.js'
 import { isAlarmQuery } from './alarm-commands.js'
-import type { Alarm } from './alarms.js'
+import { ALARMS_MAX, type Alarm, VOTED_ALARM } from './alarms.js'
 import { COMMAND_BYTES_MAX, type Command, CommandTag, decodeCommand } from './commands.js'
 import { Counts } from './counts.js'
 import { KV_ERRORS, type KvError } from './errors.js'
@@ -243,6 +244,23 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     if (result === null) return this.#applyInSteps(call, context)
     this.#applied(before)
     return result
+  }
+
+  get hasVotedAlarm(): boolean {
+    return this.#store.alarms.has(VOTED_ALARM)
+  }
+
+  maintain({ isFull, compactRevision, snapshotAfter }: Decision, context: ApplyContext): void {
+    const store = this.#store
+    if (!isFull) store.alarms.remove(VOTED_ALARM)
+    else if (store.alarms.size < ALARMS_MAX) store.alarms.add(VOTED_ALARM)
+    const request = { revision: compactRevision, physical: false }
+    const compact = { type: 'Compact', request } as const
+    if (compactRevision > 0 && store.alarms.refusal(compact) === null)
+      finish(runCommand(store, compact, this.#runContext(null, context, null)))
+    // A faulty replica could approach the vote of a correct one in many steps.
+    if (snapshotAfter > Math.max(0, store.space.snapshotAsked?.compactRevision ?? 0))
+      store.space.snapshotAsked = { index: context.index, compactRevision: store.compactRevision }
   }
 
   #applied(revisionBefore: number): void {

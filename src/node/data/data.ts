@@ -34,10 +34,10 @@ export class Data {
   readonly #node: Node
 
   constructor(node: Node) {
-    const { config, protocol, requests } = node
+    const { config, protocol } = node
     const { kv } = node.replica
     this.#node = node
-    this.isStrict = isStrict(config) && requests.users !== null
+    this.isStrict = isStrict(config) && kv !== null
     this.disk = new DiskGuard(node)
     this.missing = new MissingFiles(node)
     this.archiveRecord = new ArchiveRecord(node)

@@ -188,9 +188,15 @@ export class Defragmenter {
     }
     if (asked() === null) {
       await this.#order(ASK_FOR_SNAPSHOT)
+      const { votes } = this.#parts.node.requests
+      if (asked() === null && votes.areEnabled) {
+        const end = performance.now() + ORDER_MS_MAX
+        void votes.cast('snapshot', this.#compactRevision)
+        await this.#until(() => asked() !== null || performance.now() > end)
+      }
       await sleep(NOTICE_MS)
     }
-    // A replica whose key may not raise alarms writes it alone.
+    // A replica that may not ask all, and that too few agree with, writes it alone.
     return asked() ?? this.#running.machine.appliedIndex
   }
 
@@ -206,12 +212,18 @@ export class Defragmenter {
       throw etcdError({ type: 'NotLeader', leader: null })
     if (this.#unanswered >= UNANSWERED_MAX) return
     this.#unanswered++
-    void backend.submit(NO_CHANGE, backend.commandTimeoutMs).finally(() => this.#unanswered--)
+    void this.#submit(NO_CHANGE, backend.commandTimeoutMs).finally(() => this.#unanswered--)
   }
 
   async #order(command: Uint8Array): Promise<void> {
+    if (this.#parts.node.status.leaderlessMs === 0) await this.#submit(command, ORDER_MS_MAX)
+  }
+
+  /** Without a client key a replica can only add an entry that does nothing. */
+  #submit(command: Uint8Array, timeoutMs: number): Promise<unknown> {
     const { backend, node } = this.#parts
-    if (node.status.leaderlessMs === 0) await backend.submit(command, ORDER_MS_MAX)
+    const isVoter = node.protocol.submitting.refusal !== undefined && node.requests.votes.areEnabled
+    return isVoter ? node.requests.votes.abstain(timeoutMs) : backend.submit(command, timeoutMs)
   }
 
   async #removeOlder(): Promise<void> {

@@ -33,6 +33,7 @@ export class StoreMaintenance {
   /** The count of collected events at the last check. */
   #collected = 0
   #checkAt = 0
+  #isEnforcing = false
 
   constructor(node: Node, kv: KvMachine, rules: Rules) {
     const { config, status, log } = node
@@ -58,7 +59,10 @@ export class StoreMaintenance {
     const compactions = loggedCompactions(status.metrics.times, log)
     const garbage = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock, compactions)
     kv.listen({
-      changed: () => this.hub.changed(),
+      changed: () => {
+        this.hub.changed()
+        this.#grown()
+      },
       restored: () => this.hub.restored(),
       compacting: (revision) => {
         this.hub.compacting(revision)
@@ -75,8 +79,21 @@ export class StoreMaintenance {
     unlessUnreadable(() => this.#check(now))()
   }
 
+  /** Signed commands pass no check of the quota, and until the next tick they could add much. */
+  #grown(): void {
+    const { requests, status, life } = this.#node
+    if (this.#isEnforcing || !requests.votes.areEnabled) return
+    if (this.kv.bytesHeld <= (this.space.quotaBytes ?? Number.POSITIVE_INFINITY)) return
+    this.#isEnforcing = true
+    const enforce = (): void => {
+      this.#isEnforcing = false
+      if (status.catchingUp() === null) this.space.enforceQuota()?.catch(life.fail)
+    }
+    setImmediate(unlessUnreadable(enforce))
+  }
+
   #check(now: number): void {
-    const { host, status, protocol } = this.#node
+    const { host, status, requests } = this.#node
     const { kv } = this
     // A start may have to apply the deletion of all keys.
     if (status.catchingUp() !== null) return host.memory.look()
@@ -84,7 +101,8 @@ export class StoreMaintenance {
     const isLeft = kv.collectable && kv.counts.collected === this.#collected
     this.#collected = kv.counts.collected
     if (this.#reserve.adjust(now, host.memory.isTight) || isLeft) this.#surplus.start()
-    if (protocol.submitting.refusal !== undefined) return
+    if (!requests.canMaintain) return host.memory.look()
+    requests.votes.recount()
     this.space.look()
     this.defragmenter.tick(now)
     this.#compaction.tick(now)
@@ -101,6 +119,7 @@ function autoCompactionOf(
     log.info({ revision }, `completed auto ${autoCompaction.mode} compaction`)
   const compactor = {
     backend: requests.ownClient,
+    votes: requests.votes,
     store,
     leads: () => replica.leads,
     compacted,
@@ -115,6 +134,7 @@ function spaceCompactionOf({ config, requests, log }: Node, store: KvMachine): S
   const { compactWhenFull, autoCompaction } = config.limits
   return new SpaceCompaction({
     backend: requests.ownClient,
+    votes: requests.votes,
     store,
     isAllowed: () => compactWhenFull ?? (autoCompaction === null && asksForCompaction(store)),
     compacted: (revision) => log.info({ revision }, 'compacted all history to make space'),
@@ -144,6 +164,7 @@ function spaceGuardOf(node: Node, store: KvMachine, rules: Rules): SpaceGuard {
   const isThere = (id: string) => id === config.name || members.isConnected(id)
   const parts = {
     ...{ store, backend: node.requests.ownClient, member: memberOf(config.name), disk },
+    votes: node.requests.votes,
     outcomes: node.requests.client.outcomes,
     hasReserve: () => replica.features.has('reserve'),
     compaction: spaceCompactionOf(node, store),

@@ -83,10 +83,11 @@ export function pbftOf(
   const { pbft: keys } = config
   if (keys === null) throw new NodeError(USAGE, 'PBFT needs keys: a cluster file and a key file')
   const clusterId = clusterIdOf(config.clusterToken, initialNames(config))
-  const signing = signingOf(config.name, clusterId, keys)
+  let core: Pbft | null = null
+  const acceptsVotes = () => core?.state.features.has('maintenanceVotes') === true
+  const signing = signingOf(config.name, clusterId, keys, acceptsVotes)
   const options = optionsOf(config, clusterId, keys.signer)
   const byzantine = config.enableFaultInjection ? new ByzantineReplica(config.dataDir) : null
-  let core: Pbft | null = null
   const proofs = () => core?.state.epochs ?? []
   /** The number of epochs that were compared with the cluster file. */
   let compared = 0
@@ -197,6 +198,10 @@ function traitsOf(
     behindMax: 32,
     byzantine,
     submitting: client === null ? { refusal } : { requestSigner: new RequestSigner(client) },
+    voice: {
+      ...voice,
+      isValidIn: (epoch: number) => replicaKeys.find(voice.signer.publicKey, epoch) !== undefined,
+    },
     signedReplies: (node: Node) => {
       const { name, replica } = node
       return new SignedReplies({
@@ -238,7 +243,12 @@ function conflictOf({ changes = [] }: PbftKeys, made: readonly KeyChange[]): Nod
   )
 }
 
-function signingOf(name: string, clusterId: string, keys: PbftKeys): Signing {
+function signingOf(
+  name: string,
+  clusterId: string,
+  keys: PbftKeys,
+  acceptsVotes: () => boolean,
+): Signing {
   const { replicas, clients, allowAnonymousClients, signer, client } = keys
   const own = replicas.find((one) => one.name === name)
   if (own === undefined) {
@@ -261,7 +271,7 @@ function signingOf(name: string, clusterId: string, keys: PbftKeys): Signing {
     const realm = { suite: nodeSuite, clusterId, epoch: FIRST_EPOCH }
     const options = { ...realm, replicas, clients, allowAnonymousClients }
     const replicaKeys = new ReplicaKeys(realm)
-    const keyring = new Keyring({ ...options, replicaKeys, own: { name, signer } })
+    const keyring = new Keyring({ ...options, replicaKeys, acceptsVotes, own: { name, signer } })
     replicaKeys.follow(keys.changes ?? [])
     return {
       keyring,

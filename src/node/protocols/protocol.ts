@@ -25,6 +25,8 @@ export interface ProtocolTraits {
   signedReplies(node: Node): SignedReplies | null
   /** How the node submits requests of its own. */
   readonly submitting: Pick<SessionClientOptions, 'requestSigner' | 'refusal'>
+  /** Signs this member's votes for maintenance. Absent if the members trust each other. */
+  readonly voice?: Voice & { isValidIn(epoch: number): boolean }
   /** Returns undefined if members do not prove their identity. */
   memberProof(): MemberProof | undefined
   readonly seals: HandshakeSeals

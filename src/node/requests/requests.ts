@@ -19,6 +19,7 @@ import type { Node } from '../node.js'
 import { Senders } from './senders.js'
 import { SessionClient } from './session-client.js'
 import { usersOf } from './users.js'
+import { Voter } from './voter.js'
 
 /** Number of sessions that share the commands, as each keeps a limited number of answers. */
 const SESSIONS = 4
@@ -36,6 +37,7 @@ export class Requests implements ServedRequests {
   /** Null if the machine has no users, or the node cannot submit. */
   readonly users: UsersParts | null
   readonly audit: AuditTrail
+  readonly votes: Voter
   readonly #node: Node
   readonly #senders: Senders
 
@@ -54,11 +56,17 @@ export class Requests implements ServedRequests {
     })
     const canSubmit = protocol.submitting.refusal === undefined
     this.users = kv !== null && canSubmit ? usersOf(node, kv, this.client) : null
+    this.votes = new Voter(node)
     this.audit = new AuditTrail(node.log)
     this.#senders = new Senders(
       () => dataDir.identity,
       (features) => members.cannotEnable(features),
     )
+  }
+
+  /** Whether the node can ask for alarms, compactions and other maintenance. */
+  get canMaintain(): boolean {
+    return this.#node.protocol.submitting.refusal === undefined || this.votes.areEnabled
   }
 
   /** Submits the commands of the node's own duties, which need no user. */

@@ -118,21 +118,9 @@ function pbftOf(asked: Asked, caller: Caller, read: KeyReader | null): ReadKeys 
     )
   if ((asked.leaderPriority ?? 0) > 0)
     throw refusal('--leader-priority: with PBFT the view determines the primary')
-  if (clientKeyFile === undefined)
-    for (const flag of ownRequestsOf(asked))
-      caller.warn(`${flag} has no effect over PBFT without --client-signing-key-file`)
   if (asked.pbft?.signRawCommands !== true) return keys
   if (clientKeyFile === undefined) throw refusal('pbft.signRawCommands: needs pbft.clientKeyFile')
   return { ...keys, keys: { ...keys.keys, signsRawCommands: true } }
-}
-
-/** Returns the given settings for which a node submits requests itself. */
-function ownRequestsOf({ limits }: Asked): string[] {
-  return Object.entries({
-    '--quota-backend-bytes': limits?.quotaBytes,
-    '--auto-compaction-retention': limits?.autoCompaction,
-    '--compact-when-full': limits?.compactWhenFull,
-  }).flatMap(([flag, value]) => (value === undefined ? [] : flag))
 }
 
 function tokenOf({ clusterToken }: Asked, caller: Caller): string {

@@ -1,9 +1,12 @@
 /** Problems of the data: alarms, space, states that differ, damaged files and backups. */
+
 import { bytesText } from '../../base/bytes-text.js'
 import { AlarmType } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
+import { ballotOf, lacksSpace } from '../../machine/tally.js'
 import { type Finding, problem } from '../../replica/problems.js'
 import { divergenceText } from '../data/divergence.js'
+import type { StoreMaintenance } from '../data/store-maintenance.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
 
@@ -14,7 +17,10 @@ const MAKE_SPACE =
 
 export function dataProblems(node: Node): Problem[] {
   // A start replays old states of the store, with their alarms and sizes.
-  const ofStore = node.status.catchingUp() === null ? [...corrupt(node), ...fullStore(node)] : []
+  const ofStore =
+    node.status.catchingUp() === null
+      ? [...corrupt(node), ...fullStore(node), ...unmaintained(node)]
+      : []
   return [...ofStore, ...fullDisk(node), ...damagedFiles(node), ...backups(node)]
 }
 
@@ -53,7 +59,8 @@ function fullStore(node: Node): Problem[] {
   if (store === null) return []
   const ids = alarmed(node, AlarmType.NOSPACE)
   const what = 'the alarm NOSPACE is active, so writes that need space are refused'
-  if (ids.length > 0) return [problem('store-full', { what, ...whyNoSpace(node, ids) })]
+  if (ids.length > 0)
+    return [problem('store-full', { what, ...whyNoSpace(node, [...ids, ...voters(node)]) })]
   const { bytesInUse } = store.kv
   if (bytesInUse > store.reportedBytes)
     return [
@@ -63,12 +70,55 @@ function fullStore(node: Node): Problem[] {
         next: 'delete and compact, or set a quota',
       }),
     ]
+  if (!node.requests.canMaintain) return fullAfterUpgrade(node, store)
+  if (node.requests.votes.asksForAlarm && store.space.lack() !== 'ended') return outvoted(node)
   const { quotaBytes } = store.space
   if (quotaBytes === null || bytesInUse <= ALMOST_FULL * quotaBytes) return []
   const cause = usage(bytesInUse, quotaBytes)
   return [
     problem('store-almost-full', { what: 'the store is almost full', cause, next: MAKE_SPACE }),
   ]
+}
+
+/** Returns the replicas that vote for the alarm NOSPACE. */
+function voters({ protocol, replica }: Node): string[] {
+  return (protocol.details()?.replicaKeys ?? [])
+    .filter(({ publicKey }) => lacksSpace(ballotOf(replica.machine.tally, publicKey)))
+    .map(({ name }) => name)
+}
+
+function outvoted(node: Node): Problem[] {
+  const { data, members, name } = node
+  // A full disk is a problem of its own.
+  if (data.disk.isFull || data.store?.space.lack() === null) return []
+  const member = members.nameOf(name)
+  const what = `${member} is out of space, but writes go on until f+1 replicas are`
+  return [problem('store-almost-full', { member, what, ...whyNoSpace(node, [name]) })]
+}
+
+function unmaintained({ requests, data }: Node): Problem[] {
+  if (data.store === null || requests.canMaintain) return []
+  return [
+    problem('upgrade-unfinished', {
+      what: 'replicas without a client key enforce no quota, and compact no history',
+      cause: 'the cluster has not enabled the features of 0.6.0',
+      next: 'run `quorate upgrade finish` once all replicas have that release',
+    }),
+  ]
+}
+
+/** Warns while the limits are not enforced yet. */
+function fullAfterUpgrade({ members, name }: Node, { space, kv }: StoreMaintenance): Problem[] {
+  const quotaBytes = space.quotaBytes ?? Number.POSITIVE_INFINITY
+  const lack = space.forecast()
+  if (lack === null && kv.bytesInUse <= ALMOST_FULL * quotaBytes) return []
+  const member = members.nameOf(name)
+  const what = `with the upgrade finished, the store is ${lack === null ? 'almost full' : 'full'} for ${member}`
+  const finding =
+    lack === 'memory' || lack === 'disk'
+      ? { cause: `its ${lack} is used up`, next: `give ${member} more, or delete keys and compact` }
+      : { cause: usage(kv.bytesInUse, quotaBytes), next: MAKE_SPACE }
+  return [problem('store-almost-full', { member, what, ...finding })]
 }
 
 function whyNoSpace(node: Node, ids: readonly (string | null)[]): Omit<Finding, 'what'> {

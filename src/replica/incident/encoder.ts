@@ -16,10 +16,9 @@ import { crc32c } from '../../base/crc32c.js'
 import { PRINCIPAL_BYTES } from '../../consensus/auth.js'
 import { isList } from '../../consensus/authentication/manifest.js'
 import type { Request } from '../../consensus/contract.js'
-import { decodeFeatures } from '../../consensus/features.js'
+import { isClusterCommand } from '../../consensus/encoding.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { decodeKeyChange, encodeKeyChange, type KeyChange } from '../../consensus/key-change.js'
-import { decodeVersion } from '../../consensus/machine-version.js'
+import { encodeKeyChange, type KeyChange } from '../../consensus/key-change.js'
 import type { Commit, Prepare, Proposed } from '../../consensus/pbft/messages.js'
 import { Output } from './output.js'
 
@@ -229,9 +228,7 @@ function fieldsOf(request: Request, before: Request | undefined): number {
   if (manifest !== undefined) has |= HAS.manifest
   if (readOnly === true) has |= HAS.readOnly
   if (enables !== true) return has
-  const isPublic =
-    (decodeFeatures(command) ?? decodeKeyChange(command) ?? decodeVersion(command)) !== null
-  return has | HAS.enables | (isPublic ? HAS.command : 0)
+  return has | HAS.enables | (isClusterCommand(command) ? HAS.command : 0)
 }
 
 function isSameClient(auth: Uint8Array, other: Uint8Array | undefined): boolean {

@@ -1,10 +1,10 @@
 /**
  * Automatic compaction as in etcd: removes what is older than a time or a number of revisions. Only
- * the leader does it.
+ * the leader does it, unless the replicas vote.
  */
 import { CompactionRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
-import type { EtcdBackend } from './backend.js'
+import type { EtcdBackend, Votes } from './backend.js'
 
 export type Retention =
   | { readonly mode: 'periodic'; readonly ms: number }
@@ -29,6 +29,7 @@ interface Note {
 
 export interface CompactionParts {
   readonly backend: EtcdBackend
+  readonly votes?: Votes
   readonly store: { readonly revision: number; readonly compactRevision: number }
   leads(): boolean
   /** Asked before each compaction. */
@@ -83,20 +84,29 @@ export class AutoCompaction {
   }
 
   #compact(revision: number, now: number): void {
-    const { backend, store } = this.#parts
-    if (this.#asking || !this.#parts.leads() || !backend.serving()) return
+    const { backend, store, votes } = this.#parts
+    const mayAsk = votes?.areEnabled === true || this.#parts.leads()
+    if (this.#asking || !mayAsk || !backend.serving()) return
     this.#last = now
     if (revision <= Math.max(1, store.compactRevision) || this.#parts.isWanted?.() === false) return
-    const request = CompactionRequest.encode({ revision, physical: false }).finish()
     this.#asking = true
     // If it fails, the next compaction covers it.
-    void backend
-      .submit(encodeCommand(CommandTag.COMPACT, request), backend.commandTimeoutMs)
-      .then((outcome) => {
-        if (outcome.type === 'Result' && outcome.result[0] === 0) this.#parts.compacted?.(revision)
-      })
-      .finally(() => {
-        this.#asking = false
-      })
+    void this.#ask(revision).finally(() => {
+      this.#asking = false
+    })
+  }
+
+  async #ask(revision: number): Promise<void> {
+    const { backend, store, votes, compacted } = this.#parts
+    if (votes?.areEnabled === true) {
+      const before = store.compactRevision
+      await votes.cast('compaction', revision)
+      if (store.compactRevision > before) compacted?.(store.compactRevision)
+      return
+    }
+    const request = CompactionRequest.encode({ revision, physical: false }).finish()
+    const command = encodeCommand(CommandTag.COMPACT, request)
+    const outcome = await backend.submit(command, backend.commandTimeoutMs)
+    if (outcome.type === 'Result' && outcome.result[0] === 0) compacted?.(revision)
   }
 }

@@ -2,7 +2,9 @@
  * What etcd's services need of the cluster behind them: commands, and reads. A node that takes part
  * has a store of its own; a gateway has none, and accepts what f+1 replicas say.
  */
+
 import type { Features } from '../../consensus/features.js'
+import type { Subject } from '../../consensus/maintenance-vote.js'
 import type { ReadOutcome, SubmitOutcome } from '../../replica/driver/outcomes.js'
 import type { MemberView } from '../../replica/etcd/requests.js'
 
@@ -30,4 +32,14 @@ export interface EtcdBackend extends MemberView {
   /** Queries this node's store as it is now. Returns a promise if that takes long. */
   readonly query: ((query: Uint8Array) => Uint8Array | Promise<Uint8Array>) | null
   readonly commandTimeoutMs: number
+}
+
+/** Over PBFT a replica only votes for maintenance. Each promise resolves when the attempt has ended. */
+export interface Votes {
+  /** False over Raft, and until the upgrade to 0.6.0 is finished. A member then acts alone. */
+  readonly areEnabled: boolean
+  /** Whether this replica's vote for the alarm NOSPACE stands. */
+  readonly asksForAlarm: boolean
+  askForAlarm(isWanted: boolean): Promise<void>
+  cast(subject: Subject, value: number): Promise<void>
 }

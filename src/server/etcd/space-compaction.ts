@@ -1,10 +1,10 @@
-/** Compacts all history when a store runs out of space. Any member does that for its own store. */
+/** Compacts all history when a store runs out of space. Any member does that, or votes for it. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CompactionRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import { KV_ERRORS } from '../../machine/kv/errors.js'
 import type { KvMachine } from '../../machine/kv/kv-machine.js'
-import type { EtcdBackend } from './backend.js'
+import type { EtcdBackend, Votes } from './backend.js'
 
 /**
  * Each compaction makes transactions that are under way start again. So one follows another only
@@ -19,6 +19,7 @@ const DENIED_MS = 60_000
 
 export interface SpaceCompactionParts {
   readonly backend: EtcdBackend
+  readonly votes?: Votes
   readonly store: Pick<
     KvMachine,
     'revision' | 'compactRevision' | 'collectable' | 'bytesInUse' | 'counts'
@@ -31,7 +32,7 @@ export interface SpaceCompactionParts {
 
 export class SpaceCompaction {
   readonly #parts: SpaceCompactionParts
-  /** When the last compaction of any member was noticed. */
+  /** When the last compaction of any member was noticed, or when this replica has last voted. */
   #last = { compactRevision: -1, at: Number.NEGATIVE_INFINITY, putBytes: 0 }
   #deniedUntil = 0
   #asking = false
@@ -43,7 +44,8 @@ export class SpaceCompaction {
   }
 
   get isAllowed(): boolean {
-    return performance.now() >= this.#deniedUntil && this.#parts.isAllowed()
+    const mayAsk = this.#parts.votes?.areEnabled === true || performance.now() >= this.#deniedUntil
+    return mayAsk && this.#parts.isAllowed()
   }
 
   /** Whether there is history or garbage that may be freed. */
@@ -88,16 +90,34 @@ export class SpaceCompaction {
     return counts.putBytes - this.#last.putBytes >= WRITTEN_SHARE * bytesInUse
   }
 
+  /**
+   * A replica that votes pauses after its own votes only:
+   * 1. n1 has voted for revision 9,000, and the other correct replicas for 100.
+   * 2. The faulty n4 votes for 101, then for 102, and so on. Each is a compaction that frees nothing.
+   * 3. The pause of the others would never end.
+   */
   #noteLast(): void {
+    if (this.#parts.votes?.areEnabled === true) return
     const { compactRevision, counts } = this.#parts.store
     if (compactRevision !== this.#last.compactRevision)
       this.#last = { compactRevision, at: performance.now(), putBytes: counts.putBytes }
   }
 
+  async #vote(votes: Votes): Promise<void> {
+    const { store, compacted } = this.#parts
+    const { revision, compactRevision, counts } = store
+    this.#last = { compactRevision, at: performance.now(), putBytes: counts.putBytes }
+    this.#asking = true
+    await votes.cast('compaction', revision)
+    this.#asking = false
+    if (store.compactRevision > compactRevision) compacted?.(store.compactRevision)
+  }
+
   #compact(pauseMs: number): void {
-    const { backend, store, compacted } = this.#parts
+    const { backend, store, compacted, votes } = this.#parts
     const isDue = this.#hasGrown || performance.now() - this.#last.at >= pauseMs
     if (!isDue || this.#asking || !this.#hasHistory || !backend.serving()) return
+    if (votes?.areEnabled === true) return void this.#vote(votes)
     const { revision } = store
     const request = CompactionRequest.encode({ revision, physical: false }).finish()
     this.#asking = true

@@ -4,18 +4,20 @@
  * lead with a full disk. All members then reject writes that need space. It clears the alarm after
  * there has been space for a while for what was rejected, whereas etcd waits for an operator.
  * Meanwhile tables free space with the help of a reserve.
+ *
+ * A replica of PBFT only votes for the alarm, which is active while f+1 do.
  */
 import {
   AlarmRequest,
   AlarmRequest_AlarmAction,
   AlarmType,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
-import { type Alarm, needsSpace } from '../../machine/kv/alarms.js'
+import { type Alarm, needsSpace, VOTED_ALARM } from '../../machine/kv/alarms.js'
 import { type Command, CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import { asksForReserve } from '../../machine/kv/reserve.js'
 import type { StoreSpace } from '../../machine/kv/store-space.js'
 import { Code, RpcError } from '../../rpc/status.js'
-import type { EtcdBackend } from './backend.js'
+import type { EtcdBackend, Votes } from './backend.js'
 import { etcdError, noSpace, notServing } from './errors.js'
 import type { SpaceCompaction } from './space-compaction.js'
 import { reserveBytes, type Sizes, SpaceReserve } from './space-reserve.js'
@@ -29,6 +31,7 @@ export interface SpaceParts {
     readonly space?: Pick<StoreSpace, 'emptyingBytes' | 'deletionBytes' | 'needsWrite'>
   }
   readonly backend: EtcdBackend
+  readonly votes?: Votes
   /** The member's id in decimal. */
   readonly member: string
   /** Null if there is no quota. */
@@ -168,6 +171,14 @@ export class SpaceGuard {
     return this.#raises > 0 && this.#wasOver && this.#isActive() ? 'ended' : null
   }
 
+  /** For a member that does not `look` yet: returns what it would lack if it began now. */
+  forecast(): 'quota' | 'memory' | 'disk' | null {
+    const { isDefault, memory, disk } = this.#parts
+    if (isDefault !== true && this.#exceedsQuota(0)) return 'quota'
+    if (memory?.isLow(0) === true) return 'memory'
+    return disk?.isFull() === true ? 'disk' : null
+  }
+
   /** To be called twice a second. */
   look(): void {
     const { memory, disk, compaction } = this.#parts
@@ -180,6 +191,8 @@ export class SpaceGuard {
     this.#clearForAbsent()
     if (isOver) return void this.#raiseAfterCompaction()
     if (this.#asking || !this.#isSettled) return
+    // No operator makes a vote, and one of an earlier start may be ordered late.
+    this.#wasOver ||= this.#votes?.asksForAlarm === true
     if (!this.#wasOver) return
     if (!this.#isActive()) void this.#confirmEnd()
     else if (this.#isOver(this.#rejectedBytes)) this.#looksWithSpace = 0
@@ -224,12 +237,20 @@ export class SpaceGuard {
    */
   #clearForAbsent(): void {
     const { store, compaction, standsInFor } = this.#parts
-    const absent = store.alarms.find((one) => one.alarm === NOSPACE && standsInFor?.(one.memberID))
+    const absent = store.alarms
+      .filter(({ memberID }) => memberID !== VOTED_ALARM.memberID)
+      .find((one) => one.alarm === NOSPACE && standsInFor?.(one.memberID))
     const isDue = absent !== undefined && this.#isSettled && compaction?.isAllowed === true
     const hasSpace = isDue && !this.#isOver(this.#anyRequestBytes)
     this.#looksStandingIn = hasSpace ? this.#looksStandingIn + 1 : 0
     if (hasSpace && this.#looksStandingIn >= LOOKS_WITH_SPACE)
       this.#ask(DEACTIVATE, absent.memberID)
+  }
+
+  /** Null while a member raises its alarm alone. */
+  get #votes(): Votes | null {
+    const { votes } = this.#parts
+    return votes?.areEnabled === true ? votes : null
   }
 
   get #anyRequestBytes(): number {
@@ -289,9 +310,15 @@ export class SpaceGuard {
     return this.#isSettled
   }
 
+  /**
+   * A replica that votes accepts the write that crosses its quota. The others would not hear of a
+   * refusal, and so would neither compact nor raise the alarm.
+   */
   #exceedsQuota(more: number): boolean {
     const { quotaBytes } = this
-    return quotaBytes !== null && this.#parts.store.bytesInUse + more > quotaBytes
+    if (quotaBytes === null) return false
+    const { bytesInUse } = this.#parts.store
+    return bytesInUse + more > quotaBytes && (bytesInUse > quotaBytes || this.#votes === null)
   }
 
   #lacksMemory(more: number): boolean {
@@ -303,6 +330,7 @@ export class SpaceGuard {
 
   #lacksDisk(): boolean {
     const { disk } = this.#parts
+    if (this.#votes !== null) return disk?.isFull() === true
     return disk?.isFull() === true && (disk.isAlone() || this.#looksLeading >= LOOKS_LEADING)
   }
 
@@ -354,17 +382,26 @@ export class SpaceGuard {
 
   #isActive(): boolean {
     const { store, member } = this.#parts
+    if (this.#votes?.asksForAlarm === true) return true
     return store.alarms.some(({ memberID, alarm }) => memberID === member && alarm === NOSPACE)
   }
 
   #ask(action: typeof ACTIVATE | typeof DEACTIVATE, member = this.#parts.member): void {
     const { backend } = this.#parts
     if (this.#asking || !backend.serving()) return
-    const request = AlarmRequest.encode({ action, memberID: member, alarm: NOSPACE }).finish()
-    const command = encodeCommand(CommandTag.ALARM, request)
     // If it fails, the next check tries again.
-    this.#asking = backend.submit(command, backend.commandTimeoutMs).finally(() => {
+    this.#asking = this.#submit(action, member).finally(() => {
       this.#asking = null
     })
+  }
+
+  /** An alarm from before the votes is cleared by a command, as it was raised. */
+  #submit(action: typeof ACTIVATE | typeof DEACTIVATE, memberID: string): Promise<unknown> {
+    const { backend, member } = this.#parts
+    const votes = memberID === member ? this.#votes : null
+    if (votes !== null && (action === ACTIVATE || votes.asksForAlarm))
+      return votes.askForAlarm(action === ACTIVATE)
+    const request = AlarmRequest.encode({ action, memberID, alarm: NOSPACE }).finish()
+    return backend.submit(encodeCommand(CommandTag.ALARM, request), backend.commandTimeoutMs)
   }
 }
