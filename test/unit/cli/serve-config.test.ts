@@ -92,7 +92,7 @@ describe('the configuration of a node', () => {
     expect(() => fromFlags(options)).toThrow(message)
   })
 
-  it('reports what a PBFT replica cannot do without a client key', () => {
+  it('accepts a quota for a PBFT replica without a client key', () => {
     const options = {
       name: 'n1',
       protocol: 'pbft',
@@ -108,9 +108,7 @@ describe('the configuration of a node', () => {
         gather({ ...options, ...more }, () => 'cli'),
         keys,
       ).warnings
-    expect(warningsOf({})).toEqual([
-      '--quota-backend-bytes has no effect over PBFT without --client-signing-key-file',
-    ])
+    expect(warningsOf({})).toEqual([])
     expect(warningsOf({ clientSigningKeyFile: 'n1-client.key' })).toEqual([])
   })
 
