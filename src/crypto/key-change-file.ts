@@ -3,10 +3,12 @@
  * that are in force are in the cluster file. There each shows the signatures of Q replicas of the
  * epoch before, so a program that trusts the keys of an older file can verify the newer one.
  */
+
 import { z } from 'zod'
 import { equalBytes, fromHex, toHex } from '../base/bytes.js'
 import { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
 import type { NamedKey, Signer } from '../consensus/authentication/suite.js'
+import { type Genesis, genesisText } from '../consensus/genesis.js'
 import {
   encodeKeyChange,
   type KeyChange,
@@ -99,6 +101,7 @@ export function signedBy(pending: Pending, name: string, signer: Signer): Pendin
 
 /** The keys of a cluster, as a file names them. `replicas` have their newest keys. */
 export interface KnownKeys {
+  readonly genesis?: Genesis | undefined
   readonly clusterId: string
   readonly replicas: readonly NamedKey[]
   readonly changes?: readonly KeyChange[]
@@ -120,6 +123,8 @@ export function problemOf(known: KnownKeys, next: KeyChange): string | null {
  */
 export function successionProblem(trusted: KnownKeys, newer: KnownKeys): string | null {
   if (newer.clusterId !== trusted.clusterId) return 'it is of another cluster'
+  if (genesisText(newer.genesis) !== genesisText(trusted.genesis))
+    return 'it names another root or other features'
   const epoch = trusted.changes?.length ?? 0
   if ((newer.changes?.length ?? 0) < epoch) return 'it is older'
   const keys = keysOf(newer)

@@ -1,5 +1,4 @@
 /** How a node starts, from its settings and what its directory has. It reads and changes nothing. */
-import { genesisText } from '../consensus/genesis.js'
 import { addedAt } from '../consensus/ids.js'
 import { dataRefused, NodeError, USAGE } from '../replica/errors.js'
 import type { NodeConfig, Restore } from './config.js'
@@ -100,12 +99,9 @@ export function replacesFailedStart(config: NodeConfig, contents: Contents): boo
 /** Returns whether a failed first start had the same settings, or null if there was none. */
 function failedStart(config: NodeConfig, { identity }: Contents): 'same' | 'other' | null {
   if (identity === null || !isOfFailedStart(identity)) return null
-  const { clusterId, nodeId, protocol, genesis } = ownerOf(config)
+  const { clusterId, nodeId, protocol } = ownerOf(config)
   const isSame =
-    identity.clusterId === clusterId &&
-    identity.nodeId === nodeId &&
-    identity.protocol === protocol &&
-    genesisText(identity.genesis) === genesisText(genesis)
+    identity.clusterId === clusterId && identity.nodeId === nodeId && identity.protocol === protocol
   return isSame ? 'same' : 'other'
 }
 

@@ -34,6 +34,7 @@ export const PROBLEM_KINDS = {
   'other-machine': { severity: 'warning', title: 'Other state machine' },
   'upgrade-unfinished': { severity: 'warning', title: 'Upgrade unfinished' },
   'bootstrap-set': { severity: 'warning', title: 'Bootstrap set' },
+  'open-to-reads': { severity: 'warning', title: 'Open to reads' },
   'proof-optional': { severity: 'warning', title: 'Proof optional' },
 } as const satisfies Record<string, { readonly severity: Severity; readonly title: string }>
 

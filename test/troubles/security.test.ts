@@ -25,6 +25,16 @@ it('a store left open', async () => {
   await recovers(cluster, ...root)
 })
 
+it('a PBFT cluster with listed clients and no users', async () => {
+  const cluster = await started({ protocol: 'pbft', parties: true })
+  const root = cluster.flagsOf('root')
+  expect(await run(cluster, 'auth', 'disable', ...root)).toMatchObject({ code: 0 })
+  await statusNames(cluster, { what: /without a key/, cause: /users are off/, next: /users on/ })
+  expect(await alertsNow(cluster, { holdMinutes: 70 })).toEqual(['QuorateOpenToReads'])
+  await run(cluster, 'auth', 'enable', ...root)
+  await recovers(cluster)
+})
+
 it('members need no proof', async () => {
   const cluster = await started({ secret: true, flags: ['--peer-auth', 'optional'] })
   await statusNames(cluster, { what: /without the secret/, cause: /--peer-auth/, next: /remove/ })

@@ -195,6 +195,14 @@ groups:
           summary: '{{ $labels.instance }} has data, and still runs with --bootstrap'
           description: >-
             After a lost disk it may begin a second cluster. See docs/something-is-wrong.md#bootstrap-set
+      - alert: QuorateOpenToReads
+        expr: quorate_problem{kind="open-to-reads"} == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} lets callers without a key read its data'
+          description: >-
+            Turn users on, or require client certificates. See docs/something-is-wrong.md#open-to-reads
       - alert: QuorateProofOptional
         expr: quorate_problem{kind="proof-optional"} == 1
         for: 1h

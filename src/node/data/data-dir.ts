@@ -142,9 +142,13 @@ export class DataDir {
       if (found !== null) {
         checkOwner(path, found, owner)
         if (found.refused !== undefined) throw dataRefused(found.refused)
+        // Nothing was applied before formation, so a wrong cluster file can still be corrected.
+        const { genesis } = owner
+        const isCorrected = genesisText(genesis) !== genesisText(found.genesis)
+        const current = isCorrected ? { ...found, genesis, features: featuresAt(genesis) } : found
         // Recorded before any message is sent, because the other members remember the number
         // (consensus/formation/member-starts.ts).
-        const started = markedIfNew({ ...found, ...ofStart, starts: found.starts + 1 })
+        const started = markedIfNew({ ...current, ...ofStart, starts: found.starts + 1 })
         // Without a peer port nobody learns the number, and nodemon restarts a program that writes JSON.
         const hasRun = found.restoredFrom === undefined || found.starts > 1
         const isSame = jsonText({ ...started, starts: found.starts }) === jsonText(found)
@@ -476,7 +480,7 @@ function checkOwner(path: string, found: DataDirIdentity, owner: Owner): void {
     throw dataRefused(
       `${path} belongs to cluster ${found.clusterId}, not ${owner.clusterId}; check --initial-cluster, --initial-cluster-token and --data-dir`,
     )
-  if (genesisText(found.genesis) !== genesisText(owner.genesis))
+  if (found.formed && genesisText(found.genesis) !== genesisText(owner.genesis))
     throw dataRefused(
       `${path}: "features" and "root" of a cluster file cannot change once the cluster has formed; ` +
         (found.genesis === undefined

@@ -68,6 +68,8 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
   await node.life.nextTurn()
   readMetrics(node, tally)
   await node.life.nextTurn()
+  // The names of prefixes and queues are stored data, and `/metrics` needs no key.
+  const shown = config.pbft?.genesis?.root === undefined ? tables : null
   const pages = {
     onError,
     notReady: () => node.status.notReady(),
@@ -82,7 +84,7 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
     probed: (healthy: boolean) => times.probed(healthy),
     checked: times.checked.bind(times),
     metrics: async () =>
-      metrics.text(gaugesText((await tables?.gauges(node.life.clock.wall())) ?? [])),
+      metrics.text(gaugesText((await shown?.gauges(node.life.clock.wall())) ?? [])),
   }
   const allowed = connectionsFor(descriptorsMax)
   const { connectionsMax, streamsPerConnectionMax } = config.limits

@@ -1,14 +1,22 @@
 /** Checks a node's ports, above all those that other machines could use without authentication. */
-import type { ListenAddress, TlsConfig } from '../config.js'
+import type { ListenAddress, PbftKeys, TlsConfig } from '../config.js'
 import { hostPort, isLoopback, isWildcard } from '../ports/addresses.js'
 import { type Asked, type Caller, objectTo, refusal } from './asked.js'
+
+/** `keys`: those of a PBFT replica. */
+export function checkClientPort(asked: Asked, caller: Caller, keys: PbftKeys | undefined): void {
+  const { listenClients: addresses, insecure = false } = asked
+  // Signatures then authenticate the callers, as passwords do over Raft.
+  const isSigned = keys?.genesis?.root !== undefined && keys.client === null
+  const risk = isSigned ? 'and sees its traffic reads the data' : 'reads and writes everything'
+  const missing = missingForClients(asked, isSigned)
+  checkReach({ urls: '--listen-client-urls', addresses, risk, missing, insecure }, caller)
+}
 
 export function checkPorts(asked: Asked, caller: Caller): void {
   const { listenClients, listenPeers, listenMetrics, insecure = false } = asked
   const clients = { urls: '--listen-client-urls', addresses: listenClients }
   const peers = { urls: '--listen-peer-urls', addresses: listenPeers }
-  const risk = 'reads and writes everything'
-  checkReach({ ...clients, risk, missing: missingForClients(asked), insecure }, caller)
   if (!provesMembers(asked)) {
     const missing = missingForPeers(asked)
     const instead = '--cluster-secret-file'
@@ -66,10 +74,10 @@ export function checkReach(port: ReachedPort, caller: Caller): void {
   else throw refusal(`${what}; add ${needed}${others}, or accept the risk with --insecure`)
 }
 
-/** Returns the missing flags for authenticating clients, by certificates or passwords. */
-function missingForClients({ tls, protocol, users }: Asked): string[] {
+/** Returns the missing flags for authenticating clients, by certificates, passwords or keys. */
+function missingForClients({ tls, protocol, users }: Asked, isSigned: boolean): string[] {
   const missing = isIssued(tls) ? [] : ['--cert-file']
-  if (tls?.trustedCaFile !== undefined) return missing
+  if (tls?.trustedCaFile !== undefined || isSigned) return missing
   if (protocol === 'pbft') return [...missing, '--trusted-ca-file']
   if (users?.rootPassword !== undefined) return missing
   return [...missing, '--trusted-ca-file or --initial-root-password-file']

@@ -19,7 +19,7 @@ import { readPeerAuth } from '../protocols/stream-proof.js'
 import { archiveOf } from './archive.js'
 import { type Asked, type Caller, objectTo, refusal, withDefaults } from './asked.js'
 import { limitsOf, slowOf, timingOf } from './limits.js'
-import { advertisedOf, checkPorts } from './ports.js'
+import { advertisedOf, checkClientPort, checkPorts } from './ports.js'
 import { withStart } from './start.js'
 
 const PBFT_NODES_MIN = 4
@@ -32,9 +32,11 @@ type KeyReader = typeof readKeys
 export function configOf(asked: Asked, caller: Caller, read: KeyReader | null): NodeConfig {
   const { name, dataDir, listenPeers, listenClients, listenMetrics, initialCluster } = asked
   const { protocol = 'raft', tls, peerTls } = asked
+  if (protocol === 'raft') checkClientPort(asked, caller, undefined)
   checkPorts(asked, caller)
   checkMembers(asked, caller)
   const pbft = protocol === 'pbft' ? pbftOf(asked, caller, read) : null
+  if (pbft !== null) checkClientPort(asked, caller, pbft.keys)
   const peerAuth = readPeerAuth(protocol, asked.clusterSecretFile, asked.peerAuth)
   if (peerAuth.warning) caller.warn(peerAuth.warning)
   if (isFile(dataDir)) throw refusal(`--data-dir: expected a folder, got the file ${dataDir}`)

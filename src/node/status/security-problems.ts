@@ -1,4 +1,5 @@
 /** Protections that are off or about to end, and PBFT replicas that are known to be faulty. */
+import { toHex } from '../../base/bytes.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { ROOT } from '../../machine/auth/rights.js'
 import { problem } from '../../replica/problems.js'
@@ -8,6 +9,7 @@ import { expiresSoon, expiryText } from '../ports/tls.js'
 export function securityProblems(node: Node): Problem[] {
   return [
     ...openStore(node),
+    ...openToReads(node),
     ...faultyReplicas(node),
     ...certificates(node),
     ...optionalProof(node),
@@ -27,6 +29,31 @@ function openStore({ config, replica: { kv }, status }: Node): Problem[] {
       next: `give your clients their logins, set root's password with \`quorate ${setPassword}\`, and run \`quorate auth enable\`. If the store is to stay open, remove --initial-root-password-file`,
     }),
   ]
+}
+
+/** A list of clients looks like a protection of the data, but limits only who may sign requests. */
+function openToReads({ config, replica: { kv }, status }: Node): Problem[] {
+  const { pbft, listenClients, tls } = config
+  if (pbft === null || (pbft.allowAnonymousClients && pbft.genesis?.root === undefined)) return []
+  if (listenClients.every(({ secure }) => secure === true && tls?.clientAuth === true)) return []
+  if (status.catchingUp() !== null || !status.readiness.hasStarted) return []
+  const what = 'a caller without a key can read the data'
+  const found = (cause: string, next: string) => [
+    problem('open-to-reads', { what, cause, next: `${next}, or require client certificates` }),
+  ]
+  if (kv === null) return found('a stale query needs no signature', 'close the client port')
+  if (!kv.auth.enabled)
+    return found(
+      'users are off, and a stale read needs no signature',
+      'turn users on (docs/users.md#over-pbft)',
+    )
+  // Without a root in the file, such a node is the way in that earlier releases had for users.
+  if (pbft.genesis?.root === undefined || pbft.client === null) return []
+  if (kv.auth.user(toHex(pbft.client.publicKey)) === null) return []
+  return found(
+    "a replica signs for every caller with a user's key",
+    'remove --client-signing-key-file and use a gateway',
+  )
 }
 
 function faultyReplicas({ protocol, members, name }: Node): Problem[] {

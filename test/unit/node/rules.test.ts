@@ -202,6 +202,23 @@ function comparable(config: NodeConfig): unknown {
 const titled = <T extends readonly [Both, ...unknown[]]>(cases: readonly T[]) =>
   cases.map((one) => [JSON.stringify(one[0][0]).replaceAll(dir, ''), ...one] as const)
 
+it('a PBFT replica needs no client certificates if only signed requests have rights', async () => {
+  await pki({ nodes: 'n1,n2,n3,n4', root: 'root', dir: at('rooted') })
+  const certificate = { 'cert-file': FILES.certFile, 'key-file': FILES.keyFile }
+  const reachable = all(BASE, PBFT, url('listen-client-urls', '10.0.0.1:9', 'https'))
+  const serve = (flags: Flags) => () => served(all(reachable, [{ ...certificate, ...flags }, {}]))
+  const rooted = {
+    'cluster-file': at('rooted/cluster.json'),
+    'signing-key-file': at('rooted/n1.key'),
+  }
+  expect(serve(rooted)).not.toThrow()
+  expect(serve({})).toThrow('--trusted-ca-file')
+  expect(serve({ ...rooted, 'client-signing-key-file': at('rooted/root.key') })).toThrow(
+    '--trusted-ca-file',
+  )
+  expect(serve({ ...rooted, 'listen-client-urls': 'http://10.0.0.1:9' })).toThrow('https://')
+})
+
 it('has a case for each setting with an option', () => {
   const tried = new Set(VALID.flatMap(([[flags]]) => Object.keys(flags)))
   const shared = SERVE_FLAGS.filter(({ option, key }) => (option ?? key) !== undefined)
