@@ -34,6 +34,7 @@ const COUNTS = {
   'pbft-archive': [1, 100],
   'pbft-tables': [1, 100],
   'pbft-progress': [0, 40],
+  'pbft-votes': [3, 100],
   'pbft-deploys': [4, 30],
 }
 const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')

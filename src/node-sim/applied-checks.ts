@@ -34,7 +34,7 @@ export function appliedChecks(
       'way-on': saw('fork-ended', 'undo-refused'),
       'few-requests': saw('requests-counted'),
     }
-  if (load === 'quota') return { 'no-space': saw('no-space') }
+  if (load === 'quota' || load === 'votes') return { 'no-space': saw('no-space') }
   if (load === 'emptied') return { 'space-back': saw('store-emptied', 'disk-emptied') }
   if (load === 'journal')
     return {

@@ -172,7 +172,7 @@ export class Cluster {
   }
 
   /** A client of `quorate.v1`. */
-  quorate(machine: string, keyring?: Keyring): Client {
+  quorate(machine: string, keyring?: Keyring, signer?: Signer): Client {
     const cluster = { clusterId: this.id, replicas: this.#replicas }
     // It learns those of added replicas.
     const endpoints = cluster.replicas.map((_, at) => `${this.machineOf(at + 1)}:${CLIENT_PORT}`)
@@ -180,15 +180,15 @@ export class Cluster {
       ...this.clientOptions(machine, ROOT),
       transport: this.one('unary', 'stream'),
       ...(this.plan.protocol === 'pbft'
-        ? { pbft: { cluster, ...(keyring && { keyring }) }, endpoints }
+        ? { pbft: { cluster, ...(keyring && { keyring }), ...(signer && { signer }) }, endpoints }
         : {}),
     })
   }
 
   /** Over PBFT the first request loads a module. That takes real time, so it gets an event of its own. */
-  async loadedQuorate(machine: string, keyring?: Keyring): Promise<Client> {
+  async loadedQuorate(machine: string, keyring?: Keyring, signer?: Signer): Promise<Client> {
     await this.sleep(0)
-    const client = this.quorate(machine, keyring)
+    const client = this.quorate(machine, keyring, signer)
     const first = attempt(() => client.get('/'))
     await this.runtime.real(() => import('../client/pbft/engine.js'))
     await first

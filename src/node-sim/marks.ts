@@ -144,7 +144,16 @@ export const WRITERS_MARKS = {
   'requests-counted': 'the requests of idle and of busy minutes were counted',
 } as const
 
+export const VOTES_MARKS = {
+  'no-space': RAFT_NODE_MARKS['no-space'],
+  'drained-by-retention': 'replicas with a retention gave a full store its space back',
+  'drained-when-full': 'the same with replicas that compact only a full store',
+  'vote-forged': 'a replica voted in the names of others',
+  'former-key-voted': 'a replica voted with its new key and with its former one',
+} as const
+
 export type NodeMark =
+  | keyof typeof VOTES_MARKS
   | keyof typeof WRITERS_MARKS
   | keyof typeof ARCHIVE_MARKS
   | keyof typeof MOVES_MARKS

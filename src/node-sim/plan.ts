@@ -32,6 +32,8 @@ export const MOVES = 'moves'
 export const ARCHIVE = 'archive'
 /** The same for archive/writers.ts. */
 export const SECOND_WRITER = 'second-writer'
+/** The same for false-votes.ts. */
+export const FALSE_VOTES = 'false-votes'
 /** The size up to which a cluster of nodes that join by themselves is scaled. */
 export const JOINING_MACHINES = 5
 
@@ -45,6 +47,7 @@ export interface Plan {
    * `sparse`: one client with long pauses, while members move and are copied.
    * `progress`: tables that have to get their work done in time. `archive`: few keys, leases and users.
    * `reads`: tables in each member, while the members change. `writers`: lone nodes share an archive.
+   * `votes`: replicas without client keys maintain the store.
    */
   readonly load:
     | 'mixed'
@@ -59,6 +62,7 @@ export interface Plan {
     | 'sparse'
     | 'archive'
     | 'writers'
+    | 'votes'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -199,4 +203,10 @@ export function withArchive(plan: Plan, random: RandomState, nodes: number | nul
 export function withWriters(plan: Plan, random: RandomState): Plan {
   const timing = { electionTimeoutMs: 5_000, heartbeatMs: 500, tickMs: 500 }
   return { ...withArchive(plan, random, 0), load: 'writers', faults: [], tokens: null, timing }
+}
+
+export function withFalseVotes(plan: Plan, random: RandomState): Plan {
+  const network = { ...plan.network, bufferBytes: 256 * 1024, splitRate: 0 }
+  const snapshotEntries = Math.min(plan.snapshotEntries / 2, 128)
+  return { ...withArchive(plan, random, null), load: 'votes', network, snapshotEntries }
 }

@@ -48,6 +48,13 @@ export class ReplicaOperator {
     if (!cluster.isOver || plan.load === 'journal') await this.#giveKey(client, n)
   }
 
+  /** Has a new key for machine `n` ordered, and returns the files of that replica. */
+  async orderKey(client: Client, n: number): Promise<PbftKeys> {
+    const { signer, change } = this.#sign(n)
+    await this.#order(client, change)
+    return { ...this.#initial, replicas: this.#keys.newest, changes: this.#keys.changes, signer }
+  }
+
   #initialKeyring() {
     return replyKeyring({ clusterId: this.#cluster.id, replicas: this.#initial.replicas })
   }

@@ -2,8 +2,10 @@
  * One seed with whole nodes: they form a cluster, the project's own clients use it under faults,
  * and afterwards every member has to serve the same store.
  */
+
 import { seededRandom } from '../base/random.js'
 import { Deploys } from './deploys.js'
+import { FalseVotes } from './false-votes.js'
 // Loaded before a run: time stands still while a module loads, but its code must not draw from the seed.
 import '../client/pbft/engine.js'
 import '../node/auto-join/find-cluster.js'
@@ -37,11 +39,13 @@ import {
   AUTO_JOIN,
   DEPLOY,
   drawPlan,
+  FALSE_VOTES,
   FIRST_START,
   MOVES,
   SECOND_WRITER,
   withArchive,
   withAutoJoin,
+  withFalseVotes,
   withMoves,
   withProgress,
   withReads,
@@ -91,13 +95,15 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   const isMoves = faults?.includes(MOVES) === true
   const joining = isAutoJoin ? withAutoJoin(drawn, faults) : loaded
   const moving = isMoves ? withMoves(drawn, faults, nodes) : joining
-  const plan = faults?.includes(SECOND_WRITER) === true ? withWriters(drawn, random) : moving
+  const voting = faults?.includes(FALSE_VOTES) === true ? withFalseVotes(drawn, random) : moving
+  const plan = faults?.includes(SECOND_WRITER) === true ? withWriters(drawn, random) : voting
   const kinds = [
     ...plan.faults,
     ...(isFirstStart ? FIRST_START_FAULTS : []),
     ...(isAutoJoin ? AUTO_JOIN_FAULTS : []),
     ...(isMoves ? MOVES_FAULTS : []),
     ...(plan.load === 'journal' ? [DEPLOY] : []),
+    ...(plan.load === 'votes' ? [FALSE_VOTES] : []),
     ...(plan.load === 'archive' ? BUCKET_FAULTS : []),
     ...(plan.load === 'writers' ? WRITERS_FAULTS : []),
   ]
@@ -138,8 +144,7 @@ interface Direction {
 async function direct(cluster: Cluster, { forMs, struck, starter }: Direction): Promise<void> {
   const { world, plan, members, network, runtime } = cluster
   if (plan.load === 'writers') return new Writers(cluster, struck).run(forMs)
-  const Own = plan.load === 'journal' ? Deploys : plan.load === 'archive' ? Archiving : null
-  const own = Own === null ? null : new Own(cluster, struck)
+  const own = ownLoadOf(cluster, struck)
   for (const member of starter === null ? members : []) {
     const start = () => member.isSupervised && member.start()
     void cluster.sleep(world.int(0, plan.lateMsMax)).then(start)
@@ -167,9 +172,19 @@ async function direct(cluster: Cluster, { forMs, struck, starter }: Direction): 
   await cluster.until('all members stop', () => members.every(({ process }) => process === null))
 }
 
+function ownLoadOf(
+  cluster: Cluster,
+  struck: Map<string, number>,
+): Deploys | Archiving | FalseVotes | null {
+  const { load } = cluster.plan
+  if (load === 'journal') return new Deploys(cluster, struck)
+  if (load === 'archive') return new Archiving(cluster, struck)
+  return load === 'votes' ? new FalseVotes(cluster, struck) : null
+}
+
 function clientsOf(cluster: Cluster): Promise<void>[] {
   const { plan, world } = cluster
-  if (plan.load === 'archive') return []
+  if (plan.load === 'archive' || plan.load === 'votes') return []
   if (plan.load === 'bulk') return [writeInBulk(cluster)]
   if (plan.load === 'tables') return [useTables(cluster)]
   if (plan.load === 'progress') return [checkProgress(cluster)]

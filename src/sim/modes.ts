@@ -21,6 +21,7 @@ const DEPLOYS = [
 ]
 
 const ARCHIVE = ['archive', 'kill', 'power-loss', 'stop', 'suspend', 'partition', 'slow-disk']
+const VOTES = ['false-votes', 'kill', 'power-loss', 'restart-all', 'suspend', 'partition']
 
 const TABLE = {
   raft: RAFT,
@@ -77,6 +78,7 @@ const TABLE = {
   'pbft-archive': { ...PBFT, wholeNodes: true, forMs: 10_000, faults: ARCHIVE },
   'pbft-tables': { ...PBFT, wholeNodes: true, tables: true, forMs: 10_000 },
   'pbft-progress': { ...PBFT, wholeNodes: true, tables: true, progress: true, forMs: 5_000 },
+  'pbft-votes': { ...PBFT, wholeNodes: true, forMs: 15_000, faults: VOTES },
   'pbft-deploys': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: DEPLOYS },
 } satisfies Record<string, Mode>
 

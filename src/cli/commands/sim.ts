@@ -15,6 +15,7 @@ import {
   RAFT_NODE_MARKS,
   READS_MARKS,
   TABLES_MARKS,
+  VOTES_MARKS,
   WHOLE_ARCHIVE_MARKS,
   WRITERS_MARKS,
 } from '../../node-sim/marks.js'
@@ -22,6 +23,7 @@ import {
   ARCHIVE,
   AUTO_JOIN,
   DEPLOY,
+  FALSE_VOTES,
   FIRST_START,
   MOVES,
   NODE_FAULTS,
@@ -108,8 +110,8 @@ export async function sim(flags: SimFlags): Promise<number> {
     (flags.tables !== true || flags.progress || flags.protocol !== 'raft')
   )
     throw usageError('--reads: needs --tables and --protocol raft, without --progress')
-  const ownLoad = ([DEPLOY, AUTO_JOIN, MOVES, ARCHIVE, SECOND_WRITER] as const).find((kind) =>
-    flags.faults?.includes(kind),
+  const ownLoad = ([DEPLOY, AUTO_JOIN, MOVES, ARCHIVE, SECOND_WRITER, FALSE_VOTES] as const).find(
+    (kind) => flags.faults?.includes(kind),
   )
   if (flags.tables === true && ownLoad !== undefined)
     throw usageError(`--tables: not together with the fault ${ownLoad}`)
@@ -131,6 +133,7 @@ export async function sim(flags: SimFlags): Promise<number> {
           [MOVES]: MOVES_MARKS,
           [ARCHIVE]: ofArchive,
           [SECOND_WRITER]: WRITERS_MARKS,
+          [FALSE_VOTES]: VOTES_MARKS,
         }[ownLoad]
   const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
   const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
@@ -203,12 +206,18 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
     ...NODE_FAULTS,
     DEPLOY,
     ARCHIVE,
-    ...(protocol === 'raft' ? [FIRST_START, AUTO_JOIN, MOVES, SECOND_WRITER] : []),
+    ...(protocol === 'raft' ? [FIRST_START, AUTO_JOIN, MOVES, SECOND_WRITER] : [FALSE_VOTES]),
   ]
   const kinds = text === 'none' ? [] : text.split(',').map((kind) => kind.trim())
-  const [one, another] = [DEPLOY, FIRST_START, AUTO_JOIN, MOVES, ARCHIVE, SECOND_WRITER].filter(
-    (kind) => kinds.includes(kind),
-  )
+  const [one, another] = [
+    DEPLOY,
+    FIRST_START,
+    AUTO_JOIN,
+    MOVES,
+    ARCHIVE,
+    SECOND_WRITER,
+    FALSE_VOTES,
+  ].filter((kind) => kinds.includes(kind))
   if (another !== undefined) throw usageError(`--faults: ${one} not together with ${another}`)
   const unknown = kinds.find((kind) => !known.includes(kind))
   if (unknown === undefined) return kinds
