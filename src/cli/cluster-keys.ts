@@ -17,6 +17,11 @@ export function clusterOf(file: string): ClusterKeys {
   return orUsage('--cluster-file', () => readClusterFile(file))
 }
 
+/** For commands that serve both protocols. Returns null for the file of a Raft cluster. Throws CliError. */
+export function pbftClusterOf(file: string): ClusterKeys | null {
+  return isOfRaft(file) ? null : clusterOf(file)
+}
+
 function isOfRaft(file: string): boolean {
   try {
     const content: unknown = JSON.parse(readTextFile(file))

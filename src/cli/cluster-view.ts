@@ -3,8 +3,9 @@
 import { messageOf } from '../base/error-code.js'
 import type { Client } from '../client/client.js'
 import type { DiagnoseResponse, StatusResponse } from '../gen/quorate/v1/quorate.js'
+import { withTrueNames } from './agreement.js'
 import { CliError, EXIT, whenUnreachable } from './errors.js'
-import { type ClientFlags, endpointsOf } from './session.js'
+import { type ClientFlags, comparedCluster, endpointsOf } from './session.js'
 
 export type Seen =
   | { readonly endpoint: string; readonly status: StatusResponse }
@@ -23,7 +24,8 @@ export interface Answered {
 export async function lookAround(client: Client, flags: ClientFlags): Promise<Seen[]> {
   // Running nodes answer quickly, so a longer timeout would only delay the command.
   const timeoutMs = Math.min(flags.commandTimeout, flags.dialTimeout)
-  return await Promise.all(
+  const cluster = await comparedCluster(flags)
+  const seen = await Promise.all(
     endpointsOf(flags).map(async (endpoint) => {
       try {
         return { endpoint, status: await client.status(endpoint, { timeoutMs }) }
@@ -32,6 +34,7 @@ export async function lookAround(client: Client, flags: ClientFlags): Promise<Se
       }
     }),
   )
+  return cluster === null ? seen : withTrueNames(seen, cluster)
 }
 
 export function answered(seen: readonly Seen[]): Answered[] {

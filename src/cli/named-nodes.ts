@@ -12,7 +12,7 @@ import {
   silence,
 } from './cluster-view.js'
 import { CliError, complain, exitCodeOf, lineOf, usageError } from './errors.js'
-import { type ClientFlags, endpointsOf, withEtcd } from './session.js'
+import { type ClientFlags, endpointsOf, withMember } from './session.js'
 
 /** The nodes that a command names. */
 interface NamedNodes {
@@ -50,7 +50,7 @@ export async function findAll(client: Client, flags: ClientFlags): Promise<Seen[
   if (membersOf(seen).every((id) => found.has(id))) return seen
   const brief = { ...flags, commandTimeout: Math.min(flags.commandTimeout, flags.dialTimeout) }
   // A PBFT replica without a client key has no such list.
-  const list = await withEtcd(brief, (etcd) => etcd.memberList({ linearizable: false })).catch(
+  const list = await withMember(brief, (etcd) => etcd.memberList({ linearizable: false })).catch(
     () => null,
   )
   const asked = seen.map(({ endpoint }) => endpoint)

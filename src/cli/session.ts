@@ -1,4 +1,5 @@
 /** The flags and clients that all commands share. */
+
 import { fstatSync } from 'node:fs'
 import { Client } from '../client/client.js'
 import { dialWith } from '../client/dial.js'
@@ -9,6 +10,8 @@ import type { ClientOptions, Dial } from '../client/options.js'
 import type { PbftTrust } from '../client/pbft/connect-cluster.js'
 import { speaksPbft } from '../client/pbft/detect.js'
 import { clientTls, type TlsOptions } from '../client/tls.js'
+import { weakQuorum } from '../consensus/pbft/quorum.js'
+import type { ClusterKeys } from '../crypto/cluster-file.js'
 import { usageError } from './errors.js'
 import { note } from './output.js'
 import { type UserFlags, userOf } from './parse/user.js'
@@ -25,6 +28,8 @@ export interface ClientFlags extends UserFlags {
   readonly clusterFile?: string
   /** PBFT: a private key. Absent: a new one for this call. */
   readonly signingKey?: string
+  /** PBFT: the command fails rather than trust a single node. */
+  readonly mustConfirm?: boolean
   /** TLS: the key of `cert`. Without a certificate it is an older name of `signingKey`. */
   readonly key?: string
   readonly cert?: string
@@ -43,7 +48,7 @@ export interface ClientFlags extends UserFlags {
 }
 
 /** Absent: endpoints without a scheme use plaintext, as in etcdctl. Throws CliError. */
-function tlsOf(flags: ClientFlags): { readonly tls?: TlsOptions } {
+export function tlsOf(flags: ClientFlags): { readonly tls?: TlsOptions } {
   const { cacert, cert, key, insecureSkipTlsVerify, insecureTransport = true } = flags
   const isPlain = readSwitch(insecureTransport)
   if (isPlain === null) throw usageError('--insecure-transport: expected true or false')
@@ -121,8 +126,53 @@ export async function withClient<T>(
   }
 }
 
-/** Like withClient, with etcd's API. It trusts the member that answers. */
+/** Returns the PBFT cluster if the flags have its file, and enough endpoints for f+1 to agree. */
+export async function comparedCluster(flags: ClientFlags): Promise<ClusterKeys | null> {
+  if (flags.clusterFile === undefined || flags.directory !== undefined) return null
+  const cluster = (await import('./cluster-keys.js')).pbftClusterOf(flags.clusterFile)
+  return cluster && endpointsOf(flags).length >= weakQuorum(cluster.replicas.length)
+    ? cluster
+    : null
+}
+
+/** Returns what signs the calls to single PBFT replicas, if the flags have it. Throws CliError. */
+export async function signingOf(flags: ClientFlags): Promise<{ readonly pbft?: PbftTrust }> {
+  if (flags.clusterFile === undefined || flags.user !== undefined) return {}
+  const { pbftClusterOf, signerOf, signingKeyOf } = await import('./cluster-keys.js')
+  const key = signingKeyOf(flags)
+  const cluster = key && pbftClusterOf(flags.clusterFile)
+  return key && cluster ? { pbft: { cluster, signer: signerOf(key) } } : {}
+}
+
+/** Like withClient, for calls to single nodes that need the role root. */
+export async function withOperator<T>(
+  flags: ClientFlags,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  return withClient(flags, work, await signingOf(flags))
+}
+
+/** Whether a command of etcd's API accepts only what f+1 PBFT replicas agree on. */
+export async function isConfirmed(flags: ClientFlags): Promise<boolean> {
+  if (flags.mustConfirm === true) return true
+  return 'pbft' in (await signingOf(flags)) && (await comparedCluster(flags)) !== null
+}
+
+/** Like withClient, with etcd's API. With a cluster file and a key it trusts no single replica. */
 export async function withEtcd<T>(
+  flags: ClientFlags,
+  work: (client: EtcdClient) => Promise<T>,
+): Promise<T> {
+  if (await isConfirmed(flags)) return (await import('./own-gateway.js')).withGateway(flags, work)
+  if (flags.directory === undefined && 'pbft' in (await signingOf(flags)))
+    note(
+      '--endpoints names too few replicas to compare: the key is not used, and one answer counts',
+    )
+  return withMember(flags, work)
+}
+
+/** The same, but it always trusts the member that answers. */
+export async function withMember<T>(
   flags: ClientFlags,
   work: (client: EtcdClient) => Promise<T>,
 ): Promise<T> {

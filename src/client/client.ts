@@ -58,6 +58,7 @@ import {
   TRANSFER_LEADERSHIP,
 } from './methods.js'
 import { type ClientOptions, type Dial, type Settings, settingsOf } from './options.js'
+import { type Caller, callerOf } from './pbft/call-signer.js'
 import { LazyPbftEngine } from './pbft/lazy.js'
 import { type Attempt, type Failure, retried } from './retry.js'
 import { clientTls } from './tls.js'
@@ -109,6 +110,8 @@ export interface ReadOptions extends CallTimeout {
 export class Client {
   readonly #settings: Settings
   readonly #channels: Channels
+  /** For calls to one node. */
+  readonly #caller: Caller
   readonly #attempts: Attempts
   readonly #engine: Engine | LazyPbftEngine
   /** PBFT: answers to queries are wrapped like those to commands. */
@@ -127,6 +130,7 @@ export class Client {
     const endpoints = givenEndpoints(options.endpoints, this.#secure)
     this.#settings = settingsOf(options)
     this.#channels = new Channels(dialOf(options), this.#settings.dialTimeoutMs)
+    this.#caller = callerOf(this.#channels, options.pbft)
     this.#attempts = new Attempts(this.#channels, this.#settings.transport)
     this.#prefix = KeyPrefix.of(options.keyPrefix)
     this.#engine =
@@ -556,7 +560,7 @@ export class Client {
   ): Promise<Res> {
     const channel = this.#channels.to(endpointOf(endpoint, this.#secure))
     try {
-      return await this.#channels.call(channel, method, request, options)
+      return await this.#caller.call(channel, method, request, options)
     } catch (error) {
       throw errorOf(this.#failed(endpoint, error), endpoint)
     }

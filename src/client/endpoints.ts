@@ -94,8 +94,11 @@ export function givenEndpoints(texts: readonly string[], secure: boolean): reado
 
 /** The endpoint of `node.client`. It is never resolved. */
 export const OWN_NODE = 'this-node:2379'
+/** The same for the gateway inside a command. */
+export const OWN_GATEWAY = 'own-gateway:2379'
 
 /** Returns the name of an endpoint in a message. */
 export function shownEndpoint(endpoint: string): string {
+  if (endpoint === OWN_GATEWAY) return 'the replicas'
   return endpoint === OWN_NODE ? 'this node' : endpoint
 }

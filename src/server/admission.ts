@@ -2,13 +2,23 @@
  * Applies the rules of methods.ts before a handler runs, in this order: does the member serve, has
  * it a leader, is it a voter, may the caller do this? Refusals and changes go to the audit trail.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { assert, present } from '../base/assert.js'
 import { RangeRequest } from '../gen/etcd/api/etcdserverpb/rpc.js'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import { etcdAuth } from '../rpc/etcd-services.js'
+import { CHALLENGE, SIGNATURE } from '../rpc/signed-call.js'
 import { Code, isGoClient, RpcError } from '../rpc/status.js'
-import type { CallContext, Route, StreamHandler, UnaryHandler, UnaryMethod } from '../rpc/types.js'
+import type {
+  CallContext,
+  Codec,
+  Route,
+  StreamHandler,
+  UnaryHandler,
+  UnaryMethod,
+} from '../rpc/types.js'
+import type { CallVerifier } from './call-verifier.js'
 import { authError, notServing } from './etcd/errors.js'
 import { LEADERLESS_MAX, LeaderStreams, noLeader, openLater, relayed } from './etcd/streams.js'
 import type { Identity } from './etcd/users/identity.js'
@@ -43,22 +53,27 @@ export interface Gate {
   readonly identity?: Identity | undefined
   /** Over PBFT a signature names the user. Returns whether users are on. */
   readonly needsSignature?: (() => boolean) | undefined
+  /** With it, a unary call that needs a user or root may be signed for this replica. */
+  readonly signedCalls?: CallVerifier | undefined
   readonly trail?: AuditTrail | undefined
 }
 
 interface Door extends Gate {
   readonly path: string
   readonly rules: MethodRules
+  /** Of the requests of a unary method. */
+  readonly codec?: Codec<unknown> | undefined
 }
 
 export function admitted(routes: readonly Route[], gate: Gate): Route[] {
-  const { member, identity, needsSignature, trail } = gate
+  const { member, identity, needsSignature, signedCalls, trail } = gate
   const streams = member === undefined ? null : new LeaderStreams(member)
   return routes.map((route): Route => {
     const { path } = route.method
     const rules = RULES.get(path)
     assert(rules !== undefined, `${path} has no rules`)
-    const door = { member, identity, needsSignature, trail, path, rules }
+    const codec = route.kind === 'unary' ? route.method.request : undefined
+    const door = { member, identity, needsSignature, signedCalls, trail, path, rules, codec }
     return route.kind === 'unary'
       ? { ...route, handler: admitCall(door, route.handler) }
       : { ...route, handler: admitStream(door, route.handler, streams) }
@@ -99,7 +114,7 @@ function admitCall<Req>(door: Door, handler: UnaryHandler<Req, unknown>): typeof
         if ((door.member?.leaderlessMs?.() ?? 0) > 0) throw notServing(noLeader().message)
       }
       requireServed(door, request)
-      const allowed = allow(door, context)
+      const allowed = allow(door, context, request)
       if (allowed !== null) await allowed
       if (rules.isChange !== true) return await handler(request, context)
       // Determined before the change, which may end the caller's own token.
@@ -209,15 +224,26 @@ function hasUsers({ identity, needsSignature }: Door): boolean {
 }
 
 /** Returns null if the handler can begin at once. Rejects with RpcError. */
-function allow(door: Door, context: CallContext): Promise<void> | null {
+function allow(door: Door, context: CallContext, request?: unknown): Promise<void> | null {
   const { identity, rules } = door
   if (rules.needs === 'nothing' || !hasUsers(door)) return null
   if (identity === undefined)
-    return rules.isSigned === true ? null : Promise.reject(authError(AUTH_ERRORS.denied))
+    return rules.isSigned === true ? null : allowSigned(door, context, request)
   const known = identity.untilKnown(context)
   return rules.needs === 'rights' && known === null
     ? null
     : allowLater(identity, rules, context, known)
+}
+
+async function allowSigned(
+  { signedCalls, codec, path, rules: { needs } }: Door,
+  context: CallContext,
+  request: unknown,
+): Promise<void> {
+  const header = context.metadata(SIGNATURE)
+  if (!header || !signedCalls || !codec || (needs !== 'user' && needs !== 'root'))
+    throw authError(AUTH_ERRORS.denied)
+  signedCalls.admit(header, path, codec.encode(request), needs)
 }
 
 async function allowLater(
@@ -239,7 +265,7 @@ async function allowLater(
  */
 function report(door: Door, error: unknown, context: CallContext): void {
   const { identity, trail, path: method } = door
-  if (trail === undefined || !(error instanceof RpcError)) return
+  if (trail === undefined || !(error instanceof RpcError) || CHALLENGE in error.trailers) return
   const user = identity?.nameOf(context) ?? ''
   if (!isRefusal(error, user !== '' || !hasUsers(door))) return
   const isLogin = method === etcdAuth.authenticate.path

@@ -12,7 +12,7 @@ import { headerFields } from '../format/etcd/json.js'
 import { type Field, filled, GAP, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
 import { print } from '../output.js'
 import { hexId } from '../parse/lease-id.js'
-import { type ClientFlags, endpointsOf, withEtcd } from '../session.js'
+import { type ClientFlags, endpointsOf, withMember } from '../session.js'
 
 type Flags = ClientFlags & WriteOutFlag & { readonly cluster?: boolean }
 
@@ -131,7 +131,7 @@ interface Health {
 }
 
 export async function health(flags: Flags): Promise<number> {
-  const seen = await withEtcd(flags, async (client) =>
+  const seen = await withMember(flags, async (client) =>
     Promise.all((await chosen(flags, client)).map((endpoint) => healthOf(client, endpoint))),
   )
   const rows = seen.map((one) => [one.endpoint, String(one.error === ''), one.took, one.error])
@@ -182,7 +182,7 @@ async function askAll<T>(
 ): Promise<{ readonly answers: readonly EndpointAnswer<T>[]; readonly failed: boolean }> {
   const answers: EndpointAnswer<T>[] = []
   let failed = false
-  await withEtcd(flags, async (client) => {
+  await withMember(flags, async (client) => {
     for (const endpoint of await chosen(flags, client)) {
       try {
         answers.push({ endpoint, answer: await ask(client, endpoint) })

@@ -10,7 +10,7 @@ import { CliError, EXIT, usageError } from '../errors.js'
 import { faultsText } from '../format/status.js'
 import { findNodes, namesIn, tellAll } from '../named-nodes.js'
 import { print } from '../output.js'
-import { type ClientFlags, withClient } from '../session.js'
+import { type ClientFlags, withOperator } from '../session.js'
 
 interface FaultFlags extends ClientFlags {
   readonly to?: string
@@ -102,7 +102,7 @@ async function onNodes(
   tell: (client: Client, endpoint: string, known: MemberNames) => Promise<string>,
 ): Promise<void> {
   const wanted = namesIn(texts)
-  await withClient(flags, async (client) => {
+  await withOperator(flags, async (client) => {
     const { here, known, left } = await findNodes(client, wanted, flags)
     await tellAll(here, async ({ endpoint, status }) => {
       print(`${known.of(status.name)}: ${await tell(client, endpoint, known)}`)

@@ -10,7 +10,7 @@ import { printTable } from '../format/table.js'
 import { visible } from '../format/visible.js'
 import { findAll } from '../named-nodes.js'
 import { note, print } from '../output.js'
-import { type ClientFlags, withClient, withPassword } from '../session.js'
+import { type ClientFlags, withOperator, withPassword } from '../session.js'
 
 interface SaveFlags extends ClientFlags {
   readonly dir: string
@@ -31,15 +31,22 @@ export async function saveIncident(flags: SaveFlags): Promise<void> {
     }
     saved.push(file)
   }
-  await askEach(flags, async (client, { endpoint }) => {
+  await askEach(flags, async (client, { endpoint }, node) => {
+    const own = (name: string) => (flags.clusterFile === undefined ? name : fileOf(node, name))
     const { fileName, bytes } = await client.captureIncident(endpoint)
-    await save(fileName, bytes)
+    await save(own(fileName), bytes)
     if (flags.stored === true)
       for (const { name } of await client.incidents(endpoint))
-        await save(name, await client.readIncident(endpoint, name))
+        await save(own(name), await client.readIncident(endpoint, name))
   })
   for (const file of saved.sort()) print(file)
   note('see them with: quorate incident open FILE...')
+}
+
+/** A faulty replica could otherwise overwrite the recording of another one. */
+export function fileOf(replica: string, name: string): string {
+  const isOwn = name.replace(/^[0-9T-]+Z-[a-z]+-/, '') === replica + EXTENSION
+  return isOwn ? name : `from-${replica}-${name}`
 }
 
 export async function listIncidents(flags: ClientFlags): Promise<void> {
@@ -60,7 +67,7 @@ async function askEach(
   ask: (client: Client, node: Answered, name: string) => Promise<void>,
 ): Promise<void> {
   const flags = await withPassword(given)
-  return withClient(flags, async (client) => {
+  return withOperator(flags, async (client) => {
     const seen = await findAll(client, flags)
     const names = new MemberNames(seen)
     const nodes = new Map(answered(seen).map((node) => [node.status.name, node]))

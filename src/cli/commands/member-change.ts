@@ -14,7 +14,7 @@ import { CliError, EXIT, usageError } from '../errors.js'
 import { timeLeft } from '../format/status.js'
 import { note, print } from '../output.js'
 import { hexId, memberIdOf } from '../parse/lease-id.js'
-import { type ClientFlags, endpointsOf, withClient, withEtcd, withPassword } from '../session.js'
+import { type ClientFlags, endpointsOf, withClient, withMember, withPassword } from '../session.js'
 import { upgradeOf, waitsFor } from './upgrade.js'
 
 interface PeerUrlsFlag {
@@ -126,7 +126,7 @@ async function changing(
   change: (client: EtcdClient) => Promise<void>,
 ): Promise<void> {
   const known = await withPassword(flags)
-  await onceReadable(known, () => withEtcd(known, change))
+  await onceReadable(known, () => withMember(known, change))
 }
 
 /**
@@ -184,7 +184,7 @@ export async function replace(old: string, flags: ClientFlags & PeerUrlsFlag): P
   )
   print(`A new member takes the place of ${old} once it has caught up. Start it with:`)
   print('')
-  await withEtcd(all, (client) => printStart(client, { name: old, peerURLs: peerUrls }))
+  await withMember(all, (client) => printStart(client, { name: old, peerURLs: peerUrls }))
   await tokenIfNeeded(peerUrls, all)
   print('')
   let before = ''
@@ -226,7 +226,7 @@ function isLedByOther(seen: readonly Seen[]): boolean {
  * may only name the old member.
  */
 async function withMembers<T extends ClientFlags>(flags: T): Promise<T> {
-  const listed = await withEtcd(flags, (client) => client.memberList()).catch(() => null)
+  const listed = await withMember(flags, (client) => client.memberList()).catch(() => null)
   const urls = listed?.members.flatMap(({ clientURLs }) => clientURLs) ?? []
   const endpoints = [flags.endpoints, ...urls].join()
   return { ...flags, endpoints: endpointsOf({ ...flags, endpoints }).join() }

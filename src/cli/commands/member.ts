@@ -1,18 +1,22 @@
 /** `member list` and `move-leader`. */
+
 import { CliError, EXIT } from '../errors.js'
 import { headerLines } from '../format/etcd/fields.js'
 import { headerFields } from '../format/etcd/json.js'
 import { type Field, filled, GAP, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js'
 import { print } from '../output.js'
 import { hexId, memberIdOf } from '../parse/lease-id.js'
-import { type ClientFlags, endpointsOf, withEtcd } from '../session.js'
+import { listReplicas } from '../replica-list.js'
+import { type ClientFlags, endpointsOf, isConfirmed, withEtcd, withMember } from '../session.js'
 
 const HEAD = ['ID', 'STATUS', 'NAME', 'PEER ADDRS', 'CLIENT ADDRS', 'IS LEARNER']
 
 export async function list(
   flags: ClientFlags & WriteOutFlag & { readonly hex?: boolean },
 ): Promise<void> {
-  const { header, members } = await withEtcd(flags, (client) => client.memberList())
+  const { header, members } = (await isConfirmed(flags))
+    ? await listReplicas(flags)
+    : await withEtcd(flags, (client) => client.memberList())
   const id = (text: string) => (flags.hex === true ? hexId(text) : BigInt(text))
   const rows = members.map((member) => [
     hexId(member.ID),
@@ -48,7 +52,7 @@ export async function list(
 /** Sends the request to the leader, whichever endpoint it has. */
 export async function moveLeader(text: string, flags: ClientFlags): Promise<void> {
   const target = memberIdOf(text)
-  await withEtcd(flags, async (client) => {
+  await withMember(flags, async (client) => {
     for (const endpoint of endpointsOf(flags)) {
       const status = await client.status(endpoint).catch(() => null)
       const id = status?.header?.memberId

@@ -7,7 +7,7 @@ import { type Answered, answered, lookAround, MemberNames } from '../cluster-vie
 import { CliError, EXIT, usageError } from '../errors.js'
 import { findNodes, memberIds, namesIn, tellAll } from '../named-nodes.js'
 import { note, print } from '../output.js'
-import { type ClientFlags, withClient } from '../session.js'
+import { type ClientFlags, withOperator } from '../session.js'
 
 interface PartitionFlags extends ClientFlags {
   readonly oneWay?: boolean
@@ -47,7 +47,7 @@ export function parseGroups(texts: readonly string[]): string[][] {
 export async function partition(texts: readonly string[], flags: PartitionFlags): Promise<void> {
   const groups = parseGroups(texts)
   const oneWay = flags.oneWay ?? false
-  await withClient(flags, async (client) => {
+  await withOperator(flags, async (client) => {
     const seen = await lookAround(client, flags)
     const known = new MemberNames(seen)
     const blocks = plan(
@@ -69,7 +69,7 @@ export async function partition(texts: readonly string[], flags: PartitionFlags)
 
 export async function heal(names: readonly string[], flags: ClientFlags): Promise<void> {
   const wanted = namesIn(names)
-  await withClient(flags, async (client) => {
+  await withOperator(flags, async (client) => {
     const { here, known, left } = await findNodes(client, wanted, flags)
     await setAll(client, here, () => [], flags)
     const healed = here.map(({ status }) => known.of(status.name)).sort()

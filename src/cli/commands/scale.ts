@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ClientError } from '../../client/errors.js'
 import { CliError, complain, EXIT, lineOf, usageError } from '../errors.js'
 import { note, print } from '../output.js'
-import { type ClientFlags, withClient, withEtcd } from '../session.js'
+import { type ClientFlags, withClient, withMember } from '../session.js'
 
 const PAUSE_MS = 500
 const PASSING: readonly ClientError['kind'][] = ['NoLeader', 'Unavailable', 'Indeterminate']
@@ -58,7 +58,7 @@ async function scaleTo(names: readonly string[], flags: ScaleFlags): Promise<voi
 }
 
 async function requireAllStay(names: readonly string[], flags: ClientFlags): Promise<void> {
-  const { members } = await withEtcd(flags, (client) =>
+  const { members } = await withMember(flags, (client) =>
     untilDone(
       (timeoutMs) => client.memberList({ linearizable: true, timeoutMs }),
       flags.commandTimeout,

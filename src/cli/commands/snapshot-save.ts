@@ -8,7 +8,7 @@ import { isFolder, saveInFolder } from '../../node/restore/backup-folder.js'
 import { checked, writeBackup } from '../../node/restore/write-backup.js'
 import { CliError, complain, EXIT, exitCodeOf, lineOf, usageError } from '../errors.js'
 import { print } from '../output.js'
-import { type ClientFlags, endpointsOf, withEtcd } from '../session.js'
+import { type ClientFlags, endpointsOf, withMember } from '../session.js'
 
 /** Throws ClientError if the next endpoint may be asked. */
 type Save = (client: EtcdClient, endpoint: string) => Promise<void>
@@ -20,7 +20,7 @@ const REPORTED = { reports: true }
 export async function save(path: string, flags: SaveFlags): Promise<void> {
   if (path === '-' && process.stdout.isTTY)
     throw usageError('stdout is a terminal: redirect it, or name a file')
-  await withEtcd(flags, async (client) => {
+  await withMember(flags, async (client) => {
     const source = await saveFromAny(client, path, flags).catch(async (error: unknown) => {
       await report(client, flags, { error: lineOf(error) })
       throw error

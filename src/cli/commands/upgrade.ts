@@ -1,13 +1,23 @@
 /** `upgrade`: shows which release each member runs, and enables the new features at the end. */
 
 import type { Client } from '../../client/client.js'
+import { FEATURES } from '../../consensus/features.js'
+import { weakQuorum } from '../../consensus/pbft/quorum.js'
 import type { MachineStatus } from '../../gen/quorate/v1/quorate.js'
 import { type ProblemKind, problemsIn, warningOf } from '../../replica/problems.js'
-import { answered, lookAround, MemberNames, type Seen, silence } from '../cluster-view.js'
+import { agreed, tooFewAnswers } from '../agreement.js'
+import {
+  answered,
+  lookAround,
+  MemberNames,
+  type Seen,
+  silence,
+  whySilent,
+} from '../cluster-view.js'
 import { CliError, EXIT } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { note, print, printJson } from '../output.js'
-import { type ClientFlags, withClient, withSubmitter } from '../session.js'
+import { type ClientFlags, comparedCluster, withClient, withSubmitter } from '../session.js'
 
 /** The first release does not report formats. It reads only its own. */
 const FIRST_RELEASE = '0.1.0'
@@ -39,8 +49,8 @@ export interface Upgrade {
   readonly heldMachine?: { readonly version: number; readonly next: number }
 }
 
-/** Returns null if no node answers. */
-export function upgradeOf(seen: readonly Seen[]): Upgrade | null {
+/** Returns null if no node answers. So many nodes are `needed` for each fact about the cluster. */
+export function upgradeOf(seen: readonly Seen[], needed = 1): Upgrade | null {
   const statuses = answered(seen).map(({ status }) => status)
   if (statuses.length === 0) return null
   const members = new Map<string, Member>()
@@ -50,32 +60,56 @@ export function upgradeOf(seen: readonly Seen[]): Upgrade | null {
   for (const { name, version, upgrade } of statuses)
     members.set(name, { name, version, reads: upgrade?.reads ?? FIRST_RELEASE })
   const names = new MemberNames(seen)
-  const newest = newestOf([...members.values()].map(({ reads }) => reads ?? FIRST_RELEASE))
   const own = statuses.flatMap(({ upgrade }) => upgrade ?? [])
+  const claimed = [...members.values()].map(({ reads }) => reads ?? FIRST_RELEASE)
+  // One upgraded replica begins an upgrade, but it cannot invent a release.
+  const known = new Set<string>([
+    ...Object.values(FEATURES),
+    ...agreed(
+      own.map(({ reads }) => [reads]),
+      needed,
+    ),
+  ])
+  const newest = newestOf(claimed.filter((one) => needed === 1 || known.has(one)))
+  const ofNewest = own.filter(({ reads }) => reads === newest)
   const formedBy = own.flatMap((one) => one.formedBy ?? [])
   return {
     members: [...members.values()]
       .map((one) => ({ ...one, name: names.of(one.name) }))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
-    writes: newestOf(own.map(({ writes }) => writes)),
-    ...(formedBy.length === 0 ? {} : { formedBy: newestOf(formedBy) }),
+    writes: newestOf(
+      own.map(({ writes }) => writes),
+      needed,
+    ),
+    ...(formedBy.length < needed ? {} : { formedBy: newestOf(formedBy, needed) }),
     newest,
     // A member that lags has not applied it yet.
-    finished: own.some(({ finished, reads }) => finished && reads === newest),
-    features: own.find(({ reads }) => reads === newest)?.readable ?? [],
-    ...heldMachineOf(statuses.flatMap(({ machine }) => machine ?? [])),
+    finished: ofNewest.filter(({ finished }) => finished).length >= needed,
+    features: agreed(
+      ofNewest.map(({ readable }) => readable),
+      needed,
+    ),
+    ...heldMachineOf(
+      statuses.flatMap(({ machine }) => machine ?? []),
+      needed,
+    ),
   }
 }
 
-function heldMachineOf(machines: readonly MachineStatus[]): Pick<Upgrade, 'heldMachine'> {
-  const version = Math.max(...machines.map((one) => one.clusterVersion))
-  const next = Math.max(...machines.filter(({ held }) => held).map((one) => one.version))
+function heldMachineOf(
+  machines: readonly MachineStatus[],
+  needed: number,
+): Pick<Upgrade, 'heldMachine'> {
+  const highest = (versions: number[]) => versions.sort((a, b) => a - b).at(-needed) ?? 0
+  const version = highest(machines.map((one) => one.clusterVersion))
+  const next = highest(machines.filter(({ held }) => held).map((one) => one.version))
   return next > version ? { heldMachine: { version, next } } : {}
 }
 
-function newestOf(releases: readonly string[]): string {
+/** Returns the newest release that `needed` of them have reached. */
+function newestOf(releases: readonly string[], needed = 1): string {
   const byNumber = (a: string, b: string) => a.localeCompare(b, 'en', { numeric: true })
-  return [...releases].sort(byNumber).at(-1) ?? FIRST_RELEASE
+  return [...releases].sort(byNumber).at(-needed) ?? FIRST_RELEASE
 }
 
 /** Returns why the cluster cannot use what is new in the release; empty if it can. */
@@ -134,6 +168,11 @@ export async function finishUpgrade(flags: ClientFlags): Promise<void> {
     if (isWaiting && !upgrade.finished) throw new CliError(EXIT.generic, summary(upgrade))
     // Repeated even if it is finished, as the node that answered may not know that yet.
     const { features, heldMachine: held } = upgrade
+    if (!upgrade.finished && features.length === 0 && upgrade.newest !== FIRST_RELEASE)
+      throw new CliError(
+        EXIT.unavailable,
+        `too few members report the features of ${upgrade.newest}`,
+      )
     if (held !== undefined) await client.enable(features, { machineVersion: held.next })
     else if (!isWaiting && features.length > 0) await client.enable(features)
     print(summary({ ...upgrade, finished: true, writes: upgrade.newest }, upgrade.finished))
@@ -148,8 +187,12 @@ async function look(
   kinds: readonly ProblemKind[],
 ): Promise<Upgrade> {
   const seen = await lookAround(client, flags)
-  const upgrade = upgradeOf(seen)
+  const cluster = await comparedCluster(flags)
+  const needed = cluster === null ? 1 : weakQuorum(cluster.replicas.length)
+  const upgrade = upgradeOf(seen, needed)
   if (upgrade === null) throw silence(seen)
+  const { length } = answered(seen)
+  if (length < needed) throw tooFewAnswers(length, needed, whySilent(seen).cause)
   if (!upgrade.finished) warn(seen, kinds)
   return upgrade
 }

@@ -11,7 +11,7 @@ import { filled, type WriteOutFlag, writeOut } from '../format/etcd/write-out.js
 import { print } from '../output.js'
 import { splitUser } from '../parse/user.js'
 import { askPassword } from '../password.js'
-import { type ClientFlags, readStdin, withEtcd } from '../session.js'
+import { type ClientFlags, isConfirmed, readStdin, withEtcd } from '../session.js'
 import { readSwitch } from '../switches.js'
 
 type Flags = ClientFlags & WriteOutFlag
@@ -29,7 +29,7 @@ export async function enable(flags: ClientFlags): Promise<void> {
     } catch (error) {
       const isMissing =
         error instanceof ClientError && error.message === AUTH_ERRORS.noRootRole.message
-      if (!isMissing) throw error
+      if (!isMissing || (await isConfirmed(flags))) throw error
       await giveRootRole(client)
       await client.authEnable()
     }
@@ -62,12 +62,11 @@ export async function status(flags: Flags): Promise<void> {
 
 /** `text`: NAME, or NAME:PASSWORD. */
 export async function add(text: string, flags: Flags & PasswordFlags): Promise<void> {
-  const isKnownByCertificate = flags.noPassword === true
-  const given = isKnownByCertificate ? { name: text, password: null } : splitUser(text)
+  const hasNoPassword =
+    flags.noPassword === true || (!text.includes(':') && (await isConfirmed(flags)))
+  const given = hasNoPassword ? { name: text, password: null } : splitUser(text)
   if (given.name === '') throw usageError('user add: expected a name')
-  const password = isKnownByCertificate
-    ? null
-    : (given.password ?? (await newPassword(given.name, flags)))
+  const password = hasNoPassword ? null : (given.password ?? (await newPassword(given.name, flags)))
   const changed = await withEtcd(flags, (client) => client.userAdd(given.name, password))
   writeChange(flags, changed, `User ${given.name} created`)
 }

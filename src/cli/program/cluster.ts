@@ -8,6 +8,7 @@ import {
   env,
   nodesOptions,
   number,
+  operatorOptions,
   peerOptions,
   probability,
   reaching,
@@ -36,7 +37,9 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
       // A check has to fail while the program is down.
       setExitCode(await reaching(command, options.check === undefined, status))
     })
-  client('partition', 'inject a network partition between groups of nodes')
+  operatorOptions(
+    program.command('partition').description('inject a network partition between groups of nodes'),
+  )
     .argument('<groups...>', 'each comma-separated; other nodes stay connected to all')
     .option('--one-way', 'only drop messages from the first group to the others')
     .option('--ttl <duration>', 'end after this time, such as 30s', duration('--ttl'))
@@ -47,7 +50,7 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
   addRelocate(program)
   addUpgrade(program)
   addFaults(program)
-  client('heal', 'end all partitions')
+  operatorOptions(program.command('heal').description('end all partitions'))
     .argument('[names...]', 'only on these nodes')
     .action(async (names, options) => {
       await (await import('../commands/partition.js')).heal(names, options)
@@ -170,10 +173,12 @@ function addFaults(program: Command): void {
   chance(network, 'loss', 'probability of losing a message')
   chance(network, 'duplicate', 'probability of sending a message twice')
   chance(network, 'reorder', 'probability of delivering a message late')
-  nodesOptions(network).action(async (names, options) => {
+  operatorOptions(network).action(async (names, options) => {
     await (await import('../commands/fault.js')).faultNetwork(names, options)
   })
-  nodesOptions(fault.command('byzantine').description('make a PBFT replica violate the protocol'))
+  operatorOptions(
+    fault.command('byzantine').description('make a PBFT replica violate the protocol'),
+  )
     .argument('<name>', 'name of the replica')
     .argument(
       '[kinds...]',
@@ -182,7 +187,7 @@ function addFaults(program: Command): void {
     .action(async (name, kinds, options) => {
       await (await import('../commands/fault.js')).faultByzantine(name, kinds, options)
     })
-  nodesOptions(fault.command('clear').description('end all injected faults'))
+  operatorOptions(fault.command('clear').description('end all injected faults'))
     .argument('[names...]', 'only on these nodes')
     .action(async (names, options) => {
       await (await import('../commands/fault.js')).faultClear(names, options)
@@ -193,13 +198,13 @@ export function addIncident(program: Command): void {
   const incident = program
     .command('incident')
     .description('save what the nodes have recorded, and see what happened')
-  nodesOptions(incident.command('save').description('save the last minutes of every node'))
+  operatorOptions(incident.command('save').description('save the last minutes of every node'))
     .option('--dir <dir>', 'folder for the files', '.')
     .option('--stored', 'also save the incidents that the nodes have written themselves')
     .action(async (options) => {
       await (await import('../commands/incident-save.js')).saveIncident(options)
     })
-  nodesOptions(
+  operatorOptions(
     incident.command('list').description('list the incidents that the nodes have written'),
   ).action(async (options) => {
     await (await import('../commands/incident-save.js')).listIncidents(options)

@@ -9,8 +9,10 @@ import {
   hexOption,
   nodesOptions,
   number,
+  operatorOptions,
   reaching,
   type SetExitCode,
+  storeOptions,
   submitterOptions,
   writeOutOption,
 } from './options.js'
@@ -26,7 +28,7 @@ export function addEtcd(program: Command, setExitCode: SetExitCode): void {
 const revision = (flag: string) => number(flag, 0, Number.MAX_SAFE_INTEGER)
 
 function addWatch(program: Command): void {
-  clientOptions(
+  storeOptions(
     program.command('watch').description('print the changes of a key or a range of keys'),
   )
     .usage('[options] KEY [RANGE_END] [-- COMMAND...]')
@@ -55,7 +57,7 @@ function withDashes(words: readonly string[]): readonly string[] {
 function addLease(program: Command): void {
   const lease = program.command('lease').description('create, renew, show and revoke leases')
   const sub = (name: string, description: string) =>
-    clientOptions(lease.command(name).description(description)).addOption(writeOutOption())
+    storeOptions(lease.command(name).description(description)).addOption(writeOutOption())
   sub('grant', 'create a lease')
     .argument('<ttl>', 'seconds')
     .action(async (ttl, options) => (await import('../commands/lease.js')).grant(ttl, options))
@@ -76,7 +78,7 @@ function addLease(program: Command): void {
 }
 
 function addHolding(program: Command, setExitCode: SetExitCode): void {
-  clientOptions(
+  storeOptions(
     program
       .command('lock')
       .description('acquire a lock, and hold it until interrupted or while a command runs'),
@@ -95,7 +97,7 @@ function addHolding(program: Command, setExitCode: SetExitCode): void {
     .action(async (name, command, options) => {
       setExitCode(await (await import('../commands/hold.js')).lock(name, command, options))
     })
-  clientOptions(
+  storeOptions(
     program.command('elect').description('take part in a leader election, or observe one'),
   )
     .argument('<name>')
@@ -128,7 +130,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
       setExitCode(await (await import('../commands/endpoint.js')).hashKv(options))
     })
   const member = program.command('member').description('list and change the members of the cluster')
-  nodesOptions(member.command('list').description('list all members and their addresses'))
+  operatorOptions(member.command('list').description('list all members and their addresses'))
     .option('--hex', 'print ids in hex in all formats')
     .addOption(archiveOption())
     .addOption(writeOutOption())
@@ -205,7 +207,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
   nodesOptions(program.command('move-leader').description('transfer leadership to another member'))
     .argument('<member_id>', 'in hex')
     .action(async (id, options) => (await import('../commands/member.js')).moveLeader(id, options))
-  nodesOptions(program.command('compaction').description('delete the history before a revision'))
+  operatorOptions(program.command('compaction').description('delete the history before a revision'))
     .argument('<revision>')
     .option('--physical', 'wait until the space is free')
     .action(async (rev, options) => {
@@ -222,7 +224,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
     })
   const alarm = program.command('alarm').description('list and disarm alarms, such as NOSPACE')
   for (const verb of ['list', 'disarm'] as const)
-    nodesOptions(
+    operatorOptions(
       alarm.command(verb).description(verb === 'list' ? 'list all alarms' : 'end all alarms'),
     )
       .addOption(writeOutOption())

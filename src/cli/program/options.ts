@@ -63,6 +63,30 @@ export function nodesOptions(command: Command): Command {
   return clientOptions(command).addOption(env(file)).addOption(key)
 }
 
+/** For commands that sign over PBFT if they have a key, and otherwise take only addresses from the file. */
+export function operatorOptions(command: Command): Command {
+  const file = new Option(
+    '--cluster-file <file>',
+    'PBFT: the replicas, with their keys and addresses',
+  )
+  const key = new Option('--signing-key <file>', 'PBFT: private key of the user')
+  return clientOptions(command).addOption(env(file)).addOption(env(key))
+}
+
+/**
+ * For commands of etcd's API. The flag `--cluster-file` rules out the word of a single node. Its variable
+ * counts only beside a key, since it is also set where `serve` or a gateway runs.
+ */
+export function storeOptions(command: Command): Command {
+  return operatorOptions(command)
+    .on('option:cluster-file', () => command.setOptionValueWithSource('mustConfirm', true, 'cli'))
+    .on('optionEnv:cluster-file', () => {
+      const key =
+        command.optsWithGlobals<ClientFlags>().signingKey ?? process.env.QUORATE_SIGNING_KEY
+      if (key === undefined) command.setOptionValueWithSource('clusterFile', undefined, 'default')
+    })
+}
+
 /** No variable sets it: where `serve` runs, QUORATE_DATA_DIR is set and the commands use endpoints. */
 export function dataDirOption(): Option {
   return new Option('--data-dir <dir>', "reach a program's node through its directory, not a port")

@@ -4,7 +4,7 @@ import { usageError } from '../errors.js'
 import { parseDuration } from '../parse/duration.js'
 import type { ImportFlags } from '../tables/import.js'
 import type { TablesFlags } from '../tables/session.js'
-import { archiveOption, clientOptions, dataDirOption, env, number, reaching } from './options.js'
+import { archiveOption, dataDirOption, env, number, reaching, storeOptions } from './options.js'
 
 const TIMEOUT_MS = 15_000
 const rows = () => import('../tables/rows.js')
@@ -183,7 +183,7 @@ export function tablesOptions(command: Command): Command {
     .addOption(dataDirOption())
     .addOption(archiveOption())
     .addOption(env(prefix.default('/tables/')))
-  const timeout = clientOptions(command).options.find(({ long }) => long === '--command-timeout')
+  const timeout = storeOptions(command).options.find(({ long }) => long === '--command-timeout')
   if (timeout !== undefined)
     timeout.default(TIMEOUT_MS, '15s').description = 'time for each request or batch'
   return command.setOptionValueWithSource('commandTimeout', TIMEOUT_MS, 'default')

@@ -1,6 +1,6 @@
 /** `auth`, `user` and `role`. */
 import { type Command, Option } from 'commander'
-import { clientOptions, writeOutOption } from './options.js'
+import { storeOptions, writeOutOption } from './options.js'
 
 export function addUsers(program: Command): void {
   addAuth(program)
@@ -14,7 +14,7 @@ const roles = () => import('../commands/role.js')
 function addAuth(program: Command): void {
   const auth = program.command('auth').description('turn users on and off')
   const sub = (name: string, description: string) =>
-    clientOptions(auth.command(name).description(description))
+    storeOptions(auth.command(name).description(description))
   sub('enable', 'from now on every request needs a user').action(async (options) =>
     (await users()).enable(options),
   )
@@ -36,10 +36,10 @@ function noPassword(): Option {
 function addUser(program: Command): void {
   const user = program.command('user').description('users, and the roles that they have')
   const sub = (name: string, description: string) =>
-    clientOptions(user.command(name).description(description)).addOption(writeOutOption())
+    storeOptions(user.command(name).description(description)).addOption(writeOutOption())
   const interactive = ['--interactive [yes]', 'false: read the password from stdin'] as const
   sub('add', 'add a user')
-    .argument('<user>', 'its name, or NAME:PASSWORD')
+    .argument('<user>', 'its name, or NAME:PASSWORD; over PBFT its public key')
     .option(...interactive)
     .addOption(noPassword())
     .action(async (name, options) => (await users()).add(name, options))
@@ -67,7 +67,7 @@ function addUser(program: Command): void {
 function addRole(program: Command): void {
   const role = program.command('role').description('roles, and the keys that they may use')
   const sub = (name: string, description: string) =>
-    clientOptions(role.command(name).description(description)).addOption(writeOutOption())
+    storeOptions(role.command(name).description(description)).addOption(writeOutOption())
   const ranged = (name: string, description: string) =>
     sub(name, description)
       .option('--prefix', 'every key that starts with KEY')

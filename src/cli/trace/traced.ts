@@ -1,17 +1,26 @@
 /** Runs a command while all nodes record their steps. */
+
 import { messageOf } from '../../base/error-code.js'
 import { Channels } from '../../client/channels.js'
 import type { Client } from '../../client/client.js'
 import { endpointOf } from '../../client/endpoints.js'
 import { Login } from '../../client/etcd/login.js'
 import { STATUS } from '../../client/methods.js'
+import { callerOf } from '../../client/pbft/call-signer.js'
 import { asUser } from '../../client/user-channel.js'
 import type { CommandTrace } from '../../replica/trace/trace.js'
 import { TraceCollector, type TraceTarget } from '../../server/trace-collector.js'
 import { answered, MemberNames, membersOf, reasonOf, type Seen } from '../cluster-view.js'
 import { CliError, EXIT } from '../errors.js'
 import { findAll } from '../named-nodes.js'
-import { type ClientFlags, dialOf, withClient, withPassword, withSubmitter } from '../session.js'
+import {
+  type ClientFlags,
+  dialOf,
+  signingOf,
+  withClient,
+  withPassword,
+  withSubmitter,
+} from '../session.js'
 import { ClientSteps } from './client-steps.js'
 
 type CallsTo = (endpoint: string) => TraceTarget['call']
@@ -26,8 +35,9 @@ export async function traced<T>(
   const dial = dialOf(flags)
   const login = name === undefined ? null : new Login({ name, password })
   const channels = new Channels((to) => (login ? asUser(dial(to), login) : dial(to)), timeoutMs)
+  const caller = callerOf(channels, (await signingOf(flags)).pbft)
   const callsTo: CallsTo = (endpoint) => (method, request) =>
-    channels.call(channels.to(endpointOf(endpoint)), method, request, { timeoutMs })
+    caller.call(channels.to(endpointOf(endpoint)), method, request, { timeoutMs })
   try {
     const seen = await withClient(flags, (client) => findAll(client, flags))
     const collector = new TraceCollector(targetsOf(seen, callsTo))

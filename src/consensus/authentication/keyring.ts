@@ -207,6 +207,11 @@ export class Keyring {
     return this.#signatures.verifySeal(verifier, digest, seal)
   }
 
+  /** Whether a permitted client has signed these bytes of a call to this replica alone. */
+  verifyCall(principal: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean {
+    return this.#clients.find(principal)?.verify(bytes, signature) === true
+  }
+
   /** Returns the client whose replies may be sent to the holder of this proof, or null. */
   verifyListen(replica: NodeId, auth: Uint8Array): Uint8Array | null {
     const principal = new Uint8Array(principalOf(auth))

@@ -2,11 +2,15 @@
  * The history of changes as a query, for clients that trust no single node. At the same position in
  * the order all nodes return the same bytes, whatever garbage they have collected.
  */
-import { type ChangesRequest, ChangesResponse } from '../../gen/quorate/kv/v1/kv.js'
+import { EMPTY } from '../../base/bytes.js'
+import { latin1Encode } from '../../base/latin1.js'
+import { ChangesQuery, type ChangesRequest, ChangesResponse } from '../../gen/quorate/kv/v1/kv.js'
+import type { Caller } from '../auth/caller.js'
 import { eventOf, eventSize } from '../watch/events.js'
+import { ABOVE_ALL_KEYS, type Interval, intervalWith } from './intervals.js'
 import { encodeMessage } from './replies.js'
 import type { Store } from './store.js'
-import { SUB_MAX, type Version } from './version.js'
+import { GONE, SUB_MAX, type Version, versionOf } from './version.js'
 
 /** Maximum size of one answer, unless a single change is larger. */
 export const CHANGES_BYTES_MAX = 1024 * 1024
@@ -16,19 +20,62 @@ interface ChangePosition {
   readonly place: number
 }
 
-export function runChanges(store: Store, request: ChangesRequest): Uint8Array {
+/**
+ * Answers the encoded query of a user that may not read all keys. Returns null if it may read none,
+ * or has not asked for a part.
+ */
+export function readableChanges(
+  store: Store,
+  caller: Caller | null,
+  query: Uint8Array,
+): Uint8Array | null {
+  const readable = caller?.type === 'User' ? (store.auth.rightsOf(caller.name)?.read ?? []) : []
+  const request = decodeQuery(query)
+  return request?.readableOnly && readable.length > 0 ? runChanges(store, request, readable) : null
+}
+
+function decodeQuery(query: Uint8Array): ChangesQuery | null {
+  try {
+    return ChangesQuery.decode(query)
+  } catch {
+    return null
+  }
+}
+
+export function runChanges(
+  store: Store,
+  request: ChangesRequest,
+  readable?: readonly Interval[],
+): Uint8Array {
   const { compactRevision } = store
   const from: ChangePosition = { revision: request.fromRevision, place: request.fromPlace }
   const { changes, next } =
     from.revision < compactRevision ? { changes: [], next: from } : changesFrom(store, from)
   const revision = store.visibleRevision
+  const shown = readable === undefined ? changes : within(changes, readable)
   return encodeMessage(ChangesResponse, {
     header: { clusterId: '0', memberId: '0', revision, raftTerm: 0 },
     compactRevision,
-    events: changes.map((version) => eventOf(version, true, compactRevision)),
+    events: shown.map((version) => eventOf(version, true, compactRevision)),
     nextRevision: next.revision,
     nextPlace: next.place,
+    readable: (readable ?? []).map(({ low, high }) => ({
+      key: latin1Encode(low),
+      end: high === ABOVE_ALL_KEYS ? EMPTY : latin1Encode(high),
+    })),
   })
+}
+
+/** Watches advance by events, so each revision keeps one. No watch has the empty key. */
+function within(changes: readonly Version[], readable: readonly Interval[]): Version[] {
+  const shown: Version[] = []
+  for (const [at, version] of changes.entries()) {
+    const { key, mod } = version
+    if (intervalWith(readable, key) !== null) shown.push(version)
+    else if (changes[at + 1]?.mod !== mod && shown.at(-1)?.mod !== mod)
+      shown.push(versionOf({ key: '', mod, sub: 0, ...GONE }, null, null))
+  }
+  return shown
 }
 
 /** Returns complete revisions up to the limit, or a part of the first if that alone is larger. */

@@ -6,6 +6,7 @@ import type { Features } from '../../consensus/features.js'
 import type { TokenListener } from '../auth/auth-commands.js'
 import type { AuthStore } from '../auth/auth-store.js'
 import { type Call, type Caller, callerOfKey, decodeCall } from '../auth/caller.js'
+import { AUTH_ERRORS } from '../auth/errors.js'
 import { permit, permitRange } from '../auth/permit.js'
 import { isAuthQuery } from '../auth/requests.js'
 import { STORE } from '../identity.js'
@@ -21,6 +22,7 @@ import type {
 } from '../state-machine.js'
 import { isAlarmQuery } from './alarm-commands.js'
 import { ALARMS_MAX, type Alarm, VOTED_ALARM } from './alarms.js'
+import { readableChanges } from './changes.js'
 import { COMMAND_BYTES_MAX, type Command, CommandTag, decodeCommand } from './commands.js'
 import { Counts } from './counts.js'
 import { KV_ERRORS, type KvError } from './errors.js'
@@ -315,6 +317,8 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     if (!isQuery) return encodeError(KV_ERRORS.notAQuery)
     const store = this.#store
     const refusal = permit(store, caller, command) ?? store.alarms.refusal(command)
+    if (refusal === AUTH_ERRORS.denied && command.type === 'Changes')
+      return readableChanges(store, caller, bytes.subarray(1)) ?? encodeError(refusal)
     if (refusal !== null) return encodeError(refusal)
     const context = { index: 0, time: this.#time, ...signer }
     return yield* runCommand(store, command, this.#runContext(caller, context, store.revision))

@@ -26,6 +26,10 @@ export class CatchUpQueue {
     return this.#size
   }
 
+  get all(): Watcher[] {
+    return [...this.#queues.values()].flatMap(({ ready }) => ready.all).concat(this.#waiting.all)
+  }
+
   /** Whether `take` may return a watcher. */
   get ready(): boolean {
     return this.#turns.size > 0 || this.#woken > 0
@@ -125,6 +129,10 @@ class RoundRobin<T> {
 
   get size(): number {
     return this.#members.size
+  }
+
+  get all(): T[] {
+    return [...this.#members]
   }
 
   add(member: T): void {

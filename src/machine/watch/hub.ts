@@ -12,7 +12,7 @@ import { Batch } from './batch.js'
 import { CatchUpQueue } from './catch-up-queue.js'
 import { type BatchLimits, batchSince, type WatchSource } from './events.js'
 import { LargeRevisions } from './large-revision.js'
-import { isOfKind, type Watcher, type WatchSink, wants } from './watcher.js'
+import { isOfKind, type Watcher, type WatchRange, type WatchSink, wants } from './watcher.js'
 import { WatcherIndex } from './watcher-index.js'
 
 export interface WatchLimits extends BatchLimits {
@@ -130,6 +130,18 @@ export class WatchHub {
     this.#large.forget(watcher)
     this.#catchingUp.remove(watcher)
     this.#inStep.remove(watcher)
+  }
+
+  /** Ends each watcher for whose range there is a reason. */
+  endRefused(refuses: (range: WatchRange) => string | null): void {
+    for (const watcher of [...this.#inStep.all, ...this.#catchingUp.all]) {
+      const reason = refuses(watcher.range)
+      if (reason === null) continue
+      this.remove(watcher)
+      const { sink } = watcher
+      if (sink.refused === undefined) sink.compacted(watcher, this.#source.compactRevision)
+      else sink.refused(watcher, reason)
+    }
   }
 
   /** The store has changed, or pending events have arrived. */

@@ -34,6 +34,8 @@ export interface WatchSink {
   part?(watcher: Watcher, events: readonly Version[], isFirst: boolean): void
   /** The requested changes are compacted. */
   compacted(watcher: Watcher, compactRevision: number): void
+  /** Its keys may no longer be read. Absent: `compacted` is called, as changes are lost. */
+  refused?(watcher: Watcher, reason: string): void
 }
 
 export function isInRange({ key, end }: WatchRange, candidate: string): boolean {

@@ -1,7 +1,6 @@
 /** The etcd services of a gateway. They are the same as on a node, but have no local store. */
 import { toHex } from '../../base/bytes.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
-import { etcdAuth } from '../../rpc/etcd-services.js'
 import { faultInjection, quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Route } from '../../rpc/types.js'
@@ -23,7 +22,6 @@ import type { ChangeFeed } from './change-feed.js'
  */
 const LEADER_LOOK_MS = 1_000
 
-const USERS_ELSEWHERE = 'a gateway has no users and roles: manage them at a replica'
 const FAULTS_ELSEWHERE = 'this is a gateway, which has no peers: inject faults at a replica'
 const USE_ETCD =
   "this is a gateway, which serves etcd's API only, and SubmitCommand without a session. Quorate's " +
@@ -81,6 +79,7 @@ export function gatewayRoutes(parts: ApiParts): Route[] {
     }),
     members: () => [{ name, address: hostPort(listen) }],
     refresh: () => feed.refresh(),
+    refuses: (range) => feed.refuses(range),
     backups: null,
     progressMs: DEFAULT_LIMITS.watchProgressMs,
     electionTimeoutMs: LEADER_LOOK_MS,
@@ -97,13 +96,8 @@ export function gatewayRoutes(parts: ApiParts): Route[] {
       return { leader, term: view(), commitIndex: 0, appliedIndex: 0, problems }
     },
   })
-  // A client with a password goes on without one when it hears that there are no users.
-  const { authenticate: _, ...ofUsers } = etcdAuth
-  const shut = Object.values(ofUsers).map(shutRoute(USERS_ELSEWHERE))
-  const paths = new Set(shut.map(({ method }) => method.path))
   const routes = [
-    ...etcd.filter(({ method }) => !paths.has(method.path)),
-    ...shut,
+    ...etcd,
     ...Object.values(quorate).map(shutRoute(USE_ETCD)),
     ...Object.values(faultInjection).map(shutRoute(FAULTS_ELSEWHERE)),
     ...healthRoutes({ processServing: () => parts.alive(), ready: leaderKnown }),

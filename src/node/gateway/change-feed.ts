@@ -2,13 +2,19 @@
  * The changes in the store, as confirmed by f+1 replicas. They are requested in pages while someone
  * watches. A limited number of pages is kept for slower watchers; older pages are requested again.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../../base/assert.js'
 import { latin1Decode } from '../../base/latin1.js'
 import type { Event, KeyValue } from '../../gen/etcd/api/mvccpb/kv.js'
-import { ChangesRequest, ChangesResponse } from '../../gen/quorate/kv/v1/kv.js'
+import { ChangesQuery, ChangesResponse } from '../../gen/quorate/kv/v1/kv.js'
+import { AUTH_ERRORS } from '../../machine/auth/errors.js'
+import { allows } from '../../machine/auth/rights.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
+import { ABOVE_ALL_KEYS, type Interval } from '../../machine/kv/intervals.js'
+import type { KeyRange } from '../../machine/kv/store.js'
 import { GONE, type Version, versionOf } from '../../machine/kv/version.js'
 import { eventSize, type Pending, type WatchSource } from '../../machine/watch/events.js'
+import { Code, RpcError } from '../../rpc/status.js'
 
 /**
  * Maximum number and total size of the pages that are kept. The oldest are removed, but never the
@@ -28,6 +34,9 @@ const AGAIN_MS = 200
 /** Start revision for a request that asks only for the current revision and no changes. */
 const NOTHING = Number.MAX_SAFE_INTEGER
 const DELETE = 1
+const ALL_KEYS: readonly Interval[] = [{ low: '', high: ABOVE_ALL_KEYS }]
+/** In the words of Go's gRPC, as etcd's clients expect it. */
+const DENIED = `rpc error: code = PermissionDenied desc = ${AUTH_ERRORS.denied.message}`
 
 export interface FeedParts {
   /**
@@ -36,6 +45,8 @@ export interface FeedParts {
   ask(query: Uint8Array): Promise<Uint8Array>
   /** New revisions are known. */
   changed(): void
+  /** Watchers that `refuses` now names have to end at once, or they would miss changes. */
+  rightsChanged(): void
 }
 
 interface Page {
@@ -53,6 +64,8 @@ export class ChangeFeed implements WatchSource {
   readonly #fetching = new Set<number>()
   #again: NodeJS.Timeout | null = null
   #closed = false
+  /** What the gateway's key may read, and so what the pages contain. */
+  #readable = ALL_KEYS
   revision = 0
   compactRevision = -1
 
@@ -70,6 +83,11 @@ export class ChangeFeed implements WatchSource {
     }
     if (this.#fetching.size < FETCHES_MAX) this.#fetch(revision)
     return 'pending'
+  }
+
+  /** Returns why the range cannot be watched, as of the last answer, or null. */
+  refuses(range: KeyRange): string | null {
+    return allows({ isRoot: false, read: this.#readable, write: [] }, 'read', range) ? null : DENIED
   }
 
   /** Reports that an answer contained this revision. */
@@ -122,11 +140,12 @@ export class ChangeFeed implements WatchSource {
    */
   async #load(from: number): Promise<void> {
     const versions: Version[] = []
+    const readable = this.#readable
     let bytes = 0
     for (let place = 0; ; ) {
       const response = await this.#ask(from, place)
       this.#note(response)
-      if (from < response.compactRevision) return
+      if (from < response.compactRevision || readable !== this.#readable) return
       for (const event of response.events) {
         const version = changeOf(event, versions.length)
         bytes += eventSize(version, true, this.compactRevision)
@@ -156,9 +175,29 @@ export class ChangeFeed implements WatchSource {
   }
 
   async #ask(fromRevision: number, fromPlace: number): Promise<ChangesResponse> {
-    const request = ChangesRequest.encode({ fromRevision, fromPlace }).finish()
-    const result = await this.#parts.ask(encodeCommand(CommandTag.CHANGES, request))
-    return ChangesResponse.decode(result)
+    const request = ChangesQuery.encode({ fromRevision, fromPlace, readableOnly: true }).finish()
+    for (;;) {
+      const before = this.#readable
+      try {
+        const result = await this.#parts.ask(encodeCommand(CommandTag.CHANGES, request))
+        // The answer may be older than the one that has changed the rights meanwhile.
+        if (before !== this.#readable) continue
+        const response = ChangesResponse.decode(result)
+        const readable = readableIn(response)
+        if (!isDeepStrictEqual(readable, before)) this.#setReadable(readable)
+        return response
+      } catch (error) {
+        const isDenied = error instanceof RpcError && error.code === Code.PERMISSION_DENIED
+        if (isDenied && before === this.#readable) this.#setReadable([])
+        throw error
+      }
+    }
+  }
+
+  #setReadable(readable: readonly Interval[]): void {
+    this.#readable = readable
+    this.#pages = []
+    this.#parts.rightsChanged()
   }
 
   #note({ header, compactRevision }: ChangesResponse): void {
@@ -182,4 +221,12 @@ function changeOf({ type, kv, prevKv }: Event, sub: number): Version {
 function fieldsOf(key: string, kv: KeyValue, sub: number) {
   const { createRevision: create, modRevision: mod, version, lease } = kv
   return { key, mod, sub, create, version, lease }
+}
+
+function readableIn({ readable }: ChangesResponse): readonly Interval[] {
+  if (readable.length === 0) return ALL_KEYS
+  return readable.map(({ key, end }) => ({
+    low: latin1Decode(key),
+    high: latin1Decode(end) || ABOVE_ALL_KEYS,
+  }))
 }

@@ -8,6 +8,7 @@ import { type Log, SILENT } from '../../base/log.js'
 import { Channels } from '../../client/channels.js'
 import { Client } from '../../client/client.js'
 import { dialEndpoint } from '../../client/dial.js'
+import { marked } from '../../client/key-value-mark.js'
 import { type Dial, settingsOf } from '../../client/options.js'
 import { replyKeyring } from '../../client/pbft/connect-cluster.js'
 import { protocolOf } from '../../client/pbft/detect.js'
@@ -24,7 +25,7 @@ import type { Network } from '../../rpc/byte-stream.js'
 import { CallTally } from '../../rpc/call-tally.js'
 import { CLIENT_PORT_LIMITS, limitsWithin } from '../../rpc/limits.js'
 import { createServer } from '../../rpc/server.js'
-import type { Server } from '../../rpc/types.js'
+import type { Route, Server } from '../../rpc/types.js'
 import type { EtcdBackend } from '../../server/etcd/backend.js'
 import { answerOf } from '../../server/etcd/commands.js'
 import { Outcomes } from '../../server/etcd/outcomes.js'
@@ -72,7 +73,12 @@ export class Gateway {
   #alarms: readonly string[] = []
   endpoint = ''
 
-  private constructor(config: GatewayConfig, log: Log, network: Network | undefined) {
+  private constructor(
+    config: GatewayConfig,
+    log: Log,
+    network: Network | undefined,
+    failFast = false,
+  ) {
     this.#network = network
     this.#config = config
     this.#log = log
@@ -86,7 +92,7 @@ export class Gateway {
     this.#dial = (endpoint) => dialEndpoint(endpoint, way)
     this.#channels = new Channels(this.#dial, dialTimeoutMs)
     this.#keyring = replyKeyring(cluster)
-    const settings = settingsOf({ endpoints, commandTimeoutMs, dialTimeoutMs })
+    const settings = settingsOf({ endpoints, commandTimeoutMs, dialTimeoutMs, failFast })
     this.#engine = new PbftEngine(endpoints, settings, {
       channels: this.#channels,
       cluster,
@@ -113,6 +119,7 @@ export class Gateway {
     this.#feed = new ChangeFeed({
       ask,
       changed: () => this.#hub.changed(),
+      rightsChanged: () => this.#hub.endRefused((range) => this.#feed.refuses(range)),
     })
     this.#hub = new WatchHub(this.#feed, { soon: setImmediate, now })
     this.#health = new HealthCheck({
@@ -147,6 +154,24 @@ export class Gateway {
     return gateway
   }
 
+  /**
+   * Starts a gateway without a port, for a command that calls its `routes`. Resolves once f+1 replicas
+   * have answered. Throws ClientError.
+   */
+  static async inProcess(config: Omit<GatewayConfig, 'listen' | 'tls' | 'http'>): Promise<Gateway> {
+    const unused = { listen: { host: '0.0.0.0', port: 0 }, http: { hosts: [], origins: [] } }
+    const gateway = new Gateway({ ...config, ...unused }, SILENT, undefined, true)
+    try {
+      await gateway.#engine.run('query', marked(ALARMS), config.commandTimeoutMs)
+    } catch (error) {
+      await gateway.close()
+      throw error
+    }
+    gateway.#health.answered()
+    gateway.#run()
+    return gateway
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#shutDown().then(() => this.#ended())
     return this.#closing
@@ -166,12 +191,12 @@ export class Gateway {
     return faultsMax(this.#keyring.replicaKeys.newest.length)
   }
 
-  async #listen(): Promise<void> {
-    const onError = (error: unknown, path: string) =>
-      this.#log.error({ err: error, path }, 'a call failed')
-    const view = () => this.#engine.knownView?.view ?? 0
-    const answers = () => this.#health.answers
-    const routes = gatewayRoutes({
+  get #view(): number {
+    return this.#engine.knownView?.view ?? 0
+  }
+
+  routes(): Route[] {
+    return gatewayRoutes({
       listen: this.#config.listen,
       identity: this.#identity,
       backend: this.#backend,
@@ -180,9 +205,17 @@ export class Gateway {
       endpoint: () => this.endpoint,
       notReady: () => this.notReady(),
       alive: () => this.#closing === null,
-      answers,
-      view,
+      answers: () => this.#health.answers,
+      view: () => this.#view,
     })
+  }
+
+  async #listen(): Promise<void> {
+    const onError = (error: unknown, path: string) =>
+      this.#log.error({ err: error, path }, 'a call failed')
+    const view = () => this.#view
+    const answers = () => this.#health.answers
+    const routes = this.routes()
     const tally = new CallTally(routes)
     const metrics = new GatewayMetrics({
       memberId: this.#identity.member,

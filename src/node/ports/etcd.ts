@@ -7,6 +7,7 @@ import { routesWithoutStore } from '../../server/etcd/without-store.js'
 import { memberListing } from '../members/etcd-ids.js'
 import type { Node } from '../node.js'
 import { untilCurrent } from '../status/health.js'
+import { signatureGate } from './signature-gate.js'
 
 /** `own`: the node's process, and those that share its directory. */
 export type Callers = 'remote' | 'own'
@@ -26,8 +27,8 @@ export function etcdRoutes(node: Node, callers: Callers): Route[] {
     })
   const { kv, hub, space, defragmenter } = data.store
   if (users === null) {
-    const needsSignature = () => kv.auth.enabled
-    return shutEtcdRoutes(admitted([ownListRoute(memberListing(node))], { needsSignature, trail }))
+    const gate = { ...signatureGate(node), trail }
+    return shutEtcdRoutes(admitted([ownListRoute(memberListing(node))], gate))
   }
   return etcdRoutesOf({
     ...memberParts(node, callers),

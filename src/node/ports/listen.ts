@@ -24,6 +24,7 @@ import { bind } from './addresses.js'
 import { dashboardOf } from './dashboard.js'
 import { type Callers, etcdRoutes } from './etcd.js'
 import { httpListener } from './http.js'
+import { signatureGate } from './signature-gate.js'
 import { typedPartsOf } from './typed-commands.js'
 
 export interface Listening {
@@ -147,8 +148,7 @@ export function clientRoutes(node: Node, callers: Callers): Route[] {
   const trail = requests.audit
   // A client of `quorate.v1` that signs its commands needs no login.
   const identity = requests.signed === null ? (requests.users?.identity ?? null) : null
-  const users =
-    identity === null ? { needsSignature: () => kv?.auth.enabled === true } : { identity }
+  const users = identity === null ? signatureGate(node) : { identity }
   const commands = kv === null ? null : new CommandAudit(trail, kv)
   const own = [
     ...quorateRoutes(node, identity, commands),
@@ -167,13 +167,13 @@ export function clientRoutes(node: Node, callers: Callers): Route[] {
 }
 
 /** Whoever may read a backup may report it. So etcd's rules apply, also where clients sign. */
-function backupRoutesOf({ requests, replica: { kv }, data }: Node): Route[] {
+function backupRoutesOf(node: Node): Route[] {
+  const { requests, data } = node
   const route = unary(quorate.reportBackup, ({ error, isSource }) => {
     data.backups.ended(error === '' ? null : error, isSource)
     return {}
   })
-  const needsSignature = () => kv?.auth.enabled === true
-  const gate = { identity: requests.users?.identity, needsSignature, trail: requests.audit }
+  const gate = { identity: requests.users?.identity, ...signatureGate(node), trail: requests.audit }
   return admitted([route], gate)
 }
 

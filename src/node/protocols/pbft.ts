@@ -135,6 +135,7 @@ export function pbftOf(
     parts: PARTS,
     isMute: () => core?.state.mute === true,
     seals: handshakeSeals(config.name, signing.voice, keyring),
+    callKeys: { clusterId, replica: config.name, verify: (...call) => keyring.verifyCall(...call) },
     weakQuorum: weakQuorum(keys.replicas.length),
     ...traitsOf(signing, byzantine),
     memberProof: () => memberProofOf(config, replicaKeys, epochs),

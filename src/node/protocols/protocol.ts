@@ -9,6 +9,7 @@ import type { Recordable } from '../../replica/incident/recordable.js'
 import type { Consensus } from '../../replica/surroundings.js'
 import type { Traceable } from '../../replica/trace/step-recorder.js'
 import type { MemberProof } from '../../rpc/communicator/types.js'
+import type { CallKeys } from '../../server/call-verifier.js'
 import type { SignedReplies } from '../../server/signed-replies.js'
 import type { Divergence } from '../data/divergence.js'
 import type { Membership } from '../members/membership.js'
@@ -23,6 +24,8 @@ export interface ProtocolTraits {
   membership(node: Node): Membership
   /** Returns null if clients trust each member, and sign nothing. */
   signedReplies(node: Node): SignedReplies | null
+  /** Absent if clients sign nothing. */
+  readonly callKeys?: CallKeys
   /** How the node submits requests of its own. */
   readonly submitting: Pick<SessionClientOptions, 'requestSigner' | 'refusal'>
   /** Signs this member's votes for maintenance. Absent if the members trust each other. */

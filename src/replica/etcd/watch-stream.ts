@@ -229,6 +229,11 @@ export class WatchStream implements WatchSink {
     this.#send(watcher.id, 0, { canceled: true, compactRevision })
   }
 
+  refused(watcher: Watcher, cancelReason: string): void {
+    this.#forget(watcher)
+    this.#send(watcher.id, 0, { canceled: true, cancelReason })
+  }
+
   #create(request: WatchCreateRequest): void {
     const { hub, source } = this.#parts
     // An empty key is the first of all keys.

@@ -3,6 +3,7 @@
  * first user or role enables the feature in the whole cluster; until then nothing is ordered, and a
  * member can go back to a release without users.
  */
+
 import type { Features } from '../../consensus/features.js'
 import {
   AuthenticateRequest,
@@ -14,13 +15,14 @@ import { encodeCall } from '../../machine/auth/caller.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { ROOT } from '../../machine/auth/rights.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
+import { KV_ERRORS } from '../../machine/kv/errors.js'
 import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import { etcdAuth } from '../../rpc/etcd-services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { type CallContext, type Route, type UnaryMethod, unary } from '../../rpc/types.js'
 import type { EtcdBackend } from './backend.js'
 import { answerOf, type CommandParts, runCommand } from './commands.js'
-import { authError, etcdError, notServing, notYet } from './errors.js'
+import { authError, etcdError, notServing } from './errors.js'
 import type { Identity } from './users/identity.js'
 import type { Jwts } from './users/jwts.js'
 import type { Passwords } from './users/passwords.js'
@@ -52,11 +54,73 @@ const USERS: Features = new Set(['users'])
 /** How often a login begins again because users have changed while its password was compared. */
 const LOGINS_MAX = 10
 
-/** `users`: null if the cluster cannot have users. */
+/** `users`: null at a gateway. */
 export function authRoutes(parts: AuthParts): Route[] {
   const without = noUsersRoutes(parts)
   const { users } = parts
-  return users === null ? without : usersRoutes({ ...parts, users }, without)
+  return users === null ? gatewayRoutes(parts, without) : usersRoutes({ ...parts, users }, without)
+}
+
+/** The replicas check the rights of the gateway's key. No password is sent to them. */
+function gatewayRoutes(parts: AuthParts, without: readonly Route[]): Route[] {
+  function route<Req, Res>(
+    method: UnaryMethod<Req, Res>,
+    tag: CommandTag,
+    before: (request: Req) => Req = (request) => request,
+  ): Route {
+    const creates = tag === CommandTag.USER_ADD || tag === CommandTag.ROLE_ADD
+    const none = without.find((one) => one.method.path === method.path)
+    return unary(method, async (request, context) => {
+      const message = method.request.encode(before(request))
+      const run = async () => method.response.decode(await runCommand(parts, tag, message, context))
+      try {
+        return await run()
+      } catch (error) {
+        // The store knows these commands once the feature is enabled.
+        if (!(error instanceof RpcError) || error.message !== KV_ERRORS.unknownCommand.message)
+          throw error
+      }
+      if (!creates && none?.kind === 'unary') return (await none.handler(request, context)) as Res
+      await enable(parts, context)
+      return run()
+    })
+  }
+  const keysOnly = (): never => {
+    throw authError(AUTH_ERRORS.keysOnly)
+  }
+  return [
+    // A client with a password goes on without one when it hears that there are no users.
+    ...without.filter(({ method }) => method.path === etcdAuth.authenticate.path),
+    route(etcdAuth.authStatus, CommandTag.AUTH_STATUS),
+    route(etcdAuth.userAdd, CommandTag.USER_ADD, (request) => {
+      if (request.name === '') throw authError(AUTH_ERRORS.userEmpty)
+      if (request.options?.noPassword !== true) keysOnly()
+      return { ...request, password: '', hashedPassword: '' }
+    }),
+    unary(etcdAuth.userChangePassword, keysOnly),
+    ...plainRoutes(route),
+  ]
+}
+
+/** The methods whose request is the command. */
+function plainRoutes(
+  route: <Req, Res>(method: UnaryMethod<Req, Res>, tag: CommandTag) => Route,
+): Route[] {
+  return [
+    route(etcdAuth.authEnable, CommandTag.AUTH_ENABLE),
+    route(etcdAuth.authDisable, CommandTag.AUTH_DISABLE),
+    route(etcdAuth.userGet, CommandTag.USER_GET),
+    route(etcdAuth.userList, CommandTag.USER_LIST),
+    route(etcdAuth.userDelete, CommandTag.USER_DELETE),
+    route(etcdAuth.userGrantRole, CommandTag.USER_GRANT_ROLE),
+    route(etcdAuth.userRevokeRole, CommandTag.USER_REVOKE_ROLE),
+    route(etcdAuth.roleAdd, CommandTag.ROLE_ADD),
+    route(etcdAuth.roleGet, CommandTag.ROLE_GET),
+    route(etcdAuth.roleList, CommandTag.ROLE_LIST),
+    route(etcdAuth.roleDelete, CommandTag.ROLE_DELETE),
+    route(etcdAuth.roleGrantPermission, CommandTag.ROLE_GRANT_PERMISSION),
+    route(etcdAuth.roleRevokePermission, CommandTag.ROLE_REVOKE_PERMISSION),
+  ]
 }
 
 interface Parts extends AuthParts {
@@ -106,8 +170,6 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
   }
 
   return [
-    route(etcdAuth.authEnable, CommandTag.AUTH_ENABLE),
-    route(etcdAuth.authDisable, CommandTag.AUTH_DISABLE),
     // As from etcd 3.7 on, a client may ask whether it has to log in.
     unary(etcdAuth.authStatus, async (_, context) => {
       if (!parts.backend.serving() || !identity.serves) throw notServing()
@@ -117,18 +179,8 @@ function usersRoutes(parts: Parts, without: readonly Route[]): Route[] {
     }),
     unary(etcdAuth.authenticate, (request, context) => authenticate(parts, request, context)),
     route(etcdAuth.userAdd, CommandTag.USER_ADD, addUser),
-    route(etcdAuth.userGet, CommandTag.USER_GET),
-    route(etcdAuth.userList, CommandTag.USER_LIST),
-    route(etcdAuth.userDelete, CommandTag.USER_DELETE),
     route(etcdAuth.userChangePassword, CommandTag.USER_CHANGE_PASSWORD, changePassword),
-    route(etcdAuth.userGrantRole, CommandTag.USER_GRANT_ROLE),
-    route(etcdAuth.userRevokeRole, CommandTag.USER_REVOKE_ROLE),
-    route(etcdAuth.roleAdd, CommandTag.ROLE_ADD),
-    route(etcdAuth.roleGet, CommandTag.ROLE_GET),
-    route(etcdAuth.roleList, CommandTag.ROLE_LIST),
-    route(etcdAuth.roleDelete, CommandTag.ROLE_DELETE),
-    route(etcdAuth.roleGrantPermission, CommandTag.ROLE_GRANT_PERMISSION),
-    route(etcdAuth.roleRevokePermission, CommandTag.ROLE_REVOKE_PERMISSION),
+    ...plainRoutes(route),
   ]
 }
 
@@ -205,7 +257,7 @@ function timeoutOf({ backend }: CommandParts, context: CallContext): number {
 /** etcd's value before any change. */
 const AUTH_REVISION = 1
 
-/** Answers as etcd does in a cluster that never had users or roles. */
+/** Answers as etcd does in a cluster that never had users or roles, unless the call adds one. */
 function noUsersRoutes({ headers, revision }: AuthParts): Route[] {
   const header = () => headers.of(revision())
   const refuse = (error: RpcError) => () => {
@@ -213,7 +265,6 @@ function noUsersRoutes({ headers, revision }: AuthParts): Route[] {
   }
   const precondition = (text: string) =>
     refuse(new RpcError(Code.FAILED_PRECONDITION, `etcdserver: ${text}`))
-  const invalid = (text: string) => new RpcError(Code.INVALID_ARGUMENT, `etcdserver: ${text}`)
   const noUser = precondition('user name not found')
   const noRole = precondition('role name not found')
   return [
@@ -225,18 +276,12 @@ function noUsersRoutes({ headers, revision }: AuthParts): Route[] {
       authRevision: AUTH_REVISION,
     })),
     unary(etcdAuth.authenticate, precondition('authentication is not enabled')),
-    unary(etcdAuth.userAdd, ({ name }) => {
-      throw name === '' ? invalid('user name is empty') : notYet('UserAdd')
-    }),
     unary(etcdAuth.userGet, noUser),
     unary(etcdAuth.userList, () => ({ header: header(), users: [] })),
     unary(etcdAuth.userDelete, noUser),
     unary(etcdAuth.userChangePassword, noUser),
     unary(etcdAuth.userGrantRole, noUser),
     unary(etcdAuth.userRevokeRole, noUser),
-    unary(etcdAuth.roleAdd, ({ name }) => {
-      throw name === '' ? invalid('role name is empty') : notYet('RoleAdd')
-    }),
     unary(etcdAuth.roleGet, noRole),
     unary(etcdAuth.roleList, () => ({ header: header(), roles: [] })),
     unary(etcdAuth.roleDelete, noRole),

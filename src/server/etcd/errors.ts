@@ -52,7 +52,3 @@ const NOT_SERVING = 'the node is starting or stopping, or has had no quorum sinc
 export function notServing(why = NOT_SERVING): RpcError {
   return notExecuted(Code.UNAVAILABLE, why)
 }
-
-export function notYet(method: string): RpcError {
-  return new RpcError(Code.UNIMPLEMENTED, `quorate: ${method} is not supported yet`)
-}

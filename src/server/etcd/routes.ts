@@ -26,9 +26,9 @@ import {
 import type { MemberChanges } from './member-changes.js'
 import type { SpaceGuard } from './space-guard.js'
 import type { AuditTrail } from './users/trail.js'
-import { watchRoutes } from './watch-service.js'
+import { type WatchParts, watchRoutes } from './watch-service.js'
 
-export interface EtcdParts extends MemberView {
+export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   readonly backend: EtcdBackend
   readonly headers: Headers
   readonly ids: EtcdIds
@@ -53,7 +53,7 @@ export interface EtcdParts extends MemberView {
   /** Maximum number of watches of the node. Default 1,000,000. */
   readonly watchesMax?: number
   readonly times?: HashTimes & NonNullable<LeaseParts['times']>
-  /** Absent if the cluster cannot have users. */
+  /** Absent at a gateway, where only the replicas know the users. */
   readonly users?: UsersParts
   /** Absent if the node has its own store, so that watches need not wait for its revision. */
   readonly refresh?: () => Promise<void>

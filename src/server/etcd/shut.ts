@@ -23,7 +23,8 @@ import {
 
 const WHY =
   'etcdserver: this PBFT node has no etcd API: start it with --client-signing-key-file, or use ' +
-  "quorate's own client or gateway, which need not trust a single node"
+  "quorate's own client or gateway, which need not trust a single node. Its commands for the " +
+  'store take --cluster-file and --signing-key'
 
 const SERVICES = [
   etcdKv,

@@ -86,12 +86,18 @@ export interface Ran {
 /** Runs the command line in a process of its own. */
 export function quorate(
   args: readonly string[],
-  options: { readonly input?: string; readonly cwd?: string; readonly timeoutMs?: number } = {},
+  options: {
+    readonly input?: string
+    readonly cwd?: string
+    readonly timeoutMs?: number
+    readonly env?: NodeJS.ProcessEnv
+  } = {},
 ): Promise<Ran> {
   return new Promise((done) => {
     const child = spawn(process.execPath, [MAIN, ...args], {
       stdio: ['pipe', 'pipe', 'pipe'],
       cwd: options.cwd,
+      env: { ...process.env, ...options.env },
     })
     let stdout = ''
     let stderr = ''

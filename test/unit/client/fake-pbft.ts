@@ -3,6 +3,7 @@
  * own machine. A test chooses which replicas are faulty, and how.
  */
 
+import { principalOf } from '../../../src/consensus/auth.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import type { Voice } from '../../../src/consensus/authentication/sealed.js'
 import type { Signer } from '../../../src/consensus/authentication/suite.js'
@@ -156,11 +157,16 @@ export class FakeReplica implements ServedParts {
           return this.lie === 'wrong-result' ? LIE : stored
         },
       },
-      readUnordered: ({ command }, done) => {
+      readUnordered: ({ command, auth }, done) => {
         if (this.lie === 'silent') return
         if (this.lie === 'refuses') return done(null)
         const isWrong = this.lie === 'wrong-result'
-        done({ epoch: 0, answer: isWrong ? LIE : encodeOk(this.machine.query(command)) })
+        done({
+          epoch: 0,
+          answer: isWrong
+            ? LIE
+            : encodeOk(this.machine.query(command, { principal: principalOf(auth) })),
+        })
       },
       // Runs at once while the replica uses another name, which ends with this turn.
       later: (task) => (this.speaksAs === null ? void setImmediate(task) : task()),

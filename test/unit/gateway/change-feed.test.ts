@@ -53,6 +53,7 @@ class Far {
         })
       },
       changed: () => this.hub.changed(),
+      rightsChanged: () => {},
     })
     let time = 0
     this.hub = new WatchHub(this.feed, {

@@ -1,15 +1,18 @@
 /** A complete gateway to replicas of which some are faulty: etcd's clients get correct answers or an error. */
+
 import { get } from 'node:http'
 import { afterEach, describe, expect, it } from 'vitest'
+import { toHex } from '../../../src/base/bytes.js'
 import { utf8Decode } from '../../../src/base/utf8.js'
-import { compare, EtcdClient, op } from '../../../src/client/index.js'
+import { Client, compare, EtcdClient, op } from '../../../src/client/index.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import {
   AlarmRequest,
   AlarmRequest_AlarmAction,
   AlarmType,
 } from '../../../src/gen/etcd/api/etcdserverpb/rpc.js'
-import { CommandTag } from '../../../src/machine/kv/commands.js'
+import { ChangesQuery } from '../../../src/gen/quorate/kv/v1/kv.js'
+import { CommandTag, encodeCommand } from '../../../src/machine/kv/commands.js'
 import type { GatewayConfig } from '../../../src/node/gateway/config.js'
 import { Gateway } from '../../../src/node/gateway/gateway.js'
 import { connect } from '../../../src/rpc/channel.js'
@@ -70,9 +73,8 @@ const page = (gateway: Gateway, path: string): Promise<string> =>
     }).on('error', fail)
   })
 
-it('manages neither users nor members, and reports where that is done', async () => {
+it('manages no members, and reports where that is done', async () => {
   const { client } = await startGateway(await startCluster())
-  await expect(client.userList()).rejects.toThrow('manage them at a replica')
   const added = { peerURLs: ['http://10.0.0.5:2380'], isLearner: false }
   await expect(client.memberAdd(added)).rejects.toThrow('quorate member add')
 })
@@ -116,6 +118,103 @@ describe.each(['none', 'wrong-result', 'silent', 'impersonates', 'drops', 'wrong
   },
 )
 
+describe('users at a gateway', () => {
+  const appKey = nodeSuite.signer(new Uint8Array(32).fill(52))
+  const [ROOT, APP] = [toHex(signer.publicKey), toHex(appKey.publicKey)]
+  const below = (prefix: string) => ({ key: b(prefix), rangeEnd: b(prefix.replace('/', '0')) })
+  const DENIED = { kind: 'NotPermitted' }
+
+  /** `app` may use the keys below `a/`. */
+  async function withUsers() {
+    const cluster = await startCluster()
+    cluster.node('n3').lie = 'wrong-result'
+    const { client: root } = await startGateway(cluster)
+    await expect(root.userDelete(APP)).rejects.toThrow('user name not found')
+    await root.roleAdd('app')
+    for (const [user, role] of [
+      [ROOT, 'root'],
+      [APP, 'app'],
+    ] as const) {
+      await root.userAdd(user, null)
+      await root.userGrantRole(user, role)
+    }
+    const grant = (prefix: string) =>
+      root.roleGrantPermission('app', { permType: 2, ...below(prefix) })
+    await grant('a/')
+    await root.authEnable()
+    return { cluster, root, grant, app: (await startGateway(cluster, { signer: appKey })).client }
+  }
+
+  it('are managed with the key of root, and have no passwords', async () => {
+    const { root, app } = await withUsers()
+    expect((await root.userList()).users).toEqual([ROOT, APP].sort())
+    expect((await root.authStatus()).enabled).toBe(true)
+    await expect(app.userGrantRole(APP, 'root')).rejects.toMatchObject(DENIED)
+    await expect(root.userAdd('ab'.repeat(32), 'secret')).rejects.toThrow('has no password')
+  })
+
+  it('watch and lock the keys that they may read, and no others', async () => {
+    const { root, app } = await withUsers()
+    const watch = app.watch('a/', { prefix: true })
+    await watch.created
+    for (const key of ['b/1', 'b/2', 'a/1']) await root.put(key, 'v')
+    expect((await watch.next()).value?.events.map(({ kv }) => utf8Decode(kv.key))).toEqual(['a/1'])
+    await expect(app.watch('b/1').created).rejects.toMatchObject(DENIED)
+    const lock = await root.lock('a/lock')
+    const second = app.lock('a/lock')
+    await lock.release()
+    await (await second).release()
+  })
+
+  it('get the changes that were hidden before a grant', async () => {
+    const { root, app, grant } = await withUsers()
+    for (const key of ['b/1', 'a/1']) await root.put(key, 'v')
+    await app.watch('a/1', { startRevision: 2 }).next()
+    await grant('b/')
+    await root.put('b/1', 'later')
+    const { value } = await app.watch('b/1', { startRevision: 2 }).next()
+    expect(value?.events[0]?.kv.modRevision).toBe(2)
+  })
+
+  it('lose their watches with their rights', async () => {
+    const { root, app, grant } = await withUsers()
+    await grant('b/')
+    const [kept, lost] = [app.watch('a/1'), app.watch('b/1')]
+    await Promise.all([kept.created, lost.created])
+    await root.roleRevokePermission('app', below('b/'))
+    await root.put('a/1', 'v')
+    expect((await kept.next()).value?.revision).toBe(2)
+    await grant('b/')
+    await root.put('b/1', 'v')
+    await expect(lost.next()).rejects.toMatchObject(DENIED)
+    await root.userDelete(APP)
+    await expect(kept.next()).rejects.toMatchObject(DENIED)
+    await expect(app.watch('a/1', { startRevision: 2 }).next()).rejects.toMatchObject(DENIED)
+  })
+
+  it('get nothing of other keys from a replica', async () => {
+    const { cluster, root } = await withUsers()
+    await root.put('b/secret', 'secret')
+    await root.txn().success(op.put('a/1', 'open'), op.put('b/secret', 'secret')).commit()
+    const client = new Client({
+      endpoints: cluster.endpoints,
+      pbft: { cluster: { clusterId: 'c', replicas: cluster.keys }, signer: appKey },
+    })
+    cleanUp.push(() => client.close())
+    const changes = (readableOnly: boolean) =>
+      encodeCommand(
+        CommandTag.CHANGES,
+        ChangesQuery.encode({ fromRevision: 2, fromPlace: 0, readableOnly }).finish(),
+      )
+    const answer = Buffer.from(await client.query(changes(true))).toString()
+    expect(answer).toContain('open')
+    expect(answer).not.toContain('secret')
+    // As in 0.5.0, whose gateways would miss changes, and whose replicas store the answer to a command.
+    expect(utf8Decode(await client.query(changes(false)))).toContain('permission denied')
+    expect(utf8Decode(await client.submit(changes(true)))).toContain('permission denied')
+  })
+})
+
 describe('a gateway', () => {
   it('presents itself as a cluster of one, so that clients do not bypass it', async () => {
     const cluster = await startCluster()
@@ -157,8 +256,8 @@ describe('a gateway', () => {
       found: true,
       value: '1',
     })
-    expect(await refusal(submit({ raw: Uint8Array.of(CommandTag.AUTH_DISABLE) }))).toMatch(
-      /^12 a gateway has no users/,
+    expect(await refusal(submit({ raw: Uint8Array.of(CommandTag.USER_CHANGE_PASSWORD) }))).toMatch(
+      /^3 raw cannot have/,
     )
   })
 

@@ -370,8 +370,6 @@ describe('Auth', () => {
     const addRole = (name: string) => at.channel.unary(etcdAuth.roleAdd, { name })
     expect(await refusal(add(''))).toBe('3 etcdserver: user name is empty')
     expect(await refusal(addRole(''))).toBe('3 etcdserver: role name is empty')
-    expect(await refusal(add('u'))).toMatch(/^12 /)
-    expect(await refusal(addRole('r'))).toMatch(/^12 /)
   })
 })
 

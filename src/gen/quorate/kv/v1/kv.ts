@@ -138,6 +138,20 @@ export interface ChangesRequest {
   fromPlace: number;
 }
 
+/** A ChangesRequest with a further field, which only a query reads. So no release executes a command differently. */
+export interface ChangesQuery {
+  fromRevision: number;
+  fromPlace: number;
+  /** A user that may not read all keys gets the changes of those that it may read, instead of an error. */
+  readableOnly: boolean;
+}
+
+/** The keys from `key` on, below `end`. An empty `end` is no bound. */
+export interface KeyInterval {
+  key: Uint8Array;
+  end: Uint8Array;
+}
+
 export interface ChangesResponse {
   header:
     | ResponseHeader
@@ -152,6 +166,11 @@ export interface ChangesResponse {
   /** `from_revision` and `from_place` for the next request. */
   nextRevision: number;
   nextPlace: number;
+  /**
+   * Empty if the user may read all keys. Otherwise `events` has only these, and an event without a key stands for each
+   * revision that changes none of them.
+   */
+  readable: KeyInterval[];
 }
 
 function createBaseLeaseKeepAlives(): LeaseKeepAlives {
@@ -338,8 +357,133 @@ export const ChangesRequest: MessageFns<ChangesRequest> = {
   },
 };
 
+function createBaseChangesQuery(): ChangesQuery {
+  return { fromRevision: 0, fromPlace: 0, readableOnly: false };
+}
+
+export const ChangesQuery: MessageFns<ChangesQuery> = {
+  encode(message: ChangesQuery, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.fromRevision !== 0) {
+      writer.uint32(8).int64(message.fromRevision);
+    }
+    if (message.fromPlace !== 0) {
+      writer.uint32(16).int64(message.fromPlace);
+    }
+    if (message.readableOnly !== false) {
+      writer.uint32(24).bool(message.readableOnly);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangesQuery {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangesQuery();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.fromRevision = longToNumber(reader.int64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fromPlace = longToNumber(reader.int64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.readableOnly = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseKeyInterval(): KeyInterval {
+  return { key: new Uint8Array(0), end: new Uint8Array(0) };
+}
+
+export const KeyInterval: MessageFns<KeyInterval> = {
+  encode(message: KeyInterval, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.end.length !== 0) {
+      writer.uint32(18).bytes(message.end);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): KeyInterval {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseKeyInterval();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.end = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseChangesResponse(): ChangesResponse {
-  return { header: undefined, compactRevision: 0, events: [], nextRevision: 0, nextPlace: 0 };
+  return { header: undefined, compactRevision: 0, events: [], nextRevision: 0, nextPlace: 0, readable: [] };
 }
 
 export const ChangesResponse: MessageFns<ChangesResponse> = {
@@ -358,6 +502,9 @@ export const ChangesResponse: MessageFns<ChangesResponse> = {
     }
     if (message.nextPlace !== 0) {
       writer.uint32(40).int64(message.nextPlace);
+    }
+    for (const v of message.readable) {
+      KeyInterval.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -413,6 +560,14 @@ export const ChangesResponse: MessageFns<ChangesResponse> = {
             }
 
             message.nextPlace = longToNumber(reader.int64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.readable.push(KeyInterval.decode(reader, reader.uint32()));
             continue;
           }
         }

@@ -1,0 +1,45 @@
+/** Compares what PBFT replicas report by themselves. Of f+1 that say the same, one is correct. */
+import { replicaAt } from '../client/pbft/call-signer.js'
+import type { Trust } from '../client/pbft/trust.js'
+import { weakQuorum } from '../consensus/pbft/quorum.js'
+import type { Seen } from './cluster-view.js'
+import { CliError, EXIT } from './errors.js'
+
+/** Returns the values that at least `needed` of the lists have. */
+export function agreed<T>(lists: readonly (readonly T[])[], needed: number): T[] {
+  const sets = lists.map((list) => new Set(list))
+  return [...new Set(lists.flat())].filter(
+    (value) => sets.filter((set) => set.has(value)).length >= needed,
+  )
+}
+
+export function tooFewAnswers(answers: number, needed: number, why: string): CliError {
+  return new CliError(
+    EXIT.unavailable,
+    `${needed} replicas have to agree, and ${answers} answered: ${why}`,
+  )
+}
+
+/** Keeps a replica from reporting under another's name, and from inventing or renaming members. */
+export function withTrueNames(seen: readonly Seen[], cluster: Trust): Seen[] {
+  const lists = seen.map((one) => ('status' in one ? one.status.peers.map(({ name }) => name) : []))
+  const added = agreed(lists, weakQuorum(cluster.replicas.length))
+  const members = new Set([...cluster.replicas.map(({ name }) => name), ...added])
+  return seen.map((one) => {
+    if (!('status' in one)) return one
+    const { endpoint, status } = one
+    const expected = replicaAt(cluster, endpoint) ?? status.name
+    if (status.name !== expected)
+      return {
+        endpoint,
+        error: `it calls itself ${JSON.stringify(status.name)}, and is ${expected} in the cluster file`,
+      }
+    const isMember = ({ name }: { readonly name: string }) => members.has(name)
+    const peers = status.peers.filter(isMember).map((peer) => ({ ...peer, label: undefined }))
+    const configuration = status.configuration && {
+      ...status.configuration,
+      members: status.configuration.members.filter(isMember),
+    }
+    return { endpoint, status: { ...status, label: undefined, peers, configuration } }
+  })
+}

@@ -1,0 +1,54 @@
+/** Runs a gateway inside a command. It has no port, so no other process can use the command's key. */
+import { randomBytes } from 'node:crypto'
+import { present } from '../base/assert.js'
+import { messageOf } from '../base/error-code.js'
+import { endpointOf, OWN_GATEWAY } from '../client/endpoints.js'
+import { EtcdClient } from '../client/etcd/client.js'
+import { nodeSuite } from '../crypto/node.js'
+import { Gateway } from '../node/gateway/gateway.js'
+import { LocalChannel, type LocalServer } from '../rpc/local-channel.js'
+import { keysOf } from './cluster-keys.js'
+import { complain, usageError } from './errors.js'
+import { type ClientFlags, endpointsOf, tlsOf } from './session.js'
+
+const WATCH_MS = 100
+
+/** The flags have a cluster file. Throws CliError and ClientError. */
+export async function withGateway<T>(
+  flags: ClientFlags,
+  work: (client: EtcdClient) => Promise<T>,
+): Promise<T> {
+  if (flags.user !== undefined)
+    throw usageError('--user: over PBFT the key of a client is its user: --signing-key')
+  if (flags.directory !== undefined)
+    throw usageError('expected either --data-dir or --cluster-file, and got both')
+  const { cluster, signer = nodeSuite.signer(new Uint8Array(randomBytes(32))) } = keysOf(flags)
+  const { tls } = tlsOf(flags)
+  const gateway = await Gateway.inProcess({
+    cluster: present(cluster),
+    signer,
+    endpoints: endpointsOf(flags).map((one) => endpointOf(one)),
+    ...(tls && { replicaTls: tls }),
+    commandTimeoutMs: flags.commandTimeout,
+    dialTimeoutMs: flags.dialTimeout,
+    watchMs: WATCH_MS,
+  })
+  const server: LocalServer = {
+    routes: new Map(gateway.routes().map((route) => [route.method.path, route])),
+    metadata: {},
+    onError: (error, path) => complain(`${path}: ${messageOf(error)}`),
+  }
+  const client = new EtcdClient({
+    endpoints: [OWN_GATEWAY],
+    requestTimeoutMs: flags.commandTimeout,
+    // The gateway sends a request again by itself.
+    attemptTimeoutMs: Number.POSITIVE_INFINITY,
+    dial: (endpoint) => new LocalChannel(endpoint, server),
+  })
+  try {
+    return await work(client)
+  } finally {
+    client.close()
+    await gateway.close()
+  }
+}

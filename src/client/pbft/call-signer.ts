@@ -1,0 +1,96 @@
+/** Signs the calls that go to a single replica, if that replica asks for it. */
+import { randomBytes } from 'node:crypto'
+import { toHex } from '../../base/bytes.js'
+import type { Signer } from '../../consensus/authentication/suite.js'
+import {
+  bytesToSign,
+  CHALLENGE,
+  NO_CHALLENGE,
+  NONCE_BYTES,
+  SIGNATURE,
+} from '../../rpc/signed-call.js'
+import { Code, RpcError } from '../../rpc/status.js'
+import type { CallOptions, Channel, UnaryMethod } from '../../rpc/types.js'
+import type { Channels } from '../channels.js'
+import type { PbftTrust } from './connect-cluster.js'
+import type { Trust } from './trust.js'
+
+/** The replica's text becomes a line of what is signed, so it must not add further lines. */
+const CHALLENGE_TEXT = /^[!-~]{1,256}$/
+
+export type Caller = Pick<Channels, 'call'>
+
+/** Calls are signed only with both a cluster and a key. */
+export function callerOf(channels: Caller, { cluster, signer }: PbftTrust = {}): Caller {
+  return cluster && signer ? new CallSigner(channels, cluster, signer) : channels
+}
+
+/** Returns the replica that the cluster file has at this endpoint, with or without TLS. */
+export function replicaAt({ endpoints }: Trust, endpoint: string): string | undefined {
+  const bare = (text: string) => text.replace(/^https?:\/\/|\/$/g, '')
+  return [...(endpoints ?? [])].findLast(([, one]) => bare(one) === bare(endpoint))?.[0]
+}
+
+class CallSigner implements Caller {
+  readonly #channels: Caller
+  readonly #cluster: Trust
+  readonly #signer: Signer
+  /** The last one of each replica. */
+  readonly #challenges = new Map<string, string>()
+
+  constructor(channels: Caller, cluster: Trust, signer: Signer) {
+    this.#channels = channels
+    this.#cluster = cluster
+    this.#signer = signer
+  }
+
+  /**
+   * The name of the replica comes from the cluster file, never from the endpoint:
+   * 1. An operator sends a fault to the faulty n4.
+   * 2. n4 answers with the name and a challenge of n1.
+   * 3. n4 passes the signed call on, and two replicas are faulty.
+   */
+  async call<Req, Res>(
+    channel: Channel,
+    method: UnaryMethod<Req, Res>,
+    request: Req,
+    options: CallOptions & { readonly timeoutMs: number },
+  ): Promise<Res> {
+    const replica = replicaAt(this.#cluster, channel.endpoint)
+    const untilMs = performance.now() + options.timeoutMs
+    const send = (timeoutMs: number) => {
+      const header = replica === undefined ? NO_CHALLENGE : this.#sign(replica, method, request)
+      const metadata = { ...options.metadata, [SIGNATURE]: header }
+      return this.#channels.call(channel, method, request, { ...options, timeoutMs, metadata })
+    }
+    try {
+      return await send(options.timeoutMs)
+    } catch (error) {
+      const challenge = error instanceof RpcError ? (error.trailers[CHALLENGE] ?? '') : ''
+      if (!CHALLENGE_TEXT.test(challenge)) throw error
+      if (replica === undefined)
+        throw new RpcError(
+          Code.PERMISSION_DENIED,
+          `permission denied: the call has to be signed for one replica, and none has "endpoint": "${channel.endpoint}" in the cluster file`,
+        )
+      this.#challenges.set(replica, challenge)
+      return send(Math.max(1, untilMs - performance.now()))
+    }
+  }
+
+  #sign<Req>(
+    replica: string,
+    method: Pick<UnaryMethod<Req, unknown>, 'path' | 'request'>,
+    message: Req,
+  ): string {
+    const challenge = this.#challenges.get(replica)
+    if (challenge === undefined) return NO_CHALLENGE
+    const { clusterId } = this.#cluster
+    const nonce = toHex(randomBytes(NONCE_BYTES))
+    const request = method.request.encode(message)
+    const bytes = bytesToSign({ clusterId, replica, challenge, nonce, path: method.path, request })
+    return [challenge, nonce, toHex(this.#signer.publicKey), toHex(this.#signer.sign(bytes))].join(
+      ' ',
+    )
+  }
+}
