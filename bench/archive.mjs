@@ -16,7 +16,7 @@ import { EtcdClient, op } from '../dist/client/index.js'
 import { Store } from '../dist/machine/kv/store.js'
 import { startMinio } from '../test/archive/minio.mjs'
 import { treeCpuMeter } from './support/cpu.mjs'
-import { median } from './support/report.mjs'
+import { median, report } from './support/report.mjs'
 
 const option = (value) => ({ type: 'string', default: value })
 const { values, positionals } = parseArgs({
@@ -169,6 +169,9 @@ const BENCHES = {
   },
 }
 
-for (const name of positionals.length > 0 ? positionals : Object.keys(BENCHES))
-  console.log(name, await BENCHES[name](), `load ${loadavg()[0].toFixed(1)}`)
+for (const name of positionals.length > 0 ? positionals : Object.keys(BENCHES)) {
+  const figures = await BENCHES[name]()
+  report(figures)
+  console.log(name, figures, `load ${loadavg()[0].toFixed(1)}`)
+}
 process.exit(0)

@@ -14,7 +14,7 @@ const words = process.argv.slice(2)
 const isTrial = words.includes('--trial')
 const named = words.filter((word) => word !== '--trial')
 const known = Object.keys(SECTIONS)
-const names = named.length > 0 ? named : known.filter((name) => !SECTIONS[name].isOnlyByName)
+const names = named.length > 0 ? named : known
 const [page, readme] = pagesToWrite()
 for (const name of names) {
   if (!known.includes(name)) refuse(`no section ${name}; there are ${known.join(', ')}`)

@@ -9,9 +9,9 @@
 import { loadavg } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { LOADS } from './rivals/loads.mjs'
+import { SERVER_LOADS } from './rivals/loads.mjs'
 import { openSide, SIDES, TABLES } from './rivals/sides.mjs'
-import { treeCpuMeter } from './support/cpu.mjs'
+import { compare, turn } from './rivals/turns.mjs'
 import { report } from './support/report.mjs'
 
 /** Before its turns, a load runs for this share of the warm-up. */
@@ -28,7 +28,11 @@ const { values, positionals } = parseArgs({
   },
   allowPositionals: true,
 })
-const loads = chosen('load', positionals.length > 0 ? positionals : Object.keys(LOADS), LOADS)
+const loads = chosen(
+  'load',
+  positionals.length > 0 ? positionals : Object.keys(SERVER_LOADS),
+  SERVER_LOADS,
+)
 const names = chosen('side', values.sides.split(','), SIDES)
 const [turnMs, warmUpMs] = [1_000 * values.seconds, 1_000 * values['warm-up']]
 const turns = Number(values.turns)
@@ -46,43 +50,11 @@ for (const name of names) {
 for (const { name, versions } of sides) report({ name, versions })
 // Much of a node's code runs once for each commit, so V8 compiles it late.
 for (const side of sides) await turn(side, 'update-1', warmUpMs)
-for (const load of loads) await compare(load)
+for (const load of loads)
+  await compare(sides, load, { turns, turnMs, warmUpMs: warmUpMs * LOAD_WARM_UP_SHARE })
 await Promise.all(sides.map((side) => side.close()))
 console.log(`Node ${process.version}, load average ${loadavg()[0].toFixed(1)}`)
 process.exit()
-
-async function compare(load) {
-  const sums = new Map(sides.map((side) => [side, { count: 0, ms: 0, us: 0, commits: 0 }]))
-  for (const side of sides) await turn(side, load, warmUpMs * LOAD_WARM_UP_SHARE)
-  for (let at = 0; at < turns; at++)
-    for (const side of at % 2 === 0 ? sides : sides.toReversed())
-      for (const [key, value] of Object.entries(await turn(side, load, turnMs)))
-        sums.get(side)[key] += value
-  const rows = [...sums].map(([{ name }, { count, ms, us, commits }]) => ({
-    ...{ load, name },
-    ...{ rate: (1_000 * count) / ms, us: us / count, commits: commits / count },
-  }))
-  for (const row of rows) report(row)
-  const round = (value) => Number(value.toPrecision(3))
-  const cells = ({ rate, us, commits }) => ({
-    'a second': round(rate),
-    'CPU of each, µs': round(us),
-    [`CPU to ${rows.at(-1).name}`]: round(us / rows.at(-1).us),
-    ...(commits > 0 && { 'commits for each': round(commits) }),
-  })
-  console.log(`${load}: ${LOADS[load].label}`)
-  console.table(Object.fromEntries(rows.map((row) => [row.name, cells(row)])))
-}
-
-/** Workers and viewers start before the CPU is counted, and the results are checked after that. */
-async function turn(side, load, ms) {
-  const ask = await side.loader()
-  await ask('begin', load)
-  const usedUs = treeCpuMeter(side.pids)
-  const done = await ask('run', ms)
-  const us = usedUs()
-  return { ...done, us, commits: await ask('end') }
-}
 
 function chosen(what, given, known) {
   for (const name of given)

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { LocalCluster } from '../dist/cli/local/cluster.js'
-import { median } from './support/report.mjs'
+import { median, report } from './support/report.mjs'
 
 const STALL_MS = 3_000
 const KEYS = 10_000
@@ -39,6 +39,7 @@ let next = 0
 const rows = {}
 await capacity()
 for (const times of [0.5, 2, 10]) rows[`${times} times`] = await offer(times, await capacity())
+report(rows)
 console.table(rows)
 console.log(`Node ${process.version}, load average ${loadavg()[0].toFixed(1)}`)
 await cluster.close()
@@ -93,7 +94,7 @@ async function offer(times, capacity) {
     'capacity a second': Math.round(capacity),
     'committed, of capacity': share(commits.reduce((a, b) => a + b) / seconds),
     'in the worst second': share(Math.min(...commits)),
-    'median ms to a failure': Math.round(median(failureMs) ?? 0),
+    'median ms to a refusal': Math.round(median(failureMs) ?? 0),
     'most heap, MB': Math.round(heapBytes / 1e6),
   }
 }

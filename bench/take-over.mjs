@@ -12,7 +12,7 @@ import { parseArgs } from 'node:util'
 import { openTables, table } from 'quorate/tables'
 import { LocalProcess, WAIT_MS_MAX } from '../dist/cli/local/process.js'
 import { readHolder } from '../dist/client/holder.js'
-import { median } from './support/report.mjs'
+import { median, report } from './support/report.mjs'
 
 const WRITER = join(import.meta.dirname, 'support/take-over-writer.mjs')
 const ROWS_PER_WRITE = 1_000
@@ -39,19 +39,21 @@ for (const rows of values.rows.split(',').map(Number)) {
         rounds.push(await measure(writers, dataDir, rows, signal))
       const pauses = rounds.map(({ ms }) => Math.round(ms))
       const cpus = rounds.map(({ cpuMs }) => Math.round(cpuMs))
-      results[`${rows} rows, ${signal}`] = {
-        'median pause, ms': median(pauses),
-        'longest, ms': Math.max(...pauses),
-        'median CPU, ms': median(cpus),
-        'most, ms': Math.max(...cpus),
-        'writes/s before': Math.round(median(rounds.map(({ rate }) => rate))),
-      }
+      results[`${rows.toLocaleString('en')} rows, ${signal === 'SIGTERM' ? 'stopped' : 'killed'}`] =
+        {
+          'median pause, ms': median(pauses),
+          'longest, ms': Math.max(...pauses),
+          'median CPU, ms': median(cpus),
+          'most, ms': Math.max(...cpus),
+          'writes a second before': Math.round(median(rounds.map(({ rate }) => rate))),
+        }
     }
   } finally {
     await Promise.all([...writers].map((one) => one.stop('SIGKILL')))
     rmSync(dataDir, { recursive: true, force: true })
   }
 }
+report(results)
 console.table(results)
 console.log(`Node ${process.version}, load average ${loadavg()[0].toFixed(1)}`)
 

@@ -1,8 +1,8 @@
 // The sections of docs/reference/performance.md: the benches of each, and how the rows that they report become its tables.
 import { availableParallelism } from 'node:os'
-import { LOADS } from '../rivals/loads.mjs'
-import { LIBRARIES } from '../rivals/tools.mjs'
+import { beside, megabytes, microseconds, pairOf, rowOf } from './cells.mjs'
 import { duration, number, paragraph, table } from './markdown.mjs'
+import { growth, memory, overload, rivals, sqlite, tables, takeOver } from './tables.mjs'
 
 const REQUESTS = {
   1: 'Put, one client',
@@ -30,25 +30,11 @@ const PHASES = {
   'restart after SIGKILL': 'restart after `kill -9`',
   'restart after SIGKILL at once': 'the same right after loading',
 }
-const RIVAL_SIDES = {
-  alone: 'one node',
-  three: 'three nodes',
-  client: 'client',
-  redis: 'Redis',
-  postgres: 'Postgres',
-  standby: 'with standby',
-}
-const RIVAL_PAIRS = {
-  'one node to Redis': ['alone', 'redis'],
-  'one node to Postgres': ['alone', 'postgres'],
-  'three nodes to Redis': ['three', 'redis'],
-  'three nodes to Postgres with standby': ['three', 'standby'],
-}
 const BESIDE_ETCD = ['etcd', 'Quorate', 'ratio']
 
 /** A bench with its arguments, and with those of `--trial`. */
 const bench = (name, full, trial) => ({
-  full: `${name}.mjs ${full}`,
+  full: `${name}.mjs ${full}`.trimEnd(),
   trial: `${name}.mjs ${trial}`,
 })
 /** Many clients come before one, which alone would take long to get a node's code compiled. */
@@ -63,6 +49,11 @@ export const SECTIONS = {
     hasHeadline: true,
     isWithoutEtcd: true,
     minutesMax: 12,
+  },
+  sqlite: {
+    benches: [bench('sqlite', '--seconds 0.3 --turns 4', '--seconds 0.05 --turns 1 --warm-up 0')],
+    render: sqlite,
+    isWithoutEtcd: true,
   },
   requests: {
     benches: [
@@ -110,12 +101,6 @@ export const SECTIONS = {
   },
   keys: { benches: [bench('keys', '500000 3', '2000 3')], render: keys },
   loading: { benches: [bench('loading', '1000000 1', '5000 1')], render: loading },
-  'ten-million': {
-    benches: [bench('keys', '10000000 1', '2000 1')],
-    render: keys,
-    isOnlyByName: true,
-    minutesMax: 60,
-  },
   tables: {
     benches: [
       bench(
@@ -131,62 +116,29 @@ export const SECTIONS = {
     render: memory,
     isWithoutEtcd: true,
   },
-  transport: { benches: [bench('transport', '3', '1')], render: transport, isWithoutEtcd: true },
-}
-
-const microseconds = (us) => duration(us / 1_000)
-const megabytes = (bytes) => `${number(bytes / 1e6)} MB`
-
-/** Returns the first row with these fields. */
-function rowOf(rows, fields) {
-  const row = rows.find((one) => Object.keys(fields).every((key) => one[key] === fields[key]))
-  if (row === undefined) throw new Error(`no bench has reported ${JSON.stringify(fields)}`)
-  return row
-}
-
-function pairOf(rows, fields = {}, names = ['etcd', 'quorate']) {
-  return names.map((name) => rowOf(rows, { ...fields, name }))
-}
-
-/** Three cells: the figure of each side, and the ratio of the second to the first. */
-function beside([first, second], key, format) {
-  // Linux counts CPU in steps of 10 ms, so a short measurement may give zero.
-  const ratio = first[key] === 0 ? '' : number(second[key] / first[key])
-  return [format(first[key]), format(second[key]), ratio]
-}
-
-function rivals([rows]) {
-  const of = (load, name) => rowOf(rows, { load, name })
-  const ratio = (load, own, other) => of(load, own).us / of(load, other).us
-  const byLoad = (title, columns, cell) =>
-    table(
-      [title, ...Object.keys(columns)],
-      Object.entries(LOADS).map(([load, { label }]) => [
-        label,
-        ...Object.values(columns).map((column) => cell(load, column)),
-      ]),
-    )
-  const sides = Object.fromEntries(Object.entries(RIVAL_SIDES).map((pair) => pair.toReversed()))
-  const marked = (value) => (value > 1 ? `**${number(value)}**` : number(value))
-  const programs = Object.assign({}, ...rows.map(({ versions }) => versions), LIBRARIES)
-  const versions = Object.entries(programs).map((pair) => pair.join(' '))
-  const stale = of('stale-32', 'client').us / of('read-32', 'client').us
-  const replicated = (load) => number(ratio(load, 'three', 'standby'))
-  return {
-    body: [
-      byLoad('CPU, as a ratio', RIVAL_PAIRS, (load, pair) => marked(ratio(load, ...pair))),
-      byLoad('CPU for an operation', sides, (load, name) => microseconds(of(load, name).us)),
-      byLoad('operations a second', sides, (load, name) => number(of(load, name).rate)),
-      paragraph(`Through a client with 32 callers, a stale read takes ${number(stale)} times the CPU of a linearizable
-        one. A job that runs alone takes ${of('jobs-1', 'three').commits.toFixed(2)} commits, with its share of the one
-        that adds it. The rivals are ${new Intl.ListFormat('en-GB').format(versions)}.`),
+  growth: { benches: [bench('growth', '', '--scale 0.1')], render: growth, isWithoutEtcd: true },
+  overload: {
+    benches: [bench('tables-overload', '--seconds 8', '--seconds 1')],
+    render: overload,
+    isWithoutEtcd: true,
+  },
+  'take-over': {
+    benches: [bench('take-over', '--rounds 3 --writes 1000', '--rounds 1 --writes 50 --rows 100')],
+    render: takeOver,
+    isWithoutEtcd: true,
+  },
+  archive: {
+    benches: [
+      bench(
+        'archive',
+        '--puts 20000 --rounds 5 --megabytes 300',
+        '--puts 500 --rounds 1 --megabytes 1',
+      ),
     ],
-    headline: `A read of tables on a lone embedded node takes ${number(ratio('read-1', 'alone', 'redis'))} times the CPU
-      of a GET from Redis with one caller, and ${number(ratio('read-32', 'alone', 'redis'))} times with 32. Beside
-      Postgres with a synchronous standby, three embedded nodes take
-      ${replicated('update-32')} times the CPU for an update and ${replicated('jobs-32')} times for a job, with 32 at a
-      time. With one at a time, they take ${replicated('update-1')} and ${replicated('jobs-1')} times.`,
-  }
+    render: archive,
+    isWithoutEtcd: true,
+  },
+  transport: { benches: [bench('transport', '3', '1')], render: transport, isWithoutEtcd: true },
 }
 
 function requests([plain, tls, [users]], etcd) {
@@ -340,18 +292,16 @@ function keys([rows]) {
   const sizes = pairOf(rows, { what: 'sizes' })
   const [{ keys, nodes }] = sizes
   const bytes = (count) => `${number(count / keys)} B`
-  const phases = Object.entries(PHASES)
-    .filter(([what]) => nodes > 1 || what !== 'that member catches up')
-    .map(([what, label]) => {
-      const pair = pairOf(rows, { what })
-      // support/turn-times.mjs keeps no shorter turns.
-      return [
-        label,
-        ...beside(pair, 'ms', duration),
-        pair[1].turnMs === 0 ? 'under 2 ms' : duration(pair[1].turnMs),
-      ]
-    })
-  const title = `${number(keys)} keys, ${nodes === 1 ? 'one node' : `${nodes} nodes`}`
+  const phases = Object.entries(PHASES).map(([what, label]) => {
+    const pair = pairOf(rows, { what })
+    // support/turn-times.mjs keeps no shorter turns.
+    return [
+      label,
+      ...beside(pair, 'ms', duration),
+      pair[1].turnMs === 0 ? 'under 2 ms' : duration(pair[1].turnMs),
+    ]
+  })
+  const title = `${number(keys)} keys, ${nodes} nodes`
   return {
     body: [
       table(
@@ -378,49 +328,27 @@ function loading([rows]) {
   return { body: [table([`${number(pair[0].keys)} keys, one node`, ...BESIDE_ETCD], lines)] }
 }
 
-function memory([rows]) {
-  const pair = pairOf(rows, {}, ['defaults', 'small'])
-  // A part that has shrunk has added nothing.
-  const added = (part) => pair.map((row) => megabytes(Math.max(0, row.added[part])))
-  return {
-    body: [
-      table(
-        [`${number(pair[0].updates)} updates`, 'defaults', 'small settings'],
-        [
-          ['updates a second', ...pair.map(({ rate }) => number(rate))],
-          ['resident memory when idle', ...pair.map(({ idle }) => megabytes(idle))],
-          ['most memory above that', ...added('resident')],
-          ["of it, V8's young generation", ...added('young')],
-          ["of it, the rest of V8's heap", ...added('old')],
-          ['of it, outside the heap: history, log and compiler', ...added('outside')],
-        ],
-      ),
-    ],
+function archive([[lost, cpu, memory]]) {
+  const peaks = {
+    'the pages of the store alone': memory['pages alone, MB'],
+    'a node that is loaded with these keys, without an archive': memory['loading, MB'],
+    'the same, while it sends them in pieces': memory['loading with pieces, MB'],
+    'a node that starts with them, and saves a backup': memory['started and backed up, MB'],
+    '`snapshot restore` from that backup': memory['restoring the backup'].peakMegabytes,
+    '`snapshot restore` from the pieces': memory['restoring the pieces'].peakMegabytes,
   }
-}
-
-function tables([[scattered, counter, commits, jobs]]) {
-  const cells = ({ sides }, at) => [number(sides[at].rate), number(sides[at].rate / sides[0].rate)]
   return {
     body: [
-      table(
-        ['commits a second', 'scattered keys', 'ratio', 'one counter', 'ratio'],
-        scattered.sides.map(({ name }, at) => [
-          name,
-          ...cells(scattered, at),
-          ...cells(counter, at),
-        ]),
-      ),
+      paragraph(`When the node is killed under writes and restored without its disk, the oldest lost write is
+        ${duration(lost['median, ms'])} old in the median, and ${duration(lost['most, ms'])} at most. A put of 256 bytes
+        from 100 callers takes ${microseconds(cpu['without, µs'])} of the node's CPU, and
+        ${microseconds(cpu['with, µs'])} with an archive.`),
       table(
         [
-          'CPU of one embedded node',
-          ...commits.sides.map(({ name }) => `${name} rows and jobs`),
-          'ratio',
+          `${number(memory['restoring the backup'].keys)} keys with 1,000 bytes each`,
+          'most memory',
         ],
-        [
-          ['a commit', ...beside(commits.sides, 'us', microseconds)],
-          ['claiming and finishing a job', ...beside(jobs.sides, 'us', microseconds)],
-        ],
+        Object.entries(peaks).map(([what, peak]) => [what, megabytes(1e6 * peak)]),
       ),
     ],
   }

@@ -8,6 +8,8 @@ export const CALLERS = 32
 const PAGE_ROWS = 100
 const JOBS_PER_CALLER = 8
 const VIEWERS = 1_000
+const TEAM_ROWS = 20
+const BATCH_ROWS = 1_000
 
 export const keyOf = (id) => `user${String(id).padStart(5, '0')}`
 /** About 100 bytes of JSON. */
@@ -17,11 +19,13 @@ export const rowOf = (id) => ({
   email: `user${id}@example.org`,
   about: 'a'.repeat(40),
 })
+export const teamOf = (id) => id % (ROWS / TEAM_ROWS)
 export const together = (length, work) => Promise.all(Array.from({ length }, (_, at) => work(at)))
 const idBelow = (end) => Math.floor(Math.random() * end)
 const visited = (row) => ({ ...row, visits: row.visits + 1 })
 
-export const LOADS = {
+/** Beside Redis and Postgres. */
+export const SERVER_LOADS = {
   'read-1': { label: 'read, one caller', callers: 1, begin: reads('get') },
   'read-32': { label: 'read, 32 callers', callers: CALLERS, begin: reads('get') },
   'stale-1': { label: 'stale read, one caller', callers: 1, begin: reads('getStale') },
@@ -34,6 +38,20 @@ export const LOADS = {
   'jobs-32': { label: 'job, 32 at a time', callers: 1, begin: jobs(CALLERS) },
   viewers: { label: 'change with 1,000 viewers', callers: 1, begin: viewers },
 }
+
+/** Beside SQLite. A load with `isOnce` takes one step in each turn. */
+export const LOCAL_LOADS = {
+  'read-1': SERVER_LOADS['read-1'],
+  'read-32': SERVER_LOADS['read-32'],
+  lookup: { label: 'lookup in an index', callers: 1, begin: lookups },
+  team: { label: '20 rows by an index', callers: 1, begin: teams },
+  scan: { label: 'scan, for each row', callers: 1, begin: scans },
+  'update-1': SERVER_LOADS['update-1'],
+  'update-32': SERVER_LOADS['update-32'],
+  load: { label: 'loading, for each row', callers: 1, begin: loading, isOnce: true },
+  fill: { label: 'filling an index, for each row', callers: 1, begin: filling, isOnce: true },
+}
+export const LOADS = { ...SERVER_LOADS, ...LOCAL_LOADS }
 
 function reads(method) {
   return (store, callers) => ({
@@ -52,6 +70,55 @@ function lists(store) {
       assert.equal(rows[PAGE_ROWS - 1].id, id + PAGE_ROWS)
     },
   }
+}
+
+function lookups(store) {
+  return {
+    async step() {
+      const id = idBelow(ROWS)
+      assert.equal((await store.byEmail(rowOf(id).email)).id, id)
+    },
+  }
+}
+
+function teams(store) {
+  return {
+    step: async () => assert.equal((await store.byTeam(teamOf(idBelow(ROWS)))).length, TEAM_ROWS),
+  }
+}
+
+function scans(store) {
+  return {
+    async step() {
+      assert.equal(await store.sumOfIds(), (ROWS * (ROWS - 1)) / 2)
+      return ROWS
+    },
+  }
+}
+
+async function loading(store) {
+  const table = await store.newTable()
+  return { step: () => load(table), end: table.close }
+}
+
+async function filling(store) {
+  const table = await store.newTable()
+  await load(table)
+  return {
+    async step() {
+      assert.equal(await table.index(), ROWS)
+      return ROWS
+    },
+    end: table.close,
+  }
+}
+
+async function load(table) {
+  for (let from = 0; from < ROWS; from += BATCH_ROWS) {
+    const ids = Array.from({ length: BATCH_ROWS }, (_, at) => from + at)
+    await table.insert(ids.map((id) => [keyOf(id), rowOf(id)]))
+  }
+  return ROWS
 }
 
 /** The program reads a row, computes the new one and writes it, in one transaction. */

@@ -42,6 +42,13 @@ export const SIDES = {
   /** The same with a synchronous standby: a commit waits for both disks. */
   standby: (place) => postgres(place, 1),
 }
+/** The sides without a server. */
+const LOCAL_SIDES = {
+  holder: ({ folder, checkout }) => ({ setups: [{ store: 'directory', checkout, folder }] }),
+  /** Two processes share a directory. The one that does not hold it has the load. */
+  second: (place) => ({ setups: [0, 1].flatMap(() => LOCAL_SIDES.holder(place).setups) }),
+  sqlite: ({ folder }) => ({ setups: [{ store: 'sqlite', folder }] }),
+}
 export const TABLES = ['alone', 'three', 'client']
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-rivals-'))
@@ -58,9 +65,9 @@ process.on('exit', () => {
 export async function openSide(name, kind, checkout) {
   const folder = join(root, name.replace(' ', '-'))
   mkdirSync(folder)
-  if (!TABLES.includes(kind)) installLibraries()
+  if (kind in SIDES && !TABLES.includes(kind)) installLibraries()
   const { from: port } = await reservePorts()
-  const { setups, pids = [] } = await SIDES[kind]({ folder, checkout, port })
+  const { setups, pids = [] } = await (SIDES[kind] ?? LOCAL_SIDES[kind])({ folder, checkout, port })
   const children = setups.map(() => owned(name, fork(new URL('instance.mjs', import.meta.url))))
   const askers = children.map((child) => async (...request) => {
     child.send(request)
@@ -70,7 +77,14 @@ export async function openSide(name, kind, checkout) {
   const versions = await askers[0]('fill')
   let loader = 0
   return {
-    ...{ name, kind, versions, pids: [...pids, ...children.map(({ pid }) => pid)] },
+    ...{
+      name,
+      kind,
+      folder,
+      checkout,
+      versions,
+      pids: [...pids, ...children.map(({ pid }) => pid)],
+    },
     /** Returns the function that commands the process of the load. */
     async loader() {
       if (askers.length > 1 && (await askers[loader]('leads')))

@@ -1,4 +1,4 @@
-// `node bench/tables-export.mjs [--rows N] [--keep DIR]`, after a build: counts, exports and imports a million rows
+// `node test/tables/export.mjs [--rows N] [--keep DIR]`, after a build: counts, exports and imports a million rows
 // and 100,000 jobs with `quorate tables`, and a tenth of that. It fails unless the imported store has the same keys.
 // The commands get a heap that could not hold the rows. `--keep` leaves the larger store in that directory.
 import assert from 'node:assert/strict'
@@ -11,13 +11,13 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs, promisify } from 'node:util'
 import { createNode } from 'quorate'
 import { indexed, openTables, PermanentError, queue, table } from 'quorate/tables'
-import { Inspector } from '../dist/tables/tools/inspector.js'
+import { Inspector } from '../../dist/tables/tools/inspector.js'
 
 const { values } = parseArgs({
   options: { rows: { type: 'string', default: '1000000' }, keep: { type: 'string' } },
 })
 const [BATCH, DEAD, YEAR_MS, HEAP_MB] = [1_000, 100, 365 * 86_400_000, 128]
-const MAIN = fileURLToPath(new URL('../bin/quorate.js', import.meta.url))
+const MAIN = fileURLToPath(new URL('../../bin/quorate.js', import.meta.url))
 const REPORT =
   'data:text/javascript,process.on("exit",()=>console.error(JSON.stringify({...process.cpuUsage(),rss:process.memoryUsage.rss()})))'
 /** These only tell how the tables came to be so. */
