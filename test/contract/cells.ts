@@ -33,9 +33,6 @@ const FOR_PBFT: Verdict = { is: 'void', because: 'a gateway refuses a Raft clust
 const BANNED: Verdict = { is: 'limit', failure: /rpc not supported for learner/ }
 const ROOT: Verdict = { is: 'limit', failure: /^the call was not refused/ }
 const HOURLY: Verdict = { is: 'limit', failure: /in vain for the write in the archive$/ }
-const NO_QUOTA: Verdict = { is: 'limit', failure: /^the call was not refused/ }
-const UNCOMPACTED: Verdict = { is: 'limit', failure: /in vain for a compaction.*not refused/ }
-const NO_USERS: Verdict = { is: 'limit', failure: /--client-signing-key-file/ }
 
 const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: Verdict]>> = {
   Client: {
@@ -47,10 +44,10 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     leases: [NO_CALL, NO_CALL],
     workers: [NO_CALL, NO_CALL],
     learner: [KEPT, NO_LEARNERS],
-    quota: [KEPT, NO_QUOTA],
-    compaction: [KEPT, UNCOMPACTED],
-    retention: [KEPT, UNCOMPACTED],
-    rights: [KEPT, NO_USERS],
+    quota: [KEPT, KEPT],
+    compaction: [KEPT, KEPT],
+    retention: [KEPT, KEPT],
+    rights: [KEPT, KEPT],
     archive: [KEPT, HOURLY],
     problems: [KEPT, KEPT],
   },
@@ -175,10 +172,10 @@ const TABLE: Record<WayName, Record<PromiseName, readonly [raft: Verdict, pbft: 
     leases: [FOR_PBFT, KEPT],
     workers: [FOR_PBFT, KEPT],
     learner: [FOR_PBFT, NO_LEARNERS],
-    quota: [FOR_PBFT, NO_QUOTA],
-    compaction: [FOR_PBFT, UNCOMPACTED],
-    retention: [FOR_PBFT, UNCOMPACTED],
-    rights: [FOR_PBFT, NO_USERS],
+    quota: [FOR_PBFT, KEPT],
+    compaction: [FOR_PBFT, KEPT],
+    retention: [FOR_PBFT, KEPT],
+    rights: [FOR_PBFT, KEPT],
     archive: [FOR_PBFT, HOURLY],
     problems: [FOR_PBFT, KEPT],
   },

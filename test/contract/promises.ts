@@ -1,8 +1,6 @@
 /** Each promise, written once. docs/promises.md has them in words. */
 import { expect } from 'vitest'
-import { toHex } from '../../src/base/bytes.js'
-import { Client, EtcdClient } from '../../src/client/index.js'
-import { readKeyFile } from '../../src/crypto/key-file.js'
+import { Client } from '../../src/client/index.js'
 import { survey } from '../../src/node/archive/survey.js'
 import type { Program } from './program.js'
 import type { Scene, Settings } from './scene.js'
@@ -62,6 +60,7 @@ export const PROMISES = {
     else {
       for (const name of [...others, home]) scene.serve(name)
       await scene.untilReady([...others, home])
+      await scene.addUser()
       await site.kill(home)
     }
     await scene.operate(async ({ client }) => {
@@ -173,20 +172,20 @@ export const PROMISES = {
     expect(await program.get('key')).toBe('c')
   },
 
-  /** The program's user turns users on, and later loses its role. */
+  /** The program's user loses its rights while it runs. Over PBFT users are on from the start. */
   async rights(scene) {
     const isSigned = scene.protocol === 'pbft'
-    const keyOf = (name: string) => toHex(readKeyFile(scene.file(`${name}.key`)).publicKey)
-    const [admin, name] = isSigned ? [keyOf('admin'), keyOf('app')] : ['root', 'app']
+    const name = 'app'
     if (!isSigned) scene.login = { user: { name, password: 'secret' } }
     const program = await scene.start()
-    await scene.operate(async ({ etcd }) => {
-      for (const user of [admin, name]) {
-        await etcd.userAdd(user, isSigned ? null : 'secret')
-        await etcd.userGrantRole(user, 'root')
-      }
-      await etcd.authEnable()
-    })
+    if (!isSigned)
+      await scene.operate(async ({ etcd }) => {
+        for (const user of ['root', name]) {
+          await etcd.userAdd(user, 'secret')
+          await etcd.userGrantRole(user, 'root')
+        }
+        await etcd.authEnable()
+      })
     await program.put('key', 'value')
     expect(await program.get('key')).toBe('value')
 
@@ -196,7 +195,7 @@ export const PROMISES = {
       await expect(read).rejects.toThrow(/user name is empty|permission denied/)
       if (!isSigned) await etcd.userRevokeRole(name, 'root')
     })
-    if (isSigned) await asAdminKey(scene, (etcd) => etcd.userRevokeRole(name, 'root'))
+    if (isSigned) await scene.deleteUser()
     await refused(program.put('key', 'other'), program.kinds.denied)
     await refused(program.get('key'), program.kinds.denied)
   },
@@ -244,18 +243,6 @@ async function refused(call: Promise<unknown>, kinds: readonly string[]): Promis
   expect(kinds, error.message).toContain(error.kind)
   expect(error.mayHaveEffect, error.message).toBe(false)
   return error
-}
-
-/** PBFT: users are managed at a replica that signs with such a key. It stays down afterwards. */
-async function asAdminKey(scene: Scene, work: (etcd: EtcdClient) => Promise<unknown>) {
-  const { site } = scene
-  await site.kill('n3')
-  scene.serve('n3', { clientSigningKeyFile: scene.file('admin.key') })
-  await scene.untilReady(['n3'])
-  await work(scene.own(new EtcdClient({ endpoints: [site.seat('n3').client], ...site.reach })))
-  await site.kill('n3')
-  // A write on a connection whose end is still on its way would be in doubt.
-  await sleep(100)
 }
 
 function untilNotReady(program: Program): Promise<void> {
@@ -355,8 +342,8 @@ async function fill(program: Program, keyOf = (n: number) => `large${n}`): Promi
 }
 
 function untilCompacted(scene: Scene): Promise<void> {
-  return scene.operate(({ client, etcd }) => {
-    const readFirst = () => (scene.way.signs ? client : etcd).range('key', { revision: 2 })
+  return scene.operate(({ client }) => {
+    const readFirst = () => client.range('key', { revision: 2 })
     return until('a compaction', () => refused(readFirst(), ['Compacted']), SOON_MS)
   })
 }

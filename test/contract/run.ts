@@ -20,7 +20,7 @@ export function testCells(
   let pki = ''
   beforeAll(async () => {
     pki = mkdtempSync(join(tmpdir(), 'quorate-contract-'))
-    const names = ['--nodes', 'n1,n2,n3,n4', '--clients', 'app,admin']
+    const names = ['--nodes', 'n1,n2,n3,n4', '--clients', 'app,admin', '--root', 'admin']
     expect((await quorate(['pki', '--protocol', 'pbft', ...names, '--dir', pki])).code).toBe(0)
   })
   afterAll(() => rmSync(pki, { recursive: true }))

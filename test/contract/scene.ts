@@ -1,15 +1,21 @@
 /**
- * The cluster of one cell, set up as docs/operating.md says. Its last member is the program's `home`:
- * a way in that has a node of its own runs that member, and all others are servers.
+ * The cluster of one cell, set up as docs/operating.md says, and over PBFT as docs/four-parties.md
+ * does. Its last member is the program's `home`: a way in that has a node of its own runs that
+ * member, and all others are servers.
  */
+
 import { join } from 'node:path'
+import { toHex } from '../../src/base/bytes.js'
 import { dialEndpoint } from '../../src/client/dial.js'
 import { Client, EtcdClient, type PbftTrust } from '../../src/client/index.js'
 import type { ProtocolName } from '../../src/consensus/protocols.js'
 import { readClusterFile } from '../../src/crypto/cluster-file.js'
 import { readKeyFile } from '../../src/crypto/key-file.js'
+import { Permission_Type } from '../../src/gen/etcd/api/authpb/auth.js'
 import { HealthCheckResponse_ServingStatus } from '../../src/gen/grpc/health/v1/health.js'
 import type { NodeOptions } from '../../src/index.js'
+import { CommandTag, encodeCommand } from '../../src/machine/kv/commands.js'
+import { etcdAuth } from '../../src/rpc/etcd-services.js'
 import { health } from '../../src/rpc/services.js'
 import type { Program } from './program.js'
 import { type Flags, type Site, until } from './site.js'
@@ -17,8 +23,8 @@ import { type Flags, type Site, until } from './site.js'
 export interface Way {
   /** Where the member `home` runs. `alone`: in the program, and it has no peers. */
   readonly home: 'server' | 'program' | 'alone'
-  /** Over PBFT it signs with its own key, so the replicas have no client's key. */
-  readonly signs?: true
+  /** Over PBFT it trusts the servers, which have its key. Otherwise none has a client's key. */
+  readonly trustsServers?: true
   /** It needs the locks and sockets of a real directory. */
   readonly needsProcesses?: true
   open(scene: Scene): Promise<Program>
@@ -45,7 +51,7 @@ export class Scene {
   readonly #atEnd: (() => unknown)[] = []
   #isHomeAdded = false
 
-  /** `pki`: a folder of `quorate pki`, with the clients `app` and `admin`. */
+  /** `pki`: a folder of `quorate pki`, with the clients `app` and `admin`, which is root. */
   constructor(site: Site, protocol: ProtocolName, way: Way, pki: string) {
     this.site = site
     this.protocol = protocol
@@ -79,10 +85,10 @@ export class Scene {
   }
 
   /** The keys with which a `Client` signs. */
-  get trust(): { readonly pbft?: PbftTrust } {
+  trustOf(client: 'app' | 'admin'): { readonly pbft?: PbftTrust } {
     if (this.protocol === 'raft') return {}
     const cluster = readClusterFile(this.file('cluster.json'))
-    return { pbft: { cluster, signer: readKeyFile(this.file('app.key')) } }
+    return { pbft: { cluster, signer: readKeyFile(this.file(`${client}.key`)) } }
   }
 
   file(name: string): string {
@@ -95,8 +101,50 @@ export class Scene {
     for (const name of this.others) this.serve(name)
     const program = await this.startHome()
     await this.untilReady(this.others)
+    if (this.protocol === 'pbft') await this.addUser()
     await until('the program to be ready', () => program.isReady())
     return program
+  }
+
+  /** PBFT: gives the program's key a role, which does not cover all keys. */
+  async addUser(): Promise<void> {
+    const [name, role] = [this.#user, 'app']
+    const user = { name, password: '', hashedPassword: '', options: { noPassword: true } }
+    const perm = {
+      permType: Permission_Type.READWRITE,
+      key: Buffer.from('/'),
+      rangeEnd: Buffer.from('~'),
+    }
+    await this.#asRoot([
+      [CommandTag.ROLE_ADD, etcdAuth.roleAdd.request.encode({ name: role })],
+      [
+        CommandTag.ROLE_GRANT_PERMISSION,
+        etcdAuth.roleGrantPermission.request.encode({ name: role, perm }),
+      ],
+      [CommandTag.USER_ADD, etcdAuth.userAdd.request.encode(user)],
+      [CommandTag.USER_GRANT_ROLE, etcdAuth.userGrantRole.request.encode({ user: name, role })],
+    ])
+  }
+
+  /** PBFT: takes the rights of the program's key. */
+  deleteUser(): Promise<void> {
+    return this.#asRoot([
+      [CommandTag.USER_DELETE, etcdAuth.userDelete.request.encode({ name: this.#user })],
+    ])
+  }
+
+  get #user(): string {
+    return toHex(readKeyFile(this.file('app.key')).publicKey)
+  }
+
+  /** The command line cannot reach a simulated site. */
+  #asRoot(commands: readonly [CommandTag, Uint8Array][]): Promise<void> {
+    return this.operate(async ({ client }) => {
+      for (const [tag, request] of commands) {
+        const result = await client.submit(encodeCommand(tag, request), { timeoutMs: 60_000 })
+        if (result[0] !== 0) throw new Error(Buffer.from(result.subarray(1)).toString())
+      }
+    })
   }
 
   /** Raft: starts a cluster without `home`, and adds that member. */
@@ -124,7 +172,7 @@ export class Scene {
         protocol: 'pbft',
         clusterFile: this.file('cluster.json'),
         signingKeyFile: this.file(`${name}.key`),
-        ...(!this.way.signs && { clientSigningKeyFile: this.file('app.key') }),
+        ...(this.way.trustsServers && { clientSigningKeyFile: this.file('app.key') }),
       }),
       ...flags,
     })
@@ -142,7 +190,10 @@ export class Scene {
     }
     const endpoints = this.servers.map((name) => this.site.seat(name).client)
     const options = { ...this.clientOptions, endpoints }
-    const [client, etcd] = [new Client({ ...options, ...this.trust }), new EtcdClient(options)]
+    const [client, etcd] = [
+      new Client({ ...options, ...this.trustOf('admin') }),
+      new EtcdClient(options),
+    ]
     try {
       return await work({ client, etcd })
     } finally {

@@ -26,14 +26,14 @@ const UNHEARD = { onError() {} }
 export const WAYS = {
   Client: {
     home: 'server',
-    signs: true,
     async open(scene) {
-      const client = scene.own(new Client({ ...scene.clientOptions, ...scene.trust }))
+      const client = scene.own(new Client({ ...scene.clientOptions, ...scene.trustOf('app') }))
       return { ...clientCalls(client), ...signsOfServer(scene) }
     },
   },
   EtcdClient: {
     home: 'server',
+    trustsServers: true,
     async open(scene) {
       const client = scene.own(new EtcdClient(scene.clientOptions))
       return { ...callsOn(scene, client), ...signsOfServer(scene) }
@@ -42,7 +42,8 @@ export const WAYS = {
   'remote tables': {
     home: 'server',
     async open(scene) {
-      const db = scene.own(openTables(scene.clientOptions, LAYOUT, UNHEARD))
+      const options = scene.protocol === 'pbft' ? await throughGateway(scene) : scene.clientOptions
+      const db = scene.own(openTables(options, LAYOUT, UNHEARD))
       return { ...tablesCalls(db), ...signsOfServer(scene) }
     },
   },
@@ -84,20 +85,24 @@ export const WAYS = {
   },
   gateway: {
     home: 'server',
-    signs: true,
     async open(scene) {
-      const endpoint = await scene.site.gateway({
-        clusterFile: scene.file('cluster.json'),
-        signingKeyFile: scene.file('app.key'),
-        endpoints: scene.endpoints.join(),
-      })
-      const client = scene.own(new EtcdClient({ ...scene.clientOptions, endpoints: [endpoint] }))
+      const client = scene.own(new EtcdClient(await throughGateway(scene)))
       const signs = signsOfServer(scene)
       const isReady = async () => (await signs.isReady()) && (await client.get('probe')) === null
       return { ...callsOn(scene, client), ...signs, isReady }
     },
   },
 } as const satisfies Record<string, Way>
+
+/** Starts a gateway, and resolves with the options of its clients. */
+async function throughGateway(scene: Scene) {
+  const endpoint = await scene.site.gateway({
+    clusterFile: scene.file('cluster.json'),
+    signingKeyFile: scene.file('app.key'),
+    endpoints: scene.endpoints.join(),
+  })
+  return { ...scene.clientOptions, endpoints: [endpoint] }
+}
 
 function callsOn(scene: Scene, client: EtcdClient): Calls {
   return etcdCalls(client, () => scene.own(openTables(client, LAYOUT, UNHEARD)))
