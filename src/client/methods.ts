@@ -20,6 +20,7 @@ export const SUBMIT_COMMANDS = streamMethod(QuorateDefinition, methods.submitCom
 export const QUERY = unaryMethod(QuorateDefinition, methods.query)
 export const STATUS = unaryMethod(QuorateDefinition, methods.status)
 export const DIAGNOSE = unaryMethod(QuorateDefinition, methods.diagnose)
+export const CONFIRM_BACKUP = streamMethod(QuorateDefinition, methods.confirmBackup)
 export const TRANSFER_LEADERSHIP = unaryMethod(QuorateDefinition, methods.transferLeadership)
 export const REPLACE_MEMBER = unaryMethod(QuorateDefinition, methods.replaceMember)
 export const SET_JOIN_TOKEN = unaryMethod(QuorateDefinition, methods.setJoinToken)

@@ -53,6 +53,8 @@ export const FEATURES = {
   genesis: '0.6.0',
   /** Votes of PBFT's replicas for alarms, compactions and other maintenance, and their tally in a snapshot. */
   maintenanceVotes: '0.6.0',
+  /** The command that fixes the state of a backup which f+1 PBFT replicas confirm. */
+  confirmedBackups: '0.6.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES

@@ -109,6 +109,7 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     status: { needs: 'user', isSigned: true },
     diagnose: OPEN,
     reportBackup: ROOT,
+    confirmBackup: { ...RIGHTS, isSigned: true },
     transferLeadership: ROOT,
     replaceMember: CHANGES_MEMBERS,
     setJoinToken: ROOT,

@@ -1,42 +1,71 @@
 /** `snapshot save`: writes a backup to a file, into a folder, or to stdout. */
-import { resolve, sep } from 'node:path'
+import { createReadStream } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join, resolve, sep } from 'node:path'
 import { present } from '../../base/assert.js'
 import type { ClientError } from '../../client/errors.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { isUrl, locationOf, parentOf } from '../../node/archive/location.js'
+import { onDisk } from '../../node/host/small-file.js'
 import { isFolder, saveInFolder } from '../../node/restore/backup-folder.js'
-import { checked, writeBackup } from '../../node/restore/write-backup.js'
+import { checked, type Pieces, writeBackup } from '../../node/restore/write-backup.js'
 import { CliError, complain, EXIT, exitCodeOf, lineOf, usageError } from '../errors.js'
 import { print } from '../output.js'
 import { type ClientFlags, endpointsOf, withMember } from '../session.js'
 
-/** Throws ClientError if the next endpoint may be asked. */
-type Save = (client: EtcdClient, endpoint: string) => Promise<void>
+/** Where a backup goes. */
+interface Destination {
+  /** Whether it gets a name with the time, and may displace older backups. */
+  readonly isDated: boolean
+  /** Returns its place, if it has one. Passes on an error of the pieces only if nothing of them is left. */
+  write(pieces: Pieces, source: string): Promise<string | null>
+}
 
 type SaveFlags = ClientFlags & { readonly keep?: number }
 
 const REPORTED = { reports: true }
+const REPLICAS = 'the replicas'
 
 export async function save(path: string, flags: SaveFlags): Promise<void> {
   if (path === '-' && process.stdout.isTTY)
     throw usageError('stdout is a terminal: redirect it, or name a file')
   await withMember(flags, async (client) => {
-    const source = await saveFromAny(client, path, flags).catch(async (error: unknown) => {
+    const source = await saveAt(client, path, flags).catch(async (error: unknown) => {
       await report(client, flags, { error: lineOf(error) })
       throw error
     })
-    await report(client, flags, { source })
+    if (source !== null) await report(client, flags, { source })
   })
 }
 
-/** Returns the endpoint that has given the backup. */
-async function saveFromAny(client: EtcdClient, path: string, flags: SaveFlags): Promise<string> {
-  const saveFrom = saverFor(path, flags.keep)
+/** Returns the endpoint that has given the backup, or null if replicas have confirmed it. */
+async function saveAt(client: EtcdClient, path: string, flags: SaveFlags): Promise<string | null> {
+  // Its errors come late, so that the replicas of a confirmed backup hear of a missing folder too.
+  const to = () => destinationOf(path, flags.keep)
+  const file = flags.dataDir === undefined ? flags.clusterFile : undefined
+  if (file === undefined || (await import('../cluster-keys.js')).pbftClusterOf(file) === null)
+    return saveFromAny(client, to(), flags)
+  const { saveConfirmed } = await import('./snapshot-confirm.js')
+  const obstacle = await saveConfirmed(flags, async (pieces) => {
+    const { write } = to()
+    if (path === '-') await toStdoutOnceWhole(pieces)
+    else print(`Snapshot saved at ${await write(pieces, REPLICAS)}`)
+  })
+  if (obstacle === null) return null
+  complain(`this backup rests on one replica's word: ${obstacle}`)
+  return saveFromAny(client, to(), flags)
+}
+
+async function saveFromAny(client: EtcdClient, to: Destination, flags: SaveFlags): Promise<string> {
   const endpoints = endpointsOf(flags)
   for (let i = 0; ; i++) {
     const endpoint = present(endpoints[i])
     try {
-      await saveFrom(client, endpoint)
+      if (to.isDated) await requireCurrent(client, endpoint)
+      const place = await to.write(client.snapshot(endpoint, REPORTED), endpoint)
+      if (!to.isDated) await warnWithoutLeader(client, endpoint)
+      if (place !== null) print(`Snapshot saved at ${place}`)
       return endpoint
     } catch (error) {
       if (i === endpoints.length - 1 || !isClientError(error)) throw error
@@ -62,12 +91,13 @@ async function report(
   )
 }
 
-function saverFor(path: string, keep: number | undefined): Save {
+function destinationOf(path: string, keep: number | undefined): Destination {
   if (isUrl(path)) return toBucket(path, keep)
   if (path !== '-' && isFolder(path)) return toFolder(path, keep)
   if (keep !== undefined) throw usageError(`--keep needs a folder, and there is none at ${path}`)
   if (path.endsWith('/') || path.endsWith(sep)) throw usageError(`there is no folder ${path}`)
-  return path === '-' ? toStdout : toFile(path)
+  if (path !== '-') return toFile(path)
+  return { isDated: false, write: (pieces, source) => toStdout(checked(pieces, source)) }
 }
 
 /**
@@ -85,48 +115,56 @@ async function requireCurrent(client: EtcdClient, endpoint: string): Promise<voi
   })
 }
 
-function toBucket(url: string, keep: number | undefined): Save {
+function toBucket(url: string, keep: number | undefined): Destination {
   const location = locationOf(url, 'the place to save to')
-  if (location.type === 'Folder') return saverFor(location.url, keep)
+  if (location.type === 'Folder') return destinationOf(location.url, keep)
   const object = /^[^?]*\/(\?|$)/.test(url) ? null : parentOf(location)
   if (object !== null && keep !== undefined)
     throw usageError(`--keep needs a folder: end ${location.url} with a slash`)
-  return async (client, endpoint) => {
-    const { saveInBucket } = await import('../../node/archive/save.js')
-    if (object === null) await requireCurrent(client, endpoint)
-    const pieces = () => checked(client.snapshot(endpoint, REPORTED), endpoint)
-    const options = { name: object?.[1], keep, warn: complain }
-    const saved = await saveInBucket(object?.[0] ?? location, pieces, options)
-    if (object !== null) await warnWithoutLeader(client, endpoint)
-    print(`Snapshot saved at ${saved}`)
+  return {
+    isDated: object === null,
+    async write(pieces, source) {
+      const { saveInBucket } = await import('../../node/archive/save.js')
+      const options = { name: object?.[1], keep, warn: complain }
+      return saveInBucket(object?.[0] ?? location, () => checked(pieces, source), options)
+    },
   }
 }
 
-function toFolder(folder: string, keep: number | undefined): Save {
-  return async (client, endpoint) => {
-    await requireCurrent(client, endpoint)
-    const options = { keep, warn: complain }
-    const file = await saveInFolder(folder, endpoint, client.snapshot(endpoint, REPORTED), options)
-    print(`Snapshot saved at ${file}`)
+function toFolder(folder: string, keep: number | undefined): Destination {
+  return {
+    isDated: true,
+    write: (pieces, source) => saveInFolder(folder, source, pieces, { keep, warn: complain }),
   }
 }
 
-function toFile(file: string): Save {
-  return async (client, endpoint) => {
-    await writeBackup(resolve(file), endpoint, client.snapshot(endpoint, REPORTED))
-    await warnWithoutLeader(client, endpoint)
-    print(`Snapshot saved at ${file}`)
+function toFile(file: string): Destination {
+  return {
+    isDated: false,
+    write: (pieces, source) => writeBackup(resolve(file), source, pieces).then(() => file),
   }
 }
 
-async function toStdout(client: EtcdClient, endpoint: string): Promise<void> {
+/** False bytes could not be taken back from stdout, so a temporary file gets them first. */
+async function toStdoutOnceWhole(pieces: Pieces): Promise<void> {
+  const folder = await onDisk(tmpdir(), () => mkdtemp(join(tmpdir(), 'quorate-backup-')))
+  try {
+    const file = join(folder, 'backup.db')
+    await writeBackup(file, REPLICAS, pieces)
+    await toStdout(createReadStream(file))
+  } finally {
+    await rm(folder, { recursive: true, force: true })
+  }
+}
+
+async function toStdout(pieces: Pieces): Promise<null> {
   // Other commands end with 0 when their reader leaves. Here a failed write has to be an error.
   process.stdout.removeAllListeners('error').on('error', () => {
     process.exitCode = EXIT.disk
   })
   let hasBegun = false
   try {
-    for await (const piece of checked(client.snapshot(endpoint, REPORTED), endpoint)) {
+    for await (const piece of pieces) {
       hasBegun = true
       const failure = await new Promise((done) => process.stdout.write(piece, done))
       if (failure) throw new CliError(EXIT.disk, `stdout cannot be written: ${lineOf(failure)}`)
@@ -136,7 +174,7 @@ async function toStdout(client: EtcdClient, endpoint: string): Promise<void> {
     // Another member's bytes must not follow these.
     throw new CliError(exitCodeOf(error), `the backup is incomplete: ${lineOf(error)}`)
   }
-  await warnWithoutLeader(client, endpoint)
+  return null
 }
 
 async function warnWithoutLeader(client: EtcdClient, endpoint: string): Promise<void> {

@@ -6,6 +6,7 @@ import {
   archiveOption,
   clientOptions,
   dataDirOption,
+  env,
   hexOption,
   nodesOptions,
   number,
@@ -255,7 +256,18 @@ function addSnapshot(program: Command): void {
   const snapshot = program
     .command('snapshot')
     .description("save, check and restore backups in etcd's format")
-  nodesOptions(snapshot.command('save').description("save a member's state to a file"))
+  clientOptions(snapshot.command('save').description("save a member's state to a file"))
+    .addOption(
+      env(new Option('--cluster-file <file>', 'PBFT: public keys of the replicas to trust')),
+    )
+    .addOption(
+      env(
+        new Option(
+          '--signing-key <file>',
+          "PBFT: root's private key, to have f+1 replicas confirm the backup",
+        ),
+      ),
+    )
     .argument(
       '<file>',
       'a file, a folder for a dated and verified backup, s3://BUCKET/FILE, s3://BUCKET/FOLDER/, or - for stdout',

@@ -13,6 +13,7 @@ import { decodeVote } from '../../consensus/maintenance-vote.js'
 import * as etcd from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { decodeCall } from '../../machine/auth/caller.js'
 import type { AuthRequest } from '../../machine/auth/requests.js'
+import { isBackupCommand } from '../../machine/kv/backup-command.js'
 import { type Command, decodeCommand } from '../../machine/kv/commands.js'
 import { PROBE } from '../dev/probe.js'
 import { visibleBytes } from '../format/visible.js'
@@ -47,6 +48,7 @@ function operationOf(request: Request, { isOwnMachine }: CommandView): Operation
   if (isOwnMachine)
     return { name: request.readOnly ? 'Query' : 'Command', fields: { value: request.command } }
   if (request.readOnly && equalBytes(request.command, PROBE)) return { name: 'Probe' }
+  if (isBackupCommand(request.command)) return { name: 'Backup' }
   const { caller, command } = decodeCall(request.command)
   const operation = command.length === 0 ? { name: 'Empty' } : ofStore(decodeCommand(command))
   const by = caller?.type === 'User' ? caller.name : undefined

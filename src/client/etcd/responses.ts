@@ -8,10 +8,14 @@ export class Responses<Res> {
   #ended: { readonly error: RpcError | null } | null = null
   #wake: () => void = () => {}
 
-  /** The stream's only request must have been written. */
-  constructor(stream: ClientStream<Res, never>, signal?: AbortSignal) {
+  /** The stream's only request must have been written, unless it has more. */
+  constructor(
+    stream: ClientStream<Res, never>,
+    signal?: AbortSignal,
+    { hasMoreRequests = false } = {},
+  ) {
     this.#stream = stream
-    stream.end()
+    if (!hasMoreRequests) stream.end()
     stream.onMessage((response) => {
       this.#received.push(response)
       stream.pause()

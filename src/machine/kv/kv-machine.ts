@@ -22,6 +22,7 @@ import type {
 } from '../state-machine.js'
 import { isAlarmQuery } from './alarm-commands.js'
 import { ALARMS_MAX, type Alarm, VOTED_ALARM } from './alarms.js'
+import { type BackupOrder, isBackupCommand, runBackup } from './backup-command.js'
 import { readableChanges } from './changes.js'
 import { COMMAND_BYTES_MAX, type Command, CommandTag, decodeCommand } from './commands.js'
 import { Counts } from './counts.js'
@@ -94,6 +95,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   #listener: StoreListener | null = null
   #follower: StoreFollower | null = null
   #tokens: TokenListener | null = null
+  #backups: ((order: BackupOrder) => void) | null = null
   #changedUser: string | null = null
   /** Agreed time of the last entry (ms). */
   #time = 0
@@ -207,6 +209,11 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     this.#tokens = listener
   }
 
+  /** Sets the one listener for ordered backups. It may `freeze` the store. */
+  listenBackups(listener: (order: BackupOrder) => void): void {
+    this.#backups = listener
+  }
+
   takeChangedUser(): string | null {
     const name = this.#changedUser
     this.#changedUser = null
@@ -242,6 +249,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     if (!isReadable(bytes, context.features)) return encodeError(unknownTo(bytes))
     const before = this.#store.revision
     const call = this.#callOf(bytes, context)
+    if (isBackupCommand(bytes)) return runBackup(this.#store, call, context, this.#backups)
     const result = this.#applyPlainPut(call)
     if (result === null) return this.#applyInSteps(call, context)
     this.#applied(before)

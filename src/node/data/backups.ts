@@ -1,5 +1,7 @@
 /** A node's backups: the key-value store as a file of etcd, and any other machine as its snapshot. */
+
 import { exportMachine } from '../../machine/backup/own-machine.js'
+import { ConfirmedBackups } from '../../server/confirmed-backups.js'
 import { type BackupSteps, Backups, storeBackup } from '../../server/etcd/backups.js'
 import type { Node } from '../node.js'
 
@@ -15,4 +17,23 @@ export function backupsOf({ replica, members, communicator }: Node): Backups {
   })
   backups.record.onEnd = () => communicator.announce()
   return backups
+}
+
+/** Returns null unless the node is a PBFT replica of the store. An injected fault makes its backups false. */
+export function confirmedBackupsOf(node: Node, backups: Backups): ConfirmedBackups | null {
+  const { voice, byzantine } = node.protocol
+  const { kv } = node.replica
+  if (voice === undefined || kv === null) return null
+  let isFaulty = false
+  let acted = 0
+  const set = (isOn: boolean): void => {
+    isFaulty = isOn
+  }
+  byzantine.add({ kind: 'wrong-backups', isOn: false, set, acted: () => acted })
+  const lie = (piece: Uint8Array): Uint8Array => {
+    if (!isFaulty) return piece
+    acted++
+    return piece.map((byte, at) => (at === piece.length - 1 ? byte ^ 1 : byte))
+  }
+  return new ConfirmedBackups({ replica: node.name, voice, kv, backups, lie })
 }

@@ -1,13 +1,14 @@
 /** What a node does for its data by itself, with or without a client port. */
 
 import { releaseOf, unreadable } from '../../consensus/features.js'
+import type { ConfirmedBackups } from '../../server/confirmed-backups.js'
 import type { Backups } from '../../server/etcd/backups.js'
 import type { Wal } from '../../wal/wal.js'
 import type { Archiver } from '../archive/archiver.js'
 import { isStrict } from '../config.js'
 import type { Node } from '../node.js'
 import { ArchiveRecord } from './archive-record.js'
-import { backupsOf } from './backups.js'
+import { backupsOf, confirmedBackupsOf } from './backups.js'
 import { DiskGuard } from './disk-guard.js'
 import { recordMachine } from './machine-record.js'
 import { MissingFiles } from './missing-files.js'
@@ -21,6 +22,7 @@ export class Data {
   readonly disk: DiskGuard
   readonly missing: MissingFiles
   readonly backups: Backups
+  readonly confirmedBackups: ConfirmedBackups | null
   /** Null if the state machine is an embedder's. */
   readonly store: StoreMaintenance | null
   /** Null until the log is open. */
@@ -43,6 +45,7 @@ export class Data {
     this.archiveRecord = new ArchiveRecord(node)
     this.ownBranches = new OwnBranches(node)
     this.backups = backupsOf(node)
+    this.confirmedBackups = confirmedBackupsOf(node, this.backups)
     this.store = kv === null ? null : new StoreMaintenance(node, kv, this)
     this.checks = protocol.certifiesState ? null : new StateChecks(node)
   }

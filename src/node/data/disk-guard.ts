@@ -2,6 +2,7 @@ import type { DiskNeeds, Request } from '../../consensus/contract.js'
 import type { Index } from '../../consensus/ids.js'
 import { decodeCall } from '../../machine/auth/caller.js'
 import { needsSpace } from '../../machine/kv/alarms.js'
+import { isBackupCommand } from '../../machine/kv/backup-command.js'
 import { decodeCommand } from '../../machine/kv/commands.js'
 import { SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.js'
 import { DiskSpace } from '../host/disk-space.js'
@@ -116,7 +117,7 @@ export class DiskGuard {
     } = this.#node
     // No command of an embedder's machine is known to free space.
     if (kv === null) return false
-    if (request.session === 0) return true
+    if (request.session === 0 || isBackupCommand(request.command)) return true
     const command = decodeCommand(decodeCall(request.command).command)
     switch (command.type) {
       case 'DeleteRange':

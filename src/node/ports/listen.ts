@@ -6,8 +6,9 @@ import { CallTally } from '../../rpc/call-tally.js'
 import { CLIENT_PORT_LIMITS, limitsWithin, PEER_PORT_LIMITS } from '../../rpc/limits.js'
 import { createServer } from '../../rpc/server.js'
 import { quorate } from '../../rpc/services.js'
-import { type Route, unary } from '../../rpc/types.js'
+import { type Route, streaming, unary } from '../../rpc/types.js'
 import { admitted } from '../../server/admission.js'
+import { shutRoute } from '../../server/etcd/shut.js'
 import { CommandAudit } from '../../server/etcd/users/command-audit.js'
 import { faultRoutes, shutFaultRoutes } from '../../server/fault-service.js'
 import { healthRoutes } from '../../server/health-service.js'
@@ -152,6 +153,7 @@ export function clientRoutes(node: Node, callers: Callers): Route[] {
   const commands = kv === null ? null : new CommandAudit(trail, kv)
   const own = [
     ...quorateRoutes(node, identity, commands),
+    confirmationRouteOf(node),
     ...incidentRoutes(node.status.incidents),
     ...node.status.traces.routes(),
     ...(config.enableFaultInjection ? faultRoutesOf(node) : []),
@@ -175,6 +177,14 @@ function backupRoutesOf(node: Node): Route[] {
   })
   const gate = { identity: requests.users?.identity, ...signatureGate(node), trail: requests.audit }
   return admitted([route], gate)
+}
+
+function confirmationRouteOf({ data: { confirmedBackups } }: Node): Route {
+  if (confirmedBackups === null)
+    return shutRoute('only PBFT replicas of the key-value store confirm backups')(
+      quorate.confirmBackup,
+    )
+  return streaming(quorate.confirmBackup, (stream) => confirmedBackups.serve(stream))
 }
 
 function faultRoutesOf(node: Node): Route[] {

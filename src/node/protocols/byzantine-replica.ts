@@ -19,7 +19,7 @@ import type { ByzantineKind } from './byzantine.js'
 
 type PeerBehaviour = Exclude<BehaviourName, 'amnesia' | 'wrong-parts'>
 
-export const BYZANTINE_KINDS: readonly string[] = Object.keys(BEHAVIOURS)
+export const BYZANTINE_KINDS: readonly string[] = [...Object.keys(BEHAVIOURS), 'wrong-backups']
 
 const SWITCHED: readonly PeerBehaviour[] = Object.keys(BEHAVIOURS).filter(
   (kind): kind is PeerBehaviour => kind !== 'amnesia' && kind !== 'wrong-parts',

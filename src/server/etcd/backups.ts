@@ -9,7 +9,7 @@ import { exportStore, type Origin } from '../../machine/backup/export.js'
 import type { FrozenStore } from '../../machine/kv/frozen.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { ServerStream } from '../../rpc/types.js'
-import { BackupRecord } from './backup-record.js'
+import { BackupRecord, type LastBackups } from './backup-record.js'
 import { ETCD_VERSION } from './version.js'
 
 /** Yields pieces of the file, null during other work, and the file's size if that is known. */
@@ -35,9 +35,9 @@ const BACKUPS_MAX = 2
 /** Time after which a client that does not read is disconnected, for the same reason. */
 const STALL_MS_MAX = 60_000
 /** Length of a slice, after which other work gets its turn. */
-const SLICE_MS = 4
+export const SLICE_MS = 4
 /** After its last byte, a client has so long to verify a backup and to report it. */
-const REPORT_MS_MAX = 600_000
+export const REPORT_MS_MAX = 600_000
 const CUT_OFF = 'it was not read to its end'
 
 export class Backups {
@@ -65,6 +65,14 @@ export class Backups {
     clearTimeout(this.#unreported)
     if (error === null && isSource) this.#savedAt = performance.now()
     this.record.ended(error)
+  }
+
+  /**
+   * A client has left. Its backup has failed unless the record changes from `before`. It may report to other
+   * members only.
+   */
+  abandoned(before: LastBackups): void {
+    if (this.record.last === before) this.#awaitReport(() => this.record.last === before)
   }
 
   /** The same pieces as `send`, for the node's own process. `check` throws to end them early. */
@@ -114,10 +122,10 @@ export class Backups {
     else if (failedAtMs <= savedAtMs || before.startsWith(CUT_OFF)) this.ended(null)
   }
 
-  #awaitReport(): void {
+  #awaitReport(isMissing = () => true): void {
     clearTimeout(this.#unreported)
     const error = 'the command that saved it has ended without a result'
-    this.#unreported = setTimeout(() => this.ended(error), REPORT_MS_MAX).unref()
+    this.#unreported = setTimeout(() => isMissing() && this.ended(error), REPORT_MS_MAX).unref()
   }
 }
 

@@ -140,7 +140,8 @@ const TRANSFER_MS_MAX = 10_000
 /** Not the name of any node. */
 const NOBODY: NodeId = ''
 
-const NO_STORE = 'quorate: a gateway has no store: take the snapshot from a replica'
+const NO_STORE =
+  'quorate: a gateway has no store: take the snapshot from a replica, with quorate snapshot save --cluster-file --signing-key'
 
 /**
  * Throws RpcError after a restart until this member has the state that it served before. Clients

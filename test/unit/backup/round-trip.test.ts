@@ -40,6 +40,28 @@ describe('a store written as a file of etcd', () => {
     )
   })
 
+  test('has the same bytes at each replica, whatever it has collected or restored', () => {
+    const some = fc.array(commands, { maxLength: 60, size: 'max' })
+    fc.assert(
+      fc.property(some, fc.nat(10), some, (before, kept, during) => {
+        const limits = { ...KV_LIMITS, collectPerCommand: 0 }
+        const [tidy, untidy, fetched] = [new KvMachine(), new KvMachine(limits), new KvMachine()]
+        // An earlier reader keeps all its garbage.
+        untidy.freeze()
+        for (const { apply, compact, machine } of [tidy, untidy].map(speak)) {
+          for (const one of before) apply(one)
+          compact(Math.max(1, machine.revision - kept))
+        }
+        fetched.restore(Array.from(untidy.snapshot(), (chunk) => chunk.slice()))
+        const file = Buffer.from(backupOf(tidy))
+        const goOn = () => during.splice(0, 3).forEach(speak(untidy).apply)
+        expect(file.equals(backupOf(untidy, goOn))).toBe(true)
+        expect(file.equals(backupOf(fetched))).toBe(true)
+      }),
+      { numRuns: 20 },
+    )
+  })
+
   test('contains the state at which it was begun, whatever is written and compacted meanwhile', () => {
     const machine = new KvMachine({ ...KV_LIMITS, snapshotChunkKeys: 50 })
     const { put, del, compact } = speak(machine)

@@ -440,6 +440,51 @@ export interface ReportBackupRequest {
 export interface ReportBackupResponse {
 }
 
+/** The steps come in this order. The replica drops the state after 30 s without a message, which may be empty. */
+export interface ConfirmBackupRequest {
+  step:
+    | //
+    /** Asks for the confirmation. A replica accepts one claim for each backup. */
+    { $case: "claim"; value: BackupClaim }
+    | //
+    /** Asks for the file. */
+    { $case: "send"; value: boolean }
+    | //
+    /** Ends the call. */
+    { $case: "result"; value: ReportBackupRequest }
+    | undefined;
+}
+
+export interface BackupClaim {
+  /** The random bytes of the ordered command. */
+  id: Uint8Array;
+  /** By the key that has signed that command, over the cluster's id, the replica and `id`. */
+  signature: Uint8Array;
+}
+
+export interface ConfirmBackupResponse {
+  step:
+    | //
+    /** The name of the replica, which it sends at once. */
+    { $case: "replica"; value: string }
+    | //
+    /** The answer to the claim. */
+    { $case: "confirmation"; value: BackupConfirmation }
+    | //
+    /** The next pages of the file. Its checksum is not sent: append the confirmed digest. */
+    { $case: "piece"; value: Uint8Array }
+    | undefined;
+}
+
+export interface BackupConfirmation {
+  /** The length of the file in bytes. */
+  size: number;
+  /** Its SHA-256. */
+  digest: Uint8Array;
+  /** By the replica, over the cluster's id, its name, the id of the backup, `size` and `digest`. */
+  signature: Uint8Array;
+}
+
 /** The state machine of a program that embeds the node. */
 export interface MachineStatus {
   name: string;
@@ -3120,6 +3165,271 @@ export const ReportBackupResponse: MessageFns<ReportBackupResponse> = {
   },
 };
 
+function createBaseConfirmBackupRequest(): ConfirmBackupRequest {
+  return { step: undefined };
+}
+
+export const ConfirmBackupRequest: MessageFns<ConfirmBackupRequest> = {
+  encode(message: ConfirmBackupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.step?.$case) {
+      case "claim":
+        BackupClaim.encode(message.step.value, writer.uint32(10).fork()).join();
+        break;
+      case "send":
+        writer.uint32(16).bool(message.step.value);
+        break;
+      case "result":
+        ReportBackupRequest.encode(message.step.value, writer.uint32(26).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ConfirmBackupRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseConfirmBackupRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.step = { $case: "claim", value: BackupClaim.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.step = { $case: "send", value: reader.bool() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.step = { $case: "result", value: ReportBackupRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBackupClaim(): BackupClaim {
+  return { id: new Uint8Array(0), signature: new Uint8Array(0) };
+}
+
+export const BackupClaim: MessageFns<BackupClaim> = {
+  encode(message: BackupClaim, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id.length !== 0) {
+      writer.uint32(10).bytes(message.id);
+    }
+    if (message.signature.length !== 0) {
+      writer.uint32(18).bytes(message.signature);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupClaim {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupClaim();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.signature = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseConfirmBackupResponse(): ConfirmBackupResponse {
+  return { step: undefined };
+}
+
+export const ConfirmBackupResponse: MessageFns<ConfirmBackupResponse> = {
+  encode(message: ConfirmBackupResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.step?.$case) {
+      case "replica":
+        writer.uint32(10).string(message.step.value);
+        break;
+      case "confirmation":
+        BackupConfirmation.encode(message.step.value, writer.uint32(18).fork()).join();
+        break;
+      case "piece":
+        writer.uint32(26).bytes(message.step.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ConfirmBackupResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseConfirmBackupResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.step = { $case: "replica", value: reader.string() };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.step = { $case: "confirmation", value: BackupConfirmation.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.step = { $case: "piece", value: reader.bytes() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBackupConfirmation(): BackupConfirmation {
+  return { size: 0, digest: new Uint8Array(0), signature: new Uint8Array(0) };
+}
+
+export const BackupConfirmation: MessageFns<BackupConfirmation> = {
+  encode(message: BackupConfirmation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.size !== 0) {
+      writer.uint32(8).uint64(message.size);
+    }
+    if (message.digest.length !== 0) {
+      writer.uint32(18).bytes(message.digest);
+    }
+    if (message.signature.length !== 0) {
+      writer.uint32(26).bytes(message.signature);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupConfirmation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupConfirmation();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.size = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.digest = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.signature = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseMachineStatus(): MachineStatus {
   return { name: "", version: 0, clusterVersion: 0, held: undefined };
 }
@@ -4451,6 +4761,15 @@ export const QuorateDefinition = {
       requestStream: false,
       responseType: ReportBackupResponse as typeof ReportBackupResponse,
       responseStream: false,
+      options: {},
+    },
+    /** Over PBFT, confirms the backup that a client has ordered with COMMAND_TAG_BACKUP, and sends it on request. */
+    confirmBackup: {
+      name: "ConfirmBackup",
+      requestType: ConfirmBackupRequest as typeof ConfirmBackupRequest,
+      requestStream: true,
+      responseType: ConfirmBackupResponse as typeof ConfirmBackupResponse,
+      responseStream: true,
       options: {},
     },
     /** Asks Raft's leader to hand over to another voter. It returns when the transfer has begun. */

@@ -76,6 +76,8 @@ export const CommandTag = {
   ROLE_GRANT_PERMISSION: 29,
   /** ROLE_REVOKE_PERMISSION - etcdserverpb.AuthRoleRevokePermissionRequest */
   ROLE_REVOKE_PERMISSION: 30,
+  /** BACKUP - 16 random bytes, answered by the status alone. Over PBFT it fixes the state for quorate.v1.Quorate/ConfirmBackup. */
+  BACKUP: 40,
 } as const;
 
 export type CommandTag = typeof CommandTag[keyof typeof CommandTag];
@@ -112,6 +114,7 @@ export namespace CommandTag {
   export type ROLE_DELETE = typeof CommandTag.ROLE_DELETE;
   export type ROLE_GRANT_PERMISSION = typeof CommandTag.ROLE_GRANT_PERMISSION;
   export type ROLE_REVOKE_PERMISSION = typeof CommandTag.ROLE_REVOKE_PERMISSION;
+  export type BACKUP = typeof CommandTag.BACKUP;
 }
 
 /** Renews several leases with one command. */

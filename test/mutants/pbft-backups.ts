@@ -1,0 +1,126 @@
+/** Bugs of backups that f+1 replicas confirm. */
+import type { Bugs, CaughtBy } from './support/mutant.js'
+
+const by = (title: string): CaughtBy => ({ test: { file: 'backup/confirmed.test.ts', title } })
+
+export const BUGS: Bugs = {
+  'backup-confirmed-by-f': {
+    file: 'client/pbft/confirmed-backup.ts',
+    find: '.length >= needed',
+    replace: '.length >= needed - 1',
+    why: 'A faulty replica that answers first has its own state saved.',
+    caughtBy: by('has another state'),
+  },
+  'backup-digest-not-compared': {
+    file: 'client/pbft/confirmed-backup.ts',
+    find: '!equalBytes(hash.digest(), sum.digest)',
+    replace: 'false',
+    why: 'A replica confirms the true backup, and sends another.',
+    caughtBy: by('sends other bytes'),
+  },
+  'backup-longer-than-confirmed': {
+    file: 'client/pbft/confirmed-backup.ts',
+    find: 'size > sum.size',
+    replace: 'false',
+    why: 'Bytes beyond the confirmed length are written.',
+    caughtBy: by('sends without an end'),
+  },
+  'backup-in-single-bytes': {
+    file: 'client/pbft/confirmed-backup.ts',
+    find: 'piece.length < PAGE_BYTES',
+    replace: 'false',
+    why: 'A replica keeps the client busy with a write for each byte.',
+    caughtBy: by('sends single bytes'),
+  },
+  'backup-limits-only-silence': {
+    file: 'client/pbft/confirmed-backup.ts',
+    find: 'leftMs -= performance.now() - asked',
+    replace: 'void asked',
+    why: 'A replica that sends a little now and then delays a backup for days.',
+    caughtBy: by('sends each piece just in time'),
+  },
+  'backup-waits-for-all': {
+    file: 'client/pbft/confirmed-backup.ts',
+    find: 'setTimeout(resolve, tookMs + timeoutMs)',
+    replace: 'setTimeout(resolve, CONFIRM_MS_MAX)',
+    why: 'One replica makes all others keep their garbage.',
+    caughtBy: by('never confirms'),
+  },
+  'backup-counts-endpoints': {
+    file: 'client/pbft/confirmed-backup.ts',
+    find: 'new Set(same.flatMap(',
+    replace: 'Array.from(same.flatMap(',
+    why: 'A replica with two addresses confirms its own backup.',
+    caughtBy: by('at two endpoints'),
+  },
+  'backup-confirmation-not-verified': {
+    file: 'client/pbft/confirmed-backup.ts',
+    find: '!keyring.verifyBytes(copy.replica, confirmationBytes(copy, sum), signature)',
+    replace: 'false',
+    why: 'A replica confirms its backup under a second name.',
+    caughtBy: by('in the name of another'),
+  },
+  'backup-signatures-without-id': {
+    file: 'consensus/authentication/backup-statements.ts',
+    find: 'return w.chunk(id)',
+    replace: 'return w',
+    why: 'The confirmations of an old backup count for a new one.',
+    caughtBy: by('an old one'),
+  },
+  'backup-claim-for-any-replica': {
+    file: 'consensus/authentication/backup-statements.ts',
+    find: '[purpose, clusterId, replica]',
+    replace: '[purpose, clusterId]',
+    why: 'A faulty replica uses up the copies of the others.',
+    caughtBy: by('claim on'),
+  },
+  'backup-claim-for-a-false-name': {
+    file: 'client/pbft/confirmed-backup.ts',
+    find: 'source.replica ??= greeting.value',
+    replace: 'source.replica = greeting.value',
+    why: 'A faulty replica gets the claim for another one.',
+    caughtBy: by('claim on'),
+  },
+  'backup-claim-not-verified': {
+    file: 'server/confirmed-backups.ts',
+    find: '!this.#isSigned(claim, held)',
+    replace: 'false',
+    why: 'Whoever has seen the command reads the whole store.',
+    caughtBy: by('only to the key'),
+  },
+  'backup-claimed-twice': {
+    file: 'server/confirmed-backups.ts',
+    find: 'held.isClaimed ||',
+    replace: 'false ||',
+    why: 'A recorded claim reads the whole store.',
+    caughtBy: by('only to the key'),
+  },
+  'backup-for-any-user': {
+    file: 'machine/kv/backup-command.ts',
+    find: 'auth.enabled && !isRoot',
+    replace: 'false',
+    why: 'A key without rights reads the whole store.',
+    caughtBy: by('only root'),
+  },
+  'backup-before-its-feature': {
+    file: 'machine/kv/backup-command.ts',
+    find: "features?.has('confirmedBackups') !== true",
+    replace: 'false',
+    why: 'Replicas of two releases keep different answers, and diverge.',
+    caughtBy: by('until the upgrade is finished'),
+  },
+  'backup-kept-for-a-silent-client': {
+    file: 'server/confirmed-backups.ts',
+    find: '() => this.#drop(held), SILENCE_MS_MAX',
+    replace: '() => {}, SILENCE_MS_MAX',
+    why: 'After a lost client, no compaction frees memory.',
+    caughtBy: by('a silent client'),
+  },
+  'backup-states-without-limit': {
+    file: 'server/confirmed-backups.ts',
+    find: 'this.#held.size >= HELD_MAX',
+    replace: 'false',
+    why: 'Each command keeps a copy of all leases and users.',
+    caughtBy: by('only the newest states'),
+  },
+}
