@@ -123,4 +123,18 @@ export const BUGS: Bugs = {
     why: 'Each command keeps a copy of all leases and users.',
     caughtBy: by('only the newest states'),
   },
+  'restore-without-root': {
+    file: 'node/restore/restore.ts',
+    find: 'store.auth.installRoot(genesis.root)',
+    replace: 'void 0',
+    why: 'A restored cluster is open to all, although its file names root.',
+    caughtBy: { test: { file: 'restore/users.test.ts', title: 'installs that root' } },
+  },
+  'restore-without-first-features': {
+    file: 'node/restore/data-dir.ts',
+    find: '[...needed, ...featuresAt(genesis)]',
+    replace: '[...needed]',
+    why: 'A restored cluster has no quota, and confirms no backups.',
+    caughtBy: { test: { file: 'restore/users.test.ts', title: 'the features of the file' } },
+  },
 }

@@ -111,3 +111,18 @@ it('the last PBFT replica saves its state, from which replicas with new keys go 
   await write(n1, 'b')
   expect(await read(n2)).toBe('a,b')
 })
+
+it("saves a program's machine over PBFT on one replica's word, and says so", async () => {
+  const { root, start, keysOf } = await embedded(4, 'pbft')
+  const names = ['n1', 'n2', 'n3', 'n4']
+  const nodes = await Promise.all(names.map((name) => start(name, { listenClient: '127.0.0.1:0' })))
+  await write(nodes[0]!, 'a')
+  const { clusterFile, clientKeyFile } = keysOf('n1')
+  const { stderr } = await quorate([
+    ...['snapshot', 'save', join(root, 'backup'), '--command-timeout', '20s'],
+    ...['--cluster-file', clusterFile, '--signing-key', clientKeyFile],
+    `--endpoints=${nodes.map((node) => node.clientEndpoint)}`,
+  ])
+  expect(stderr).toMatch(/one replica's word: .* key-value store/)
+  expect(existsSync(join(root, 'backup'))).toBe(true)
+})

@@ -55,7 +55,8 @@ function withoutSessions(
   return writeSnapshot(place, { view, inner, onClose: () => sessions.close(view) }, MACHINE_LIMITS)
 }
 
-function featuresOf(store: Store): Features {
+/** Returns the features without which the store cannot be read. */
+export function featuresOf(store: Store): Features {
   const needed: Feature[] = []
   if (store.leases.first?.deadline === AT_REST) needed.push('restingLeases')
   if (!store.auth.untouched) needed.push('users')

@@ -15,8 +15,8 @@ import {
   refuseOldKeys,
   requireNoMoment,
   stateIn,
-  USERS_LOST,
   withBackup,
+  withUsers,
 } from '../restore/restore.js'
 import { locationOf } from './location.js'
 import { endOf, pointText, Replay } from './moments.js'
@@ -124,8 +124,11 @@ async function stateOf(
   refuseOldKeys(originOf(file), target.owner)
   const replay = new Replay(source.objects, source.chain, file)
   await replay.run(wanted, progress)
-  if (isPbft && replay.hasUsers) options.warn(USERS_LOST)
   options.dated?.(replay.time)
-  const store = replay.finish({ users: !isPbft, leasesRest: isPbft })
+  const store = withUsers(
+    target.owner,
+    { hasUsers: replay.hasUsers, warn: options.warn },
+    (users) => replay.finish({ users, leasesRest: isPbft }),
+  )
   return bumped(store, { bumpRevision, markCompacted: bumpRevision > 0 })
 }

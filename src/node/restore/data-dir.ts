@@ -9,10 +9,11 @@ import { constants, existsSync } from 'node:fs'
 import { access, mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Member } from '../../consensus/contract.js'
-import { READABLE } from '../../consensus/features.js'
+import { type Features, featureSet, READABLE } from '../../consensus/features.js'
+import { featuresAt } from '../../consensus/genesis.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { configurationOf } from '../../consensus/pbft/state.js'
-import { machineSnapshot, ownSnapshot } from '../../machine/backup/machine-snapshot.js'
+import { featuresOf, machineSnapshot, ownSnapshot } from '../../machine/backup/machine-snapshot.js'
 import type { MachineBackup } from '../../machine/backup/own-machine.js'
 import type { Store } from '../../machine/kv/store.js'
 import { dataRefused, diskFailed, type NodeError } from '../../replica/errors.js'
@@ -173,7 +174,7 @@ export async function writeParts(
       await directory.setFeatures(READABLE)
     }
     if ('chunks' in state) {
-      await directory.setFeatures(state.place.features)
+      await directory.setFeatures(firstFeatures(state, owner))
       await directory.setMachine(state.machine)
     }
     if (target.initial !== undefined) await directory.setInitial(target.initial)
@@ -193,20 +194,28 @@ function uidOf({ clusterId, protocol }: Owner, id: NodeId, state: string): strin
   return hash.digest('hex').slice(0, 32)
 }
 
+/** The snapshot replaces a node's first state, so it has the features of the cluster file too. */
+function firstFeatures(state: Store | MachineBackup, { genesis }: Owner): Features {
+  const needed = 'chunks' in state ? state.place.features : featuresOf(state)
+  return featureSet([...needed, ...featuresAt(genesis)])
+}
+
 function writeSnapshotFile(
   state: Store | MachineBackup,
-  { owner: { protocol }, growing }: Target,
+  { owner, growing }: Target,
   folder: string,
   { files }: Disk,
 ): Promise<SnapshotFile> {
+  const { protocol } = owner
+  const features = firstFeatures(state, owner)
   // An embedder's machine sees the indices, so they go on where the protocol allows that.
   const kept = 'chunks' in state && protocol === 'raft' ? state.place.appliedIndex : 0
   const index = Math.max(kept, growing?.listed.length ?? FIRST_INDEX[protocol])
   // No feature could be enabled later before all members have joined.
   const content =
     'chunks' in state
-      ? ownSnapshot(state, index)
-      : machineSnapshot(state, index, growing === undefined ? undefined : READABLE)
+      ? ownSnapshot({ ...state, place: { ...state.place, features } }, index)
+      : machineSnapshot(state, index, growing === undefined ? features : READABLE)
   const snapshots = new SnapshotStore(files, folder, {
     newHasher: snapshotHasher(nativeHasher, protocol === 'pbft' ? PARTS : undefined),
     soon: setImmediate,

@@ -1,6 +1,7 @@
 /** Restores one member from a backup of any machine, for `quorate snapshot restore` and `restoreFrom`. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { ROOT } from '../../machine/auth/rights.js'
 import { BoltReader } from '../../machine/backup/bolt-reader.js'
 import { hasUsers, importStore, originOf } from '../../machine/backup/import.js'
 import { importMachine, type MachineBackup } from '../../machine/backup/own-machine.js'
@@ -32,7 +33,7 @@ export interface RestoreOptions
   check?(saved: MachineIdentity): void
 }
 
-export const USERS_LOST =
+const USERS_LOST =
   'users and roles are not restored: any client of the new cluster may do everything'
 
 /** Returns whether only the code of the archive can read this place. */
@@ -100,10 +101,32 @@ export function stateIn(
   const file = new BoltReader(backup.file)
   refuseOldKeys(originOf(file), owner)
   const isPbft = owner.protocol === 'pbft'
-  // With PBFT users are identified by keys and have no passwords.
-  if (isPbft && hasUsers(file)) warn(USERS_LOST)
   const markCompacted = bumpRevision > 0
-  return importStore(file, { bumpRevision, markCompacted, leasesRest: isPbft, users: !isPbft })
+  return withUsers(owner, { hasUsers: hasUsers(file), warn }, (users) =>
+    importStore(file, { bumpRevision, markCompacted, leasesRest: isPbft, users }),
+  )
+}
+
+/**
+ * Returns the store that `read` makes, with the users of the new cluster. With PBFT users are keys. So they
+ * are kept only with a root in the cluster file, or nobody might have the key to manage them.
+ */
+export function withUsers(
+  { protocol, genesis }: Target['owner'],
+  { hasUsers, warn }: Pick<RestoreOptions, 'warn'> & { readonly hasUsers: boolean },
+  read: (keepsUsers: boolean) => Store,
+): Store {
+  if (protocol !== 'pbft') return read(true)
+  if (genesis?.root === undefined) {
+    if (hasUsers) warn(USERS_LOST)
+    return read(false)
+  }
+  const store = read(true)
+  store.auth.installRoot(genesis.root)
+  for (const { name, roles } of store.auth.capture().users)
+    if (name !== genesis.root && roles.includes(ROOT))
+      warn(`the user ${name} of the backup keeps the role root; quorate user delete removes it`)
+  return store
 }
 
 /**
@@ -117,6 +140,6 @@ export function refuseOldKeys(
   if (protocol === 'pbft' && origin === clusterId)
     throw new NodeError(
       USAGE,
-      '--cluster-file: it belongs to the old cluster, whose signatures would be valid in the restored one; create new files with `quorate pki`',
+      '--cluster-file: it belongs to the old cluster, whose signatures would be valid in the restored one; create new files with `quorate pki` or `quorate cluster-file create`',
     )
 }

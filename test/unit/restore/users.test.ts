@@ -1,0 +1,49 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { type Genesis, newGenesis } from '../../../src/consensus/genesis.js'
+import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
+import type { Store } from '../../../src/machine/kv/store.js'
+import { restoreMember } from '../../../src/node/restore/restore.js'
+import { backupOf } from '../backup/helpers.js'
+import { enabled } from '../machine/auth/helpers.js'
+
+const KEY = 'ab'.repeat(32)
+
+async function restore(machine: KvMachine, genesis?: Genesis) {
+  const folder = mkdtempSync(join(tmpdir(), 'quorate-restore-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const [file, dataDir] = [join(folder, 'backup.db'), join(folder, 'n1')]
+  writeFileSync(file, backupOf(machine))
+  const owner = { clusterId: 'new', nodeId: 'n1', protocol: 'pbft', genesis } as const
+  const warnings: string[] = []
+  const options = { skipHashCheck: true, warn: (text: string) => void warnings.push(text) }
+  const target = { dataDir, owner, members: ['n1', 'n2', 'n3', 'n4'] }
+  const { auth } = (await restoreMember(file, target, options)) as Store
+  const snapshot = readFileSync(join(dataDir, 'snap', 'snap-00000000000000.snap'), 'latin1')
+  return { auth, warnings, snapshot }
+}
+
+describe('a restore over PBFT', () => {
+  test('keeps users and roles if the cluster file names root', async () => {
+    const { auth } = await restore(enabled().machine, newGenesis(KEY))
+    expect(auth.user('ann')?.roles).toEqual(['some'])
+    expect(auth.role('some')).not.toBeNull()
+  })
+
+  test('installs that root, also in a store that had no users', async () => {
+    const { auth, warnings } = await restore(new KvMachine(), newGenesis(KEY))
+    expect([auth.enabled, auth.user(KEY)?.roles, warnings]).toEqual([true, ['root'], []])
+  })
+
+  test.each([undefined, newGenesis()])(
+    'drops users without a root, and has the features of the file',
+    async (genesis) => {
+      const { auth, warnings, snapshot } = await restore(enabled().machine, genesis)
+      expect(auth.untouched).toBe(true)
+      expect(warnings).toEqual([expect.stringContaining('users and roles are not restored')])
+      expect(snapshot.includes('confirmedBackups')).toBe(genesis !== undefined)
+    },
+  )
+})
