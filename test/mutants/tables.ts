@@ -147,6 +147,18 @@ export const BUGS: Bugs = {
       test: { file: 'tables/schedule.test.ts', title: 'its watches lose their streams' },
     },
   },
+  'tables-running-query-keeps-its-interest': {
+    file: 'tables/engine/live.ts',
+    find: 'this.#engine.feed.listen(folder, this.#listener)',
+    replace: 'void folder',
+    why: 'A live query misses the change of a row that its current run is the first to read.',
+    caughtBy: {
+      test: {
+        file: 'tables/live-changes.test.ts',
+        title: 'leaves no live query with an old result',
+      },
+    },
+  },
   'tables-leader-reads-unconfirmed': {
     file: 'node/embedded/node-store.ts',
     find: 'voters.length === 1 &&\n      voters[0] === core.leader &&',

@@ -7,7 +7,7 @@ import { onAbort } from '../../client/abort.js'
 import type { WatchOptions } from '../api/api.js'
 import { TablesError } from '../api/errors.js'
 import type { Run } from '../commit/run.js'
-import { folderOf } from '../format/paths.js'
+import { folderOf, type Span } from '../format/paths.js'
 import type { Listener, Notice } from '../store/feed.js'
 import { Sleeper } from '../store/waiting.js'
 import type { Engine } from './engine.js'
@@ -125,6 +125,10 @@ class LiveQuery {
   readonly #stop = new AbortController()
   readonly #sleeper = new Sleeper()
   readonly #waiting = new Set<Viewer>()
+  /** Those of them that lack the last result. A new viewer must not cost a look at all others. */
+  #behind = new Set<Viewer>()
+  /** The folders that any of its runs has read. */
+  readonly #folders = new Set<string>()
   #viewers = 0
   #runs = 0
   #result: Result = { number: 0, run: 0, value: undefined }
@@ -147,7 +151,7 @@ class LiveQuery {
       onEnd()
       release()
       engine.liveSleepers.delete(this.#sleeper)
-      engine.feed.forget(this.#listener)
+      for (const folder of this.#folders) engine.feed.forget(folder, this.#listener)
       this.#sleeper.wake()
     })
   }
@@ -161,6 +165,7 @@ class LiveQuery {
 
   remove(viewer: Viewer): void {
     this.#waiting.delete(viewer)
+    this.#behind.delete(viewer)
     if (--this.#viewers === 0) this.#stop.abort()
   }
 
@@ -173,6 +178,7 @@ class LiveQuery {
       if (this.#failure !== null || (isNewest && this.#hasNewsFor(viewer))) return resolve()
       viewer.wake = resolve
       this.#waiting.add(viewer)
+      if (viewer.shown !== this.#result.number) this.#behind.add(viewer)
       if (this.#outdatedAt > 0) this.#sleeper.wake()
     })
   }
@@ -195,7 +201,7 @@ class LiveQuery {
       for (let last: Run | null = null; !signal.aborted; ) {
         if (this.#engine.now() >= this.#validUntil) this.#outdatedAt ||= NEWEST
         if (needsRun()) last = await this.#run(last)
-        const due = [...this.#waiting].filter((viewer) => this.#hasNewsFor(viewer))
+        const due = [...this.#behind].filter((viewer) => this.#hasNewsFor(viewer))
         if (due.length > 0) await this.#wake(due)
         else if (!needsRun() && !signal.aborted)
           await this.#sleeper.sleep(this.#sleepMs(), { ref: false })
@@ -218,6 +224,8 @@ class LiveQuery {
     this.#runs++
     this.#last = null
     this.#outdatedAt = 0
+    // This run may read other rows than the last, and one of them may change before it ends.
+    for (const folder of this.#folders) this.#engine.feed.listen(folder, this.#listener)
     const query = async (transaction: Transaction) => {
       transaction.validUntil = Number.POSITIVE_INFINITY
       const value = await this.#query(transaction)
@@ -228,11 +236,24 @@ class LiveQuery {
     if (signal.aborted) return run
     this.#last = run
     for (const notice of this.#kept.splice(0)) this.#listener(notice)
-    for (const path of [...run.reads.keys(), ...run.listings.map(({ from }) => from)])
-      this.#engine.feed.listen(folderOf(path), this.#listener)
+    this.#listenTo(run)
     const isNew = before === null || !run.hasReadTheSameAs(before)
     this.#result = { number: this.#result.number + Number(isNew), run: this.#runs, value }
+    if (isNew) this.#behind = new Set(this.#waiting)
     return run
+  }
+
+  /** From now on it gets only the changes of what the run has read. */
+  #listenTo({ reads, listings }: Run): void {
+    const interests = new Map<string, (string | Span)[]>()
+    for (const part of [...reads.keys(), ...listings]) {
+      const folder = folderOf(typeof part === 'string' ? part : part.from)
+      if (!interests.has(folder)) interests.set(folder, [])
+      interests.get(folder)?.push(part)
+      this.#folders.add(folder)
+    }
+    for (const folder of this.#folders)
+      this.#engine.feed.listen(folder, this.#listener, interests.get(folder) ?? [])
   }
 
   /** Each viewer has work to do with its result, so many are spread over turns of the event loop. */
@@ -240,6 +261,7 @@ class LiveQuery {
     for (const viewer of viewers) {
       if (viewers.length > 1) await this.#engine.nextViewer()
       this.#waiting.delete(viewer)
+      this.#behind.delete(viewer)
       viewer.wake?.()
     }
   }

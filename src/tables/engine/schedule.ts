@@ -114,7 +114,7 @@ export class Schedule {
           await this.sleeper.sleep(until - performance.now())
       }
     }
-    engine.feed.forget(this.#onChange)
+    engine.feed.forget(this.#folder, this.#onChange)
     this.#timers = []
   }
 

@@ -1,4 +1,5 @@
 /** Reports which paths change. All listeners of a folder share one watch. */
+import { type Interest, Listeners } from './listeners.js'
 import type { Store } from './store.js'
 import { nextTurn, pause } from './waiting.js'
 
@@ -14,7 +15,7 @@ export interface Notice {
 export type Listener = (notice: Notice) => void
 
 interface Watched {
-  readonly listeners: Set<Listener>
+  readonly listeners: Listeners<Listener>
   stream?: AbortController
   isStopped?: true
   /** Of the last notice, or 0. */
@@ -34,23 +35,25 @@ export class Feed {
     }
   }
 
-  /** Does nothing if it listens already. */
-  listen(folder: string, listener: Listener): void {
+  /** If it listens already, this only replaces its interest. */
+  listen(folder: string, listener: Listener, interest: Interest = null): void {
+    if (this.#isClosed) return
     const known = this.#folders.get(folder)
-    if (this.#isClosed || known?.listeners.has(listener)) return
-    const watched = known ?? { listeners: new Set(), revision: 0 }
+    const watched = known ?? { listeners: new Listeners<Listener>(), revision: 0 }
+    const isNew = !watched.listeners.has(listener)
     this.#folders.set(folder, watched)
-    watched.listeners.add(listener)
+    watched.listeners.set(listener, interest)
     if (known === undefined) void this.#watch(folder, watched)
-    else void Promise.resolve().then(() => listener({ path: null, revision: known.revision }))
+    else if (isNew)
+      void Promise.resolve().then(() => listener({ path: null, revision: known.revision }))
   }
 
-  forget(listener: Listener): void {
-    for (const [folder, watched] of this.#folders) {
-      if (!watched.listeners.delete(listener) || watched.listeners.size > 0) continue
-      this.#folders.delete(folder)
-      stop(watched)
-    }
+  forget(folder: string, listener: Listener): void {
+    const watched = this.#folders.get(folder)
+    watched?.listeners.delete(listener)
+    if (watched?.listeners.size !== 0) return
+    this.#folders.delete(folder)
+    stop(watched)
   }
 
   close(): void {
@@ -60,8 +63,10 @@ export class Feed {
 
   async #watch(folder: string, watched: Watched): Promise<void> {
     const store = this.#store
-    const tell = (notice: Notice): void => {
-      for (const listener of watched.listeners) listener(notice)
+    const tell = (notice: Notice): number => {
+      const listeners = watched.listeners.of(notice.path)
+      for (const listener of listeners) listener(notice)
+      return listeners.length
     }
     const tellAll = (revision: number): void => {
       watched.revision = revision
@@ -91,8 +96,7 @@ export class Feed {
             const [path, revision] = [store.pathOf(kv.key), kv.modRevision]
             watched.revision = revision
             store.noteRevision(revision)
-            tell({ path, revision, isDeletion: type === 'delete' })
-            told += watched.listeners.size
+            told += 1 + tell({ path, revision, isDeletion: type === 'delete' })
             if (told < NOTICES_PER_TURN) continue
             told = 0
             await nextTurn()

@@ -1,0 +1,71 @@
+/** The listeners of one folder. A change finds those that it concerns without passing the others. */
+import {
+  findRange,
+  holding,
+  type Ranged,
+  type RangeTree,
+  withoutRange,
+  withRange,
+} from '../../machine/watch/ranges.js'
+import type { Span } from '../format/paths.js'
+
+/** Paths and spans. Null stands for the whole folder. */
+export type Interest = readonly (string | Span)[] | null
+
+export class Listeners<L> {
+  readonly #interests = new Map<L, Interest>()
+  readonly #ofFolder = new Set<L>()
+  readonly #byPath = new Map<string, Set<L>>()
+  #bySpan: RangeTree<Ranged & { readonly listeners: Set<L> }> = null
+
+  get size(): number {
+    return this.#interests.size
+  }
+
+  has(listener: L): boolean {
+    return this.#interests.has(listener)
+  }
+
+  /** Adds the listener, or replaces its interest. */
+  set(listener: L, interest: Interest): void {
+    this.delete(listener)
+    this.#interests.set(listener, interest)
+    if (interest === null) this.#ofFolder.add(listener)
+    else for (const part of interest) (this.#find(part) ?? this.#create(part)).add(listener)
+  }
+
+  delete(listener: L): void {
+    for (const part of this.#interests.get(listener) ?? []) {
+      const listeners = this.#find(part)
+      if (!listeners?.delete(listener) || listeners.size > 0) continue
+      if (typeof part === 'string') this.#byPath.delete(part)
+      else this.#bySpan = withoutRange(this.#bySpan, rangeOf(part))
+    }
+    this.#ofFolder.delete(listener)
+    this.#interests.delete(listener)
+  }
+
+  /** Returns a listener once for each part of its interest that has the path. Null concerns all. */
+  of(path: string | null): L[] {
+    if (path === null) return [...this.#interests.keys()]
+    const found = [...this.#ofFolder, ...(this.#byPath.get(path) ?? [])]
+    if (this.#bySpan === null) return found
+    for (const group of holding(this.#bySpan, [path]))
+      if (group !== null) for (const listener of group.listeners) found.push(listener)
+    return found
+  }
+
+  #find(part: string | Span): Set<L> | undefined {
+    if (typeof part === 'string') return this.#byPath.get(part)
+    return findRange(this.#bySpan, rangeOf(part))?.listeners
+  }
+
+  #create(part: string | Span): Set<L> {
+    const listeners = new Set<L>()
+    if (typeof part === 'string') this.#byPath.set(part, listeners)
+    else this.#bySpan = withRange(this.#bySpan, { range: rangeOf(part), listeners })
+    return listeners
+  }
+}
+
+const rangeOf = ({ from, to }: Span): Ranged['range'] => ({ key: from, end: to })
