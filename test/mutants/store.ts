@@ -140,8 +140,8 @@ export const BUGS: Bugs = {
   },
   'users-checked-on-arrival-alone': {
     file: 'machine/kv/kv-machine.ts',
-    find: '    const error = checkCommand(command) ?? permit(this.#store, caller, command)\n',
-    replace: '    const error = checkCommand(command)\n',
+    find: 'command.error : permit(this.#store, caller, command)',
+    replace: 'command.error : null',
     why: 'Permissions are checked when a request arrives instead of when it is applied, although they may have changed since.',
     caughtBy: {
       test: {

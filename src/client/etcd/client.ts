@@ -166,7 +166,7 @@ export class EtcdClient {
     checkOptions('txn', options)
     return new Txn(async (request): Promise<TxnResponse> => {
       kv.checkTxn(request)
-      const call = { ...callOf(repeatOf(request), options), serializable: isSerializable(request) }
+      const call = { serializable: isSerializable(request), ...callOf(repeatOf(request), options) }
       return this.#calls.unary(methods.TXN, request, call)
     })
   }

@@ -24,6 +24,7 @@ import { isAlarmQuery } from './alarm-commands.js'
 import { ALARMS_MAX, type Alarm, VOTED_ALARM } from './alarms.js'
 import { type BackupOrder, isBackupCommand, runBackup } from './backup-command.js'
 import { readableChanges } from './changes.js'
+import { CheckedCommands } from './checked-commands.js'
 import { COMMAND_BYTES_MAX, type Command, CommandTag, decodeCommand } from './commands.js'
 import { Counts } from './counts.js'
 import { KV_ERRORS, type KvError } from './errors.js'
@@ -39,15 +40,15 @@ import { restoreStore } from './restore.js'
 import { RevisionReader } from './revision-reader.js'
 import { type RunContext, runCommand } from './run-command.js'
 import { checkpointOf, SnapshotView } from './snapshot.js'
-import { type KeyRange, Store } from './store.js'
+import { type ChangedKeys, type KeyRange, Store } from './store.js'
 import type { StoreSpace } from './store-space.js'
 import { isReadOnly } from './txn.js'
 import { checkCommand } from './validate.js'
 import type { Bounds, Version, Versions } from './version.js'
 
 export interface StoreListener {
-  /** There are new revisions. */
-  changed(): void
+  /** There are new revisions. `keys`: all that they change, if those are known. Valid during the call. */
+  changed(keys?: ChangedKeys | null): void
   /** Everything below this revision can be read for the last time. */
   compacting?(revision: number): void
   /** There is garbage to collect. */
@@ -88,6 +89,8 @@ const HASHES_MAX = 8
 
 export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   readonly identity: MachineIdentity = STORE
+  /** No part of the state. */
+  readonly checked: CheckedCommands = new CheckedCommands()
   #store: Store
   #restores = 0
   readonly #newVersions: (() => Versions) | undefined
@@ -276,7 +279,8 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   #applied(revisionBefore: number): void {
     const store = this.#store
     store.collect(store.limits.collectPerCommand)
-    if (store.revision !== revisionBefore) this.#listener?.changed()
+    const keys = store.takeKeys()
+    if (store.revision !== revisionBefore) this.#listener?.changed(keys)
   }
 
   query(query: Uint8Array, signer: Pick<ApplyContext, 'principal'> = {}): Uint8Array {
@@ -523,6 +527,7 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     const store = this.#store
     const before = store.revision
     const puts = store.alarms.size > 0 || store.auth.enabled ? null : plainPutsOf(call.command)
+    store.noteKeys()
     const result = yield* puts === null ? this.#run(call, context) : runPlainPuts(store, puts)
     store.commit()
     this.#follower?.commanded()
@@ -531,8 +536,8 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   }
 
   *#run({ caller, command: bytes }: Call, context: ApplyContext): Steps<Uint8Array> {
-    const command = decodeCommand(bytes)
-    const error = checkCommand(command) ?? permit(this.#store, caller, command)
+    const command = this.checked.toApply(bytes)
+    const error = command.type === 'Refused' ? command.error : permit(this.#store, caller, command)
     const refusal = error ?? this.#store.alarms.refusal(command, context.features)
     if (refusal !== null) return encodeError(refusal)
     return yield* runCommand(this.#store, command, this.#runContext(caller, context, null))

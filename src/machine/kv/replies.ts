@@ -74,12 +74,15 @@ export function sized(reply: Unsized<Reply>, kvsBytes?: number): Reply {
     }
     case 'DeleteRange': {
       const deleted = reply.deleted > 0 ? 1 + varintLength(reply.deleted) : 0
-      return { ...reply, size: header + deleted + (kvsBytes ?? kvsSize(reply.prevs, false)) }
+      const { revision, prevs } = reply
+      const size = header + deleted + (kvsBytes ?? kvsSize(prevs, false))
+      return { type: 'DeleteRange', size, revision, deleted: reply.deleted, prevs }
     }
     case 'Txn': {
       let size = header + (reply.succeeded ? 2 : 0)
       for (const op of reply.responses) size += fieldSize(fieldSize(op.size))
-      return { ...reply, size }
+      const { revision, succeeded, responses } = reply
+      return { type: 'Txn', size, revision, succeeded, responses }
     }
     case 'Compact':
       return { ...reply, size: header }

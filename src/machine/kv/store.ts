@@ -16,6 +16,10 @@ import { StoreSpace } from './store-space.js'
 import type { Version, Versions } from './version.js'
 
 const STATE_SEED = 0x52
+const NOTED_KEYS_MAX = 128
+
+/** Keys as bytes or in latin1. */
+export type ChangedKeys = readonly (Span | string)[]
 
 /**
  * A key and the end of its range, both latin1. `end` is '' for the key alone, and null for all keys
@@ -42,6 +46,7 @@ export class Store {
   readonly #hasher = new Hasher()
   /** Number of events in the current change. */
   #changes = 0
+  #noted: (Span | string)[] | null = null
   /** Revisions that are being read. */
   readonly #pins: number[] = []
 
@@ -78,6 +83,7 @@ export class Store {
 
   /** The lease must exist, or be '0'. */
   put(key: Span, value: Span, lease: string): void {
+    this.#note(key)
     this.counts.puts++
     this.counts.putBytes += key.to - key.from + value.to - value.from
     this.versions.put(key, value, lease, { mod: this.revision + 1, sub: this.#changes++ })
@@ -85,7 +91,24 @@ export class Store {
 
   /** Deletes an existing key. */
   delete(key: string): void {
+    this.#note(key)
     this.versions.delete(key, { mod: this.revision + 1, sub: this.#changes++ })
+  }
+
+  /** Notes the keys that change from now on, until `takeKeys`. */
+  noteKeys(): void {
+    this.#noted = []
+  }
+
+  /** Returns null if none were noted, or if they were too many. */
+  takeKeys(): ChangedKeys | null {
+    const keys = this.#noted
+    this.#noted = null
+    return keys
+  }
+
+  #note(key: Span | string): void {
+    if (this.#noted !== null && this.#noted.push(key) > NOTED_KEYS_MAX) this.#noted = null
   }
 
   /** Ends the change and returns the current revision. */

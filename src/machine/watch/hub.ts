@@ -7,6 +7,8 @@
  * Each watcher that was in step when the round began gets its events once, whatever is added,
  * removed or compacted meanwhile. A watcher that is added during a round catches up until its end.
  */
+import { latin1Decode } from '../../base/latin1.js'
+import type { ChangedKeys } from '../kv/store.js'
 import { keepValues, type Version } from '../kv/version.js'
 import { Batch } from './batch.js'
 import { CatchUpQueue } from './catch-up-queue.js'
@@ -144,10 +146,10 @@ export class WatchHub {
     }
   }
 
-  /** The store has changed, or pending events have arrived. */
-  changed(): void {
+  /** The store has changed, or pending events have arrived. `keys`: all that the last revision changes. */
+  changed(keys: ChangedKeys | null = null): void {
     const hasWork = !this.#inStep.isEmpty || this.#catchingUp.size + this.#onStep.size > 0
-    if (!hasWork) return this.#skipToCurrent()
+    if (!hasWork || (keys !== null && this.#isUnwatched(keys))) return this.#skipToCurrent()
     this.#catchingUp.wake()
     this.#schedule()
   }
@@ -181,6 +183,21 @@ export class WatchHub {
   drained(sink: WatchSink): void {
     this.#catchingUp.drained(sink)
     if (this.#catchingUp.ready) this.#schedule()
+  }
+
+  /** Whether only the last revision is left to do, and nobody needs it read back from the store. */
+  #isUnwatched(keys: ChangedKeys): boolean {
+    return (
+      this.#round === null &&
+      this.#sentRevision === this.#source.revision - 1 &&
+      this.#inStep.isTidy &&
+      this.#catchingUp.size + this.#onStep.size === 0 &&
+      !keys.some((key) =>
+        this.#inStep.covers(
+          typeof key === 'string' ? key : latin1Decode(key.bytes, key.from, key.to),
+        ),
+      )
+    )
   }
 
   #schedule(): void {
@@ -228,7 +245,7 @@ export class WatchHub {
     return true
   }
 
-  /** No watcher is in step, so earlier events need not be sent. */
+  /** No watcher in step needs the earlier events. */
   #skipToCurrent(): void {
     this.#round = null
     this.#saved = []

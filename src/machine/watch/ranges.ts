@@ -54,6 +54,14 @@ export function withoutRange<T extends Ranged>(
   return balanced(left, next.item, withoutRange(right, next.item.range))
 }
 
+/** Whether any range contains the key. */
+export function holds(tree: RangeTree<Ranged>, key: string): boolean {
+  if (tree === null || (tree.furthest !== null && key >= tree.furthest)) return false
+  const { key: begin, end } = tree.item.range
+  if (key < begin) return holds(tree.left, key)
+  return end === null || key < end || holds(tree.left, key) || holds(tree.right, key)
+}
+
 /**
  * Yields each item whose range contains one of the ascending keys. Yields null after a node without
  * any, so that the caller can pause.

@@ -1,7 +1,7 @@
 /** Finds the watchers that a change concerns, by the key or the range that they watch. */
 import type { Version } from '../kv/version.js'
 import type { Batch } from './batch.js'
-import { findRange, holding, type RangeTree, withoutRange, withRange } from './ranges.js'
+import { findRange, holding, holds, type RangeTree, withoutRange, withRange } from './ranges.js'
 import type { Watcher, WatchRange } from './watcher.js'
 
 /** All watchers of the same key or range. */
@@ -35,6 +35,16 @@ export class WatcherIndex {
   /** Whether there is no watcher, and nothing for `removeEmptied` to do. */
   get isEmpty(): boolean {
     return this.#groups.size + this.#emptied.length === 0
+  }
+
+  /** Whether there is nothing for `removeEmptied` to do. */
+  get isTidy(): boolean {
+    return this.#emptied.length === 0
+  }
+
+  /** Whether some group has this key. */
+  covers(key: string): boolean {
+    return this.#keys.has(key) || holds(this.#ranges, key)
   }
 
   /** All watchers, including those added during the iteration. */

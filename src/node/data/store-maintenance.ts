@@ -59,8 +59,8 @@ export class StoreMaintenance {
     const compactions = loggedCompactions(status.metrics.times, log)
     const garbage = new RevisionCollector((eventsMax) => kv.collect(eventsMax), clock, compactions)
     kv.listen({
-      changed: () => {
-        this.hub.changed()
+      changed: (keys) => {
+        this.hub.changed(keys)
         this.#grown()
       },
       restored: () => this.hub.restored(),

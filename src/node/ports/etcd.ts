@@ -33,6 +33,7 @@ export function etcdRoutes(node: Node, callers: Callers): Route[] {
   return etcdRoutesOf({
     ...memberParts(node, callers),
     ...{ users, store: kv, hub, space, defragmenter },
+    checked: kv.checked,
     progressMs: config.limits.watchProgressMs,
     times: status.metrics.times,
   })

@@ -7,10 +7,10 @@ import { setImmediate as nextLoop } from 'node:timers/promises'
 import { restOf } from '../../base/bytes.js'
 import { writerAround } from '../../base/margins.js'
 import { needsSpace } from '../../machine/kv/alarms.js'
-import { type CommandTag, decodeCommand, encodeCommand } from '../../machine/kv/commands.js'
+import { type CheckedCommands, decodeChecked } from '../../machine/kv/checked-commands.js'
+import { type CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import { plainPutsOf } from '../../machine/kv/plain-puts.js'
 import { PutFields } from '../../machine/kv/put-fields.js'
-import { checkCommand } from '../../machine/kv/validate.js'
 import { firstStep, stepAfterRead } from '../../replica/etcd/requests.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { CallContext } from '../../rpc/types.js'
@@ -28,6 +28,8 @@ export interface CommandParts {
   readonly defragmenter?:
     | { defragment(): Promise<void>; finishCompaction(): Promise<void> }
     | undefined
+  /** Absent if there is no local store. */
+  readonly checked?: CheckedCommands | undefined
   /** Absent if the cluster cannot have users. */
   readonly identity?: Identity
 }
@@ -76,10 +78,9 @@ async function run(
 ): Promise<Uint8Array> {
   const { backend, headers, space } = parts
   if (!backend.serving()) throw notServing()
-  const decoded = decodeCommand(command)
-  const problem = decoded.type === 'Refused' ? decoded.error : checkCommand(decoded)
-  // Invalid in any state.
-  if (problem !== null) throw new RpcError(codeOf(problem.code), problem.message)
+  const decoded = parts.checked?.toPropose(command) ?? decodeChecked(command)
+  if (decoded.type === 'Refused')
+    throw new RpcError(codeOf(decoded.error.code), decoded.error.message)
   if (parts.identity?.enabled === true) await parts.identity.admit(caller, decoded)
   // The client may have disarmed the alarm through a member that is ahead of this one.
   if (space.enforcesAlarm && needsSpace(decoded))

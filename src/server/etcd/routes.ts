@@ -36,6 +36,7 @@ export interface EtcdParts extends MemberView, Pick<WatchParts, 'refuses'> {
   readonly store: WatchSource & StoreView & Partial<Pick<KvMachine, 'readPart'>>
   readonly space: SpaceGuard
   readonly defragmenter?: CommandParts['defragmenter']
+  readonly checked?: CommandParts['checked']
   /** Receives changes of the store. */
   readonly hub: WatchHub
   readonly members: () => readonly ListedMember[]
@@ -67,7 +68,7 @@ export function etcdRoutesOf(parts: EtcdParts): Route[] {
   const timed = parts.times === undefined ? {} : { times: parts.times }
   const caughtUp = () => backend.caughtUp()
   const routes = [
-    ...kvRoutes({ ...commands, readPart: store.readPart?.bind(store) }),
+    ...kvRoutes({ ...commands, checked: parts.checked, readPart: store.readPart?.bind(store) }),
     ...leaseRoutes({
       ...commands,
       ...timed,

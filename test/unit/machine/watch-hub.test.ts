@@ -116,6 +116,47 @@ function crowd(rangeAt: (i: number) => WatchRange): { store: Store; sink: Sink }
   return { store, sink }
 }
 
+describe('a transaction', () => {
+  const putting = (...keys: string[]) =>
+    txn({ success: keys.map((key) => op.put({ key, value: 'v' })) })
+
+  it('is read back only if one of its keys is watched', () => {
+    const store = new Store()
+    const sink = new Sink(store)
+    const ranges = [
+      ONE_KEY(),
+      { key: 'b', end: 'c' },
+      { key: 'd', end: 'h' },
+      { key: 'e', end: 'f' },
+      { key: 'x', end: null },
+    ]
+    for (const range of ranges) store.hub.add(watcherOf(sink, range))
+    const isReadBack = (request: ReturnType<typeof txn>) => {
+      store.apply(command.txn(request))
+      const { due } = store
+      store.run()
+      expect(store.hub.sentRevision).toBe(store.kv.revision)
+      return due
+    }
+    const keys = [...'abcdefghijklwxy']
+    expect(keys.filter((key) => isReadBack(putting('0', key))).join('')).toBe('bdefgkxy')
+    const deleting = (key: string) => txn({ success: [op.del({ key })] })
+    expect(keys.filter((key) => isReadBack(deleting(key))).join('')).toBe('bdefgkxy')
+    const many = [1, 2, 3].map((part) =>
+      putting(...Array.from({ length: 50 }, (_, n) => `${part}.${n}`)),
+    )
+    expect(isReadBack(txn({ success: [...many, putting('k')].map(op.txn) }))).toBe(true)
+  })
+
+  it('that nobody watches does not hide the one before it', () => {
+    const store = new Store()
+    store.hub.add(watcherOf(new Sink(store), ONE_KEY()))
+    for (const key of ['k', 'other']) store.apply(command.txn(putting(key)))
+    store.run()
+    expect(store.hub.numbers.eventsSent).toBe(1)
+  })
+})
+
 describe('a slice of work', () => {
   it.each([
     ['a key', ONE_KEY],
