@@ -66,6 +66,7 @@ export class Lane {
 
   /** Returns the writes to try next, if any. They stay in the lane until they are settled. */
   head(): Write[] {
+    if (this.writes.length === 0 && this.#takenAt === null) return []
     const now = performance.now()
     this.writes = this.writes.filter(({ isWaiting }) => isWaiting)
     if (this.#takenAt !== null) {

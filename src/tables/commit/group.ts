@@ -106,7 +106,8 @@ export class Group {
   }
 
   operations(store: Store): RequestOp[] {
-    const all = Array.from(this.writes, ([path, text]) => store.set(path, text))
+    const all: RequestOp[] = []
+    for (const [path, text] of this.writes) all.push(store.set(path, text))
     for (const { operation } of this.#guarded.values()) all.push(operation)
     return all.length > OPERATIONS_MAX || this.#guarded.size > 0 ? inChunks(inChunks(all)) : all
   }
@@ -142,8 +143,13 @@ export function storesValues({ writes }: Run): boolean {
 
 /** The result of `once` does not count. */
 export function onlyDeletes({ writes }: Run): boolean {
-  const own = [...writes].filter(([path]) => !path.startsWith(ONCE))
-  return own.some(([, text]) => text === undefined) && own.every(([, text]) => !text)
+  let deletes = false
+  for (const [path, text] of writes) {
+    if (path.startsWith(ONCE)) continue
+    if (text) return false
+    deletes ||= text === undefined
+  }
+  return deletes
 }
 
 function comparisonOf(store: Store, { from, to, revision }: Condition, readAt: number): Compare {
@@ -156,7 +162,7 @@ function comparisonOf(store: Store, { from, to, revision }: Condition, readAt: n
 function conditionsOf({ reads: all, listings, writes }: Run): Map<string, Condition> {
   const reads = [...all].filter(([path]) => path !== CATALOG)
   const spans = listings.filter(({ isCompared }) => isCompared)
-  const exact = conditionsOfSpans(spans)
+  const exact = spans.length === 0 ? new Map<string, Condition>() : conditionsOfSpans(spans)
   for (const [from, revision] of reads) exact.set(from, { from, revision })
   if (exact.size <= conditionsMax(writes.size)) return exact
   const hulls = new Map<string, Span>()

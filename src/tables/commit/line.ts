@@ -84,7 +84,7 @@ export class Line {
   async #attempt(lane: Lane, head: readonly Write[]): Promise<void> {
     const snapshot = this.#snapshotFor(lane, head)
     // The functions first run side by side, so that their reads share requests.
-    const firsts = head.map((write) => this.#runFirst(write, snapshot))
+    const firsts = head.map((write) => this.#runFirst(write, snapshot, head.length === 1))
     for (;;) {
       const { group, members, tooLarge } = await this.#gather(lane, snapshot, firsts)
       const isUnchecked = ({ run }: Ran) =>
@@ -129,7 +129,7 @@ export class Line {
    * Resolves with null if the function is slow while others wait. It then goes on outside the line,
    * only to learn what it reads. That makes its next run quick.
    */
-  #runFirst(write: Write, snapshot: Snapshot): Promise<Ran | null> {
+  #runFirst(write: Write, snapshot: Snapshot, isOnly: boolean): Promise<Ran | null> {
     const isKnown = write.last?.isCalling === false
     const slowAt = isKnown ? Number.POSITIVE_INFINITY : performance.now() + SLOW_MS
     write.last?.prefetch(snapshot)
@@ -143,14 +143,16 @@ export class Line {
         if (write.isAside) resolve(null)
       }
       run.onStep = onStep
-      void this.#slices.next().then(async () => {
+      const execute = async (): Promise<void> => {
         const outcome = await run.execute(write.body)
         resolve({ write, run, outcome })
         run.onStep = null
         if (run.steps >= SLOW_STEPS) write.last = run
         if (write.isAside) void this.#work()
         write.isAside = false
-      })
+      }
+      // The line has just let the event loop turn.
+      void (isOnly ? execute() : this.#slices.next().then(execute))
     })
   }
 

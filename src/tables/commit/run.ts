@@ -92,6 +92,8 @@ export class Run {
   /** Of the functions before it in the same commit. */
   readonly #earlier: Writes
   readonly #requests: Request[] = []
+  /** What `before` has found in the snapshot. */
+  readonly #texts: Writes = new Map()
   #end: ((outcome: Outcome<never>) => void) | null = null
   /** Why the tables have ended it. */
   #failure: TablesError | null = null
@@ -149,6 +151,7 @@ export class Run {
       if (this.#earlier.has(path)) return this.#earlier.get(path)
       const [entry] = await this.#fetch((snapshot) => snapshot.get(path))
       if (this.#end !== null) this.reads.set(path, entry?.revision ?? 0)
+      this.#texts.set(path, entry?.text)
       return entry?.text
     })
   }
@@ -165,6 +168,12 @@ export class Run {
         return stored.get(path)?.text
       })
     })
+  }
+
+  /** As `allBefore` if `before` has read each path already, and otherwise null. */
+  knownBefore(paths: readonly string[]): (string | undefined)[] | null {
+    const texts = this.#texts
+    return paths.every((path) => texts.has(path)) ? paths.map((path) => texts.get(path)) : null
   }
 
   /** Reads from the snapshot alone. Neither the commit nor a live query depends on the result. */
@@ -308,8 +317,12 @@ export class Run {
   /** For a call that writes. If it fails and the program has not awaited it, the function fails in its place. */
   watched<T>(work: Promise<T>): Promise<T> {
     if (this.#end === null || this.isReadOnly) return work
-    const call = new WatchedPromise<T>((resolve, reject) => work.then(resolve, reject))
-    call.onRejection((error) => this.#failedCalls.push({ call, error }))
+    const call: WatchedPromise<T> = new WatchedPromise((resolve, reject) =>
+      work.then(resolve, (error) => {
+        call.onRejection(() => this.#failedCalls.push({ call, error }))
+        reject(error)
+      }),
+    )
     return call
   }
 

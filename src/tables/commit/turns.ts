@@ -5,7 +5,7 @@
  */
 import crypto from 'node:crypto'
 import { compare } from '../../client/etcd/txn.js'
-import type { TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { RequestOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { startingWith, TURNS } from '../format/paths.js'
 import type { Feed, Listener } from '../store/feed.js'
 import type { Entry, Store } from '../store/store.js'
@@ -35,10 +35,16 @@ export class Turns {
   #commitsLeft = 0
   #answeredAt = 0
   #committedAt = 0
+  /** Its last commit has left no ticket in the store, and has directly followed the one before. */
+  #isAlone = false
+  /** The commit under way lists the tickets only if it fails. */
+  #skipsTickets = false
+  readonly #listAll: RequestOp
 
   constructor(store: Store, feed: Feed) {
     this.#store = store
     this.#feed = feed
+    this.#listAll = store.get(startingWith(`${TURNS}/`))
   }
 
   /** Whether one of its last commits has met another process. */
@@ -70,17 +76,26 @@ export class Turns {
     if (this.#commitsLeft > 0 && group.hasReadNewerThan(this.#committedAt))
       this.#commitsLeft = QUIET_COMMITS
     this.#moved = new Map()
-    const all = store.get(startingWith(`${TURNS}/`))
+    // A new ticket raises the revision, so the next commit at the latest finds it.
+    this.#skipsTickets = this.#isAlone && store.revision === this.#answeredAt
+    this.#isAlone = false
+    const all = this.#listAll
     const ticket = store.set(this.#path, this.#ticket > 0 ? URGENT : '', lease)
     return {
-      success: [store.set(this.#path, this.#commitsLeft > 1 ? '' : undefined, lease), all],
+      success: this.#skipsTickets
+        ? []
+        : [store.set(this.#path, this.#commitsLeft > 1 ? '' : undefined, lease), all],
       failure: wantsTurn || this.#ticket > 0 ? [ticket, all] : [],
     }
   }
 
   answered({ succeeded, revision, last }: Receipt): void {
     this.#ticket = !succeeded || this.#commitsLeft > 1 ? revision : 0
-    const others = (last === undefined ? [] : this.#store.entriesOf(last))
+    const isSkipped = succeeded && this.#skipsTickets
+    const tickets = isSkipped || last === undefined ? [] : this.#store.entriesOf(last)
+    const isEmpty = succeeded && last !== undefined && tickets.length === 0
+    this.#isAlone = isEmpty && revision === this.#answeredAt + 1
+    const others = tickets
       .filter(({ path }) => path !== this.#path)
       .filter(({ path }) => (this.#moved?.get(path) ?? 0) <= revision)
       .sort((a, b) => a.revision - b.revision)

@@ -5,7 +5,7 @@
  */
 import crypto from 'node:crypto'
 import { compare, op } from '../../client/etcd/txn.js'
-import type { ResponseOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { RequestOp, ResponseOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { COMPACTION_KEY } from '../../machine/kv/default-compaction.js'
 import { reserveLeaseId, reserveMark } from '../../machine/kv/reserve.js'
 import { hasKind, messageOf, TablesError } from '../api/errors.js'
@@ -30,6 +30,8 @@ export class Writer {
   readonly lease: string
   readonly #store: Store
   readonly #path: string
+  readonly #key: Uint8Array
+  readonly #getReceipt: RequestOp
   #version = 0
   #usableUntil = performance.now() + (LEASE_SECONDS * 1_000) / 2
 
@@ -50,6 +52,8 @@ export class Writer {
     this.lease = lease
     this.#store = store
     this.#path = `${WRITERS}/${lease}`
+    this.#key = store.keyOf(this.#path)
+    this.#getReceipt = store.get(this.#path)
   }
 
   get isUsable(): boolean {
@@ -84,13 +88,13 @@ export class Writer {
       success: [store.set(this.#path, committed, this.lease), ...txn.success],
       failure: [store.set(this.#path, failed, this.lease), ...txn.failure],
     }
-    const key = store.keyOf(this.#path)
+    const key = this.#key
     const marks = usesReserve ? [reserveMark(key)] : []
     const { responses, revision } = await store.txn(
       {
         compare: [compare.version(key, '=', this.#version), ...marks],
         success: [nested(value)],
-        failure: [store.get(this.#path)],
+        failure: [this.#getReceipt],
       },
       // Later attempts keep their time, or a very slow link could end each of them.
       { timeoutMs: attempt * ATTEMPT_MS, endsIfSilent: attempt === 1 },

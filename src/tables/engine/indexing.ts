@@ -45,7 +45,7 @@ export class Indexing {
   readonly #written = new Map<string, Written>()
   /** Those that it writes. */
   #tables: ReadonlySet<string> = NONE
-  #catalog: Promise<readonly StoredIndex[] | null> | undefined
+  #catalog: Promise<readonly StoredIndex[] | null> | readonly StoredIndex[] | undefined
   #isBreached: Promise<boolean> | undefined
 
   constructor(transaction: Transaction, now: number) {
@@ -53,24 +53,35 @@ export class Indexing {
     this.#now = now
   }
 
+  /**
+   * Whether the tables of these paths had no index when the list was last read. A plain `set` needs no
+   * read for this: if the list has changed, the commit conflicts.
+   */
+  hasNoneFor(paths: readonly string[]): boolean {
+    const { run } = this.#transaction
+    const last = run.snapshot.store.catalog
+    if (last === null || this.#catalog !== undefined || run.reads.has(CATALOG)) return false
+    const tables = new Set(paths.map(folderOf))
+    const isOfThem = ({ table }: Named) => tables.has(table)
+    if (last.indexes.some(isOfThem) || this.declared.some(isOfThem)) return false
+    run.reads.set(CATALOG, last.revision)
+    this.#catalog = last.indexes
+    return true
+  }
+
   /** Returns the indexes that writes to the tables of these paths have to keep. */
   async of(paths: readonly string[]): Promise<StoredIndex[]> {
-    const { run } = this.#transaction
+    const { snapshot } = this.#transaction.run
     const tables = new Set(paths.map(folderOf))
     this.#tables = tables
+    if (this.hasNoneFor(paths)) return []
     const isOfThem = ({ table }: Named) => tables.has(table)
-    const last = run.snapshot.store.catalog
-    const isPlain = last !== null && ![...last.indexes, ...this.declared].some(isOfThem)
-    // A plain `set` needs no read for this. If the list has changed, the commit conflicts.
-    if (isPlain && this.#catalog === undefined && !run.reads.has(CATALOG)) {
-      run.reads.set(CATALOG, last.revision)
-      this.#catalog = Promise.resolve(last.indexes)
-      return []
-    }
     // The old rows come in the same request.
-    const guessed = new Set(last?.indexes.map(({ table }) => table))
-    if (!isPlain)
-      run.snapshot.getAll(paths.filter((path) => guessed.has(folderOf(path)))).catch(() => {})
+    const guessed = new Set(
+      snapshot.store.catalog?.indexes.filter(isOfThem).map(({ table }) => table),
+    )
+    if (guessed.size > 0 && !snapshot.isDirect)
+      snapshot.getAll(paths.filter((path) => guessed.has(folderOf(path)))).catch(() => {})
     return (await this.#stored()).filter((index) => isOfThem(index) && index.state !== 'dropping')
   }
 
@@ -107,10 +118,11 @@ export class Indexing {
   /** Writes the entries for all rows of the transaction. Returns the bytes of those that it puts. */
   async complete(indexes: readonly StoredIndex[]): Promise<number> {
     const { run } = this.#transaction
-    const promised = this.declared.filter((index) => index.unique && !this.abandoned?.has(index))
+    const declared = this.declared.filter(({ table }) => this.#tables.has(table))
+    const promised = declared.filter((index) => index.unique && !this.abandoned?.has(index))
     // The first write of an instance may come before the store lists its new index.
-    for (const index of this.declared)
-      if (this.#tables.has(index.table) && !indexes.some((one) => isNamed(one, index)))
+    for (const index of declared)
+      if (!indexes.some((one) => isNamed(one, index)))
         for (const row of await this.#writtenTo(index.table)) requireEntry(index, row)
     if (indexes.length + promised.length === 0) return 0
     if (run.writes.size * (1 + 2 * indexes.length) > KEYS_MAX) await this.#requireSpace(indexes)
@@ -190,7 +202,8 @@ export class Indexing {
     const { run } = this.#transaction
     const writes = [...run.writes].filter(([path]) => path.startsWith(`${table}/`))
     const paths = writes.map(([path]) => path).filter((path) => !this.#written.has(path))
-    const texts = new Map((await run.allBefore(paths)).map((text, at) => [paths[at], text]))
+    const befores = run.knownBefore(paths) ?? (await run.allBefore(paths))
+    const texts = new Map(befores.map((text, at) => [paths[at], text]))
     return writes.map(([path, text]) => {
       const known = this.#written.get(path)
       if (known !== undefined && known.text === text) return known

@@ -139,12 +139,16 @@ export class Transaction {
     for (const timer of this.#staleTimers) run.set(timer, undefined)
     if (writes.length === 0) return
     const paths = writes.filter((write) => this.#isWorthRead(...write)).map(([path]) => path)
-    const [texts, indexes] = await Promise.all([
-      run.allBefore(paths),
-      indexing.of(writes.map(([path]) => path)),
-    ])
+    const written = writes.map(([path]) => path)
+    const isPlain = indexing.hasNoneFor(written)
+    // Most writes need nothing more from the store, and each `await` has its cost.
+    const known = run.knownBefore(paths)
+    const [texts, indexes] =
+      isPlain && known !== null
+        ? [known, []]
+        : await Promise.all([known ?? run.allBefore(paths), isPlain ? [] : indexing.of(written)])
     const befores = new Map(texts.map((text, at) => [paths[at], text]))
-    const entryBytes = await indexing.complete(indexes)
+    const entryBytes = isPlain ? 0 : await indexing.complete(indexes)
     await run.convert(writes, ([path, text]) => this.#complete(path, text, befores.get(path)))
     const replaced = paths.reduce((sum, path) => sum + sizeOf(path, befores.get(path)), 0)
     const stored = writes.reduce((sum, [path, text]) => sum + sizeOf(path, text), entryBytes)

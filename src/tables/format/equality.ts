@@ -10,8 +10,11 @@ export function agrees(first: unknown, other: unknown, again: unknown): boolean 
   if (first === other) return true
   if (isAlike(first, other)) {
     const [a, b, c] = [Object(first), Object(other), Object(again)]
-    const agreesIn = (name: string) => agrees(fieldOf(a, name), fieldOf(b, name), fieldOf(c, name))
-    return Object.keys({ ...a, ...b }).every(agreesIn)
+    for (const name of Object.keys(a))
+      if (!agrees(a[name], fieldOf(b, name), fieldOf(c, name))) return false
+    for (const name of Object.keys(b))
+      if (!Object.hasOwn(a, name) && !agrees(undefined, b[name], fieldOf(c, name))) return false
+    return true
   }
   if (isDeepStrictEqual(first, other)) return true
   return !isAlike(first, again) && !isDeepStrictEqual(first, again)

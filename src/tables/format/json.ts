@@ -82,7 +82,9 @@ function flawOf(value: unknown, walk: Walk): string | null {
     return Number.isFinite(value) ? null : String(value)
   if (typeof value !== 'object') return `a ${typeof value}`
   if (steps.length === DEPTH_MAX) return `circular or more than ${DEPTH_MAX} levels deep`
-  if (dates !== null && types.isDate(value)) {
+  const isArray = Array.isArray(value)
+  const isInstance = !isArray && !isPlainObject(value)
+  if (isInstance && dates !== null && types.isDate(value)) {
     if (Number.isNaN(value.getTime())) return 'an invalid Date'
     // A subclass may write itself in another way.
     if (value.toJSON() === new Date(value.getTime()).toJSON()) {
@@ -90,8 +92,7 @@ function flawOf(value: unknown, walk: Walk): string | null {
       return null
     }
   }
-  const isArray = Array.isArray(value)
-  if (!isArray && !isPlainObject(value)) return `an instance of ${value.constructor?.name}`
+  if (isInstance) return `an instance of ${value.constructor?.name}`
   for (const [name, member] of isArray ? value.entries() : Object.entries(value)) {
     // A property that is left out reads as undefined again.
     if (member === undefined && !isArray) continue
@@ -106,10 +107,11 @@ function flawOf(value: unknown, walk: Walk): string | null {
 /** A schema may change its input. A part that is circular or no JSON is shared, and refused later. */
 export function cloneOf<T>(value: T, parents: readonly unknown[] = []): T {
   if (typeof value !== 'object' || parents.includes(value)) return value
-  if (types.isDate(value)) return new Date(value) as T
   const path = [...parents, value]
   if (Array.isArray(value)) return value.map((element) => cloneOf(element, path)) as T
-  if (!isPlainObject(value)) return value
-  const fields = Object.entries(value).map(([name, field]) => [name, cloneOf(field, path)])
-  return Object.fromEntries(fields)
+  if (!isPlainObject(value)) return types.isDate(value) ? (new Date(value) as T) : value
+  const clone: Record<string, unknown> = { ...value }
+  for (const name of Object.keys(clone))
+    if (typeof clone[name] === 'object') clone[name] = cloneOf(clone[name], path)
+  return clone as T
 }

@@ -12,6 +12,8 @@ export interface Storable extends Serialized {
   /** The top-level fields of such an input that are read with another value. */
   readonly changed?: readonly string[]
   readonly unstored?: Settled['unstored']
+  /** The schema has changed nothing. */
+  readonly isAsGiven?: true
 }
 
 /** Prefers the schema's output, in which a random default has its value and no field is unknown. */
@@ -30,7 +32,9 @@ export function storableOf(
   const result = validate(isStorable ? copyOf(input) : value, schema, place)
   const output = serialize(result, allowsDates, place)
   if (!(output instanceof TablesError)) {
-    if ((isStorable && isSame(input, output)) || readsAs(output, output, schema)) return output
+    if (isStorable && isSame(input, output))
+      return { json: output.json, dates: output.dates, isAsGiven: true }
+    if (readsAs(output, output, schema)) return output
   }
   if (!isStorable) throw input
   const stored = settled(input, result, (one) => outputOf(one, schema), allowsDates)

@@ -35,6 +35,7 @@ interface Update {
  * value the schema carries into another is renamed, and does not go back.
  */
 export function withKept(row: Storable, old: Reading, update: Update, place: Place): Storable {
+  if (old.isUnchanged) return row
   const { fields, indexed, found } = update
   const isMended = found.output === undefined
   const differing = differingFields(old.input, old.output ?? {})

@@ -17,6 +17,7 @@ export class Reading {
   readonly output: Fields | undefined
   /** The fields that the schema names when it rejects the input. */
   readonly rejected: readonly string[] = []
+  #isUnchanged: boolean | undefined
 
   constructor(input: Fields, schema: Schema<unknown>) {
     this.input = input
@@ -26,6 +27,12 @@ export class Reading {
     } catch (error) {
       this.rejected = rejectedFields(error)
     }
+  }
+
+  /** Whether the schema returns the input as it is, as it does with most rows. */
+  get isUnchanged(): boolean {
+    this.#isUnchanged ??= isEqual(this.input, this.output)
+    return this.#isUnchanged
   }
 
   /** The fields of the input that the output lacks. */

@@ -60,14 +60,14 @@ export function updated(
   const upgraded = upgradedInput(old)
   const input = upgraded === undefined ? merged(old.input, rest) : withRevealed(old, upgraded, rest)
   const row = storableOf(input, schema, true, place)
-  if (upgraded === undefined || row.isInput || !isEqual(copyOf(row), input))
+  if (upgraded === undefined || row.isInput || !(row.isAsGiven || isEqual(copyOf(row), input)))
     refuseLost(old, old.of(input), { fields: rest, isUpgraded: upgraded !== undefined }, place)
   return withKept(row, old, { fields, indexed, found }, place)
 }
 
 /** Applies the fields that only the stored shape has, such as the old name of a renamed one, and renames them. */
 function withInputFields(stored: Reading, fields: Fields): { old: Reading; rest: Fields } {
-  if (isEqual(stored.input, stored.output)) return { old: stored, rest: fields }
+  if (stored.isUnchanged) return { old: stored, rest: fields }
   let old = stored
   const rest = { ...fields }
   const unread = Object.keys(fields).filter((name) => stored.field(name) === undefined)

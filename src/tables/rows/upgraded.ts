@@ -1,13 +1,13 @@
 /** The search for an input of today's shape that reads as a stored row does (step 1 of update.ts). */
 import { TablesError } from '../api/errors.js'
-import { isAlike, isEqual } from '../format/equality.js'
+import { isAlike } from '../format/equality.js'
 import { fieldOf, isPlainObject, serialize } from '../format/json.js'
 import { differingFields, type Fields, merged, type Reading, TRIES_MAX } from './reading.js'
 
 export function upgradedInput(old: Reading): Fields | undefined {
   const { input: stored, output: read } = old
   if (!isPlainObject(read)) return undefined
-  if (isEqual(stored, read)) return stored
+  if (old.isUnchanged) return stored
   const accepted = acceptedOutput(old, read)
   if (accepted === undefined || old.isSameWith(accepted)) return accepted
   const input = corrected(old, accepted, (row) => old.changesWith(row))

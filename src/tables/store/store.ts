@@ -98,7 +98,7 @@ export class Store {
   /** Undefined deletes. */
   set(path: string, text: string | undefined, lease = '0'): RequestOp {
     const key = this.keyOf(path)
-    return text === undefined ? op.delete(key) : op.put(key, Buffer.from(text), { lease })
+    return text === undefined ? op.delete(key) : put(key, Buffer.from(text), lease)
   }
 
   entriesOf(answer: ResponseOp | undefined, budget?: Budget): Entry[] {
@@ -124,7 +124,12 @@ export class Store {
     const revision = response.header?.revision ?? 0
     if (revision < known && !isSerializable(branched.request)) this.noteRestore(revision)
     this.noteRevision(revision)
-    return { ...response, revision }
+    return {
+      header: response.header,
+      succeeded: response.succeeded,
+      responses: response.responses,
+      revision,
+    }
   }
 
   /** A linearizable read has found a lower revision than was known before it. */
@@ -147,6 +152,12 @@ export class Store {
     if (cause.kind !== 'Closed' || this.own?.isOpen !== false) translate(cause)
     throw new TablesError('Closed', 'the node or its client is closed', { cause })
   }
+}
+
+/** As `op.put`, without the checks of a program's arguments. */
+function put(key: Uint8Array, value: Uint8Array, lease: string): RequestOp {
+  const request = { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false }
+  return { request: { $case: 'requestPut', value: request } }
 }
 
 export function nested({

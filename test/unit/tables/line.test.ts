@@ -205,6 +205,28 @@ it('waits little longer for the tickets of fifty dead processes than for one', a
   expect(await db.read(({ rows }) => rows.get(0))).toBe(2)
 })
 
+it('lists no tickets while it is the only writer, and finds a new one by its second commit', async () => {
+  const { store, db } = instance()
+  const set = (n: number) => db.write(({ rows }) => rows.set(0, n))
+  for (const n of upTo(3)) await set(n)
+  let answer = ''
+  store.commitHooks.push((execute) => {
+    const response = execute()
+    answer = JSON.stringify(response)
+    return response
+  })
+  await set(3)
+  expect(answer.match(/response(Put|Range|DeleteRange)/g)).toEqual(['responsePut', 'responsePut'])
+  await store.set('~turns/other', 'urgent')
+  await set(4)
+  await set(5)
+  void set(6)
+  await pass(100)
+  expect(await db.read(({ rows }) => rows.get(0))).toBe(5)
+  await pass(500)
+  expect(await db.read(({ rows }) => rows.get(0))).toBe(6)
+})
+
 describe('a full store', () => {
   const FULL = new ClientError('Overloaded', KV_ERRORS.noSpace.message)
   const isMarked = (request: TxnRequest) => asksForReserve({ type: 'Txn', request })
