@@ -66,6 +66,19 @@ it('full disks: the lead moves to a member with space, and stays when all are fu
   await etcdOf(cluster).put('key', 'value')
 })
 
+it('an upgrade of PBFT that is not finished, and would fill the store', async () => {
+  const flags = ['--quota-backend-bytes', '1000000']
+  const cluster = await started({ protocol: 'pbft', parties: true, firstFeatures: false, flags })
+  await statusNames(cluster, { what: /no quota/, cause: /0\.6\.0/, next: /upgrade finish/ })
+  expect(await alertsNow(cluster, { holdMinutes: 90 })).toContain('QuorateUpgradeUnfinished')
+  for (const key of 'abc') await cluster.client.put(key, new Uint8Array(500_000))
+  const warns = { code: 0, stderr: expect.stringContaining('the store is full for n1') }
+  await expect.poll(() => run(cluster, 'upgrade', 'status'), POLL).toMatchObject(warns)
+  expect(await run(cluster, 'upgrade', 'finish', ...cluster.flagsOf('root'))).toMatchObject(warns)
+  const full = { what: /NOSPACE/, cause: /of the quota/, next: /delete keys/ }
+  expect((await statusNames(cluster, full)).stdout).not.toContain('upgrade finish')
+})
+
 it('a store that fills', async () => {
   const cluster = await started({ flags: ['--quota-backend-bytes', '10000000'] })
   const client = etcdOf(cluster)

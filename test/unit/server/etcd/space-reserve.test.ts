@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it, vi } from 'vitest'
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { featuresUpTo, READABLE } from '../../../../src/consensus/features.js'
 import { type CommandTag, decodeCommand } from '../../../../src/machine/kv/commands.js'
 import { reserveLeaseId, reserveMark } from '../../../../src/machine/kv/reserve.js'
@@ -235,4 +235,20 @@ describe('a store that may compact itself', () => {
     await lookOften()
     expect(member.kv.alarms.map(({ memberID }) => memberID)).toEqual(left)
   })
+})
+
+it('a replica votes again after its own pause, whatever others have had compacted', async () => {
+  const { kv: store, backend } = member
+  const now = vi.spyOn(performance, 'now')
+  onTestFinished(() => now.mockRestore())
+  const cast = vi.fn(async () => {})
+  const votes = { areEnabled: true, asksForAlarm: true, askForAlarm: async () => {}, cast }
+  const compaction = new SpaceCompaction({ backend, store, votes, isAllowed: () => true })
+  for (let i = 0; i < 10; i++) await send(plain('key', 10))
+  for (let second = 0; second <= 6; second++) {
+    now.mockReturnValue(1_000 * second)
+    await send(command.compact(2 + second))
+    compaction.look(true)
+  }
+  expect(cast).toHaveBeenCalledTimes(2)
 })
