@@ -68,7 +68,13 @@ it('full disks: the lead moves to a member with space, and stays when all are fu
 
 it('an upgrade of PBFT that is not finished, and would fill the store', async () => {
   const flags = ['--quota-backend-bytes', '1000000']
-  const cluster = await started({ protocol: 'pbft', parties: true, firstFeatures: false, flags })
+  const cluster = await prepared({ protocol: 'pbft', parties: true, flags })
+  // As 0.5.0 wrote it.
+  const file = JSON.parse(readFileSync(cluster.clusterFile, 'utf8'))
+  const old = { ...file, features: undefined, root: undefined }
+  writeFileSync(cluster.clusterFile, JSON.stringify(old))
+  for (const node of cluster.nodes) node.start()
+  await ready(cluster)
   await statusNames(cluster, { what: /no quota/, cause: /0\.6\.0/, next: /upgrade finish/ })
   expect(await alertsNow(cluster, { holdMinutes: 90 })).toContain('QuorateUpgradeUnfinished')
   for (const key of 'abc') await cluster.client.put(key, new Uint8Array(500_000))
