@@ -57,6 +57,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
   archive: { archive: {} },
   browser: { browser: {} },
   grpc: { grpc: {} },
+  parties: { parties: { bail: 1 } },
   migrations: { migrations: {} },
   model: { model: { disableConsoleIntercept: true } },
   contract: { contract: { maxConcurrency: CLUSTERS } },

@@ -387,7 +387,7 @@ export const SETTINGS = {
     option: 'protocol',
     help: 'consensus protocol: raft or pbft',
     default: 'raft',
-    page: 'operating.md#a-pbft-cluster',
+    page: 'four-parties.md',
   },
   'cluster-file': {
     read: file,

@@ -37,7 +37,7 @@ async function untilAllEnabled({ nodes }: LocalCluster): Promise<void> {
 
 describe.each([
   { protocol: 'raft', nodes: 1 },
-  { protocol: 'pbft', nodes: 4 },
+  { protocol: 'pbft', nodes: 4, firstFeatures: false },
 ] as const)('over $protocol', (options) => {
   it('a new cluster enables every feature, and offers no way back before', async () => {
     const cluster = await testCluster(options)

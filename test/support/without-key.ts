@@ -36,18 +36,22 @@ export async function expectNoData(port: Port, stored: string): Promise<void> {
     readOnly: true,
     timeoutMs: 0,
   }
+  // These methods look for a signature in their messages.
   const requests: Record<string, Uint8Array> = {
     [quorate.submitCommand.path]: quorate.submitCommand.request.encode({ command }),
     [quorate.submitCommands.path]: quorate.submitCommands.request.encode({
       commands: [command],
       listen: [],
     }),
+    [quorate.confirmBackup.path]: quorate.confirmBackup.request.encode({
+      step: { $case: 'claim', value: { id: new Uint8Array(16), signature: new Uint8Array(0) } },
+    }),
   }
   const served: string[] = []
   for (const path of RULES.keys()) {
     const { code, body } = await call(port, path, requests[path])
     expect(body, path).not.toContain(stored)
-    if (path in requests) expect(body).toMatch(/sign/)
+    if (path in requests) expect(body).toMatch(/sign|claim.*malformed/)
     else if (!REFUSALS.includes(code)) served.push(path)
   }
   for (const path of [...Object.keys(HTTP_RULES), '/v3/kv/range']) {
