@@ -23,6 +23,8 @@ export interface DirectoryConnection {
   /** For `new EtcdClient` or `new Client`. Their calls need no login. */
   readonly clientOptions: { readonly endpoints: readonly string[]; readonly dial: Dial }
   readonly network: Pick<Network, 'dial'>
+  /** The connection whose end `closed` reports. Nothing has been sent on it since the proofs. */
+  readonly socket: NetSocket
   /** Resolves when the holder's node has ended, and after `close`. */
   readonly closed: Promise<void>
   close(): void
@@ -49,6 +51,7 @@ export async function connectToDirectory(
     return {
       holder,
       network,
+      socket: idle,
       clientOptions: { endpoints: [endpointOf(dataDir)], dial: dialOn(network) },
       closed: new Promise((resolve) => idle.once('close', () => resolve())),
       close: () => idle.destroy(),

@@ -33,6 +33,8 @@ export interface Offer {
   readonly joining?: string | undefined
   /** The holder is a command, which lets go of the directory when a program creates RECALL_FILE. */
   readonly isBorrowed?: true | undefined
+  /** The format in which the holder takes batches of reads (node/shared/batch-codec.ts). 0.5.0 takes none. */
+  readonly batchFormat?: number | undefined
   /** A digest of each option of the node. */
   readonly options?: Readonly<Record<string, string>> | undefined
 }

@@ -50,6 +50,7 @@ export const TABLES_MARKS = {
   compacted: NODE_MARKS.compacted,
   embedded: 'an instance ran in the process of a member',
   'taken-over': 'a process took over the directory of a holder that had ended',
+  'read-by-holder': 'a holder read its store for another process',
   'holder-closed': 'a holder closed its tables while others used its node',
   'answer-lost': 'the answer to a commit was lost',
   'write-repeated': 'an indeterminate write was repeated with its id',

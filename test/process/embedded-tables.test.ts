@@ -3,8 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { toHex } from '../../src/base/bytes.js'
+import { SILENT } from '../../src/base/log.js'
 import { CLUSTER_FILE, writeCluster } from '../../src/cli/dev/folder.js'
 import { keyFileOf, nodeClientOf, withKeys } from '../../src/cli/dev/keys.js'
+import { readKeyFile } from '../../src/crypto/key-file.js'
 import { createNode, type EmbeddedNode } from '../../src/index.js'
 import { openTables, type Tables, table } from '../../src/tables/index.js'
 import { freePorts } from '../support/ports.js'
@@ -46,8 +49,19 @@ describe.each([
   ['pbft', 4],
 ] as const)('embedded tables: %s', (protocol, count) => {
   const nodes: EmbeddedNode[] = []
+  const dir = newFolder()
+  /** The tables of the second node, in its own process or as another one of its directory. */
+  function open(process: string): Tables<typeof layout> {
+    const place = { dataDir: join(dir, 'n2'), log: { ...SILENT } }
+    const options = { onError() {} }
+    const db =
+      process === 'own'
+        ? openTables(nodes[1]!, layout, options)
+        : openTables(place, layout, options)
+    onTestFinished(() => db.close())
+    return db
+  }
   beforeAll(async () => {
-    const dir = newFolder()
     const ports = await freePorts(2 * count)
     const seats = ports
       .slice(count)
@@ -68,12 +82,56 @@ describe.each([
 
   tablesContract((layout, options, instance) => openTables(nodes[instance]!, layout, options))
 
-  it('reads the store of each node directly, except over PBFT', async () => {
+  it('reads the store of each node directly', async () => {
     for (const node of nodes) {
       const db = openTables(node, layout)
-      await expect.poll(async () => (await requestsOfRead(db)) === 0).toBe(protocol === 'raft')
+      await expect.poll(() => requestsOfRead(db)).toBe(0)
       await db.close()
     }
+  })
+
+  async function entriesOfUpdate(db: Tables<typeof layout>): Promise<number> {
+    const before = nodes[1]!.status().appliedIndex
+    await db.write(async ({ visits }) => visits.set('home', ((await visits.get('home')) ?? 0) + 1))
+    return nodes[1]!.status().appliedIndex - before
+  }
+
+  it.each(['own', 'second'])('takes one entry for an update in the %s process', async (process) => {
+    const db = open(process)
+    await expect.poll(() => entriesOfUpdate(db)).toBe(1)
+    await expect.poll(() => requestsOfRead(db)).toBe(0)
+  })
+
+  it.runIf(protocol === 'pbft')('reads only what the key of its node may read', async () => {
+    const { client } = nodes[0]!
+    const userOf = (name: string) =>
+      toHex(readKeyFile(keyFileOf(dir, nodeClientOf(name))).publicKey)
+    for (const role of ['~', 'visits']) {
+      const key = Buffer.from(`/tables/${role}`)
+      await client.roleAdd(role)
+      await client.roleGrantPermission(role, { permType: 2, key, rangeEnd: Buffer.of(...key, 255) })
+    }
+    for (const [name, roles] of Object.entries({ n1: ['root'], n2: ['~', 'visits'] })) {
+      await client.userAdd(userOf(name), null)
+      for (const role of roles) await client.userGrantRole(userOf(name), role)
+    }
+    await client.authEnable()
+    const both = ['own', 'second'].map(open)
+    for (const db of both) await expect.poll(() => entriesOfUpdate(db)).toBe(1)
+
+    await client.userRevokeRole(userOf('n2'), 'visits')
+    for (const db of both)
+      for (const call of [
+        () => db.write(({ visits }) => visits.get('home')),
+        () => entriesOfUpdate(db),
+        () => db.read(({ visits }) => visits.list()),
+        () => db.read(({ visits }) => visits.count()),
+        () => db.read(({ visits }) => visits.get('home'), { consistency: 'stale' }),
+      ])
+        await expect(call()).rejects.toThrow('permission denied')
+
+    await client.userGrantRole(userOf('n2'), 'visits')
+    for (const db of both) await expect.poll(() => entriesOfUpdate(db)).toBe(1)
   })
 
   it('serves only stale reads without a quorum, and nothing after its node has closed', async () => {

@@ -260,6 +260,22 @@ describe('a take-over', () => {
     await expect(visit(3_000)).rejects.toThrow(message)
   })
 
+  it('completes a read whose holder is killed', async () => {
+    const place = { dataDir: newPath() }
+    const holder = await server(place)
+    const { db } = open(place)
+    await db.open()
+    const found = await db.read(
+      async ({ visits }) => {
+        const first = await visits.get('home')
+        if (holder.alive) void holder.stop('SIGKILL')
+        return [first, await visits.list(), await visits.count()]
+      },
+      { timeoutMs: 60_000 },
+    )
+    expect(found).toEqual([1, [['home', 1]], 1])
+  })
+
   it('keeps a machine one member of its cluster, and its script ends by itself', async () => {
     const members = await membersAt(3)
     const [first, second] = await Promise.all(members.map((one) => server(one)))

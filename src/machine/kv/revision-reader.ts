@@ -16,9 +16,14 @@ export class RevisionReader {
    * Takes the last whole revision, also while a command writes the next. `find` returns null once a
    * snapshot has replaced the store, whose memory an idle reader must not keep.
    */
-  constructor(find: () => Store | null) {
+  constructor(find: () => Store | null, revision?: number) {
     this.#find = find
-    this.revision = this.#store.revision
+    this.revision = revision ?? this.#store.revision
+  }
+
+  /** Returns a reader of this or an earlier revision of the same store. */
+  at(revision: number): RevisionReader {
+    return new RevisionReader(this.#find, revision)
   }
 
   /** False once the revision is compacted, or a snapshot has replaced the store. */

@@ -1,13 +1,16 @@
 /**
  * Processes that share the directory of a member, as with `openTables({ dataDir })`. Whenever the member's
- * process ends, one of the others takes over. They reach the holder at its client port.
+ * process ends, one of the others takes over. Their requests reach the holder at its client port.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { localClient } from '../../node/embedded/local-client.js'
+import type { Node } from '../../node/node.js'
+import { batchReaderOf } from '../../node/shared/batch-reader.js'
 import { endOf, stop } from '../../node/shared/holder.js'
 import { connect } from '../../rpc/channel.js'
 import { Database } from '../../tables/database.js'
+import type { HolderStore } from '../../tables/store/holder-store.js'
 import { type Connection, Opener } from '../../tables/store/opener.js'
 import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
@@ -94,5 +97,30 @@ async function connectTo(
   const close = async (): Promise<void> => {
     isOpen = false
   }
-  return { isHolder: false, newClient: () => new EtcdClient(options), ended: follow(), close }
+  const [newClient, ended] = [() => new EtcdClient(options), follow()]
+  const holderStore = member.process && storeOf(cluster, node, member.process, process, ended)
+  return { isHolder: false, newClient, holderStore, ended, close }
+}
+
+/** Takes batches of reads from one process to the other, in place of the socket. */
+function storeOf(
+  cluster: Cluster,
+  node: Node,
+  holder: SimProcess,
+  caller: SimProcess,
+  ended: Promise<void>,
+): HolderStore {
+  const reader = batchReaderOf(node)
+  return {
+    read: (batch) =>
+      new Promise((resolve) => {
+        setTimeout(resolve, batch.timeoutMs, null)
+        void ended.then(() => resolve(null))
+        holder.after(cluster.world.int(0, 2), async () => {
+          const answer = await reader.read(batch)
+          if (answer !== null) cluster.mark('read-by-holder')
+          caller.after(cluster.world.int(0, 2), () => resolve(answer))
+        })
+      }),
+  }
 }

@@ -1,27 +1,36 @@
 /**
- * Lets tables read the store of their own node. No rights are checked, since the node's own process
- * has those of root.
+ * Lets tables read the store of their own node. They have the rights of its requests: those of root
+ * over Raft, and those of the node's client key over PBFT.
  */
+import { callerOfKey, type User } from '../../machine/auth/caller.js'
+import { CommandTag } from '../../machine/kv/commands.js'
 import type { KvMachine } from '../../machine/kv/kv-machine.js'
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
+import type { KeyRange } from '../../machine/kv/store.js'
 import type { OwnStore } from '../../tables/store/own-store.js'
 import type { Node } from '../node.js'
 
 export class NodeStore implements OwnStore {
   readonly #node: Node
   readonly #kv: KvMachine
+  /** Null over Raft. */
+  readonly #user: User | null
   #reader: RevisionReader | null = null
+  /** The revision of the users when the reader was made, or null if they were off. */
+  #rights: number | null = null
   #isClosed = false
 
-  /** Null over PBFT, where a read is ordered, and has the rights of the node's key. */
+  /** Null if the node has another machine, or lacks the client key that PBFT needs. */
   static of(node: Node): NodeStore | null {
     const { kv } = node.replica
-    return kv === null || node.requests.signed !== null ? null : new NodeStore(node, kv)
+    return kv === null || node.requests.users === null ? null : new NodeStore(node, kv)
   }
 
   private constructor(node: Node, kv: KvMachine) {
     this.#node = node
     this.#kv = kv
+    const key = node.protocol.submitting.requestSigner?.principal
+    this.#user = key === undefined ? null : callerOfKey(key, 0)
   }
 
   get isOpen(): boolean {
@@ -35,7 +44,7 @@ export class NodeStore implements OwnStore {
   get isCurrent(): boolean {
     const { replica } = this.#node
     const { core } = replica
-    if (core?.role !== 'leader') return false
+    if (core?.role !== 'leader' || this.#user !== null) return false
     const { voters, votersOutgoing } = core.configuration
     return (
       voters.length === 1 &&
@@ -52,17 +61,32 @@ export class NodeStore implements OwnStore {
     return this.isOpen && isHeard && (status.joining() ?? status.cannotOrder()) === null
   }
 
-  /** The reader stays the same object until the store changes. */
+  mayRead(range: KeyRange): boolean {
+    if (this.#user === null) return true
+    const { revision } = this.#kv.auth
+    return this.#kv.permitWatch({ ...this.#user, revision }, range) === null
+  }
+
   applied(): RevisionReader | null {
     if (!this.isOpen || !this.#node.requests.client.caughtUp()) return null
+    const { auth } = this.#kv
+    const rights = auth.enabled ? auth.revision : null
+    if (rights !== this.#rights) this.#reader = null
+    this.#rights = rights
     if (this.#reader?.revision !== this.#kv.revision || !this.#reader.isReadable)
       this.#reader = this.#kv.reader()
     return this.#reader
   }
 
+  /** A primary of PBFT may be faulty. So an empty query is ordered, which this replica executes itself. */
   async confirm(timeoutMs: number): Promise<boolean> {
     const { client } = this.#node.requests
-    const outcome = await client.read(Math.min(timeoutMs, client.commandTimeoutMs))
+    const withinMs = Math.min(timeoutMs, client.commandTimeoutMs)
+    if (this.#user !== null) {
+      const ordered = await client.submit(Uint8Array.of(CommandTag.TXN), withinMs, true)
+      return ordered.type === 'Result'
+    }
+    const outcome = await client.read(withinMs)
     return outcome.type === 'Ready'
   }
 

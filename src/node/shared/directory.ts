@@ -18,6 +18,8 @@ import { makeDirectory } from '../host/disk.js'
 import { onDisk } from '../host/small-file.js'
 import type { NodeOptions } from '../node-options.js'
 import type { SoleNodeOptions } from '../sole-node.js'
+import { BATCH_FORMAT } from './batch-codec.js'
+import { holderStoreOn } from './batch-socket.js'
 import { hold, removed, WAITS } from './holder.js'
 import { differing, digestsOf } from './options.js'
 import { problemsOfHolder, problemsText } from './problems.js'
@@ -76,6 +78,7 @@ export class SharedDirectory implements Place {
       // A second copy of a request would only add to the work of the holder.
       newClient: () =>
         new EtcdClient({ ...connection.clientOptions, attemptTimeoutMs: Number.POSITIVE_INFINITY }),
+      holderStore: offer?.batchFormat === BATCH_FORMAT ? holderStoreOn(connection.socket) : null,
       // A request also runs into its deadline while a sound holder waits for its peers.
       silence:
         offer?.options?.peers === undefined

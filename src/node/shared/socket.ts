@@ -17,6 +17,7 @@ import {
   SOCKET_PATH_BYTES_MAX,
   WANTED_FILE,
 } from '../../client/holder.js'
+import { ByteBudget } from '../../rpc/byte-budget.js'
 import type { Port, PortOptions } from '../../rpc/byte-stream.js'
 import { CLIENT_PORT_LIMITS, limitsWithin } from '../../rpc/limits.js'
 import { createServer } from '../../rpc/server.js'
@@ -25,6 +26,9 @@ import { type CallContext, type Route, type Server, streaming, unary } from '../
 import { lockIdOf, writeHolder } from '../host/directory-lock.js'
 import type { Node } from '../node.js'
 import { clientRoutes } from '../ports/listen.js'
+import { BATCH_FORMAT, FIRST_BYTE } from './batch-codec.js'
+import { batchReaderOf } from './batch-reader.js'
+import { type BatchService, serveBatches } from './batch-socket.js'
 
 const LOOK_MS = 500
 /** Connections that have not proven themselves. A further one closes the oldest. */
@@ -64,6 +68,7 @@ class DirectorySocket {
   #looks: NodeJS.Timeout | undefined
   /** Made for the first client, since most nodes never have one. */
   #served: { readonly server: Server; readonly accept: PortOptions['onHttp2'] } | null = null
+  #batches: BatchService | null = null
   #offered: Parameters<typeof writeHolder>[1] = {}
   #listensInside = false
   #isClosed = false
@@ -144,7 +149,7 @@ class DirectorySocket {
   #offer(obstacle?: string): void {
     const socket = { address: this.#address, ...this.#secrets }
     const joining = this.#node.status.joining() ?? undefined
-    this.#publish({ socket, obstacle, joining, options: this.#options })
+    this.#publish({ socket, obstacle, joining, batchFormat: BATCH_FORMAT, options: this.#options })
   }
 
   #publish(offer: Parameters<typeof writeHolder>[1]): void {
@@ -174,7 +179,7 @@ class DirectorySocket {
         return void socket.destroy()
       this.#unproven.delete(socket)
       this.#proven.add(socket)
-      // One connection of each client stays silent, and only shows it when this node ends.
+      // One connection of each client shows it when this node ends. It is silent, or has batches of reads.
       socket.off('data', onData).once('data', (first) => this.#serve(socket, first))
       socket.write(this.#secrets.answer)
     }
@@ -187,8 +192,22 @@ class DirectorySocket {
   }
 
   #serve(socket: Socket, first: Buffer): void {
+    if (first[0] === FIRST_BYTE) {
+      this.#batches ??= batchServiceOf(this.#node)
+      return serveBatches(socket, first, this.#batches)
+    }
     this.#served ??= serverOf(this.#node)
     this.#served.accept(new SocketStream(socket), first)
+  }
+}
+
+function batchServiceOf(node: Node): BatchService {
+  const { memory } = node.host
+  const { unreadJsonBytesMax } = limitsWithin(CLIENT_PORT_LIMITS, memory.maxBytes)
+  return {
+    store: batchReaderOf(node),
+    unread: new ByteBudget(unreadJsonBytesMax, (bytes) => void memory.isLow(bytes)),
+    onError: (error) => node.log.error({ err: error }, 'a read of another process failed'),
   }
 }
 

@@ -117,10 +117,13 @@ export class Line {
    */
   #snapshotFor(lane: Lane, head: readonly Write[]): Snapshot {
     const snapshot = new Snapshot(this.#store, this.#slices)
+    snapshot.isForWrites = true
     // A request of the background gets the client's timeout, and is then sent again.
     snapshot.endsAt = Math.max(0, ...head.map(({ call }) => call.endsAt).filter(Number.isFinite))
     const isContended = this.isContended || head.some(({ conflicts }) => conflicts > 0)
-    if (!lane.confirmsFirst && !isContended && this.#store.own?.isLed) snapshot.sufficient = 0
+    // The holder of a directory looks itself whether it has a leader.
+    const mayBeOld = this.#store.own?.isLed ?? this.#store.holder !== null
+    if (!lane.confirmsFirst && !isContended && mayBeOld) snapshot.sufficient = 0
     snapshot.begin()
     return snapshot
   }

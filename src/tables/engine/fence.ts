@@ -15,7 +15,8 @@ import type { Run } from '../commit/run.js'
 import { FENCE, startingWith, successorOf, WRITERS } from '../format/paths.js'
 import { dateOf } from '../format/timers.js'
 import { membersOf } from '../format/values.js'
-import { nested } from '../store/store.js'
+import type { Snapshot } from '../store/snapshot.js'
+import { type Entry, nested } from '../store/store.js'
 
 export const LOOK_MS = 60_000
 /** A writer is used for five minutes, and its receipt lasts for ten. */
@@ -43,12 +44,7 @@ export interface Fence {
 }
 
 export async function lookAtFence(run: Run, now: number): Promise<Fence> {
-  const [[stored], ...found] = await run.peek(FENCE, (snapshot) =>
-    Promise.all([
-      snapshot.get(FENCE),
-      ...OLD_RECEIPTS.map((span) => snapshot.list(span, Number.POSITIVE_INFINITY)),
-    ]),
-  )
+  const [[stored] = [], ...found] = await run.peek(FENCE, readFence)
   const receipts = found.flat().flatMap(({ path, text }) => (text === FENCED ? [] : path))
   const { looked, until } = membersOf(stored?.text)
   const gapMs = stored === undefined ? 0 : now - (Date.parse(String(looked)) || 0)
@@ -59,6 +55,18 @@ export async function lookAtFence(run: Run, now: number): Promise<Fence> {
     lookedAt: now,
     until: stored && String(until),
   }
+}
+
+/** Returns the note, and the receipts of each span. The own store is read once for each revision. */
+async function readFence(snapshot: Snapshot): Promise<readonly (readonly Entry[])[]> {
+  const { store } = snapshot
+  if (store.fence?.reader === snapshot.reader) return store.fence.found
+  const found = await Promise.all([
+    snapshot.get(FENCE),
+    ...OLD_RECEIPTS.map((span) => snapshot.list(span, Number.POSITIVE_INFINITY)),
+  ])
+  store.fence = snapshot.reader && { reader: snapshot.reader, found }
+  return found
 }
 
 /** `begins`: this commit sets the format, and an old writer may have opened before. */

@@ -107,6 +107,7 @@ export class Indexing {
   /** Returns what the rows that the function has written so far change in the index. */
   async pending(index: Definition): Promise<Writes> {
     const changes: Writes = new Map()
+    if (this.#transaction.run.writes.size === 0) return changes
     for (const { path, before, after } of await this.#writtenTo(index.table)) {
       const [old, entry] = [storedEntryOf(index, path, before), storedEntryOf(index, path, after)]
       if (old !== entry && old !== undefined) changes.set(old, undefined)

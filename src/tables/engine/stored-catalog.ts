@@ -8,15 +8,20 @@ import { membersOf } from '../format/values.js'
 /** Returns null if the store has never had an index. */
 export async function readCatalog(run: Run): Promise<readonly StoredIndex[] | null> {
   const text = await run.get(CATALOG)
-  const { indexes = text === undefined ? [] : null } = membersOf(text)
-  if (!Array.isArray(indexes) || !indexes.every((index) => Array.isArray(index?.on)))
-    throw new TablesError('Refused', `another tool has spoiled the list of indexes in ${CATALOG}`)
+  const last = run.snapshot.store.catalog
+  const indexes = last !== null && last.text === text ? last.indexes : parseCatalog(text)
   const revision = run.reads.get(CATALOG)
   if (revision !== undefined && !run.writes.has(CATALOG))
-    run.snapshot.store.catalog = { revision, indexes }
+    run.snapshot.store.catalog = { revision, text, indexes }
   if (text === undefined) return null
   run.snapshot.store.onCatalog()
   return indexes
+}
+
+function parseCatalog(text: string | undefined): readonly StoredIndex[] {
+  const { indexes = text === undefined ? [] : null } = membersOf(text)
+  if (Array.isArray(indexes) && indexes.every((index) => Array.isArray(index?.on))) return indexes
+  throw new TablesError('Refused', `another tool has spoiled the list of indexes in ${CATALOG}`)
 }
 
 export function writeCatalog(run: Run, indexes: readonly StoredIndex[]): void {

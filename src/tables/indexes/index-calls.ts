@@ -18,7 +18,8 @@ import { isOutdated } from './outdated.js'
 const FINDINGS_MAX = 100
 
 export async function listIndexes(engine: Engine, options?: CallOptions) {
-  return (await engine.read(({ run }) => readCatalog(run), options)) ?? []
+  // The program may change its copy.
+  return structuredClone(await engine.read(({ run }) => readCatalog(run), options)) ?? []
 }
 
 /** Returns false if the store has no such index. Otherwise it resolves when that state has ended. */

@@ -31,22 +31,27 @@ export type Query = { readonly budget?: Budget | undefined } & (
 )
 
 export class Direct {
-  readonly #store: Store
+  readonly #store: Pick<Store, 'prefix' | 'scratch'>
   readonly #own: OwnStore
-  readonly #reader: RevisionReader
+  readonly reader: RevisionReader
   readonly #slices: Slices
   #bytesLeft = STEP_BYTES
 
-  constructor(store: Store, own: OwnStore, reader: RevisionReader, slices: Slices) {
+  constructor(
+    store: Pick<Store, 'prefix' | 'scratch'>,
+    own: OwnStore,
+    reader: RevisionReader,
+    slices: Slices,
+  ) {
     this.#store = store
     this.#own = own
-    this.#reader = reader
+    this.reader = reader
     this.#slices = slices
   }
 
-  /** Whether this store has applied no later revision. */
+  /** Whether this store has applied no later revision, and no change of rights. */
   isLatestOf(own: OwnStore): boolean {
-    return own === this.#own && own.applied()?.revision === this.#reader.revision
+    return own === this.#own && own.applied() === this.reader
   }
 
   /** As `read`, but also null if it would have to wait for its next step. */
@@ -76,14 +81,15 @@ export class Direct {
   }
 
   get #isReadable(): boolean {
-    return this.#own.isOpen && this.#reader.isReadable
+    return this.#own.isOpen && this.reader.isReadable
   }
 
   *#stepsOf(query: Query): Steps<Entry[] | null> {
     if (query.type === 'Get') return this.#get(query.path)
     const { prefix } = this.#store
     const range = { key: prefix + query.span.from, end: prefix + query.span.to }
-    if (query.type === 'Count') return [countEntry(yield* this.#reader.count(range))]
+    if (!this.#own.mayRead(range)) return null
+    if (query.type === 'Count') return [countEntry(yield* this.reader.count(range))]
     const entries: Entry[] = []
     let bytes = 0
     const take = (version: Version): boolean => {
@@ -94,12 +100,14 @@ export class Direct {
         entries.push(entry) < query.limit && bytes <= ANSWER_BYTES_MAX && !query.budget?.isSpent
       )
     }
-    yield* this.#reader.walk(range, take, query.reverse)
+    yield* this.reader.walk(range, take, query.reverse)
     return bytes <= ANSWER_BYTES_MAX ? entries : null
   }
 
-  #get(path: string): Entry[] {
-    const version = this.#reader.get(this.#store.prefix + path)
+  #get(path: string): Entry[] | null {
+    const key = this.#store.prefix + path
+    if (!this.#own.mayRead({ key, end: '' })) return null
+    const version = this.reader.get(key)
     if (version !== null) return [this.#entryOf(path, version)]
     this.#bytesLeft -= KEY_BYTES
     return []

@@ -14,6 +14,7 @@ import type { WatchBatch } from '../../client/etcd/watch.js'
 import { SILENT } from '../../client/liveness.js'
 import { backoffMs } from '../../consensus/client/retry.js'
 import { messageOf, TablesError } from '../api/errors.js'
+import type { HolderStore } from './holder-store.js'
 import { OWN_STORE, type OwnStore } from './own-store.js'
 import type { Source } from './store.js'
 import { isFake, Sleeper } from './waiting.js'
@@ -51,6 +52,8 @@ export interface Connection {
   /** Whether this process runs the node. */
   readonly isHolder: boolean
   newClient(): EtcdClient
+  /** If another process runs the node, and offers to read for this one. */
+  readonly holderStore?: HolderStore | null
   /** What it means if a request gets no answer. */
   readonly silence?: string
   /** Returns why the node, which is a new member, has not been ready yet, or null. */
@@ -92,6 +95,10 @@ export class Opener implements Source {
   get [OWN_STORE](): OwnStore | null {
     const client: Source | null = this.#client
     return client?.[OWN_STORE] ?? null
+  }
+
+  get holderStore(): HolderStore | null {
+    return this.#connection?.holderStore ?? null
   }
 
   hold(): () => void {

@@ -1,6 +1,7 @@
 /** What the client of an embedded node offers to tables besides etcd's API. */
 import { VERSION } from '../../base/version.js'
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
+import type { KeyRange } from '../../machine/kv/store.js'
 
 /** A program may have two copies of the package. Those of two releases use requests. */
 export const OWN_STORE: unique symbol = Symbol.for(`quorate.ownStore ${VERSION}`)
@@ -13,7 +14,12 @@ export interface OwnStore {
   readonly isCurrent: boolean
   /** Whether the node knows a leader that can confirm a read, or commit a write. */
   readonly isLed: boolean
-  /** Returns what the node has applied so far, or null while it serves no reads. */
+  /** Whether a request for these keys would be permitted, as far as the node has applied the log. */
+  mayRead(range: KeyRange): boolean
+  /**
+   * Returns what the node has applied so far, or null while it serves no reads. The reader stays the
+   * same object until the keys or the rights change.
+   */
   applied(): RevisionReader | null
   /** Resolves with true when it has all that was committed before this call. */
   confirm(timeoutMs: number): Promise<boolean>

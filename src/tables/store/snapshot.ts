@@ -1,14 +1,16 @@
 /**
  * The store at one revision. The store of a node in this process is read directly. Otherwise the
  * first request determines the revision, the reads of one turn of the event loop share a request,
- * and none is sent twice.
+ * and none is sent twice. The holder of a directory is asked first, which costs less than a request.
  */
 import { AsyncResource } from 'node:async_hooks'
 import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
+import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import { hasKind } from '../api/errors.js'
 import { beyond, CATALOG, FORMAT, type Span } from '../format/paths.js'
 import { BUDGETED_ANSWER, Budget } from './budget.js'
 import { Direct, type Query } from './direct.js'
+import type { HolderStore } from './holder-store.js'
 import type { OwnStore } from './own-store.js'
 import type { Slices } from './slices.js'
 import {
@@ -24,6 +26,8 @@ import { nextTurn } from './waiting.js'
 const READS_PER_REQUEST_MAX = 120
 /** A request ends this long before its last caller does, which can then report the cause. */
 const MARGIN_MS = 100
+/** The holder of a directory has so long to answer. A request then takes its place. */
+const HOLDER_MS_MAX = 5_000
 /** At a time, once the revision is known. */
 const REQUESTS_MAX = 4
 /** An answer is encoded and decoded in one piece, so a long list takes several. */
@@ -46,10 +50,12 @@ export class Snapshot {
   hasBegun = false
   /** When the last of its callers gives up, by `performance.now`. */
   endsAt = 0
-  /** Its callers are content with the own store if that has this revision. */
+  /** Its callers are content with the node's store if that has this revision. */
   sufficient: number = Number.POSITIVE_INFINITY
-  /** It has taken the own store as it was, so it may miss what was committed before its calls. */
+  /** It has taken the node's store as it was, so it may miss what was committed before its calls. */
   isUnconfirmed = false
+  /** Its functions may write, and then need the list of indexes. */
+  isForWrites = false
   readonly store: Store
   readonly #slices: Slices
   readonly #isStale: boolean
@@ -61,6 +67,8 @@ export class Snapshot {
   readonly #scope = new AsyncResource('quorate.tables')
   #direct: Direct | null = null
   #isFetching = false
+  /** False once the holder has left a read to a request, as it would probably do again. */
+  #asksHolder = true
 
   constructor(store: Store, slices: Slices, isStale = false) {
     this.store = store
@@ -71,6 +79,11 @@ export class Snapshot {
 
   get isDirect(): boolean {
     return this.#direct !== null
+  }
+
+  /** Null unless it reads directly. Snapshots with the same reader find the same. */
+  get reader(): RevisionReader | null {
+    return this.#direct?.reader ?? null
   }
 
   /** Takes the own store as it is, if that is recent enough. Otherwise the first read decides. */
@@ -196,7 +209,7 @@ export class Snapshot {
     this.#known.set(name, entries)
     // A write would otherwise ask for it in a request of its own.
     const { own, catalog } = this.store
-    if (this.#known.size === 1 && own === null && catalog?.indexes.length !== 0)
+    if (this.isForWrites && this.#known.size === 1 && own === null && catalog?.indexes.length !== 0)
       this.get(CATALOG).catch(() => {})
     return entries
   }
@@ -233,7 +246,7 @@ export class Snapshot {
     while (this.#waiting.length > 0) {
       const needed = Math.ceil(this.#waiting.length / READS_PER_REQUEST_MAX)
       const length = this.revision === 0 ? 1 : Math.min(needed, REQUESTS_MAX)
-      const fetch = () => this.#fetch(this.#waiting.splice(0, READS_PER_REQUEST_MAX))
+      const fetch = () => this.#fetchBatch(this.#waiting.splice(0, READS_PER_REQUEST_MAX))
       await Promise.all(Array.from({ length }, fetch))
     }
     this.#isFetching = false
@@ -241,6 +254,8 @@ export class Snapshot {
 
   /** It leaves time for a request, whose error tells the callers why there is no answer. */
   async #askLeader(own: OwnStore): Promise<boolean> {
+    // Over PBFT a confirmation takes an entry, and a request without rights takes none.
+    if (!own.mayRead({ key: this.store.prefix + FORMAT.path, end: '' })) return false
     const leftMs = this.endsAt - performance.now()
     return own.isLed && own.confirm(leftMs > 0 ? leftMs / 2 : Number.POSITIVE_INFINITY)
   }
@@ -264,6 +279,38 @@ export class Snapshot {
     return true
   }
 
+  async #fetchBatch(reads: Read[]): Promise<void> {
+    const { holder } = this.store
+    if (holder !== null && this.#asksHolder && !reads.some(hasBudget)) {
+      if (await this.#askHolder(holder, reads)) return
+      this.#asksHolder = false
+    }
+    await this.#fetch(reads)
+  }
+
+  /** Returns whether the reads are answered. Like `#askLeader`, it leaves time for a request. */
+  async #askHolder(holder: HolderStore, reads: readonly Read[]): Promise<boolean> {
+    const { store, revision, sufficient } = this
+    const { prefix, revision: known } = store
+    this.requests++
+    const queries = reads.map(({ query }) => query)
+    if (revision === 0) queries.push({ type: 'Get', path: FORMAT.path })
+    const halfMs = Math.ceil((this.endsAt - performance.now()) / 2) - MARGIN_MS
+    const timeoutMs = halfMs > 0 ? Math.min(halfMs, HOLDER_MS_MAX) : HOLDER_MS_MAX
+    const isStale = this.#isStale
+    const answer = await holder.read({ prefix, queries, revision, isStale, sufficient, timeoutMs })
+    if (answer?.results.length !== queries.length) return false
+    if (revision === 0) {
+      if (!isKnownFormat(answer.results.at(-1) ?? [])) return false
+      if (answer.isConfirmed && answer.revision < known) store.noteRestore(answer.revision)
+      store.noteRevision(answer.revision)
+      this.revision = answer.revision
+      this.isUnconfirmed = !answer.isConfirmed
+    }
+    for (const [at, entries] of answer.results.entries()) reads[at]?.resolve(entries)
+    return true
+  }
+
   /** Any member can answer for a known revision by itself, unless it is behind. */
   async #fetch(reads: Read[], serializable = this.#isStale || this.revision > 0): Promise<void> {
     const store = this.store
@@ -279,7 +326,7 @@ export class Snapshot {
         { success },
         {
           ...(timeoutMs > MARGIN_MS && { timeoutMs }),
-          ...(reads.some(({ query }) => query.budget !== undefined) && BUDGETED_ANSWER),
+          ...(reads.some(hasBudget) && BUDGETED_ANSWER),
         },
       )
       if (revision === 0) requireFormat(store.entriesOf(answer.responses.at(-1)))
@@ -305,6 +352,8 @@ function operationOf(store: Store, query: Query): RequestOp {
   const { span, limit, reverse } = query
   return store.get(span, { limit, sortOrder: reverse ? 'descend' : 'none' })
 }
+
+const hasBudget = ({ query }: Read): boolean => query.budget !== undefined
 
 const isSkipped = ({ type, budget }: Query): boolean => type === 'Get' && budget?.isSpent === true
 

@@ -17,12 +17,13 @@ import type { StoredIndex } from '../api/index-api.js'
 import { FORMAT, type Span } from '../format/paths.js'
 import type { Budget } from './budget.js'
 import { Counters } from './counters.js'
+import type { HolderStore } from './holder-store.js'
 import { OWN_STORE, type OwnStore } from './own-store.js'
 import { median } from './waiting.js'
 
 const SAMPLES = 5
 const PREFIX_BYTES_MAX = 256
-const SCRATCH_BYTES = 16 * 1024
+export const SCRATCH_BYTES: number = 16 * 1024
 /** The tables repeat what has failed, so a write need not wait for a silent endpoint. */
 const REPEATED: OwnCallOptions = { endsIfSilent: true }
 
@@ -32,6 +33,8 @@ export interface Source extends Pick<EtcdClient, 'txn' | 'grant'> {
   hold?(): () => void
   /** If the node is in this process, and may be read directly. */
   readonly [OWN_STORE]?: OwnStore | null | undefined
+  /** If the node is in another process of the directory, which reads for this one. */
+  readonly holderStore?: HolderStore | null
   watch(
     key: Uint8Array,
     options: { readonly prefix: true; readonly signal: AbortSignal; onDisconnect(): void },
@@ -53,7 +56,14 @@ export class Store {
   /** Called whenever a read finds a list of indexes. */
   onCatalog = (): void => {}
   /** The indexes as they were last read, or null after a sign that they may have changed. */
-  catalog: { readonly revision: number; readonly indexes: readonly StoredIndex[] } | null = null
+  catalog: {
+    readonly revision: number
+    readonly text: string | undefined
+    readonly indexes: readonly StoredIndex[]
+  } | null = null
+  /** What the last look at the fence has found, and the reader of its snapshot. */
+  fence: { readonly reader: RevisionReader; readonly found: readonly (readonly Entry[])[] } | null =
+    null
   /** One character for each byte. */
   readonly prefix: string
   /** Direct reads copy small values here on their way to a text. */
@@ -70,6 +80,10 @@ export class Store {
 
   get own(): OwnStore | null {
     return this.source[OWN_STORE] ?? null
+  }
+
+  get holder(): HolderStore | null {
+    return this.source.holderStore ?? null
   }
 
   /** The highest that it has seen since the last restore. */

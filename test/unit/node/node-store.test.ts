@@ -1,17 +1,23 @@
 /** When tables may read the store of their node without a further question. */
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { NodeStore } from '../../../src/node/embedded/node-store.js'
 import type { Node } from '../../../src/node/node.js'
 
-function storeOf({ voters = ['a'], votersOutgoing = [], applied = 5, type = '', ...status } = {}) {
+function storeOf(
+  { voters = ['a'], votersOutgoing = [], applied = 5, type = '', ...status } = {},
+  principal?: Uint8Array,
+  kv = new KvMachine(),
+) {
   const core = {
     ...{ role: 'leader', leader: 'a', term: 2, commitIndex: 5, settled: { index: 5, term: 2 } },
     ...{ configuration: { voters, votersOutgoing }, ...status },
   }
-  const replica = { kv: new KvMachine(), core, appliedIndex: () => applied }
-  const client = { commandTimeoutMs: 1_000, read: async () => ({ type }) }
-  return NodeStore.of({ replica, requests: { signed: null, client } } as unknown as Node)
+  const replica = { kv, core, appliedIndex: () => applied }
+  const ask = async () => ({ type })
+  const client = { commandTimeoutMs: 1_000, read: ask, submit: ask, caughtUp: () => true }
+  const protocol = { submitting: { requestSigner: principal && { principal } } }
+  return NodeStore.of({ replica, protocol, requests: { users: {}, client } } as unknown as Node)
 }
 
 it('is current as the only voter', () => {
@@ -33,4 +39,33 @@ it('is confirmed only by a read that is ready', async () => {
   const types = ['Ready', 'Indeterminate', 'NotLeader', 'Overloaded', 'Unsupported']
   const confirmed = await Promise.all(types.map((type) => storeOf({ type })?.confirm(100)))
   expect(confirmed).toEqual([true, false, false, false, false])
+})
+
+describe('over PBFT', () => {
+  const KEY = Uint8Array.of(0xab)
+
+  it('needs the result of an ordered query, even as the only replica', async () => {
+    const types = ['Result', 'Indeterminate', 'NotLeader', 'Overloaded']
+    const confirmed = await Promise.all(types.map((type) => storeOf({ type }, KEY)?.confirm(100)))
+    expect(confirmed).toEqual([true, false, false, false])
+    expect(storeOf({}, KEY)?.isCurrent).toBe(false)
+  })
+
+  it('has the rights of its key', () => {
+    const kv = new KvMachine()
+    kv.permitWatch = (caller, { key }) =>
+      caller?.type === 'User' && caller.name === key ? null : { code: 7, message: 'denied' }
+    const store = storeOf({}, KEY, kv)
+    expect(['ab', 'cd'].map((key) => store?.mayRead({ key, end: '' }))).toEqual([true, false])
+  })
+
+  it('takes a new reader when the rights change', () => {
+    const auth = { enabled: false, revision: 1 }
+    const store = storeOf({}, KEY, Object.assign(new KvMachine(), { auth }))
+    const readers = [{}, {}, { enabled: true }, { revision: 2 }].map((change) => {
+      Object.assign(auth, change)
+      return store?.applied()
+    })
+    expect(readers.map((reader) => readers.indexOf(reader))).toEqual([0, 0, 2, 3])
+  })
 })

@@ -1,0 +1,98 @@
+/**
+ * Batches of reads and their answers as messages, in the framing of gRPC. A batch is an array in JSON.
+ * An answer is such an array, a line feed, and the texts of all entries, which so need no escapes.
+ */
+import type { Query } from '../../tables/store/direct.js'
+import type { BatchAnswer, ReadBatch } from '../../tables/store/holder-store.js'
+
+/** The holder names it in its offer. Any change of the messages needs a new one, since releases mix. */
+export const BATCH_FORMAT = 1
+/** Begins each message. The preface of HTTP/2 begins otherwise. */
+export const FIRST_BYTE = 0
+const HEAD_BYTES = 5
+
+type WireEntry = [path: string, revision: number, textLength: number]
+type WireAnswer = [id: number, revision: number, isConfirmed: boolean, results?: WireEntry[][]]
+
+export function encodeBatch(id: number, batch: ReadBatch): Buffer {
+  const { prefix, revision, isStale, timeoutMs } = batch
+  const queries = batch.queries.map((query) => {
+    if (query.type === 'Get') return query.path
+    const { from, to } = query.span
+    return query.type === 'Count' ? [from, to] : [from, to, query.limit, Boolean(query.reverse)]
+  })
+  // JSON has null in place of infinity.
+  return framed(
+    JSON.stringify([id, prefix, revision, isStale, batch.sufficient, timeoutMs, queries]),
+  )
+}
+
+/** Throws if the message is malformed. */
+export function decodeBatch(message: Buffer): { id: number; batch: ReadBatch } {
+  const [id, prefix, revision, isStale, sufficient, timeoutMs, queries] = JSON.parse(
+    message.toString(),
+  )
+  const batch = {
+    prefix: textOf(prefix),
+    queries: queries.map(queryOf),
+    revision: countOf(revision),
+    isStale: isStale === true,
+    sufficient: sufficient === null ? Number.POSITIVE_INFINITY : countOf(sufficient),
+    timeoutMs: countOf(timeoutMs),
+  }
+  return { id: countOf(id), batch }
+}
+
+export function encodeAnswer(id: number, answer: BatchAnswer | null): Buffer {
+  if (answer === null) return framed(`[${id}]\n`)
+  let texts = ''
+  const results = answer.results.map((entries) =>
+    entries.map(({ path, revision, text }): WireEntry => {
+      texts += text
+      return [path, revision, text.length]
+    }),
+  )
+  return framed(`${JSON.stringify([id, answer.revision, answer.isConfirmed, results])}\n${texts}`)
+}
+
+/** Throws if the message is malformed. */
+export function decodeAnswer(message: Buffer): { id: number; answer: BatchAnswer | null } {
+  const whole = message.toString()
+  let end = whole.indexOf('\n') + 1
+  const [id, revision, isConfirmed, found]: WireAnswer = JSON.parse(whole.slice(0, end))
+  const results = found?.map((entries) =>
+    entries.map(([path, revision, length]) => {
+      end += length
+      return { path, text: whole.slice(end - length, end), revision }
+    }),
+  )
+  if (end !== whole.length) throw new Error('the texts of an answer have another length')
+  return { id, answer: results === undefined ? null : { revision, isConfirmed, results } }
+}
+
+function queryOf(query: unknown): Query {
+  if (!Array.isArray(query)) return { type: 'Get', path: textOf(query) }
+  const [from, to, limit, reverse] = query
+  const span = { from: textOf(from), to: textOf(to) }
+  if (limit === undefined) return { type: 'Count', span }
+  return { type: 'Page', span, limit: countOf(limit), reverse: reverse === true }
+}
+
+function textOf(value: unknown): string {
+  if (typeof value === 'string') return value
+  throw new Error(`a batch has a ${typeof value} in place of a text`)
+}
+
+function countOf(value: unknown): number {
+  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value
+  throw new Error('a batch has something else in place of a whole number')
+}
+
+function framed(text: string): Buffer {
+  const length = Buffer.byteLength(text)
+  const bytes = Buffer.allocUnsafe(HEAD_BYTES + length)
+  bytes[0] = FIRST_BYTE
+  bytes.writeUInt32BE(length, 1)
+  bytes.write(text, HEAD_BYTES)
+  return bytes
+}

@@ -1,0 +1,61 @@
+/** Reads the holder's store for the tables of another process, by the same rules as for its own. */
+import { FORMAT } from '../../tables/format/paths.js'
+import { Budget } from '../../tables/store/budget.js'
+import { Direct } from '../../tables/store/direct.js'
+import type { BatchAnswer, HolderStore, ReadBatch } from '../../tables/store/holder-store.js'
+import type { OwnStore } from '../../tables/store/own-store.js'
+import { Slices } from '../../tables/store/slices.js'
+import { type Entry, SCRATCH_BYTES } from '../../tables/store/store.js'
+import { NodeStore } from '../embedded/node-store.js'
+import type { Node } from '../node.js'
+
+/** An answer is encoded in one piece. A larger one is left to a request, which does that in steps. */
+const RESULT_BYTES_MAX = 2 * 1024 * 1024
+const SLICE_MS = 4
+
+export function batchReaderOf(node: Node): HolderStore {
+  const own = NodeStore.of(node)
+  if (own === null) return { read: async () => null }
+  return new BatchReader(own, () => node.status.joining() !== null)
+}
+
+export class BatchReader implements HolderStore {
+  readonly #own: OwnStore
+  readonly #isJoining: () => boolean
+  readonly #slices = new Slices(SLICE_MS)
+  readonly #scratch = Buffer.alloc(SCRATCH_BYTES)
+
+  constructor(own: OwnStore, isJoining: () => boolean) {
+    this.#own = own
+    this.#isJoining = isJoining
+  }
+
+  async read(batch: ReadBatch): Promise<BatchAnswer | null> {
+    if (this.#isJoining()) return null
+    const own = this.#own
+    const { prefix, revision } = batch
+    let isConfirmed = revision === 0 && own.isCurrent
+    if (revision === 0 && !isConfirmed && !batch.isStale) {
+      if (!own.isLed || !own.mayRead({ key: prefix + FORMAT.path, end: '' })) return null
+      isConfirmed = (own.applied()?.revision ?? 0) < batch.sufficient
+      if (isConfirmed && !(await own.confirm(batch.timeoutMs))) return null
+    }
+    const applied = own.applied()
+    // After a take-over, the new holder may not have applied what the former one has served.
+    if (applied === null || applied.revision < revision) return null
+    const reader = revision === 0 ? applied : applied.at(revision)
+    const direct = new Direct({ prefix, scratch: this.#scratch }, own, reader, this.#slices)
+    const budget = new Budget(RESULT_BYTES_MAX)
+    const results: Entry[][] = []
+    for (const query of batch.queries) {
+      const entries =
+        query.type === 'Get'
+          ? (direct.getAtOnce(query.path) ?? (await direct.read(query)))
+          : await direct.read({ budget, ...query })
+      if (query.type === 'Get') budget.spend(entries?.[0]?.text.length ?? 0)
+      if (entries === null || budget.isSpent) return null
+      results.push(entries)
+    }
+    return { revision: reader.revision, isConfirmed, results }
+  }
+}

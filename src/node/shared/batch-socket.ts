@@ -1,0 +1,97 @@
+/**
+ * Both ends of the connection over which tables read the store of their holder. A batch that meets a
+ * limit gets no answer here, and its snapshot then sends a request.
+ */
+import type { Duplex } from 'node:stream'
+import { ByteBudget } from '../../rpc/byte-budget.js'
+import { MessageReader } from '../../rpc/message-reader.js'
+import type { BatchAnswer, HolderStore } from '../../tables/store/holder-store.js'
+import { decodeAnswer, decodeBatch, encodeAnswer, encodeBatch } from './batch-codec.js'
+
+/** The unanswered batches of a connection. */
+export const BATCHES_MAX = 16
+const BATCH_BYTES_MAX = 256 * 1024
+const ANSWER_BYTES_MAX = 4 * 1024 * 1024
+
+/** Returns the store of the holder at the other end. Its reads do not keep the process from ending. */
+export function holderStoreOn(socket: Duplex): HolderStore {
+  /** A batch stays here after its timeout, or those to a frozen holder would pile up in the socket. */
+  const open = new Map<number, (answer: BatchAnswer | null) => void>()
+  let lastId = 0
+  socket.once('close', () => {
+    for (const end of open.values()) end(null)
+  })
+  onMessages(socket, ANSWER_BYTES_MAX, (message) => {
+    const { id, answer } = decodeAnswer(message)
+    open.get(id)?.(answer)
+    open.delete(id)
+  })
+  return {
+    read: (batch) =>
+      new Promise((resolve) => {
+        if (socket.destroyed || open.size >= BATCHES_MAX) return resolve(null)
+        const message = encodeBatch(++lastId, batch)
+        if (message.length > BATCH_BYTES_MAX) return resolve(null)
+        const timer = setTimeout(resolve, batch.timeoutMs, null).unref()
+        open.set(lastId, (answer) => {
+          clearTimeout(timer)
+          resolve(answer)
+        })
+        socket.write(message)
+      }),
+  }
+}
+
+export interface BatchService {
+  readonly store: HolderStore
+  /** For the answers that no process has read yet, over all connections. */
+  readonly unread: ByteBudget
+  onError(error: unknown): void
+}
+
+/** `first`: the bytes that were already taken from the socket. */
+export function serveBatches(socket: Duplex, first: Buffer, service: BatchService): void {
+  const { store, unread, onError } = service
+  let open = 0
+  const send = (id: number, answer: BatchAnswer | null): void => {
+    open--
+    const message = encodeAnswer(id, answer)
+    const { length } = message
+    if (length <= ANSWER_BYTES_MAX && unread.reserve(length))
+      socket.write(message, () => unread.release(length))
+    else socket.write(encodeAnswer(id, null))
+    if (socket.writableNeedDrain) socket.pause()
+  }
+  socket.on('drain', () => socket.resume())
+  const receive = onMessages(socket, BATCH_BYTES_MAX, (message) => {
+    const { id, batch } = decodeBatch(message)
+    if (++open > BATCHES_MAX) return send(id, null)
+    store.read(batch).then(
+      (answer) => send(id, answer),
+      (error) => {
+        onError(error)
+        send(id, null)
+      },
+    )
+  })
+  receive(first)
+}
+
+/** Ends the connection if a message is too large, or `take` throws. Returns its listener. */
+function onMessages(socket: Duplex, bytesMax: number, take: (message: Buffer) => void) {
+  const reader = new MessageReader(bytesMax, new ByteBudget(2 * bytesMax))
+  reader.isKnown = true
+  const receive = (bytes: Buffer): void => {
+    reader.push(bytes)
+    try {
+      for (let message = reader.next(); message !== null; message = reader.next()) {
+        if (message instanceof Error) throw message
+        take(message)
+      }
+    } catch {
+      socket.destroy()
+    }
+  }
+  socket.on('data', receive)
+  return receive
+}
