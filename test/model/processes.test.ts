@@ -11,6 +11,7 @@ import { type Answer, type Any, layoutOf } from './program.ts'
 import { PREFIX, replay } from './replay.ts'
 
 const SEED = Number(process.env.FIRST_SEED || 1)
+const RELEASES = 3
 const ROUNDS = 12
 const WRITES_PER_ROUND = 30
 const SEEDS_PER_INSTANCE = 1_000_000
@@ -18,11 +19,17 @@ const SEEDS_PER_INSTANCE = 1_000_000
 const limits = { autoCompaction: { mode: 'revision', revisions: 1e9 } }
 const flags = ['--auto-compaction-retention', '24h']
 
-/** Each returns the options with which the three instances open their tables. */
+/** Each returns the options with which the instances open their tables. */
 const WAYS = {
   'one directory': ({ root }: LocalCluster) =>
     Array(3).fill({ dataDir: join(root, 'data'), limits }),
-  'embedded members'({ nodes }: LocalCluster) {
+  'embedded members'(cluster: LocalCluster) {
+    const { nodes, protocol, clusterFile } = cluster
+    const keysOf = (name: string) => ({
+      clusterFile,
+      keyFile: cluster.keyFile(name),
+      clientKeyFile: cluster.keyFile('root'),
+    })
     const peers = Object.fromEntries(
       nodes.map(({ name, peerUrl }) => [name, new URL(peerUrl).host]),
     )
@@ -32,7 +39,12 @@ const WAYS = {
       peers,
       listenPeer: peers[name],
       limits,
+      ...(protocol === 'pbft' && { protocol, pbft: keysOf(name) }),
     }))
+  },
+  'members with second processes': (cluster: LocalCluster): object[] => {
+    const members = WAYS['embedded members'](cluster)
+    return [...members, ...members.slice(0, 2)]
   },
   servers: ({ endpoints }: LocalCluster) => Array(3).fill({ endpoints }),
 }
@@ -40,10 +52,14 @@ const WAYS = {
 it.each([
   ['one directory', 'raft'],
   ['embedded members', 'raft'],
+  ['members with second processes', 'raft'],
+  ['members with second processes', 'pbft'],
   ['servers', 'raft'],
   ['servers', 'pbft'],
 ] as const)('tables on %s over %s agree with the model', async (way, protocol) => {
-  const cluster = await LocalCluster[way === 'servers' ? 'start' : 'create']({ protocol, flags })
+  const cluster = await (way === 'servers'
+    ? LocalCluster.start({ protocol, flags })
+    : LocalCluster.create({ protocol, parties: protocol === 'pbft' }))
   onTestFinished(() => cluster.close())
   const places = WAYS[way](cluster)
   const { db, close } = await connect(places)
@@ -54,7 +70,11 @@ it.each([
   const [random, answers, all] = [seededRandom(SEED), [] as Answer[], [] as LocalProcess[]]
   const writes = places.map(() => 0)
   function start(at: number): LocalProcess {
-    const args = [at + 1, SEED + all.length * SEEDS_PER_INSTANCE, JSON.stringify(places[at])]
+    const args = [
+      (at % RELEASES) + 1,
+      SEED + all.length * SEEDS_PER_INSTANCE,
+      JSON.stringify(places[at]),
+    ]
     const instance = new LocalProcess([
       process.execPath,
       join(import.meta.dirname, 'instance.ts'),

@@ -1,9 +1,10 @@
-// One of the processes that share a directory: `node sharer.mjs NAME OPTIONS TIMEOUT_MS`. It writes until SIGTERM, runs jobs and
-// follows a live query. A line of its output is a write that was acknowledged, a job, or a result of the query.
+// One of the processes that share a directory: `node sharer.mjs NAME OPTIONS TIMEOUT_MS MODULE`.
+// It writes until SIGTERM, runs jobs and follows a live query.
+// A line of its output is a write that was acknowledged, a job, or a result of the query.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { openTables, queue, table } from 'quorate/tables'
 
-const [name, options, timeoutMs] = process.argv.slice(2)
+const [name, options, timeoutMs, module] = process.argv.slice(2)
+const { openTables, queue, table } = await import(module)
 const within = { timeoutMs: Number(timeoutMs) }
 const layout = { counts: table(), orders: table(), mail: queue() }
 const onError = (error) => console.log(`reported ${error.kind}: ${error.message}`)

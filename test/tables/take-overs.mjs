@@ -2,16 +2,19 @@
 // Four processes write to one directory while its holder is killed, stopped or frozen. No write is lost or doubled, no
 // call of another process fails, and after each round all of them write and see each other's writes, and jobs run.
 // The timeout is that of calls and claims. A machine with few spare cores needs more than their default.
+// With `--beside RELEASE`, two of the processes run that release. `--built FOLDER` names a built checkout of it.
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { nextInt, seededRandom } from '../../dist/base/random.js'
 import { LocalProcess, POLL_MS, WAIT_MS_MAX } from '../../dist/cli/local/process.js'
 import { readHolder } from '../../dist/client/holder.js'
 import { openTables, queue, table } from '../../dist/tables/index.js'
+import { buildRelease } from '../upgrade/releases.mjs'
 
 const FAULTS = ['SIGKILL', 'SIGTERM', 'SIGSTOP']
 const option = (value) => ({ type: 'string', default: value })
@@ -21,15 +24,26 @@ const { values } = parseArgs({
     'freeze-ms': option('5000'),
     'timeout-ms': option('15000'),
     seed: option('1'),
+    beside: { type: 'string' },
+    built: { type: 'string' },
   },
 })
 const random = seededRandom(Number(values.seed))
-const dataDir = mkdtempSync(join(tmpdir(), 'quorate-take-overs-'))
+const root = mkdtempSync(join(tmpdir(), 'quorate-take-overs-'))
+const dataDir = join(root, 'data')
+const THIS_BUILD = 'quorate/tables'
+/** The modules that have held the directory. */
+const holders = new Set()
 const all = []
 const running = () => all.filter(({ process }) => process.alive)
 
 try {
-  for (let i = 0; i < 4; i++) start()
+  const released = values.beside && (values.built ?? buildRelease(values.beside, root))
+  const other = released ? pathToFileURL(join(released, 'dist/modules/tables.js')).href : THIS_BUILD
+  // The release creates the directory, which otherwise would have features that it lacks.
+  start(other)
+  if (released) await allGoOn()
+  for (const module of [other, THIS_BUILD, THIS_BUILD]) start(module)
   await allGoOn()
   const struck = {}
   for (let round = 0; round < Number(values.rounds); round++) {
@@ -39,28 +53,36 @@ try {
     await allGoOn()
     if (round % 10 === 9) console.log(`${round + 1} rounds`)
   }
+  assert.deepEqual(holders, new Set([other, THIS_BUILD]))
   await Promise.all(running().map(({ process }) => process.stop('SIGTERM')))
   requireNoFailure()
   console.log(`take-overs: ${JSON.stringify(struck)}, ${await judge()}`)
 } finally {
   await Promise.all(all.map(({ process }) => process.stop('SIGKILL')))
-  rmSync(dataDir, { recursive: true, force: true })
+  rmSync(root, { recursive: true, force: true })
 }
 
-function start() {
+function start(module) {
   const name = `p${all.length + 1}`
   const command = [
     join(import.meta.dirname, 'sharer.mjs'),
     name,
     JSON.stringify({ dataDir }),
     values['timeout-ms'],
+    module,
   ]
-  all.push({ name, process: new LocalProcess([process.execPath, ...command]), wasKilled: false })
+  all.push({
+    name,
+    module,
+    process: new LocalProcess([process.execPath, ...command]),
+    wasKilled: false,
+  })
 }
 
 async function strike(fault) {
   const { name } = readHolder(dataDir)
   const holder = running().find(({ process }) => name === `process ${process.child.pid}`)
+  holders.add(holder.module)
   await sleep(nextInt(random, 0, 100))
   if (fault === 'SIGSTOP') {
     holder.process.pause()
@@ -70,7 +92,7 @@ async function strike(fault) {
   } else {
     holder.wasKilled = fault === 'SIGKILL'
     await holder.process.stop(fault)
-    start()
+    start(holder.module)
   }
 }
 
