@@ -103,6 +103,13 @@ export const BUGS: Bugs = {
     why: 'A second process reads tables of a later format.',
     caughtBy: { test: { file: 'tables/direct.test.ts', title: 'refuses a newer format' } },
   },
+  'tables-late-answer-moves-the-snapshot': {
+    file: 'tables/store/snapshot.ts',
+    find: "state !== 'ended' && revision === this.revision && use(answer)",
+    replace: 'use(answer)',
+    why: 'A late confirmation changes the revision that a request has chosen.',
+    caughtBy: { test: { file: 'tables/direct.test.ts', title: 'a late request that comes first' } },
+  },
   'tables-batches-pile-up': {
     file: 'node/shared/batch-socket.ts',
     find: ' || open.size >= BATCHES_MAX',

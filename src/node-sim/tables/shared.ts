@@ -114,7 +114,6 @@ function storeOf(
   return {
     read: (batch) =>
       new Promise((resolve) => {
-        setTimeout(resolve, batch.timeoutMs, null)
         void ended.then(() => resolve(null))
         holder.after(cluster.world.int(0, 2), async () => {
           const answer = await reader.read(batch)

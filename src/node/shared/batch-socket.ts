@@ -15,7 +15,7 @@ const ANSWER_BYTES_MAX = 4 * 1024 * 1024
 
 /** Returns the store of the holder at the other end. Its reads do not keep the process from ending. */
 export function holderStoreOn(socket: Duplex): HolderStore {
-  /** A batch stays here after its timeout, or those to a frozen holder would pile up in the socket. */
+  /** A batch stays here after its call has ended, or those to a frozen holder would pile up in the socket. */
   const open = new Map<number, (answer: BatchAnswer | null) => void>()
   let lastId = 0
   socket.once('close', () => {
@@ -32,11 +32,7 @@ export function holderStoreOn(socket: Duplex): HolderStore {
         if (socket.destroyed || open.size >= BATCHES_MAX) return resolve(null)
         const message = encodeBatch(++lastId, batch)
         if (message.length > BATCH_BYTES_MAX) return resolve(null)
-        const timer = setTimeout(resolve, batch.timeoutMs, null).unref()
-        open.set(lastId, (answer) => {
-          clearTimeout(timer)
-          resolve(answer)
-        })
+        open.set(lastId, resolve)
         socket.write(message)
       }),
   }

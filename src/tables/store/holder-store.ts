@@ -3,7 +3,7 @@ import type { Query } from './direct.js'
 import type { Entry } from './store.js'
 
 export interface HolderStore {
-  /** Resolves with null if a request has to get the answer or the reason, at the latest after `timeoutMs`. */
+  /** Resolves with null if a request has to get the answer or the reason. A frozen holder leaves it open. */
   read(batch: ReadBatch): Promise<BatchAnswer | null>
 }
 
@@ -18,6 +18,7 @@ export interface ReadBatch {
   readonly isStale: boolean
   /** Any revision from this one on will do, as long as the node has a leader. */
   readonly sufficient: number
+  /** For a confirmation. */
   readonly timeoutMs: number
 }
 

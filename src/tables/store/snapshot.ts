@@ -4,13 +4,14 @@
  * and none is sent twice. The holder of a directory is asked first, which costs less than a request.
  */
 import { AsyncResource } from 'node:async_hooks'
+import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { RequestOp, ResponseOp } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { RevisionReader } from '../../machine/kv/revision-reader.js'
 import { hasKind } from '../api/errors.js'
 import { beyond, CATALOG, FORMAT, type Span } from '../format/paths.js'
 import { BUDGETED_ANSWER, Budget } from './budget.js'
 import { Direct, type Query } from './direct.js'
-import type { HolderStore } from './holder-store.js'
+import type { BatchAnswer } from './holder-store.js'
 import type { OwnStore } from './own-store.js'
 import type { Slices } from './slices.js'
 import {
@@ -26,8 +27,8 @@ import { nextTurn } from './waiting.js'
 const READS_PER_REQUEST_MAX = 120
 /** A request ends this long before its last caller does, which can then report the cause. */
 const MARGIN_MS = 100
-/** The holder of a directory has so long to answer. A request then takes its place. */
-const HOLDER_MS_MAX = 5_000
+/** A confirmation or an answer of the holder is late after about half of the callers' time, or after this. */
+const LATE_MS_MAX = 5_000
 /** At a time, once the revision is known. */
 const REQUESTS_MAX = 4
 /** An answer is encoded and decoded in one piece, so a long list takes several. */
@@ -99,7 +100,9 @@ export class Snapshot {
   /** Resolves with whether nothing was committed after its revision and before this call. */
   async confirm(): Promise<boolean> {
     const { own } = this.store
-    const isConfirmed = own !== null && (await this.#askLeader(own))
+    // It leaves time for another attempt.
+    const isConfirmed =
+      own !== null && this.#mayConfirm(own) && (await own.confirm(this.#leftMs / 2))
     this.isUnconfirmed = !isConfirmed || this.#direct?.isLatestOf(own) !== true
     return !this.isUnconfirmed
   }
@@ -240,8 +243,8 @@ export class Snapshot {
     const { own, revision: known } = this.store
     if (own !== null && this.revision === 0) {
       this.begin()
-      if (this.revision === 0 && (await this.#askLeader(own))) this.#take(own, 0, known)
-      if (this.revision > 0) for (const read of this.#waiting.splice(0)) this.#answer(read)
+      if (this.revision === 0 && this.#mayConfirm(own)) await this.#takeConfirmed(own, known)
+      if (this.isDirect) for (const read of this.#waiting.splice(0)) this.#answer(read)
     }
     while (this.#waiting.length > 0) {
       const needed = Math.ceil(this.#waiting.length / READS_PER_REQUEST_MAX)
@@ -252,12 +255,23 @@ export class Snapshot {
     this.#isFetching = false
   }
 
-  /** It leaves time for a request, whose error tells the callers why there is no answer. */
-  async #askLeader(own: OwnStore): Promise<boolean> {
-    // Over PBFT a confirmation takes an entry, and a request without rights takes none.
-    if (!own.mayRead({ key: this.store.prefix + FORMAT.path, end: '' })) return false
-    const leftMs = this.endsAt - performance.now()
-    return own.isLed && own.confirm(leftMs > 0 ? leftMs / 2 : Number.POSITIVE_INFINITY)
+  /** Over PBFT a confirmation takes an entry, and a request without rights takes none. */
+  #mayConfirm(own: OwnStore): boolean {
+    return own.isLed && own.mayRead({ key: this.store.prefix + FORMAT.path, end: '' })
+  }
+
+  #takeConfirmed(own: OwnStore, known: number): Promise<void> {
+    const reads = this.#waiting.splice(0, READS_PER_REQUEST_MAX)
+    return this.#hedge(reads, own.confirm(this.#leftMs), (isConfirmed) => {
+      if (!isConfirmed || !this.#take(own, 0, known)) return false
+      for (const read of reads.splice(0)) this.#answer(read)
+      return true
+    })
+  }
+
+  get #leftMs(): number {
+    const leftMs = Math.ceil(this.endsAt - performance.now())
+    return leftMs > 0 ? Math.min(leftMs, TIMER_MS_MAX) : TIMER_MS_MAX
   }
 
   /** Returns whether it reads directly now. Less than the revision `known` means a restore. */
@@ -279,36 +293,57 @@ export class Snapshot {
     return true
   }
 
-  async #fetchBatch(reads: Read[]): Promise<void> {
-    const { holder } = this.store
-    if (holder !== null && this.#asksHolder && !reads.some(hasBudget)) {
-      if (await this.#askHolder(holder, reads)) return
-      this.#asksHolder = false
-    }
-    await this.#fetch(reads)
-  }
-
-  /** Returns whether the reads are answered. Like `#askLeader`, it leaves time for a request. */
-  async #askHolder(holder: HolderStore, reads: readonly Read[]): Promise<boolean> {
-    const { store, revision, sufficient } = this
-    const { prefix, revision: known } = store
+  #fetchBatch(reads: Read[]): Promise<void> {
+    const { revision, sufficient } = this
+    const { holder, prefix, revision: known } = this.store
+    if (holder === null || !this.#asksHolder || reads.some(hasBudget)) return this.#fetch(reads)
     this.requests++
     const queries = reads.map(({ query }) => query)
     if (revision === 0) queries.push({ type: 'Get', path: FORMAT.path })
-    const halfMs = Math.ceil((this.endsAt - performance.now()) / 2) - MARGIN_MS
-    const timeoutMs = halfMs > 0 ? Math.min(halfMs, HOLDER_MS_MAX) : HOLDER_MS_MAX
-    const isStale = this.#isStale
-    const answer = await holder.read({ prefix, queries, revision, isStale, sufficient, timeoutMs })
-    if (answer?.results.length !== queries.length) return false
-    if (revision === 0) {
-      if (!isKnownFormat(answer.results.at(-1) ?? [])) return false
-      if (answer.isConfirmed && answer.revision < known) store.noteRestore(answer.revision)
-      store.noteRevision(answer.revision)
-      this.revision = answer.revision
-      this.isUnconfirmed = !answer.isConfirmed
-    }
-    for (const [at, entries] of answer.results.entries()) reads[at]?.resolve(entries)
+    const [isStale, timeoutMs] = [this.#isStale, this.#leftMs]
+    const asked = holder.read({ prefix, queries, revision, isStale, sufficient, timeoutMs })
+    return this.#hedge(reads, asked, (answer) => {
+      if (answer?.results.length !== queries.length) return false
+      if (revision === 0 && !this.#beginWith(answer, known)) return false
+      for (const [at, { resolve }] of reads.splice(0).entries()) resolve(answer.results[at] ?? [])
+      return true
+    })
+  }
+
+  /** As `#take`, for the first answer of the holder. */
+  #beginWith(answer: BatchAnswer, known: number): boolean {
+    if (!isKnownFormat(answer.results.at(-1) ?? [])) return false
+    if (answer.isConfirmed && answer.revision < known) this.store.noteRestore(answer.revision)
+    this.store.noteRevision(answer.revision)
+    this.revision = answer.revision
+    this.isUnconfirmed = !answer.isConfirmed
     return true
+  }
+
+  /**
+   * Sends a request if `use` returns false. It also does so if `asked` is late, since only the error of
+   * a request tells the callers why. The first answer counts, so a slow cluster still has all their time.
+   */
+  #hedge<T>(reads: Read[], asked: Promise<T>, use: (answer: T) => boolean): Promise<void> {
+    const { revision } = this
+    return new Promise((resolve) => {
+      let state: 'asked' | 'requested' | 'ended' = 'asked'
+      const request = async (): Promise<void> => {
+        state = 'requested'
+        this.#asksHolder = false
+        await this.#fetch(reads)
+        state = 'ended'
+        resolve()
+      }
+      const halfMs = this.#leftMs / 2
+      const lateMs = Math.min(halfMs > MARGIN_MS ? halfMs - MARGIN_MS : halfMs, LATE_MS_MAX)
+      const timer = setTimeout(request, lateMs).unref()
+      void asked.then((answer) => {
+        clearTimeout(timer)
+        if (state !== 'ended' && revision === this.revision && use(answer)) resolve()
+        else if (state === 'asked') void request()
+      })
+    })
   }
 
   /** Any member can answer for a known revision by itself, unless it is behind. */
@@ -329,11 +364,14 @@ export class Snapshot {
           ...(reads.some(hasBudget) && BUDGETED_ANSWER),
         },
       )
+      // The node's own answer has come first (`#hedge`).
+      if (revision !== this.revision) return
       if (revision === 0) requireFormat(store.entriesOf(answer.responses.at(-1)))
       this.revision ||= answer.revision
       for (const [at, { query, resolve }] of reads.entries())
         resolve(resultOf(store, query, answer.responses[at]))
     } catch (error) {
+      if (reads.length === 0) return
       if (hasKind(error, 'Unavailable') && serializable && revision > 0)
         await this.#fetch(reads, false)
       else if (hasKind(error, 'Refused') && reads.length > 1)

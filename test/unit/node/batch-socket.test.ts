@@ -96,8 +96,7 @@ describe('a second process', () => {
   it('sends few batches to a frozen holder, and takes no late answer for a later batch', async () => {
     const socket = new End()
     const store = holderStoreOn(socket)
-    for (let n = 0; n <= BATCHES_MAX; n++)
-      expect(await store.read({ ...BATCH, timeoutMs: 1 })).toBe(null)
+    for (let n = 0; n <= BATCHES_MAX; n++) void store.read(BATCH)
     expect(socket.written).toHaveLength(BATCHES_MAX)
     socket.push(encodeAnswer(1, null))
     await nextTurn()

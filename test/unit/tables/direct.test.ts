@@ -17,7 +17,7 @@ import type { HolderStore } from '../../../src/tables/store/holder-store.js'
 import { OWN_STORE, type OwnStore } from '../../../src/tables/store/own-store.js'
 import { Store } from '../../../src/tables/store/store.js'
 import { nextTurn } from '../../../src/tables/store/waiting.js'
-import { isCommit, SharedStore, settle } from './support.js'
+import { deferred, isCommit, pass, SharedStore, settle, stopTime } from './support.js'
 
 const layout = { rows: table<number | string>(), jobs: queue<number>() }
 const PROCESSES = ['own', 'second'] as const
@@ -147,6 +147,34 @@ describe.each(PROCESSES)('a read in the %s process', (process) => {
     await db.read(ofA)
     expect(restores).toHaveBeenCalledOnce()
   })
+
+  it.each(['confirmation', 'request'])(
+    'keeps the revision of a late %s that comes first',
+    async (first) => {
+      stopTime()
+      const { node, db } = await behind(process)
+      const [confirmation, request] = [deferred<boolean>(), deferred()]
+      node.catchUp()
+      node.confirm = () => confirmation.promise
+      await node.set('rows/a', '{"row":3}')
+      node.onRequest = (execute) => request.promise.then(execute)
+      const found = db.read(
+        async ({ rows }) => {
+          const a = await rows.get('a')
+          confirmation.resolve(true)
+          request.resolve()
+          await rows.count()
+          return [a, (await rows.list())[0]?.[1]]
+        },
+        { timeoutMs: 1_000 },
+      )
+      await pass(800)
+      expect(node.requests).toBe(2)
+      if (first === 'request') request.resolve()
+      else confirmation.resolve(true)
+      expect(await found).toEqual(first === 'request' ? [3, 3] : [2, 2])
+    },
+  )
 
   it('refuses a newer format', async () => {
     const { node, db } = await behind(process)
