@@ -1,6 +1,7 @@
 /** Problems of the data: alarms, space, states that differ, damaged files and backups. */
 
 import { bytesText } from '../../base/bytes-text.js'
+import { featuresUpTo } from '../../consensus/features.js'
 import { AlarmType } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { ballotOf, lacksSpace } from '../../machine/tally.js'
@@ -19,7 +20,7 @@ export function dataProblems(node: Node): Problem[] {
   // A start replays old states of the store, with their alarms and sizes.
   const ofStore =
     node.status.catchingUp() === null
-      ? [...corrupt(node), ...fullStore(node), ...unmaintained(node)]
+      ? [...corrupt(node), ...fullStore(node), ...unfinishedUpgrade(node)]
       : []
   return [...ofStore, ...fullDisk(node), ...damagedFiles(node), ...backups(node)]
 }
@@ -96,11 +97,18 @@ function outvoted(node: Node): Problem[] {
   return [problem('store-almost-full', { member, what, ...whyNoSpace(node, [name]) })]
 }
 
-function unmaintained({ requests, data }: Node): Problem[] {
-  if (data.store === null || requests.canMaintain) return []
+/** The features of one release are enabled together, so the votes stand for all of them. */
+function unfinishedUpgrade({ requests, data, protocol, dataDir }: Node): Problem[] {
+  if (data.store === null || protocol.voice === undefined || requests.votes.areEnabled) return []
+  // With client keys, a new cluster enables them at its first use.
+  const first = featuresUpTo(dataDir.identity.formedBy ?? '')
+  if (requests.canMaintain && first.has('maintenanceVotes')) return []
+  const maintenance = requests.canMaintain
+    ? 'a single replica raises alarms and compacts'
+    : 'replicas without a client key enforce no quota and compact nothing'
   return [
     problem('upgrade-unfinished', {
-      what: 'replicas without a client key enforce no quota, and compact no history',
+      what: `${maintenance}, a faulty primary can end a lease early, and no backup is confirmed`,
       cause: 'the cluster has not enabled the features of 0.6.0',
       next: 'run `quorate upgrade finish` once all replicas have that release',
     }),

@@ -35,6 +35,8 @@ export class SpaceCompaction {
   /** When the last compaction of any member was noticed, or when this replica has last voted. */
   #last = { compactRevision: -1, at: Number.NEGATIVE_INFINITY, putBytes: 0 }
   #deniedUntil = 0
+  /** The revision of this replica's last vote. */
+  #voted = 0
   #asking = false
   /** Shared by all who wait. */
   #poll: Promise<void> | null = null
@@ -61,7 +63,8 @@ export class SpaceCompaction {
     const { store } = this.#parts
     const { revision } = store
     const end = performance.now() + WAIT_MS_MAX
-    const isLeft = () => store.compactRevision < revision || store.collectable || this.#hasGrown
+    const isLeft = () =>
+      store.compactRevision < Math.max(revision, this.#voted) || store.collectable || this.#hasGrown
     while (isShort() && this.helps && isLeft()) {
       if (performance.now() >= end) return false
       this.#compact(PAUSE_MS.writeWaits)
@@ -108,6 +111,7 @@ export class SpaceCompaction {
     const { revision, compactRevision, counts } = store
     this.#last = { compactRevision, at: performance.now(), putBytes: counts.putBytes }
     this.#asking = true
+    this.#voted = revision
     await votes.cast('compaction', revision)
     this.#asking = false
     if (store.compactRevision > compactRevision) compacted?.(store.compactRevision)

@@ -159,9 +159,17 @@ export class SpaceGuard {
   }
 
   async #compactOrRaise(): Promise<void> {
-    await this.#parts.compaction?.makeSpace(() => this.#isShort(null, 0))
-    if (this.#isOver(0)) this.#raise(0)
+    if (await this.#staysOver()) this.#raise(0)
     await this.#asking
+  }
+
+  /**
+   * Compacts, if that is allowed. Votes may take long, as in a view change, and that is no reason for
+   * an alarm. `look` bounds what the store gains meanwhile.
+   */
+  async #staysOver(): Promise<boolean> {
+    const isDone = await this.#parts.compaction?.makeSpace(() => this.#isShort(null, 0))
+    return (isDone !== false || this.#votes === null) && this.#isOver(0)
   }
 
   /** Returns what this member lacks for the writes that it has refused, apart from its disk. */
@@ -221,14 +229,13 @@ export class SpaceGuard {
 
   /** Writes that do not pass `admit` go on meanwhile, so this waits only near the quota. */
   async #raiseAfterCompaction(): Promise<void> {
-    const { store, compaction } = this.#parts
+    const { store } = this.#parts
     const isNear = !this.#exceedsQuota(-reserveBytes(store.bytesInUse))
     if (!isNear || !this.needsCompaction(null, 0)) return this.#raise(0)
     if (this.#isCompacting) return
     this.#isCompacting = true
-    await compaction?.makeSpace(() => this.#isShort(null, 0))
+    if (await this.#staysOver()) this.#raise(0)
     this.#isCompacting = false
-    if (this.#isOver(0)) this.#raise(0)
   }
 
   /**

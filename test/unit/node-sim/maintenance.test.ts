@@ -51,11 +51,11 @@ async function started(
 describe('replicas without client keys', { tags: 'slow' }, () => {
   it('go on beside one that is out of space, which says so', () =>
     simulated(PLAN, async (cluster) => {
-      const { client, kv, warnings } = await started(cluster, [{ ...QUOTA, compactWhenFull: true }])
+      const { client, kv, warnings } = await started(cluster, [QUOTA])
       await client.put('key', LARGE)
       await cluster.until('n1 warns', () => warnings().includes('n1 is out of space'))
       await client.put('key', LARGE)
-      expect([kv.alarms, kv.compactRevision]).toEqual([[], -1])
+      expect(kv.alarms).toEqual([])
     }))
 
   it('refuse writes before their next tick', () =>
@@ -65,6 +65,19 @@ describe('replicas without client keys', { tags: 'slow' }, () => {
         for (let i = 0; i < 3; i++) await client.put('key', LARGE)
       }
       await expect(fill()).rejects.toThrow('space exceeded')
+    }))
+
+  it('raise no alarm for history while its compaction is slow', () =>
+    simulated(PLAN, async (cluster) => {
+      const limits = { ...QUOTA, compactWhenFull: true }
+      const { client, kv } = await started(cluster, [limits, limits, limits, limits])
+      for (let i = 0; i < 4; i++) await client.put('key', LARGE.subarray(0, LARGE.length / 4))
+      for (const { process } of cluster.members.slice(2)) process!.suspend(3_000)
+      await cluster.sleep(2_900)
+      expect(kv.compactRevision).toBe(-1)
+      await cluster.until('the history is compacted', () => kv.compactRevision > 0)
+      await cluster.sleep(3_000)
+      expect(kv.alarms).toEqual([])
     }))
 
   it('end an alarm that rests on a replaced key', () =>
@@ -134,10 +147,11 @@ describe('replicas without client keys', { tags: 'slow' }, () => {
 it('a replica with a client key clears its alarm from before the votes', { tags: 'slow' }, () =>
   simulated(PLAN, async (cluster) => {
     const genesis = { features: [...featuresUpTo('0.5.0'), 'genesis'] }
-    const { client, nodes, kv, alarms } = await started(cluster, [QUOTA], { genesis })
+    const { client, nodes, kv, alarms, warnings } = await started(cluster, [QUOTA], { genesis })
     await client.put('key', LARGE)
     await alarms(1)
     expect(kv.alarms).not.toEqual([VOTED_ALARM])
+    expect(warnings()).toMatch(/a single replica raises alarms.*end a lease early/)
     await client.enable([...READABLE])
     await client.del('key')
     await client.submit(command.compact(3))
