@@ -8,7 +8,7 @@ import { ROOT } from '../machine/auth/rights.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
 import { bytesToSign, CHALLENGE } from '../rpc/signed-call.js'
 import { Code, RpcError } from '../rpc/status.js'
-import { authError } from './etcd/errors.js'
+import { authError, notServing } from './etcd/errors.js'
 
 /** A call that was held back on its way is refused after this time. */
 export const CHALLENGE_MS = 30_000
@@ -23,16 +23,21 @@ export interface CallKeys {
   verify(publicKey: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean
 }
 
+interface KnownUsers extends Pick<KvMachine['auth'], 'user'> {
+  /** Returns why they may be older than before this start, or null. */
+  catchingUp(): string | null
+}
+
 export class CallVerifier {
   readonly #keys: CallKeys
-  readonly #auth: Pick<KvMachine['auth'], 'user'>
+  readonly #auth: KnownUsers
   readonly #now: () => number
   readonly #nonces = new Set<string>()
   /** It is never stored, so that a restart ends the challenges together with the nonces. */
   #secret: Uint8Array | null = null
 
   /** `now`: monotonic ms. */
-  constructor(keys: CallKeys, auth: Pick<KvMachine['auth'], 'user'>, now: () => number) {
+  constructor(keys: CallKeys, auth: KnownUsers, now: () => number) {
     this.#keys = keys
     this.#auth = auth
     this.#now = now
@@ -54,6 +59,9 @@ export class CallVerifier {
         Code.PERMISSION_DENIED,
         `quorate: no client of this cluster has signed the call for ${replica}`,
       )
+    // While the log is replayed, a deleted user exists again.
+    const why = this.#auth.catchingUp()
+    if (why !== null) throw notServing(why)
     const user = this.#auth.user(key)
     if (user === null || (needs === 'root' && !user.roles.includes(ROOT)))
       throw authError(AUTH_ERRORS.denied)

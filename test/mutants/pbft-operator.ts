@@ -83,6 +83,13 @@ export const BUGS: Bugs = {
     why: 'Each user can inject faults.',
     caughtBy: { test: { file: 'server/signed-calls.test.ts', title: 'without the role root' } },
   },
+  'pbft-call-of-a-former-user': {
+    file: 'server/call-verifier.ts',
+    find: 'this.#auth.catchingUp()',
+    replace: 'null',
+    why: 'A deleted key has its rights again while a replica replays its log.',
+    caughtBy: { test: { file: 'server/signed-calls.test.ts', title: 'replays its log' } },
+  },
   'pbft-changes-of-all-keys': {
     file: 'machine/kv/changes.ts',
     find: 'intervalWith(readable, key) !== null',

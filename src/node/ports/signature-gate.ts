@@ -3,9 +3,15 @@ import { CallVerifier } from '../../server/call-verifier.js'
 import type { Node } from '../node.js'
 
 /** Returns the gate of calls whose user is the key that has signed them. */
-export function signatureGate({ protocol: { callKeys }, replica: { kv }, life }: Node): Gate {
+export function signatureGate({
+  protocol: { callKeys },
+  replica: { kv },
+  life,
+  status,
+}: Node): Gate {
+  const users = kv && { user: kv.auth.user, catchingUp: () => status.catchingUp() }
   return {
     needsSignature: () => kv?.auth.enabled === true,
-    signedCalls: callKeys && kv ? new CallVerifier(callKeys, kv.auth, life.clock.now) : undefined,
+    signedCalls: callKeys && users ? new CallVerifier(callKeys, users, life.clock.now) : undefined,
   }
 }

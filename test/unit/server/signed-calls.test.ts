@@ -30,6 +30,7 @@ const { setPartition, setByzantine } = faultInjection
 /** The replica n1. Every endpoint leads to it, as if the others passed their calls on. */
 class Replica {
   nowMs = 0
+  catchingUp: string | null = null
   /** The headers of the calls that it has executed. */
   readonly executed: string[] = []
   readonly #routes = new Map<string, Route>()
@@ -44,7 +45,11 @@ class Replica {
       return role === undefined ? null : { name, roles: [role], noPassword: true, passwordHash: '' }
     }
     const keys = { clusterId: 'c', replica: 'n1', verify }
-    const signedCalls = new CallVerifier(keys, { user }, () => this.nowMs)
+    const signedCalls = new CallVerifier(
+      keys,
+      { user, catchingUp: () => this.catchingUp },
+      () => this.nowMs,
+    )
     const routes = [setPartition, setByzantine].map((method) =>
       unary<unknown, unknown>(method, (_, context) => {
         this.executed.push(context.metadata(SIGNATURE) ?? '')
@@ -151,4 +156,10 @@ it('ends its challenges when it forgets the nonces', async () => {
   for (let n = 1; n < NONCES_MAX; n++)
     await replica.send(header.split(' ').with(1, String(n).padStart(32, '0')).join(' '))
   await expect(replica.send(header)).rejects.toThrow(ENDED)
+})
+
+it('refuses calls while it replays its log', async () => {
+  const replica = new Replica()
+  replica.catchingUp = 'catching up'
+  await expect(replica.recorded()).rejects.toMatchObject({ kind: 'Unavailable' })
 })
