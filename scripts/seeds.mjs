@@ -30,6 +30,8 @@ const COUNTS = {
   pbft: [40, 2_000],
   'pbft-small': [10, 200],
   'pbft-etcd': [10, 60],
+  'pbft-clocks': [4, 900],
+  'pbft-slow-links': [1, 100],
   'pbft-nodes': [4, 40],
   'pbft-archive': [1, 100],
   'pbft-tables': [1, 100],

@@ -55,6 +55,8 @@ export const FEATURES = {
   maintenanceVotes: '0.6.0',
   /** The command that fixes the state of a backup which f+1 PBFT replicas confirm. */
   confirmedBackups: '0.6.0',
+  /** Leases over PBFT last longer than their TTL, by what faulty replicas can take from it. */
+  leaseGrace: '0.6.0',
 } as const satisfies { readonly [name: string]: string }
 
 export type Feature = keyof typeof FEATURES

@@ -23,6 +23,7 @@ export const PROBLEM_KINDS = {
   'peer-unreachable': { severity: 'warning', title: 'Peer unreachable' },
   'member-behind': { severity: 'warning', title: 'Member behind' },
   'replica-not-voting': { severity: 'warning', title: 'Replica not voting' },
+  'wrong-clock': { severity: 'warning', title: 'Wrong clock' },
   'store-almost-full': { severity: 'warning', title: 'Store almost full' },
   'backup-failed': { severity: 'warning', title: 'Backup failed' },
   'backup-overdue': { severity: 'warning', title: 'Backup overdue' },

@@ -23,7 +23,7 @@ import { MachineQueue } from './machine-queue.js'
 import type { Recovered } from './recovery.js'
 import { Scrubber, type ScrubLimits } from './scrubber.js'
 import { type SnapshotLimits, Snapshots } from './snapshots.js'
-import type { FetcherLimits } from './state-transfer/fetcher.js'
+import { FETCHER_LIMITS, type FetcherLimits } from './state-transfer/fetcher.js'
 import { StateTransfer } from './state-transfer.js'
 import type { Storage } from './storage.js'
 import { Succession } from './succession.js'
@@ -139,10 +139,11 @@ export class Replica<M extends { readonly type: string }, R> {
       // A write that fails would stop the node, and with it the copy in memory.
       replace: () => setup.mayRewriteLog?.() === false || this.driver.logDamaged(),
     })
+    const fetcher = stretched(limits.fetcher ?? FETCHER_LIMITS, timing.electionTimeoutMs)
     this.transfer =
       parts === undefined
         ? null
-        : new StateTransfer({ ...setup, snapshots, owner, parts, limits: limits.fetcher })
+        : new StateTransfer({ ...setup, snapshots, owner, parts, limits: fetcher })
     this.queue = new MachineQueue(this.machine, snapshots, setup)
     const { tickMs, heartbeatMs, electionTimeoutMs } = timing
     this.#succession = new Succession(setup.leaderPriority ?? 0, electionTimeoutMs)
@@ -172,6 +173,7 @@ export class Replica<M extends { readonly type: string }, R> {
       lastBatch: storage.wal.lastBatch,
       serving: closedGate(appliedIndex, storage.commitFile.found),
       readClocks: () => this.#readClocks(),
+      wallClock: this.#setup.consensus.wallClock,
       onSilence: (leader, ticks) => this.#probe(leader, ticks * tickMs),
       diskNeeds: setup.diskNeeds,
       holding: () => ({
@@ -433,5 +435,18 @@ export class Replica<M extends { readonly type: string }, R> {
           `${recovered.damage ?? 'the log is damaged'}; no member has the missing entries; restore the cluster from a backup`,
         ),
       )
+  }
+}
+
+/** The times are for the default election timeout. On links that need a longer one, no source could meet them. */
+function stretched(limits: FetcherLimits, electionTimeoutMs: number): FetcherLimits {
+  const factor = Math.max(1, electionTimeoutMs / DEFAULT_LIMITS.electionTimeoutMs)
+  const { againMs, sourceTimeoutMs, turnMs, keepMs } = limits
+  return {
+    ...limits,
+    againMs: factor * againMs,
+    sourceTimeoutMs: factor * sourceTimeoutMs,
+    turnMs: factor * turnMs,
+    keepMs: factor * keepMs,
   }
 }

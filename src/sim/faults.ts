@@ -27,7 +27,15 @@ export const BYZANTINE_KINDS = [
   'byzantine-flood',
   'byzantine-twins',
   'byzantine-off-by-one',
+  'byzantine-wrong-time',
 ] as const satisfies readonly `byzantine-${BehaviourName}`[]
+
+/** Only PBFT goes by wall clocks. */
+export const WALL_CLOCK_KINDS = [
+  'wall-clock-behind',
+  'wall-clock-ahead',
+  'wall-clock-stopped',
+] as const
 
 const BY_GROUP = {
   network: [
@@ -84,10 +92,11 @@ const BY_GROUP = {
     'reply-late',
     'reply-twice',
   ],
+  time: [...WALL_CLOCK_KINDS, 'links-slow'],
   byzantine: BYZANTINE_KINDS,
 } as const
 
-/** `network`, `process`, `disk`, `clock` or `client`: all kinds of faults of that part. */
+/** `network`, `process`, `disk`, `clock` or `client`: all kinds of faults of that part. `time` is for PBFT. */
 export type FaultGroup = keyof typeof BY_GROUP
 /** One kind of fault, such as `message-lost`. docs/internals/simulator.md lists them. */
 export type FaultKind = (typeof BY_GROUP)[FaultGroup][number]

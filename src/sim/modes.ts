@@ -1,4 +1,5 @@
 /** The named ways to run the simulator. CI, planted bugs and tests all take theirs from this table. */
+import { WALL_CLOCK_KINDS } from './faults.js'
 import type { Job } from './job.js'
 
 export type Mode = Omit<Job, 'seed'>
@@ -22,6 +23,18 @@ const DEPLOYS = [
 
 const ARCHIVE = ['archive', 'kill', 'power-loss', 'stop', 'suspend', 'partition', 'slow-disk']
 const VOTES = ['false-votes', 'kill', 'power-loss', 'restart-all', 'suspend', 'partition']
+
+const CLOCKS = [
+  ...WALL_CLOCK_KINDS,
+  'byzantine-wrong-time',
+  'paused',
+  'suspended',
+  'slow-disk',
+  'slow-machine',
+  'process-killed',
+  'link-clogged',
+  'message-lost',
+]
 
 const TABLE = {
   raft: RAFT,
@@ -74,6 +87,13 @@ const TABLE = {
   'pbft-small': { ...PBFT, smallLimits: true },
   'pbft-members': { ...PBFT, memberChanges: true },
   'pbft-etcd': { ...PBFT, machine: 'etcd', forMs: 5_000 },
+  'pbft-clocks': { ...PBFT, machine: 'etcd', forMs: 15_000, faults: CLOCKS },
+  'pbft-slow-links': {
+    ...PBFT,
+    machine: 'etcd',
+    forMs: 100_000,
+    faults: [...CLOCKS, 'links-slow'],
+  },
   'pbft-nodes': { ...PBFT, wholeNodes: true, forMs: 8_000 },
   'pbft-archive': { ...PBFT, wholeNodes: true, forMs: 10_000, faults: ARCHIVE },
   'pbft-tables': { ...PBFT, wholeNodes: true, tables: true, forMs: 10_000 },

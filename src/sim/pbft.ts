@@ -24,7 +24,7 @@ import { decodedOnce } from './decoded.js'
 import { FakeHasher } from './disk/fake-hasher.js'
 import { EpochKeys, keyName } from './epoch-keys.js'
 import { fakeKeys, fakeVerify } from './fake-suite.js'
-import { BYZANTINE_KINDS, type FaultKind } from './faults.js'
+import { BYZANTINE_KINDS, type FaultKind, WALL_CLOCK_KINDS } from './faults.js'
 import { PBFT_MARKS } from './marks/pbft-table.js'
 import { pbftByzantine } from './pbft-byzantine.js'
 import type { SimProtocol } from './protocol.js'
@@ -65,6 +65,7 @@ const APART: readonly FaultKind[] = [
   'byzantine-hollow-commits',
   'byzantine-twins',
   'byzantine-off-by-one',
+  'byzantine-wrong-time',
 ]
 const APART_SHARE = 0.15
 const DRAWN_KINDS = BYZANTINE_KINDS.filter((kind) => !APART.includes(kind))
@@ -235,6 +236,8 @@ function fitted(drawn: SwarmOptions, seed: number): SwarmOptions {
     for (const [i, kind] of APART.entries())
       if (chance(streamOf(seed, STREAM.apart, i), APART_SHARE)) kinds.add(kind)
   }
+  if (!drawn.faultFree && chance(streamOf(seed, STREAM.wallClocks), APART_SHARE))
+    for (const kind of WALL_CLOCK_KINDS) kinds.add(kind)
   const lags = kinds.has('byzantine-wrong-parts')
   return {
     ...drawn,

@@ -21,6 +21,8 @@ export const STREAM = {
   upgrade: 22,
   limits: 23,
   members: 24,
+  wallClocks: 30,
+  slowLinks: 31,
 } as const
 
 export type Stream = (typeof STREAM)[keyof typeof STREAM]

@@ -8,7 +8,7 @@ import type { BehaviourName } from '../consensus/fault-injection/byzantine/index
 import type { NodeId } from '../consensus/ids.js'
 import { MACHINE_LIMITS } from '../machine/limits.js'
 import type { FaultKind } from './faults.js'
-import { behaviourOf, FAULT_KINDS } from './faults.js'
+import { behaviourOf, FAULT_GROUPS, FAULT_KINDS } from './faults.js'
 import { ALL_KEPT, type Kept } from './kept.js'
 import { PRODUCTION_LIMITS, type SimLimits } from './limits.js'
 import type { LinkFaults, LinkWindow } from './network/network.js'
@@ -36,6 +36,8 @@ export interface SwarmOptions {
   /** Maximum relative difference of a node's clock rate. */
   readonly clockDriftMax: number
   readonly latencyMs: number
+  /** Added to the latency of every message between nodes. Absent: nothing. */
+  readonly slowLinkMs?: number
   readonly syncMs: number
   readonly applyMs: number
   readonly link: LinkFaults
@@ -73,6 +75,10 @@ export interface SwarmOptions {
   readonly kept: Kept
 }
 
+/** The other kinds concern only PBFT. */
+const DRAWN_KINDS = FAULT_KINDS.filter(
+  (kind) => behaviourOf(kind) === null && !FAULT_GROUPS.time.includes(kind),
+)
 const FAULT_FREE_SHARE = 0.1
 const MEMBER_CHANGES_SHARE = 0.7
 const LOST_LOG_ENDS_SHARE = 0.8
@@ -102,9 +108,8 @@ export function drawSwarm(seed: number): SwarmOptions {
   const nodes = pick(r, [1, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 5, 7])
   const kinds = new Set<FaultKind>()
   if (!faultFree) {
-    for (const kind of FAULT_KINDS)
-      if (behaviourOf(kind) === null && chance(r, 0.5) && mayDraw(kind, nodes, hopeless))
-        kinds.add(kind)
+    for (const kind of DRAWN_KINDS)
+      if (chance(r, 0.5) && mayDraw(kind, nodes, hopeless)) kinds.add(kind)
     // Every seed has some kind of outage, even with a single node.
     if (!OUTAGES.some((kind) => kinds.has(kind))) kinds.add('process-killed')
   }

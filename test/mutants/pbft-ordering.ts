@@ -604,7 +604,7 @@ export const BUGS: Bugs = {
   },
   'pbft-time-of-any-height': {
     file: 'consensus/pbft/ordering.ts',
-    find: `  if (batch.time > latestTime(s)) return park(s, m, out)
+    find: `  if (isEarly(s, batch)) return park(s, m, 'early', out)
 `,
     replace: '',
     why: 'The time of a batch may be far in the future, so a faulty primary can make all leases and sessions expire.',

@@ -18,7 +18,7 @@ const OF_A_PRIMARY = [['slow', 'starve'], ['silent'], ['equivocate', 'wrong-dige
 const OF_A_BACKUP = [
   ['far-future', 'flood', 'forged-votes', 'mute-to-some'],
   ['hollow-commits', 'garbage-checkpoints', 'wrong-replies', 'off-by-one'],
-  ['twins'],
+  ['twins', 'wrong-time'],
 ] as const
 /** The next primary shows them during a change of view. */
 const AS_VIEWS_CHANGE = ['replay', 'lying-view-change', 'lying-new-view'] as const

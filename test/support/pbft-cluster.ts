@@ -50,7 +50,8 @@ export class TestReplica extends CoreNode<Message, WalRecord, Pbft> {
   /** The executed batches by index, as text. */
   readonly executed = new Map<number, string>()
   readonly notes: string[] = []
-  now = 1_000_000
+  /** It starts at 0, so that the small times in the batches of tests are within the bounds. */
+  now = 0
   readonly #cluster: PbftCluster
   readonly #key: string
 
@@ -101,7 +102,10 @@ export class TestReplica extends CoreNode<Message, WalRecord, Pbft> {
 
   protected override recover(): ReturnType<typeof pbft.recover> {
     const self = { id: this.id, seed: 1, incarnation: this.starts }
-    return pbft.recover(this.records, self, this.#cluster.optionsOf(this.#key))
+    const recovered = pbft.recover(this.records, self, this.#cluster.optionsOf(this.#key))
+    // A driver gives its core the time before any other input.
+    recovered.core.state.now = this.now
+    return recovered
   }
 
   protected override carryOut(effects: readonly PbftEffect[]): void {

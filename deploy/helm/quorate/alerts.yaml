@@ -107,6 +107,14 @@ groups:
           summary: '{{ $labels.instance }} has left its view alone'
           description: >-
             Check its links, disk and clock. See docs/something-is-wrong.md#replica-not-voting
+      - alert: QuorateWrongClock
+        expr: quorate_problem{kind="wrong-clock"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} finds that the clock of a replica is wrong'
+          description: >-
+            `quorate status` names the replica. See docs/something-is-wrong.md#wrong-clock
       - alert: QuorateStoreAlmostFull
         expr: quorate_problem{kind="store-almost-full"} == 1
         for: 5m

@@ -78,6 +78,9 @@ export function parseFaults(text: string, protocol: SimProtocolName = 'raft'): F
     throw usageError(
       `--faults: ${lies} needs --protocol pbft: Raft tolerates no Byzantine replicas`,
     )
+  const timed = FAULT_GROUPS.time.find((kind) => wanted.has(kind))
+  if (timed !== undefined && protocol !== 'pbft')
+    throw usageError(`--faults: ${timed} needs --protocol pbft: Raft goes by no wall clock`)
   return FAULT_KINDS.filter((kind) => wanted.has(kind))
 }
 

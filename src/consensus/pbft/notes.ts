@@ -6,6 +6,7 @@ export type NoteEvent =
   | 'pre-prepare-accepted'
   | 'pre-prepare-refused'
   | 'pre-prepare-parked'
+  | 'pre-prepare-late'
   | 'equivocation-seen'
   | 'prepared'
   | 'committed'

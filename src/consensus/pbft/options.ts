@@ -3,6 +3,7 @@
  * in production.
  */
 import type { NodeId } from '../ids.js'
+import { EARLY_MS_MAX, LATE_MS_MAX } from '../time-bounds.js'
 import { FORWARD_REQUESTS_MAX } from './codec.js'
 import { BATCH_REQUESTS_MAX } from './encoding.js'
 import { quorum } from './quorum.js'
@@ -95,6 +96,8 @@ export interface Options {
   readonly sessionsMax: number
   /** B: how far the time of a proposal may be ahead of this replica's clock (ms). */
   readonly clockBoundMs: number
+  /** How far it may be behind (ms). Absent in recordings up to 0.5.0. */
+  readonly lateBoundMs?: number
   /** Minimum time between two empty timed batches. */
   readonly timedBatchMsMin: number
   /** Indices between two snapshots. */
@@ -134,7 +137,8 @@ export const DEFAULT_OPTIONS: Omit<Options, 'crypto' | 'clusterId'> = {
   waitingRequestsMax: 4096,
   waitingBytesMax: 128 * MIB,
   sessionsMax: 4_096,
-  clockBoundMs: 500,
+  clockBoundMs: EARLY_MS_MAX,
+  lateBoundMs: LATE_MS_MAX,
   timedBatchMsMin: 100,
   snapshotIndices: 10_000,
   snapshotBytes: 256 * MIB,

@@ -23,6 +23,13 @@ import {
   type State,
 } from './state.js'
 import { countOnceDurable, digestOf, signCommit, signPrepare, signProposed } from './statements.js'
+import { expectSlowLinks, isEarly, isLate, measureDelay, timeFor } from './time.js'
+
+/**
+ * With so many bytes proposed and not prepared, a full batch waits too. Behind more of them on a
+ * link, its time would be over when it arrives.
+ */
+const UNPREPARED_BYTES_MAX = 3 * 1024 * 1024
 
 /** Returns the slot of an index above the last snapshot, and creates it if necessary. */
 export function slotAt(s: State, index: Index): Slots.Slot {
@@ -58,12 +65,21 @@ export function proposeQueued(s: State, out: PbftOut): void {
  */
 function isWorthAnIndex(s: State, p: Primary): boolean {
   const { unpreparedIndices } = s.options
-  if (fillsABatch(p.queue, s.options)) return true
+  if (fillsABatch(p.queue, s.options)) return unpreparedBytes(s, p) < UNPREPARED_BYTES_MAX
   if (isAwaiting(p.lockstep)) return false
   let unprepared = 0
   for (let index = p.lastProposed; index > s.lastExecuted; index--)
     if (s.slots.get(index)?.committedIn !== s.view) unprepared++
   return unprepared < unpreparedIndices
+}
+
+function unpreparedBytes(s: State, p: Primary): number {
+  let bytes = 0
+  for (let index = p.lastProposed; index > s.lastExecuted; index--) {
+    const slot = s.slots.get(index)
+    if (slot?.committedIn !== s.view) bytes += bytesOf(Slots.batchAt(slot, slot?.proposed?.digest))
+  }
+  return bytes
 }
 
 /** Whether the window and the pipeline have a free index. */
@@ -79,7 +95,7 @@ export function mayPropose(s: State, p: Primary): boolean {
 export function propose(s: State, p: Primary, queued: readonly Request[], out: PbftOut): void {
   const index = p.lastProposed + 1
   const requests = withoutDuplicates(queued)
-  const batch: Batch = { time: Math.max(s.now, s.agreedTime), requests }
+  const batch: Batch = { time: timeFor(s, requests), requests }
   const digest = digestOf(s, batch)
   const proposed = signProposed(s, { view: s.view, index, digest })
   p.lastProposed = index
@@ -101,7 +117,7 @@ function withoutDuplicates(requests: readonly Request[]): readonly Request[] {
 }
 
 /**
- * Handles a proposal as a backup. Invalid ones are rejected for good. One with a time too far ahead
+ * Handles a proposal as a backup. Invalid ones are rejected for good. One with a time out of bounds
  * is parked.
  */
 export function onPrePrepare(s: State, m: PrePrepare, out: PbftOut): void {
@@ -128,7 +144,8 @@ export function onPrePrepare(s: State, m: PrePrepare, out: PbftOut): void {
     out.note({ ...about, event: 'pre-prepare-refused', detail: problem })
     return suspect(s)
   }
-  if (batch.time > latestTime(s)) return park(s, m, out)
+  if (isEarly(s, batch)) return park(s, m, 'early', out)
+  if (isLate(s, proposed, batch)) return park(s, m, 'late', out)
   accept(s, { slot, proposed, batch }, out)
   prepare(s, slot, out)
   advance(s, slot, out)
@@ -147,20 +164,14 @@ function batchProblem(s: State, batch: Batch): string | null {
 }
 
 /**
- * Returns the latest acceptable time of a batch. A time that Q have accepted already is valid even
- * if this replica's clock was set back; otherwise all would wait for their clocks.
+ * Keeps a proposal whose time is out of bounds. An early one waits for this replica's clock, and a
+ * late one for the votes of others. If none come, the view times out.
  */
-function latestTime(s: State): number {
-  return Math.max(s.now + s.options.clockBoundMs, s.agreedTime)
-}
-
-/**
- * Keeps a proposal whose time is too far ahead of this replica's clock. It is checked again at each
- * tick.
- */
-function park(s: State, m: PrePrepare, out: PbftOut): void {
+function park(s: State, m: PrePrepare, why: 'early' | 'late', out: PbftOut): void {
   const { index, view } = m.proposed
-  out.note({ rule: 'PROTOCOL 3', event: 'pre-prepare-parked', index, term: view })
+  const event = why === 'early' ? 'pre-prepare-parked' : 'pre-prepare-late'
+  out.note({ rule: 'PROTOCOL 3', event, index, term: view })
+  if (why === 'late') expectSlowLinks(s)
   if (s.parked.some((one) => one.proposed.index === index && one.proposed.view === view)) return
   if (s.parked.length >= s.options.windowIndices) return
   let bytes = bytesOf(m.batch)
@@ -170,17 +181,18 @@ function park(s: State, m: PrePrepare, out: PbftOut): void {
 }
 
 /**
- * Handles parked proposals whose time has come or whose index is over. Only those, since a faulty
+ * Handles parked proposals that are acceptable now or whose index is over. Only those, since a faulty
  * primary can park a window of full batches.
  */
 export function retryParked(s: State, out: PbftOut): void {
   if (s.parked.length === 0) return
-  const latest = latestTime(s)
-  const isEarly = ({ proposed, batch }: PrePrepare): boolean =>
-    batch !== null && batch.time > latest && inWindow(s, proposed.index)
-  const due = s.parked.filter((m) => !isEarly(m))
+  const waits = ({ proposed, batch }: PrePrepare): boolean =>
+    batch !== null &&
+    inWindow(s, proposed.index) &&
+    (isEarly(s, batch) || isLate(s, proposed, batch))
+  const due = s.parked.filter((m) => !waits(m))
   if (due.length === 0) return
-  s.parked = s.parked.filter(isEarly)
+  s.parked = s.parked.filter(waits)
   for (const m of due) onPrePrepare(s, m, out)
 }
 
@@ -242,6 +254,7 @@ export function onPrepare(s: State, m: Prepare, out: PbftOut): void {
   const verdict = Slots.addVote(slot.prepares, m)
   if (verdict === 'equivocation') return out.note({ ...about, event: 'equivocation-seen' })
   if (verdict === 'counted') advance(s, slot, out)
+  if (verdict === 'counted' && slot.proposed === null) retryParked(s, out)
 }
 
 export function onCommit(s: State, m: Commit, out: PbftOut): void {
@@ -285,6 +298,7 @@ export function advance(s: State, slot: Slots.Slot, out: PbftOut): void {
   const commits = Slots.commitCertificate(slot, q)
   if (commits === null) return
   slot.committed = commits
+  if (s.primary === null) measureDelay(s, slot)
   // Other replicas have these commits as well and resend them after a loss. So nothing waits for
   // this record.
   out.persistDeferred({ type: 'Committed', commits })
@@ -305,6 +319,7 @@ function commitPrepared(s: State, slot: Slots.Slot, q: number, out: PbftOut): vo
   if (!slot.batches.has(proposed.digest)) return
   const certificate = Slots.preparedCertificate(slot, q)
   if (certificate === null) return
+  if (s.primary !== null) measureDelay(s, slot)
   slot.prepared = certificate
   slot.committedIn = s.view
   out.note({ rule: '4.2', event: 'prepared', index: slot.index, term: s.view })

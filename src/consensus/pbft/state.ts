@@ -152,6 +152,8 @@ export interface State {
   agreedTime: number
   /** This replica's wall clock (ms). */
   now: number
+  /** How long the last ticks have taken by it (time.ts). Absent in recordings up to 0.5.0. */
+  recentTicksMs?: number
   nextDeadline: number | null
   /**
    * Features that the cluster has enabled. Without them only what 0.1.0 can read is sent or
@@ -204,8 +206,12 @@ export interface State {
   largeBytes: number
   /** Not null while this replica leads an active view. */
   primary: Primary | null
-  /** Proposals with a time that this replica's clock has not reached. */
+  /** Proposals with a time that is too far from this replica's clock. */
   parked: PrePrepare[]
+  /** The time that a proposal takes to arrive (time.ts). Absent or 0: the links are fast. */
+  delayMs?: number
+  /** The last view in which one came late. */
+  lateIn?: number | null
   /** By index, the first checkpoint of each replica. */
   readonly checkpoints: Map<Index, Map<NodeId, Checkpoint>>
   /** Digest of this replica's state at each checkpoint. */

@@ -21,6 +21,7 @@ import { isReplica, type PbftOut, type State } from './state.js'
 import * as StateTransfer from './state-transfer.js'
 import * as Status from './status.js'
 import * as Tenures from './tenure.js'
+import { tickClock } from './time.js'
 import * as ViewChanges from './view-change.js'
 
 export function stepState(s: State, input: Input<Message>, out: PbftOut): void {
@@ -115,8 +116,7 @@ function onReceiveAcrossEpochs(s: State, from: NodeId, m: Message, out: PbftOut)
 }
 
 function onTick(s: State, input: Tick, out: PbftOut): void {
-  // The wall clock may go back when it is set. Agreed time does not.
-  s.now = Math.max(0, Math.floor(input.now))
+  tickClock(s, input.now)
   s.nextDeadline = input.nextDeadline
   s.snapshotWanted = input.disk?.snapshotWanted
   s.features = input.features ?? NO_FEATURES

@@ -229,17 +229,18 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   }
 
   /** Expires leases that are due. If there are many, the next entry continues. */
-  advanceInSteps({ index, time }: ApplyContext): Steps<void> | null {
+  advanceInSteps(context: ApplyContext): Steps<void> | null {
+    const { index, time } = context
     // Before anything of this entry is applied.
     if (index % HASH_ENTRIES === 1) this.#noteHash(index - 1)
     this.#time = time
     const { first } = this.#store.leases
-    return first === null || first.deadline > time ? null : this.#expire(time)
+    return first === null || first.deadline > time ? null : this.#expire(context)
   }
 
-  *#expire(time: number): Steps<void> {
+  *#expire(context: ApplyContext): Steps<void> {
     const before = this.#store.revision
-    yield* expireLeases(this.#store, time)
+    yield* expireLeases(this.#store, context)
     if (this.#store.revision !== before) this.#listener?.changed()
   }
 

@@ -1,5 +1,6 @@
 /** Operations on leases, by commands and by time, within a change that the caller commits. */
 import type { Steps } from '../../base/steps.js'
+import { LEASE_GRACE_MS } from '../../consensus/time-bounds.js'
 import {
   type LeaseGrantRequest,
   LeaseGrantResponse,
@@ -11,6 +12,7 @@ import {
   type ResponseHeader,
 } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { type LeaseKeepAlives, LeaseKeepAlivesResponse } from '../../gen/quorate/kv/v1/kv.js'
+import type { ApplyContext } from '../state-machine.js'
 import { KV_ERRORS, type KvError } from './errors.js'
 import { compareLeases, leaseLength, writeLease } from './lease-id.js'
 import { AT_REST, LEASE_TTL_S_MAX, LEASE_TTL_S_MIN, type Lease } from './leases.js'
@@ -23,14 +25,27 @@ const KEYS_TAG = 0x2a
 const LEASES_TAG = 0x12
 const ID_TAG = 0x08
 
+type LeaseContext = Pick<ApplyContext, 'time' | 'features' | 'principal'>
+
+/**
+ * Returns the agreed time from which a TTL counts. Over PBFT, where all commands are signed, true time
+ * may be later than that of the entry.
+ */
+function startOf({ time, features, principal }: LeaseContext): number {
+  return principal !== undefined && features?.has('leaseGrace') ? time + LEASE_GRACE_MS : time
+}
+
 /**
  * Ends the leases that are due, by deadline and then by id. Each one with keys has a revision of
  * its own.
  */
-export function* expireLeases(store: Store, time: number): Steps<void> {
+export function* expireLeases(store: Store, { time, features }: LeaseContext): Steps<void> {
   const { leases } = store
+  const hasGrace = features?.has('leaseGrace') === true
+  // A faulty primary can make a restored cluster begin with a null batch, which has no time.
+  if (hasGrace && time === 0) return
   for (let first = leases.first; first?.deadline === AT_REST; first = leases.first)
-    leases.renew(first.id, time)
+    leases.renew(first.id, hasGrace ? time + LEASE_GRACE_MS : time)
   for (let left = store.limits.expiredPerEntryMax; left > 0; left--) {
     const lease = store.leases.first
     if (lease === null || lease.deadline > time) return
@@ -41,13 +56,17 @@ export function* expireLeases(store: Store, time: number): Steps<void> {
 }
 
 /** The request is valid, so its TTL is within the limits. */
-export function grantLease(store: Store, request: LeaseGrantRequest, time: number): Uint8Array {
+export function grantLease(
+  store: Store,
+  request: LeaseGrantRequest,
+  context: LeaseContext,
+): Uint8Array {
   const { leases } = store
   if (leases.get(request.ID) !== null) return encodeError(KV_ERRORS.leaseExists)
   if (leases.size >= store.limits.leasesMax) return encodeError(KV_ERRORS.tooManyLeases)
   const ttl = Math.max(LEASE_TTL_S_MIN, Number(request.TTL))
   store.counts.leasesGranted++
-  leases.add({ id: request.ID, ttl, deadline: time + ttl * 1000 })
+  leases.add({ id: request.ID, ttl, deadline: startOf(context) + ttl * 1000 })
   const response = { header: headerOf(store), ID: request.ID, TTL: ttl, error: '' }
   return encodeMessage(LeaseGrantResponse, response)
 }
@@ -61,11 +80,15 @@ export function* revokeLease(store: Store, request: LeaseRevokeRequest): Steps<U
 }
 
 /** A lease that is due is not renewed any more, even if its deletion is still waiting. */
-export function keepAlive(store: Store, { ids }: LeaseKeepAlives, time: number): Uint8Array {
+export function keepAlive(
+  store: Store,
+  { ids }: LeaseKeepAlives,
+  context: LeaseContext,
+): Uint8Array {
   const ttls = ids.map((id) => {
     const lease = store.leases.get(id)
-    if (lease === null || lease.deadline <= time) return 0
-    store.leases.renew(id, time)
+    if (lease === null || lease.deadline <= context.time) return 0
+    store.leases.renew(id, startOf(context))
     store.counts.leasesRenewed++
     return lease.ttl
   })
@@ -75,16 +98,16 @@ export function keepAlive(store: Store, { ids }: LeaseKeepAlives, time: number):
 export function* timeToLive(
   store: Store,
   request: LeaseTimeToLiveRequest,
-  time: number,
+  context: LeaseContext,
 ): Steps<Uint8Array> {
   const lease = store.leases.get(request.ID)
-  const known = lease !== null && lease.deadline > time
+  const known = lease !== null && lease.deadline > context.time
   const keys = known && request.keys ? yield* keysOf(store, lease) : []
   if (keys === null) return encodeError(KV_ERRORS.answerTooLarge)
   const head = encodeMessage(LeaseTimeToLiveResponse, {
     header: headerOf(store),
     ID: request.ID,
-    TTL: known ? Math.floor((lease.deadline - time) / 1000) : -1,
+    TTL: known ? Math.max(0, Math.floor((lease.deadline - startOf(context)) / 1000)) : -1,
     grantedTTL: known ? lease.ttl : 0,
     keys: [],
   })

@@ -23,7 +23,7 @@ type KeyCommand = Exclude<
 
 export interface RunContext {
   readonly caller: Caller | null
-  readonly context: Pick<ApplyContext, 'index' | 'time' | 'principal'>
+  readonly context: Pick<ApplyContext, 'index' | 'time' | 'principal' | 'features'>
   readonly tokens: TokenListener | null
   readonly userChanged?: (name: string) => void
   /** Called before and after a compaction. */
@@ -36,18 +36,18 @@ export interface RunContext {
 /** The caller commits the change. */
 export function* runCommand(store: Store, command: Command, run: RunContext): Steps<Uint8Array> {
   const { caller, context, tokens, userChanged } = run
-  const { index, time, principal = null } = context
+  const { index, principal = null } = context
   switch (command.type) {
     case 'Auth':
       return runAuth(store, command.request, { caller, index, principal, tokens, userChanged })
     case 'LeaseGrant':
-      return grantLease(store, command.request, time)
+      return grantLease(store, command.request, context)
     case 'LeaseRevoke':
       return yield* revokeLease(store, command.request)
     case 'LeaseKeepAlives':
-      return keepAlive(store, command.request, time)
+      return keepAlive(store, command.request, context)
     case 'LeaseTimeToLive':
-      return yield* timeToLive(store, command.request, time)
+      return yield* timeToLive(store, command.request, context)
     case 'LeaseLeases':
       return yield* listLeases(store)
     case 'Alarm':

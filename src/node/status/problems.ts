@@ -12,6 +12,7 @@ import {
   warningOf,
 } from '../../replica/problems.js'
 import type { Node } from '../node.js'
+import { clockProblems } from './clock-problems.js'
 import { dataProblems } from './data-problems.js'
 import { LoneView } from './lone-view.js'
 import { Laggards, memberProblems, Newcomers } from './member-problems.js'
@@ -50,6 +51,7 @@ export class Problems {
       ...memberProblems(node, this.#newcomers),
       ...this.#laggards.problems(node),
       ...this.#loneView.problems(node),
+      ...clockProblems(node),
       ...dataProblems(node),
       ...(node.data.archiver?.problems() ?? []),
       ...securityProblems(node),

@@ -371,6 +371,8 @@ export class Driver<M extends { readonly type: string }, R> {
     // Before its first tick a PBFT primary has the time 0, and a session of then would expire at once.
     const isEarly = !this.#ticks.hasBegun && (this.#hasHeard || this.#pending.size > 0)
     if (isEarly && readClocks !== undefined) this.#ticks.advance(...readClocks())
+    if (this.#setup.wallClock === true && this.#ticks.hasBegun && readClocks !== undefined)
+      this.#ticks.refresh(...readClocks())
     // A message that is read after the closing would look like a sign of life.
     const disconnected =
       this.#disconnected.size > 0

@@ -61,6 +61,8 @@ export interface DriverSetup<M extends { readonly type: string }, R> {
   readonly onSilence?: (leader: NodeId, ticks: number) => void
   /** Returns what `tick` would be called with now. Needed if `quietTicks` is above 1. */
   readonly readClocks?: () => readonly [now: number, time: number]
+  /** Whether `time` is the wall clock, by which the core judges that of its peers. */
+  readonly wallClock?: boolean
   readonly holding?: () => Holding
   /** Asked at each tick, with the index of the last snapshot. */
   readonly diskNeeds?: ((snapshotIndex: number) => DiskNeeds | undefined) | undefined

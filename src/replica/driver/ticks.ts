@@ -1,5 +1,6 @@
 /** Converts the host's clock into ticks, the core's unit of logical time. */
 import { assert } from '../../base/assert.js'
+import { TICK_AGE_MS_MAX } from '../../consensus/time-bounds.js'
 import type { Limits } from './limits.js'
 
 export class Ticks {
@@ -11,6 +12,8 @@ export class Ticks {
   time = 0
   #nextAt: number | null = null
   #due = 0
+  /** `time` at the last tick that was taken. */
+  #takenTime = 0
 
   constructor({ tickMs, catchUpTicksMax }: Pick<Limits, 'tickMs' | 'catchUpTicksMax'>) {
     this.#tickMs = tickMs
@@ -54,9 +57,22 @@ export class Ticks {
     this.#nextAt += this.#tickMs
   }
 
+  /**
+   * Makes a tick due if the last one is old by the wall clock, even if the monotonic one stood still:
+   * 1. A backup's machine is suspended for a minute.
+   * 2. It continues with a proposal, before its timer fires.
+   * 3. It would accept a time of a minute ago for a lease that was asked for just now.
+   */
+  refresh(now: number, time: number): void {
+    if (time - this.#takenTime <= Math.max(TICK_AGE_MS_MAX, this.#tickMs)) return
+    this.advance(now, time)
+    this.#due = Math.max(this.#due, 1)
+  }
+
   /** Returns the number of due ticks and resets it. */
   take(): number {
     const due = this.#due
+    if (due > 0) this.#takenTime = this.time
     this.#due = 0
     return due
   }

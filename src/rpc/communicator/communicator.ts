@@ -27,6 +27,7 @@ import { StateAsker } from './state-asker.js'
 import { StateServer } from './state-server.js'
 import {
   type BootstrapFor,
+  type ClockOffset,
   COMMUNICATOR_LIMITS,
   type CommunicatorOptions,
   type Introduction,
@@ -266,6 +267,11 @@ export class Communicator implements CommunicatorPort {
   /** Since when a start of it calls in vain, as it does not answer at its address. Otherwise null. */
   unconfirmedSince(id: NodeId): number | null {
     return this.#links.get(id)?.unconfirmedSince ?? null
+  }
+
+  /** By its last answer. Returns null without an open stream, or if the peer reports no time. */
+  clockOf(id: NodeId): ClockOffset | null {
+    return this.#links.get(id)?.clock ?? null
   }
 
   /** As the peer says on its open stream. */

@@ -114,7 +114,8 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   const peer = members.has(hello.nodeId) ? hello.nodeId : '?'
   if (refusal === null) {
     log.welcomed(peer)
-    return { reply, outcome: 'welcome' }
+    const wallMs = identity.protocol === 'pbft' ? Date.now() : undefined
+    return { reply: { ...reply, wallMs }, outcome: 'welcome' }
   }
   // Each restart begins like this.
   if (isUnconfirmed) return { reply, outcome: 'refused' }

@@ -21,7 +21,7 @@ import type { Host } from './host.js'
 import { MachineProbe } from './machine-probe.js'
 import { Outbox } from './outbox.js'
 import { helloTo, ListenerProof } from './proof.js'
-import { type LinkFailure, type Resident, STOPPING } from './types.js'
+import { type ClockOffset, type LinkFailure, type Resident, STOPPING } from './types.js'
 
 export const PEER_CHANNEL = {
   receiveBytesMax: 128 * 1024,
@@ -63,6 +63,9 @@ interface Connection {
   hello: Hello
   /** When it was sent (ms), or null once it is answered. */
   helloAt: number | null
+  readonly dialedAt: number
+  /** The peer's wall clock less our monotonic one, which stays true if our wall clock is set. */
+  clock: ClockOffset | null
   up: boolean
   /** When the stream was opened (ms). */
   upAt: number
@@ -121,6 +124,11 @@ export class PeerLink {
     if (connection?.up !== true || this.#failure === null) return this.#failure
     const isInDoubt = this.#failure.breaks > 0 && performance.now() - connection.upAt < PROVEN_MS
     return isInDoubt ? this.#failure : null
+  }
+
+  get clock(): ClockOffset | null {
+    const clock = this.#connection?.clock ?? null
+    return clock && { ...clock, ms: clock.ms + performance.now() - Date.now() }
   }
 
   get unconfirmedSince(): number | null {
@@ -246,6 +254,8 @@ export class PeerLink {
       proof: new ListenerProof(this.#host, stream),
       hello: this.#hello(),
       helloAt: null,
+      dialedAt: performance.now(),
+      clock: null,
       up: false,
       upAt: 0,
       peerUid: '',
@@ -317,6 +327,7 @@ export class PeerLink {
       return
     }
     this.#answeredBy(reply)
+    this.#readClock(connection, reply)
     this.#answered(connection)
     if (!connection.up) {
       clearTimeout(connection.timer)
@@ -344,6 +355,14 @@ export class PeerLink {
   #answeredBy({ uid, incarnation }: Pick<Hello, 'uid' | 'incarnation'>): void {
     this.#resident = { uid, incarnation, hello: this.#hellos }
     this.#unconfirmed.delete(incarnation)
+  }
+
+  /** The peer has read its clock at some time between our Hello and now. */
+  #readClock(connection: Connection, { wallMs }: HelloReply): void {
+    if (wallMs === undefined || !Number.isFinite(wallMs)) return
+    const askedAt = connection.helloAt ?? connection.dialedAt
+    const errorMs = (performance.now() - askedAt) / 2
+    connection.clock = { ms: wallMs - askedAt - errorMs, errorMs }
   }
 
   /**

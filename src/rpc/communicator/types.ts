@@ -310,3 +310,9 @@ export const COMMUNICATOR_LIMITS: CommunicatorLimits = {
   snapshotBytesPerSecond: 64 * MIB,
   snapshotStallMs: 10_000,
 }
+
+/** How far a peer's wall clock is ahead of ours, give or take `errorMs`. */
+export interface ClockOffset {
+  readonly ms: number
+  readonly errorMs: number
+}

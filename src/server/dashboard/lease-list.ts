@@ -41,7 +41,9 @@ export function listLeases(
   for (const lease of store.leases.all()) {
     if (++visits > VISITS_MAX) break
     const id = BigInt(lease.id).toString(16)
-    const leftSeconds = Math.max(0, Math.ceil((lease.deadline - agreedMs) / 1_000))
+    // Over PBFT the deadline is later than the TTL says.
+    const leftMs = Math.min(lease.deadline - agreedMs, lease.ttl * 1_000)
+    const leftSeconds = Math.max(0, Math.ceil(leftMs / 1_000))
     const keys: string[] = []
     for (const key of lease.keys) {
       if (keys.length >= KEYS_MAX || ++keyVisits > KEY_VISITS_MAX) break

@@ -13,6 +13,8 @@ const TTL_MS_MIN = 2_000
 export class LeaseBook {
   readonly #leases = new Map<string, Entry>()
   readonly #keys = new Map<string, string>()
+  /** By so much a lease that is granted or renewed now outlasts its TTL. */
+  graceMs = 0
 
   /** Ids of the leases, in the order in which they expire. */
   get ids(): readonly string[] {
@@ -27,14 +29,14 @@ export class LeaseBook {
 
   grant(id: string, ttlSeconds: number, time: number): void {
     const ttlMs = Math.max(TTL_MS_MIN, 1_000 * ttlSeconds)
-    this.#leases.set(id, { ttlMs, deadline: time + ttlMs })
+    this.#leases.set(id, { ttlMs, deadline: time + ttlMs + this.graceMs })
   }
 
   /** Returns the seconds granted, or 0 if the lease does not exist or has expired. */
   keepAlive(id: string, time: number): number {
     const lease = this.#leases.get(id)
     if (lease === undefined || lease.deadline <= time) return 0
-    lease.deadline = time + lease.ttlMs
+    lease.deadline = time + lease.ttlMs + this.graceMs
     return lease.ttlMs / 1_000
   }
 
@@ -43,7 +45,7 @@ export class LeaseBook {
     const lease = this.#leases.get(id)
     return lease === undefined || lease.deadline <= time
       ? -1
-      : Math.floor((lease.deadline - time) / 1_000)
+      : Math.max(0, Math.floor((lease.deadline - this.graceMs - time) / 1_000))
   }
 
   has(id: string): boolean {

@@ -3,13 +3,17 @@
  * let them expire.
  */
 
+import { LEASE_GRACE_MS } from '../../consensus/time-bounds.js'
 import type { StateMachine } from '../../machine/state-machine.js'
 import type { Application, Asked, Load, Member } from '../application.js'
 import { check } from '../checkers/violation.js'
-import type { FaultKind } from '../faults.js'
+import { type FaultKind, WALL_CLOCK_KINDS } from '../faults.js'
 import { PRODUCTION_LIMITS } from '../limits.js'
+import { SLOWNESS } from '../slow-links.js'
+import type { SwarmOptions } from '../swarm.js'
 import type { World } from '../world.js'
 import { judgeAnswers, type Record } from './judge.js'
+import { LockHolders } from './lock-holders.js'
 import { MemberClients } from './member-clients.js'
 import { ObservedKv } from './observed-kv.js'
 import { decodeAnswer, encodeOperation, type KvOperation } from './requests.js'
@@ -17,6 +21,8 @@ import { Truth } from './truth.js'
 import { WatchClients } from './watch-clients.js'
 
 const KEYS = ['k1', 'k2', 'k3', 'k4', 'k5', 'k6']
+/** Only the end of its lease deletes this key. */
+const LOCK = 'lock'
 const TTL_S_MAX = 5
 /** Number of leases that a client remembers. */
 const LEASES_MAX = 4
@@ -24,7 +30,7 @@ const LEASES_MAX = 4
 const HISTORY_MIN = 30
 
 export interface EtcdSimOptions {
-  /** The agreed time follows the nodes' wall clocks, so it does not measure durations. */
+  /** The agreed time follows the nodes' wall clocks, as over PBFT. */
   readonly wallClock: boolean
 }
 
@@ -45,24 +51,47 @@ export function etcdApplication(options: EtcdSimOptions): Application {
   }
   return {
     newMachine: () => new ObservedKv(truth, clock, limits),
-    newLoad: (
-      made,
-      _,
-      { kinds, clockDriftMax, tickMs, limits: drawn = PRODUCTION_LIMITS },
-      members = [],
-    ) => {
+    newLoad: (made, _, swarm, members = []) => {
+      const { kinds, limits: drawn = PRODUCTION_LIMITS } = swarm
       world = made
       limits = drawn
       truth.limits = drawn.kv
-      const runsAway = RUNAWAY.some((kind) => kinds.has(kind))
-      const lasting = options.wallClock && runsAway
-      const load = new EtcdLoad(made, truth, { members, lasting })
-      if (!options.wallClock && !runsAway)
-        truth.onExpired = (id) =>
-          load.expired(id, { driftMax: clockDriftMax, earlyMs: EARLY_TICKS * tickMs })
+      const load = new EtcdLoad(made, truth, {
+        members,
+        wallClock: options.wallClock,
+        margin: options.wallClock ? pbftMargin(swarm) : raftMargin(swarm),
+        ttlMax: (kinds.has('links-slow') ? SLOWNESS : 1) * TTL_S_MAX,
+      })
+      truth.onExpired = (id) => load.expired(id)
       return load
     },
   }
+}
+
+/** What a holder has to leave of its TTL, because agreed time may be faster than simulated time. */
+interface Margin {
+  readonly driftMax: number
+  readonly earlyMs: number
+}
+
+function raftMargin({ kinds, clockDriftMax, tickMs }: SwarmOptions): Margin | null {
+  if (RUNAWAY.some((kind) => kinds.has(kind))) return null
+  return { driftMax: clockDriftMax, earlyMs: EARLY_TICKS * tickMs }
+}
+
+/** Leaps strike any number of replicas, and a change of the replicas may lower f. */
+function pbftMargin({ kinds, memberChanges }: SwarmOptions): Margin | null {
+  if (kinds.has('clock-leapt')) return null
+  if (memberChanges === true && WALL_CLOCK_KINDS.some((kind) => kinds.has(kind))) return null
+  return { driftMax: 0, earlyMs: 0 }
+}
+
+interface LoadSetup extends EtcdSimOptions {
+  readonly members: readonly Member[]
+  /** Null: the clocks may be too wrong for any promise. */
+  readonly margin: Margin | null
+  /** In seconds. */
+  readonly ttlMax: number
 }
 
 /** A lease as its holder knows it. */
@@ -87,22 +116,16 @@ class EtcdLoad implements Load {
   readonly #held = new Map<string, Held>()
   /** The last known revision of each key, used by swaps. */
   readonly #mods = new Map<string, number>()
-  /**
-   * Leases may outlast the run: if the clocks of more than f replicas jump ahead and back, the
-   * agreed time stands still until they are there again.
-   */
-  readonly #lasting: boolean
+  readonly #lock = new LockHolders()
+  readonly #setup: LoadSetup
   #clock = 0
   #unique = 0
 
-  constructor(
-    world: World,
-    truth: Truth,
-    { members, lasting }: { readonly members: readonly Member[]; readonly lasting: boolean },
-  ) {
+  constructor(world: World, truth: Truth, setup: LoadSetup) {
+    const { members } = setup
     this.#world = world
     this.#truth = truth
-    this.#lasting = lasting
+    this.#setup = setup
     this.#watchers = new WatchClients(world, members)
     new MemberClients(world, members, {
       started: (operation, isStale) =>
@@ -125,9 +148,13 @@ class EtcdLoad implements Load {
     return () => this.#start(client, { f: 'put', key: 'k1', value, lease: '0' })
   }
 
-  /** No lease is renewed any more, and all have expired. */
+  /**
+   * No lease is renewed any more, and all have expired. But if the clocks of more than f replicas
+   * jump ahead and back, the agreed time stands still until they are there again.
+   */
   isSettled(): boolean {
-    return this.#lasting || this.#truth.leases === 0
+    const { wallClock, margin } = this.#setup
+    return (wallClock && margin === null) || this.#truth.leases === 0
   }
 
   /**
@@ -152,14 +179,16 @@ class EtcdLoad implements Load {
     const value = `v${++this.#unique}`
     const mine = this.#mine.get(client) ?? []
     const id = mine[world.int(0, Math.max(0, mine.length - 1))] ?? '1'
-    const drawn = world.int(1, 108)
+    const drawn = world.int(1, this.#setup.wallClock ? 130 : 108)
+    if (drawn > 108) return { f: 'swap', key: LOCK, mod: 0, value, lease: mine.at(-1) ?? id }
     if (drawn <= 20) return { f: 'put', key, value, lease: '0' }
     if (drawn <= 35) return { f: 'put', key, value, lease: id }
     if (drawn <= 50) return { f: 'get', key }
     if (drawn <= 56) return { f: 'list' }
     if (drawn <= 63) return { f: 'delete', key }
     if (drawn <= 73) return { f: 'swap', key, mod: this.#mods.get(key) ?? 0, value }
-    if (drawn <= 82) return { f: 'grant', id: this.#newLease(client), ttl: world.int(1, TTL_S_MAX) }
+    if (drawn <= 82)
+      return { f: 'grant', id: this.#newLease(client), ttl: world.int(1, this.#setup.ttlMax) }
     if (drawn <= 93) return { f: 'keep-alive', id }
     if (drawn <= 96) return { f: 'time-to-live', id }
     if (drawn <= 98) return { f: 'revoke', id }
@@ -196,6 +225,8 @@ class EtcdLoad implements Load {
 
   #start(client: number, operation: KvOperation): Asked {
     const record = this.#record(operation, this.#records)
+    const shortMs = this.#setup.wallClock && !this.#truth.hasGrace ? LEASE_GRACE_MS : 0
+    if (operation.f === 'revoke') this.#lock.releases(operation.id)
     const end = (outcome: 'ok' | 'failed' | 'unknown') => {
       this.#end(record, outcome)
       this.#counts[outcome]++
@@ -207,40 +238,41 @@ class EtcdLoad implements Load {
       answered: (bytes) => {
         record.answer = decodeAnswer(operation, bytes)
         end('ok')
-        this.#learn(record, bytes)
+        this.#learn(record, bytes, shortMs)
+        this.#lock.check((id) => this.#believedMs(id) > 0)
       },
       failed: () => end('failed'),
       unknown: () => end('unknown'),
     }
   }
 
-  #learn({ operation, answer, invokedMs }: Record, bytes: Uint8Array): void {
+  /** `shortMs`: by so much the cluster may cut a lease short that this request grants or renews. */
+  #learn({ operation, answer, invokedMs }: Record, bytes: Uint8Array, shortMs: number): void {
     if (answer === null) return
     if ((operation.f === 'put' || operation.f === 'swap') && answer.wrote)
       this.#mods.set(operation.key, answer.revision)
+    if (operation.f === 'swap' && operation.lease !== undefined && answer.wrote)
+      this.#lock.took(operation.lease)
+    const sinceMs = invokedMs - shortMs
     if (operation.f === 'grant')
-      this.#held.set(operation.id, { ttl: Math.max(2, operation.ttl), sinceMs: invokedMs })
+      this.#held.set(operation.id, { ttl: Math.max(2, operation.ttl), sinceMs })
     if (operation.f !== 'keep-alive') return
     const held = this.#held.get(operation.id)
-    if (held !== undefined && isAlive(bytes)) held.sinceMs = Math.max(held.sinceMs, invokedMs)
+    if (held !== undefined && isAlive(bytes)) held.sinceMs = Math.max(held.sinceMs, sinceMs)
   }
 
-  /**
-   * A client that knows of a successful renewal holds the lease for its duration since the request.
-   * The agreed time is faster than the simulated one by a limited factor.
-   */
-  expired(
-    id: string,
-    { driftMax, earlyMs }: { readonly driftMax: number; readonly earlyMs: number },
-  ): void {
+  /** A client that knows of a successful renewal holds the lease for its duration since the request. */
+  #believedMs(id: string): number {
     const held = this.#held.get(id)
-    if (held === undefined) return
+    const { margin } = this.#setup
+    if (held === undefined || margin === null) return 0
     const lived = this.#world.now - held.sinceMs
-    check(
-      lived * (1 + driftMax) >= held.ttl * 1_000 - earlyMs,
-      'lease-too-short',
-      () => `lease ${id} of ${held.ttl} s was given ${Math.round(lived)} ms`,
-    )
+    return held.ttl * 1_000 - margin.earlyMs - lived * (1 + margin.driftMax)
+  }
+
+  expired(id: string): void {
+    const ms = this.#believedMs(id)
+    check(ms <= 0, 'lease-too-short', () => `lease ${id} has ended ${Math.ceil(ms)} ms early`)
   }
 }
 

@@ -36,7 +36,13 @@ export type KvOperation =
   | { readonly f: 'list' }
   | { readonly f: 'delete'; readonly key: string }
   /** Puts `value` if the key's last revision is `mod`, and reads it otherwise. */
-  | { readonly f: 'swap'; readonly key: string; readonly mod: number; readonly value: string }
+  | {
+      readonly f: 'swap'
+      readonly key: string
+      readonly mod: number
+      readonly value: string
+      readonly lease?: string
+    }
   | { readonly f: 'grant'; readonly id: string; readonly ttl: number }
   | { readonly f: 'revoke' | 'keep-alive' | 'time-to-live'; readonly id: string }
   | { readonly f: 'compact'; readonly revision: number }
@@ -155,7 +161,12 @@ function revisionOf({ header }: { readonly header?: ResponseHeader | undefined }
   return header?.revision ?? 0
 }
 
-function swapOf({ key, mod, value }: KvOperation & { readonly f: 'swap' }): TxnRequest {
+function swapOf({
+  key,
+  mod,
+  value,
+  lease = '0',
+}: KvOperation & { readonly f: 'swap' }): TxnRequest {
   const compare: Compare = {
     result: 0,
     target: MOD,
@@ -163,7 +174,7 @@ function swapOf({ key, mod, value }: KvOperation & { readonly f: 'swap' }): TxnR
     targetUnion: { $case: 'modRevision', value: mod },
     rangeEnd: EMPTY,
   }
-  const success: RequestOp = { request: { $case: 'requestPut', value: putOf(key, value, '0') } }
+  const success: RequestOp = { request: { $case: 'requestPut', value: putOf(key, value, lease) } }
   const failure: RequestOp = { request: { $case: 'requestRange', value: rangeOf(key, '') } }
   return { compare: [compare], success: [success], failure: [failure] }
 }

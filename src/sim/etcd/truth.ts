@@ -5,6 +5,7 @@
  */
 
 import { equalBytes } from '../../base/bytes.js'
+import { LEASE_GRACE_MS } from '../../consensus/time-bounds.js'
 import {
   LeaseLeasesRequest,
   LeaseLeasesResponse,
@@ -56,6 +57,9 @@ export class Truth {
   #reference: KvMachine | null = null
   /** Called with each expired lease, in the order of time. */
   onExpired: (lease: string) => void = () => {}
+
+  /** Whether PBFT promises the whole TTL by now. */
+  hasGrace = false
 
   get leases(): number {
     return this.#book.ids.length
@@ -125,6 +129,8 @@ export class Truth {
         () => `deleted ${keys.join()} and not ${attached.join()}`,
       )
     }
+    this.hasGrace = context.principal !== undefined && context.features?.has('leaseGrace') === true
+    this.#book.graceMs = this.hasGrace ? LEASE_GRACE_MS : 0
     this.#leases(decoded, applied.result, time)
   }
 

@@ -2,6 +2,7 @@
 
 /** Reported by the core in a note of this name. */
 export const NOTED = {
+  'pre-prepare-late': "A proposal waited because its time was behind a backup's clock.",
   'pre-prepare-parked': "A proposal waited because its time was ahead of a backup's clock.",
   'executed-null': 'A null batch was executed, which fills an index that nobody had prepared.',
   'catch-up': 'A replica executed a batch that a peer had sent with Q commits for it.',

@@ -10,6 +10,7 @@ import { AT_MOMENTS } from './moments.js'
 import { PARTITIONS } from './partitions.js'
 import { PROCESSES } from './processes.js'
 import type { StrikeKind } from './strike.js'
+import { WALL_CLOCKS } from './wall-clocks.js'
 
 export const STRIKE_KINDS: readonly StrikeKind[] = [
   ...PARTITIONS,
@@ -22,4 +23,5 @@ export const STRIKE_KINDS: readonly StrikeKind[] = [
   ...CLIENTS,
   ...MACHINES,
   ...AT_MOMENTS,
+  ...WALL_CLOCKS,
 ]

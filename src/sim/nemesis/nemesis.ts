@@ -54,7 +54,10 @@ export class Nemesis<M extends { readonly type: string }, R, O, C extends Core<M
     const { frail } = cluster.faulty
     this.#stage = new Stage({
       ...{ world, swarm, counts, nodes, membership, network, disturbance, quorum, noted, frail },
+      faulty: cluster.faulty.ids,
     })
+    network.slowMs = swarm.slowLinkMs ?? 0
+    if (network.slowMs > 0) counts.add('links-slow')
     const { preparesAlone } = swarm.limits ?? PRODUCTION_LIMITS
     const kinds = preparesAlone ? [PREPARED_BY_ONE] : STRIKE_KINDS
     this.#kinds = kinds.filter(({ kind }) => swarm.kinds.has(kind))

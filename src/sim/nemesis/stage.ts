@@ -5,6 +5,7 @@
 
 import type { RandomState } from '../../base/random.js'
 import type { NodeId } from '../../consensus/ids.js'
+import { faultsMax } from '../../consensus/pbft/quorum.js'
 import type { Operation } from '../../wal/memory-file-system.js'
 import { Atlas } from '../atlas.js'
 import type { CrashKind, SimDisk } from '../disk/disk.js'
@@ -78,6 +79,8 @@ export class Stage {
   readonly noted: (event: string) => void
   /** Whether partitions also cut off nodes that were added: only with PBFT. */
   readonly #cutsAdded: boolean
+  /** The faulty nodes, and those whose wall clock has been wrong. */
+  readonly #untrusted: Set<NodeId>
   #committedThrough = 0
   /** False once the faults have ended, so that nothing is undone twice. */
   active = false
@@ -95,7 +98,9 @@ export class Stage {
     readonly noted: (event: string) => void
     /** Nodes whose disks may be damaged. Null: the atlas decides. */
     readonly frail: ReadonlySet<NodeId> | null
+    readonly faulty: ReadonlySet<NodeId>
   }) {
+    this.#untrusted = new Set(parts.faulty)
     this.world = parts.world
     this.swarm = parts.swarm
     this.counts = parts.counts
@@ -123,6 +128,14 @@ export class Stage {
 
   get ids(): NodeId[] {
     return this.nodes.map((node) => node.id)
+  }
+
+  /** Counts the node among the f, unless there are that many others. */
+  allowWrongClock(id: NodeId): boolean {
+    const { nodes } = this.swarm
+    const f = Math.max(1, faultsMax(nodes))
+    if (this.#untrusted.size < f) this.#untrusted.add(id)
+    return this.#untrusted.has(id)
   }
 
   /** Runs the task unless the faults have ended by then. */

@@ -97,6 +97,8 @@ export class Network {
   faults: LinkFaults
   /** Messages do not overtake each other, as on a TCP connection. */
   inOrder = false
+  /** Added to the latency of every message. */
+  slowMs = 0
   /** Called when `to` notices that the connection on which `from` sends has closed. */
   onClosed: (from: NodeId, to: NodeId) => void = () => {}
 
@@ -231,6 +233,7 @@ export class Network {
   #carry(frame: Frame, faults: LinkFaults, draw: number, copy: number): void {
     const part = copy * PARTS_PER_COPY
     let ms = LATENCY_MS_MIN + spread(derived(draw, part + PART.latency), this.#latencyMs)
+    ms += this.slowMs
     if (happens(draw, part + PART.delayed, faults.delayed)) {
       this.#strike('message-delayed', frame.link, frame.n)
       ms += spread(derived(draw, part + PART.delayMs), faults.delayMsMean)

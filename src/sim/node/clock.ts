@@ -1,7 +1,7 @@
 /**
  * The clock of a node's driver. A real node uses the monotonic clock of its process, and the driver
  * asserts that it never goes back. So this one drifts, stops and jumps ahead during a run of the
- * process, and only a restart can set it back. Nodes decide nothing by a wall clock.
+ * process, and only a restart can set it back. PBFT also reads the wall clock, which may do anything.
  */
 const DRIFT_SCALE = 1_000
 /** Remaining difference between the wall clocks of synchronized machines. */
@@ -18,6 +18,8 @@ export class NodeClock {
   #frozen = false
   readonly #wallOffMs: number
   #wallLeaptMs = 0
+  /** Makes the wall clock's value of the true time. Null: it is right. */
+  #wrong: ((ms: number) => number) | null = null
 
   /** `drift` is in thousandths. */
   constructor(now: () => number, startMs: number, drift: number) {
@@ -65,10 +67,22 @@ export class NodeClock {
    * The wall clock in ms. It is close to the others, except for jumps that are not corrected yet.
    */
   wall(): number {
-    return WALL_START_MS + Math.floor(this.#now() + this.#wallOffMs + this.#wallLeaptMs)
+    const ms = this.#wrong?.(this.#now()) ?? this.#now()
+    return WALL_START_MS + Math.floor(ms + this.#wallOffMs + this.#wallLeaptMs)
+  }
+
+  /** Sets the wall clock alone. Returns a function that ends this fault, and no later one. */
+  setWrong({ offMs, stands }: { readonly offMs: number; readonly stands: boolean }): () => void {
+    const since = this.#now()
+    const wrong = (ms: number) => (stands ? since : ms) + offMs
+    this.#wrong = wrong
+    return () => {
+      if (this.#wrong === wrong) this.#wrong = null
+    }
   }
 
   setRight(): void {
+    this.#wrong = null
     this.#wallLeaptMs = 0
   }
 

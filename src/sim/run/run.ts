@@ -18,6 +18,7 @@ import { CHECKPOINT_MARKS } from '../marks/raft-table.js'
 import { Nemesis } from '../nemesis/nemesis.js'
 import { Operator } from '../operator.js'
 import { sessionCodec } from '../sessions.js'
+import { SLOWNESS, withSlowLinks } from '../slow-links.js'
 import { drawSwarm, masked, type SwarmOptions } from '../swarm.js'
 import { Workload } from '../workload.js'
 import { World } from '../world.js'
@@ -113,11 +114,13 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     this.#options = options
     this.#phases = this.#allPhases()
     this.#forMs = options.forMs ?? FAULTY_MS
-    this.#healMs = options.healMs ?? HEAL_MS
     this.#demands = options.demands ?? DEMANDS
     const swarm = drawSwarm(options.seed)
     const drawn = options.sim.fitted?.(swarm, options.seed) ?? swarm
-    this.#swarm = masked(options.adjust?.(drawn) ?? drawn)
+    const wanted = masked(options.adjust?.(drawn) ?? drawn)
+    const isSlow = options.sim.wallClock && wanted.kinds.has('links-slow')
+    this.#swarm = isSlow ? withSlowLinks(wanted, options.seed) : wanted
+    this.#healMs = options.healMs ?? (isSlow ? SLOWNESS : 1) * HEAL_MS
     this.#world = new World(
       options.seed,
       options.trace ?? options.story ?? null,

@@ -5,6 +5,7 @@ const SENTENCES: { readonly [K in NoteEvent]: string } = {
   proposed: 'proposes INDEX in view TERM',
   'pre-prepare-accepted': 'accepts the proposal for INDEX in view TERM',
   'pre-prepare-refused': 'rejects the proposal for INDEX: DETAIL',
+  'pre-prepare-late': 'holds the proposal for INDEX, whose time is behind its clock',
   'pre-prepare-parked': 'holds the proposal for INDEX, whose time is ahead of its clock',
   'equivocation-seen': 'sees that PEER contradicts itself about INDEX in view TERM',
   prepared: 'has INDEX prepared in view TERM',

@@ -16,3 +16,17 @@ it('an idle leader reads its clock before it proposes a request', () => {
   h.run()
   expect(h.core.inputs.slice(-2)).toMatchObject([{ type: 'Tick', now: 90 }, { type: 'Propose' }])
 })
+
+it('a replica that was suspended reads the wall clock before any message', () => {
+  let wall = 1_000
+  const h = harness({ wallClock: true, readClocks: () => [0, wall] })
+  h.driver.tick(0, wall)
+  h.run()
+  wall += 60_000
+  h.driver.receive('n2', bytes('proposal'))
+  h.run()
+  expect(h.core.inputs.filter(({ type }) => type !== 'Read').slice(-2)).toMatchObject([
+    { type: 'Tick', now: wall },
+    { type: 'Receive' },
+  ])
+})

@@ -129,6 +129,7 @@ export function harness(
     serving?: Serving
     /** Default: timers are due at once. */
     after?: (ms: number, task: () => void) => void
+    wallClock?: boolean
     readClocks?: () => readonly [now: number, time: number]
   } = {},
 ): Harness {
@@ -168,6 +169,7 @@ export function harness(
     lastBatch: options.lastBatch ?? 0,
     serving: options.serving ?? { ...closedGate(0, null), isOpen: true },
     limits: { electionTimeoutMs: 100, ...options.limits },
+    wallClock: options.wallClock === true,
     ...(options.readClocks && { readClocks: options.readClocks }),
     protocol: {
       encodeMessage: (message) => latin1Encode(message.text),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { FAULT_KINDS, raftSim, runSeed } from '../../../src/sim/index.js'
+import { FAULT_GROUPS, FAULT_KINDS, raftSim, runSeed } from '../../../src/sim/index.js'
 import { runUntil, searchSeeds, seedsUntil } from '../../support/seeds.js'
 import {
   appliesTwice,
@@ -52,8 +52,10 @@ describe('a seed with given kinds of faults', () => {
 
 describe('Raft', () => {
   it('keeps its promises in many seeds in which enough happened', { tags: 'slow' }, () => {
-    // Byzantine faults are excluded, as Raft does not tolerate them.
-    const kinds = FAULT_KINDS.filter((kind) => !kind.startsWith('byzantine-'))
+    // Byzantine faults are excluded, as Raft does not tolerate them. Nor does it read a wall clock.
+    const kinds = FAULT_KINDS.filter(
+      (kind) => !kind.startsWith('byzantine-') && !FAULT_GROUPS.time.includes(kind),
+    )
     const struck = new Set<string>()
     let runs = 0
     let voided = 0

@@ -29,6 +29,8 @@ export interface Heard {
 
 /** One kind of behaviour. Everything that is absent is done honestly. */
 export interface Behaviour {
+  /** Returns the time that the honest core gets instead of the wall clock's (ms). */
+  clock?(now: number): number
   /** Called before the honest core. */
   hear?(input: Input<Message>, replica: FaultyReplica): Heard
   /**
@@ -161,12 +163,17 @@ export function lying(
     if (flights.some(isLie)) acted()
     return flights.map(({ to, message }) => ({ type: 'Send', to, message, gate: 'durable' }))
   }
+  const timed = (input: Input<Message>): Input<Message> => {
+    if (input.type !== 'Tick' || behaviour.clock === undefined) return input
+    acted()
+    return { ...input, now: behaviour.clock(input.now) }
+  }
   return {
     step: (input: Input<Message>) => {
       // Before its cluster has formed there is nobody to deceive.
       if (replica.state.replicas.length === 0) return core.step(input)
       const { first, said } = behaviour.hear?.(input, replica) ?? { first: true, said: [] }
-      const effects = first ? core.step(input) : []
+      const effects = first ? core.step(timed(input)) : []
       const steps = effects.flatMap((one) => (one.type === 'Send' ? told(one) : [one]))
       if (input.type !== 'Tick') return [...steps, ...added(said)]
       replica.ticked()

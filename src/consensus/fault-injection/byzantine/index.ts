@@ -9,6 +9,7 @@ import { offByOne } from './off-by-one.js'
 import { twins } from './twins.js'
 import { muteToSome, silent, slow, starve } from './withholding.js'
 import { wrongParts, wrongReplies } from './wrong-bytes.js'
+import { wrongTime } from './wrong-time.js'
 
 export { type Behaviour, FaultyReplica, hollowBytes, lying } from './faulty-replica.js'
 export { type Change, changed, LastSaid, SMALL_CHANGES } from './off-by-one.js'
@@ -33,6 +34,7 @@ export const BEHAVIOURS = {
   flood,
   twins,
   'off-by-one': offByOne,
+  'wrong-time': wrongTime,
 } as const satisfies { readonly [name: string]: () => Behaviour }
 
 export type BehaviourName = keyof typeof BEHAVIOURS

@@ -85,10 +85,10 @@ function forwarded(
 
 const sum = (bytes: Map<string, number>): number => [...bytes.values()].reduce((a, b) => a + b, 0)
 
-it('large requests are not collected: each fills a batch, and all are proposed at once', () => {
+it('large requests are not collected: each fills a batch, and three are proposed at once', () => {
   const cluster = new PbftCluster(4, { unpreparedIndices: 1, pipelineIndices: 8 })
   cluster.replica('n1').step({ type: 'Propose', requests: requests(6, 1.2 * MIB) })
-  expect(cluster.replica('n1').core.state.primary?.lastProposed).toBe(6)
+  expect(cluster.replica('n1').core.state.primary?.lastProposed).toBe(3)
 })
 
 describe('forwarded requests', () => {

@@ -430,7 +430,11 @@ export interface HelloReply {
   /** With `key_changes`: the proofs of the first epochs after the caller's, as many as fit. */
   epochProofs: Uint8Array[];
   /** As in Hello. Only with a welcome, or a refusal of the version. */
-  machine?: PeerMachine | undefined;
+  machine?:
+    | PeerMachine
+    | undefined;
+  /** With a welcome over PBFT: the clock of who answers, ms since 1970. Releases up to 0.5.0 send none, and ignore it. */
+  wallMs?: number | undefined;
 }
 
 export interface Refusal {
@@ -2873,6 +2877,7 @@ function createBaseHelloReply(): HelloReply {
     gmac: false,
     epochProofs: [],
     machine: undefined,
+    wallMs: undefined,
   };
 }
 
@@ -2913,6 +2918,9 @@ export const HelloReply: MessageFns<HelloReply> = {
     }
     if (message.machine !== undefined) {
       PeerMachine.encode(message.machine, writer.uint32(98).fork()).join();
+    }
+    if (message.wallMs !== undefined) {
+      writer.uint32(161).double(message.wallMs);
     }
     return writer;
   },
@@ -3024,6 +3032,14 @@ export const HelloReply: MessageFns<HelloReply> = {
             }
 
             message.machine = PeerMachine.decode(reader, reader.uint32());
+            continue;
+          }
+          case 20: {
+            if (tag !== 161) {
+              break;
+            }
+
+            message.wallMs = reader.double();
             continue;
           }
         }
