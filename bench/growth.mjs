@@ -23,9 +23,9 @@ const PATIENT = { timeoutMs: 600_000 }
 const DAY_MS = 86_400_000
 const INDEXES = { email: { on: ['email'], unique: true }, team: { on: ['team', 'n'] } }
 const KINDS = {
-  rows: [10_000, rowCalls],
+  rows: [5_000, rowCalls],
   viewers: [1_000, viewerCalls],
-  jobs: [5_000, jobCalls],
+  jobs: [1_000, jobCalls],
   tables: [30, tableCalls],
 }
 
@@ -44,7 +44,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: { scale: { type: 'string', default: '1' } },
 })
-assert(Number(values.scale) >= 0.02, '--scale must be at least 0.02')
+assert(Number(values.scale) >= 0.05, '--scale must be at least 0.05')
 for (const name of positionals) assert(name in KINDS, `expected one of ${Object.keys(KINDS)}`)
 const scratch = mkdtempSync(join(tmpdir(), 'quorate-growth-'))
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }))
@@ -276,7 +276,8 @@ async function* jobCalls(node, size) {
     tick()
     if (n % 10 === 0) throw new Error('undeliverable')
   }
-  const start = () => worked.work('mail', handler, { concurrency: 64, attempts: 1 })
+  const start = () =>
+    worked.work('mail', handler, { concurrency: 64, attempts: 1, claimMs: 600_000 })
   yield single('work, for each job', () => after(size, start), size)
   yield repeated('add, and run', () => after(1, () => worked.write(({ mail }) => mail.add(1))))
   yield repeated('list of 20 dead jobs', () => worked.read(({ mail }) => mail.dead({ limit: 20 })))
