@@ -64,7 +64,9 @@ it.each([
   const places = WAYS[way](cluster)
   const { db, close } = await connect(places)
   // Until the indexes are filled, they do not refuse each duplicate.
-  await db.read(({ users }: Any) => Promise.all([users.by.email.count(), users.by.team.count()]))
+  await db.read(({ users }: Any) => Promise.all([users.by.email.count(), users.by.team.count()]), {
+    timeoutMs: WAIT_MS_MAX,
+  })
   await close()
 
   const [random, answers, all] = [seededRandom(SEED), [] as Answer[], [] as LocalProcess[]]

@@ -90,15 +90,22 @@ describe.each([
     }
   })
 
+  /** The first updates also open a writer and sessions, and others share their time with background work. */
   async function entriesOfUpdate(db: Tables<typeof layout>): Promise<number> {
-    const before = nodes[1]!.status().appliedIndex
-    await db.write(async ({ visits }) => visits.set('home', ((await visits.get('home')) ?? 0) + 1))
-    return nodes[1]!.status().appliedIndex - before
+    let entries = 0
+    for (let updates = 0; updates < 20 && entries !== 1; updates++) {
+      const before = nodes[1]!.status().appliedIndex
+      await db.write(async ({ visits }) =>
+        visits.set('home', ((await visits.get('home')) ?? 0) + 1),
+      )
+      entries = nodes[1]!.status().appliedIndex - before
+    }
+    return entries
   }
 
   it.each(['own', 'second'])('takes one entry for an update in the %s process', async (process) => {
     const db = open(process)
-    await expect.poll(() => entriesOfUpdate(db)).toBe(1)
+    expect(await entriesOfUpdate(db)).toBe(1)
     await expect.poll(() => requestsOfRead(db)).toBe(0)
   })
 
@@ -117,7 +124,7 @@ describe.each([
     }
     await client.authEnable()
     const both = ['own', 'second'].map(open)
-    for (const db of both) await expect.poll(() => entriesOfUpdate(db)).toBe(1)
+    for (const db of both) expect(await entriesOfUpdate(db)).toBe(1)
 
     await client.userRevokeRole(userOf('n2'), 'visits')
     for (const db of both)
@@ -131,7 +138,9 @@ describe.each([
         await expect(call()).rejects.toThrow('permission denied')
 
     await client.userGrantRole(userOf('n2'), 'visits')
-    for (const db of both) await expect.poll(() => entriesOfUpdate(db)).toBe(1)
+    // This ordered read brings the change to the second node.
+    await nodes[1]!.client.get('/tables/~format')
+    for (const db of both) expect(await entriesOfUpdate(db)).toBe(1)
   })
 
   it('serves only stale reads without a quorum, and nothing after its node has closed', async () => {
