@@ -326,8 +326,11 @@ it('0.5.0 and this build take turns on an archive with an undo', { timeout: 900_
   expect(await visit(own, 'x', released)).toBe('ax')
   const undone = { ...own, dataDir: newDisk() }
   await visit({ ...undone, restoreAt }, 'b')
-  expect(await visit(undone, 'c', released)).toBe('abc')
+  // A restore begins a new cluster, with the features of its release. The way back is through the archive.
+  await expect(visit(undone, 'c', released)).rejects.toThrow('or later')
+  expect(await visit(own, 'c', released)).toBe('abc')
   const unused = { ...own, dataDir: newDisk() }
+  await visit(unused, undefined, released)
   await visit(unused)
   await visit(unused, 'd', released)
   expect(await visit(own, 'e')).toBe('abcde')

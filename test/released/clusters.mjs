@@ -12,7 +12,7 @@ export const TIMEOUT_MS = 30_000
 export const programOf = (build) => join(build, 'bin/quorate.js')
 export const isBefore = (version, other) =>
   version.localeCompare(other, 'en', { numeric: true }) < 0
-const pkiFile = ({ root }, name) => join(root, 'pki', name)
+export const pkiFile = ({ root }, name) => join(root, 'pki', name)
 
 /** Returns the output of a command that has to succeed. */
 export async function quorate(build, ...words) {
@@ -28,8 +28,8 @@ function clientFlags({ endpoints }) {
   return ['--endpoints', endpoints.join(), '--command-timeout', `${TIMEOUT_MS}ms`]
 }
 
-/** Starts no node. Over PBFT all nodes sign requests as the client `door`. */
-export async function createCluster(build, options) {
+/** Starts no node. Over PBFT all nodes sign requests as the client `door`, unless `isKeyless`. */
+export async function createCluster(build, { isKeyless = false, ...options }) {
   if (options.protocol === 'pbft') {
     const names = ['--nodes', 'n1,n2,n3,n4', '--clients', 'door,ann', '--allow-anonymous-clients']
     await quorate(build, 'pki', ...names, '--dir', pkiFile(options, ''))
@@ -39,7 +39,7 @@ export async function createCluster(build, options) {
     // Every release knows these names of the flags.
     flags: (name) => [
       ...['--key-file', pkiFile(options, `${name}.key`)],
-      ...['--front-door-key-file', pkiFile(options, 'door.key')],
+      ...(isKeyless ? [] : ['--front-door-key-file', pkiFile(options, 'door.key')]),
     ],
   }
   return await LocalCluster.create({ ...options, keys, program: programOf(build) })

@@ -8,6 +8,7 @@ import { parseArgs } from 'node:util'
 import { AUTO_JOIN, createCluster } from '../released/clusters.mjs'
 import { upgradeHealed } from './auto-join.mjs'
 import { upgradeEmbedded } from './embedded.mjs'
+import { MAINTAINED } from './maintenance.mjs'
 import { addAfterUpgrade } from './new-members.mjs'
 import { buildRelease, COMMITS } from './releases.mjs'
 import { replaceDuringUpgrade } from './replacement.mjs'
@@ -32,6 +33,7 @@ const CASES = [
     protocols: ['raft'],
     options: AUTO_JOIN,
   },
+  ...MAINTAINED.map((setUp) => ({ ...setUp, versions: ['0.5.0'], protocols: ['pbft'] })),
   ...STARTS.map((start) => ({ ...start, versions: ALL.slice(3), protocols: ['raft'] })),
 ]
 const ROOT = resolve(import.meta.dirname, '../..')

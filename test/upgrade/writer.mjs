@@ -12,7 +12,12 @@ const PAUSE_MS = 5
  * Clients of the build `before`, of today and of etcd's API write during `work`. No write that a client could repeat
  * may fail, and none may be lost or executed twice.
  */
-export async function whileClientsWrite({ endpoints, protocol }, before, work) {
+export async function whileClientsWrite(
+  { endpoints, protocol },
+  before,
+  work,
+  { hasEtcd = true } = {},
+) {
   const old = await import(join(before, 'dist/client/index.js'))
   // Over PBFT they trust on first use.
   const options = {
@@ -24,8 +29,11 @@ export async function whileClientsWrite({ endpoints, protocol }, before, work) {
   const writers = [
     new Writer('of the release', new old.Client(options)),
     new Writer('of today', today),
-    new Writer("of etcd's API", new EtcdClient({ endpoints, requestTimeoutMs: TIMEOUT_MS })),
   ]
+  if (hasEtcd)
+    writers.push(
+      new Writer("of etcd's API", new EtcdClient({ endpoints, requestTimeoutMs: TIMEOUT_MS })),
+    )
   const running = writers.map((writer) => writer.run())
   try {
     await work().finally(() => {
