@@ -43,7 +43,7 @@ afterEach(() => void vi.useRealTimers())
 
 function replicaOf(replica: string, value = 'true', signer = keyOf(replica)) {
   const kv = new KvMachine()
-  const backups = new Backups(function* () {})
+  const backups = new Backups(() => expect.unreachable())
   const voice = { suite: nodeSuite, clusterId, epoch: 0, signer }
   const confirmed = new ConfirmedBackups({ replica, voice, kv, backups })
   const { put, compact } = speak(kv)
