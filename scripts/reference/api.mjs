@@ -10,12 +10,16 @@ const isType = ({ kind }) => kind === 'Interface' || kind === 'TypeAlias'
 const isUsable = (item) => !item.excerptTokens.some(({ text }) => INNER_TYPES.includes(text))
 /** API Extractor numbers the types of one name. */
 const nameOf = ({ name }) => name.replace(/_\d$/, '')
+const placeOf = (item) => `${item.fileUrlPath} ${nameOf(item)}`
+const isMessage = (item) => item.fileUrlPath.includes('/gen/')
 const namesOf = (items) => [...new Set(items.map(nameOf))]
 
 /** Returns pairs of a path and a text. Throws if anything that a page describes has no description. */
 export function apiPages(declarations) {
   const entries = readEntryPoints()
-  const exported = entries.flatMap(({ items }) => items.filter((item) => item.isExported))
+  const described = entries.flatMap(({ name, items }) =>
+    items.filter((item) => item.isExported && !PAGES[name].isForTools(item)).map(placeOf),
+  )
   return entries.map(({ name, specifier, module, items }) => {
     const { file, about, first, isForTools } = PAGES[name]
     const marked = declarations.get(`${module}.d.ts`).matchAll(DEPRECATED_EXPORT)
@@ -27,12 +31,14 @@ export function apiPages(declarations) {
     const forPrograms = current
       .filter((item) => !isForTools(item))
       .sort((a, b) => place(a) - place(b))
+    const others = items.filter((item) => !described.includes(placeOf(item)))
+    const named = referredTo(forPrograms, others)
+    // An enum is a constant, and a type of the same name.
+    const messages = named.filter((item) => isMessage(item) && item.kind !== 'TypeAlias')
     const sections = Object.entries({
       'Functions, classes and constants': forPrograms.filter((item) => !isType(item)),
       Types: forPrograms.filter(isType),
-      'Types without an export': referredTo(forPrograms, items).filter(
-        (item) => !namesOf(exported).includes(item.name),
-      ),
+      'Types that these name': named.filter((item) => !isMessage(item)),
     })
     requireComments(sections.flatMap(([, some]) => some))
     const text = page(
@@ -46,6 +52,7 @@ export function apiPages(declarations) {
           namesOf(some).map((one) => describe(one, some)),
         ),
       ),
+      section('Messages', table(['message', 'fields'], messages.map(messageRow))),
       section('For tools', paragraph(namesOf(current.filter(isForTools)).map(code).join(', '))),
       section(
         'Deprecated',
@@ -65,7 +72,7 @@ function section(title, content) {
 
 function contentsOf(sections) {
   const link = (item) => `[${nameOf(item)}](#${headingOf(item).toLowerCase().replace(' ', '-')})`
-  const rows = sections.map(([title, items]) => [title, [...new Set(items.map(link))].join(', ')])
+  const rows = sections.map(([title, items]) => [title, namesOf(items).map((name) => link(items.find((item) => nameOf(item) === name))).join(', ')])
   return table(
     ['for programs', 'names'],
     rows.filter(([, links]) => links !== ''),
@@ -78,16 +85,25 @@ function headingOf(item) {
   return `${{ TypeAlias: 'type', Variable: 'const' }[kind] ?? kind.toLowerCase()} ${nameOf(item)}`
 }
 
-/** The types that these items name, apart from protobuf's messages. */
+/** Those of `items` that the users name, directly or through each other. */
 function referredTo(users, items) {
-  const tokens = withMembers(users).flatMap((item) => item.excerptTokens)
-  const named = new Set(tokens.map((token) => String(token.canonicalReference)))
-  return items.filter(
-    (item) =>
-      isType(item) &&
-      named.has(String(item.canonicalReference)) &&
-      !item.fileUrlPath.includes('/gen/'),
-  )
+  const byReference = new Map(items.map((item) => [String(item.canonicalReference), item]))
+  const reached = new Set(users)
+  for (const user of reached)
+    for (const token of withMembers([user]).flatMap((item) => item.excerptTokens)) {
+      const item = byReference.get(String(token.canonicalReference))
+      if (item !== undefined && isUsable(item)) reached.add(item)
+    }
+  return items.filter((item) => reached.has(item))
+}
+
+function messageRow(item) {
+  const fields = item.members.length > 0 ? item.members : [item]
+  return [code(nameOf(item)), fields.map((field) => code(lineOf(field))).join(', ')]
+}
+
+function lineOf(item) {
+  return oneLine(signatureOf(item).replace(/\/\*\*.*?\*\//gs, '')).replaceAll('; }', ' }')
 }
 
 function withMembers(items) {
@@ -110,7 +126,7 @@ function describeItem(item) {
   const signature = signatureOf(item)
   const members = item.members.filter(isUsable).sort((a, b) => rank(a) - rank(b))
   const rows = members.map((member) => [
-    code(oneLine(signatureOf(member).replace(/\/\*\*.*?\*\//gs, '')).replaceAll('; }', ' }')),
+    code(lineOf(member)),
     commentOf(member).prose.join(' '),
   ])
   return [

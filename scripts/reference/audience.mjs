@@ -41,13 +41,17 @@ export const PAGES = {
   },
 }
 
-/** A member with one of these types connects the library's own classes. No program can supply or use it. */
+/** A member with one of these types connects the library's own classes, or serves its tools. */
 export const INNER_TYPES = [
+  'Application',
   'Calls',
   'Channel',
+  'Dial',
   'Held',
   'Keyring',
   'LockQueues',
   'MessageFns',
+  'Recipe',
   'Signing',
+  'SwarmOptions',
 ]

@@ -59,6 +59,7 @@ export const FEATURES = {
   leaseGrace: '0.6.0',
 } as const satisfies { readonly [name: string]: string }
 
+/** The name of a feature. */
 export type Feature = keyof typeof FEATURES
 
 /** The names in types that programs for 0.3.0 see. With a further one they would not compile. */

@@ -26,15 +26,19 @@ export interface KeyChange {
   readonly signatures: readonly KeyChangeSignature[]
 }
 
+/** Where an added replica is reached. */
 export interface ReplicaAddresses {
   /** Where the other replicas connect to it. */
   readonly peerUrls: readonly string[]
-  /** Where clients do: `host:port` or `https://host:port`. */
+  /** Where clients connect: `host:port` or `https://host:port`. */
   readonly endpoint: string
 }
 
+/** A replica's consent to a change. */
 export interface KeyChangeSignature {
+  /** The replica's name. */
   readonly signer: NodeId
+  /** Made with its current key. */
   readonly signature: Uint8Array
 }
 

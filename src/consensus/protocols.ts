@@ -5,4 +5,4 @@ import { raft } from './raft/index.js'
 export const protocols = { raft, pbft } as const
 
 /** `raft` or `pbft`. */
-export type ProtocolName = keyof typeof protocols
+export type ProtocolName = 'raft' | 'pbft'

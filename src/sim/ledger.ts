@@ -7,6 +7,7 @@ import { assert } from '../base/assert.js'
 import { Reader, Writer } from '../base/varint.js'
 import type { StateMachine } from '../machine/state-machine.js'
 
+/** Changes a register or a list. */
 export type LedgerCommand =
   /** Returns the previous value. */
   | { readonly type: 'Write'; readonly key: number; readonly value: number }
@@ -20,6 +21,7 @@ export type LedgerCommand =
   /** Returns the length including the item. */
   | { readonly type: 'Append'; readonly key: number; readonly value: number }
 
+/** Reads a register or a list. */
 export type LedgerQuery =
   | { readonly type: 'Get'; readonly key: number }
   | { readonly type: 'List'; readonly key: number }

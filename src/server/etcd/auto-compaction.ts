@@ -6,6 +6,7 @@ import { CompactionRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { CommandTag, encodeCommand } from '../../machine/kv/commands.js'
 import type { EtcdBackend, Votes } from './backend.js'
 
+/** The history that automatic compaction keeps. */
 export type Retention =
   | { readonly mode: 'periodic'; readonly ms: number }
   | { readonly mode: 'revision'; readonly revisions: number }

@@ -1,12 +1,16 @@
 /** The history of the clients: every operation with its start and end in real time. */
 import type { LedgerCommand, LedgerQuery } from '../ledger.js'
 
+/** A call of the simulator's own state machine. */
 export type LedgerOperation = LedgerCommand | LedgerQuery
 
+/** One call of a simulated client. */
 export interface Recorded {
+  /** What the client has asked for. */
   readonly operation: LedgerOperation
   /** Position in the common order of all starts and ends. */
   readonly invokedAt: number
+  /** The position of its end, in the order of `invokedAt`. */
   completedAt: number
   /**
    * `unknown`: it may have been executed, or may still be. `failed`: it was certainly not executed.

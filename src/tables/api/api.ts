@@ -50,8 +50,11 @@ type Validated<T> =
   | { readonly value: T; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] }
 
+/** One reason why a schema rejects a value. */
 interface SchemaIssue {
+  /** What is wrong. */
   readonly message: string
+  /** The keys that lead to the wrong part. */
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
 }
 

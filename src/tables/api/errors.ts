@@ -72,7 +72,10 @@ export class TablesError extends Error implements QuorateError {
   }
 }
 
-/** Programs may cover each TablesErrorKind in a `switch`, so that type gets no further member. */
+/**
+ * `TablesError` with a `kind` of its own. Programs may cover each TablesErrorKind in a `switch`, so
+ * that type gets no further member.
+ */
 const WithAnyKind: new (
   kind: TablesErrorKind,
   message: string,

@@ -32,6 +32,7 @@ export type OnlyKnown<I> = {
   readonly [N in keyof I]: Record<Exclude<keyof I[N], keyof IndexOptions<unknown>>, never>
 }
 
+/** The type of a row's field, as an index holds it. */
 type ValueOf<Row, F> = unknown extends Row
   ? NonNullable<Indexable>
   : Row extends unknown
