@@ -23,7 +23,7 @@ function filled(stepKeys = STEP_KEYS) {
 }
 
 function counted<T>(work: T | Steps<T>): { result: T; steps: number } {
-  if (work instanceof Uint8Array) return { result: work, steps: 1 }
+  if (work instanceof Uint8Array) return { result: work as T, steps: 1 }
   const generator = work as Steps<T>
   for (let steps = 1; ; steps++) {
     const { done, value } = generator.next()

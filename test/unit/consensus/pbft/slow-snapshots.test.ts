@@ -9,13 +9,13 @@ it('replicas that are too slow for each snapshot still write files of the same i
     let writing: Extract<Parameters<typeof step>[0], { type: 'SnapshotTaken' }> | null = null
     replica.step = (input) => {
       if (input.type === 'SnapshotTaken') writing = input
-      else step(input)
+      const effects = input.type === 'SnapshotTaken' ? [] : step(input)
       const file = writing
       if (file === null || replica.core.state.lastExecuted < file.snapshot.index + 9 + 4 * at)
-        return
+        return effects
       writing = null
       indices.push(file.snapshot.index)
-      step(file)
+      return step(file)
     }
     return indices
   })
