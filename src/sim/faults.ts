@@ -27,15 +27,7 @@ export const BYZANTINE_KINDS = [
   'byzantine-flood',
   'byzantine-twins',
   'byzantine-off-by-one',
-  'byzantine-wrong-time',
 ] as const satisfies readonly `byzantine-${BehaviourName}`[]
-
-/** Only PBFT goes by wall clocks. */
-export const WALL_CLOCK_KINDS = [
-  'wall-clock-behind',
-  'wall-clock-ahead',
-  'wall-clock-stopped',
-] as const
 
 const BY_GROUP = {
   network: [
@@ -92,17 +84,37 @@ const BY_GROUP = {
     'reply-late',
     'reply-twice',
   ],
-  time: [...WALL_CLOCK_KINDS, 'links-slow'],
   byzantine: BYZANTINE_KINDS,
 } as const
 
-/** `network`, `process`, `disk`, `clock` or `client`: all kinds of faults of that part. `time` is for PBFT. */
+/** `network`, `process`, `disk`, `clock` or `client`: all kinds of faults of that part. */
 export type FaultGroup = keyof typeof BY_GROUP
 /** One kind of fault, such as `message-lost`. docs/internals/simulator.md lists them. */
 export type FaultKind = (typeof BY_GROUP)[FaultGroup][number]
 
+/**
+ * A kind that was added after 0.5.0. Programs see the type FaultKind, and with a further name in it
+ * those that list all would not compile.
+ */
+function laterKind(name: string): FaultKind {
+  return name as FaultKind
+}
+
+export const WRONG_TIME: FaultKind = laterKind('byzantine-wrong-time')
+export const LINKS_SLOW: FaultKind = laterKind('links-slow')
+export const WALL_CLOCK: Readonly<Record<'behind' | 'ahead' | 'stopped', FaultKind>> = {
+  behind: laterKind('wall-clock-behind'),
+  ahead: laterKind('wall-clock-ahead'),
+  stopped: laterKind('wall-clock-stopped'),
+}
+export const WALL_CLOCK_KINDS: readonly FaultKind[] = Object.values(WALL_CLOCK)
+/** The group `time`. It concerns only PBFT, which goes by wall clocks. */
+export const TIME_KINDS: readonly FaultKind[] = [...WALL_CLOCK_KINDS, LINKS_SLOW]
+
+const ALL_GROUPS = { ...BY_GROUP, byzantine: [...BYZANTINE_KINDS, WRONG_TIME], time: TIME_KINDS }
+
 /** The kinds of each group, in their order. */
-export const FAULT_GROUPS: { readonly [group in FaultGroup]: readonly FaultKind[] } = BY_GROUP
+export const FAULT_GROUPS: { readonly [group in FaultGroup]: readonly FaultKind[] } = ALL_GROUPS
 
 export const FAULT_KINDS: readonly FaultKind[] = Object.values(FAULT_GROUPS).flat()
 

@@ -6,6 +6,7 @@ import {
   isBehaviourName,
 } from '../../consensus/fault-injection/byzantine/index.js'
 import type { NodeId } from '../../consensus/ids.js'
+import { TIME_KINDS } from '../../sim/faults.js'
 import {
   behaviourOf,
   FAULT_GROUPS,
@@ -78,7 +79,7 @@ export function parseFaults(text: string, protocol: SimProtocolName = 'raft'): F
     throw usageError(
       `--faults: ${lies} needs --protocol pbft: Raft tolerates no Byzantine replicas`,
     )
-  const timed = FAULT_GROUPS.time.find((kind) => wanted.has(kind))
+  const timed = TIME_KINDS.find((kind) => wanted.has(kind))
   if (timed !== undefined && protocol !== 'pbft')
     throw usageError(`--faults: ${timed} needs --protocol pbft: Raft goes by no wall clock`)
   return FAULT_KINDS.filter((kind) => wanted.has(kind))

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { FAULT_GROUPS, FAULT_KINDS, raftSim, runSeed } from '../../../src/sim/index.js'
+import { TIME_KINDS } from '../../../src/sim/faults.js'
+import { FAULT_KINDS, raftSim, runSeed } from '../../../src/sim/index.js'
 import { runUntil, searchSeeds, seedsUntil } from '../../support/seeds.js'
 import {
   appliesTwice,
@@ -54,7 +55,7 @@ describe('Raft', () => {
   it('keeps its promises in many seeds in which enough happened', { tags: 'slow' }, () => {
     // Byzantine faults are excluded, as Raft does not tolerate them. Nor does it read a wall clock.
     const kinds = FAULT_KINDS.filter(
-      (kind) => !kind.startsWith('byzantine-') && !FAULT_GROUPS.time.includes(kind),
+      (kind) => !kind.startsWith('byzantine-') && !TIME_KINDS.includes(kind),
     )
     const struck = new Set<string>()
     let runs = 0

@@ -37,7 +37,8 @@ export const BEHAVIOURS = {
   'wrong-time': wrongTime,
 } as const satisfies { readonly [name: string]: () => Behaviour }
 
-export type BehaviourName = keyof typeof BEHAVIOURS
+/** Programs see this type. With names after 0.5.0 in it, those that list all would not compile. */
+export type BehaviourName = Exclude<keyof typeof BEHAVIOURS, 'wrong-time'>
 
 export function isBehaviourName(name: string): name is BehaviourName {
   return Object.hasOwn(BEHAVIOURS, name)
