@@ -72,7 +72,12 @@ function section(title, content) {
 
 function contentsOf(sections) {
   const link = (item) => `[${nameOf(item)}](#${headingOf(item).toLowerCase().replace(' ', '-')})`
-  const rows = sections.map(([title, items]) => [title, namesOf(items).map((name) => link(items.find((item) => nameOf(item) === name))).join(', ')])
+  const rows = sections.map(([title, items]) => [
+    title,
+    namesOf(items)
+      .map((name) => link(items.find((item) => nameOf(item) === name)))
+      .join(', '),
+  ])
   return table(
     ['for programs', 'names'],
     rows.filter(([, links]) => links !== ''),
@@ -125,10 +130,7 @@ function describe(name, items) {
 function describeItem(item) {
   const signature = signatureOf(item)
   const members = item.members.filter(isUsable).sort((a, b) => rank(a) - rank(b))
-  const rows = members.map((member) => [
-    code(lineOf(member)),
-    commentOf(member).prose.join(' '),
-  ])
+  const rows = members.map((member) => [code(lineOf(member)), commentOf(member).prose.join(' ')])
   return [
     signature === headingOf(item) ? '' : fenced('ts signature', signature),
     commentOf(item).prose.map(paragraph),

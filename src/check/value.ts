@@ -1,12 +1,7 @@
 /** The values in histories: everything that JSON can represent. */
 
 export type Value =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly Value[]
-  | { readonly [name: string]: Value }
+  null | boolean | number | string | readonly Value[] | { readonly [name: string]: Value }
 
 /** Returns the same text for equal values, whatever the order of their fields. */
 export function encodeValue(value: Value): string {

@@ -29,6 +29,7 @@ export const BYZANTINE_KINDS = [
   'byzantine-off-by-one',
 ] as const satisfies readonly `byzantine-${BehaviourName}`[]
 
+/** The kinds of fault in each group. */
 const BY_GROUP = {
   network: [
     'message-lost',

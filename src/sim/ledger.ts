@@ -23,8 +23,7 @@ export type LedgerCommand =
 
 /** Reads a register or a list. */
 export type LedgerQuery =
-  | { readonly type: 'Get'; readonly key: number }
-  | { readonly type: 'List'; readonly key: number }
+  { readonly type: 'Get'; readonly key: number } | { readonly type: 'List'; readonly key: number }
 
 const COMMAND_TAGS = { Write: 1, Cas: 2, Append: 3 } as const
 const QUERY_TAGS = { Get: 1, List: 2 } as const

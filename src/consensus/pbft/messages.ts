@@ -101,13 +101,7 @@ export interface NewView extends Signed {
 }
 
 export type Statement =
-  | Proposed
-  | Prepare
-  | Commit
-  | Checkpoint
-  | SnapshotVote
-  | ViewChange
-  | NewView
+  Proposed | Prepare | Commit | Checkpoint | SnapshotVote | ViewChange | NewView
 
 /** A proposal with its batch; null is the null batch. */
 export interface PrePrepare {

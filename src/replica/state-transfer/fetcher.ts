@@ -56,12 +56,7 @@ export const FETCHER_LIMITS: FetcherLimits = {
 
 /** Why an attempt with one source failed. */
 export type FetchProblem =
-  | 'wrong content'
-  | 'silent'
-  | 'slow'
-  | 'not available'
-  | 'not written'
-  | 'replaced'
+  'wrong content' | 'silent' | 'slow' | 'not available' | 'not written' | 'replaced'
 
 interface SourceAttempt {
   readonly from: NodeId

@@ -47,8 +47,7 @@ export type SchemaOf<T, Input> = Schema<T> & {
 
 /** What a schema returns: the value that it has parsed, or what is wrong with it. */
 type Validated<T> =
-  | { readonly value: T; readonly issues?: undefined }
-  | { readonly issues: readonly SchemaIssue[] }
+  { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] }
 
 /** One reason why a schema rejects a value. */
 interface SchemaIssue {
