@@ -13,6 +13,7 @@ import { repeatOf, Txn } from '../../client/etcd/txn.js'
 import type { WatchBatch } from '../../client/etcd/watch.js'
 import { SILENT } from '../../client/liveness.js'
 import { backoffMs } from '../../consensus/client/retry.js'
+import { NO_CONNECTION } from '../../rpc/link.js'
 import { messageOf, TablesError } from '../api/errors.js'
 import type { HolderStore } from './holder-store.js'
 import { OWN_STORE, type OwnStore } from './own-store.js'
@@ -202,7 +203,7 @@ export class Opener implements Source {
       return await request(client)
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
-      const silence = error.message.includes('DEADLINE_EXCEEDED') && this.#connection?.silence
+      const silence = isUnanswered(error) && this.#connection?.silence
       if (silence) throw new ClientError(error.kind, silence, error.code)
       if (error.kind !== 'Closed' || this.#isClosed) throw error
       throw new ClientError(isRead ? 'Unavailable' : 'Indeterminate', 'the connection has ended')
@@ -362,6 +363,10 @@ export class Opener implements Source {
     // What the listener throws must not end the attempts.
     if (isNew) queueMicrotask(() => this.#onError(error))
   }
+}
+
+function isUnanswered({ message }: ClientError): boolean {
+  return message.includes('DEADLINE_EXCEEDED') || message.includes(NO_CONNECTION)
 }
 
 function keepingAlive(work: Promise<void>): Promise<void> {
