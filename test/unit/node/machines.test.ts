@@ -46,7 +46,7 @@ function member(scenario: Scenario = {}) {
     },
     status: { notReady: () => is.notReady, problems: { note: problems.set.bind(problems) } },
     protocol: { submitting: { refusal: is.refusal } },
-    requests: { client: { order } },
+    requests: { client: { order }, canMaintain: is.refusal === undefined },
     life: {},
   } as never)
   for (const [id, version] of Object.entries(is.heard))

@@ -365,7 +365,7 @@ describe('bad input', () => {
       '400 11 etcdserver: mvcc: required revision is a future revision',
     )
     expect(await found('/v3/auth/enable', {})).toMatch(/^400 9 etcdserver: root user/)
-    expect(await found('/v3/auth/user/changepw', { name: 'u' })).toMatch(/^501 12 /)
+    expect(await found('/v3/auth/user/add', { name: 'u' })).toMatch(/^400 3 .*has no password/)
   })
 
   test('__proto__ is not a known name', async () => {
