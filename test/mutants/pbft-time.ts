@@ -45,6 +45,22 @@ export const BUGS: Bugs = {
       },
     },
   },
+  'pbft-late-proposal-waits-for-the-timeout': {
+    file: 'consensus/pbft/view-change.ts',
+    find: ' && !hasProposedInVain(s)',
+    replace: '',
+    why: 'One slow sync stops the cluster for a whole timeout.',
+    caughtBy: { test: { file: 'consensus/pbft/time-bounds.test.ts', title: 'without a timeout' } },
+  },
+  'pbft-late-proposal-given-up-early': {
+    file: 'consensus/pbft/time.ts',
+    find: 'undecided.length >= faultsMax(s.replicas.length)',
+    replace: 'false',
+    why: 'A proposal that would be prepared costs a view change.',
+    caughtBy: {
+      test: { file: 'consensus/pbft/time-bounds.test.ts', title: 'keeps its view while' },
+    },
+  },
   'pbft-carried-batch-is-late': {
     file: 'consensus/pbft/ordering.ts',
     find: '  slot.preparedIn = s.view\n',

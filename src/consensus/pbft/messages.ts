@@ -123,7 +123,7 @@ export interface Status {
   readonly active: boolean
   readonly stable: Index
   readonly executed: Index
-  /** Whether the current view has lasted long enough for the sender. */
+  /** Whether the current view has lasted long enough for the sender, or it holds a late proposal. */
   readonly isOver: boolean
   /** Whether the sender could not lead a view. */
   readonly isUnfit: boolean

@@ -165,7 +165,7 @@ function batchProblem(s: State, batch: Batch): string | null {
 
 /**
  * Keeps a proposal whose time is out of bounds. An early one waits for this replica's clock, and a
- * late one for the votes of others. If none come, the view times out.
+ * late one for the votes of others. The primary hears of a late one at the next tick.
  */
 function park(s: State, m: PrePrepare, why: 'early' | 'late', out: PbftOut): void {
   const { index, view } = m.proposed
@@ -178,6 +178,7 @@ function park(s: State, m: PrePrepare, why: 'early' | 'late', out: PbftOut): voi
   for (const one of s.parked) bytes += bytesOf(one.batch)
   if (bytes > s.options.parkedBytesMax) return
   s.parked.push(m)
+  if (why === 'late') s.statusElapsed = s.options.statusTicks
 }
 
 /**

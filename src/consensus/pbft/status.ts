@@ -22,6 +22,7 @@ import { repeatVote } from './snapshot.js'
 import { highWatermark, isPrimary, others, type PbftOut, type State, unexecuted } from './state.js'
 import { digestOf } from './statements.js'
 import { isUnfit } from './tenure.js'
+import { holdsLate } from './time.js'
 
 /** Minimum number of answers to one replica per tick. */
 const ANSWERS_MIN = 4
@@ -64,7 +65,7 @@ export function broadcastStatus(s: State, out: PbftOut): void {
 export function sendStatus(s: State, id: NodeId, out: PbftOut): void {
   const { view, active, lastExecuted: executed } = s
   const stable = s.stable.index
-  const { isOver } = s.tenure
+  const isOver = s.tenure.isOver || holdsLate(s)
   s.statusExecuted = executed
   s.statusBytes = 0
   const m: Status = { type: 'Status', view, active, stable, executed, isOver, isUnfit: isUnfit(s) }

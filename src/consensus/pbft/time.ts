@@ -9,11 +9,12 @@
  */
 import type { Request } from '../contract.js'
 import { LATE_MS_MAX } from '../time-bounds.js'
+import { isReachable } from './connectivity.js'
 import type { Batch, Proposed } from './messages.js'
-import { weakQuorum } from './quorum.js'
+import { faultsMax, quorum, weakQuorum } from './quorum.js'
 import { bytesOf, ticksFor } from './requests/size.js'
-import { preparesFor, type Slot } from './slot.js'
-import type { State } from './state.js'
+import { batchAt, preparesFor, type Slot } from './slot.js'
+import { others, type State, unexecuted } from './state.js'
 
 /** A shorter delay leaves enough of the lower bound, and no time is set ahead for it. */
 const DELAY_MS_MIN = 500
@@ -47,9 +48,9 @@ export function timeFor(s: State, requests: readonly Request[]): number {
  * Takes the delay from two steps of a slot: at the primary until it is prepared, at a backup until it
  * is committed. What a view has taken over says nothing about new proposals.
  */
-export function measureDelay(s: State, { index, proposed, elapsed }: Slot): void {
-  if (proposed?.view !== s.view || index <= (s.newView?.proposals.at(-1)?.index ?? 0)) return
-  const ms = Math.floor(msOf(s, elapsed) / 2)
+export function measureDelay(s: State, slot: Slot): void {
+  if (!isNew(s, slot)) return
+  const ms = Math.floor(msOf(s, slot.elapsed) / 2)
   s.delayMs = ms < DELAY_MS_MIN ? 0 : Math.min(ms, longerDelay(s))
 }
 
@@ -83,6 +84,32 @@ export function isLate(s: State, proposed: Proposed, batch: Batch): boolean {
   const slot = s.slots.get(proposed.index)
   const supporters = 1 + (slot === undefined ? 0 : preparesFor(slot, proposed).length)
   return supporters < weakQuorum(s.replicas.length)
+}
+
+/** Whether this backup holds a late proposal. Its Status then says that the view should end. */
+export function holdsLate(s: State): boolean {
+  return s.parked.some(
+    ({ proposed, batch }) =>
+      batch !== null && proposed.index > s.lastExecuted && isLate(s, proposed, batch),
+  )
+}
+
+/** Whether a proposal of this primary is late, and too few backups are left that may have had it in time. */
+export function hasProposedInVain(s: State): boolean {
+  const { isOverFor } = s.tenure
+  if (s.primary === null || isOverFor.size + 1 < quorum(s.replicas.length)) return false
+  const undecided = others(s).filter((id) => isReachable(s, id) && !isOverFor.has(id))
+  if (undecided.length >= faultsMax(s.replicas.length)) return false
+  return unexecuted(s).some((slot) => {
+    const { proposed } = slot
+    const batch = batchAt(slot, proposed?.digest)
+    return batch != null && proposed !== null && isNew(s, slot) && isLate(s, proposed, batch)
+  })
+}
+
+/** Whether the slot was proposed in this view, and not taken over from an earlier one. */
+function isNew(s: State, { index, proposed }: Slot): boolean {
+  return proposed?.view === s.view && index > (s.newView?.proposals.at(-1)?.index ?? 0)
 }
 
 function msOf(s: State, ticks: number): number {

@@ -20,6 +20,7 @@ import { batchAt } from './slot.js'
 import { isPrimary, others, type PbftOut, primary, type State, unexecuted } from './state.js'
 import { countOnceDurable, signViewChange } from './statements.js'
 import { nextTenure } from './tenure.js'
+import { hasProposedInVain, holdsLate } from './time.js'
 
 /**
  * Request timeouts without any progress that are tolerated while large requests are under way and
@@ -101,6 +102,8 @@ function settle(s: State, out: PbftOut): void {
   const view = s.viewChanges.get(primary(s))?.view
   if (s.active && view === s.view + 1) {
     out.note({ rule: '4.4', event: 'view-change-joined', peer: primary(s), term: view })
+    // The timeout limits how far the next primary may set the time ahead.
+    if (holdsLate(s)) doubleTimeouts(s)
     return startViewChange(s, view, out)
   }
   const ahead = [...s.viewChanges.values()].filter((m) => m.view > s.view && m.sender !== s.id)
@@ -143,14 +146,14 @@ export function endTenure(s: State, out: PbftOut): void {
   startViewChange(s, next, out)
 }
 
-/** Leaves the view if the oldest request or proposal has waited too long. */
+/** Leaves the view if the oldest request or proposal has waited too long, or would wait in vain. */
 export function tickRequests(s: State, out: PbftOut): void {
   if (!s.active || s.replicas.length === 0) return
   const waited = hasQuorumContact(s) ? longestWait(s) : 0
   s.movedElapsed++
   if (!isPrimary(s)) s.primaryElapsed++
   const isTooLong = waited >= s.requestTicks && !isBusy(s)
-  if (!isTooLong && !s.primarySuspected) return
+  if (!isTooLong && !s.primarySuspected && !hasProposedInVain(s)) return
   doubleTimeouts(s)
   out.note({ rule: '4.5', event: 'request-timed-out', term: s.view, index: s.lastExecuted })
   startViewChange(s, s.view + 1, out)

@@ -58,12 +58,42 @@ describe('a proposal with a time in the past', () => {
   })
 
   it('is ordered anew after all machines have stalled', () => {
-    const cluster = met()
+    const cluster = met(4, { requestTicks: 50, viewChangeTicksMax: 800 })
     cluster.ask(['n1'])
     setClocks(cluster, cluster.ids, 60_000)
     expect(executed(cluster)).toEqual([0, 0, 0, 0])
-    cluster.pass(30)
+    // The next primary expects slow links, and sets the time ahead.
+    cluster.pass(LATE_MS_MAX / TICK_MS)
+    expect(cluster.replica('n3').notes).toContain('pre-prepare-parked')
+    expect(cluster.replica('n3').core.state.view).toBe(1)
     expect(executed(cluster)).toEqual([1, 1, 1, 1])
+  })
+
+  it.each([[[]], [['n4']]])('ends its view without a timeout, with %j down', (down) => {
+    const cluster = met(4, { requestTicks: 30, statusTicks: 20 })
+    for (const id of down) cluster.replica(id).crash()
+    cluster.pass(130)
+    cluster.ask()
+    for (const replica of cluster.up) {
+      replica.now += 3_000
+      replica.tick()
+    }
+    cluster.pass(4)
+    for (const { core } of cluster.up)
+      expect(core.state).toMatchObject({ view: 1, active: true, requestTicks: 60 })
+  })
+
+  it('keeps its view while the vote of a backup that had it in time is under way', () => {
+    const cluster = met(4, { requestTicks: 30 })
+    setClocks(cluster, ['n2', 'n3'], 3_000)
+    cluster.tamper = (one) => (one.message.type === 'Prepare' ? [] : [one])
+    cluster.ask()
+    cluster.settle()
+    setClocks(cluster, ['n1', 'n4'], 3_000)
+    cluster.pass(10)
+    cluster.tamper = (one) => [one]
+    cluster.pass(10)
+    expect(cluster.replica('n1').core.state).toMatchObject({ view: 0, lastExecuted: 1 })
   })
 
   it('keeps its time when a view change carries it over', () => {
