@@ -33,7 +33,7 @@ type Stream = ServerStream<ConfirmBackupRequest, ConfirmBackupResponse>
 interface Setup {
   readonly replica: NodeId
   readonly voice: Voice
-  readonly kv: Pick<KvMachine, 'freeze' | 'listenBackups'>
+  readonly kv: Pick<KvMachine, 'freeze' | 'listenBackups' | 'alarms' | 'compactRevision'>
   readonly backups: Pick<Backups, 'ended' | 'abandoned' | 'record'>
   /** Fault injection: returns what takes the place of a piece of the file. */
   readonly lie?: (piece: Uint8Array) => Uint8Array
@@ -43,6 +43,8 @@ interface Held extends BackupOrder {
   readonly store: FrozenStore
   readonly silence: NodeJS.Timeout
   isClaimed: boolean
+  isConfirmed?: true
+  whyDropped?: string
 }
 
 export class ConfirmedBackups {
@@ -115,6 +117,11 @@ export class ConfirmedBackups {
     held.store.close()
   }
 
+  #blocksWrites({ store }: Held): boolean {
+    const { kv } = this.#setup
+    return kv.alarms.length > 0 && store.compactRevision < kv.compactRevision
+  }
+
   #isSigned({ signature }: BackupClaim, { id, principal }: Held): boolean {
     const { replica, voice } = this.#setup
     const bytes = claimBytes({ clusterId: voice.clusterId, replica, id })
@@ -139,6 +146,10 @@ export class ConfirmedBackups {
       } else if (step?.$case === 'result') {
         backups.ended(step.value.error || null, step.value.isSource)
         stream.end()
+      } else if (held.isConfirmed && !isSent && this.#blocksWrites(held)) {
+        // Otherwise one slow sender could keep the stores of all others full.
+        held.whyDropped = 'its store became full meanwhile, and needed the space'
+        this.#drop(held)
       }
     })
     stream.onClose(() => {
@@ -159,6 +170,7 @@ export class ConfirmedBackups {
     const sum = { size, digest: hash.digest() }
     const copy = { clusterId: voice.clusterId, replica, id: held.id }
     const signature = voice.signer.sign(confirmationBytes(copy, sum))
+    held.isConfirmed = true
     stream.write({ step: { $case: 'confirmation', value: { ...sum, signature } } })
   }
 
@@ -179,7 +191,8 @@ export class ConfirmedBackups {
         await nextLoop()
         until = performance.now() + SLICE_MS
       }
-      if (!this.#holds(held)) throw new Error('the client was silent for too long')
+      if (!this.#holds(held))
+        throw new Error(held.whyDropped ?? 'the client was silent for too long')
       const { done, value } = steps.next()
       if (done === true) return
       if (ArrayBuffer.isView(value)) yield lie?.(value) ?? value

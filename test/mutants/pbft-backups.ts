@@ -116,6 +116,13 @@ export const BUGS: Bugs = {
     why: 'After a lost client, no compaction frees memory.',
     caughtBy: by('a silent client'),
   },
+  'backup-kept-in-a-full-store': {
+    file: 'server/confirmed-backups.ts',
+    find: 'this.#blocksWrites(held)',
+    replace: 'false',
+    why: 'One replica that sends slowly keeps the cluster from taking writes.',
+    caughtBy: by('its sender full'),
+  },
   'backup-states-without-limit': {
     file: 'server/confirmed-backups.ts',
     find: 'this.#held.size >= HELD_MAX',

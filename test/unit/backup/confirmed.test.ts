@@ -21,7 +21,7 @@ import type { ServerStream } from '../../../src/rpc/types.js'
 import { ConfirmedBackups } from '../../../src/server/confirmed-backups.js'
 import { Backups } from '../../../src/server/etcd/backups.js'
 import { relayed } from '../../../src/server/etcd/streams.js'
-import { speak } from '../machine/helpers.js'
+import { command, speak } from '../machine/helpers.js'
 import { restored } from './helpers.js'
 
 type Stream = ServerStream<Request, Response>
@@ -149,6 +149,18 @@ describe('a confirmed backup', () => {
     expect([n1, n2].map(({ backups }) => backups.ageSeconds !== null)).toEqual([true, false])
     vi.advanceTimersByTime(3_600_000)
     expect(n2.backups.record.last.failedAtMs).toBe(0)
+  })
+
+  test('keeps only the store of its sender full', async () => {
+    const [n1, n2, n3] = [ordered('n1'), ordered('n2'), ordered('n3')]
+    for (const { kv } of [n1, n2]) speak(kv).apply(command.alarm(1, 1))
+    let heldBack: boolean[] = []
+    setTimeout(() => {
+      heldBack = [n2, n3].map(({ kv }) => kv.isHeldBack)
+    }, 2 * TIMEOUT_MS)
+    const saved = await save({ n1: n1.serve, n2: n2.serve, n3: n3.serve }, { writeMs: TIMEOUT_MS })
+    expect(saved).toEqual({ found: 'k=true', signers: NAMES, warnings: [] })
+    expect(heldBack).toEqual([false, true])
   })
 
   test('waits for a replica that executes the command later', async () => {
