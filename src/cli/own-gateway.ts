@@ -34,7 +34,9 @@ export async function withGateway<T>(
     watchMs: WATCH_MS,
   })
   const server: LocalServer = {
-    routes: new Map(gateway.routes().map((route) => [route.method.path, route])),
+    routes: new Map(
+      gateway.routes({ managesUsers: true }).map((route) => [route.method.path, route]),
+    ),
     metadata: {},
     onError: (error, path) => complain(`${path}: ${messageOf(error)}`),
   }

@@ -1,6 +1,7 @@
 /** The etcd services of a gateway. They are the same as on a node, but have no local store. */
 import { toHex } from '../../base/bytes.js'
 import type { WatchHub } from '../../machine/watch/hub.js'
+import { etcdAuth } from '../../rpc/etcd-services.js'
 import { faultInjection, quorate } from '../../rpc/services.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Route } from '../../rpc/types.js'
@@ -22,6 +23,8 @@ import type { ChangeFeed } from './change-feed.js'
  */
 const LEADER_LOOK_MS = 1_000
 
+const USERS_ELSEWHERE =
+  'a gateway has no users and roles: manage them at a replica, or with --cluster-file and --signing-key'
 const FAULTS_ELSEWHERE = 'this is a gateway, which has no peers: inject faults at a replica'
 const USE_ETCD =
   "this is a gateway, which serves etcd's API only, and SubmitCommand without a session. Quorate's " +
@@ -50,6 +53,7 @@ export interface ApiParts {
   readonly backend: EtcdBackend
   readonly feed: ChangeFeed
   readonly hub: WatchHub
+  readonly managesUsers: boolean
   /** The address of the gateway once it listens. */
   endpoint(): string
   /** The reason why requests are not served, or null if they are. */
@@ -97,12 +101,21 @@ export function gatewayRoutes(parts: ApiParts): Route[] {
     },
   })
   const routes = [
-    ...etcd,
+    ...(parts.managesUsers ? etcd : withoutUsers(etcd)),
     ...Object.values(quorate).map(shutRoute(USE_ETCD)),
     ...Object.values(faultInjection).map(shutRoute(FAULTS_ELSEWHERE)),
     ...healthRoutes({ processServing: () => parts.alive(), ready: leaderKnown }),
   ]
   return withTypedCommands(routes, { commandBytesMax: DEFAULT_LIMITS.requestBytesMax })
+}
+
+function withoutUsers(routes: readonly Route[]): Route[] {
+  // A client with a password goes on without one when it hears that there are no users.
+  const { authenticate: _, ...ofUsers } = etcdAuth
+  const shut = Object.values(ofUsers).map(shutRoute(USERS_ELSEWHERE))
+  return routes.map(
+    (route) => shut.find(({ method }) => method.path === route.method.path) ?? route,
+  )
 }
 
 function storeOf(feed: ChangeFeed): EtcdParts['store'] {

@@ -195,8 +195,9 @@ export class Gateway {
     return this.#engine.knownView?.view ?? 0
   }
 
-  routes(): Route[] {
+  routes({ managesUsers }: { readonly managesUsers: boolean }): Route[] {
     return gatewayRoutes({
+      managesUsers,
       listen: this.#config.listen,
       identity: this.#identity,
       backend: this.#backend,
@@ -215,7 +216,8 @@ export class Gateway {
       this.#log.error({ err: error, path }, 'a call failed')
     const view = () => this.#view
     const answers = () => this.#health.answers
-    const routes = this.routes()
+    // Where users begin turned off, any caller could make itself root and lock all other clients out.
+    const routes = this.routes({ managesUsers: this.#config.cluster.genesis?.root !== undefined })
     const tally = new CallTally(routes)
     const metrics = new GatewayMetrics({
       memberId: this.#identity.member,
