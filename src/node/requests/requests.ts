@@ -1,9 +1,13 @@
 /** Takes commands, reads and queries to the replica, whichever way they have come into the node. */
 
+import { toHex } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import { withKind } from '../../base/error-kind.js'
+import { principalOf } from '../../consensus/auth.js'
 import type { Request } from '../../consensus/contract.js'
+import { decodeFeatures } from '../../consensus/features.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
+import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { machineCalled } from '../../machine/identity.js'
 import { CommandTag, decodeCommand } from '../../machine/kv/commands.js'
 import { KV_ERRORS } from '../../machine/kv/errors.js'
@@ -88,11 +92,22 @@ export class Requests implements ServedRequests {
 
   machineRefusal(isKeyValue: boolean, request?: Request): string | null {
     const { kv, machine } = this.#node.replica
+    if (request?.enables === true && !this.#mayEnable(request)) return AUTH_ERRORS.denied.message
     if (kv !== null) return request === undefined ? null : this.#spaceRefusal(request)
     if (isKeyValue)
       return `this cluster runs ${machineCalled(machine.identity.name)}, not the key-value store`
     if (request === undefined || request.session === 0 || request.readOnly === true) return null
     return this.checkRefusal(request.command)
+  }
+
+  /**
+   * Over PBFT, only a user may enable features while users are on. The machine cannot decide that: once
+   * the request is in the log, an earlier release cannot read the log.
+   */
+  #mayEnable({ auth, command }: Request): boolean {
+    const users = this.#node.replica.kv?.auth
+    if (this.signed === null || !users?.enabled || decodeFeatures(command) === null) return true
+    return users.user(toHex(principalOf(auth))) !== null
   }
 
   /** Returns why the state machine's `check` rejects a command, or null. */
