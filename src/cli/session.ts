@@ -30,6 +30,8 @@ export interface ClientFlags extends UserFlags {
   readonly signingKey?: string
   /** PBFT: the command fails rather than trust a single node. */
   readonly mustConfirm?: boolean
+  /** PBFT: a variable names a cluster file, which does not count without a key. */
+  readonly ignoresClusterFile?: boolean
   /** TLS: the key of `cert`. Without a certificate it is an older name of `signingKey`. */
   readonly key?: string
   readonly cert?: string
@@ -164,11 +166,21 @@ export async function withEtcd<T>(
   work: (client: EtcdClient) => Promise<T>,
 ): Promise<T> {
   if (await isConfirmed(flags)) return (await import('./own-gateway.js')).withGateway(flags, work)
-  if (flags.directory === undefined && 'pbft' in (await signingOf(flags)))
-    note(
-      '--endpoints names too few replicas to compare: the key is not used, and one answer counts',
-    )
+  await noteSingleAnswer(flags)
   return withMember(flags, work)
+}
+
+/** For a command that trusts one node. It says so, if a cluster file suggests otherwise. */
+export async function noteSingleAnswer(flags: ClientFlags): Promise<void> {
+  const { clusterFile, directory, ignoresClusterFile } = flags
+  if (directory !== undefined) return
+  if (ignoresClusterFile === true)
+    return note('QUORATE_CLUSTER_FILE is not used without --signing-key: one answer counts')
+  if (clusterFile === undefined) return
+  if ((await comparedCluster(flags)) !== null)
+    return note('the replicas are not compared without --signing-key: one answer counts')
+  if ((await import('./cluster-keys.js')).pbftClusterOf(clusterFile) !== null)
+    note('--endpoints names too few replicas to compare: one answer counts')
 }
 
 /** The same, but it always trusts the member that answers. */

@@ -69,6 +69,26 @@ it('refuses a user without the right, and the word of one replica', async () => 
   expect(stderr).toContain('too few endpoints')
 })
 
+it('refuses to finish an upgrade for a key that is no user', async () => {
+  expect(await run('other', 'upgrade finish')).toMatchObject({
+    stdout: '',
+    stderr: expect.stringContaining('permission denied'),
+  })
+  await ok('app', 'upgrade finish')
+})
+
+it('says when one answer counts in spite of a cluster file', async () => {
+  const env = { QUORATE_CLUSTER_FILE: cluster.clusterFile }
+  const [all, one] = [cluster.endpoints.join(), cluster.endpoint('n1')]
+  for (const line of [
+    `lease list --endpoints ${all}`,
+    `alarm list --endpoints ${all}`,
+    `upgrade status --endpoints ${one}`,
+  ])
+    expect((await quorate(line.split(' '), { env })).stderr, line).toContain('one answer counts')
+  expect((await run('root', 'alarm list')).stderr).toBe('')
+})
+
 it('ends a watch when its user is deleted', async () => {
   await ok('root', `user add ${keyOf('other')}`)
   await ok('root', `user grant-role ${keyOf('other')} app`)

@@ -17,7 +17,13 @@ import {
 import { CliError, EXIT } from '../errors.js'
 import { printTable } from '../format/table.js'
 import { note, print, printJson } from '../output.js'
-import { type ClientFlags, comparedCluster, withClient, withSubmitter } from '../session.js'
+import {
+  type ClientFlags,
+  comparedCluster,
+  noteSingleAnswer,
+  withClient,
+  withSubmitter,
+} from '../session.js'
 
 /** The first release does not report formats. It reads only its own. */
 const FIRST_RELEASE = '0.1.0'
@@ -188,6 +194,7 @@ async function look(
 ): Promise<Upgrade> {
   const seen = await lookAround(client, flags)
   const cluster = await comparedCluster(flags)
+  if (cluster === null) await noteSingleAnswer(flags)
   const needed = cluster === null ? 1 : weakQuorum(cluster.replicas.length)
   const upgrade = upgradeOf(seen, needed)
   if (upgrade === null) throw silence(seen)

@@ -83,7 +83,9 @@ export function storeOptions(command: Command): Command {
     .on('optionEnv:cluster-file', () => {
       const key =
         command.optsWithGlobals<ClientFlags>().signingKey ?? process.env.QUORATE_SIGNING_KEY
-      if (key === undefined) command.setOptionValueWithSource('clusterFile', undefined, 'default')
+      if (key !== undefined) return
+      command.setOptionValueWithSource('clusterFile', undefined, 'default')
+      command.setOptionValueWithSource('ignoresClusterFile', true, 'env')
     })
 }
 
