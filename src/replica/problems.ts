@@ -61,6 +61,14 @@ export function isProblemKind(kind: string): kind is ProblemKind {
   return Object.hasOwn(PROBLEM_KINDS, kind)
 }
 
+/**
+ * A sound PBFT cluster of 0.5.0 has these from its first upgraded replica on, so they fail no check.
+ * A status lists them apart, because `status --check` of 0.5.0 fails for all that is in `diagnosis`.
+ */
+export function isAdvisory({ kind }: Problem): boolean {
+  return kind === 'upgrade-unfinished' || kind === 'open-to-reads'
+}
+
 /** Returns it as one line, for `warnings` and the log. */
 export function warningOf({ what, cause, next }: Problem): string {
   return `${what}. Cause: ${cause}. Next: ${next}`
@@ -76,9 +84,12 @@ export function bySeverity(a: Problem, b: Problem): number {
 }
 
 /** Releases before 0.5.0 report only sentences. They become problems without a kind. */
-export function problemsIn(status: Pick<StatusResponse, 'diagnosis' | 'warnings'>): Problem[] {
+export function problemsIn(
+  status: Pick<StatusResponse, 'diagnosis' | 'advisories' | 'warnings'>,
+): Problem[] {
   const empty = { kind: '', severity: 'warning', cause: '', next: '', member: '' }
-  return status.diagnosis?.problems ?? status.warnings.map((what) => ({ ...empty, what }))
+  if (status.diagnosis === undefined) return status.warnings.map((what) => ({ ...empty, what }))
+  return [...status.diagnosis.problems, ...(status.advisories?.problems ?? [])]
 }
 
 export interface SharedProblem extends Problem {

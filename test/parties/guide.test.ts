@@ -64,7 +64,7 @@ async function strangersReadNothing(): Promise<void> {
 it('the parties make their keys, and form a cluster without a problem', async () => {
   expect(await guide.follow('Keys')).toContain('fingerprint')
   await guide.follow('The first start')
-  await admin('status --check warning')
+  expect(await admin('status --check warning')).not.toContain('WARNING')
 })
 
 it('tables write through a gateway while a replica misbehaves', async () => {

@@ -66,10 +66,8 @@ function keysOf(cluster) {
 function untilUnfinished(cluster, isReported) {
   return cluster.until(`the problem upgrade-unfinished to be ${isReported}`, async () => {
     const status = await cluster.statusOf('n1')
-    return (
-      status?.diagnosis?.problems.some(({ kind }) => kind === 'upgrade-unfinished') ===
-        isReported || null
-    )
+    const problems = status && (status.advisories?.problems ?? [])
+    return problems?.some(({ kind }) => kind === 'upgrade-unfinished') === isReported || null
   })
 }
 

@@ -1,5 +1,6 @@
 /** `status`. */
 import type { Client } from '../../client/client.js'
+import { isAdvisory } from '../../replica/problems.js'
 import { answered, lookAround, type Seen, silence, whySilent } from '../cluster-view.js'
 import { EXIT } from '../errors.js'
 import { columnsOf, narrowed, wrapped } from '../format/narrow.js'
@@ -45,7 +46,7 @@ export async function status(flags: StatusFlags): Promise<number> {
   }
   if (isSilent) throw silence(seen)
   const fails = problems.some(
-    ({ severity }) => flags.check === 'warning' || flags.check === severity,
+    (one) => !isAdvisory(one) && (flags.check === 'warning' || flags.check === one.severity),
   )
   return fails ? EXIT.generic : EXIT.ok
 }

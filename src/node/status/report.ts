@@ -5,7 +5,7 @@ import { featureSet, READABLE, releaseOf, unreadable } from '../../consensus/fea
 import type { NodeId } from '../../consensus/ids.js'
 import type { StatusResponse } from '../../gen/quorate/v1/quorate.js'
 import type { DriverStatus } from '../../replica/driver/setup.js'
-import { warningOf } from '../../replica/problems.js'
+import { isAdvisory, warningOf } from '../../replica/problems.js'
 import { etcdMembers } from '../members/etcd-ids.js'
 import { endpointsOf, type KnownMember } from '../members/known.js'
 import type { Node } from '../node.js'
@@ -71,7 +71,8 @@ export function reportOf(node: Node): StatusResponse {
     requestMedianUs: microseconds(recent?.medianMs),
     requestSlowestUs: microseconds(recent?.slowestMs),
     warnings: problems.map(warningOf),
-    diagnosis: { problems },
+    diagnosis: { problems: problems.filter((one) => !isAdvisory(one)) },
+    advisories: problems.some(isAdvisory) ? { problems: problems.filter(isAdvisory) } : undefined,
     archive: node.data.archiver?.status(),
     machine: replica.kv === null ? machineOf(node) : undefined,
     upgrade: {

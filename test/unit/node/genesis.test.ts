@@ -3,10 +3,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { Client, readPbftTrust } from '../../../src/client/index.js'
+import { toGatewayConfig } from '../../../src/cli/commands/gateway.js'
+import { Client, EtcdClient, readPbftTrust } from '../../../src/client/index.js'
 import { READABLE } from '../../../src/consensus/features.js'
 import { readClusterFile } from '../../../src/crypto/cluster-file.js'
 import { createNode, type EmbeddedNode, type NodeOptions } from '../../../src/index.js'
+import { Gateway } from '../../../src/node/gateway/gateway.js'
 import { LocalReplica } from '../../../src/node/local-replica.js'
 import { FORMAT } from '../../../src/tables/format/paths.js'
 import { Notes } from '../../process/support/embedded-nodes.js'
@@ -115,13 +117,50 @@ it(
 )
 
 it('a file of 0.5.0 works, and its replicas warn that they are open to reads', SLOW, async () => {
-  const { start, startAll, clientOf, warningsOf, at } = await prepared()
+  const { start, startAll, clientOf, warningsOf, statusOf, address, at } = await prepared()
   const [first] = await startAll(OF_0_5_0)
   await (await clientOf('app')).put('key', 'value')
   await expect.poll(() => warningsOf('n1')).toMatch(/without a key can read.*users are off/)
+  // The command of 0.5.0 fails for any of these.
+  await expect.poll(async () => (await statusOf('n1')).diagnosis?.problems).toEqual([])
+  expect(await runHere(['status', '--check', '--endpoints', address('n1')])).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/#upgrade-unfinished.*#open-to-reads/s),
+  })
   await first?.close()
   expect(readFileSync(at('n1/node.json'), 'utf8')).not.toMatch(/genesis|enabled/)
   await expect(start('n1')).rejects.toThrow(/it formed without them/)
+})
+
+it('the callers of a gateway manage users only if its file names a root', SLOW, async () => {
+  const { startAll, address, at } = await prepared()
+  await startAll(OF_0_5_0)
+  const endpoints = NAMES.map((name) => address(name)).join()
+  const through = async (clusterFile: string) => {
+    const gateway = await Gateway.start(
+      toGatewayConfig({
+        ...{ clusterFile, endpoints, signingKeyFile: at('app.key'), listen: '127.0.0.1:0' },
+        ...{ commandTimeout: 30_000, dialTimeout: 30_000, watchInterval: 100 },
+      }),
+    )
+    const client = new EtcdClient({ endpoints: [gateway.endpoint], requestTimeoutMs: 30_000 })
+    onTestFinished(() => {
+      client.close()
+      return gateway.close()
+    })
+    return client
+  }
+  await expect((await through(at('n1.json'))).roleAdd('one')).rejects.toThrow(/has no users/)
+  await (await through(at('cluster.json'))).roleAdd('one')
+  const keys = ['--cluster-file', at('n1.json'), '--signing-key', at('app.key')]
+  expect((await runHere(['role', 'list', '--endpoints', endpoints, ...keys])).stdout).toBe('one\n')
+})
+
+it('a replica without a client key names the option that it lacks', SLOW, async () => {
+  const { startAll, address } = await prepared()
+  await startAll()
+  const { stderr } = await runHere(['lease', 'list', '--endpoints', address('n1')])
+  expect(stderr).toContain('pbft.clientKeyFile')
 })
 
 it("a replica warns if it signs for every caller with a user's key", SLOW, async () => {

@@ -377,6 +377,10 @@ export interface StatusResponse {
   diagnosis?:
     | Diagnosis
     | undefined;
+  /** Further problems of `warnings`, which do not fail `quorate status --check`. Absent if there are none. */
+  advisories?:
+    | Diagnosis
+    | undefined;
   /** Absent if this node has no archive. */
   archive?: ArchiveStatus | undefined;
 }
@@ -2192,6 +2196,7 @@ function createBaseStatusResponse(): StatusResponse {
     etcdMemberId: undefined,
     machine: undefined,
     diagnosis: undefined,
+    advisories: undefined,
     archive: undefined,
   };
 }
@@ -2329,6 +2334,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.diagnosis !== undefined) {
       Diagnosis.encode(message.diagnosis, writer.uint32(650).fork()).join();
+    }
+    if (message.advisories !== undefined) {
+      Diagnosis.encode(message.advisories, writer.uint32(690).fork()).join();
     }
     if (message.archive !== undefined) {
       ArchiveStatus.encode(message.archive, writer.uint32(682).fork()).join();
@@ -2699,6 +2707,14 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.diagnosis = Diagnosis.decode(reader, reader.uint32());
+            continue;
+          }
+          case 86: {
+            if (tag !== 690) {
+              break;
+            }
+
+            message.advisories = Diagnosis.decode(reader, reader.uint32());
             continue;
           }
           case 85: {
