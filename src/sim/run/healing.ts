@@ -1,7 +1,9 @@
 /** The phases after the faults: first a quorum has to recover without the other nodes, then they catch up. */
+
 import type { Core } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { check } from '../checkers/violation.js'
+import { SLOWNESS } from '../slow-links.js'
 import { DAMAGES } from '../swarm.js'
 import type { Demands } from './options.js'
 import { type Phases, until } from './phases.js'
@@ -89,7 +91,8 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
   nemesis.stop(new Set(cluster.sound.filter((id) => !core.has(id))))
   yield until(UP_MS_MAX, () => cluster.isUp(core), 'liveness: a quorum is up')
   const leaderMs = sim.leaderMs ?? LEADER_TIMEOUTS * 2 * swarm.electionTicks * swarm.tickMs
-  yield until(leaderMs, () => cluster.isLed(core), 'liveness: a quorum has a leader')
+  const slowness = swarm.slowLinkMs === undefined ? 1 : SLOWNESS
+  yield until(slowness * leaderMs, () => cluster.isLed(core), 'liveness: a quorum has a leader')
   const { load } = workload
   const before = load.counts().ok
   const progress = () => load.counts().ok >= before + demands.progress

@@ -120,7 +120,7 @@ export class Run<M extends { readonly type: string }, R, O, C extends Core<M, R>
     const wanted = masked(options.adjust?.(drawn) ?? drawn)
     const isSlow = options.sim.wallClock && wanted.kinds.has(LINKS_SLOW)
     this.#swarm = isSlow ? withSlowLinks(wanted, options.seed) : wanted
-    this.#healMs = options.healMs ?? (isSlow ? SLOWNESS : 1) * HEAL_MS
+    this.#healMs = (isSlow ? SLOWNESS : 1) * (options.healMs ?? HEAL_MS)
     this.#world = new World(
       options.seed,
       options.trace ?? options.story ?? null,
