@@ -77,6 +77,8 @@ export const PROMISES = {
   async calls(scene) {
     const program = await startLedByN1(scene)
     await program.put('key', 'first')
+    // Such a Put may take effect once, as late as when its machine is back.
+    const inDoubt = new Set<string | null>()
     await loseEachMachine(scene, async (rounds) => {
       const times: number[] = []
       let failures = 0
@@ -91,7 +93,9 @@ export const PROMISES = {
         if (isInDoubt) times.pop()
         const read = program.get('key')
         times.push(await msOf(read))
-        if (!isInDoubt) expect(await read).toBe(value)
+        if (isInDoubt) inDoubt.add(value)
+        const isLate = inDoubt.delete(await read)
+        if (!isInDoubt && !isLate) expect(await read).toBe(value)
       }
       if (!scene.site.isSimulated) return
       expect(failures, 'failed Puts').toBeLessThanOrEqual(1)
