@@ -90,7 +90,9 @@ it('a command writes only to an archive that it is given, and warns if the archi
   })
   expect(await set('b', '--archive', `${archive}2`)).toMatchObject({ code: 2 })
   expect(objects()).toEqual(before)
-  expect(await set('c', '--archive', archive)).toMatchObject({ code: 0, stderr: '' })
+  // A slow start is mentioned.
+  const stderr = expect.stringMatching(/^(quorate: waiting: .*\n)*$/)
+  expect(await set('c', '--archive', archive)).toMatchObject({ code: 0, stderr })
   expect(await archived('/tables/rows/')).toBe(2)
   expect(readArchiveRecord(dataDir, realDisk)?.keepMs).toBe(30 * 86_400_000)
   unmount()

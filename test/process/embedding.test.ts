@@ -171,6 +171,7 @@ it('embedded nodes with TLS accept each other, and only clients with a certifica
     commandTimeoutMs: 500,
   })
   try {
+    await expect.poll(() => nodes.every((node) => node.status().ready)).toBe(true)
     await client.put('a', '1')
     expect(endpoints[0]).toMatch(/^https:/)
     // On a busy machine the first attempts may time out before the handshake.
