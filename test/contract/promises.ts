@@ -222,7 +222,10 @@ export const PROMISES = {
     const [kind, text] = isAlone ? ['store-', /full|quota/] : ['no-quorum', /has no quorum/]
     const metric = new RegExp(`^quorate_problem\\{.*kind="${kind}.*\\} 1$`, 'm')
     const program = await scene.start(isAlone ? withQuota() : {})
-    expect(await program.problems()).toEqual([])
+    // Replicas that sign for any caller say so.
+    const isOpen = scene.protocol === 'pbft' && scene.way.trustsServers
+    const expected = isOpen ? [expect.stringContaining('signs for every caller')] : []
+    expect(await program.problems()).toEqual(expected)
     if (program.metrics) expect(await program.metrics()).not.toMatch(metric)
 
     if (isAlone) await errorOf(fill(program))
