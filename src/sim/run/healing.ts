@@ -107,7 +107,10 @@ export function* healQuorum<M extends { readonly type: string }, R, O, C extends
   const answered = () => workload.idle && cluster.isIdle(core)
   yield until(healMs, answered, 'liveness: all requests are answered')
   yield* executeForEachClient(run)
-  const settled = () => load.isSettled?.() ?? true
+  // A replica that counts as faulty may be the first to execute what was due.
+  const hasAll = () =>
+    cluster.progressOf(core).applied >= cluster.progressOf(cluster.faulty.ids).committed
+  const settled = () => load.isSettled === undefined || (load.isSettled() && hasAll())
   yield until(healMs, settled, 'liveness: what was due has happened')
   yield* converge(run, core, 'liveness: equal states')
 }
