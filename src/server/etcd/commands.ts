@@ -6,6 +6,8 @@
 import { setImmediate as nextLoop } from 'node:timers/promises'
 import { restOf } from '../../base/bytes.js'
 import { writerAround } from '../../base/margins.js'
+import { utf8Decode } from '../../base/utf8.js'
+import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { needsSpace } from '../../machine/kv/alarms.js'
 import { type CheckedCommands, decodeChecked } from '../../machine/kv/checked-commands.js'
 import { type CommandTag, encodeCommand } from '../../machine/kv/commands.js'
@@ -58,7 +60,29 @@ export function runWrite(
     return run(parts, command, caller)
   space.admit(null, command.length)
   const timeoutMs = Math.min(caller.remainingMs(), backend.commandTimeoutMs)
-  return backend.submit(command, timeoutMs).then((outcome) => headers.complete(answerOf(outcome)))
+  return backend
+    .submit(command, timeoutMs)
+    .then((outcome) =>
+      isOvertaken(parts, caller, outcome)
+        ? run(parts, command, caller)
+        : headers.complete(answerOf(outcome)),
+    )
+}
+
+/**
+ * Whether a command of the node's own program was rejected since a change of users got ahead of it.
+ * Other clients then log in again. This one has no login, so its command is repeated here.
+ */
+function isOvertaken(
+  { identity }: CommandParts,
+  caller: CommandCall,
+  outcome: CommandOutcome,
+): boolean {
+  const { userEmpty, oldRevision } = AUTH_ERRORS
+  if (outcome.type !== 'Result' || outcome.result[0] !== oldRevision.code) return false
+  if (identity?.isOfProcess(caller) !== true || caller.remainingMs() <= 0) return false
+  const message = utf8Decode(outcome.result.subarray(1))
+  return message === userEmpty.message || message === oldRevision.message
 }
 
 /** Takes and returns encoded messages. */
@@ -100,8 +124,11 @@ async function run(
   }
   for (;;)
     switch (step.type) {
-      case 'Order':
-        return complete(headers, answerOf(await backend.submit(sent(), timeoutMs, step.readOnly)))
+      case 'Order': {
+        const outcome = await backend.submit(sent(), timeoutMs, step.readOnly)
+        if (isOvertaken(parts, caller, outcome)) return run(parts, command, caller)
+        return complete(headers, answerOf(outcome))
+      }
       case 'Query':
         if (backend.query === null) throw new Error('no store is asked where there is none')
         return complete(headers, payload(await backend.query(sent())))

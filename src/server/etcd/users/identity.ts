@@ -79,13 +79,16 @@ export class Identity {
     return { [PROCESS_KEY]: this.#processSecret }
   }
 
+  isOfProcess(call: CallerProof): boolean {
+    return this.#processSecret !== null && call.metadata(PROCESS_KEY) === this.#processSecret
+  }
+
   /** Returns null if the request names no user. Throws RpcError if its token is not valid. */
   callerOf(call: CallerProof): User | null {
     const { machine, tokens, jwts, certificatesNameUsers, ownKey } = this.#parts
     const { revision } = machine.auth
     if (ownKey !== undefined) return callerOfKey(ownKey, revision)
-    if (this.#processSecret !== null && call.metadata(PROCESS_KEY) === this.#processSecret)
-      return { type: 'User', name: ROOT, revision }
+    if (this.isOfProcess(call)) return { type: 'User', name: ROOT, revision }
     const isJson = call.metadata('grpcgateway-accept') !== undefined
     const named = certificatesNameUsers ? commonNameOf(call.certificate) : null
     if (named !== null && isJson) throw authError({ code: 3, message: CERTIFICATE_OVER_JSON })
