@@ -1,7 +1,9 @@
 // Node's own SQLite, with columns and prepared statements. It syncs its write-ahead log at each commit.
 import { join } from 'node:path'
-import { DatabaseSync } from 'node:sqlite'
 import { teamOf } from './loads.mjs'
+
+// Node 20, on which the imports are checked, does not know it.
+const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
 
 export function open({ folder }) {
   const db = new DatabaseSync(join(folder, 'data.sqlite'))

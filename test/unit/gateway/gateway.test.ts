@@ -5,6 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { toHex } from '../../../src/base/bytes.js'
 import { utf8Decode } from '../../../src/base/utf8.js'
 import { Client, compare, EtcdClient, op } from '../../../src/client/index.js'
+import { READABLE } from '../../../src/consensus/features.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import {
   AlarmRequest,
@@ -37,6 +38,7 @@ async function startCluster(options: Parameters<typeof FakePbft.start>[0] = {}):
 async function startGateway(
   cluster: FakePbft,
   more: Partial<GatewayConfig> = {},
+  file: Partial<GatewayConfig['cluster']> = {},
 ): Promise<{ gateway: Gateway; client: EtcdClient }> {
   const gateway = await Gateway.start({
     listen: { host: '127.0.0.1', port: 0 },
@@ -47,6 +49,7 @@ async function startGateway(
       clients: [],
       allowAnonymousClients: true,
       endpoints: new Map(),
+      ...file,
     },
     endpoints: cluster.endpoints,
     signer,
@@ -128,7 +131,9 @@ describe('users at a gateway', () => {
   async function withUsers() {
     const cluster = await startCluster()
     cluster.node('n3').lie = 'wrong-result'
-    const { client: root } = await startGateway(cluster)
+    // Only with a root in its cluster file does a gateway manage users.
+    const file = { genesis: { features: [...READABLE], root: ROOT } }
+    const { client: root } = await startGateway(cluster, {}, file)
     await expect(root.userDelete(APP)).rejects.toThrow('user name not found')
     await root.roleAdd('app')
     for (const [user, role] of [
@@ -142,7 +147,12 @@ describe('users at a gateway', () => {
       root.roleGrantPermission('app', { permType: 2, ...below(prefix) })
     await grant('a/')
     await root.authEnable()
-    return { cluster, root, grant, app: (await startGateway(cluster, { signer: appKey })).client }
+    return {
+      cluster,
+      root,
+      grant,
+      app: (await startGateway(cluster, { signer: appKey }, file)).client,
+    }
   }
 
   it('are managed with the key of root, and have no passwords', async () => {
