@@ -113,6 +113,7 @@ describe('earlier agreements', () => {
   it('12: accepts a proposal that a new view takes over by its certificate, whatever its time', () => {
     const cluster = new PbftCluster(4)
     // The replicas learn the current time.
+    for (const replica of cluster.replicas) replica.now += 600_000
     cluster.pass(1)
     const [request] = cluster.ask(['n1'])
     // Prepared by all but committed by none, as every COMMIT of this view is lost.
