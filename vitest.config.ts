@@ -23,6 +23,10 @@ const shared: TestUserConfig = {
   setupFiles: ['test/support/equal-bytes.ts', 'test/support/property-seed.ts'],
   tags: [
     { name: 'slow', description: 'Takes about a second or more. `npm test` leaves it out.' },
+    {
+      name: 'long',
+      description: 'A process test of ten seconds or more. Only `.ci/long` runs it.',
+    },
     { name: 'timed', description: 'Fails if the machine is too slow. Only `.ci/long` runs it.' },
   ],
   // The default is a second, in which a busy machine may do nothing for a test.

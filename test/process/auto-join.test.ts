@@ -80,7 +80,9 @@ describe('a node that joins by itself', () => {
     },
   )
 
-  it('is added, waits once it is removed, and comes back when it is wanted', async () => {
+  it('is added, waits once it is removed, and comes back when it is wanted', {
+    tags: 'long',
+  }, async () => {
     const cluster = await installed()
     const [n4, n5] = [cluster.add('n4'), cluster.add('n5')]
     for (const node of [n4, n5]) node.start()
@@ -121,7 +123,7 @@ describe('a node that joins by itself', () => {
     expect(await voters(cluster, ['n1', 'n2', 'n3'])).toEqual(['n1', 'n2', 'n3'])
   })
 
-  it('joins anew from an outdated copy of its directory', async () => {
+  it('joins anew from an outdated copy of its directory', { tags: 'long' }, async () => {
     const cluster = await installed()
     const n3 = cluster.node('n3')
     await n3.stop('SIGTERM')
@@ -135,7 +137,9 @@ describe('a node that joins by itself', () => {
     expect(await voters(cluster, cluster.names)).not.toContain('n3')
   })
 
-  it('waits without a majority, and joins the survivor that goes on alone', async () => {
+  it('waits without a majority, and joins the survivor that goes on alone', {
+    tags: 'long',
+  }, async () => {
     const cluster = await installed()
     await cluster.converged()
     const lost = [cluster.node('n1'), cluster.node('n2')]
@@ -147,7 +151,9 @@ describe('a node that joins by itself', () => {
     expect(await stored(cluster)).toBe('kept')
   })
 
-  it('begins no empty cluster as the wiped first node of one that has grown', async () => {
+  it('begins no empty cluster as the wiped first node of one that has grown', {
+    tags: 'long',
+  }, async () => {
     const cluster = await installed({ secret: true, nodes: 1 })
     for (const name of ['n2', 'n3']) cluster.add(name).start()
     await voters(cluster, cluster.names)
@@ -161,7 +167,9 @@ describe('a node that joins by itself', () => {
     expect(await stored(cluster)).toBe('kept')
   })
 
-  it('restores a backup only for a first installation, and only once', async () => {
+  it('restores a backup only for a first installation, and only once', {
+    tags: 'long',
+  }, async () => {
     const cluster = await installed()
     await cluster.converged()
     await quorate(cluster, 'snapshot', 'save', 'backup.db')
@@ -184,7 +192,9 @@ describe('a node that joins by itself', () => {
     expect(kvs).toMatchObject([{ value: btoa('later'), mod_revision: 1003 }])
   })
 
-  it('works in a program with a machine of its own: restore, scale, and an aborted wait', async () => {
+  it('works in a program with a machine of its own: restore, scale, and an aborted wait', {
+    tags: 'long',
+  }, async () => {
     const cluster = await prepared()
     const clusterSecretFile = join(cluster.root, 'own-secret')
     await writeFile(clusterSecretFile, 'ab'.repeat(32), { mode: 0o600 })

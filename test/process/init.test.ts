@@ -83,7 +83,9 @@ describe('quorate init', () => {
     expect(isEmpty(n1)).toBe(true)
   })
 
-  it('restores a backup with the certificate of a member, and outlives a wrong path', async () => {
+  it('restores a backup with the certificate of a member, and outlives a wrong path', {
+    tags: 'long',
+  }, async () => {
     const cluster = await prepared({ tls: true })
     const file = join(cluster.root, 'backup.db')
     const sole = await createNode({ dataDir: join(cluster.root, 'sole') })
@@ -110,7 +112,9 @@ describe('quorate init', () => {
     expect(cluster.failures).toEqual([])
   })
 
-  it('begins no empty store beside data that is mounted one folder too deep', async () => {
+  it('begins no empty store beside data that is mounted one folder too deep', {
+    tags: 'long',
+  }, async () => {
     const cluster = await prepared({ secret: true, nodes: 1 })
     const n1 = cluster.node('n1')
     const sole = await createNode({ dataDir: join(n1.dataDir, 'volume') })
@@ -153,7 +157,9 @@ describe('quorate init', () => {
   })
 })
 
-describe('the first node of a grown cluster, which loses its disk and starts before the others', () => {
+describe('the first node of a grown cluster, which loses its disk and starts before the others', {
+  tags: 'long',
+}, () => {
   async function grownAndWiped(flags: string[]) {
     const cluster = await prepared({ secret: true, nodes: 1 })
     const n1 = cluster.node('n1')

@@ -47,7 +47,9 @@ it('a running node writes a damaged file again, and counts it', async () => {
   expect(await runHere(['wal', 'verify', node.dataDir])).toMatchObject({ code: 0 })
 })
 
-it('the keys of a node that cannot start are salvaged, and the lost one is named', async () => {
+it('the keys of a node that cannot start are salvaged, and the lost one is named', {
+  tags: 'long',
+}, async () => {
   const { cluster } = shared
   const node = cluster.node('n1')
   await node.restart()

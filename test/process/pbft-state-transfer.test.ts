@@ -39,7 +39,9 @@ async function textAt(cluster: LocalCluster, key: string): Promise<string> {
   return Buffer.from((await cluster.client.get(key))?.value ?? []).toString()
 }
 
-it('a lagging replica catches up by verified state transfer while one source sends wrong parts and clients write', async () => {
+it('a lagging replica catches up by verified state transfer while one source sends wrong parts and clients write', {
+  tags: 'long',
+}, async () => {
   const cluster = await testCluster({
     nodes: 4,
     protocol: 'pbft',

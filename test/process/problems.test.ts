@@ -43,7 +43,9 @@ it('a root password turns prepared users on, unless it may have been ignored bef
   expect(await run('status --check --user root:secret')).toMatchObject({ code: 0 })
 })
 
-it('status, warnings and metrics report full disks, and the lead stays', async () => {
+it('status, warnings and metrics report full disks, and the lead stays', {
+  tags: 'long',
+}, async () => {
   const { start } = await embedded(3, 'raft', true)
   const limits = { diskReserveBytes: Number.MAX_SAFE_INTEGER }
   const options = { limits, listenClient: '127.0.0.1:0', log: SILENT }

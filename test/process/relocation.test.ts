@@ -53,7 +53,9 @@ const copy = (from: LocalNode, to: { dataDir: string }) =>
     filter: (path) => !/lock|\.tmp$/.test(basename(path)),
   })
 
-it('copies of all volumes leave the originals alone, and become a cluster on command', async () => {
+it('copies of all volumes leave the originals alone, and become a cluster on command', {
+  tags: 'long',
+}, async () => {
   const { cluster, first, second, start, ask, relocate, says, clusterIdOf } = await prepared({
     secret: true,
   })

@@ -223,7 +223,9 @@ describe('a script', () => {
 })
 
 describe('a take-over', () => {
-  it('loses and doubles nothing when the holder is killed, stopped or frozen', async () => {
+  it('loses and doubles nothing when the holder is killed, stopped or frozen', {
+    tags: 'long',
+  }, async () => {
     const suite = [
       join(CHECKOUT, 'test/tables/take-overs.mjs'),
       '--rounds=3',

@@ -15,7 +15,7 @@ import { SharedStore, warnings } from './support.js'
 
 const ROUNDS = process.env.QUORATE_TESTS === 'all' ? 600 : 30
 
-it('instances with three releases of a schema agree with a Map', async () => {
+it('instances with three releases of a schema agree with a Map', { tags: 'slow' }, async () => {
   warnings()
   const store = new SharedStore()
   const history = store.watch(Buffer.from(PREFIX), new AbortController())

@@ -266,72 +266,76 @@ beforeEach(() => {
   return () => warn.mockRestore()
 })
 
-describe.each(Object.entries(LIBRARIES))('with a schema of %s', (_name, library) => {
-  const holds = (law: (drawn: Case) => Promise<void>) =>
-    fc.assert(fc.asyncProperty(CASES, law), { numRuns: RUNS })
+describe.each(Object.entries(LIBRARIES))(
+  'with a schema of %s',
+  { tags: 'slow' },
+  (_name, library) => {
+    const holds = (law: (drawn: Case) => Promise<void>) =>
+      fc.assert(fc.asyncProperty(CASES, law), { numRuns: RUNS })
 
-  it('named fields read as after a `set`, and the others as before unless they are derived', () =>
-    holds(async (drawn) => {
-      for await (const { after, returned, wanted } of updatesOf(library, drawn)) {
-        expect(after.read).toEqual(wanted)
-        expect(returned).toEqual(wanted)
-      }
-    }))
+    it('named fields read as after a `set`, and the others as before unless they are derived', () =>
+      holds(async (drawn) => {
+        for await (const { after, returned, wanted } of updatesOf(library, drawn)) {
+          expect(after.read).toEqual(wanted)
+          expect(returned).toEqual(wanted)
+        }
+      }))
 
-  it('an undefined field loses its value, and an unnamed one keeps what is stored', () =>
-    holds(async (drawn) => {
-      for await (const { fields, before, after } of updatesOf(library, drawn)) {
-        const named = Object.keys(fields)
-        for (const name of named.filter((one) => fields[one] === undefined))
-          expect(after.raw[name]).toBe(name === 'plan' ? 'free' : undefined)
-        expect(only(after.raw, ['mail', 'euros'])).toEqual({})
-        expect(after.raw.address?.zip).toBe(before.raw.address?.zip)
-        if (!('items' in fields))
-          expect(after.raw.items?.map(({ note }: Row) => note)).toEqual(
-            before.raw.items?.map(({ note }: Row) => note),
+    it('an undefined field loses its value, and an unnamed one keeps what is stored', () =>
+      holds(async (drawn) => {
+        for await (const { fields, before, after } of updatesOf(library, drawn)) {
+          const named = Object.keys(fields)
+          for (const name of named.filter((one) => fields[one] === undefined))
+            expect(after.raw[name]).toBe(name === 'plan' ? 'free' : undefined)
+          expect(only(after.raw, ['mail', 'euros'])).toEqual({})
+          expect(after.raw.address?.zip).toBe(before.raw.address?.zip)
+          if (!('items' in fields))
+            expect(after.raw.items?.map(({ note }: Row) => note)).toEqual(
+              before.raw.items?.map(({ note }: Row) => note),
+            )
+
+          // These can be stored only as the schema's input.
+          const inputs = ['title', 'count', 'big']
+          const asRead =
+            named.length > 0
+              ? ['v', 'cents', 'weight', ...(drawn.isIndexed ? ['email'] : [])]
+              : Object.keys(after.read).filter((name) => !inputs.includes(name))
+          expect(after.raw).toMatchObject(only(after.read, asRead))
+          const kept = Object.keys(before.raw).filter(
+            (name) => ![...named, ...asRead, 'mail', 'euros', 'total'].includes(name),
           )
+          expect(only(after.raw, kept)).toEqual(only(before.raw, kept))
+        }
+      }))
 
-        // These can be stored only as the schema's input.
-        const inputs = ['title', 'count', 'big']
-        const asRead =
-          named.length > 0
-            ? ['v', 'cents', 'weight', ...(drawn.isIndexed ? ['email'] : [])]
-            : Object.keys(after.read).filter((name) => !inputs.includes(name))
-        expect(after.raw).toMatchObject(only(after.read, asRead))
-        const kept = Object.keys(before.raw).filter(
-          (name) => ![...named, ...asRead, 'mail', 'euros', 'total'].includes(name),
-        )
-        expect(only(after.raw, kept)).toEqual(only(before.raw, kept))
-      }
-    }))
-
-  it('a default is drawn once at any depth, and what comes from the clock still moves', () =>
-    fc.assert(
-      fc.asyncProperty(
-        LEVELS,
-        fc.boolean(),
-        one('set', 'update', 'rewrite', 'add'),
-        async (levels, hasClock, way) => {
-          let [schema, input, clock]: [Any, Any, number] = [library.object({}), {}, 0]
-          for (const { draw, beside, values, isInArray } of levels) {
-            const inner = isInArray ? library.array(schema) : schema
-            schema = library.object({
-              ...only(library.fields, beside),
-              drawn: library.drawn(DRAWS[draw]),
-              inner,
-            })
-            input = {
-              ...only(values, beside),
-              inner: isInArray ? [input, structuredClone(input)] : input,
+    it('a default is drawn once at any depth, and what comes from the clock still moves', () =>
+      fc.assert(
+        fc.asyncProperty(
+          LEVELS,
+          fc.boolean(),
+          one('set', 'update', 'rewrite', 'add'),
+          async (levels, hasClock, way) => {
+            let [schema, input, clock]: [Any, Any, number] = [library.object({}), {}, 0]
+            for (const { draw, beside, values, isInArray } of levels) {
+              const inner = isInArray ? library.array(schema) : schema
+              schema = library.object({
+                ...only(library.fields, beside),
+                drawn: library.drawn(DRAWS[draw]),
+                inner,
+              })
+              input = {
+                ...only(values, beside),
+                inner: isInArray ? [input, structuredClone(input)] : input,
+              }
             }
-          }
-          if (hasClock) schema = library.after(schema, (row: Row) => ({ ...row, now: ++clock }))
-          const [first, second] = await readTwice(schema, input, way)
-          expect({ ...second, now: 0 }).toEqual({ ...first, now: 0 })
-          if (hasClock) expect(second!.now).toBeGreaterThan(first!.now)
-          expect(undrawn(first)).toEqual(undrawn(schema['~standard'].validate(input).value))
-        },
-      ),
-      { numRuns: RUNS },
-    ))
-})
+            if (hasClock) schema = library.after(schema, (row: Row) => ({ ...row, now: ++clock }))
+            const [first, second] = await readTwice(schema, input, way)
+            expect({ ...second, now: 0 }).toEqual({ ...first, now: 0 })
+            if (hasClock) expect(second!.now).toBeGreaterThan(first!.now)
+            expect(undrawn(first)).toEqual(undrawn(schema['~standard'].validate(input).value))
+          },
+        ),
+        { numRuns: RUNS },
+      ))
+  },
+)

@@ -412,12 +412,13 @@ describe('bad input', () => {
     const value = 'A'.repeat(3 * 1024 * 1024)
     expect(await post('/v3/kv/put', { key: FOO, value })).toMatchObject({ status: 413, code: 8 })
     const socket = await dial(port)
-    const all = readAll(socket)
+    const answer = once(socket, 'data')
     socket.write(
       'POST /v3/kv/put HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n',
     )
     socket.write(`${value.length.toString(16)}\r\n${value}\r\n`)
-    expect(await all).toMatch(/^HTTP\/1.1 413 /)
+    expect(String(await answer)).toMatch(/^HTTP\/1.1 413 /)
+    socket.destroy()
   })
 
   test('accepts chunked bodies, Expect, no length, and the next request', async () => {
