@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { AUTO_JOIN, createCluster } from '../released/clusters.mjs'
+import { archiveFlags, upgradeArchived } from './archive.mjs'
 import { upgradeHealed } from './auto-join.mjs'
 import { upgradeEmbedded } from './embedded.mjs'
 import { MAINTAINED } from './maintenance.mjs'
@@ -26,6 +27,13 @@ const CASES = [
   { name: 'users', work: upgradeWithUsers, versions: ALL.slice(1), protocols: BOTH },
   { name: 'embedded', work: upgradeEmbedded, versions: ALL.slice(1), protocols: BOTH },
   { name: 'tables', work: upgradeTables, versions: ALL.slice(3), protocols: BOTH },
+  {
+    name: 'archive',
+    work: upgradeArchived,
+    versions: ALL.slice(4),
+    protocols: BOTH,
+    flagsOf: archiveFlags,
+  },
   {
     name: 'auto-join',
     work: upgradeHealed,
@@ -58,12 +66,13 @@ const built = new Map(values.built === undefined ? [] : [[values.from, resolve(v
 const checkouts = mkdtempSync(join(tmpdir(), 'quorate-releases-'))
 let failed = 0
 try {
-  for (const { version, name, protocol, work, options } of runs) {
+  for (const { version, name, protocol, work, options, flagsOf } of runs) {
     if (!built.has(version)) built.set(version, buildRelease(version, checkouts))
     const before = built.get(version)
     const began = performance.now()
     const root = mkdtempSync(join(tmpdir(), 'quorate-upgrade-'))
-    const cluster = await createCluster(before, { protocol, root, flags: FLAGS, ...options })
+    const flags = [...FLAGS, ...(flagsOf?.({ root, protocol }) ?? [])]
+    const cluster = await createCluster(before, { protocol, root, flags, ...options })
     const faults = []
     await work(cluster, { before, now: ROOT, version }).catch((error) => faults.push(error.stack))
     await cluster.close()

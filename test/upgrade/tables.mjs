@@ -27,7 +27,7 @@ export async function upgradeTables(cluster, { before, now, version }) {
 }
 
 /** No write may fail, and each order and its job have to be counted exactly once. */
-async function whileInstancesWork(cluster, builds, work) {
+export async function whileInstancesWork(cluster, builds, work) {
   const instances = await Promise.all(builds.map((build) => openInstance(build, cluster.endpoints)))
   const ids = []
   let isStopped = false
