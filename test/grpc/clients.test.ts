@@ -1,11 +1,13 @@
 /**
  * `.ci/long grpc`: other gRPC clients against `quorate dev`, in a project with the packed package. The
  * commands and programs are read from the pages. It needs a Node that runs TypeScript.
+ * With INSTALL_FROM=git, the project installs the checkout's last commit instead.
  */
 import { exec } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { LocalProcess } from '../../src/cli/local/process.js'
@@ -64,7 +66,12 @@ beforeAll(async () => {
     'command -v grpcurl || micromamba create --yes --quiet --prefix ./tools --channel conda-forge grpcurl',
   )
   writeFileSync(join(cwd, 'package.json'), '{ "private": true }')
-  await sh(`npm pack --silent --ignore-scripts '${ROOT}' && npm install --no-audit ./quorate-*.tgz`)
+  if (process.env.INSTALL_FROM === 'git')
+    await sh(`npm install --no-audit --allow-git=root 'git+${pathToFileURL(ROOT)}'`)
+  else
+    await sh(
+      `npm pack --silent --ignore-scripts '${ROOT}' && npm install --no-audit ./quorate-*.tgz`,
+    )
   for (const line of commandsIn(PAGE, '(npm|cp)')) await sh(line)
 })
 afterAll(() => rmSync(cwd, { recursive: true, force: true }))
