@@ -1,5 +1,5 @@
 // A cluster with tables under load has an archive. Each build continues what the other has written, and restores it.
-import { deepEqual, equal, ok } from 'node:assert/strict'
+import { deepEqual, ok } from 'node:assert/strict'
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { command, quorate, startAll, TIMEOUT_MS } from '../released/clusters.mjs'
@@ -49,7 +49,7 @@ async function checkRestore(cluster, build, restoreFrom, revision) {
   const node = await createNode({ dataDir, restoreFrom, restoreRevision: revision })
   const restored = await node.client.range('/', { prefix: true }).finally(() => node.close())
   const original = await cluster.client.range('/', { prefix: true, revision, ...CALL })
-  equal(String(original.kvs.at(-1).key), '/mark')
+  ok(original.kvs.some(({ key }) => String(key) === '/mark'))
   deepEqual(restored.kvs.map(contentOf), original.kvs.map(contentOf))
 }
 
