@@ -153,7 +153,7 @@ describe('on links that are slower than the bound', () => {
   })
 
   it('a false time holds up the next primary by less than the bound', () => {
-    const cluster = met(4, { requestTicks: 800 })
+    const cluster = met(4, { requestTicks: 800, viewChangeTicksMax: 800 })
     setClocks(cluster, ['n1'], -60_000)
     for (let i = 0; i < 3; i++) cluster.ask()
     cluster.settle()
