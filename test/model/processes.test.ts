@@ -15,6 +15,8 @@ const RELEASES = 3
 const ROUNDS = 12
 const WRITES_PER_ROUND = 30
 const SEEDS_PER_INSTANCE = 1_000_000
+/** Six processes with four PBFT replicas take about eight minutes of a core. Each round has its own limit. */
+const CASE_MS_MAX = 20 * 60_000
 /** The replay needs the whole history. */
 const limits = { autoCompaction: { mode: 'revision', revisions: 1e9 } }
 const flags = ['--auto-compaction-retention', '24h']
@@ -56,75 +58,84 @@ it.each([
   ['members with second processes', 'pbft'],
   ['servers', 'raft'],
   ['servers', 'pbft'],
-] as const)('tables on %s over %s agree with the model', async (way, protocol) => {
-  const cluster = await (way === 'servers'
-    ? LocalCluster.start({ protocol, flags })
-    : LocalCluster.create({ protocol, parties: protocol === 'pbft' }))
-  onTestFinished(() => cluster.close())
-  const places = WAYS[way](cluster)
-  const { db, close } = await connect(places)
-  // Until the indexes are filled, they do not refuse each duplicate.
-  await db.read(({ users }: Any) => Promise.all([users.by.email.count(), users.by.team.count()]), {
-    timeoutMs: WAIT_MS_MAX,
-  })
-  await close()
+] as const)(
+  'tables on %s over %s agree with the model',
+  { timeout: CASE_MS_MAX },
+  async (way, protocol) => {
+    const cluster = await (way === 'servers'
+      ? LocalCluster.start({ protocol, flags })
+      : LocalCluster.create({ protocol, parties: protocol === 'pbft' }))
+    onTestFinished(() => cluster.close())
+    const places = WAYS[way](cluster)
+    const { db, close } = await connect(places)
+    // Until the indexes are filled, they do not refuse each duplicate.
+    await db.read(
+      ({ users }: Any) => Promise.all([users.by.email.count(), users.by.team.count()]),
+      {
+        timeoutMs: WAIT_MS_MAX,
+      },
+    )
+    await close()
 
-  const [random, answers, all] = [seededRandom(SEED), [] as Answer[], [] as LocalProcess[]]
-  const writes = places.map(() => 0)
-  function start(at: number): LocalProcess {
-    const args = [
-      (at % RELEASES) + 1,
-      SEED + all.length * SEEDS_PER_INSTANCE,
-      JSON.stringify(places[at]),
-    ]
-    const instance = new LocalProcess([
-      process.execPath,
-      join(import.meta.dirname, 'instance.ts'),
-      ...args.map(String),
-    ])
-    instance.child.on('message', (answer: Answer) => {
-      answers.push(answer)
-      if (answer.kind === 'write' && answer.seen) writes[at]!++
-    })
-    onTestFinished(() => void instance.child.kill('SIGKILL'))
-    all.push(instance)
-    return instance
-  }
-  const failures = () => [...cluster.failures, ...all.flatMap(({ failure }) => failure ?? [])]
-  async function allWrite(): Promise<void> {
-    writes.fill(0)
-    const isDone = () => failures().length > 0 || Math.min(...writes) >= WRITES_PER_ROUND
-    await expect.poll(isDone, { timeout: WAIT_MS_MAX }).toBe(true)
-    expect(failures()).toEqual([])
-  }
-  const running = places.map((_, at) => start(at))
-  for (let round = 0; round < ROUNDS; round++) {
+    const [random, answers, all] = [seededRandom(SEED), [] as Answer[], [] as LocalProcess[]]
+    const writes = places.map(() => 0)
+    function start(at: number): LocalProcess {
+      const args = [
+        (at % RELEASES) + 1,
+        SEED + all.length * SEEDS_PER_INSTANCE,
+        JSON.stringify(places[at]),
+      ]
+      const instance = new LocalProcess([
+        process.execPath,
+        join(import.meta.dirname, 'instance.ts'),
+        ...args.map(String),
+      ])
+      instance.child.on('message', (answer: Answer) => {
+        answers.push(answer)
+        if (answer.kind === 'write' && answer.seen) writes[at]!++
+      })
+      onTestFinished(() => void instance.child.kill('SIGKILL'))
+      all.push(instance)
+      return instance
+    }
+    const failures = () => [...cluster.failures, ...all.flatMap(({ failure }) => failure ?? [])]
+    async function allWrite(): Promise<void> {
+      writes.fill(0)
+      const isDone = () => failures().length > 0 || Math.min(...writes) >= WRITES_PER_ROUND
+      await expect.poll(isDone, { timeout: WAIT_MS_MAX }).toBe(true)
+      expect(failures()).toEqual([])
+    }
+    const running = places.map((_, at) => start(at))
+    for (let round = 0; round < ROUNDS; round++) {
+      await allWrite()
+      const [at, signal] = [
+        round % running.length,
+        pick(random, ['SIGKILL', 'SIGKILL', 'SIGTERM'] as const),
+      ]
+      await running[at]!.stop(signal)
+      running[at] = start(at)
+      if (way !== 'servers' || round % 3 > 0) continue
+      const server = pick(random, cluster.nodes)
+      await server.stop(signal)
+      server.start()
+      await server.ready()
+    }
     await allWrite()
-    const [at, signal] = [
-      round % running.length,
-      pick(random, ['SIGKILL', 'SIGKILL', 'SIGTERM'] as const),
-    ]
-    await running[at]!.stop(signal)
-    running[at] = start(at)
-    if (way !== 'servers' || round % 3 > 0) continue
-    const server = pick(random, cluster.nodes)
-    await server.stop(signal)
-    server.start()
-    await server.ready()
-  }
-  await allWrite()
-  await Promise.all(running.map((instance) => instance.stop('SIGKILL')))
+    await Promise.all(running.map((instance) => instance.stop('SIGKILL')))
 
-  const last = await connect(places)
-  onTestFinished(last.close)
-  const counts = await replay(
-    last.db,
-    last.client.watch(PREFIX, { prefix: true, startRevision: 1 }),
-    answers,
-  )
-  console.log(`${way} over ${protocol}: ${JSON.stringify(counts)}`)
-  expect(Object.values(counts)).not.toContain(0)
-})
+    const last = await connect(places)
+    onTestFinished(last.close)
+    // After the kill, PBFT may need a view change, for which all its replicas share this thread.
+    await last.db.read(({ users }: Any) => users.count(), { timeoutMs: WAIT_MS_MAX })
+    const counts = await replay(
+      last.db,
+      last.client.watch(PREFIX, { prefix: true, startRevision: 1 }),
+      answers,
+    )
+    console.log(`${way} over ${protocol}: ${JSON.stringify(counts)}`)
+    expect(Object.values(counts)).not.toContain(0)
+  },
+)
 
 async function connect(places: Any[]) {
   const embedded = [...new Set(places)].filter(({ dataDir }) => dataDir)
