@@ -1,9 +1,11 @@
 /** Data directories written by released versions (test/released/write.mjs) open with all their content. */
 import {
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   truncateSync,
   writeFileSync,
@@ -59,6 +61,13 @@ interface ArchiveSample {
   readonly goodAt: string
 }
 
+interface PartiesSample {
+  readonly files: readonly StoredFile[]
+  readonly basePort: number
+  readonly lease: string
+  readonly printed: string
+}
+
 /** 0.1.0 had neither users nor changes of members. Embedded nodes wrote its samples. */
 interface FirstSample {
   /** File content in base64, by path. */
@@ -70,6 +79,7 @@ const FOLDER = join(import.meta.dirname, '../released')
 const LATER = readdirSync(FOLDER).filter((name) => /^[0-9.]+$/.test(name) && name !== '0.1.0')
 const WITH_TABLES = LATER.filter((name) => !isBefore(name, '0.4.0'))
 const WITH_INDEXES = LATER.filter((name) => !isBefore(name, '0.5.0'))
+const WITH_PARTIES = LATER.filter((name) => !isBefore(name, '0.6.0'))
 const ROOT = join(import.meta.dirname, '../..')
 const NOT_PERMITTED = 6
 
@@ -94,9 +104,10 @@ async function unpack(files: readonly StoredFile[], options: LocalOptions): Prom
     writeFileSync(join(root, name), hex, { encoding: 'hex', mode: 0o600 })
     if (size !== undefined) truncateSync(join(root, name), size)
   }
+  const door = join(root, 'pki/door.key')
   const flags = (name: string) => [
     ...['--signing-key-file', join(root, `pki/${name}.key`)],
-    ...['--client-signing-key-file', join(root, 'pki/door.key')],
+    ...(existsSync(door) ? ['--client-signing-key-file', door] : []),
   ]
   const keys = { clusterFile: join(root, 'pki/cluster.json'), flags }
   const cluster = await LocalCluster.create({ ...options, root, keys })
@@ -231,6 +242,37 @@ describe.each(['raft', 'pbft'] as const)('over %s', (protocol) => {
       expect(cluster.failures).toEqual([])
     },
   )
+})
+
+describe.each(WITH_PARTIES)('four parties of %s keep their keys, lease and rights', (release) => {
+  it.each(['directories', 'backup'])('in their %s', async (source) => {
+    const { files, basePort, lease, printed } = sampleOf<PartiesSample>(release, 'pbft-parties')
+    const cluster = await unpack(files, { protocol: 'pbft', basePort })
+    const file = ['--cluster-file', cluster.clusterFile]
+    if (source === 'backup') {
+      renameSync(join(cluster.root, 'pki/restored.json'), cluster.clusterFile)
+      for (const { name, dataDir } of cluster.nodes) {
+        rmSync(dataDir, { recursive: true })
+        const flags = ['--protocol', 'pbft', '--name', name, '--data-dir', dataDir, ...file]
+        const args = ['snapshot', 'restore', join(cluster.root, 'backup.db'), ...flags]
+        expect(await runHere(args)).toMatchObject({ code: 0 })
+      }
+    }
+    for (const node of cluster.nodes) node.start()
+    for (const node of cluster.nodes) await node.ready()
+    const flags = [...file, '--endpoints', cluster.endpoints.join(), '--command-timeout', '60s']
+    const as = (name: string, ...words: string[]) =>
+      quorate([...words, ...flags, '--signing-key', `pki/${name}.key`], { cwd: cluster.root })
+
+    expect((await as('app', 'get', 'app/', '--prefix')).stdout).toBe(printed)
+    expect((await as('app', 'get', 'app/count', '--rev', '2')).stderr).toContain('compacted')
+    expect((await as('app', 'lease', 'timetolive', lease, '--keys')).stdout).toContain('app/leased')
+    expect(await as('app', 'put', 'app/new', '')).toMatchObject({ code: 0 })
+    expect(await as('app', 'put', 'other', '')).toMatchObject({ code: NOT_PERMITTED })
+    expect(await as('stolen', 'get', 'app/count')).toMatchObject({ code: NOT_PERMITTED })
+    expect(await as('root', 'snapshot', 'save', 'new.db')).toMatchObject({ code: 0 })
+    expect(cluster.failures).toEqual([])
+  })
 })
 
 describe.each(WITH_TABLES)('of %s', (release) => {

@@ -10,6 +10,7 @@
 //   raft-healed        the files of a cluster that has healed by auto-join, and the ids of its voters
 //   raft-undone        an archive with an undone span, its list, and the directories of its writers
 //   raft-forked        the same with a fork
+//   pbft-parties       the files of the cluster in parties.mjs, its backup, and what its application reads
 import {
   mkdirSync,
   mkdtempSync,
@@ -38,6 +39,7 @@ import {
 } from './clusters.mjs'
 import { declarations } from './declarations.mjs'
 import { appendJournal, embedJournal, readJournal } from './journal.mjs'
+import { createParties, writeParties } from './parties.mjs'
 
 /** Changed members have their addresses in the data. No other test and no `quorate dev` picks these ports. */
 const BASE_PORT = 10_040
@@ -121,6 +123,12 @@ async function writeHealed(cluster) {
   return { basePort: BASE_PORT, ids }
 }
 
+async function writeFourParties(cluster) {
+  const expected = await writeParties(cluster, build)
+  await stopAll(cluster)
+  return { basePort: BASE_PORT, ...expected }
+}
+
 async function stopAll(cluster) {
   // One log ends as after a crash.
   await cluster.node('n2').stop('SIGKILL')
@@ -167,7 +175,8 @@ const raft = {
   undone: ({ root }) => writeUndone(build, root),
   forked: ({ root }) => writeForked(build, root),
 }
-for (const [protocol, kinds] of Object.entries({ raft, pbft: both }))
+const pbft = { ...both, parties: writeFourParties }
+for (const [protocol, kinds] of Object.entries({ raft, pbft }))
   for (const [kind, write] of Object.entries(kinds)) {
     if (!isWanted(`${protocol}-${kind}`)) continue
     // It stays after a failure, with the nodes' logs.
@@ -180,7 +189,7 @@ for (const [protocol, kinds] of Object.entries({ raft, pbft: both }))
       basePort: BASE_PORT,
       ...(kind === 'healed' && AUTO_JOIN),
     }
-    const cluster = await createCluster(build, options)
+    const cluster = await (kind === 'parties' ? createParties : createCluster)(build, options)
     const expected = await write(cluster).finally(() => cluster.close())
     save(`${protocol}-${kind}`, { ...expected, files: filesOf(root) })
     rmSync(root, { recursive: true })
