@@ -7,9 +7,10 @@ import { rolldown } from 'rolldown'
 const RARELY_LOADED = ['@peculiar/x509', 'reflect-metadata']
 
 /** Returns files, by default CommonJS. `names` are options of rolldown. */
-export async function bundle(input, names) {
+export async function bundle(input, names, plugins = []) {
   const bundled = await rolldown({
     input,
+    plugins,
     platform: 'node',
     external: RARELY_LOADED,
     // Some modules are loaded late by one entry and at once by another.
