@@ -142,7 +142,7 @@ export async function jobs() {
   ! await db.write(({ mail }) => mail.add({ to: 1 }))
   ! await db.write(({ mail }) => mail.add({ to: 'ada' }, { at: Date.now() }))
   ! await db.read(({ mail }) => mail.add({ to: 'ada' }))
-  ! testTables({ later: queue<{ at: Date }>() }).write(({ later }) => later.add({ at: new Date() }))
+  await testTables({ later: queue<{ at: Date }>() }).write(({ later }) => later.add({ at: new Date() }))
   ! testTables({ sets: table<{ all: Set<string> }>() }).write(({ sets }) => sets.set('a', { all: new Set() }))
 
   db.work('mail', async (mail, job) => {
