@@ -264,7 +264,7 @@ export class Writers {
       await this.#requireArchived(await this.#deploy())
     }
     const hasDefaults = archive.keepMs > MINUTE_MS && archive.backupIntervalMs === null
-    if (hasDefaults && cluster.world.chance(0.15))
+    if (hasDefaults && cluster.world.chance(0.5))
       await this.#countRequests(present(this.#running[0]))
   }
 
