@@ -186,11 +186,13 @@ export class Workload {
     this.#issuing = false
   }
 
-  /** Each client starts one more operation and waits this long for the answer. */
-  askOnce(ms: number): readonly Asked['recorded'][] {
-    return this.#clients.map(
-      (client) => this.#ask(client, this.load.last(client.number), ms).recorded,
-    )
+  /** Each other client starts one more operation and waits this long. Returns them by client. */
+  askOnce(ms: number, except: ReadonlySet<number>): ReadonlyMap<number, Asked['recorded']> {
+    const asked = new Map<number, Asked['recorded']>()
+    for (const client of this.#clients)
+      if (!except.has(client.number))
+        asked.set(client.number, this.#ask(client, this.load.last(client.number), ms).recorded)
+    return asked
   }
 
   /** Lets the clients write in turn. */

@@ -11,7 +11,7 @@ import { drawQuorum } from './quorum.js'
 import { beIdle, followWriters, leaveBehind, type Recovering } from './recovery.js'
 import { healRottenFiles, healRottenLogs } from './rotting.js'
 
-/** Maximum number of rounds in which every client starts one more operation. */
+/** Maximum number of rounds in which a client starts one more operation. */
 const ASK_ROUNDS_MAX = 8
 /** Time for the processes of a quorum to start and read their disks (ms). */
 const UP_MS_MAX = 20_000
@@ -162,24 +162,24 @@ function* converge<M extends { readonly type: string }, R, O, C extends Core<M, 
 
 /**
  * Every client must execute one more operation. If its session has expired, the operation fails and
- * the client opens a new session. With short sessions that may happen to one client after the
- * other, so there are several rounds.
+ * the client opens a new session in the next round. The others sit that round out: with small
+ * limits their writes could fill the log each time, and a wait for a snapshot outlasts a short session.
  */
 function* executeForEachClient<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
   workload,
   healMs,
 }: Healing<M, R, O, C>): Phases {
   const executed = new Set<number>()
-  let outcomes: readonly string[] = []
+  let missing: readonly string[] = []
   for (let round = 0; round < ASK_ROUNDS_MAX; round++) {
-    const asked = workload.askOnce(healMs)
-    const ended = () => asked.every((one) => one.outcome !== 'pending')
+    const asked = workload.askOnce(healMs, executed)
+    const outcomes = () => [...asked.values()].map(({ outcome }) => outcome)
+    const ended = () => !outcomes().includes('pending')
     yield until(healMs, ended, 'liveness: last requests are answered')
-    outcomes = asked.map(({ outcome }) => outcome)
-    for (const [i, outcome] of outcomes.entries()) if (outcome === 'ok') executed.add(i)
-    if (executed.size === outcomes.length) return
+    for (const [client, { outcome }] of asked) if (outcome === 'ok') executed.add(client)
+    missing = outcomes().filter((outcome) => outcome !== 'ok')
+    if (missing.length === 0) return
   }
-  const missing = outcomes.filter((_, i) => !executed.has(i))
   check(
     missing.length === 0,
     'liveness',

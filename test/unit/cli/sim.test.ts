@@ -135,3 +135,9 @@ describe('quorate sim', () => {
     expect(a.stdout.split('\n').length).toBeGreaterThan(100)
   })
 })
+
+it('passes a seed whose snapshots outlast its sessions', { tags: ['slow'] }, async () => {
+  const flags = '--protocol raft --machine etcd --seed 701020184 --for 10s --small-limits'
+  const { stdout } = await run(['sim', ...flags.split(' ')])
+  expect(stdout).toContain('1 passed, 0 failed')
+})
