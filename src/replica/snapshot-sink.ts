@@ -8,6 +8,8 @@ import type { TargetFile } from './state-transfer/fetcher.js'
 
 /** Receives one snapshot. Chunks come in order and were checked. */
 export interface SnapshotSink {
+  /** Why it accepts no chunk, if that is certain from the start. */
+  readonly refusal?: string
   /** The bytes are valid until `done` is called, and the next chunk comes after that. */
   chunk(offset: number, bytes: Uint8Array, done: (ok: boolean) => void): void
   /**

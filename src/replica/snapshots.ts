@@ -54,7 +54,10 @@ export interface SnapshotLimits {
   readonly awaitedWrite: SnapshotLimits['write']
   /** Pause before the next snapshot when there was no space. Each attempt fills the disk for a moment. */
   readonly fullPauseMs: number
-  /** The same for a peer's snapshot. It is shorter than the time that the sender waits (`snapshotStallMs`). */
+  /**
+   * The same for a peer's snapshot, and the longest wait of a second sender. It is shorter than the time
+   * that a sender waits (`snapshotStallMs`).
+   */
   readonly fullPeerPauseMs: number
 }
 
@@ -97,6 +100,8 @@ export class Snapshots {
   readonly #limits: SnapshotLimits
   /** Indices of snapshots that are being written or received; each file has only one writer. */
   readonly #writing = new Set<Index>()
+  /** Refuses the senders that wait for the end of such a file. */
+  readonly #refusals = new Set<() => void>()
   #loaded: Loaded | null
   /** The newest snapshot that is being received. */
   #incoming: Sink | null = null
@@ -169,7 +174,7 @@ export class Snapshots {
     this.#interrupted.discard()
     const from = clock.now()
     const ended: Done<SnapshotFile> = (error, file) => {
-      this.#writing.delete(snapshot.index)
+      this.#endWriting(snapshot.index)
       // The node goes on without a snapshot. All members write theirs at the same entry, so a
       // full disk would otherwise stop them all at once, and again after each start.
       if (error !== null && DISK_FULL.has(error.code)) {
@@ -320,7 +325,7 @@ export class Snapshots {
     // digest.
     const covered = (): boolean => snapshot.index <= this.#owner.status().commitIndex
     if (covered()) return COVERED
-    if (this.#writing.has(snapshot.index)) return 'this node is already writing this snapshot'
+    if (this.#writing.has(snapshot.index)) return this.#refuseLater()
     this.#incoming = new Sink(
       bytesTotal,
       covered,
@@ -329,6 +334,32 @@ export class Snapshots {
       sender?.ranges,
     )
     return this.#incoming
+  }
+
+  /**
+   * Lets the second sender of a snapshot wait for the end of the first, which may take minutes. A leader
+   * that is refused at once begins again with each heartbeat.
+   */
+  #refuseLater(): SnapshotSink {
+    const hold = (done: () => void): void => {
+      const refuse = (): void => {
+        if (this.#refusals.delete(refuse)) done()
+      }
+      this.#refusals.add(refuse)
+      this.#around.clock.after(this.isWriting ? this.#limits.fullPeerPauseMs : 0, refuse)
+    }
+    const refusal = 'this node was already writing this snapshot'
+    return {
+      refusal,
+      chunk: (_offset, _bytes, done) => hold(() => done(false)),
+      finish: (done) => hold(() => done(refusal)),
+      abort: () => {},
+    }
+  }
+
+  #endWriting(index: Index): void {
+    this.#writing.delete(index)
+    for (const refuse of this.#refusals) this.#around.clock.soon(refuse)
   }
 
   /** Opens the file for a peer's snapshot. `done` receives null if that is not possible now. */
@@ -348,7 +379,7 @@ export class Snapshots {
         const checkpoint = new CheckpointTarget(receiving, target.bytes, setup)
         return done(this.#targetFile(checkpoint, target))
       }
-      this.#writing.delete(target.index)
+      this.#endWriting(target.index)
       this.#unreceived(error)
       done(null)
     }
@@ -373,13 +404,13 @@ export class Snapshots {
       finish: (done) =>
         receiving.finish(target, (error) => {
           if (error !== null) this.#unreceived(error)
-          this.#writing.delete(target.index)
+          this.#endWriting(target.index)
           done(error === null)
         }),
       abort: () => {
         isAborted = true
         receiving.abort()
-        this.#writing.delete(target.index)
+        this.#endWriting(target.index)
       },
     }
   }

@@ -189,7 +189,7 @@ class Transfer {
     sink.chunk(offset, data, (ok) => {
       if (this.#over) return
       if (!ok) {
-        this.#refuse('the snapshot cannot be stored')
+        this.#refuse(sink.refusal ?? 'the snapshot cannot be stored')
         return
       }
       this.#acceptedBytes = this.#present.skip(offset + data.length)

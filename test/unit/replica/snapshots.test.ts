@@ -5,6 +5,7 @@ import { encodeSnapshotMeta } from '../../../src/consensus/raft/codec.js'
 import { NO_CONFIGURATION } from '../../../src/consensus/raft/state.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import { nativeHasher } from '../../../src/node/data/storage.js'
+import type { SnapshotSink } from '../../../src/replica/snapshot-sink.js'
 import { Snapshots } from '../../../src/replica/snapshots.js'
 import { SNAPSHOT_HEADER_BYTES } from '../../../src/wal/snapshot-file.js'
 import { SnapshotStore } from '../../../src/wal/snapshot-store.js'
@@ -120,6 +121,28 @@ describe("a peer's snapshot", () => {
     expect(t.received).toEqual(received)
     expect(t.disk.paths()).toHaveLength(received.length)
   })
+
+  it.each([
+    ['once the first has delivered it', (first) => first.finish(() => {}), 100, [7]],
+    ['once the first has failed', (first) => first.abort(), 100, []],
+    ['before it gives up', () => {}, 1_100, []],
+  ] satisfies [string, (first: SnapshotSink) => void, number, number[]][])(
+    'is refused to a second sender only %s',
+    (_, end, ms, received) => {
+      const t = rig()
+      const first = t.offer(described())
+      first.chunk(0, CONTENT, () => {})
+      const answers: boolean[] = []
+      t.offer(described()).chunk(0, CONTENT, (ok) => answers.push(ok))
+      t.run(7_000)
+      expect(answers).toEqual([])
+      end(first)
+      t.run(ms)
+      expect([answers, t.received, t.created()]).toEqual([[false], received, 1])
+      t.run(10_000)
+      expect(answers).toEqual([false])
+    },
+  )
 
   it('is dropped without a failure if it has another content than was announced', () => {
     const t = rig()
