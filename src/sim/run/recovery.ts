@@ -21,6 +21,8 @@ import { drawQuorum } from './quorum.js'
 const WRITE_MS_MIN = 10
 /** Share of what replication can carry that clients use, so that nodes behind can catch up. */
 const WRITE_SHARE = 0.25
+/** Writes get this many times as long if snapshots are written slowly. */
+const SLOW_WRITING_FACTOR = 3
 /**
  * Time for nodes to catch up while clients write, in election timeouts. The slowest of a hundred
  * seeds needs nine.
@@ -102,7 +104,12 @@ export function* followWriters<M extends { readonly type: string }, R, O, C exte
   run.checks['slow-recovery-by-snapshot'] = restored() > before.restored
   checkRepeats(effort.repeats, sound.length)
   const answered = () => run.workload.idle
-  yield until(run.healMs, answered, 'the writes are answered')
+  yield until(answerMs(run), answered, 'the writes are answered')
+}
+
+/** A slowly written snapshot may let a small log take three entries a second, while a hundred arrive. */
+function answerMs({ swarm, healMs }: { swarm: SwarmOptions; healMs: number }): number {
+  return swarm.limits?.pieceMs === undefined ? healMs : SLOW_WRITING_FACTOR * healMs
 }
 
 function checkRepeats({ entries, entriesAgain, snapshotsAgain }: Repeats, nodes: number): void {
@@ -149,7 +156,7 @@ export function* beIdle<M extends { readonly type: string }, R, O, C extends Cor
  * entries, as its client may have to open a new session.
  */
 function* whileWriting<M extends { readonly type: string }, R, O, C extends Core<M, R>>(
-  { world, cluster, workload, healMs }: Recovering<M, R, O, C>,
+  { swarm, world, cluster, workload, healMs }: Recovering<M, R, O, C>,
   paceMs: number,
   phase: Goal,
 ): Phases {
@@ -159,7 +166,7 @@ function* whileWriting<M extends { readonly type: string }, R, O, C extends Core
   const write = () => {
     if (isOver) return
     const written = cluster.progressOf(all).committed - begin.index
-    if (written * paceMs <= world.now - begin.ms) workload.write(healMs)
+    if (written * paceMs <= world.now - begin.ms) workload.write(answerMs({ swarm, healMs }))
     world.after(paceMs, write)
   }
   write()

@@ -136,8 +136,12 @@ describe('quorate sim', () => {
   })
 })
 
-it('passes a seed whose snapshots outlast its sessions', { tags: ['slow'] }, async () => {
-  const flags = '--protocol raft --machine etcd --seed 701020184 --for 10s --small-limits'
+it.for([
+  ['snapshots outlast its sessions', 701020184],
+  ['leader and follower send the same snapshot', 701020197],
+  ['snapshots hold writes back for a minute', 701020410],
+])('passes a seed whose %s', { tags: ['slow'] }, async ([, seed]) => {
+  const flags = `--protocol raft --machine etcd --seed ${seed} --for 10s --small-limits`
   const { stdout } = await run(['sim', ...flags.split(' ')])
   expect(stdout).toContain('1 passed, 0 failed')
 })
