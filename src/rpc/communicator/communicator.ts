@@ -48,6 +48,8 @@ export class Communicator implements CommunicatorPort {
   /** One per peer, including one that is paused because the peer is blocked. */
   readonly #senders = new Map<NodeId, SnapshotSender>()
   readonly #opening = new Set<NodeId>()
+  /** A follower that is elected while it sends would otherwise try again with each heartbeat. */
+  readonly #nextInLine = new Map<NodeId, (end: SnapshotDelivery) => void>()
   /** Peers that have introduced themselves, and are in no list of members yet. The oldest first. */
   readonly #newcomers = new Map<NodeId, Introduction>()
   /** Data directories of the members that formed the cluster. */
@@ -139,10 +141,14 @@ export class Communicator implements CommunicatorPort {
     this.#host.onDropped = onDropped
   }
 
-  /** Sends one snapshot at a time to each peer; a second one fails. */
+  /** Sends one snapshot at a time to each peer; a second one fails when the first has ended. */
   sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void {
     const { linkFaults, options } = this.#host
     const endpoint = this.#links.get(to)?.endpoint
+    if (this.#senders.get(to)?.over === false && !this.#nextInLine.has(to)) {
+      this.#nextInLine.set(to, done)
+      return
+    }
     const busy = this.#senders.has(to) || this.#opening.has(to)
     if (endpoint === undefined || busy || this.#closed || linkFaults.isBlocked(to)) {
       setImmediate(() => done('undelivered'))
@@ -158,7 +164,10 @@ export class Communicator implements CommunicatorPort {
       }
       const sender = new SnapshotSender(this.#host, { id: to, endpoint }, source, (end) => {
         if (!linkFaults.isBlocked(to) && this.#senders.get(to) === sender) this.#senders.delete(to)
+        const next = this.#nextInLine.get(to)
+        this.#nextInLine.delete(to)
         done(end)
+        next?.('undelivered')
       })
       this.#senders.set(to, sender)
     })

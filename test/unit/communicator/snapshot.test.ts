@@ -156,6 +156,21 @@ describe('a snapshot', () => {
     expect(await first).toBe('delivered')
   })
 
+  test('fails only when the one before it has ended, so that the core does not repeat it meanwhile', async () => {
+    const ends: string[] = []
+    let second: Promise<unknown> | undefined
+    await pair({
+      receiveSnapshot: () => {
+        second = send().then((end) => ends.push(`second ${end}`))
+        return { chunk: (_, __, done) => done(true), finish: (done) => done(null), abort: () => {} }
+      },
+    })
+    a.source = memorySource(content(100_000))
+    ends.push(`first ${await send()}`)
+    await second
+    expect(ends).toEqual(['first delivered', 'second undelivered'])
+  })
+
   test('is not sent to a blocked target, and stops when it becomes blocked', async () => {
     let release: () => void = () => {}
     const chunks = new Seen<number>()
