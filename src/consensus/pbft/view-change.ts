@@ -164,6 +164,8 @@ export function tickRequests(s: State, out: PbftOut): void {
  * a primary could starve one client indefinitely.
  */
 function longestWait(s: State): number {
+  // It lacks the state to execute anything, which is no fault of the primary.
+  if (s.fetching?.from != null) return 0
   let oldest = 0
   for (const waiting of s.waiting.values()) waiting.elapsed++
   for (const { elapsed } of unanswered(s)) oldest = Math.max(oldest, elapsed)

@@ -138,7 +138,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
 
   /**
    * A replica that hears from Q replicas waits in one view no longer than its request timeout,
-   * whatever else happens (TOCS 2002 §4.5.2: fairness).
+   * not counting the time in which it fetches the state (TOCS 2002 §4.5.2: fairness).
    */
   #checkRequestTimeout(id: NodeId, replica: Replica, s: State): void {
     // Compared by object: a request that was executed and is sent again starts a new wait.
@@ -152,7 +152,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
       replica.waits = { oldest, view: s.view, ticks: 0, timeoutTicks: s.requestTicks }
       return
     }
-    if (lately + 1 < quorum(s.replicas.length)) return
+    if (lately + 1 < quorum(s.replicas.length) || s.fetching?.from != null) return
     waits.ticks++
     waits.timeoutTicks = Math.max(waits.timeoutTicks, s.requestTicks)
     check(

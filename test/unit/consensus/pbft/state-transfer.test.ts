@@ -125,6 +125,22 @@ describe('a state is fetched', () => {
   })
 })
 
+it.each([
+  ['stays in its view while it fetches the state', [vote('n3', 4_000), vote('n4', 4_000)], 0],
+  ['leaves its view if it fetches nothing', [vote('n4', 4_000)], 1],
+])('a replica whose request waits %s', (_, votes, view) => {
+  const cluster = new PbftCluster(4)
+  const n2 = cluster.replica('n2')
+  cluster.ask(['n2'])
+  hears(n2, ...votes)
+  for (let tick = 0; tick < 200; tick++) {
+    for (const from of ['n1', 'n3', 'n4'])
+      n2.core.step({ type: 'Receive', from, message: status() })
+    ticked(n2, 1)
+  }
+  expect(n2.core.state.view).toBe(view)
+})
+
 describe('the sources of a state', () => {
   function fetching(): { n1: TestReplica; first: Fetch } {
     const n1 = newReplica()
