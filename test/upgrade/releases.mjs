@@ -9,6 +9,7 @@ export const COMMITS = {
   '0.3.0': '93c17779fa9eedcd9a0b92dab6415472d2c5de45',
   '0.4.0': '4c7713bbf7811d0b1623c68c5fd58bb3ff9f652b',
   '0.5.0': 'a3626c77782dc8073874731aaf2825bcfd6cd907',
+  '0.6.0': '84868b2c454bb8ed932528c9fb22c4b738a76b9d',
 }
 const ROOT = resolve(import.meta.dirname, '../..')
 
