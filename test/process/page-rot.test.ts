@@ -17,6 +17,7 @@ const shared = sharedCluster(
   { nodes: 1, flags: ['--snapshot-count', '20'] },
   async ({ client }) => {
     for (let i = 0; i < KEYS; i++) await client.put(`key/${i}`, textOf(i))
+    await client.put('small', '')
   },
 )
 
