@@ -4,10 +4,7 @@ import { assert, present } from '../base/assert.js'
 import { utf8Decode } from '../base/utf8.js'
 import { Reader, type Writer } from '../base/varint.js'
 import type { Configuration, Member, MemberDetails, Request, SnapshotMeta } from './contract.js'
-import { decodeFeatures } from './features.js'
-import { decodeKeyChange } from './key-change.js'
-import { decodeVersion } from './machine-version.js'
-import { decodeVote } from './maintenance-vote.js'
+import { impliesEnables } from './request-validation.js'
 
 /** Maximum length of a received list. Longer ones are rejected before memory is allocated. */
 export const LIST_MAX: number = 1 << 20
@@ -196,27 +193,11 @@ export function writeEnabling(w: Writer, requests: readonly Request[]): void {
   if (requests.some((request) => request.enables === true)) w.byte(ENABLES)
 }
 
-/**
- * Reads to the end of the bytes. Returns null if they are invalid, or name a feature that this
- * release cannot read.
- */
+/** Reads to the end of the bytes. Returns null if they are invalid. Does not decode the commands. */
 export function readEnabling(r: Reader, requests: Request[]): Request[] | null {
   if (r.left === 0) return requests
-  if (r.byte() !== ENABLES) return null
-  let known = true
-  const marked = requests.map((request): Request => {
-    const { session, command, readOnly } = request
-    if (session !== 0 || command.length === 0 || readOnly === true) return request
-    known &&= isClusterCommand(command)
-    return { ...request, enables: true }
-  })
-  return known && marked.some((request) => request.enables === true) ? marked : null
-}
-
-/** Whether this release can read the command of a request with `enables`. */
-export function isClusterCommand(command: Uint8Array): boolean {
-  const decoders = [decodeFeatures, decodeKeyChange, decodeVersion, decodeVote]
-  return decoders.some((decode) => decode(command) !== null)
+  if (r.byte() !== ENABLES || !requests.some(impliesEnables)) return null
+  return requests.map((one) => (impliesEnables(one) ? { ...one, enables: true } : one))
 }
 
 /** Average command length from which a copy takes more memory than it saves. */

@@ -3,6 +3,7 @@ import type { Request } from '../consensus/contract.js'
 import { decodeFeatures, featureSet, unreadable } from '../consensus/features.js'
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
 import { decodeVersion } from '../consensus/machine-version.js'
+import { impliesEnables, requestProblem } from '../consensus/request-validation.js'
 import type { Command } from '../gen/quorate/v1/quorate.js'
 import type { CallerProof, Identity } from './etcd/users/identity.js'
 import type { ServedNode, ServedRequests } from './served-node.js'
@@ -14,17 +15,11 @@ export function refusal(
   node: ServedNode,
   isUnordered = false,
 ): string | null {
-  const { session, seq, ackedThrough } = command
-  for (const value of [session, seq, ackedThrough])
-    if (!Number.isSafeInteger(value) || value < 0) return 'a number is above 2^53-1'
   if (command.command.length > node.requests.commandBytesMax) return 'request is too large'
-  if (request.enables === true) {
-    const why = enablingRefusal(command.command, node)
-    if (why !== null) return why
-  } else if (session === 0 && command.command.length > 0) return 'a command needs a session'
-  if (session !== 0 && seq === 0) return 'seq starts at 1'
-  if (session !== 0 && seq <= ackedThrough)
-    return 'acked_through covers seq: its answer was already acknowledged'
+  const problem =
+    requestProblem(request) ??
+    (request.enables === true ? enablingRefusal(command.command, node) : null)
+  if (problem !== null) return problem
   const { signed } = node.requests
   // Raft's log does not store these fields, and a query would be read from it as a command.
   if (signed == null && (command.auth ?? command.readOnly ?? command.manifest) !== undefined)
@@ -88,6 +83,6 @@ export function toRequest(command: Command, manifest = command.manifest): Reques
     ...(auth === undefined ? {} : { auth }),
     ...(manifest === undefined ? {} : { manifest }),
     ...(readOnly === true ? { readOnly } : {}),
-    ...(session === 0 && readOnly !== true && command.command.length > 0 ? { enables: true } : {}),
+    ...(impliesEnables(command) ? { enables: true } : {}),
   }
 }

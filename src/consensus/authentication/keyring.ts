@@ -13,6 +13,7 @@ import { isVote, type Vote, voteBytes, voteIn } from '../maintenance-vote.js'
 import { batchDigest, signedBytes } from '../pbft/encoding.js'
 import { type EpochProof, type Message, type Statement, statementsOf } from '../pbft/messages.js'
 import type { Crypto } from '../pbft/options.js'
+import { isWellFormed } from '../request-validation.js'
 import { ClientKeys, type ClientKeysOptions } from './client-keys.js'
 import type { Realm } from './realm.js'
 import { ReplicaKeys } from './replica-keys.js'
@@ -109,15 +110,15 @@ export class Keyring {
   }
 
   /**
-   * Returns the message for the core, null if a signature in it is invalid, or `unneeded` if it is
-   * from an unknown client. Only unsigned requests are removed from a Forward, so that one client
-   * does not affect the others (but see FORGED_OF_FORWARD_MAX). Requests that Q replicas certified
-   * are not verified again, as their clients' keys may have been removed since.
+   * Returns the message for the core, null if a signature or a proposed request is invalid, or
+   * `unneeded` if it is from an unknown client. A Forward loses only its malformed and unsigned
+   * requests, so that one client does not affect the others (but see FORGED_OF_FORWARD_MAX). Requests
+   * that Q replicas certified are not verified again, as their clients' keys may have been removed.
    */
   admit(message: Message): Message | null | 'unneeded' {
     if (!statementsOf(message).every((statement) => this.verifyStatement(statement))) return null
     if (message.type === 'Forward') {
-      const requests = this.#genuine(message.requests)
+      const requests = this.#genuine(message.requests.filter(isWellFormed))
       return requests === null ? null : { ...message, requests }
     }
     if (message.type === 'PrePrepare' && message.batch !== null) {
@@ -126,6 +127,7 @@ export class Keyring {
       const { suite, clusterId } = this.#realm
       const digest = batchDigest(suite.digest, clusterId, message.batch)
       if (digest !== message.proposed.digest) return null
+      if (!message.batch.requests.every(isWellFormed)) return null
       const bad = message.batch.requests.find((one) => !this.#verifyProposed(one))
       const isUnsigned = (one: Request) => this.#replicas.problem(one) !== null
       if (bad === undefined && message.batch.requests.some(isUnsigned)) return null

@@ -123,7 +123,8 @@ export function writeRequests(w: Writer, requests: readonly Request[]): void {
 
 /**
  * Returns views of the bytes, or null if there are more than `max` requests or the bytes are
- * invalid.
+ * invalid. The requests may be malformed: a log of 0.6.0 can hold such a proposal, and its replica
+ * has to remember that vote. New requests are validated on admission (authentication/keyring.ts).
  */
 export function readRequests(r: Reader, max: number): Request[] | null {
   let manifest = EMPTY

@@ -14,6 +14,7 @@ import {
   writeEnabling,
   writeTexts,
 } from '../encoding.js'
+import { isClusterCommand } from '../request-validation.js'
 import type { EntryId, LogEntry } from './messages.js'
 
 /** Encoded entries. An entry never changes, so neither does its encoding. */
@@ -169,7 +170,13 @@ export function readRequests(r: Reader): Request[] | null {
     requests.push({ session, seq, ackedThrough, command: r.chunk() })
   }
   const isSent = r.left > 0 && r.bytes[r.at] === SENDERS
-  return readEnabling(r, isSent ? readSenders(r, requests) : requests)
+  const marked = readEnabling(r, isSent ? readSenders(r, requests) : requests)
+  return marked?.some(isOfLaterRelease) === true ? null : marked
+}
+
+/** Members trust each other, so only a later release can have written an unknown cluster command. */
+function isOfLaterRelease({ enables, command }: Request): boolean {
+  return enables === true && !isClusterCommand(command)
 }
 
 /**

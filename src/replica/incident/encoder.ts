@@ -16,10 +16,10 @@ import { crc32c } from '../../base/crc32c.js'
 import { PRINCIPAL_BYTES } from '../../consensus/auth.js'
 import { isList } from '../../consensus/authentication/manifest.js'
 import type { Request } from '../../consensus/contract.js'
-import { isClusterCommand } from '../../consensus/encoding.js'
 import type { NodeId } from '../../consensus/ids.js'
 import { encodeKeyChange, type KeyChange } from '../../consensus/key-change.js'
 import type { Commit, Prepare, Proposed } from '../../consensus/pbft/messages.js'
+import { isClusterCommand } from '../../consensus/request-validation.js'
 import { Output } from './output.js'
 
 export type Vote = Proposed | Prepare | Commit

@@ -43,12 +43,16 @@ describe.each([
     expect(codec.decode(plain)).toEqual([put, unmarked])
   })
 
-  it('rejects an entry that enables a feature of a later release', () => {
-    const command = encodeFeatures(new Set(['of-a-later-release' as Feature]))
-    expect(codec.decode(codec.encode([{ ...enabling, command }]))).toBeNull()
+  it('rejects an unknown flag, and one that applies to no request', () => {
     expect(codec.decode(Uint8Array.of(...codec.encode([unmarked]), 2))).toBeNull()
     expect(codec.decode(Uint8Array.of(...codec.encode([put]), 1))).toBeNull()
   })
+})
+
+it('rejects a feature of a later release over Raft, and leaves it to the machine over PBFT', () => {
+  const requests = [{ ...enabling, command: encodeFeatures(['of-a-later-release' as Feature]) }]
+  expect(raft.decode(raft.encode(requests))).toBeNull()
+  expect(pbft.decode(pbft.encode(requests))).toEqual(requests)
 })
 
 it('names the senders of requests so that 0.2.0 rejects the entry', () => {

@@ -1,0 +1,52 @@
+/**
+ * Decides whether a request is well formed, for clients and PBFT peers alike. The rules use no state,
+ * so a backup accepts whatever a correct primary has accepted. They apply to new requests only:
+ * logged and certified batches keep their meaning.
+ */
+import type { Request } from './contract.js'
+import { decodeFeatures } from './features.js'
+import { decodeKeyChange } from './key-change.js'
+import { decodeVersion } from './machine-version.js'
+import { decodeVote } from './maintenance-vote.js'
+
+/** Returns why the request is malformed, or null. Any list of well-formed ones decodes to itself. */
+export function requestProblem(request: Request): string | null {
+  const { session, seq, ackedThrough, command, enables = false } = request
+  if (!isCounter(session) || !isCounter(seq) || !isCounter(ackedThrough))
+    return 'a number is above 2^53-1'
+  // No signature covers `enables`, and the encoding has one flag for a whole list. If it were free:
+  // 1. A faulty backup forwards a command without a session and without the flag, and then a vote.
+  // 2. The primary puts both into one batch, and sets the flag because of the vote.
+  // 3. The backups, and the primary after a restart, decode another batch than the primary holds.
+  if (enables !== impliesEnables(request)) return 'the flag `enables` contradicts the request'
+  if (session === 0) {
+    const isKnown = enables ? isClusterCommand(command) : command.length === 0
+    return isKnown ? null : 'a command needs a session'
+  }
+  if (seq === 0) return 'seq starts at 1'
+  if (seq <= ackedThrough) return 'acked_through covers seq: its answer was already acknowledged'
+  return null
+}
+
+export function isWellFormed(request: Request): boolean {
+  return requestProblem(request) === null
+}
+
+/** Derives `Request.enables` from the fields that a client signs. */
+export function impliesEnables(signed: {
+  readonly session: number
+  readonly command: Uint8Array
+  readonly readOnly?: boolean | undefined
+}): boolean {
+  return signed.session === 0 && signed.command.length > 0 && signed.readOnly !== true
+}
+
+/** Whether this release can read the command of a request with `enables`. */
+export function isClusterCommand(command: Uint8Array): boolean {
+  const decoders = [decodeFeatures, decodeKeyChange, decodeVersion, decodeVote]
+  return decoders.some((decode) => decode(command) !== null)
+}
+
+function isCounter(value: number): boolean {
+  return Number.isSafeInteger(value) && value >= 0
+}
