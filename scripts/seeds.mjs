@@ -37,6 +37,7 @@ const COUNTS = {
   'pbft-tables': [1, 100],
   'pbft-progress': [0, 40],
   'pbft-votes': [3, 100],
+  'pbft-adversary': [4, 300],
   'pbft-deploys': [4, 30],
 }
 const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')

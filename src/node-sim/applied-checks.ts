@@ -35,6 +35,7 @@ export function appliedChecks(
       'few-requests': saw('requests-counted'),
     }
   if (load === 'quota' || load === 'votes') return { 'no-space': saw('no-space') }
+  if (load === 'adversary') return { rights: saw('mutated-Forward', 'mutated-PrePrepare') }
   if (load === 'emptied') return { 'space-back': saw('store-emptied', 'disk-emptied') }
   if (load === 'journal')
     return {

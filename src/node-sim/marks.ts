@@ -1,4 +1,6 @@
 /** Situations that many seeds together have to reach. Otherwise a check has nothing to look at. */
+import { GATE, type Message } from '../consensus/pbft/messages.js'
+
 const NODE_MARKS = {
   'watch-resumed': 'a watch has lost its stream and gone on on another',
   compacted: 'the history was compacted',
@@ -153,7 +155,17 @@ export const VOTES_MARKS = {
   'former-key-voted': 'a replica voted with its new key and with its former one',
 } as const
 
+export const ADVERSARY_MARKS = {
+  ...Object.fromEntries(
+    Object.keys(GATE).map((type) => [`mutated-${type}`, `the adversary sent a mutated ${type}`]),
+  ),
+  'adversary-is-user': "the adversary's client key had permissions",
+  'member-replaced': PBFT_NODE_MARKS['member-replaced'],
+} as const
+
 export type NodeMark =
+  | `mutated-${Message['type']}`
+  | keyof typeof ADVERSARY_MARKS
   | keyof typeof VOTES_MARKS
   | keyof typeof WRITERS_MARKS
   | keyof typeof ARCHIVE_MARKS

@@ -57,6 +57,8 @@ export class Member {
   archiveOf: ((process: SimProcess) => Objects) | null = null
   /** Runs in each process before its node starts. A NodeError ends the process. */
   prepare: ((process: SimProcess) => Promise<void>) | null = null
+  /** Called with the node of each process once it has opened its ports. */
+  onNode: ((node: RunningNode) => void) | null = null
   powerLosses = 0
   /** Why its last process ended by itself. */
   error: NodeError | null = null
@@ -158,6 +160,7 @@ export class Member {
         host: this.hostOf(process),
         signal,
       })
+      this.onNode?.(this.node)
       if (signal.aborted) await this.node.close()
       await this.node.closed
     } catch (error) {

@@ -34,6 +34,8 @@ export const ARCHIVE = 'archive'
 export const SECOND_WRITER = 'second-writer'
 /** The same for false-votes.ts. */
 export const FALSE_VOTES = 'false-votes'
+/** The same for the folder adversary. */
+export const ADVERSARY = 'adversary'
 /** The size up to which a cluster of nodes that join by themselves is scaled. */
 export const JOINING_MACHINES = 5
 
@@ -47,7 +49,7 @@ export interface Plan {
    * `sparse`: one client with long pauses, while members move and are copied.
    * `progress`: tables that have to get their work done in time. `archive`: few keys, leases and users.
    * `reads`: tables in each member, while the members change. `writers`: lone nodes share an archive.
-   * `votes`: replicas without client keys maintain the store.
+   * `votes`: replicas without client keys maintain the store. `adversary`: a replica mutates messages.
    */
   readonly load:
     | 'mixed'
@@ -63,6 +65,7 @@ export interface Plan {
     | 'archive'
     | 'writers'
     | 'votes'
+    | 'adversary'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -209,4 +212,10 @@ export function withFalseVotes(plan: Plan, random: RandomState): Plan {
   const network = { ...plan.network, bufferBytes: 256 * 1024, splitRate: 0 }
   const snapshotEntries = Math.min(plan.snapshotEntries / 2, 128)
   return { ...withArchive(plan, random, null), load: 'votes', network, snapshotEntries }
+}
+
+/** The adversary needs a running cluster, so the members start together. */
+export function withAdversary(plan: Plan, random: RandomState): Plan {
+  const snapshotEntries = pick(random, [8, 32, 10_000])
+  return { ...withArchive(plan, random, null), load: 'adversary', lateMsMax: 0, snapshotEntries }
 }

@@ -17,6 +17,7 @@ import type { ProtocolName } from '../consensus/protocols.js'
 import { check, Violation } from '../sim/checkers/violation.js'
 import type { SeedFailure, SeedReport } from '../sim/run/options.js'
 import { World } from '../sim/world.js'
+import { AdversaryLoad } from './adversary/load.js'
 import { appliedChecks } from './applied-checks.js'
 import { Archiving } from './archive/archiving.js'
 import { BUCKET_FAULTS } from './archive/bucket.js'
@@ -35,6 +36,7 @@ import { loseNames } from './lost-names.js'
 import { MOVES_FAULTS, Moves } from './moves/moves.js'
 import { Operator } from './operator.js'
 import {
+  ADVERSARY,
   ARCHIVE,
   AUTO_JOIN,
   DEPLOY,
@@ -43,6 +45,7 @@ import {
   FIRST_START,
   MOVES,
   SECOND_WRITER,
+  withAdversary,
   withArchive,
   withAutoJoin,
   withFalseVotes,
@@ -96,7 +99,8 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
   const joining = isAutoJoin ? withAutoJoin(drawn, faults) : loaded
   const moving = isMoves ? withMoves(drawn, faults, nodes) : joining
   const voting = faults?.includes(FALSE_VOTES) === true ? withFalseVotes(drawn, random) : moving
-  const plan = faults?.includes(SECOND_WRITER) === true ? withWriters(drawn, random) : voting
+  const attacked = faults?.includes(ADVERSARY) === true ? withAdversary(drawn, random) : voting
+  const plan = faults?.includes(SECOND_WRITER) === true ? withWriters(drawn, random) : attacked
   const kinds = [
     ...plan.faults,
     ...(isFirstStart ? FIRST_START_FAULTS : []),
@@ -104,6 +108,7 @@ export async function runNodes(options: NodesOptions): Promise<SeedReport> {
     ...(isMoves ? MOVES_FAULTS : []),
     ...(plan.load === 'journal' ? [DEPLOY] : []),
     ...(plan.load === 'votes' ? [FALSE_VOTES] : []),
+    ...(plan.load === 'adversary' ? [ADVERSARY] : []),
     ...(plan.load === 'archive' ? BUCKET_FAULTS : []),
     ...(plan.load === 'writers' ? WRITERS_FAULTS : []),
   ]
@@ -175,16 +180,17 @@ async function direct(cluster: Cluster, { forMs, struck, starter }: Direction): 
 function ownLoadOf(
   cluster: Cluster,
   struck: Map<string, number>,
-): Deploys | Archiving | FalseVotes | null {
+): Deploys | Archiving | FalseVotes | AdversaryLoad | null {
   const { load } = cluster.plan
   if (load === 'journal') return new Deploys(cluster, struck)
   if (load === 'archive') return new Archiving(cluster, struck)
+  if (load === 'adversary') return new AdversaryLoad(cluster, struck)
   return load === 'votes' ? new FalseVotes(cluster, struck) : null
 }
 
 function clientsOf(cluster: Cluster): Promise<void>[] {
   const { plan, world } = cluster
-  if (plan.load === 'archive' || plan.load === 'votes') return []
+  if (plan.load === 'archive' || plan.load === 'votes' || plan.load === 'adversary') return []
   if (plan.load === 'bulk') return [writeInBulk(cluster)]
   if (plan.load === 'tables') return [useTables(cluster)]
   if (plan.load === 'progress') return [checkProgress(cluster)]

@@ -23,6 +23,7 @@ const DEPLOYS = [
 
 const ARCHIVE = ['archive', 'kill', 'power-loss', 'stop', 'suspend', 'partition', 'slow-disk']
 const VOTES = ['false-votes', 'kill', 'power-loss', 'restart-all', 'suspend', 'partition']
+const ADVERSARY = ['adversary', 'kill', 'power-loss', 'stop', 'restart-all', 'partition', 'reset']
 
 const CLOCKS = [
   ...WALL_CLOCK_KINDS,
@@ -99,6 +100,7 @@ const TABLE = {
   'pbft-tables': { ...PBFT, wholeNodes: true, tables: true, forMs: 10_000 },
   'pbft-progress': { ...PBFT, wholeNodes: true, tables: true, progress: true, forMs: 5_000 },
   'pbft-votes': { ...PBFT, wholeNodes: true, forMs: 15_000, faults: VOTES },
+  'pbft-adversary': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: ADVERSARY },
   'pbft-deploys': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: DEPLOYS },
 } satisfies Record<string, Mode>
 

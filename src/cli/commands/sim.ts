@@ -6,6 +6,7 @@
 import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import {
+  ADVERSARY_MARKS,
   ARCHIVE_MARKS,
   AUTO_JOIN_MARKS,
   DEPLOY_MARKS,
@@ -20,6 +21,7 @@ import {
   WRITERS_MARKS,
 } from '../../node-sim/marks.js'
 import {
+  ADVERSARY,
   ARCHIVE,
   AUTO_JOIN,
   DEPLOY,
@@ -60,6 +62,17 @@ import {
   summaryLines,
   unreachedMarks,
 } from '../sim/summary.js'
+
+/** Faults of whole nodes that bring their own clients. */
+const OWN_LOADS = [
+  DEPLOY,
+  AUTO_JOIN,
+  MOVES,
+  ARCHIVE,
+  SECOND_WRITER,
+  FALSE_VOTES,
+  ADVERSARY,
+] as const
 
 export interface SimFlags {
   readonly protocol: string
@@ -110,9 +123,7 @@ export async function sim(flags: SimFlags): Promise<number> {
     (flags.tables !== true || flags.progress || flags.protocol !== 'raft')
   )
     throw usageError('--reads: needs --tables and --protocol raft, without --progress')
-  const ownLoad = ([DEPLOY, AUTO_JOIN, MOVES, ARCHIVE, SECOND_WRITER, FALSE_VOTES] as const).find(
-    (kind) => flags.faults?.includes(kind),
-  )
+  const ownLoad = OWN_LOADS.find((kind) => flags.faults?.includes(kind))
   if (flags.tables === true && ownLoad !== undefined)
     throw usageError(`--tables: not together with the fault ${ownLoad}`)
   if (flags.shrink === true || flags.recipe !== undefined || flags.diagram !== undefined)
@@ -134,6 +145,7 @@ export async function sim(flags: SimFlags): Promise<number> {
           [ARCHIVE]: ofArchive,
           [SECOND_WRITER]: WRITERS_MARKS,
           [FALSE_VOTES]: VOTES_MARKS,
+          [ADVERSARY]: ADVERSARY_MARKS,
         }[ownLoad]
   const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
   const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
@@ -206,18 +218,12 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
     ...NODE_FAULTS,
     DEPLOY,
     ARCHIVE,
-    ...(protocol === 'raft' ? [FIRST_START, AUTO_JOIN, MOVES, SECOND_WRITER] : [FALSE_VOTES]),
+    ...(protocol === 'raft'
+      ? [FIRST_START, AUTO_JOIN, MOVES, SECOND_WRITER]
+      : [FALSE_VOTES, ADVERSARY]),
   ]
   const kinds = text === 'none' ? [] : text.split(',').map((kind) => kind.trim())
-  const [one, another] = [
-    DEPLOY,
-    FIRST_START,
-    AUTO_JOIN,
-    MOVES,
-    ARCHIVE,
-    SECOND_WRITER,
-    FALSE_VOTES,
-  ].filter((kind) => kinds.includes(kind))
+  const [one, another] = [FIRST_START, ...OWN_LOADS].filter((kind) => kinds.includes(kind))
   if (another !== undefined) throw usageError(`--faults: ${one} not together with ${another}`)
   const unknown = kinds.find((kind) => !known.includes(kind))
   if (unknown === undefined) return kinds

@@ -6,11 +6,20 @@ import { expect, test } from 'vitest'
 const sim = (...flags: string[]) =>
   promisify(execFile)(process.execPath, ['bin/quorate.js', 'sim', '--whole-nodes', ...flags])
 
-test.each(['raft', 'pbft'])(
+test.each(['raft', 'pbft', 'pbft --faults adversary'])(
   'a seed gives the same run in two processes: %s',
   { tags: 'slow' },
   async (protocol) => {
-    const flags = ['--protocol', protocol, '--seed', '7', '--for', '1s', '--doublecheck', '--json']
+    const flags = [
+      '--protocol',
+      ...protocol.split(' '),
+      '--seed',
+      '7',
+      '--for',
+      '1s',
+      '--doublecheck',
+      '--json',
+    ]
     const summary = JSON.parse((await sim(...flags)).stdout)
     expect(summary).toMatchObject({ passed: 1, failed: [] })
     expect(summary.operations.ok).toBeGreaterThan(0)

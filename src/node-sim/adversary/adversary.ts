@@ -1,0 +1,162 @@
+/**
+ * A faulty PBFT replica without a plan. It mutates the messages that its node sends or has received,
+ * signs what it can, and sends the bytes over the node's own connections.
+ */
+import { present } from '../../base/assert.js'
+import { EMPTY } from '../../base/bytes.js'
+import { readMaced } from '../../consensus/authentication/commit-macs.js'
+import type { Signer } from '../../consensus/authentication/suite.js'
+import { encodeFeatures, READABLE } from '../../consensus/features.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { encodeKeyChange } from '../../consensus/key-change.js'
+import { encodeVersion } from '../../consensus/machine-version.js'
+import { SUBJECTS, signVote } from '../../consensus/maintenance-vote.js'
+import { decodeMessage } from '../../consensus/pbft/codec.js'
+import type { Message } from '../../consensus/pbft/messages.js'
+import type { Cluster } from '../cluster.js'
+import type { Member } from '../member.js'
+import { Forger } from './forger.js'
+import { Mutator } from './mutator.js'
+
+/** Messages of each type that are kept to be mutated later. A random one is dropped. */
+const CORPUS_MAX = 24
+const BURST_MAX = 8
+
+type Send = (to: NodeId, bytes: Uint8Array) => void
+
+export class Adversary {
+  readonly #cluster: Cluster
+  readonly #clientKey: Signer
+  readonly #onSent: () => void
+  readonly #mutator: Mutator
+  readonly #corpus = new Map<Message['type'], Message[]>()
+  /** Share of its node's messages that it mutates. With few, it stays primary for longer. */
+  readonly #mutatedShare: number
+  #controlled: { readonly member: Member; readonly forger: Forger; readonly send: Send } | null =
+    null
+
+  constructor(cluster: Cluster, clientKey: Signer, onSent: () => void) {
+    this.#cluster = cluster
+    this.#clientKey = clientKey
+    this.#onSent = onSent
+    this.#mutator = new Mutator(cluster.world.random)
+    this.#mutatedShare = cluster.one(0.01, 0.1, 0.4)
+  }
+
+  /** Makes this member the faulty one, from its next start on. */
+  control(member: Member): void {
+    const { id: clusterId, world } = this.#cluster
+    const { name, pbft } = member.config
+    const forger = new Forger({
+      ...{ clusterId, name, keys: present(pbft), clientKey: this.#clientKey },
+      shouldSign: (part) => !this.#mutator.isOriginal(part) && world.chance(0.85),
+    })
+    member.mayEnd = true
+    intercept(member, (send) => {
+      this.#controlled = { member, forger, send }
+      return (to, bytes) => {
+        const message = this.#record(bytes)
+        if (message === null || !world.chance(this.#mutatedShare)) return send(to, bytes)
+        this.#send([to], message, world.int(1, 2))
+        if (world.chance(0.5)) send(to, bytes)
+      }
+    })
+  }
+
+  /** Records what this correct member sends to the faulty one. */
+  listenTo(member: Member): void {
+    intercept(member, (send) => (to, bytes) => {
+      if (to === this.#controlled?.member.config.name) this.#record(bytes)
+      send(to, bytes)
+    })
+  }
+
+  /** Sends some recorded messages of one type in a row, most of them mutated. */
+  burst(): void {
+    const cluster = this.#cluster
+    const { world, members } = cluster
+    const member = this.#controlled?.member
+    if (member?.node == null) return
+    const peers = members.filter((one) => one !== member).map(({ config }) => config.name)
+    const targets = world.chance(0.6) ? peers : peers.filter(() => world.chance(0.5))
+    this.#recordClusterCommand()
+    // Any replica may forward requests at any time, so these get furthest into the others.
+    const type = world.chance(0.4) ? 'Forward' : cluster.one(...this.#corpus.keys())
+    const messages = present(this.#corpus.get(type))
+    member.process?.after(0, () => {
+      for (let left = world.int(1, BURST_MAX); left > 0; left--)
+        this.#send(targets, cluster.one(...messages), cluster.one(0, 1, 1, 2, 3))
+    })
+  }
+
+  #send(targets: readonly NodeId[], original: Message, mutations: number): void {
+    const cluster = this.#cluster
+    const { forger, send } = present(this.#controlled)
+    const { type, ...fields } = original
+    let mutated = fields
+    for (let i = 0; i < mutations; i++) mutated = this.#mutator.mutate(mutated)
+    const encoded = forger.encode(mutations === 0 ? original : ({ type, ...mutated } as Message))
+    if (encoded === null) return
+    const bytes = cluster.world.chance(0.05) ? this.#mutator.mutate(encoded) : encoded
+    cluster.world.tell(() => `fault: adversary to ${targets.join()}: ${describe(decode(bytes))}`)
+    if (mutations > 0) cluster.mark(`mutated-${type}`)
+    this.#onSent()
+    for (const to of targets) send(to, bytes)
+  }
+
+  /** Returns the decoded message. */
+  #record(bytes: Uint8Array): Message | null {
+    const message = decode(bytes)
+    if (message !== null) this.#keep(message)
+    return message
+  }
+
+  #keep(message: Message): void {
+    this.#mutator.observe(message)
+    const kept = this.#corpus.get(message.type) ?? []
+    this.#corpus.set(message.type, kept)
+    if (kept.push(message) > CORPUS_MAX) kept.splice(this.#cluster.world.int(0, CORPUS_MAX - 1), 1)
+    // A backup can forward the requests of a proposal, too.
+    const requests = message.type === 'PrePrepare' ? (message.batch?.requests ?? []) : []
+    if (requests.length > 0) this.#keep({ type: 'Forward', requests })
+  }
+
+  /** Normal traffic has too few of these requests to learn them from. */
+  #recordClusterCommand(): void {
+    const cluster = this.#cluster
+    const { member, forger } = present(this.#controlled)
+    const { signer, changes = [] } = present(member.config.pbft)
+    const [seq, epoch] = [cluster.world.int(1, 2 ** 30), changes.length]
+    const ballot = { subject: cluster.one(...SUBJECTS), value: cluster.world.int(0, 3), epoch }
+    const vote = signVote({ clusterId: cluster.id, signer }, ballot, seq)
+    const { publicKey } = this.#clientKey
+    const change = {
+      epoch: epoch + 1,
+      replica: 'added',
+      formerKey: EMPTY,
+      publicKey,
+      signatures: [],
+    }
+    const other = cluster.one(encodeFeatures(READABLE), encodeVersion(2), encodeKeyChange(change))
+    const request = cluster.one(vote, forger.signRequest({ ...vote, command: other }))
+    this.#keep({ type: 'Forward', requests: [request] })
+  }
+}
+
+/** Replaces how each process of the member sends its consensus messages. */
+function intercept(member: Member, around: (send: Send) => Send): void {
+  member.onNode = ({ communicator }) => {
+    communicator.send = around(communicator.send.bind(communicator))
+  }
+}
+
+function decode(bytes: Uint8Array): Message | null {
+  return decodeMessage(readMaced(bytes)?.bytes ?? bytes)
+}
+
+function describe(message: Message | null): string {
+  return JSON.stringify(message, function (this: Record<string, unknown>, name, value: unknown) {
+    const field = this[name]
+    return field instanceof Uint8Array ? `${field.length} bytes` : value
+  })
+}

@@ -1,0 +1,199 @@
+/**
+ * Clients use a PBFT cluster in which the adversary holds one replica's key and one client's. The
+ * correct replicas have to serve them beside it, without it, and after they have all restarted.
+ */
+import { randomBytes } from 'node:crypto'
+import { present } from '../../base/assert.js'
+import { toHex } from '../../base/bytes.js'
+import { utf8Encode } from '../../base/utf8.js'
+import type { Client } from '../../client/client.js'
+import { EtcdClient } from '../../client/etcd/client.js'
+import { compare, op } from '../../client/etcd/txn.js'
+import type { Signer } from '../../consensus/authentication/suite.js'
+import { newGenesis } from '../../consensus/genesis.js'
+import { nodeSuite } from '../../crypto/node.js'
+import { Permission_Type } from '../../gen/etcd/api/authpb/auth.js'
+import { check } from '../../sim/checkers/violation.js'
+import { observe, useKeys, write } from '../clients/keys.js'
+import { attempt, type Cluster } from '../cluster.js'
+import type { Member } from '../member.js'
+import { giveUp } from '../operator.js'
+import { ADVERSARY } from '../plan.js'
+import { ReplicaOperator } from '../replica-operator.js'
+import { Adversary } from './adversary.js'
+
+/** The keys that the adversary's client may write, in the runs in which it is a user. */
+const OWN_PREFIX = '/adversary/'
+/** So many writes in a row count as progress. One may slip between two view changes. */
+const WRITES_IN_A_ROW = 3
+/** Sent when the adversary has seen the most, and no restart can hide their effect. */
+const LAST_BURSTS = 80
+const RECORDER_BYTES = 256 * 1024
+
+export class AdversaryLoad {
+  readonly #cluster: Cluster
+  readonly #root: Signer = nodeSuite.signer(randomBytes(32))
+  readonly #stolen: Signer = nodeSuite.signer(randomBytes(32))
+  readonly #adversary: Adversary
+  readonly #correct: readonly Member[]
+  #faulty: Member
+
+  constructor(cluster: Cluster, struck: Map<string, number>) {
+    const { members, world } = cluster
+    const count = () => void struck.set(ADVERSARY, (struck.get(ADVERSARY) ?? 0) + 1)
+    this.#cluster = cluster
+    this.#adversary = new Adversary(cluster, this.#stolen, count)
+    // The first two are the primaries of most runs.
+    this.#faulty = cluster.one(...members, ...members.slice(0, 2))
+    this.#correct = members.filter((one) => one !== this.#faulty)
+    const file = {
+      clients: [
+        { name: 'root', publicKey: this.#root.publicKey },
+        { name: 'stolen', publicKey: this.#stolen.publicKey },
+      ],
+      allowAnonymousClients: world.chance(0.3),
+      genesis: newGenesis(toHex(this.#root.publicKey)),
+    }
+    const recorderBytes = cluster.one(0, RECORDER_BYTES)
+    for (const member of members) {
+      const { config } = member
+      const client = member === this.#faulty ? this.#stolen : this.#root
+      const pbft = { ...present(config.pbft), ...file, client }
+      member.config = { ...config, pbft, limits: { ...config.limits, recorderBytes } }
+    }
+    this.#adversary.control(this.#faulty)
+    for (const member of this.#correct) this.#adversary.listenTo(member)
+    cluster.history.listeners.add(({ key, value }) => {
+      const isOfRoot = value === null || /^v\d+$/.test(value)
+      check(isOfRoot || key.startsWith(OWN_PREFIX), 'rights', () => `the adversary wrote ${key}`)
+    })
+  }
+
+  async work(): Promise<void> {
+    const cluster = this.#cluster
+    const { world, runtime } = cluster
+    void observe(cluster, this.#etcd('observer'))
+    this.#attack().catch(runtime.fail)
+    const client = await cluster.loadedQuorate('c1', undefined, this.#root)
+    await Promise.all([
+      useKeys(cluster, client),
+      useKeys(cluster, this.#etcd('c2')),
+      this.#useStolenKey(),
+      world.chance(0.5) && this.#grantOwnPrefix(),
+      world.chance(0.2) && this.#replaceKey(client),
+    ])
+  }
+
+  async judge(): Promise<void> {
+    const cluster = this.#cluster
+    const { history } = cluster
+    const client = await cluster.loadedQuorate('judge', undefined, this.#root)
+    await this.#requireProgress(client, 'beside the adversary')
+    for (let i = 0; i < LAST_BURSTS; i++) {
+      this.#adversary.burst()
+      await cluster.sleep(5)
+    }
+    giveUp(cluster, this.#faulty)
+    this.#faulty.kill('process')
+    await this.#requireProgress(client, 'without the adversary')
+    await this.#requireStableView()
+    for (const member of this.#correct) member.kill(cluster.one('process', 'power'))
+    for (const member of this.#correct) member.start()
+    await this.#requireProgress(client, 'after a restart')
+    await cluster.until(
+      'the watch reaches the last write',
+      () => history.revision >= history.highest,
+    )
+    await cluster.until('the correct replicas have the same state', () => {
+      const hashes = this.#correct.map(({ node }) => node?.replica.running?.machine.fullHash())
+      return hashes.every((hash) => hash !== undefined && hash === hashes[0])
+    })
+  }
+
+  /** Continues after the other faults have ended, for as long as its node runs. */
+  async #attack(): Promise<void> {
+    const cluster = this.#cluster
+    const pauseMs = cluster.one(60, 200)
+    for (;;) {
+      await cluster.sleep(cluster.world.exponential(pauseMs))
+      this.#adversary.burst()
+    }
+  }
+
+  async #requireProgress(client: Client, when: string): Promise<void> {
+    const cluster = this.#cluster
+    await cluster.until(`writes succeed ${when}`, async () => {
+      for (let i = 0; i < WRITES_IN_A_ROW; i++) {
+        const error = await write(cluster, '/last', (value) => client.put('/last', value))
+        if (error !== null) throw error
+      }
+      return true
+    })
+  }
+
+  /** A request that can never be executed ends one view after the other, even if writes succeed. */
+  async #requireStableView(): Promise<void> {
+    const cluster = this.#cluster
+    const views = () => this.#correct.map(({ node }) => node?.replica.term).join()
+    await cluster.until('the view stops changing', async () => {
+      const before = views()
+      await cluster.sleep(2 * cluster.plan.timing.electionTimeoutMs)
+      return views() === before
+    })
+  }
+
+  /** Gives the adversary sessions of its own, so that the store executes its mutated commands. */
+  async #useStolenKey(): Promise<void> {
+    const cluster = this.#cluster
+    const client = await cluster.loadedQuorate('c3', undefined, this.#stolen)
+    const key = `${OWN_PREFIX}key`
+    const txn = {
+      compare: [compare.version(key, '>', 0)],
+      success: [op.put(key, 'b')],
+      failure: [],
+    }
+    const calls: (() => Promise<unknown>)[] = [
+      () => client.put(key, 'a'),
+      () => client.del(key),
+      () => client.txn(txn),
+    ]
+    while (await cluster.pause(500)) await attempt(cluster.one(...calls))
+  }
+
+  /** A fault may interrupt this, which only leaves the adversary with fewer permissions. */
+  async #grantOwnPrefix(): Promise<void> {
+    const root = this.#etcd('operator')
+    const [key, rangeEnd] = [utf8Encode(OWN_PREFIX), utf8Encode(`${OWN_PREFIX}~`)]
+    const user = toHex(this.#stolen.publicKey)
+    await attempt(async () => {
+      await root.userAdd(user, null)
+      await root.roleAdd('own')
+      await root.roleGrantPermission('own', { permType: Permission_Type.READWRITE, key, rangeEnd })
+      await root.userGrantRole(user, 'own')
+      this.#cluster.mark('adversary-is-user')
+    })
+  }
+
+  /** Begins an epoch. The adversary gets the new key, and keeps the messages of the old epoch. */
+  async #replaceKey(client: Client): Promise<void> {
+    const cluster = this.#cluster
+    const numbers = cluster.members.map((_, at) => at + 1)
+    const n = cluster.members.indexOf(this.#faulty) + 1
+    const operator = new ReplicaOperator(cluster)
+    await cluster.until('a request succeeds', () => cluster.history.operations.ok > 0)
+    const keys = await operator.orderKey(client, n)
+    giveUp(cluster, this.#faulty)
+    this.#faulty.kill('process')
+    this.#faulty = cluster.newMember(n, numbers, { pbft: { ...keys, client: this.#stolen } })
+    this.#adversary.control(this.#faulty)
+    cluster.members.push(this.#faulty)
+    this.#faulty.start()
+    cluster.mark('member-replaced')
+  }
+
+  /** A client of etcd's API trusts its node, so it gets the correct ones only. */
+  #etcd(machine: string): EtcdClient {
+    const endpoints = this.#correct.map(({ endpoint }) => endpoint)
+    return new EtcdClient({ endpoints, dial: this.#cluster.dialFrom(machine) })
+  }
+}
