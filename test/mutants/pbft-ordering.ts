@@ -131,7 +131,7 @@ export const BUGS: Bugs = {
   },
   'pbft-batches-of-any-size': {
     file: 'consensus/pbft/ordering.ts',
-    find: 'bytesOf(batch) > 2 * s.options.batchBytesMax',
+    find: '!fitsBatch(batch.requests, s.options)',
     replace: 'bytesOf(batch) < 0',
     why: 'The size of proposed batches has no limit, so a faulty primary can make each replica store 1.8 GB.',
     caughtBy: {

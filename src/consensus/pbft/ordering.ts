@@ -10,7 +10,7 @@ import type { Batch, Commit, PrePrepare, Prepare, Proposed } from './messages.js
 import { quorum } from './quorum.js'
 import { awaitClients, isAwaiting } from './requests/lockstep.js'
 import { cutBatch, fillsABatch } from './requests/queue.js'
-import { bytesOf } from './requests/size.js'
+import { bytesOf, fitsBatch } from './requests/size.js'
 import * as Slots from './slot.js'
 import {
   highWatermark,
@@ -151,13 +151,9 @@ export function onPrePrepare(s: State, m: PrePrepare, out: PbftOut): void {
   advance(s, slot, out)
 }
 
-/**
- * Returns why a batch is invalid: a request occurs twice, or the batch is too large. A single
- * request may be half as large again as batchBytesMax. The limit matters because a whole window of
- * batches is kept.
- */
+/** Returns why a batch is invalid: a request occurs twice, or the batch is too large. */
 function batchProblem(s: State, batch: Batch): string | null {
-  if (bytesOf(batch) > 2 * s.options.batchBytesMax) return 'a batch that is too large'
+  if (!fitsBatch(batch.requests, s.options)) return 'a batch that is too large'
   const keys = new Set<string>()
   for (const request of batch.requests) keys.add(requestKey(request))
   return keys.size === batch.requests.length ? null : 'a request twice in one batch'

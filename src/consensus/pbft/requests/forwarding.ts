@@ -41,7 +41,7 @@ import {
 } from '../state.js'
 import { onQueued } from './lockstep.js'
 import { chargeQuota, fitsQuota, recordAnswered, releaseQuota, unanswered } from './quota.js'
-import { isLarge, largeBytesOf, ticksFor } from './size.js'
+import { fitsBatch, isLarge, largeBytesOf, ticksFor } from './size.js'
 
 /** The time between two broadcasts of a request doubles up to three times. */
 const BROADCAST_DOUBLINGS_MAX = 3
@@ -64,8 +64,9 @@ export function onPropose(
     const verdict = take(s, request, own)
     // `forwardToPrimary` sends the others to the primary later.
     if (verdict === 'new' && (own || isPrimary(s))) news.push(request)
-    if (verdict !== 'full') continue
-    out.answer(request, { type: 'Overloaded', reason: 'too many requests wait' })
+    if (verdict === 'new' || verdict === 'known') continue
+    const reason = verdict === 'full' ? 'too many requests wait' : 'request is too large'
+    out.answer(request, { type: 'Overloaded', reason })
     out.note({ rule: 'PROTOCOL 2', event: 'proposal-refused' })
   }
   const leader = knownPrimary(s)
@@ -93,13 +94,15 @@ export function onForward(s: State, requests: readonly Request[], out: PbftOut):
   if (s.active && isPrimary(s)) enqueue(s, news, out)
 }
 
-function take(s: State, request: Request, own: boolean): 'new' | 'known' | 'full' {
+function take(s: State, request: Request, own: boolean): 'new' | 'known' | 'full' | 'oversized' {
   const key = requestKey(request)
   const known = s.waiting.get(key)
   if (known !== undefined) {
     known.own ||= own
     return 'known'
   }
+  // Each primary in turn would propose it, and be replaced for that.
+  if (!fitsBatch([request], s.options)) return 'oversized'
   if (!fitsQuota(s, request)) return 'full'
   const payer = chargeQuota(s, request)
   s.waiting.set(key, {

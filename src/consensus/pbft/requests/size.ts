@@ -11,11 +11,27 @@ import type { Options } from '../options.js'
  */
 const BYTES_PER_TICK = 64 * 1024
 
+/** More than the signatures of one request take. */
+const SIGNATURES_BYTES_MAX = 512 * 1024
+
 /** Returns the approximate size of a batch. */
 export function bytesOf(batch: Batch | null | undefined): number {
   const size = new RequestSize()
   for (const request of batch?.requests ?? []) size.add(request)
   return size.bytes
+}
+
+/**
+ * Whether backups accept a batch of this size. A single command may be half as large again as
+ * batchBytesMax. The limit matters because a whole window of batches is kept, and because each has
+ * to fit into a message together with its certificate.
+ */
+export function fitsBatch(
+  requests: readonly Request[],
+  { batchBytesMax }: Pick<Options, 'batchBytesMax'>,
+): boolean {
+  const bytesMax = Math.min(2 * batchBytesMax, 1.5 * batchBytesMax + SIGNATURES_BYTES_MAX)
+  return bytesOf({ time: 0, requests }) <= bytesMax
 }
 
 /**

@@ -26,6 +26,24 @@ function watch(cluster: PbftCluster): { sent: Message[] } {
   return seen
 }
 
+describe('a request that fits into no batch', () => {
+  it.each([
+    [MIB, 2 * MIB],
+    [4 * MIB, MESSAGE_BYTES_MAX],
+  ])('is dropped if a peer forwards it: batches of %i bytes', (batchBytesMax, bytes) => {
+    const cluster = new PbftCluster(4, { batchBytesMax })
+    const { sent } = watch(cluster)
+    const largest = { ...requests(1, 1.5 * batchBytesMax)[0]!, seq: 2 }
+    for (const request of [...requests(1, bytes), largest]) {
+      const message = { type: 'Forward', requests: [request] } as const
+      cluster.replica('n1').step({ type: 'Receive', from: 'n4', message })
+    }
+    cluster.settle()
+    expect(sent.filter(({ type }) => type === 'PrePrepare').length).toBe(3)
+    expect(cluster.timesExecuted(largest)).toBe(1)
+  })
+})
+
 describe('a backup forwards', () => {
   it('ten large requests in messages of an accepted size, and they are executed', () => {
     const cluster = new PbftCluster(4)
