@@ -8,7 +8,7 @@ import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
 import type { Member } from './contract.js'
 import { type Features, featureSet } from './features.js'
-import { compareNodeIds, isReplicaId, type NodeId } from './ids.js'
+import { compareNodeIds, FIRST_EPOCH, isReplicaId, type NodeId } from './ids.js'
 
 /** A signed change of a PBFT cluster: a replica is added or removed, or gets another key. */
 export interface KeyChange {
@@ -139,6 +139,8 @@ export interface KeyHolders {
 export function keyChangeProblem(change: KeyChange, holders: KeyHolders): string | null {
   const { signatures } = change
   const { clusterId, replicas, needed } = holders
+  // No replicas precede the first epoch, and a quorum of none would need no signature.
+  if (change.epoch <= FIRST_EPOCH) return 'no change begins the first epoch'
   const problem = contentProblem(change, holders)
   if (problem !== null) return problem
   const signers = new Set(signatures.map(({ signer }) => signer))

@@ -69,6 +69,11 @@ describe('a key change', () => {
     ['signed by a stranger', { by: [...THREE.slice(1), ['n5', 5]] }, 'n5 is invalid'],
     ['signed for another cluster', { clusterId: 'c2' }, 'n1 is invalid'],
     ['for an epoch after the next', { epoch: 2 }, 'epoch 1 has not begun'],
+    [
+      'for the first epoch, unsigned',
+      { epoch: 0, replica: 'n5', formerKey: new Uint8Array(0), by: [] },
+      'the first epoch',
+    ],
     ['of a stranger', { replica: 'n5' }, 'no replica'],
     ['of another key', { formerKey: signerOf(1).publicKey }, 'another key now'],
     ['to the key of another replica', { publicKey: signerOf(1).publicKey }, 'already in use'],
