@@ -21,7 +21,7 @@ import {
   type DiagnoseResponse,
   type StatusResponse,
 } from '../gen/quorate/v1/quorate.js'
-import { decodeAnswer } from '../machine/answers.js'
+import { decodeAnswer, isUpgradeDenied } from '../machine/answers.js'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
 import type { UnaryMethod } from '../rpc/types.js'
 import { duration } from './arguments.js'
@@ -253,7 +253,8 @@ export class Client {
   ): Promise<void> {
     checkOptions('enable', options, 'enable')
     const { machineVersion = FIRST_VERSION } = options
-    resultOf(await this.#run('enable', encodeFeatures(features), options))
+    const result = resultOf(await this.#run('enable', encodeFeatures(features), options))
+    if (isUpgradeDenied(result)) throw new ClientError('InvalidRequest', AUTH_ERRORS.denied.message)
     if (machineVersion > FIRST_VERSION)
       resultOf(await this.#run('enable', encodeVersion(machineVersion), options))
   }

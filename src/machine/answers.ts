@@ -23,6 +23,11 @@ export const REFUSED_BY_CHECK = 'the state machine refuses the command'
 
 export const ANSWER_TAG = { Ok: 1, SessionOpened: 2, SessionExpired: 3, Overloaded: 4 } as const
 
+/** Whether this result of a request with `enables` is a denial. Any other lists the features. */
+export function isUpgradeDenied(result: Uint8Array): boolean {
+  return result.length === 0
+}
+
 export function encodeOk(result: Uint8Array): Uint8Array {
   const out = new Uint8Array(1 + result.length)
   out[0] = ANSWER_TAG.Ok

@@ -14,7 +14,9 @@ import {
   encodeFeatures,
   type Features,
   featureSet,
+  featuresUpTo,
   NO_FEATURES,
+  unreadable,
 } from '../consensus/features.js'
 import type { Index } from '../consensus/ids.js'
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
@@ -45,6 +47,9 @@ const OVERLOADED = encodeAnswer({ type: 'Overloaded' })
 /** The answer to a read for which the state machine threw. It is invalid on purpose. */
 const UNANSWERED = Uint8Array.of(0)
 const VOTED = encodeOk(EMPTY)
+const UPGRADE_DENIED = encodeOk(EMPTY)
+/** Earlier releases enable these for any key, and their entries have to keep their results. */
+const UNGUARDED_FEATURES = featuresUpTo('0.6.0')
 const FULL_SEED = 0x71
 
 export class SessionMachine {
@@ -312,7 +317,8 @@ export class SessionMachine {
     const ordinal = ++this.#ordinal
     const time = this.#time
     const { seq, ackedThrough } = request
-    if (request.enables === true) return this.#enable(request.command)
+    if (request.enables === true)
+      return this.#mayEnable(request) ? this.#enable(request.command) : UPGRADE_DENIED
     if (request.session === 0) return this.#openSession(request, ordinal)
     // Otherwise anybody could guess a session's number, use its seqs, and receive its answers.
     if (!this.mayUse(request)) return EXPIRED
@@ -362,6 +368,18 @@ export class SessionMachine {
   }
 
   /**
+   * Authorizes a signed request, since a faulty primary can order it without any check. This includes
+   * features that only a later release knows, so both releases deny the same requests.
+   */
+  #mayEnable({ auth, command }: Request): boolean {
+    if (auth === undefined || this.#steps.mayUpgrade?.(principalOf(auth)) !== false) return true
+    const features = decodeFeatures(command)
+    // Q replicas have signed a change of keys.
+    if (features === null) return decodeKeyChange(command) !== null
+    return unreadable(features, UNGUARDED_FEATURES).size === 0
+  }
+
+  /**
    * Enables features from the next entry on, since the requests of this entry were proposed before.
    * The answer lists all enabled features.
    */
@@ -370,7 +388,8 @@ export class SessionMachine {
     const change = decodeKeyChange(command)
     const features =
       change === null ? (decodeFeatures(command) ?? this.#raise(command)) : featuresOf(change)
-    assert(features !== null, 'a node never accepts an entry with a feature that it cannot read')
+    if (features === null)
+      throw new Error('the cluster has enabled a feature of a later release: upgrade this node')
     const all = new Set([...this.#features, ...features])
     if (all.size > this.#features.size) this.#features = all
     return encodeOk(encodeFeatures(this.#features))

@@ -121,6 +121,8 @@ export interface MachineSteps {
   /** Whether the alarm that PBFT's replicas raise together is active. */
   readonly hasVotedAlarm?: boolean
   maintain?(decision: Decision, context: ApplyContext): void
+  /** Whether the client with this key may finish an upgrade. Absent: every client may. */
+  mayUpgrade?(principal: Uint8Array): boolean
 }
 
 /** What f+1 replicas of PBFT ask of the store. */

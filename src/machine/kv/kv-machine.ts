@@ -186,6 +186,12 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return permit(this.#store, caller, command)
   }
 
+  /** Whether the client with this key may finish an upgrade now. */
+  mayUpgrade(principal: Uint8Array): boolean {
+    const { auth } = this.#store
+    return !auth.enabled || auth.user(callerOfKey(principal, auth.revision).name) !== null
+  }
+
   /** Returns why the caller may not watch the keys of a range now, or null. */
   permitWatch(caller: Caller | null, range: KeyRange): KvError | null {
     return permitRange(this.#store, caller, 'read', range)

@@ -7,6 +7,7 @@ import type { Log } from '../../base/log.js'
 import { admitMessage } from '../../consensus/authentication/admit-message.js'
 import { CommitMacs, readMaced } from '../../consensus/authentication/commit-macs.js'
 import type { Evidence } from '../../consensus/authentication/evidence.js'
+import type { Request } from '../../consensus/contract.js'
 import { FIRST_EPOCH, type NodeId } from '../../consensus/ids.js'
 import { raisesAbove } from '../../consensus/machine-version.js'
 import type { Commit, Message } from '../../consensus/pbft/messages.js'
@@ -25,6 +26,8 @@ interface CodecSetup {
   readonly log: Log
   /** The highest that this replica's state machine has. */
   readonly machineVersion: number
+  /** Other requests are removed from a Forward. */
+  readonly admitsForwarded: (request: Request) => boolean
   /**
    * Whether fault injection makes this replica Byzantine. It then also sends messages that prove
    * nothing.
@@ -50,6 +53,7 @@ export function pbftCodec({
   log,
   isByzantine,
   machineVersion,
+  admitsForwarded,
 }: CodecSetup): PbftCodec {
   const { keyring, replicaKeys, voice } = signing
   const newMacs = () =>
@@ -79,8 +83,12 @@ export function pbftCodec({
     },
     decode: (bytes, state) => {
       const maced = readMaced(bytes)
-      const message = maced === null ? null : protocols.pbft.decodeMessage(maced.bytes)
-      if (maced === null || message === null) return null
+      const decoded = maced === null ? null : protocols.pbft.decodeMessage(maced.bytes)
+      if (maced === null || decoded === null) return null
+      const message =
+        decoded.type === 'Forward'
+          ? { ...decoded, requests: decoded.requests.filter(admitsForwarded) }
+          : decoded
       if (needsLaterMachine(message, machineVersion)) return 'unneeded'
       if (state === null) return keyring.admit(message)
       const isVouchedFor = (commit: Commit) => macs.isVouchedFor(commit, maced)
@@ -90,10 +98,9 @@ export function pbftCodec({
 }
 
 /**
- * A replica neither proposes nor prepares a version that it lacks. Otherwise one faulty replica could
+ * A replica does not prepare a version that it lacks. Otherwise a faulty primary could
  * have a version ordered that nobody has, and all would stop at that entry.
  */
 function needsLaterMachine(message: Message, version: number): boolean {
-  if (message.type === 'Forward') return raisesAbove(version, message.requests)
   return message.type === 'PrePrepare' && raisesAbove(version, message.batch?.requests ?? [])
 }

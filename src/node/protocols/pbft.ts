@@ -50,6 +50,7 @@ import type { NodeConfig, PbftKeys } from '../config.js'
 import { PARTS } from '../data/storage.js'
 import { initialNames } from '../members/known.js'
 import type { Node } from '../node.js'
+import { admitsForwarded } from '../requests/upgrade-admission.js'
 import { prefixed } from '../status/status.js'
 import { Byzantine } from './byzantine.js'
 import { BYZANTINE_KINDS, ByzantineReplica } from './byzantine-replica.js'
@@ -84,6 +85,8 @@ export function pbftOf(
   if (keys === null) throw new NodeError(USAGE, 'PBFT needs keys: a cluster file and a key file')
   const clusterId = clusterIdOf(config.clusterToken, initialNames(config))
   let core: Pbft | null = null
+  /** Set when the node is created, before it receives any message. */
+  let owner: Node | null = null
   const acceptsVotes = () => core?.state.features.has('maintenanceVotes') === true
   const signing = signingOf(config.name, clusterId, keys, acceptsVotes)
   const options = optionsOf(config, clusterId, keys.signer)
@@ -99,6 +102,7 @@ export function pbftOf(
   log.info({ library: fastest.library }, 'chose the library for signatures')
   const codec = pbftCodec({
     ...{ name: config.name, signing, evidence, log, machineVersion },
+    admitsForwarded: (request) => admitsForwarded(present(owner), request),
     isByzantine: () => byzantine?.areOn === true,
   })
   const epochs = new PeerEpochs({ name: config.name, keys: replicaKeys, proofs, log })
@@ -141,8 +145,9 @@ export function pbftOf(
     memberProof: () => memberProofOf(config, replicaKeys, epochs),
     divergence: () => (core === null ? null : divergenceOf(core.state)),
     advice: () => epochs.advice,
-    membership: (node) =>
-      new PbftMembership(node, {
+    membership: (node) => {
+      owner = node
+      return new PbftMembership(node, {
         keys: replicaKeys,
         executedBy: (id) => executedBy(core, id),
         isReplaced: () => {
@@ -165,7 +170,8 @@ export function pbftOf(
             made.map(({ change }) => change),
           )
         },
-      }),
+      })
+    },
     readKeys: (records) => {
       const made = changesIn(records)
       const conflict = conflictOf(keys, made)

@@ -1,11 +1,8 @@
 /** Takes commands, reads and queries to the replica, whichever way they have come into the node. */
 
-import { toHex } from '../../base/bytes.js'
 import { messageOf } from '../../base/error-code.js'
 import { withKind } from '../../base/error-kind.js'
-import { principalOf } from '../../consensus/auth.js'
 import type { Request } from '../../consensus/contract.js'
-import { decodeFeatures } from '../../consensus/features.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
 import { machineCalled } from '../../machine/identity.js'
@@ -22,6 +19,7 @@ import type { SignedReplies } from '../../server/signed-replies.js'
 import type { Node } from '../node.js'
 import { Senders } from './senders.js'
 import { SessionClient } from './session-client.js'
+import { isUnauthorizedUpgrade, UPGRADE_DENIED } from './upgrade-admission.js'
 import { usersOf } from './users.js'
 import { Voter } from './voter.js'
 
@@ -92,22 +90,13 @@ export class Requests implements ServedRequests {
 
   machineRefusal(isKeyValue: boolean, request?: Request): string | null {
     const { kv, machine } = this.#node.replica
-    if (request?.enables === true && !this.#mayEnable(request)) return AUTH_ERRORS.denied.message
+    if (request !== undefined && isUnauthorizedUpgrade(this.#node, request))
+      return AUTH_ERRORS.denied.message
     if (kv !== null) return request === undefined ? null : this.#spaceRefusal(request)
     if (isKeyValue)
       return `this cluster runs ${machineCalled(machine.identity.name)}, not the key-value store`
     if (request === undefined || request.session === 0 || request.readOnly === true) return null
     return this.checkRefusal(request.command)
-  }
-
-  /**
-   * Over PBFT, only a user may enable features while users are on. The machine cannot decide that: once
-   * the request is in the log, an earlier release cannot read the log.
-   */
-  #mayEnable({ auth, command }: Request): boolean {
-    const users = this.#node.replica.kv?.auth
-    if (this.signed === null || !users?.enabled || decodeFeatures(command) === null) return true
-    return users.user(toHex(principalOf(auth))) !== null
   }
 
   /** Returns why the state machine's `check` rejects a command, or null. */
@@ -134,6 +123,7 @@ export class Requests implements ServedRequests {
     const { members, life, status } = this.#node
     const { recorder } = status.traces
     if (recorder !== null) done = recorder.received(request, done)
+    if (isUnauthorizedUpgrade(this.#node, request)) return done(UPGRADE_DENIED)
     const opensSession = request.session === 0 && request.enables !== true
     // No command gets past this without a session. The answer is late, as callers try again at once.
     const reason = opensSession ? members.tooFewVoters() : null

@@ -10,13 +10,14 @@ import { isUsedUp, noSession, type SessionState, seqEnded } from '../../consensu
 import type { Request } from '../../consensus/contract.js'
 import { encodeFeatures, type Features, unreadable } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { decodeAnswer } from '../../machine/answers.js'
+import { decodeAnswer, isUpgradeDenied } from '../../machine/answers.js'
 import type { ReadOutcome, SubmitDone, SubmitOutcome } from '../../replica/driver/outcomes.js'
 import type { RequestWatcher } from '../../server/dashboard/traced-put.js'
 import type { CommandOutcome, EtcdBackend } from '../../server/etcd/backend.js'
 import { Outcomes } from '../../server/etcd/outcomes.js'
 import type { ServedNode, Way } from '../../server/served-node.js'
 import type { RequestSigner } from '../protocols/request-signer.js'
+import { UPGRADE_DENIED } from './upgrade-admission.js'
 
 /**
  * Maximum number of commands in progress per lane. A session keeps 1,024 answers that are not
@@ -134,7 +135,10 @@ export class SessionClient implements EtcdBackend {
     const outcome = await this.#answerTo(request, timeoutMs, { forward: true })
     if (outcome.type !== 'Answer') return outcome
     const answer = decodeAnswer(outcome.bytes)
-    return answer?.type === 'Ok' ? { type: 'Result', result: answer.result } : UNREADABLE_ANSWER
+    if (answer?.type !== 'Ok') return UNREADABLE_ANSWER
+    return isUpgradeDenied(answer.result)
+      ? UPGRADE_DENIED
+      : { type: 'Result', result: answer.result }
   }
 
   read(timeoutMs: number): Promise<ReadOutcome> {

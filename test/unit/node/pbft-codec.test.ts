@@ -29,6 +29,7 @@ function codecOf(n: number, lies = false) {
     ),
     log: SILENT,
     machineVersion: 2,
+    admitsForwarded: () => true,
     isByzantine: () => lies,
   })
 }
@@ -52,19 +53,15 @@ it('a replica rejects votes that another one has forged', () => {
   expect(codecOf(1).decode(honest, null)).toEqual(shown(false))
 })
 
-it.each(['Forward', 'PrePrepare'] as const)(
-  'a replica ignores a %s with a version of the machine that it lacks',
-  (type) => {
-    const decoded = (version: number) => {
-      const command = encodeVersion(version)
-      const requests = [{ session: 0, seq: 1, ackedThrough: 0, command, enables: true } as const]
-      const proposed = { ...shown(false).commits[0]!, type: 'Proposed' } as const
-      const message =
-        type === 'Forward' ? { type, requests } : { type, proposed, batch: { time: 0, requests } }
-      return codecOf(1).decode(protocols.pbft.encodeMessage(message)!, null)
-    }
-    expect(decoded(3)).toBe('unneeded')
-    // It gets as far as its signatures.
-    expect(decoded(2)).not.toBe('unneeded')
-  },
-)
+it('a replica ignores a proposal with a version of the machine that it lacks', () => {
+  const decoded = (version: number) => {
+    const command = encodeVersion(version)
+    const requests = [{ session: 0, seq: 1, ackedThrough: 0, command, enables: true } as const]
+    const proposed = { ...shown(false).commits[0]!, type: 'Proposed' } as const
+    const message = { type: 'PrePrepare', proposed, batch: { time: 0, requests } } as const
+    return codecOf(1).decode(protocols.pbft.encodeMessage(message)!, null)
+  }
+  expect(decoded(3)).toBe('unneeded')
+  // It gets as far as its signatures.
+  expect(decoded(2)).not.toBe('unneeded')
+})
