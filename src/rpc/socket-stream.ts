@@ -1,7 +1,8 @@
 /** The byte stream of a process: a socket of Node, with or without TLS. */
 import type { X509Certificate } from 'node:crypto'
 import { writeSync } from 'node:fs'
-import { connect, isIP, type LookupFunction, type Socket } from 'node:net'
+import { connect, isIP, type LookupFunction, Socket } from 'node:net'
+import { messageOf } from '../base/error-code.js'
 import type { ByteStream, Reached, StreamClock, Target } from './byte-stream.js'
 import { SYSTEM_RESOLVER } from './resolver.js'
 import { certificateOf } from './tls/acceptor.js'
@@ -44,10 +45,11 @@ export function dialSocket({ authority, path, tls }: Target, onOpen: () => void)
       (error) => done(error, ''),
     )
   const way = { ...to, ...(IS_NODE ? { lookup } : {}) }
-  const socket =
+  const socket = socketOrFailure(() =>
     tls === null
       ? connect({ ...way, noDelay: true }, onOpen)
-      : connectTls(host, way, tls).once('secureConnect', onOpen)
+      : connectTls(host, way, tls).once('secureConnect', onOpen),
+  )
   const stream = new SocketStream(socket)
   stream.isResolving = path === undefined && isIP(host) === 0
   let since = performance.now()
@@ -62,6 +64,15 @@ export function dialSocket({ authority, path, tls }: Target, onOpen: () => void)
     stream.reached = { authority, connectMs: performance.now() - since }
   })
   return stream
+}
+
+/** Node throws for some invalid addresses. Callers expect every failure as the close of the stream. */
+function socketOrFailure(open: () => Socket): Socket {
+  try {
+    return open()
+  } catch (error) {
+    return new Socket().destroy(new Error(messageOf(error)))
+  }
 }
 
 /** Returns `address:port`. A port for both IP versions reports IPv4 addresses with a prefix. */

@@ -8,6 +8,7 @@
 
 import { EMPTY } from '../../base/bytes.js'
 import { latin1Decode } from '../../base/latin1.js'
+import { parseEndpoints } from '../../client/endpoints.js'
 import type { HandshakeSeals } from '../../consensus/authentication/handshake-seals.js'
 import type { Member } from '../../consensus/contract.js'
 import {
@@ -66,6 +67,8 @@ export interface FormingEvents {
  * starts more often.
  */
 const START_MS_MIN = 200
+/** Enough for a scheme, the longest DNS name and a port. */
+const ENDPOINT_CHARS_MAX = 300
 
 /** How statements of other members are trusted. `weakQuorum`: of so many members at least one is honest. */
 export interface FormingTrust {
@@ -189,7 +192,7 @@ export class Forming {
     if (!this.#isGenuine(announcement, hello)) return
     const start = startOf(announcement, hello)
     if (this.#isTooSoon(start) || this.#meet(start) === null) return
-    this.#clientEndpoints.set(hello.nodeId, announcement.clientEndpoint)
+    this.#clientEndpoints.set(hello.nodeId, validEndpointOf(announcement))
     const { formed, members } = announcement.formation
     if (formed && !areRivals(this.#list, members)) this.#formed.add(hello.nodeId)
     if (announcement.met.some((one) => this.#isOwn(one))) this.#acceptedBy(hello.nodeId)
@@ -444,6 +447,15 @@ export class Forming {
 function startOf(announcement: Announcement | null, { nodeId, uid }: HelloHeard) {
   const start = announcement?.start ?? null
   return start !== null && start.id === nodeId && start.uid === uid ? start : null
+}
+
+/**
+ * Returns an empty string unless the peer has announced one valid endpoint. The dashboard dials it,
+ * and clients receive it from this node.
+ */
+function validEndpointOf({ clientEndpoint }: Announcement): string {
+  if (clientEndpoint.length > ENDPOINT_CHARS_MAX || /[,\p{Cc}]/u.test(clientEndpoint)) return ''
+  return 'bad' in parseEndpoints([clientEndpoint]) ? '' : clientEndpoint
 }
 
 function wiped(by: readonly NodeId[], formedWith: string): NodeError {

@@ -126,6 +126,22 @@ it('a node sends its start number once it is known, also if its client address w
   expect(decodeAnnouncement(n1.said)?.start).toMatchObject(startOf('n1', 2))
 })
 
+it.each([
+  ['a host and port', 'n2.example:2379', true],
+  ['IPv6 and TLS', 'https://[::1]:2379', true],
+  ['a Unix socket', 'unix:///run/my app/n2.sock', true],
+  ['no port', 'n2', false],
+  ['a port out of range', 'n2:65536', false],
+  ['a long host', `${'n'.repeat(40_000)}:2379`, false],
+  ['a list', 'unix://n2.sock,n2', false],
+  ['a control character', 'unix://\u001b[2J', false],
+])("a peer's client endpoint with %s is kept only if it is valid", (_, clientEndpoint, isValid) => {
+  const [n1, seals] = [new N1(sealsOf('n1')), sealsOf('n2')]
+  const word = { formation: FORMED, clientEndpoint, start: sealed(startOf('n2', 1), seals) }
+  expect(n1.hears('n2', announced(word, [], seals))).toBeNull()
+  expect(n1.forming.clientEndpointOf('n2')).toBe(isValid ? clientEndpoint : '')
+})
+
 describe('where members trust each other', () => {
   it('a start number is accepted only from the directory that it belongs to', () => {
     const n1 = new N1(NO_SEALS)

@@ -216,3 +216,12 @@ test('a paused stream delivers all messages before its end', async () => {
   expect(await over.promise).toBeNull()
   expect(heard).toEqual(['a', 'b', 'c'])
 })
+
+test('a call to a port that is out of range fails as unsent', async () => {
+  const channel = connect('127.0.0.1:65536')
+  closing.push(() => channel.close())
+  await expect(channel.unary(echo, 'x', { timeoutMs: 5_000 })).rejects.toMatchObject({
+    code: Code.UNAVAILABLE,
+    undelivered: 'unsent',
+  })
+})
