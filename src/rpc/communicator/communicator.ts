@@ -175,7 +175,8 @@ export class Communicator implements CommunicatorPort {
 
   /** Requests a part of a snapshot. A lost request is repeated by the caller. */
   askPart(from: NodeId, snapshot: Uint8Array, part: Uint8Array): void {
-    if (!this.#closed && this.#host.formed) this.#asker.ask(from, { snapshot, part })
+    const endpoint = this.#links.get(from)?.endpoint
+    if (!this.#closed && this.#host.formed) this.#asker.ask(from, endpoint, { snapshot, part })
   }
 
   /** No more parts are needed from this peer for now. */

@@ -24,8 +24,8 @@ export class StateAsker {
     this.#host = host
   }
 
-  ask(from: NodeId, request: PartRequest): void {
-    const endpoint = this.#host.options.peers.get(from)
+  /** `endpoint`: undefined if the peer is not a member. */
+  ask(from: NodeId, endpoint: string | undefined, request: PartRequest): void {
     if (endpoint === undefined) {
       this.#host.counters.droppedUnknown++
       return

@@ -61,6 +61,15 @@ describe('a part of a snapshot', () => {
     expect(answered.all).toEqual(['n2 3 5', 'n2 2 none'])
   })
 
+  test('is requested from a peer that was added after the start', async () => {
+    await a.stop()
+    a = await new TestNode('n1', a.port, new Map()).start()
+    a.communicator.setPeers(new Map([['n2', `127.0.0.1:${b.port}`]]))
+    ask(1)
+    expect(a.counter('dropped_unknown')).toBe(0)
+    await asked.count(1)
+  })
+
   test('is not requested from a blocked peer, and does not connect to it', async () => {
     a.communicator.setPartition(['n2'])
     ask(1)
