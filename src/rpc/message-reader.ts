@@ -30,7 +30,7 @@ export class MessageReader {
   acceptsGzip = false
   /** Of the message that was begun last. */
   #isCompressed = false
-  readonly #budget: Budget
+  #budget: Budget
   /** The bytes to read next. */
   #chunk: Buffer | null = null
   #at = 0
@@ -41,6 +41,11 @@ export class MessageReader {
   /** `budget`: reserved for incomplete messages, and released when they are complete. */
   constructor(bytesMax: number, budget: Budget) {
     this.bytesMax = bytesMax
+    this.#budget = budget
+  }
+
+  /** Replaces the budget. No message may be incomplete. */
+  setBudget(budget: Budget): void {
     this.#budget = budget
   }
 

@@ -1,4 +1,5 @@
 /** A streaming call on the server: receives and sends messages, and ends with a status. */
+import { ByteBudget } from './byte-budget.js'
 import { Call, type CallOrigin } from './call.js'
 import type { RawStream } from './grpc-stream.js'
 import { Errors } from './http2/errors.js'
@@ -23,7 +24,7 @@ export class StreamCall extends Call implements RawStream {
   /** The client has sent everything. */
   #isAllHere = false
 
-  /** `firstBytesMax`: maximum size of the first message. */
+  /** `firstBytesMax`: maximum size of a message before `admit`. */
   constructor(
     origin: CallOrigin,
     open: OpenCalls,
@@ -39,6 +40,18 @@ export class StreamCall extends Call implements RawStream {
     this.#isOnePerCaller = options.isOnePerCaller
     this.isEndless = options.isEndless
     this.awaitsRest(false)
+  }
+
+  /**
+   * A caller's only call holds one message at most, so it leaves the shared budget. Otherwise:
+   * 1. A faulty replica begins messages that use up the budget, and never completes them.
+   * 2. Each message of a correct replica that arrives in pieces fails its stream.
+   */
+  admit(): void {
+    this.reader.bytesMax = this.#bytesMax
+    if (!this.#isOnePerCaller) return
+    this.reader.isKnown = true
+    this.reader.setBudget(new ByteBudget(Number.POSITIVE_INFINITY, this.open.bounds.onReserved))
   }
 
   on(_: 'data', listener: (message: Buffer) => void): void {
@@ -113,8 +126,6 @@ export class StreamCall extends Call implements RawStream {
         this.#onProblem(message)
         break
       }
-      this.reader.bytesMax = this.#bytesMax
-      this.reader.isKnown = this.#isOnePerCaller
       this.awaitsRest(false)
       this.#onData(message)
     }

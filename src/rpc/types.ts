@@ -40,13 +40,13 @@ export interface StreamMethod<Req, Res> {
    */
   readonly joins: boolean
   /**
-   * Limits the first message, because the caller is not authenticated yet. A larger one ends the
-   * call.
+   * Limits each message until the handler calls `admit`, because the caller is not authenticated
+   * yet. A larger one ends the call.
    */
   readonly firstBytesMax?: number
   /**
-   * Each authenticated caller has only one such call, so memory may be allocated for a whole
-   * message.
+   * Each admitted caller has only one such call, so memory may be allocated for a whole message,
+   * outside the budget that all other calls share.
    */
   readonly isOnePerCaller?: boolean
 }
@@ -59,6 +59,8 @@ export interface CallContext {
   readonly certificate: X509Certificate | null
   /** Bytes received on the call's connection so far. Absent: it has no HTTP/2 connection. */
   readonly connectionBytes?: number
+  /** Lifts a stream's `firstBytesMax`. Call it while handling the message that authenticates the caller. */
+  admit?(): void
   /** Time until the client's deadline, or Infinity. The server ends the call by itself then. */
   remainingMs(): number
   /** The client has disconnected or the deadline has passed: nobody would receive an answer. */

@@ -34,6 +34,8 @@ import { type Objection, STOPPING } from './types.js'
  * Limit for the bytes of a frame besides its messages. If there are more, each message is copied.
  */
 const FRAME_REST_BYTES = 64 * 1024
+/** A peer with more unread replies is disconnected, as all peers share the budget for them. */
+const UNREAD_BYTES_MAX = 1024 * 1024
 
 const ENDPOINT = /^(?:https:\/\/)?[\w.:%[\]-]{1,255}:([0-9]{1,5})$/
 const UNIX_ENDPOINT = /^unixs?:\/\/[!-~]{1,255}$/
@@ -230,6 +232,7 @@ export class Incoming {
         const welcomed = this.#onHello(stream, proof, caller, content.value)
         if (welcomed === null) return
         clearTimeout(silent)
+        if (caller === null) this.#calls.get(stream)?.admit?.()
         caller = welcomed
       } else if (caller === null || content === undefined) {
         stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'the first message is a Hello'))
@@ -258,6 +261,10 @@ export class Incoming {
   ): Caller | null {
     if (this.#closed) {
       stream.fail(new RpcError(Code.UNAVAILABLE, STOPPING))
+      return null
+    }
+    if (stream.queuedBytes > UNREAD_BYTES_MAX) {
+      stream.fail(new RpcError(Code.RESOURCE_EXHAUSTED, 'too many unread replies'))
       return null
     }
     const { reply, outcome } = answerHello(this.#host, proof, hello)

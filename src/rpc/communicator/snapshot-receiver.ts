@@ -36,9 +36,11 @@ export class SnapshotReceiver {
   }
 
   route(): Route {
-    return streaming(peer.snapshot, (stream, { certificate }) => {
-      const proof = new CallerProof(this.#host, stream, certificate)
+    return streaming(peer.snapshot, (stream, call) => {
+      const proof = new CallerProof(this.#host, stream, call.certificate)
       const transfer = new Transfer(this.#host, stream, proof, (from) => {
+        // PBFT accepts no chunks, and a faulty replica's large message can take a second to decode.
+        if (this.#host.identity.protocol !== 'pbft') call.admit?.()
         this.#current.get(from)?.abort('replaced by a newer snapshot')
         this.#current.set(from, transfer)
       })

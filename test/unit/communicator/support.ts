@@ -5,7 +5,7 @@ import type { SnapshotSink } from '../../../src/replica/snapshot-sink.js'
 import type { SnapshotSource } from '../../../src/replica/snapshots.js'
 import { Communicator } from '../../../src/rpc/communicator/communicator.js'
 import type { CommunicatorEvent, CommunicatorOptions } from '../../../src/rpc/communicator/types.js'
-import { PEER_PORT_LIMITS } from '../../../src/rpc/limits.js'
+import { PEER_PORT_LIMITS, type ServerLimits } from '../../../src/rpc/limits.js'
 import { createServer } from '../../../src/rpc/server.js'
 import type { ServerTls } from '../../../src/rpc/tls/acceptor.js'
 import type { Security, Server } from '../../../src/rpc/types.js'
@@ -117,6 +117,7 @@ export class TestNode {
       identity?: Partial<CommunicatorOptions['identity']>
       /** Credentials of its port, which then accepts only TLS. */
       portTls?: ServerTls
+      portLimits?: ServerLimits
     } = {},
   ) {
     this.id = id
@@ -154,7 +155,7 @@ export class TestNode {
     this.#security = portTls === undefined ? 'plaintext' : 'tls'
     this.#server = createServer({
       routes: this.communicator.routes(),
-      limits: PEER_PORT_LIMITS,
+      limits: options.portLimits ?? PEER_PORT_LIMITS,
       ...(portTls === undefined ? {} : { tls: portTls }),
     })
   }

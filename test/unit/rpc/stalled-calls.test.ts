@@ -232,8 +232,9 @@ test('rejects calls above the global limit', async () => {
 test("limits the size of the first message, and ignores messages after the server's end", async () => {
   const heard: number[] = []
   const greeting = { ...chat, firstBytesMax: 10 }
-  const route = streaming(greeting, (stream) =>
+  const route = streaming(greeting, (stream, context) =>
     stream.onMessage((text) => {
+      context.admit?.()
       heard.push(text.length)
       if (text.length === 3) stream.end()
     }),
@@ -255,16 +256,25 @@ test('reserves the memory of a whole message at once only for an admitted caller
   const single = { ...greeting, path: '/t.T/Single', isOnePerCaller: true }
   const heard: string[] = []
   const routes = [greeting, single].map((method) =>
-    streaming(method, (stream) => stream.onMessage((text) => heard.push(text))),
+    streaming(method, (stream, context) =>
+      stream.onMessage((text) => {
+        context.admit?.()
+        heard.push(text)
+      }),
+    ),
   )
-  await open([...routes, echoing], { receivingBytesMax: 1_000 })
+  const reserved: number[] = []
+  await open([...routes, echoing], {
+    receivingBytesMax: 1_000,
+    onReserved: (bytes) => reserved.push(bytes),
+  })
   const begun = Buffer.concat([message('hello'), message('x'.repeat(2_000)).subarray(0, 8)])
   const known = call(single.path)
   known.write(begun)
-  expect(await statusOf(known)).toBe(Code.RESOURCE_EXHAUSTED)
   const other = call(greeting.path)
   other.write(begun)
   while (heard.length < 2) await w.channel.unary(echo, 'x')
+  expect(reserved.filter((bytes) => bytes > 1_000)).toEqual([2_005])
   other.end()
   // The server expected more of it, and ends it early.
   expect(await statusOf(other)).toBe(Code.INTERNAL)
