@@ -26,7 +26,14 @@ export abstract class Membership implements ServedMembers {
     const { life, dataDir, replica } = node
     this.node = node
     this.machines = new Machines(node)
-    this.forming = new Forming(node.protocol, {
+    const currentWeakQuorum = () => this.weakQuorum()
+    const trust = {
+      seals: node.protocol.seals,
+      get weakQuorum() {
+        return currentWeakQuorum()
+      },
+    }
+    this.forming = new Forming(trust, {
       announce: (bytes) => node.communicator.setBootstrap(bytes),
       waits: (why) => {
         replica.why = why
@@ -80,6 +87,11 @@ export abstract class Membership implements ServedMembers {
 
   /** Ends this node, whose directory is a copy, and keeps it from calling its peers again. */
   protected abstract endAsCopy(why: string): void
+
+  /** Of this many members, at least one is correct. */
+  protected weakQuorum(): number {
+    return this.node.protocol.weakQuorum
+  }
 
   /** What handshakes say about addresses. Undefined: the members do not move by themselves. */
   addresses(): CommunicatorOptions['address'] {

@@ -89,6 +89,11 @@ export class PbftMembership extends Membership {
     return membersAfter(members, this.#epochs.keys.changes)
   }
 
+  /** The cluster may have grown since this replica's cluster file was written, and f with it. */
+  protected override weakQuorum(): number {
+    return Math.max(super.weakQuorum(), weakQuorum(this.list.length))
+  }
+
   protected endAsCopy(why: string): void {
     const { dataDir, life } = this.node
     const error = dataRefused(
