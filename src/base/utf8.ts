@@ -62,3 +62,13 @@ export function utf8Decode(bytes: Uint8Array): string {
   }
   return out
 }
+
+/**
+ * Returns null if the bytes exceed the limit, or the text would when it is encoded again. An invalid
+ * byte grows to the three bytes of U+FFFD, so a node could otherwise write what it cannot read.
+ */
+export function utf8DecodeBounded(bytes: Uint8Array, bytesMax: number): string | null {
+  if (bytes.length > bytesMax) return null
+  const text = utf8Decode(bytes)
+  return text.includes('\ufffd') && utf8Encode(text).length > bytesMax ? null : text
+}

@@ -4,7 +4,7 @@
  */
 
 import { copyBytes, EMPTY, equalBytes } from '../../base/bytes.js'
-import { utf8Decode } from '../../base/utf8.js'
+import { utf8DecodeBounded } from '../../base/utf8.js'
 import { Reader, Writer } from '../../base/varint.js'
 import type { Request } from '../contract.js'
 import {
@@ -229,9 +229,8 @@ export function writeStatement(w: Writer, s: Statement): void {
 export function readStatement(r: Reader): Statement | null {
   const tag = r.byte()
   const epoch = r.varint()
-  const name = r.chunk()
-  if (name.length > SENDER_BYTES_MAX) return null
-  const sender = utf8Decode(name)
+  const sender = utf8DecodeBounded(r.chunk(), SENDER_BYTES_MAX)
+  if (sender === null) return null
   const statement = readBody(r, tag, { sender, epoch })
   return r.ok ? statement : null
 }
