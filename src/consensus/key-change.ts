@@ -4,7 +4,7 @@
  * nor a client can replace, add or remove a replica.
  */
 import { EMPTY, equalBytes } from '../base/bytes.js'
-import { utf8Decode, utf8DecodeBounded, utf8Encode } from '../base/utf8.js'
+import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
 import type { Member } from './contract.js'
 import { type Features, featureSet } from './features.js'
@@ -238,9 +238,9 @@ function readKind(r: Reader, change: KeyChange): KeyChange | null {
     return { ...change, publicKey: EMPTY }
   if (tag !== ADDS || !equalBytes(change.formerKey, NO_KEY)) return null
   const readUrl = (): string => {
-    const url = utf8DecodeBounded(r.chunk(), URL_BYTES_MAX)
-    if (url === null) r.fail()
-    return url ?? ''
+    const url = r.chunk()
+    if (url.length > URL_BYTES_MAX) r.fail()
+    return r.ok ? utf8Decode(url) : ''
   }
   const [endpoint, count] = [readUrl(), r.varint()]
   if (count > PEER_URLS_MAX) return null

@@ -200,7 +200,9 @@ export function readEpochProof(r: Reader): EpochProof | null {
   const change = decodeKeyChange(r.chunk())
   const state = readDigest(r)
   const checkpoints = readList(r, (one) => readOf(one, 'Checkpoint'), SIGNERS_MAX)
-  return change === null || checkpoints === null ? null : { change, state, checkpoints }
+  if (change === null || checkpoints === null) return null
+  // A proof is encoded again for the log, where invalid UTF-8 in an address would outgrow its limit.
+  return decodeKeyChange(encodeKeyChange(change)) && { change, state, checkpoints }
 }
 
 export function writeOptionalBatch(w: Writer, batch: Batch | null): void {

@@ -7,15 +7,21 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { concat, EMPTY } from '../../../src/base/bytes.js'
 import { decodeFeatures, encodeFeatures, featureSet } from '../../../src/consensus/features.js'
-import { decodeKeyChange, encodeKeyChange } from '../../../src/consensus/key-change.js'
+import {
+  decodeKeyChange,
+  encodeKeyChange,
+  type KeyChange,
+} from '../../../src/consensus/key-change.js'
 import { decodeVersion, encodeVersion } from '../../../src/consensus/machine-version.js'
 import { decodeVote } from '../../../src/consensus/maintenance-vote.js'
+import { decodeEpochProof, encodeEpochProof } from '../../../src/consensus/pbft/codec.js'
 import {
   BATCH_REQUESTS_MAX,
   decodeBatch,
   encodeBatch,
 } from '../../../src/consensus/pbft/encoding.js'
 import { pbft } from '../../../src/consensus/pbft/index.js'
+import type { EpochProof } from '../../../src/consensus/pbft/messages.js'
 import { decodeEntry, encodeEntry } from '../../../src/consensus/raft/codec-parts.js'
 import { raft } from '../../../src/consensus/raft/index.js'
 import {
@@ -163,6 +169,12 @@ describe('PBFT', () => {
   })
 })
 
+const proofOf = (change: KeyChange): EpochProof => ({
+  change,
+  state: '00'.repeat(32),
+  checkpoints: [],
+})
+
 describe('cluster commands', () => {
   describeCodec('a list of features', features, {
     encode: encodeFeatures,
@@ -172,7 +184,10 @@ describe('cluster commands', () => {
       return names && featureSet(['upgrade', ...names])
     },
   })
-  describeCodec('a key change', keyChange, { encode: encodeKeyChange, decode: decodeKeyChange })
+  describeCodec('a key change in the proof of an epoch', keyChange.map(proofOf), {
+    encode: encodeEpochProof,
+    decode: decodeEpochProof,
+  })
   describeCodec('a machine version', version, { encode: encodeVersion, decode: decodeVersion })
   describeCodec('a maintenance vote', vote, { encode: encodeVote, decode: decodeVote })
 })
@@ -188,11 +203,13 @@ describe('invalid UTF-8 that would exceed its limit when it is encoded again', (
     expect(pbft.decodeMessage(corrupt(bytes))).toBe(null)
   })
 
-  it('is rejected in the URL of a key change', () => {
+  it('is rejected in the proof of an epoch, but not in a command that 0.6.0 may have committed', () => {
     const keys = { formerKey: EMPTY, publicKey: new Uint8Array(32), signatures: [] }
     const addresses = { peerUrls: [], endpoint: 'x'.repeat(101) }
-    const bytes = encodeKeyChange({ epoch: 1, replica: 'n5', addresses, ...keys })
-    expect(decodeKeyChange(bytes)).not.toBe(null)
-    expect(decodeKeyChange(corrupt(bytes))).toBe(null)
+    const change = { epoch: 0, replica: 'n5', addresses, ...keys }
+    const proof = encodeEpochProof(proofOf(change))
+    expect(decodeEpochProof(proof)).not.toBe(null)
+    expect(decodeEpochProof(corrupt(proof))).toBe(null)
+    expect(decodeKeyChange(corrupt(encodeKeyChange(change)))).not.toBe(null)
   })
 })
