@@ -11,7 +11,7 @@
  * by itself (genesis.ts, node/requests/first-features.ts), and an upgraded one when the upgrade is
  * finished.
  */
-import { utf8Decode } from '../base/utf8.js'
+import { utf8DecodeBounded } from '../base/utf8.js'
 import { Reader, Writer } from '../base/varint.js'
 
 /**
@@ -83,6 +83,9 @@ export const READABLE: Features = featureSet(Object.keys(FEATURES).filter(isFeat
 
 export const NO_FEATURES: Features = featureSet([])
 
+/** A longer name is not decoded, which would cost much time and memory. */
+const NAME_BYTES_MAX = 64
+
 /** The last release without any of them. */
 const FIRST_RELEASE = '0.1.0'
 
@@ -124,7 +127,7 @@ export function decodeFeatures(bytes: Uint8Array): Features | null {
   const r = new Reader(bytes)
   const features = new Set<Feature>()
   for (let left = r.varint(); left > 0; left--) {
-    const name = utf8Decode(r.chunk())
+    const name = utf8DecodeBounded(r.chunk(), NAME_BYTES_MAX) ?? ''
     if (!isFeature(name)) return null
     features.add(name)
   }

@@ -58,6 +58,7 @@ export const URL_BYTES_MAX = 300
 /** The endpoint of a replica without a client port. It is no address, so no client dials it. */
 export const NO_ENDPOINT = 'none'
 
+const NAME_BYTES_MAX = 64
 const KEY_BYTES = 32
 const NO_KEY = new Uint8Array(KEY_BYTES)
 const SIGNATURE_BYTES = 64
@@ -202,13 +203,13 @@ export function encodeKeyChange(change: KeyChange): Uint8Array {
 export function decodeKeyChange(bytes: Uint8Array): KeyChange | null {
   if (bytes[0] !== MARK) return null
   const r = new Reader(bytes, 1)
-  const [epoch, replica] = [r.varint(), utf8Decode(r.chunk())]
+  const [epoch, replica] = [r.varint(), readShortText(r, NAME_BYTES_MAX)]
   const [formerKey, publicKey] = [r.copy(KEY_BYTES), r.copy(KEY_BYTES)]
   const count = r.varint()
   if (count > SIGNERS_MAX) return null
   const signatures: KeyChangeSignature[] = []
   for (let i = 0; i < count && r.ok; i++) {
-    const signer = utf8Decode(r.chunk())
+    const signer = readShortText(r, NAME_BYTES_MAX)
     const length = r.varint()
     if (length > SIGNATURE_BYTES) return null
     signatures.push({ signer, signature: r.copy(length) })
@@ -237,15 +238,18 @@ function readKind(r: Reader, change: KeyChange): KeyChange | null {
   if (tag === REMOVES && equalBytes(change.publicKey, NO_KEY))
     return { ...change, publicKey: EMPTY }
   if (tag !== ADDS || !equalBytes(change.formerKey, NO_KEY)) return null
-  const readUrl = (): string => {
-    const url = r.chunk()
-    if (url.length > URL_BYTES_MAX) r.fail()
-    return r.ok ? utf8Decode(url) : ''
-  }
+  const readUrl = (): string => readShortText(r, URL_BYTES_MAX)
   const [endpoint, count] = [readUrl(), r.varint()]
   if (count > PEER_URLS_MAX) return null
   const peerUrls = Array.from({ length: count }, readUrl)
   return { ...change, formerKey: EMPTY, addresses: { peerUrls, endpoint } }
+}
+
+/** Fails the reader if the text is longer, without the cost of decoding it. */
+function readShortText(r: Reader, bytesMax: number): string {
+  const bytes = r.chunk()
+  if (bytes.length > bytesMax) r.fail()
+  return r.ok ? utf8Decode(bytes) : ''
 }
 
 /** The uid of the data directory that belongs to a key: the new replica derives the same one. */

@@ -9,6 +9,9 @@ import { decodeKeyChange } from './key-change.js'
 import { decodeVersion } from './machine-version.js'
 import { decodeVote } from './maintenance-vote.js'
 
+/** Room for 50 features. Decoding a list of megabytes would block a node for seconds. */
+const CLUSTER_COMMAND_BYTES_MAX = 1_024
+
 /** Returns why the request is malformed, or null. Any list of well-formed ones decodes to itself. */
 export function requestProblem(request: Request): string | null {
   const { session, seq, ackedThrough, command, enables = false } = request
@@ -20,7 +23,7 @@ export function requestProblem(request: Request): string | null {
   // 3. The backups, and the primary after a restart, decode another batch than the primary holds.
   if (enables !== impliesEnables(request)) return 'the flag `enables` contradicts the request'
   if (session === 0) {
-    const isKnown = enables ? isClusterCommand(command) : command.length === 0
+    const isKnown = enables ? isNewClusterCommand(command) : command.length === 0
     return isKnown ? null : 'a command needs a session'
   }
   if (seq === 0) return 'seq starts at 1'
@@ -45,6 +48,12 @@ export function impliesEnables(signed: {
 export function isClusterCommand(command: Uint8Array): boolean {
   const decoders = [decodeFeatures, decodeKeyChange, decodeVersion, decodeVote]
   return decoders.some((decode) => decode(command) !== null)
+}
+
+/** Only a key change may be longer, and its decoder limits each field. */
+function isNewClusterCommand(command: Uint8Array): boolean {
+  if (command.length <= CLUSTER_COMMAND_BYTES_MAX) return isClusterCommand(command)
+  return decodeKeyChange(command) !== null
 }
 
 function isCounter(value: number): boolean {

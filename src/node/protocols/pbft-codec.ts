@@ -83,16 +83,16 @@ export function pbftCodec({
     },
     decode: (bytes, state) => {
       const maced = readMaced(bytes)
-      const decoded = maced === null ? null : protocols.pbft.decodeMessage(maced.bytes)
-      if (maced === null || decoded === null) return null
-      const message =
-        decoded.type === 'Forward'
-          ? { ...decoded, requests: decoded.requests.filter(admitsForwarded) }
-          : decoded
+      const message = maced === null ? null : protocols.pbft.decodeMessage(maced.bytes)
+      if (maced === null || message === null) return null
       if (needsLaterMachine(message, machineVersion)) return 'unneeded'
-      if (state === null) return keyring.admit(message)
       const isVouchedFor = (commit: Commit) => macs.isVouchedFor(commit, maced)
-      return admitMessage(state, message, { keyring, evidence, isVouchedFor })
+      const admitted =
+        state === null
+          ? keyring.admit(message)
+          : admitMessage(state, message, { keyring, evidence, isVouchedFor })
+      if (admitted === 'unneeded' || admitted?.type !== 'Forward') return admitted
+      return { ...admitted, requests: admitted.requests.filter(admitsForwarded) }
     },
   }
 }

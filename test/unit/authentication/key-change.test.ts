@@ -10,6 +10,7 @@ import {
 } from '../../../src/consensus/key-change.js'
 import { signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { Prepare } from '../../../src/consensus/pbft/messages.js'
+import { isWellFormed } from '../../../src/consensus/request-validation.js'
 import { CLUSTER, named, REALM, signerOf } from '../../support/keys.js'
 
 const IDS = ['n1', 'n2', 'n3', 'n4']
@@ -58,6 +59,14 @@ describe('a key change', () => {
     expect(decodeKeyChange(bytes)).toEqual(change())
     for (let length = 0; length < bytes.length; length++)
       expect(decodeKeyChange(bytes.subarray(0, length))).toBeNull()
+  })
+
+  it('is well formed with 100 signers, and does not decode with a longer name than a replica has', () => {
+    const by = Array.from({ length: 100 }, () => ['n'.repeat(63), 1] as const)
+    expect(isWellFormed(request(change({ by })))).toBe(true)
+    const long = 'n'.repeat(65)
+    for (const of of [{ replica: long }, { by: [[long, 1] as const] }])
+      expect(decodeKeyChange(encodeKeyChange(change(of)))).toBeNull()
   })
 
   it.each<[string, Of, string | null]>([

@@ -1,10 +1,11 @@
 /** Requests that a listed client has signed correctly, and that no replica may order. */
 import { describe, expect, it } from 'vitest'
 import { EMPTY } from '../../../src/base/bytes.js'
+import { Writer } from '../../../src/base/varint.js'
 import { Keyring } from '../../../src/consensus/authentication/keyring.js'
 import { signRequests } from '../../../src/consensus/authentication/sealed.js'
 import type { Request } from '../../../src/consensus/contract.js'
-import { encodeFeatures } from '../../../src/consensus/features.js'
+import { encodeFeatures, READABLE } from '../../../src/consensus/features.js'
 import { batchDigest, signedBytes } from '../../../src/consensus/pbft/encoding.js'
 import type { PrePrepare } from '../../../src/consensus/pbft/messages.js'
 import { CLUSTER, named, REALM, signerOf, voice } from '../../support/keys.js'
@@ -30,11 +31,17 @@ function proposal(requests: Request[]): PrePrepare {
   return { type: 'PrePrepare', proposed: { ...body, signature }, batch }
 }
 
+function repeatedFeature(count: number): Uint8Array {
+  const w = new Writer().varint(count)
+  for (let i = 0; i < count; i++) w.text('users')
+  return w.finish()
+}
+
 const VALID = [
   signed({}),
   signed({ seq: 3, readOnly: true }),
   signed({ session: 0, command: EMPTY }),
-  signed({ session: 0, seq: 3, command: encodeFeatures([]), enables: true }),
+  signed({ session: 0, seq: 3, command: encodeFeatures(READABLE), enables: true }),
 ]
 
 it('admits each kind of well-formed request in a proposal', () => {
@@ -48,6 +55,7 @@ describe.each<[string, Partial<Request>]>([
   ['an unknown cluster command', { session: 0, enables: true }],
   ['a cluster command whose flag was removed', { session: 0, command: encodeFeatures([]) }],
   ['a command whose flag was added', { enables: true }],
+  ['a long list of features', { session: 0, command: repeatedFeature(1_000), enables: true }],
   ['a seq of 0', { seq: 0 }],
   ['a seq that is acknowledged', { ackedThrough: 2 }],
 ])('%s', (_, fields) => {

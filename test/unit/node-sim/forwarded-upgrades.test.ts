@@ -1,12 +1,15 @@
 /** A faulty backup forwards upgrades that no correct replica would accept from a client. */
 import { describe, expect, it } from 'vitest'
-import { toHex } from '../../../src/base/bytes.js'
+import { EMPTY, toHex } from '../../../src/base/bytes.js'
 import { signRequests } from '../../../src/consensus/authentication/sealed.js'
 import type { Signer } from '../../../src/consensus/authentication/suite.js'
 import { encodeFeatures, featuresUpTo, READABLE } from '../../../src/consensus/features.js'
 import { GENESIS_FEATURES } from '../../../src/consensus/genesis.js'
 import { encodeVersion } from '../../../src/consensus/machine-version.js'
 import { encodeMessage } from '../../../src/consensus/pbft/codec.js'
+import { encodeOk } from '../../../src/machine/answers.js'
+import { STORE } from '../../../src/machine/identity.js'
+import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import type { Cluster } from '../../../src/node-sim/cluster.js'
 import { signerOf, voice } from '../../support/keys.js'
 import { simulated } from './simulated.js'
@@ -66,8 +69,10 @@ describe('a forwarded upgrade', { tags: 'slow' }, () => {
       expect(await forward(ROOT, UPGRADE)).toEqual({ entries: 0, view: 0 })
     }))
 
-  it('is not ordered if the replicas lack its version of the machine', () =>
+  it('is not ordered if a backup lacks its version of the machine', () =>
     simulated(PLAN, async (cluster) => {
+      cluster.newMachine = ({ label }) =>
+        Object.assign(new KvMachine(), { identity: { ...STORE, version: label === 'n3' ? 1 : 2 } })
       const { forward } = await started(cluster)
       expect(await forward(ROOT, encodeVersion(2))).toEqual({ entries: 0, view: 0 })
     }))
@@ -83,5 +88,25 @@ it('a backup rejects its own requests if its peers would drop them', { tags: 'sl
     const query = new Uint8Array(3 * 1024 * 1024)
     expect(await client.submit(query, 500, true)).toMatchObject({ reason: 'request is too large' })
     expect(await settled()).toMatchObject({ view: 0 })
+  }),
+)
+
+it('callers report an upgrade that is denied only at its execution', { tags: 'slow' }, () =>
+  simulated(PLAN, async (cluster) => {
+    const { nodes } = await started(cluster)
+    for (const { replica } of nodes) {
+      // As if the user were deleted between the admission and the execution of a later upgrade.
+      replica.kv!.mayUpgrade = () => true
+      const apply = replica.machine.applyInSteps.bind(replica.machine)
+      replica.machine.applyInSteps = function* (entry) {
+        const answers = yield* apply(entry)
+        return answers.map((answer, i) => (entry.requests[i]!.enables ? encodeOk(EMPTY) : answer))
+      }
+    }
+    expect(await nodes[1]!.requests.client.enable(READABLE, 500)).toMatchObject({
+      reason: expect.stringContaining('permission denied'),
+    })
+    const client = await cluster.loadedQuorate('client', undefined, ROOT)
+    await expect(client.enable([...READABLE])).rejects.toThrow('permission denied')
   }),
 )
