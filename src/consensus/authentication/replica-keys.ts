@@ -17,8 +17,11 @@ import { lastStateBytes, signedBytes } from '../pbft/encoding.js'
 import type { EpochProof } from '../pbft/messages.js'
 import { stableProblem } from '../pbft/proofs.js'
 import { quorum } from '../pbft/quorum.js'
+import { isClusterCommand } from '../request-validation.js'
 import type { Realm } from './realm.js'
 import { KeyError, type NamedKey, type Verifier } from './suite.js'
+
+const MALFORMED = 'it is malformed, has too many signatures, or has a name that is too long'
 
 /** A key, and the first epoch in which it is valid. Undefined: the name is no replica from then on. */
 interface Held {
@@ -143,8 +146,10 @@ export class ReplicaKeys {
    * other request needs no agreement.
    */
   problem({ enables, command }: Pick<Request, 'enables' | 'command'>): string | null {
-    const change = enables === true ? decodeKeyChange(command) : null
-    if (change === null) return null
+    if (enables !== true) return null
+    const change = decodeKeyChange(command)
+    // A change from a file may exceed the decoder's limits. It must not pass for another command.
+    if (change === null) return isClusterCommand(command) ? null : MALFORMED
     const before = change.epoch - 1
     // The keys of that epoch are not known yet. The request must not turn out to be invalid later:
     // each primary would propose it and be suspected.

@@ -83,6 +83,8 @@ describe('a key change', () => {
       { epoch: 0, replica: 'n5', formerKey: new Uint8Array(0), by: [] },
       'the first epoch',
     ],
+    ['with more signatures than decode', { by: Array(101).fill(['n1', 1]) }, 'malformed'],
+    ['with a longer name than decodes', { by: [['n'.repeat(65), 1]] }, 'malformed'],
     ['of a stranger', { replica: 'n5' }, 'no replica'],
     ['of another key', { formerKey: signerOf(1).publicKey }, 'another key now'],
     ['to the key of another replica', { publicKey: signerOf(1).publicKey }, 'already in use'],
