@@ -180,7 +180,11 @@ export class AdversaryLoad {
     const numbers = cluster.members.map((_, at) => at + 1)
     const n = cluster.members.indexOf(this.#faulty) + 1
     const operator = new ReplicaOperator(cluster)
-    await cluster.until('a request succeeds', () => cluster.history.operations.ok > 0)
+    // The clients stop when the faults end, even if all replicas were down until then.
+    await cluster.until(
+      'a request succeeds',
+      () => cluster.isOver || cluster.history.operations.ok > 0,
+    )
     const keys = await operator.orderKey(client, n)
     giveUp(cluster, this.#faulty)
     this.#faulty.kill('process')
