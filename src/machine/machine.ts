@@ -47,7 +47,7 @@ const OVERLOADED = encodeAnswer({ type: 'Overloaded' })
 /** The answer to a read for which the state machine threw. It is invalid on purpose. */
 const UNANSWERED = Uint8Array.of(0)
 const VOTED = encodeOk(EMPTY)
-const UPGRADE_DENIED = encodeOk(EMPTY)
+const DENIED = encodeOk(EMPTY)
 /** Earlier releases enable these for any key, and their entries have to keep their results. */
 const UNGUARDED_FEATURES = featuresUpTo('0.6.0')
 const FULL_SEED = 0x71
@@ -318,7 +318,7 @@ export class SessionMachine {
     const time = this.#time
     const { seq, ackedThrough } = request
     if (request.enables === true)
-      return this.#mayEnable(request) ? this.#enable(request.command) : UPGRADE_DENIED
+      return this.#mayEnable(request) ? this.#enable(request.command) : DENIED
     if (request.session === 0) return this.#openSession(request, ordinal)
     // Otherwise anybody could guess a session's number, use its seqs, and receive its answers.
     if (!this.mayUse(request)) return EXPIRED
@@ -374,8 +374,8 @@ export class SessionMachine {
   #mayEnable({ auth, command }: Request): boolean {
     if (auth === undefined || this.#steps.mayUpgrade?.(principalOf(auth)) !== false) return true
     const features = decodeFeatures(command)
-    // Q replicas have signed a change of keys.
-    if (features === null) return decodeKeyChange(command) !== null
+    // Q replicas have signed a change of keys, and earlier releases raise a version for any key.
+    if (features === null) return (decodeKeyChange(command) ?? decodeVersion(command)) !== null
     return unreadable(features, UNGUARDED_FEATURES).size === 0
   }
 

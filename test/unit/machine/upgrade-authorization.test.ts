@@ -2,7 +2,9 @@
 import { expect, it } from 'vitest'
 import { toHex } from '../../../src/base/bytes.js'
 import { encodeFeatures, featuresUpTo } from '../../../src/consensus/features.js'
+import { encodeVersion } from '../../../src/consensus/machine-version.js'
 import { isUpgradeDenied } from '../../../src/machine/answers.js'
+import { STORE } from '../../../src/machine/identity.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 
@@ -32,4 +34,13 @@ it('stops at an authorized upgrade to a later release', () => {
 it('replays an upgrade up to 0.6.0 as that release did, whoever signed it', () => {
   const features = featuresUpTo('0.6.0')
   expect(upgrade(STRANGER, features)).toEqual({ isDenied: false, features })
+})
+
+it('replays a higher version of the machine as 0.6.0 did, whoever signed it', () => {
+  const store = Object.assign(new KvMachine(), { identity: { ...STORE, version: 2 } })
+  store.installRoot(toHex(USER))
+  const machine = new SessionMachine(store)
+  const request = { session: 0, seq: 1, ackedThrough: 0, command: encodeVersion(2), auth: STRANGER }
+  machine.applyEntry({ index: 1, time: 1, requests: [{ ...request, enables: true }] })
+  expect(machine.version).toBe(2)
 })
