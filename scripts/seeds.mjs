@@ -27,6 +27,7 @@ const COUNTS = {
   'raft-progress': [2, 200],
   'raft-reads': [5, 1_000],
   'raft-deploys': [10, 100],
+  'raft-overload': [5, 200],
   pbft: [40, 2_000],
   'pbft-small': [10, 200],
   'pbft-etcd': [10, 60],
@@ -39,6 +40,7 @@ const COUNTS = {
   'pbft-votes': [3, 100],
   'pbft-adversary': [4, 300],
   'pbft-deploys': [4, 30],
+  'pbft-overload': [3, 200],
 }
 const PROGRAM = resolve(import.meta.dirname, '../dist/cli/main.js')
 

@@ -9,6 +9,7 @@ export function appliedChecks(
 ): { readonly [check: string]: boolean } {
   const saw = (...some: NodeMark[]): boolean => some.some((mark) => marks.has(mark))
   if (load === 'bulk') return { 'keeps-writing': saw('slowed-down') }
+  if (load === 'overload') return { throughput: saw('load-shed'), admits: saw('burst-queued') }
   if (load === 'tables')
     return {
       'finished-once': saw('claim-lost'),

@@ -132,7 +132,7 @@ export class Cluster {
         ...DEFAULT_LIMITS,
         snapshotEntries: plan.snapshotEntries,
         keepEntries: plan.snapshotEntries / 4,
-        segmentBytes: plan.load === 'bulk' ? 1024 * 1024 : 64 * 1024,
+        segmentBytes: plan.load === 'bulk' || plan.load === 'overload' ? 1024 * 1024 : 64 * 1024,
         quotaBytes: plan.load === 'quota' || plan.load === 'emptied' ? QUOTA_BYTES : null,
         recorderBytes: 0,
       },

@@ -22,6 +22,8 @@ export class MachineDisk implements Disk {
   syncMs: number
   /** Limits how fast snapshots are written. */
   snapshotBytesPerMs: number = Number.POSITIVE_INFINITY
+  /** The same for the log. */
+  logBytesPerMs: number = Number.POSITIVE_INFINITY
   /** What the free space is reckoned from. Null: the disk is large. */
   capacityBytes: number | null = null
   /** When it last renamed something (ms). */
@@ -35,7 +37,7 @@ export class MachineDisk implements Disk {
     let writeMs = 0
     this.files = new MemoryFileSystem({
       writes: (path, length) => {
-        writeMs = path.includes('/snap') ? length / this.snapshotBytesPerMs : 0
+        writeMs = length / (path.includes('/snap') ? this.snapshotBytesPerMs : this.logBytesPerMs)
         return length
       },
       soon: (operation, _path, task) =>

@@ -163,7 +163,18 @@ export const ADVERSARY_MARKS = {
   'member-replaced': PBFT_NODE_MARKS['member-replaced'],
 } as const
 
+export const OVERLOAD_MARKS = {
+  'load-shed': 'a member rejected a write that could not finish in time',
+  'burst-queued': 'seconds of work arrived at once',
+} as const
+
+export const RAFT_OVERLOAD_MARKS = {
+  ...OVERLOAD_MARKS,
+  'long-transfer': 'one value took longer than the election timeout to replicate',
+} as const
+
 export type NodeMark =
+  | keyof typeof RAFT_OVERLOAD_MARKS
   | `mutated-${Message['type']}`
   | keyof typeof ADVERSARY_MARKS
   | keyof typeof VOTES_MARKS

@@ -59,6 +59,8 @@ export class Member {
   prepare: ((process: SimProcess) => Promise<void>) | null = null
   /** Called with the node of each process once it has opened its ports. */
   onNode: ((node: RunningNode) => void) | null = null
+  /** For its next process. */
+  memoryBytes: number = MEMORY_BYTES
   powerLosses = 0
   /** Why its last process ended by itself. */
   error: NodeError | null = null
@@ -186,7 +188,7 @@ export class Member {
       archive: this.archiveOf?.(process),
       bcrypt: quickBcrypt(process),
       descriptorsMax: Number.POSITIVE_INFINITY,
-      memory: new MemoryWatch(MEMORY_BYTES, undefined, () => 0),
+      memory: new MemoryWatch(this.memoryBytes, undefined, () => 0),
       outside: (work) => this.#runtime.real(work),
     }
   }

@@ -10,6 +10,7 @@ import type { World } from '../sim/world.js'
 import { SimDns } from './resolver.js'
 import type { SimProcess } from './runtime.js'
 import { type Links, SimStream, type StreamOwner, systemError } from './stream.js'
+import type { Uplink } from './uplink.js'
 
 /** Time between two attempts of the system to connect. */
 const SYN_MS = 1_000
@@ -17,6 +18,8 @@ const FIRST_OWN_PORT = 32_768
 
 export interface NetworkPlan {
   readonly latencyMs: number
+  /** The part of the latency that varies. Default: half. */
+  readonly jitterMs?: number
   readonly bytesPerMs: number
   /** Unread bytes from which a writer has to wait. */
   readonly bufferBytes: number
@@ -33,6 +36,8 @@ export class SimNetwork implements Links {
   readonly off: Set<string> = new Set()
   /** By machine: how many bytes its processes read in a millisecond, if they are slow. */
   readonly slow: Map<string, number> = new Map()
+  /** By machine, if its bandwidth to the other members is limited. */
+  readonly uplinks: Map<string, Uplink> = new Map()
   /** Host names that lead new connections to another machine than the one of that name. */
   readonly hosts: Map<string, string> = new Map()
   readonly dns: SimDns
@@ -106,7 +111,8 @@ export class SimNetwork implements Links {
   }
 
   latencyMs(): number {
-    return this.plan.latencyMs / 2 + this.world.exponential(this.plan.latencyMs / 2)
+    const { latencyMs, jitterMs = latencyMs / 2 } = this.plan
+    return latencyMs - jitterMs + this.world.exponential(jitterMs)
   }
 
   /** The system closes the connections of a process that has ended. Without power it says nothing. */

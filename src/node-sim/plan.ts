@@ -36,6 +36,8 @@ export const SECOND_WRITER = 'second-writer'
 export const FALSE_VOTES = 'false-votes'
 /** The same for the folder adversary. */
 export const ADVERSARY = 'adversary'
+/** The same for the folder overload. */
+export const OVERLOAD = 'overload'
 /** The size up to which a cluster of nodes that join by themselves is scaled. */
 export const JOINING_MACHINES = 5
 
@@ -50,6 +52,7 @@ export interface Plan {
    * `progress`: tables that have to get their work done in time. `archive`: few keys, leases and users.
    * `reads`: tables in each member, while the members change. `writers`: lone nodes share an archive.
    * `votes`: replicas without client keys maintain the store. `adversary`: a replica mutates messages.
+   * `overload`: clients write more than the links or disks can carry, and nothing fails.
    */
   readonly load:
     | 'mixed'
@@ -66,6 +69,7 @@ export interface Plan {
     | 'writers'
     | 'votes'
     | 'adversary'
+    | 'overload'
   /** Null: users are off. */
   readonly tokens: 'simple' | 'jwt' | null
   readonly hasSecret: boolean
@@ -218,4 +222,29 @@ export function withFalseVotes(plan: Plan, random: RandomState): Plan {
 export function withAdversary(plan: Plan, random: RandomState): Plan {
   const snapshotEntries = pick(random, [8, 32, 10_000])
   return { ...withArchive(plan, random, null), load: 'adversary', lateMsMax: 0, snapshotEntries }
+}
+
+/** Nothing but the load may explain a timeout, so there are no faults and the timing is the default. */
+export function withOverload(plan: Plan, random: RandomState): Plan {
+  const latencyMs = pick(random, [1, 10, 40])
+  const bufferBytes = 1024 * pick(random, [512, 4_096])
+  return {
+    ...plan,
+    load: 'overload',
+    members: Math.max(3, plan.members),
+    faults: [],
+    timing: { electionTimeoutMs: 1_000, heartbeatMs: 100, tickMs: 20 },
+    network: {
+      latencyMs,
+      jitterMs: latencyMs / 20,
+      bytesPerMs: 100_000,
+      bufferBytes,
+      splitRate: 0,
+    },
+    snapshotEntries: 10_000,
+    tokens: null,
+    changesMembers: false,
+    hasPriorities: false,
+    nameLength: 0,
+  }
 }

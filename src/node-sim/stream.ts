@@ -3,6 +3,7 @@ import type { ByteStream, Reached, StreamClock } from '../rpc/byte-stream.js'
 import type { World } from '../sim/world.js'
 import type { NetworkPlan } from './network.js'
 import type { SimProcess } from './runtime.js'
+import type { Uplink } from './uplink.js'
 
 /** Bytes that were lost are sent again after this time, which doubles up to the second value. */
 const AGAIN_MS_MIN = 200
@@ -26,6 +27,7 @@ export interface Links {
   readonly plan: NetworkPlan
   readonly streams: Set<SimStream>
   readonly slow: ReadonlyMap<string, number>
+  readonly uplinks: ReadonlyMap<string, Uplink>
   carries(from: string, to: string): boolean
   latencyMs(): number
 }
@@ -85,7 +87,8 @@ export class SimStream implements ByteStream {
 
   write(bytes: Buffer): boolean {
     if (this.#hasEnded) return true
-    const pieceBytes = Math.ceil(this.#links.plan.bytesPerMs * PIECE_MS_MAX)
+    const pieceBytes =
+      this.#uplink?.packetBytes ?? Math.ceil(this.#links.plan.bytesPerMs * PIECE_MS_MAX)
     for (let at = 0; at < bytes.length; at += pieceBytes)
       this.#send(Buffer.from(bytes.subarray(at, at + pieceBytes)))
     this.isBlocked = this.#unreadBytes > this.#links.plan.bufferBytes
@@ -141,13 +144,27 @@ export class SimStream implements ByteStream {
     for (const end of [this, this.#peer]) end?.destroy(systemError('ECONNRESET'))
   }
 
+  /** Only connections between machines that both have one use it. */
+  get #uplink(): Uplink | undefined {
+    const { uplinks } = this.#links
+    return uplinks.has(this.#peer?.owner.machine ?? '')
+      ? uplinks.get(this.owner.machine)
+      : undefined
+  }
+
   #send(bytes: Buffer | null): void {
+    const [uplink, length] = [this.#uplink, bytes?.length ?? 0]
+    this.#unreadBytes += length
+    if (uplink === undefined) this.#travel(bytes)
+    else uplink.send(this, length, () => this.#travel(bytes))
+  }
+
+  #travel(bytes: Buffer | null): void {
     const { world, plan } = this.#links
     const length = bytes?.length ?? 0
     const after = this.#unread.at(-1)?.arrivesAt ?? 0
     const arrivesAt =
       Math.max(after, world.now + this.#links.latencyMs()) + length / plan.bytesPerMs
-    this.#unreadBytes += length
     if (this.#unread.push({ bytes, arrivesAt }) === 1) this.#deliverAfter(0)
   }
 

@@ -84,6 +84,7 @@ const TABLE = {
   'raft-progress': { ...RAFT_NODES, tables: true, progress: true, forMs: 5_000 },
   'raft-reads': { ...RAFT_NODES, tables: true, reads: true, forMs: 5_000 },
   'raft-deploys': { ...RAFT_NODES, faults: DEPLOYS },
+  'raft-overload': { ...RAFT_NODES, forMs: 12_000, faults: ['overload'] },
   pbft: PBFT,
   'pbft-small': { ...PBFT, smallLimits: true },
   'pbft-members': { ...PBFT, memberChanges: true },
@@ -102,6 +103,7 @@ const TABLE = {
   'pbft-votes': { ...PBFT, wholeNodes: true, forMs: 15_000, faults: VOTES },
   'pbft-adversary': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: ADVERSARY },
   'pbft-deploys': { ...PBFT, wholeNodes: true, forMs: 8_000, faults: DEPLOYS },
+  'pbft-overload': { ...PBFT, wholeNodes: true, forMs: 12_000, faults: ['overload'] },
 } satisfies Record<string, Mode>
 
 export type ModeName = keyof typeof TABLE

@@ -11,9 +11,11 @@ import {
   AUTO_JOIN_MARKS,
   DEPLOY_MARKS,
   MOVES_MARKS,
+  OVERLOAD_MARKS,
   PBFT_NODE_MARKS,
   PROGRESS_MARKS,
   RAFT_NODE_MARKS,
+  RAFT_OVERLOAD_MARKS,
   READS_MARKS,
   TABLES_MARKS,
   VOTES_MARKS,
@@ -29,6 +31,7 @@ import {
   FIRST_START,
   MOVES,
   NODE_FAULTS,
+  OVERLOAD,
   SECOND_WRITER,
 } from '../../node-sim/plan.js'
 import type { Recorded, SeedReport, SimProtocolName } from '../../sim/index.js'
@@ -72,6 +75,7 @@ const OWN_LOADS = [
   SECOND_WRITER,
   FALSE_VOTES,
   ADVERSARY,
+  OVERLOAD,
 ] as const
 
 export interface SimFlags {
@@ -146,6 +150,7 @@ export async function sim(flags: SimFlags): Promise<number> {
           [SECOND_WRITER]: WRITERS_MARKS,
           [FALSE_VOTES]: VOTES_MARKS,
           [ADVERSARY]: ADVERSARY_MARKS,
+          [OVERLOAD]: plan.protocol === 'raft' ? RAFT_OVERLOAD_MARKS : OVERLOAD_MARKS,
         }[ownLoad]
   const hasPages = plan.protocol === 'raft' && plan.machine === 'etcd'
   const others = { ...simProtocols[plan.protocol].marks, ...(hasPages ? CHECKPOINT_MARKS : {}) }
@@ -218,6 +223,7 @@ function parseNodeFaults(text: string, protocol: SimProtocolName): string[] {
     ...NODE_FAULTS,
     DEPLOY,
     ARCHIVE,
+    OVERLOAD,
     ...(protocol === 'raft'
       ? [FIRST_START, AUTO_JOIN, MOVES, SECOND_WRITER]
       : [FALSE_VOTES, ADVERSARY]),

@@ -1,0 +1,185 @@
+/**
+ * Offers a healthy cluster up to four times what its links or disks can carry. Overload may cost
+ * latency, but neither throughput nor the leader, and it must leave no backlog.
+ */
+import { present } from '../../base/assert.js'
+import { PUT } from '../../client/etcd/methods.js'
+import { putRequest } from '../../client/kv.js'
+import { Code } from '../../rpc/status.js'
+import { check } from '../../sim/checkers/violation.js'
+import { attempt, type Cluster } from '../cluster.js'
+import type { Member } from '../member.js'
+import { OVERLOAD } from '../plan.js'
+import { Uplink } from '../uplink.js'
+import { capacityOf, drawScene, type Scene } from './scene.js'
+
+/** Of the capacity, or of the offered load if that is less. */
+const THROUGHPUT_SHARE_MIN = { raft: 0.85, pbft: 0.7 }
+/** Bytes between the members, relative to one copy for each receiver. */
+const AMPLIFICATION_MAX = { raft: 1.2, pbft: 1.5 }
+/** Throughput is measured from here on, when the first requests have reached their timeout. */
+const SETTLED_MS = 6_000
+/** An overloaded cluster has at least so much work left when the load ends. */
+const QUEUED_MS = 2_000
+/** A burst of so much work fits into the request timeout of 5 s. */
+const BURST_MS = 3_000
+/** After the last response, a small write has its normal latency within this time. */
+const RECOVERY_MS = 1_000
+/** The log then has its default limits, and no snapshot competes with it. */
+const MEMORY_BYTES = 4 * 1024 ** 3
+
+interface Writer {
+  readonly put: (value: Uint8Array) => Promise<unknown>
+  /** How often a value has to cross a link between members. */
+  readonly copies: number
+}
+
+interface Write {
+  readonly outcome: 'written' | 'rejected' | 'failed'
+  readonly copies: number
+  /** Since the load began. */
+  readonly endedMs: number
+}
+
+export class Overload {
+  readonly #cluster: Cluster
+  readonly #scene: Scene
+  /** The time that the bottleneck needs for one value. */
+  readonly #valueMs: number
+
+  constructor(cluster: Cluster, struck: Map<string, number>, scene: Scene = drawScene(cluster)) {
+    const { world, network, members } = cluster
+    this.#cluster = cluster
+    this.#scene = scene
+    this.#valueMs = scene.valueBytes / capacityOf(cluster, scene)
+    struck.set(OVERLOAD, 1)
+    world.tell(() => JSON.stringify(scene))
+    for (const member of members) {
+      network.uplinks.set(member.machine, new Uplink(world, scene.uplinkBytesPerMs))
+      member.disk.logBytesPerMs = scene.diskBytesPerMs
+      member.memoryBytes = MEMORY_BYTES
+    }
+  }
+
+  async run(forMs: number): Promise<void> {
+    const cluster = this.#cluster
+    cluster.healedAt = cluster.world.now
+    for (const member of cluster.members) member.start()
+    const writers = await this.#connect()
+    const normalMs = await this.#smallWriteMs(writers)
+    const [terms, bytesBefore] = [this.#terms(), this.#sentBytes()]
+
+    const writes = await this.#offer(writers, forMs)
+    const sentBytes = this.#sentBytes() - bytesBefore
+    await cluster.sleep(RECOVERY_MS)
+    const afterMs = await this.#smallWriteMs(writers)
+
+    this.#check('keeps-leader', this.#terms() === terms, `terms ${terms}, then ${this.#terms()}`)
+    this.#checkThroughput(writes, forMs)
+    this.#checkBytes(writes, sentBytes)
+    const latencies = `a small write took ${normalMs} ms before the load, and ${afterMs} ms after it`
+    this.#check('drains', afterMs <= 2 * normalMs + 200, latencies)
+  }
+
+  async #connect(): Promise<Writer[]> {
+    const cluster = this.#cluster
+    const { members } = cluster
+    const leads = ({ node }: Member): boolean => node?.replica.leads === true
+    const writerAt = (member: Member): Writer => {
+      const channel = cluster.dialFrom('c1')(member.endpoint)
+      return {
+        put: (value) => channel.unary(PUT, putRequest('/key', value, {})),
+        copies: members.length - Number(leads(member)),
+      }
+    }
+    // Each member opens its sessions.
+    await Promise.all(
+      members.map(writerAt).map(({ put }) => {
+        const write = () => Promise.all([1, 2, 3, 4].map((byte) => put(Uint8Array.of(byte))))
+        return cluster.until('a write succeeds', write)
+      }),
+    )
+    const { target } = this.#scene
+    if (target === 'all') return members.map(writerAt)
+    if (target !== 'client')
+      return [writerAt(present(members.find((one) => leads(one) === (target === 'leader'))))]
+    const client = await cluster.loadedQuorate('c1')
+    return [{ put: (value) => client.put('/key', value), copies: members.length - 1 }]
+  }
+
+  /** Starts writes without waiting for responses. Resolves when all have ended. */
+  async #offer(writers: readonly Writer[], forMs: number): Promise<Write[]> {
+    const { world, history } = this.#cluster
+    const { load, valueBytes } = this.#scene
+    const [value, beganAt] = [new Uint8Array(valueBytes), world.now]
+    const write = async ({ put, copies }: Writer): Promise<Write> => {
+      const error = await attempt(() => put(value).then(() => null))
+      const failure = error?.code === Code.RESOURCE_EXHAUSTED ? 'rejected' : 'failed'
+      if (error === null) history.operations.ok++
+      else world.tell(() => `a write ${failure}: ${error.message}`)
+      return { outcome: error === null ? 'written' : failure, copies, endedMs: world.now - beganAt }
+    }
+    const count = Math.floor((load === 'burst' ? BURST_MS : load * forMs) / this.#valueMs)
+    const writes: Promise<Write>[] = []
+    for (let i = 0; i < count; i++) {
+      writes.push(write(present(writers[i % writers.length])))
+      if (load !== 'burst') await this.#cluster.sleep(this.#valueMs / load)
+    }
+    return Promise.all(writes)
+  }
+
+  #checkThroughput(writes: readonly Write[], forMs: number): void {
+    const cluster = this.#cluster
+    const { load } = this.#scene
+    const count = (outcome: Write['outcome'], among = writes): number =>
+      among.filter((one) => one.outcome === outcome).length
+    const outcomes = `${count('written')} written, ${count('rejected')} rejected, ${count('failed')} failed`
+    if (count('rejected') > 0) cluster.mark('load-shed')
+    if (load === 'burst') cluster.mark('burst-queued')
+    if (this.#valueMs > cluster.plan.timing.electionTimeoutMs) cluster.mark('long-transfer')
+    if (load === 'burst' || load < 1)
+      return this.#check('admits', count('written') === writes.length, outcomes)
+
+    const untilMs = forMs + QUEUED_MS * Number(load > 1)
+    const settled = writes.filter(({ endedMs }) => endedMs >= SETTLED_MS && endedMs < untilMs)
+    const possible = (untilMs - SETTLED_MS) / this.#valueMs
+    const written = count('written', settled)
+    const least = Math.floor(THROUGHPUT_SHARE_MIN[cluster.plan.protocol] * possible)
+    this.#check(
+      'throughput',
+      written >= least,
+      `${written} of ${possible.toFixed(1)} possible writes; in all ${outcomes}`,
+    )
+  }
+
+  #checkBytes(writes: readonly Write[], sentBytes: number): void {
+    const written = writes.filter(({ outcome }) => outcome === 'written')
+    const copies = written.reduce((sum, one) => sum + one.copies, 0)
+    const ratio = sentBytes / (copies * this.#scene.valueBytes)
+    const max = AMPLIFICATION_MAX[this.#cluster.plan.protocol]
+    this.#check('amplification', ratio <= max, `${ratio.toFixed(2)} times the necessary bytes`)
+  }
+
+  /** Returns the longest latency among the writers. */
+  async #smallWriteMs(writers: readonly Writer[]): Promise<number> {
+    const cluster = this.#cluster
+    const beganAt = cluster.world.now
+    await cluster.until('a small write succeeds', () =>
+      Promise.all(writers.map(({ put }) => put(Uint8Array.of(0)))),
+    )
+    return Math.round(cluster.world.now - beganAt)
+  }
+
+  #terms(): string {
+    return this.#cluster.members.map(({ node }) => node?.replica.term).join()
+  }
+
+  #sentBytes(): number {
+    return [...this.#cluster.network.uplinks.values()].reduce((sum, one) => sum + one.sentBytes, 0)
+  }
+
+  #check(invariant: string, holds: boolean, measured: string): void {
+    this.#cluster.world.tell(() => `${invariant}: ${measured}`)
+    check(holds, invariant, () => `${measured}, with ${JSON.stringify(this.#scene)}`)
+  }
+}
