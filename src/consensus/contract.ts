@@ -157,6 +157,14 @@ export interface Tick {
   readonly disconnected?: readonly NodeId[]
   /** Absent: the host needs no space. */
   readonly disk?: DiskNeeds
+  /** Incomplete messages of which more has arrived since the last tick. Absent: none. */
+  readonly arriving?: readonly Arriving[]
+}
+
+/** A message in transit, with the term that `Protocol.termInTransit` has read from its head. */
+export interface Arriving {
+  readonly from: NodeId
+  readonly term: number
 }
 
 /** What a host needs of its core to free space on its disk. */
@@ -440,6 +448,13 @@ export interface Protocol<M extends { readonly type: string }, R, O> {
    * bytes.
    */
   decodeMessage(bytes: Uint8Array): M | null
+  /**
+   * Names the payload of a message that may be large and that the core repeats, or returns null. The
+   * host sends a peer no second message of that name while the first is in flight.
+   */
+  payloadOf?(message: M): string | null
+  /** Returns the term of a message with these first bytes if its transit is a sign of life, or null. */
+  termInTransit?(head: Uint8Array): number | null
   /**
    * With `into`, the result is a view of that writer's memory and valid until the writer is used
    * again.

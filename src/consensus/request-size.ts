@@ -36,3 +36,9 @@ export class RequestSize {
  */
 export const UNORDERED_QUERY_BYTES_MAX: number = 4 * 1024
 export const UNORDERED_ANSWER_BYTES_MAX: number = 256 * 1024
+
+/**
+ * Requests are forwarded in messages of this size, or alone. The leader replicates the first while the
+ * others are still in transit.
+ */
+export const FORWARD_BYTES_MAX: number = 64 * 1024

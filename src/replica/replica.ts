@@ -409,6 +409,7 @@ export class Replica<M extends { readonly type: string }, R> {
     if (transfer === null) return peers
     return {
       send: (to, message) => peers.send(to, message),
+      returnsProbes: (to) => peers.returnsProbes?.(to) === true,
       sendSnapshot: (to, snapshot, done) => peers.sendSnapshot(to, snapshot, done),
       fetchSnapshot: (from, target, failed) => transfer.fetch(from, target, failed),
     }

@@ -2,6 +2,7 @@
  * What a replica is given besides its disk: time, peers, and a listener. A process passes timers and
  * sockets, the simulator its own clock and network. No callback runs inside the call that registered it.
  */
+
 import type { Log } from '../base/log.js'
 import type {
   Core,
@@ -14,6 +15,7 @@ import type {
   SnapshotMeta,
 } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
+import type { CommunicatorPort } from './driver/ports.js'
 import type { Codec } from './driver/setup.js'
 import type { NodeError } from './errors.js'
 import type { Hashing } from './state-transfer/tree.js'
@@ -52,7 +54,7 @@ export interface ReplicaEvents {
 }
 
 /** The other members. Messages may be lost, duplicated, or reordered by a reconnection. */
-export interface Peers {
+export interface Peers extends Pick<CommunicatorPort, 'returnsProbes' | 'arriving'> {
   connected(id: NodeId): boolean
   send(to: NodeId, message: Uint8Array): void
   /** Streams what `Snapshots.openToSend` reads to the peer's `Snapshots.receive`. */

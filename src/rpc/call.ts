@@ -104,6 +104,10 @@ export abstract class Call implements CallContext, StreamUser, MayStall {
     return this.client.session.receivedBytes
   }
 
+  get partialMessage(): Uint8Array | undefined {
+    return this.reader.partial
+  }
+
   remainingMs(): number {
     return Math.max(0, this.#deadline - performance.now())
   }

@@ -100,6 +100,21 @@ function decodeFrame(bytes: Uint8Array): PeerFrame {
   return { configurationEpoch, groupId, messages, crc32c }
 }
 
+/** Returns what has arrived of the first message of an incomplete frame. Null if that is no frame. */
+export function firstMessageOf(partial: Uint8Array): Uint8Array | null {
+  if (partial[0] !== FRAME) return null
+  const r = new Reader(partial, 1)
+  r.varint()
+  let field = r.varint()
+  for (const number of [1, 2]) {
+    if (field !== tag(number, VARINT)) continue
+    r.varint()
+    field = r.varint()
+  }
+  const length = r.varint()
+  return r.ok && field === tag(3, BYTES) ? r.take(Math.min(length, r.left)) : null
+}
+
 /** Skips fields of later versions. */
 function skip(r: Reader, type: number): void {
   if (type === VARINT) r.varint()

@@ -54,6 +54,11 @@ export class MessageReader {
     return this.#held !== null
   }
 
+  /** What has arrived of the incomplete message, if there is one. Valid until the next read. */
+  get partial(): Uint8Array | undefined {
+    return this.#held?.subarray(HEAD_BYTES, this.#length)
+  }
+
   /** All bytes were read. */
   get isEmpty(): boolean {
     return this.#chunk === null

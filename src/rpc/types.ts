@@ -59,6 +59,8 @@ export interface CallContext {
   readonly certificate: X509Certificate | null
   /** Bytes received on the call's connection so far. Absent: it has no HTTP/2 connection. */
   readonly connectionBytes?: number
+  /** What has arrived of an incomplete message. Neither its checksum nor its seal is verified. */
+  readonly partialMessage?: Uint8Array | undefined
   /** Lifts a stream's `firstBytesMax`. Call it while handling the message that authenticates the caller. */
   admit?(): void
   /** Time until the client's deadline, or Infinity. The server ends the call by itself then. */

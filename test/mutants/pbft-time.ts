@@ -86,7 +86,7 @@ export const BUGS: Bugs = {
   },
   'pbft-round-trip-not-measured': {
     file: 'consensus/pbft/ordering.ts',
-    find: '  if (s.primary !== null) measureDelay(s, slot)\n',
+    find: '    measureDelay(s, slot)\n',
     replace: '',
     why: 'After one late proposal, all batches of the next view wait for their time.',
     caughtBy: {
@@ -128,7 +128,7 @@ export const BUGS: Bugs = {
   },
   'pbft-large-batches-age-in-a-queue': {
     file: 'consensus/pbft/ordering.ts',
-    find: 'unpreparedBytes(s, p) < UNPREPARED_BYTES_MAX',
+    find: 'hasBandwidth(s, p)',
     replace: 'true',
     why: 'A burst of large batches gets one time, and the last ones arrive late.',
     caughtBy: {

@@ -42,6 +42,7 @@ const ACTIVE = 1
 const OVER = 2
 const UNFIT = 4
 const LOST_PRIMARY = 8
+const OTHER_SOURCE = 16
 
 /**
  * The last encoded message. A message to all replicas is encoded once, as it is sent to one after
@@ -81,7 +82,8 @@ function encode(m: Message): Uint8Array {
           (m.active ? ACTIVE : 0) |
             (m.isOver ? OVER : 0) |
             (m.isUnfit ? UNFIT : 0) |
-            (m.hasLostPrimary ? LOST_PRIMARY : 0),
+            (m.hasLostPrimary ? LOST_PRIMARY : 0) |
+            (m.hasOtherSource ? OTHER_SOURCE : 0),
         )
         .varint(m.stable)
         .varint(m.executed)
@@ -143,6 +145,7 @@ function readMessage(r: Reader, tag: number): Message | null {
         isOver: (flags & OVER) !== 0,
         isUnfit: (flags & UNFIT) !== 0,
         ...((flags & LOST_PRIMARY) !== 0 && { hasLostPrimary: true }),
+        ...((flags & OTHER_SOURCE) !== 0 && { hasOtherSource: true }),
       }
     }
     case TAGS.FetchBatch:

@@ -6,6 +6,7 @@
 import type { Entry, Request } from '../contract.js'
 import { isVote } from '../maintenance-vote.js'
 import { sizeOf } from '../request-size.js'
+import { creditBatchSource, sourceOf } from './batch-source.js'
 import { historyBytes } from './encoding.js'
 import { changeIn, isLastOfEpoch, noteEnding, votersAt } from './epochs.js'
 import type { Digest } from './messages.js'
@@ -13,7 +14,7 @@ import { executed } from './requests/forwarding.js'
 import { largeBytesOf, manifestBytes } from './requests/size.js'
 import { committedBatch, forgetRest, markExecuted, type Slot } from './slot.js'
 import { agreeing } from './snapshot.js'
-import { others, type PbftOut, type State } from './state.js'
+import type { PbftOut, State } from './state.js'
 import { digestOfBytes } from './statements.js'
 import { countNew } from './tenure.js'
 
@@ -54,11 +55,15 @@ export function executeCommitted(s: State, out: PbftOut): void {
     if (!isOld) s.askedInVainElapsed = null
     entries.push(entryAt(s, requests))
     s.executedBytes += manifestBytes(requests)
+    let bytes = 0
     for (const request of requests) {
+      bytes += sizeOf(request)
       s.executedBytes += REQUEST_BYTES + sizeOf(request)
       s.largeBytes += largeBytesOf(request, s.options)
       executed(s, request)
     }
+    s.allBytes = (s.allBytes ?? 0) + bytes
+    creditBatchSource(s, slot, bytes)
     resetTimeouts(s)
     // After a restart stable indices are executed again.
     if (slot.index <= s.stable.index) forgetRest(slot, s.id)
@@ -116,13 +121,13 @@ function resetTimeouts(s: State): void {
   s.requestTicks = s.options.requestTicks
 }
 
-/** Requests a committed batch that is not known here. The replicas that voted for it have it. */
+/** Requests a committed batch that is not known here. */
 export function fetchBatch(s: State, slot: Slot, out: PbftOut): void {
   const digest = slot.committed?.[0]?.digest ?? slot.proposed?.digest
   if (digest === undefined || slot.batches.has(digest)) return
   if (slot.fetchElapsed !== null && slot.fetchElapsed < FETCH_AGAIN_TICKS) return
   slot.fetchElapsed = 0
-  for (const id of others(s)) out.send(id, { type: 'FetchBatch', index: slot.index, digest })
+  out.send(sourceOf(s, slot), { type: 'FetchBatch', index: slot.index, digest })
 }
 
 function historyAfter(s: State, slot: Slot): Digest {

@@ -6,7 +6,7 @@ import { Out } from '../out.js'
 import { decodeMessage, encodeMessage } from './codec.js'
 import { knownPrimary } from './connectivity.js'
 import { BATCH_REQUESTS_MAX, INDICES_MAX } from './encoding.js'
-import { GATE, type Message } from './messages.js'
+import { GATE, type Message, payloadOf } from './messages.js'
 import type { PbftNote } from './notes.js'
 import type { Options } from './options.js'
 import { readFence } from './reads.js'
@@ -98,6 +98,7 @@ export const pbft: Omit<Protocol<Message, WalRecord, Options>, 'recover'> & {
   bootstrap: (members) => ({ type: 'Bootstrap', members }),
   encodeMessage,
   decodeMessage,
+  payloadOf,
   encodeRecords,
   decodeRecords,
   lastIndexOf,

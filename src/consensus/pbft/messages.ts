@@ -129,6 +129,8 @@ export interface Status {
   readonly isUnfit: boolean
   /** The sender's connection from the primary has closed. Releases up to 0.3.0 ignore it. */
   readonly hasLostPrimary?: true
+  /** The sender gets its large batches from another replica. Releases up to 0.6.0 ignore it. */
+  readonly hasOtherSource?: true
 }
 
 export interface FetchBatch {
@@ -245,4 +247,17 @@ export function statementsOf(message: Message): Statement[] {
 function statementsOfViewChange(message: ViewChange): Statement[] {
   const prepared = message.prepared.flatMap(({ proposed, prepares }) => [proposed, ...prepares])
   return [message, ...message.checkpoints, ...prepared]
+}
+
+/** A batch has the same name in each message that carries it. */
+export function payloadOf(m: Message): string | null {
+  if (m.type === 'ViewChange' || m.type === 'NewView') return `${m.type} ${m.view}`
+  if (m.type === 'PrePrepare') return batchName(m.proposed.index, m.batch)
+  if (m.type === 'CommittedBatch') return batchName(m.commits[0]?.index ?? 0, m.batch)
+  return m.type === 'FetchedBatch' ? batchName(m.index, m.batch) : null
+}
+
+/** Not every message has the digest. Two batches that share a name only delay each other. */
+function batchName(index: Index, batch: Batch | null): string {
+  return `batch ${index} ${batch?.time}`
 }

@@ -2,11 +2,13 @@
  * The three phases (TOCS 2002 §4.2). The primary assigns batches to indices, and backups accept and
  * prepare them. A batch that Q prepared is committed, and committed batches are executed in order.
  */
+
 import { requestKey } from '../auth.js'
 import type { Request } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import { executeCommitted } from './execution.js'
 import type { Batch, Commit, PrePrepare, Prepare, Proposed } from './messages.js'
+import { batchBounds, hasBandwidth, pacePrepared, paceProposed } from './pacing.js'
 import { quorum } from './quorum.js'
 import { awaitClients, isAwaiting } from './requests/lockstep.js'
 import { cutBatch, fillsABatch } from './requests/queue.js'
@@ -24,12 +26,6 @@ import {
 } from './state.js'
 import { countOnceDurable, digestOf, signCommit, signPrepare, signProposed } from './statements.js'
 import { expectSlowLinks, isEarly, isLate, measureDelay, timeFor } from './time.js'
-
-/**
- * With so many bytes proposed and not prepared, a full batch waits too. Behind more of them on a
- * link, its time would be over when it arrives.
- */
-const UNPREPARED_BYTES_MAX = 3 * 1024 * 1024
 
 /** Returns the slot of an index above the last snapshot, and creates it if necessary. */
 export function slotAt(s: State, index: Index): Slots.Slot {
@@ -52,7 +48,7 @@ export function proposeQueued(s: State, out: PbftOut): void {
   const p = s.primary
   if (p === null || s.mute || s.diverged) return
   while (p.queue.length > 0 && mayPropose(s, p) && isWorthAnIndex(s, p)) {
-    const { batch, rest } = cutBatch(p.queue, s.options)
+    const { batch, rest } = cutBatch(p.queue, batchBounds(s, p))
     p.queue = rest
     propose(s, p, batch, out)
   }
@@ -65,21 +61,12 @@ export function proposeQueued(s: State, out: PbftOut): void {
  */
 function isWorthAnIndex(s: State, p: Primary): boolean {
   const { unpreparedIndices } = s.options
-  if (fillsABatch(p.queue, s.options)) return unpreparedBytes(s, p) < UNPREPARED_BYTES_MAX
+  if (fillsABatch(p.queue, batchBounds(s, p))) return hasBandwidth(s, p)
   if (isAwaiting(p.lockstep)) return false
   let unprepared = 0
   for (let index = p.lastProposed; index > s.lastExecuted; index--)
     if (s.slots.get(index)?.committedIn !== s.view) unprepared++
   return unprepared < unpreparedIndices
-}
-
-function unpreparedBytes(s: State, p: Primary): number {
-  let bytes = 0
-  for (let index = p.lastProposed; index > s.lastExecuted; index--) {
-    const slot = s.slots.get(index)
-    if (slot?.committedIn !== s.view) bytes += bytesOf(Slots.batchAt(slot, slot?.proposed?.digest))
-  }
-  return bytes
 }
 
 /** Whether the window and the pipeline have a free index. */
@@ -98,6 +85,7 @@ export function propose(s: State, p: Primary, queued: readonly Request[], out: P
   const batch: Batch = { time: timeFor(s, requests), requests }
   const digest = digestOf(s, batch)
   const proposed = signProposed(s, { view: s.view, index, digest })
+  paceProposed(s, p, index)
   p.lastProposed = index
   awaitClients(s, p, requests)
   for (const request of requests) p.proposed.add(requestKey(request))
@@ -316,7 +304,10 @@ function commitPrepared(s: State, slot: Slots.Slot, q: number, out: PbftOut): vo
   if (!slot.batches.has(proposed.digest)) return
   const certificate = Slots.preparedCertificate(slot, q)
   if (certificate === null) return
-  if (s.primary !== null) measureDelay(s, slot)
+  if (s.primary !== null) {
+    measureDelay(s, slot)
+    pacePrepared(s, s.primary, slot)
+  }
   slot.prepared = certificate
   slot.committedIn = s.view
   out.note({ rule: '4.2', event: 'prepared', index: slot.index, term: s.view })

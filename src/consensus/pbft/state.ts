@@ -5,6 +5,7 @@ import type { Configuration, Member, Request, SnapshotMeta } from '../contract.j
 import type { Features } from '../features.js'
 import { compareNodeIds, type Index, type NodeId } from '../ids.js'
 import type { Out } from '../out.js'
+import type { BatchSource } from './batch-source.js'
 import type { Ending } from './epochs.js'
 import type { LostPrimary } from './lost-primary.js'
 import type {
@@ -20,6 +21,7 @@ import type {
 } from './messages.js'
 import type { PbftNote } from './notes.js'
 import type { Options } from './options.js'
+import type { Pacing } from './pacing.js'
 import { primaryOf } from './quorum.js'
 import type { WalRecord } from './records.js'
 import type { Reports } from './reports.js'
@@ -43,8 +45,9 @@ export interface Waiting {
   own: boolean
   /** Ticks that it has waited in this view. */
   elapsed: number
-  /** Value of `largeBytes` when it came. */
+  /** Values of `largeBytes` and `allBytes` when it came. */
   readonly since: number
+  readonly allSince?: number | undefined
   /** Ticks since it was last sent to all replicas, and how often that was done. */
   toldElapsed: number
   told: number
@@ -77,6 +80,8 @@ export interface Primary {
   lastProposed: Index
   timedBatch: { index: Index; time: number }
   readonly lockstep: Lockstep
+  /** Absent until the first proposal. */
+  pacing?: Pacing | undefined
 }
 
 /** A snapshot certified by W replicas, which are asked for it one after the other. */
@@ -202,8 +207,9 @@ export interface State {
   /** Ticks since something was accepted or executed, and since the primary was heard. */
   movedElapsed: number
   primaryElapsed: number
-  /** Bytes of large requests executed since the start. */
+  /** Bytes of large requests, and of all requests, executed since the start. */
   largeBytes: number
+  allBytes?: number
   /** Not null while this replica leads an active view. */
   primary: Primary | null
   /** Proposals with a time that is too far from this replica's clock. */
@@ -237,6 +243,8 @@ export interface State {
    * again.
    */
   readonly servedFrom: Map<NodeId, { readonly index: Index; readonly again: number }>
+  /** Absent while the primary's proposals arrive. */
+  batchSource?: BatchSource | undefined
   statusElapsed: number
   /** lastExecuted when this replica last sent its status. */
   statusExecuted: Index

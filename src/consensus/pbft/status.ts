@@ -1,8 +1,11 @@
 /**
  * Repairs lost messages. Each replica regularly sends how far it is, and replicas that are ahead
- * answer with what it lacks. All of that proves itself, so it does not matter who sends it.
+ * answer with what it lacks. All of that proves itself, so it does not matter who sends it. The host
+ * withholds a copy of what is still in flight (replica/driver/retransmissions.ts).
  */
+
 import type { Index, NodeId } from '../ids.js'
+import { sourceOf, tickBatchSource } from './batch-source.js'
 import { rulesAt } from './checkpoint.js'
 import { beganAt, helpIntoEpoch, helpToEnd } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
@@ -16,7 +19,7 @@ import {
 import { advance, prepare, slotAt, votesOf } from './ordering.js'
 import { commitsProblem } from './proofs.js'
 import { epochOf } from './quorum.js'
-import { bytesOf, ticksFor } from './requests/size.js'
+import { bytesOf } from './requests/size.js'
 import { addBatch, batchAt, committedBatch } from './slot.js'
 import { repeatVote } from './snapshot.js'
 import { highWatermark, isPrimary, others, type PbftOut, type State, unexecuted } from './state.js'
@@ -32,6 +35,7 @@ const STATEMENT_BYTES = 128
 export function tickStatus(s: State, out: PbftOut): void {
   s.served.clear()
   s.servedBytes.clear()
+  tickBatchSource(s)
   for (const slot of unexecuted(s)) {
     if (slot.fetchElapsed === null) continue
     slot.fetchElapsed++
@@ -68,7 +72,16 @@ export function sendStatus(s: State, id: NodeId, out: PbftOut): void {
   const isOver = s.tenure.isOver || holdsLate(s)
   s.statusExecuted = executed
   s.statusBytes = 0
-  const m: Status = { type: 'Status', view, active, stable, executed, isOver, isUnfit: isUnfit(s) }
+  const m: Status = {
+    type: 'Status',
+    view,
+    active,
+    stable,
+    executed,
+    isOver,
+    isUnfit: isUnfit(s),
+    ...(id !== sourceOf(s) && { hasOtherSource: true }),
+  }
   out.send(id, s.lostPrimary?.views.get(s.id) === view ? { ...m, hasLostPrimary: true } : m)
 }
 
@@ -159,8 +172,10 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     const size = bytesOf(batch)
     // Single commits count in their own epoch only.
     const isOld = index <= (beganAt(s) ?? 0)
-    if (!isFar && !isOld && !isDue(s, again * s.options.statusTicks, size)) {
-      // This replica is about to execute the batch.
+    const isNear = !isFar && !isOld
+    // A replica that is near and has moved since its last Status is about to execute the batch.
+    if (!isTiny(s, size) && (m.hasOtherSource === true || (isNear && again === 0))) {
+      if (!isNear) return
       for (const commit of slot.committed) out.send(to, commit)
       continue
     }
@@ -171,6 +186,11 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     if (bytes >= s.options.catchUpBytesMax)
       s.served.set(to, (s.served.get(to) ?? 0) - (through - index))
   }
+}
+
+/** Such a batch costs little more than its certificate, so every replica sends it. */
+function isTiny({ options }: State, bytes: number): boolean {
+  return bytes <= options.largeRequestBytes / 4
 }
 
 function offerSnapshot(s: State, to: NodeId, executed: Index, out: PbftOut): void {
@@ -194,23 +214,11 @@ function repeatVotes(s: State, to: NodeId, executed: Index, out: PbftOut): void 
     const batch = mayLack ? batchAt(slot, proposed?.digest) : null
     if (proposed !== null && batch != null && bytes < s.options.repeatBytesMax) {
       const size = bytesOf(batch)
-      if (isDue(s, slot.elapsed, size)) {
-        if (mayServeBytes(s, to, size)) out.send(to, { type: 'PrePrepare', proposed, batch })
-        bytes += size
-      }
+      if (mayServeBytes(s, to, size)) out.send(to, { type: 'PrePrepare', proposed, batch })
+      bytes += size
     }
     for (const vote of votesOf(slot, s.id)) if (vote.view === s.view) out.send(to, vote)
   }
-}
-
-/**
- * Whether a batch that is `elapsed` ticks old is sent again in answer to a Status. A large one
- * takes a while to arrive, and is repeated less often.
- */
-function isDue(s: State, elapsed: number, bytes: number): boolean {
-  const every = 2 * ticksFor(bytes)
-  const { statusTicks } = s.options
-  return every <= statusTicks || (elapsed >= every && elapsed % every < statusTicks)
 }
 
 /** Executes a batch that Q have committed, whatever the current view. */

@@ -8,15 +8,15 @@
  * 2. View 1 must not give the index to another batch. Any Q view changes include one of an honest
  *    replica that sent a COMMIT for the batch, and that one shows its certificate.
  */
+
 import { rulesOf } from './checkpoint.js'
 import { hasQuorumContact } from './connectivity.js'
 import type { PreparedCertificate, ViewChange } from './messages.js'
 import { tryNewView } from './new-view.js'
 import { viewChangeProblem } from './proofs.js'
 import { quorum, weakQuorum } from './quorum.js'
+import { allowanceOf } from './requests/allowance.js'
 import { unanswered } from './requests/quota.js'
-import { largeBytesOf, ticksFor } from './requests/size.js'
-import { batchAt } from './slot.js'
 import { isPrimary, others, type PbftOut, primary, type State, unexecuted } from './state.js'
 import { countOnceDurable, signViewChange } from './statements.js'
 import { nextTenure } from './tenure.js'
@@ -152,7 +152,7 @@ export function tickRequests(s: State, out: PbftOut): void {
   const waited = hasQuorumContact(s) ? longestWait(s) : 0
   s.movedElapsed++
   if (!isPrimary(s)) s.primaryElapsed++
-  const isTooLong = waited >= s.requestTicks && !isBusy(s)
+  const isTooLong = waited >= s.requestTicks && !isBusy(s, waited)
   if (!isTooLong && !s.primarySuspected && !hasProposedInVain(s)) return
   doubleTimeouts(s)
   out.note({ rule: '4.5', event: 'request-timed-out', term: s.view, index: s.lastExecuted })
@@ -182,32 +182,17 @@ function longestWait(s: State): number {
   return oldest
 }
 
-/**
- * Whether large requests explain the wait, so that the primary is not at fault. While there is
- * progress, whatever waits gets extra time for the large requests executed since it came and for
- * those still under way. Small requests add none. The extra time is bounded, as clients decide how
- * many large requests there are.
- */
-function isBusy(s: State): boolean {
+/** Whether the load explains the wait, so that the primary is not at fault. */
+function isBusy(s: State, waited: number): boolean {
   // One large request may keep a healthy primary busy for a while.
   const stalledTicksMax =
     s.primaryElapsed < s.requestTicks ? STALLED_TIMEOUTS_MAX * s.requestTicks : 0
-  if (s.movedElapsed >= stalledTicksMax || s.frozenElapsed >= s.requestTicks) return false
-  const { viewChangeTicksMax } = s.options
-  const asked = unanswered(s)
-  let waiting = 0
-  for (const { request } of asked) waiting += largeBytesOf(request, s.options)
-  let proposed = 0
+  // An idle cluster has not moved either, so the stall began with the wait at the earliest.
+  if (Math.min(s.movedElapsed, waited) >= stalledTicksMax || s.frozenElapsed >= s.requestTicks)
+    return false
+  const allowance = allowanceOf(s)
   const slots = unexecuted(s).filter((slot) => slot.proposed?.view === s.view)
-  for (const slot of slots)
-    for (const request of batchAt(slot, slot.proposed?.digest)?.requests ?? [])
-      proposed += largeBytesOf(request, s.options)
-  const underWay = Math.max(waiting, proposed)
-  const mayWait = ({ elapsed, since }: { elapsed: number; since: number }): boolean => {
-    const more = ticksFor(s.largeBytes - since + underWay)
-    return elapsed < s.requestTicks + Math.min(more, viewChangeTicksMax)
-  }
-  return [...asked, ...slots].every(mayWait)
+  return [...unanswered(s), ...slots].every((one) => one.elapsed < s.requestTicks + allowance(one))
 }
 
 /**

@@ -131,6 +131,12 @@ export function decodeMessage(bytes: Uint8Array): Message | null {
   return message !== null && r.ok && r.left === 0 ? message : null
 }
 
+export function termInTransit(head: Uint8Array): number | null {
+  const r = new Reader(head)
+  const [tag, term] = [r.byte(), r.varint()]
+  return r.ok && (tag === MESSAGE_TAGS.AppendEntries || tag === MESSAGE_TAGS.Forward) ? term : null
+}
+
 function readMessage(r: Reader, tag: number, term: number): Message | null {
   switch (tag) {
     case MESSAGE_TAGS.RequestVote:

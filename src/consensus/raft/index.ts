@@ -1,4 +1,5 @@
 /** Raft as a consensus module: a state, a step, and the codecs that a host needs. */
+
 import { assert } from '../../base/assert.js'
 import type { Core, CoreStatus, Effect, EntryId, Input, Protocol } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
@@ -11,7 +12,7 @@ import { isFailingOver } from './failover.js'
 import { lastIndex, missingCount, NO_ENTRY, snapshotIndex, termAt } from './log.js'
 import { isLogFull, snapshotBytesExpected } from './log-space.js'
 import { configuredAt } from './member-changes.js'
-import { GATE, type Message } from './messages.js'
+import { GATE, type Message, payloadOf } from './messages.js'
 import type { RaftNote } from './notes.js'
 import type { Options } from './options.js'
 import {
@@ -121,6 +122,8 @@ export const raft: Omit<Protocol<Message, WalRecord, Options>, 'recover'> & {
   bootstrap: (members) => ({ type: 'Bootstrap', members }),
   encodeMessage: Codec.encodeMessage,
   decodeMessage: Codec.decodeMessage,
+  payloadOf,
+  termInTransit: Codec.termInTransit,
   encodeRecords: Codec.encodeRecords,
   decodeRecords: Codec.decodeRecords,
   lost(bytes) {

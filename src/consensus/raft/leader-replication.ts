@@ -74,8 +74,9 @@ export function sendAppend(s: State, to: NodeId, out: RaftOut): void {
     messages: s.options.inflightMessagesMax,
     bytes: Progress.scaleOf(p) * s.options.inflightBytesMax,
   }
+  const isPaced = s.role.owedNews.has(to)
   while (p.nextIndex <= Log.lastIndex(s.log)) {
-    if (!Progress.windowOpen(p, window)) {
+    if (!Progress.windowOpen(p, window) || (isPaced && !Progress.paceAllows(p))) {
       out.note({ rule: '§5.3', event: 'window-full', peer: to, index: p.nextIndex })
       return
     }
@@ -83,7 +84,7 @@ export function sendAppend(s: State, to: NodeId, out: RaftOut): void {
     const entries = nextEntries(s, p)
     const bytes = entries.reduce((sum, entry) => sum + entry.sizeBytes, 0)
     sendEntries(s, to, p, entries, out)
-    Progress.sent(p, present(entries.at(-1)).index, bytes)
+    Progress.sent(p, present(entries.at(-1)).index, bytes, s.now)
   }
 }
 
@@ -114,8 +115,11 @@ export function sendCommitNotices(s: State, leader: Leader, out: RaftOut): void 
   const isIdle = s.commitIndex === Log.lastIndex(s.log)
   for (const [peer, p] of leader.progress) {
     const forwardedThrough = leader.owedNews.get(peer)
-    const isAwaited = forwardedThrough !== undefined && forwardedThrough <= s.commitIndex
-    if (isAwaited) leader.owedNews.delete(peer)
+    const isComplete = forwardedThrough !== undefined && forwardedThrough <= s.commitIndex
+    if (isComplete) leader.owedNews.delete(peer)
+    // On a saturated link, the entries that would carry it take long to arrive.
+    const isAwaited =
+      isComplete || (forwardedThrough !== undefined && p.nextIndex <= forwardedThrough)
     // Entries that are still to be sent carry the commit index themselves.
     const hasAll = p.state === 'replicate' && p.nextIndex > s.commitIndex
     if (!hasAll || p.sentCommit >= s.commitIndex || !(isAwaited || isIdle)) continue
@@ -192,11 +196,12 @@ export function onAppendEntriesReply(
     out.note({ rule: '§6', event: 'stale-reply', peer: from })
     return
   }
+  // Before the next check, since a report of a message in transit has no round (transit.ts).
+  p.recentActive = true
   if (m.round < p.sessionRound) {
     out.note({ rule: '§5.3', event: 'stale-reply', peer: from, detail: 'earlier incarnation' })
     return
   }
-  p.recentActive = true
   if (p.incarnation !== null && p.incarnation !== m.incarnation)
     return beginSession(s, from, m.incarnation, out)
   p.incarnation = m.incarnation
@@ -242,7 +247,7 @@ function onAccepted(
     if (p.state === 'probe') Progress.becomeProbe(p, Log.lastIndex(s.log) + 1)
     return
   }
-  const isNew = Progress.acknowledged(p, matchIndex)
+  const isNew = Progress.acknowledged(p, matchIndex, s.now)
   // An acceptance of less than the probe asks for is late. If it opened the window, replies that are
   // out of order would have the same entries sent over and over.
   if (p.state === 'probe' && matchIndex >= p.nextIndex - 1) {

@@ -104,8 +104,8 @@ export interface ReadIndexReply {
 }
 
 /**
- * Requests that a follower's clients sent. The leader proposes or drops them without a reply. The
- * follower answers its clients when it applies the requests, and sends them again if it does not.
+ * Requests that a follower's clients sent. The follower responds to its clients when it applies
+ * the requests. It sends them again if its host finds that they were lost, or dropped by the leader.
  */
 export interface Forward {
   readonly type: 'Forward'
@@ -177,4 +177,10 @@ export const GATE: { readonly [K in Message['type']]: Gate } = {
   Forward: 'none',
   FetchEntries: 'none',
   FetchEntriesReply: 'durable',
+}
+
+/** Only a repair asks again on a timer. The leader repeats entries when a follower rejects later ones. */
+export function payloadOf(m: Message): string | null {
+  const first = m.type === 'FetchEntriesReply' ? m.entries[0] : undefined
+  return first === undefined ? null : `entries ${first.index} ${first.term}`
 }

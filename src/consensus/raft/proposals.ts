@@ -1,6 +1,8 @@
 /** Client requests. The leader appends them; any other node forwards or rejects them. */
+
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
+import { FORWARD_BYTES_MAX } from '../request-size.js'
 import { appendOwn, broadcastAppend, requestBytes } from './leader-replication.js'
 import * as Log from './log.js'
 import { isLogFull, isSpaceUsed, logRefusal, RESERVE } from './log-space.js'
@@ -34,20 +36,17 @@ export function onPropose(
     return
   }
   out.note({ rule: 'PROTOCOL 2', event: 'requests-forwarded', peer: leader })
-  for (const part of inBatches(s, requests))
+  for (const part of inBatches(s, requests, Math.min(s.options.entryBytesMax, FORWARD_BYTES_MAX)))
     out.send(leader, { type: 'Forward', term: s.term, requests: part })
 }
 
 /**
- * Handles requests that a follower forwards. They wait here while the log is full. Rejected ones are
- * dropped; the follower sends them again or gives up.
+ * Handles requests that a follower forwards. They wait here while the log is full. For those that
+ * it drops, the note `forward-dropped` has the host report a loss, and the follower sends them again.
  */
 export function onForward(s: State, from: NodeId, m: Forward, out: RaftOut): void {
-  if (s.role.type !== 'leader') {
-    out.note({ rule: 'PROTOCOL 2', event: 'forward-dropped', peer: from })
-    return
-  }
-  if (isLogFull(s)) return delay(s, s.role, from, m.requests)
+  if (s.role.type !== 'leader') return noteDropped(from, out)
+  if (isLogFull(s)) return delay(s, s.role, from, m.requests, out)
   proposeFor(s, s.role, from, m.requests, out)
   closeIfUsed(s, s.role)
 }
@@ -68,14 +67,22 @@ function proposeFor(
   out: RaftOut,
 ): void {
   const full = s.disk === undefined ? null : logRefusal(s, leader, RESERVE.forwarded)
-  if (full !== null) return noteRefused(full, out)
-  const { refused, reason } = propose(s, leader, requests, out)
+  const { refused, reason } =
+    full === null ? propose(s, leader, requests, out) : { refused: requests, reason: full }
   if (refused.length < requests.length) leader.owedNews.set(from, Log.lastIndex(s.log))
-  if (refused.length > 0) noteRefused(reason, out)
+  if (refused.length === 0) return
+  noteRefused(reason, out)
+  noteDropped(from, out)
 }
 
 /** Keeps forwarded requests until the log has space. What exceeds the limits is dropped. */
-function delay(s: State, leader: Leader, from: NodeId, requests: readonly Request[]): void {
+function delay(
+  s: State,
+  leader: Leader,
+  from: NodeId,
+  requests: readonly Request[],
+  out: RaftOut,
+): void {
   const { delayed, uncommitted } = leader
   const { uncommittedRequestsMax, uncommittedBytesMax } = s.options
   let bytes = uncommitted.bytes
@@ -86,6 +93,7 @@ function delay(s: State, leader: Leader, from: NodeId, requests: readonly Reques
     if (!isAgain) bytes += requestBytes(request)
     const isOver = delayed.size >= uncommittedRequestsMax || bytes > uncommittedBytesMax
     if (isAgain || !isOver) delayed.set(key, { from, request, elapsed: 0 })
+    else noteDropped(from, out)
   }
 }
 
@@ -115,6 +123,10 @@ export function tickDelayed(s: State, leader: Leader, out: RaftOut): void {
     if (++waiting.elapsed > DELAYED_TIMEOUTS * s.options.electionTicks) leader.delayed.delete(key)
 }
 
+function noteDropped(from: NodeId, out: RaftOut): void {
+  out.note({ rule: 'PROTOCOL 2', event: 'forward-dropped', peer: from })
+}
+
 function noteRefused(reason: string, out: RaftOut): void {
   out.note({ rule: 'PROTOCOL 2', event: 'proposal-refused', detail: reason })
 }
@@ -139,14 +151,18 @@ function propose(
   return { refused, reason }
 }
 
-function inBatches(s: State, requests: readonly Request[]): Request[][] {
-  const { entryBytesMax, entryRequestsMax } = s.options
+function inBatches(
+  s: State,
+  requests: readonly Request[],
+  bytesMax: number = s.options.entryBytesMax,
+): Request[][] {
+  const { entryRequestsMax } = s.options
   const batches: Request[][] = []
   let batch: Request[] = []
   let bytes = 0
   for (const request of requests) {
     const size = requestBytes(request)
-    if (batch.length >= entryRequestsMax || (batch.length > 0 && bytes + size > entryBytesMax)) {
+    if (batch.length >= entryRequestsMax || (batch.length > 0 && bytes + size > bytesMax)) {
       batches.push(batch)
       batch = []
       bytes = 0

@@ -17,6 +17,9 @@ import { termAt } from './log.js'
 import type { ReadIndex, ReadIndexReply } from './messages.js'
 import { configurationOf, leaderOf, type PendingRead, type RaftOut, type State } from './state.js'
 
+/** Election timeouts after which a forwarded read is rejected although the leader's link is busy. */
+const BUSY_TIMEOUTS_MAX = 8
+
 /** Handles a read of this node's own host. */
 export function onRead(s: State, id: ReadId, out: RaftOut): void {
   if (s.role.type === 'leader') {
@@ -164,7 +167,7 @@ export function answerAppliedReads(s: State, out: RaftOut): void {
 
 /**
  * Repeats forwarded reads that are not answered, to the current leader. After an election timeout
- * they are rejected.
+ * they are rejected. On a busy link both take longer, as a new request would wait just as long.
  */
 export function tickReads(s: State, out: RaftOut): void {
   if (s.role.type !== 'follower' || s.role.reads.length === 0) return
@@ -172,12 +175,14 @@ export function tickReads(s: State, out: RaftOut): void {
   const waiting = []
   for (const read of s.role.reads) {
     read.elapsed++
-    if (read.elapsed > s.options.electionTicks) {
+    const factor =
+      read.isBehindEntries && s.electionElapsed < s.options.electionTicks ? BUSY_TIMEOUTS_MAX : 1
+    if (read.elapsed > factor * s.options.electionTicks) {
       out.answer(read.id, { type: 'NotLeader', leader })
       continue
     }
     waiting.push(read)
-    const again = read.index === null && read.elapsed % s.options.heartbeatTicks === 0
+    const again = read.index === null && read.elapsed % (factor * s.options.heartbeatTicks) === 0
     if (again && leader !== null) out.send(leader, { type: 'ReadIndex', term: s.term, id: read.id })
   }
   s.role.reads = waiting

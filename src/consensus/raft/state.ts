@@ -29,6 +29,8 @@ export interface ForwardedRead {
   readonly commitIndex: Index
   /** The index to apply before the read is answered; null until the leader has replied. */
   index: Index | null
+  /** Whether the leader's link has been busy since, so that the reply may wait behind entries. */
+  isBehindEntries?: true
 }
 
 export interface PreCandidate {

@@ -1,4 +1,5 @@
 /** Passes each input to its handler, after comparing the terms of messages (§5.1). */
+
 import { assert, unreachable } from '../../base/assert.js'
 import type { Input, Tick } from '../contract.js'
 import { NO_FEATURES } from '../features.js'
@@ -27,6 +28,7 @@ import {
 } from './state.js'
 import { NO_TICK } from './time.js'
 import * as Transfer from './transfer.js'
+import { onArriving } from './transit.js'
 
 /** Messages that belong to a term. */
 type TermMessage = Exclude<Message, FetchEntries | FetchEntriesReply>
@@ -163,6 +165,7 @@ function onTick(s: State, input: Tick, out: RaftOut): void {
   Snapshot.tickSnapshot(s, out)
   tickHeldLog(s, input.holding, out)
   Repair.tickRepair(s, out)
+  if (input.arriving !== undefined) for (const one of input.arriving) onArriving(s, one, out)
   s.electionElapsed++
   if (tickFailover(s, input.disconnected, out)) return
   if (s.role.type === 'leader') return tickLeader(s, s.role, out)

@@ -11,7 +11,7 @@ import { attempt, type Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { OVERLOAD } from '../plan.js'
 import { Uplink } from '../uplink.js'
-import { capacityOf, drawScene, type Scene } from './scene.js'
+import { drawScene, intervalMsOf, type Scene } from './scene.js'
 
 /** Of the capacity, or of the offered load if that is less. */
 const THROUGHPUT_SHARE_MIN = { raft: 0.85, pbft: 0.7 }
@@ -51,7 +51,7 @@ export class Overload {
     const { world, network, members } = cluster
     this.#cluster = cluster
     this.#scene = scene
-    this.#valueMs = scene.valueBytes / capacityOf(cluster, scene)
+    this.#valueMs = intervalMsOf(cluster, scene)
     struck.set(OVERLOAD, 1)
     world.tell(() => JSON.stringify(scene))
     for (const member of members) {

@@ -14,11 +14,12 @@ export interface Scene {
 
 const BYTES_PER_MS_PER_MBIT = 125
 const VALUE_BYTES = [3_000, 20_000, 50_000, 150_000, 500_000, 1_400_000]
-/**
- * The longest time that the bottleneck may need for one value (docs/sizing.md#network). Raft's follows
- * from the request timeout, and PBFT's from the election timeout.
- */
-const VALUE_MS_MAX = { raft: 2_500, pbft: 700 }
+/** The longest times that links and disks may need for a value (docs/sizing.md#network). */
+const VALUES_MS_MAX = 2_500
+const PBFT_VALUE_MS_MAX = 700
+const DISK_MS_MAX = 250
+/** A member admits too few larger values to overlap their steps, so the times of the steps add up. */
+const PIPELINED_MS_MAX = 400
 /** Smaller values only make the simulation slow. */
 const VALUE_MS_MIN = 7
 
@@ -27,22 +28,38 @@ export function drawScene(cluster: Cluster): Scene {
     uplinkBytesPerMs: BYTES_PER_MS_PER_MBIT * cluster.one(6, 10, 10, 20, 40),
     diskBytesPerMs: cluster.one(2_000, 20_000, 200_000),
   }
+  const target = cluster.one('leader', 'follower', 'all', 'client')
+  // Each member that has clients admits at least one value.
+  const atOnce = target === 'all' ? cluster.members.length : 1
   const sizes = VALUE_BYTES.filter((bytes) => {
     const ms = bytes / capacityOf(cluster, speeds)
-    return ms >= VALUE_MS_MIN && ms <= VALUE_MS_MAX[cluster.plan.protocol]
+    if (ms < VALUE_MS_MIN || bytes / speeds.diskBytesPerMs > DISK_MS_MAX) return false
+    return (
+      atOnce * ms <= VALUES_MS_MAX && (cluster.plan.protocol === 'raft' || ms <= PBFT_VALUE_MS_MAX)
+    )
   })
   return {
     ...speeds,
     valueBytes: cluster.one(...sizes),
-    target: cluster.one('leader', 'follower', 'all', 'client'),
+    target,
     load: cluster.one<Scene['load']>(0.5, 1, 2, 4, 'burst'),
   }
 }
 
 /** Returns the bytes of values per ms that the bottleneck can carry. */
-export function capacityOf(
+function capacityOf(
   { members }: Cluster,
   { uplinkBytesPerMs, diskBytesPerMs }: Pick<Scene, 'uplinkBytesPerMs' | 'diskBytesPerMs'>,
 ): number {
   return Math.min(uplinkBytesPerMs / (members.length - 1), diskBytesPerMs)
+}
+
+/** Returns the time from one commit to the next at the capacity. */
+export function intervalMsOf(cluster: Cluster, scene: Scene): number {
+  const { valueBytes, uplinkBytesPerMs, diskBytesPerMs, target } = scene
+  const ms = valueBytes / capacityOf(cluster, scene)
+  if (ms <= PIPELINED_MS_MAX) return ms
+  const hops = target === 'follower' ? 2 : 1
+  const forwardMs = ((hops - 1) * valueBytes) / uplinkBytesPerMs
+  return ms + forwardMs + valueBytes / diskBytesPerMs + 2 * hops * cluster.plan.network.latencyMs
 }

@@ -15,6 +15,7 @@
 
 import type { CommitMark } from '../../consensus/commit-mark.js'
 import type {
+  Arriving,
   Core,
   CoreStatus,
   Effect,
@@ -28,6 +29,7 @@ import { NO_FEATURES } from '../../consensus/features.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { AnyChange, ChangeOutcome } from '../../consensus/member-change.js'
 import type { StepRecorder } from '../trace/step-recorder.js'
+import { Deliveries, type Delivery } from './deliveries.js'
 import { Effects } from './effects.js'
 import { FailoverWaits } from './failover-waits.js'
 import { type FencedReadDone, FencedReads } from './fenced-reads.js'
@@ -38,6 +40,7 @@ import { DEFAULT_LIMITS, type Limits } from './limits.js'
 import type { ReadDone, SubmitDone } from './outcomes.js'
 import { Leadership, Pending } from './pending.js'
 import { Reads } from './reads.js'
+import { Retransmissions } from './retransmissions.js'
 import {
   isConfirmed,
   type Serving,
@@ -68,6 +71,8 @@ export class Driver<M extends { readonly type: string }, R> {
   /** Updated after each Tick and Propose. */
   readonly #leadership: Leadership
   readonly #commit: GroupCommit<M, R>
+  readonly #deliveries: Deliveries
+  readonly #retransmissions: Retransmissions
   readonly #effects: Effects<M, R>
   readonly #serving: Serving
   /** Changes of the members whose callers wait. The core has at most one under way. */
@@ -117,7 +122,22 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#leadership = new Leadership(l.electionTimeoutMs, (term) =>
       this.#pending.leadershipEnded(term),
     )
-    this.#commit = new GroupCommit(setup, l, () => this.#schedule())
+    this.#commit = new GroupCommit(
+      setup,
+      l,
+      () => this.#schedule(),
+      (to, bytes) => this.#deliveries.send(to, bytes),
+    )
+    const now = (): number => this.#ticks.now
+    this.#deliveries = new Deliveries({
+      incarnation: setup.incarnation,
+      electionTimeoutMs: l.electionTimeoutMs,
+      communicator: setup.ports.communicator,
+      now,
+      sendInOrder: (to, encode) => this.#commit.sendControl(to, encode),
+      onReceipt: (from) => this.#retransmissions.onReceipt(from),
+    })
+    this.#retransmissions = new Retransmissions(this.#deliveries, l.electionTimeoutMs, now)
     this.#serving = setup.serving
     this.#commitMark = { ...setup.serving.marked, shown: setup.serving.target }
     this.#effects = new Effects({
@@ -125,8 +145,11 @@ export class Driver<M extends { readonly type: string }, R> {
       commit: this.#commit,
       pending: this.#pending,
       reads: this.#reads,
+      deliveries: this.#deliveries,
+      retransmissions: this.#retransmissions,
       complete: (input) => this.#complete(input),
       applied: (index) => {
+        if (this.#pending.backlog > 0) this.#schedule()
         if (!isConfirmed(this.#serving)) this.#serve({ type: 'Applied', index })
       },
     })
@@ -152,6 +175,7 @@ export class Driver<M extends { readonly type: string }, R> {
     const { readClocks } = this.#setup
     if (readClocks !== undefined) this.#ticks.advance(...readClocks())
     this.#disconnected.add(peer)
+    this.#retransmissions.forget(peer)
     this.#isQuiet = false
     this.#hasHeard = false
     this.#schedule()
@@ -301,7 +325,7 @@ export class Driver<M extends { readonly type: string }, R> {
       ...this.coreStatus,
       inboxMessages: this.#inbox.length,
       pendingRequests: this.#pending.size,
-      queuedRequests: this.#pending.queued + this.#pending.parked,
+      queuedRequests: this.#pending.backlog + this.#pending.queued + this.#pending.parked,
       pendingReads: this.#reads.size,
       unsyncedBatches: this.#commit.unsyncedBatches,
       heldSends: this.#commit.gate.held,
@@ -391,6 +415,7 @@ export class Driver<M extends { readonly type: string }, R> {
     const snapshotBytes = machine.snapshotBytes?.() ?? 0
     const holding = this.coreStatus.isLogHeld && this.#setup.holding?.()
     const disk = this.#setup.diskNeeds?.(this.coreStatus.snapshotIndex)
+    const arriving = this.#arriving()
     const tick: Tick = {
       type: 'Tick',
       now: time,
@@ -399,6 +424,7 @@ export class Driver<M extends { readonly type: string }, R> {
       ...(snapshotBytes > 0 ? { snapshotBytes } : {}),
       ...(holding && { holding }),
       ...(disk && { disk }),
+      ...(arriving.length > 0 ? { arriving } : {}),
     }
     for (let i = 1; i < due; i++) this.#step(tick)
     for (const peer of disconnected) this.#disconnected.delete(peer)
@@ -410,6 +436,14 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#forwardAgain(now)
     if (!isConfirmed(this.#serving)) this.#tickServing(now)
     return true
+  }
+
+  #arriving(): readonly Arriving[] {
+    const { protocol, ports } = this.#setup
+    return (ports.communicator.arriving?.() ?? []).flatMap(({ from, head }) => {
+      const term = protocol.termInTransit?.(head) ?? null
+      return term === null ? [] : { from, term }
+    })
   }
 
   #reportSilence(): void {
@@ -482,14 +516,17 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#forwardAgain(this.#ticks.now)
   }
 
-  /** Forwards requests that no leader has taken yet, and those that seem to be lost. */
+  /** Forwards requests that no leader has taken yet, and those that were lost. */
   #forwardAgain(now: number): void {
     const { leader, term } = this.coreStatus
     if (leader === null) return
     // What this node appended in the current term can only be lost when the term ends.
     const timeoutMs =
       this.#leadership.term === term ? Number.POSITIVE_INFINITY : this.#limits.electionTimeoutMs
-    this.#pending.forwardAgain({ term, ms: now }, timeoutMs)
+    this.#pending.forwardAgain({ term, ms: now }, timeoutMs, (position): Delivery => {
+      this.#deliveries.probe(leader)
+      return this.#deliveries.deliveryOf(leader, position)
+    })
     this.#reads.askAgain()
   }
 
@@ -515,6 +552,7 @@ export class Driver<M extends { readonly type: string }, R> {
   }
 
   #read({ from, bytes }: PeerMessage): void {
+    if (!this.#deliveries.receive(from, bytes)) return
     const message = this.#setup.protocol.decodeMessage(bytes)
     if (message !== null) this.#steps?.arrived(from, bytes, message === 'unneeded' ? null : message)
     if (message === null) {
@@ -530,15 +568,19 @@ export class Driver<M extends { readonly type: string }, R> {
   }
 
   #runProposals(): void {
+    this.#pending.admit()
     if (!this.#mayPropose()) return
     const { turnProposalsMax, turnBytesMax } = this.#limits
     const { own, toForward } = this.#pending.take(turnProposalsMax, turnBytesMax)
+    const leader = toForward.length > 0 ? this.coreStatus.leader : null
+    const position =
+      leader === null || leader === this.#setup.id ? 0 : this.#deliveries.track(leader)
     if (own.length > 0) this.#step({ type: 'Propose', requests: own })
     if (toForward.length > 0) this.#step({ type: 'Propose', requests: toForward, forward: true })
     if (own.length + toForward.length === 0) return
     this.#observeLeadership()
     // If another node orders a forwarded request, only Apply, Restore and its deadline end it here.
-    const now = { term: this.coreStatus.term, ms: this.#ticks.now }
+    const now = { term: this.coreStatus.term, ms: this.#ticks.now, position }
     this.#pending.proposed(this.#leadership.term, now)
   }
 

@@ -2,13 +2,16 @@
  * Carries out the core's effects in the order of their emission. Each goes to its port, completions
  * come back as inputs, and answers go to the waiting callers.
  */
+
 import { assert, unreachable } from '../../base/assert.js'
 import type { Effect, Entry, Gate, Input, Outcome, SnapshotMeta } from '../../consensus/contract.js'
 import type { Index, NodeId, ReadId, RequestId } from '../../consensus/ids.js'
 import type { StepRecorder } from '../trace/step-recorder.js'
+import type { Deliveries } from './deliveries.js'
 import type { GroupCommit } from './group-commit.js'
 import type { Pending } from './pending.js'
 import type { Reads } from './reads.js'
+import { type Retransmissions, TRACKED_BYTES_MIN } from './retransmissions.js'
 import type { DriverSetup, Ports } from './setup.js'
 import { Throttle } from './throttle.js'
 
@@ -17,6 +20,8 @@ interface EffectsSetup<M extends { readonly type: string }, R> {
   readonly commit: GroupCommit<M, R>
   readonly pending: Pending
   readonly reads: Reads
+  readonly deliveries: Deliveries
+  readonly retransmissions: Retransmissions
   /** Passes an input to the core in the next turn. */
   readonly complete: (input: Input<M>) => void
   /** Called when the machine has applied everything up to this index. */
@@ -30,12 +35,17 @@ export class Effects<M extends { readonly type: string }, R> {
   readonly #commit: GroupCommit<M, R>
   readonly #pending: Pending
   readonly #reads: Reads
+  readonly #deliveries: Deliveries
+  readonly #retransmissions: Retransmissions
   readonly #complete: (input: Input<M>) => void
   readonly #atIndex: (index: Index) => void
   readonly #throttle: Throttle<M>
   #stopped = false
 
-  constructor({ setup, commit, pending, reads, complete, applied }: EffectsSetup<M, R>) {
+  constructor(parts: EffectsSetup<M, R>) {
+    const { setup, commit, pending, reads, complete, applied } = parts
+    this.#deliveries = parts.deliveries
+    this.#retransmissions = parts.retransmissions
     this.#setup = setup
     this.#ports = setup.ports
     this.#commit = commit
@@ -73,7 +83,9 @@ export class Effects<M extends { readonly type: string }, R> {
         assert(to !== this.#setup.id, 'a node sends nothing to itself')
         if (effect.mayWait === true) return this.#throttle.offer(to, message)
         this.#throttle.makeWay(to, message)
-        this.#send(to, message, gate)
+        const payload = this.#setup.protocol.payloadOf?.(message) ?? null
+        if (payload === null) return this.#send(to, message, gate)
+        this.#retransmissions.offer(to, payload, () => this.#send(to, message, gate, payload))
         return
       }
       case 'Apply': {
@@ -112,6 +124,8 @@ export class Effects<M extends { readonly type: string }, R> {
         this.#answer(effect.id, effect.outcome)
         return
       case 'Note':
+        if (effect.note.event === 'forward-dropped' && effect.note.peer !== undefined)
+          this.#deliveries.dropped(effect.note.peer, 'from')
         notes.note(effect.note)
         return
       default:
@@ -119,15 +133,20 @@ export class Effects<M extends { readonly type: string }, R> {
     }
   }
 
-  #send(to: NodeId, message: M, gate: Gate): void {
+  #send(to: NodeId, message: M, gate: Gate, payload?: string): void {
     const bytes = this.#setup.protocol.encodeMessage(message)
-    if (this.steps !== null && bytes !== null) {
-      this.steps.encoded(message, bytes)
-      if (gate === 'none') this.steps.sent(to, bytes)
+    if (bytes !== null) {
+      if (payload !== undefined && bytes.length >= TRACKED_BYTES_MIN)
+        this.#retransmissions.record(to, payload, bytes.length)
+      this.steps?.encoded(message, bytes)
+      if (gate === 'none') {
+        this.steps?.sent(to, bytes)
+        return this.#deliveries.send(to, bytes)
+      }
+      if (this.#commit.sendDurable(to, bytes)) return
+      this.#deliveries.dropped(to, 'to')
     }
-    if (bytes !== null && gate === 'none') this.#ports.communicator.send(to, bytes)
-    else if (bytes === null || !this.#commit.sendDurable(to, bytes))
-      this.#ports.notes.note({ rule: 'driver', event: 'not-sent', peer: to })
+    this.#ports.notes.note({ rule: 'driver', event: 'not-sent', peer: to })
   }
 
   #takeSnapshot(snapshot: SnapshotMeta): void {

@@ -3,6 +3,7 @@
  * covers everything appended before it began. Messages held by the gate leave as soon as their
  * batch is on disk. Batches have the core's numbers.
  */
+
 import { assert } from '../../base/assert.js'
 import { addUsage, NO_USAGE, removeUsage, type Usage } from '../../base/fair-quota.js'
 import { Writer } from '../../base/varint.js'
@@ -10,10 +11,12 @@ import type { Effect } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
 import type { StepRecorder } from '../trace/step-recorder.js'
 import type { Limits } from './limits.js'
+import type { CommunicatorPort } from './ports.js'
 import type { DriverSetup } from './setup.js'
 
 type HeldItem =
   | { readonly type: 'message'; readonly to: NodeId; readonly bytes: Uint8Array }
+  | { readonly type: 'control'; readonly to: NodeId; readonly encode: () => Uint8Array }
   | { readonly type: 'release'; readonly through: Index; readonly snapshotIndex: Index }
 
 /** The buffer for encoding is reused for the next batch unless it has grown beyond this. */
@@ -27,6 +30,7 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   /** Messages that the gate holds, by peer. */
   readonly #held = new Map<NodeId, Usage>()
   readonly #ended: () => void
+  readonly #send: CommunicatorPort['send']
   #batch = new Writer()
   #syncing = false
   /** Whether a sync has begun since the last tick. */
@@ -39,7 +43,13 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   #stopped = false
 
   /** Calls `ended` after each sync; `takePersisted` then returns a batch. */
-  constructor(setup: DriverSetup<M, R>, limits: Limits, ended: () => void) {
+  constructor(
+    setup: DriverSetup<M, R>,
+    limits: Limits,
+    ended: () => void,
+    send: CommunicatorPort['send'],
+  ) {
+    this.#send = send
     this.#setup = setup
     this.#limits = limits
     this.#ended = ended
@@ -82,6 +92,13 @@ export class GroupCommit<M extends { readonly type: string }, R> {
     addUsage(this.#held, to, bytes.length)
     this.gate.pass({ type: 'message', to, bytes })
     return true
+  }
+
+  /** The same for a probe or a receipt, which is encoded when it leaves. */
+  sendControl(to: NodeId, encode: () => Uint8Array): void {
+    if ((this.#held.get(to) ?? NO_USAGE).pieces >= this.#limits.heldMessagesMax) return
+    addUsage(this.#held, to, 0)
+    this.gate.pass({ type: 'control', to, encode })
   }
 
   /** Releases the log once the record of the core's snapshot is on disk. */
@@ -129,11 +146,12 @@ export class GroupCommit<M extends { readonly type: string }, R> {
   }
 
   #leave(held: HeldItem): void {
-    const { communicator, wal } = this.#setup.ports
+    const { wal } = this.#setup.ports
     if (held.type === 'release') return wal.release(held.through, held.snapshotIndex)
-    removeUsage(this.#held, held.to, held.bytes.length)
+    removeUsage(this.#held, held.to, held.type === 'message' ? held.bytes.length : 0)
+    if (held.type === 'control') return this.#send(held.to, held.encode())
     this.steps?.sent(held.to, held.bytes)
-    communicator.send(held.to, held.bytes)
+    this.#send(held.to, held.bytes)
   }
 }
 

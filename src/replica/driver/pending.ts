@@ -9,12 +9,14 @@
  *    have the entry and commit it.
  * 3. All callers of one request get the same outcome. The first payload that is executed counts.
  * 4. A request that may be forwarded waits while there is no leader. It is forwarded again to a new
- *    leader, or after a timeout. Only its answer, a Restore or its deadline ends it.
+ *    leader, or if it was lost. Only its answer, a Restore or its deadline ends it.
  */
 
 import { PassingMap } from '../../base/passing-map.js'
 import { type RequestIdentity, sessionKey } from '../../consensus/auth.js'
 import type { CoreStatus, Request } from '../../consensus/contract.js'
+import { Admission, type Applicant, isInBacklog } from './admission.js'
+import type { Delivery } from './deliveries.js'
 import type { Limits } from './limits.js'
 import type { SubmitDone, SubmitOutcome } from './outcomes.js'
 
@@ -23,9 +25,9 @@ interface Waiter {
   readonly done: SubmitDone
 }
 
-interface PendingRequest {
+interface PendingRequest extends Applicant {
   readonly number: number
-  readonly request: Request
+  deadline: number
   /** The time of the last tick before it was submitted (ms). */
   readonly since: number
   /** Stored without an array, as most requests have one caller only. */
@@ -44,11 +46,13 @@ interface Forwarding {
   term: number
   at: number
   tries: number
+  /** Of its last copy on the link to the leader (deliveries.ts). */
+  position: number
 }
 
 type PendingLimits = Pick<
   Limits,
-  'queuedRequestsMax' | 'queuedBytesMax' | 'pendingRequestsMax' | 'waitersMax'
+  'queuedRequestsMax' | 'queuedBytesMax' | 'pendingRequestsMax' | 'waitersMax' | 'electionTimeoutMs'
 >
 
 const NEVER = -1
@@ -57,6 +61,8 @@ const REFUSED = -2
 const ELSEWHERE = Number.MAX_SAFE_INTEGER
 /** Most election timeouts between two attempts to forward a request. */
 const TIMEOUTS_MAX = 8
+/** Time that admitted requests may wait for a busy link or disk, unless the election timeout is shorter. */
+const QUEUE_MS_MAX = 1_000
 const UNPROPOSED = 'the deadline passed before it was proposed'
 const RESTORED: SubmitOutcome = {
   type: 'Indeterminate',
@@ -71,6 +77,7 @@ export class Pending {
   /** Number of waiting requests. */
   size = 0
   #submitted = 0
+  readonly #admission: Admission<PendingRequest>
   /** Requests that may be forwarded, by their numbers. */
   readonly #forwarded = new PassingMap<PendingRequest>()
   #queue: PendingRequest[] = []
@@ -95,6 +102,23 @@ export class Pending {
     this.#waited = waited
     this.#limits = limits
     this.#leads = leads
+    this.#admission = new Admission({
+      queueMs: Math.min(QUEUE_MS_MAX, limits.electionTimeoutMs),
+      // It also holds what would otherwise wait in the core, which has limits like the queue's.
+      backlogMax: { pieces: 2 * limits.queuedRequestsMax, bytes: 2 * limits.queuedBytesMax },
+      admit: (pending) => this.#enqueue(pending),
+      reject: (pending, reason) => this.#end(pending, { type: 'Overloaded', reason }),
+    })
+  }
+
+  /** Number of requests that wait for admission. */
+  get backlog(): number {
+    return this.#admission.waiting
+  }
+
+  /** Moves requests from the backlog to the queue, as far as responses have made room. */
+  admit(): void {
+    this.#admission.advance()
   }
 
   get queued(): number {
@@ -119,12 +143,14 @@ export class Pending {
     const known = this.#sessions.get(key)?.get(request.seq)
     if (known !== undefined) {
       this.#earliest = Math.min(this.#earliest, waiter.deadline)
+      known.deadline = Math.max(known.deadline, waiter.deadline)
       if (known.more === null) known.more = [waiter]
       else known.more.push(waiter)
       if (known.more.length > this.#limits.waitersMax)
         known.more
           .shift()
           ?.done({ type: 'Indeterminate', reason: 'too many callers wait for this request' })
+      if (isInBacklog(known)) return
       // An entry from an earlier leadership may be truncated by now, so the request is proposed
       // again. The state machine executes it once.
       if (!known.queued && known.appendedTerm !== term) this.#enqueue(known)
@@ -140,14 +166,15 @@ export class Pending {
       number: ++this.#submitted,
       request,
       since: this.#now,
+      deadline: waiter.deadline,
+      admission: null,
       first: waiter,
       more: null,
       queued: false,
       appendedTerm: NEVER,
       ended: false,
-      forwarding: mayForward ? { term: NEVER, at: 0, tries: 0 } : null,
+      forwarding: mayForward ? newForwarding() : null,
     }
-    if (mayForward) this.#forwarded.set(pending.number, pending)
     let session = this.#sessions.get(key)
     if (session === undefined) {
       session = new PassingMap()
@@ -155,7 +182,10 @@ export class Pending {
     }
     session.set(request.seq, pending)
     this.size++
-    this.#enqueue(pending)
+    // A follower rejects it without any work. Commands without a session are few, and others wait for them.
+    const isExempt = (term === null && !mayForward) || request.session === 0
+    if (isExempt) this.#enqueue(pending)
+    else this.#admission.offer(pending)
   }
 
   /**
@@ -186,7 +216,10 @@ export class Pending {
    * The core has handled the proposal. Requests that it did not reject are appended here if
    * `leading` is a term, otherwise forwarded. `now.term` is the current term, whoever leads.
    */
-  proposed(leading: number | null, now: { readonly term: number; readonly ms: number }): void {
+  proposed(
+    leading: number | null,
+    now: { readonly term: number; readonly ms: number; readonly position?: number },
+  ): void {
     for (const pending of this.#proposed) {
       const { forwarding } = pending
       if (pending.ended) continue
@@ -196,18 +229,23 @@ export class Pending {
         forwarding.tries = forwarding.term === now.term ? forwarding.tries + 1 : 1
         forwarding.term = now.term
         forwarding.at = now.ms
+        forwarding.position = now.position ?? 0
       } else forwarding.term = NEVER
     }
     this.#proposed = []
   }
 
-  /** Queues requests again that were forwarded in another term, or so long ago that they seem to be lost. */
-  forwardAgain(now: { readonly term: number; readonly ms: number }, timeoutMs: number): void {
+  /** Queues requests again that were forwarded in another term, or were lost. `probe` asks the leader. */
+  forwardAgain(
+    now: { readonly term: number; readonly ms: number },
+    timeoutMs: number,
+    probe: (position: number) => Delivery = () => 'unknown',
+  ): void {
     for (const pending of this.#forwarded.values()) {
       const { forwarding, queued, request } = pending
       if (forwarding === null || queued) continue
-      const waitMs = Math.min(forwarding.tries, TIMEOUTS_MAX) * timeoutMs
-      if (forwarding.term === now.term && now.ms - forwarding.at < waitMs) continue
+      const timeouts = (now.ms - forwarding.at) / timeoutMs
+      if (forwarding.term === now.term && !isDueAgain(forwarding, timeouts, probe)) continue
       if (this.#fullness(request, this.size - 1) === null) this.#enqueue(pending)
     }
   }
@@ -220,7 +258,7 @@ export class Pending {
     // During a transfer the leader names its successor, which cannot take requests yet and would
     // send the client back.
     if (pending.forwarding === null && isNamed && this.#leads()) {
-      pending.forwarding = { term: NEVER, at: 0, tries: 0 }
+      pending.forwarding = newForwarding()
       this.#forwarded.set(pending.number, pending)
     }
     if (
@@ -260,6 +298,7 @@ export class Pending {
 
   expire(now: number): void {
     this.#now = now
+    this.#admission.tick(now)
     if (now < this.#earliest) return
     this.#earliest = Number.POSITIVE_INFINITY
     for (const pending of this.#all()) {
@@ -273,7 +312,7 @@ export class Pending {
         pending.appendedTerm === NEVER
           ? { type: 'Overloaded', reason: UNPROPOSED, timedOut: true }
           : indeterminate('the deadline passed')
-      const [first, ...more] = left
+      const [first = this.#lingering(pending), ...more] = left
       if (first === undefined) {
         this.#end(pending, outcome)
         continue
@@ -282,6 +321,18 @@ export class Pending {
       pending.more = more.length > 0 ? more : null
       for (const waiter of late) waiter.done(outcome)
     }
+  }
+
+  /**
+   * A request keeps its place in the window for a while after its callers have given up. It still
+   * occupies the links, and clients with short timeouts could otherwise fill them without limit.
+   */
+  #lingering(pending: PendingRequest): Waiter | undefined {
+    const deadline = pending.deadline + QUEUE_MS_MAX
+    if (pending.appendedTerm === NEVER || deadline <= this.#now || !this.#admission.isCongested)
+      return undefined
+    this.#earliest = Math.min(this.#earliest, deadline)
+    return { deadline, done: () => {} }
   }
 
   /** The node stops. Other nodes may still execute what was appended. */
@@ -307,6 +358,7 @@ export class Pending {
   }
 
   #enqueue(pending: PendingRequest): void {
+    if (pending.forwarding !== null) this.#forwarded.set(pending.number, pending)
     pending.queued = true
     this.#queue.push(pending)
     this.#queuedBytes += pending.request.command.length
@@ -322,6 +374,7 @@ export class Pending {
 
   #end(pending: PendingRequest, outcome: SubmitOutcome): void {
     pending.ended = true
+    this.#admission.ended(pending, outcome.type === 'Answer')
     this.#forwarded.delete(pending.number)
     const key = keyOf(pending.request)
     const ofSession = this.#sessions.get(key)
@@ -343,6 +396,24 @@ function keyOf(id: RequestIdentity): number | string {
   if (id.auth !== undefined) return sessionKey(id)
   if (id.user === undefined) return id.session
   return id.user === '' ? -1 - id.session : `${id.session} ${id.user}`
+}
+
+function newForwarding(): Forwarding {
+  return { term: NEVER, at: 0, tries: 0, position: 0 }
+}
+
+/** `timeouts`: the election timeouts since the last copy was sent. */
+function isDueAgain(
+  { tries, position }: Forwarding,
+  timeouts: number,
+  probe: (position: number) => Delivery,
+): boolean {
+  const wait = Math.min(2 ** (tries - 1), TIMEOUTS_MAX)
+  // Early enough for the receipt to be back when the wait is over.
+  if (timeouts < wait / 2) return false
+  const delivery = probe(position)
+  if (delivery === 'in-flight') return false
+  return timeouts >= (delivery === 'delivered' ? TIMEOUTS_MAX : wait)
 }
 
 function waitersOf(pending: PendingRequest): Waiter[] {

@@ -31,6 +31,10 @@ export interface WalPort {
 /** Sends messages to peers. They may be lost, duplicated, or reordered by a reconnection. */
 export interface CommunicatorPort {
   send(to: NodeId, message: Uint8Array): void
+  /** Whether the peer is connected, and understands probes (deliveries.ts). Absent: none does. */
+  returnsProbes?(to: NodeId): boolean
+  /** Returns the first bytes of the incomplete messages that have grown since they were last returned. */
+  arriving?(): readonly { readonly from: NodeId; readonly head: Uint8Array }[]
   /** Streams a snapshot that is on disk. */
   sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void
   /**

@@ -31,7 +31,10 @@ export interface Ports {
 
 /** What the driver needs of a Protocol: its codec. */
 export interface Codec<M extends { readonly type: string }, R>
-  extends Pick<Protocol<M, R, never>, 'encodeRecords' | 'lastIndexOf'> {
+  extends Pick<
+    Protocol<M, R, never>,
+    'encodeRecords' | 'lastIndexOf' | 'payloadOf' | 'termInTransit'
+  > {
   /** As in `Protocol`. Returns null if the receiver could not use the message; it is not sent then. */
   encodeMessage(message: M): Uint8Array | null
   /** As in `Protocol`. `unneeded`: the message is valid or not, but the core has no use for it. */

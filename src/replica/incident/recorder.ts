@@ -183,6 +183,7 @@ export class Recorder<M, R> implements Trace<M, R> {
         if (
           input.holding !== undefined ||
           input.disconnected !== undefined ||
+          input.arriving !== undefined ||
           input.disk !== undefined
         ) {
           w.byte(TAG.otherInput).varint(elapsed)

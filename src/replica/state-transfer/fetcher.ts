@@ -64,6 +64,8 @@ interface SourceAttempt {
   readonly asked: Set<PartName>
   /** Parts received since its progress was last checked. */
   brought: number
+  /** Whether a part has arrived since the last look for lost ones. */
+  isDelivering: boolean
   lookedMs: number
   elapsedMs: number
 }
@@ -107,7 +109,15 @@ export class Fetcher {
     this.#giveUp('replaced')
     if (this.#transfer !== null && this.#transfer.target.digest !== target.digest) this.#drop()
     const asked = new Set<PartName>()
-    const attempt = { from, failed, asked, brought: 0, lookedMs: 0, elapsedMs: 0 }
+    const attempt = {
+      from,
+      failed,
+      asked,
+      brought: 0,
+      isDelivering: false,
+      lookedMs: 0,
+      elapsedMs: 0,
+    }
     this.#attempt = attempt
     if (this.#transfer === null) this.#begin(from, target)
     else {
@@ -130,6 +140,7 @@ export class Fetcher {
       return this.#giveUp('wrong content')
     }
     attempt.asked.delete(name)
+    attempt.isDelivering = true
     attempt.brought++
     this.counts.fetched++
     this.#goOn()
@@ -215,8 +226,10 @@ export class Fetcher {
         attempt.brought = 0
       }
       const target = this.#transfer?.target
-      if (target !== undefined)
+      // While parts arrive, the others are behind them on the same stream.
+      if (target !== undefined && !attempt.isDelivering)
         for (const name of attempt.asked) this.#ports.ask(attempt.from, target.digest, name)
+      attempt.isDelivering = false
       this.#watch(attempt)
     })
   }

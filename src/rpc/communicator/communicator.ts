@@ -136,6 +136,14 @@ export class Communicator implements CommunicatorPort {
     else link.send(message)
   }
 
+  returnsProbes(to: NodeId): boolean {
+    return this.#links.get(to)?.returnsProbes === true
+  }
+
+  arriving(): ReturnType<Incoming['arriving']> {
+    return this.#incoming.arriving()
+  }
+
   /** Reports each message that `send` took and that this node then drops. */
   watchDrops(onDropped: NonNullable<Host['onDropped']>): void {
     this.#host.onDropped = onDropped

@@ -2,6 +2,7 @@
  * The peer service: streams opened by peers. Frames are accepted only after a Hello that was
  * welcomed.
  */
+
 import { crc32c } from '../../base/crc32c.js'
 import { NO_FEATURES, unreadable } from '../../consensus/features.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
@@ -14,6 +15,7 @@ import {
   type Refusal,
   RefusalCode,
 } from '../../gen/quorate/peer/v1/peer.js'
+import { firstMessageOf } from '../frame-codec.js'
 import { peer } from '../services.js'
 import { Code, RpcError } from '../status.js'
 import { type CallContext, type Route, type ServerStream, streaming } from '../types.js'
@@ -27,6 +29,7 @@ import {
   refusalOf,
 } from './handshake.js'
 import type { Host } from './host.js'
+import { PEER_CHANNEL } from './link.js'
 import { CallerProof } from './proof.js'
 import { type Objection, STOPPING } from './types.js'
 
@@ -37,6 +40,8 @@ const FRAME_REST_BYTES = 64 * 1024
 /** A peer with more unread replies is disconnected, as all peers share the budget for them. */
 const UNREAD_BYTES_MAX = 1024 * 1024
 
+/** Fewer bytes are no progress: pings and heartbeats, or a link that is too slow to be of use. */
+const PROGRESS_BYTES_MIN = 8 * 1024
 const ENDPOINT = /^(?:https:\/\/)?[\w.:%[\]-]{1,255}:([0-9]{1,5})$/
 const UNIX_ENDPOINT = /^unixs?:\/\/[!-~]{1,255}$/
 const PORT_MAX = 65_535
@@ -66,6 +71,8 @@ interface Welcomed {
   readonly isDiskFull: boolean
   /** When the stream was first welcomed (monotonic ms). */
   readonly since: number
+  /** The bytes of its messages, complete or not, when `arriving` last reported it. */
+  reportedBytes: number
 }
 
 interface Answer {
@@ -117,7 +124,7 @@ export function answerHello(host: Host, proof: CallerProof, hello: Hello): Answe
   if (refusal === null) {
     log.welcomed(peer)
     const wallMs = identity.protocol === 'pbft' ? Date.now() : undefined
-    return { reply: { ...reply, wallMs }, outcome: 'welcome' }
+    return { reply: { ...reply, wallMs, returnsProbes: true }, outcome: 'welcome' }
   }
   // Each restart begins like this.
   if (isUnconfirmed) return { reply, outcome: 'refused' }
@@ -178,6 +185,22 @@ export class Incoming {
     return (stream && this.#calls.get(stream)?.connectionBytes) ?? 0
   }
 
+  /** As in `CommunicatorPort`. */
+  arriving(): { readonly from: NodeId; readonly head: Uint8Array }[] {
+    const arriving = []
+    for (const [from, welcomed] of this.#current) {
+      const partial = this.#calls.get(welcomed.stream)?.partialMessage
+      if (partial === undefined) continue
+      const bytes = this.bytesFrom(from) + partial.length
+      const head =
+        bytes - welcomed.reportedBytes < PROGRESS_BYTES_MIN ? null : firstMessageOf(partial)
+      if (head === null) continue
+      welcomed.reportedBytes = bytes
+      arriving.push({ from, head })
+    }
+    return arriving
+  }
+
   offerOf(id: NodeId): number | null {
     return this.#current.get(id)?.leaderPriority ?? null
   }
@@ -222,6 +245,7 @@ export class Incoming {
 
   #accept(stream: ExchangeStream, proof: CallerProof): void {
     let caller: Caller | null = null
+    let confirming: NodeJS.Timeout | undefined
     const silent = setTimeout(
       () => stream.fail(new RpcError(Code.DEADLINE_EXCEEDED, 'no Hello')),
       this.#host.limits.handshakeMsMax,
@@ -233,6 +257,7 @@ export class Incoming {
         if (welcomed === null) return
         clearTimeout(silent)
         if (caller === null) this.#calls.get(stream)?.admit?.()
+        confirming ??= this.#confirmProgress(stream)
         caller = welcomed
       } else if (caller === null || content === undefined) {
         stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'the first message is a Hello'))
@@ -243,6 +268,7 @@ export class Incoming {
     stream.onEnd(() => stream.end())
     stream.onClose(() => {
       clearTimeout(silent)
+      clearInterval(confirming)
       // A stream that was replaced says nothing about its peer.
       if (caller === null || this.#current.get(caller.id)?.stream !== stream) return
       this.#current.delete(caller.id)
@@ -250,6 +276,21 @@ export class Incoming {
       this.#host.options.onGone(caller.id)
       this.#host.options.onDisconnected?.(caller.id)
     })
+  }
+
+  /**
+   * The caller's ping waits behind its frames. Without any response it would close a connection that
+   * is only slow, and then send everything again.
+   */
+  #confirmProgress(stream: ExchangeStream): NodeJS.Timeout {
+    let before = 0
+    const confirm = (): void => {
+      const bytes = this.#calls.get(stream)?.connectionBytes ?? 0
+      if (bytes - before >= PROGRESS_BYTES_MIN && stream.queuedBytes === 0)
+        stream.write({ hello: undefined })
+      before = bytes
+    }
+    return setInterval(confirm, PEER_CHANNEL.keepaliveMs).unref()
   }
 
   /** Returns null if the peer is not welcome yet, or was refused and the stream has ended. */
@@ -291,6 +332,7 @@ export class Incoming {
       leaderPriority: hello.leaderPriority,
       isDiskFull: hello.condition?.isDiskFull === true,
       since: last?.stream === stream ? last.since : performance.now(),
+      reportedBytes: this.bytesFrom(hello.nodeId),
     })
     if (hello.condition !== undefined) this.#host.options.condition?.heard(hello.condition)
     if (replaced !== undefined && replaced !== stream)

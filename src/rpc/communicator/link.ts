@@ -70,6 +70,7 @@ interface Connection {
   /** When the stream was opened (ms). */
   upAt: number
   peerUid: string
+  returnsProbes: boolean
   /** A frame is being written to the socket. */
   writing: boolean
   timer: NodeJS.Timeout
@@ -116,6 +117,10 @@ export class PeerLink {
 
   get connected(): boolean {
     return this.#connection?.up === true
+  }
+
+  get returnsProbes(): boolean {
+    return this.#connection?.returnsProbes === true
   }
 
   /** Where large packets are dropped, each stream opens well. So after a break, opening proves nothing. */
@@ -259,6 +264,7 @@ export class PeerLink {
       up: false,
       upAt: 0,
       peerUid: '',
+      returnsProbes: false,
       writing: false,
       timer: setTimeout(
         // An answer that came while this process stood still is handled first.
@@ -334,6 +340,7 @@ export class PeerLink {
       connection.up = true
       connection.upAt = performance.now()
       connection.peerUid = reply.uid
+      connection.returnsProbes = reply.returnsProbes === true
       counters.connects++
       const reached = this.#socket?.reached ?? null
       this.machine = reached && new MachineProbe(this.#host, reached)

@@ -295,11 +295,11 @@ const KIB = 1024
 const MIB = 1024 * KIB
 
 export const COMMUNICATOR_LIMITS: CommunicatorLimits = {
-  queuedMessagesMax: 256,
+  queuedMessagesMax: 4_096,
   queuedBytesMax: 8 * MIB,
   delayedMessagesMax: 8_192,
   delayedBytesMax: 32 * MIB,
-  frameBytes: MIB,
+  frameBytes: 64 * KIB,
   messageBytesMax: 7 * MIB,
   handshakeMsMax: 10_000,
   probeMs: 5_000,

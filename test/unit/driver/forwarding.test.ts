@@ -93,7 +93,7 @@ describe('requests that may be forwarded', () => {
       advance(h, ms)
       if (handedOn(h).length > before) at.push(ms)
     }
-    expect(at).toEqual([100, 300, 600, 1_000])
+    expect(at).toEqual([100, 300, 700])
   })
 
   it('wait while there is no leader', () => {

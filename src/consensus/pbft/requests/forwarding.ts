@@ -19,11 +19,12 @@
  * 3. Votes queue behind that data or are dropped, the view changes, and the next primary receives
  *    all of it again.
  */
+
 import { keepNewest } from '../../../base/oldest.js'
 import { requestKey } from '../../auth.js'
 import type { Input, Request } from '../../contract.js'
 import type { NodeId } from '../../ids.js'
-import { RequestSize } from '../../request-size.js'
+import { FORWARD_BYTES_MAX, RequestSize } from '../../request-size.js'
 import { knownPrimary } from '../connectivity.js'
 import type { Message } from '../messages.js'
 import type { Options } from '../options.js'
@@ -39,9 +40,10 @@ import {
   unexecuted,
   type Waiting,
 } from '../state.js'
+import { allowanceOf } from './allowance.js'
 import { onQueued } from './lockstep.js'
-import { chargeQuota, fitsQuota, recordAnswered, releaseQuota, unanswered } from './quota.js'
-import { fitsBatch, isLarge, largeBytesOf, ticksFor } from './size.js'
+import { chargeQuota, fitsQuota, recordAnswered, releaseQuota } from './quota.js'
+import { fitsBatch, isLarge } from './size.js'
 
 /** The time between two broadcasts of a request doubles up to three times. */
 const BROADCAST_DOUBLINGS_MAX = 3
@@ -111,6 +113,7 @@ function take(s: State, request: Request, own: boolean): 'new' | 'known' | 'full
     own,
     elapsed: 0,
     since: s.largeBytes,
+    allSince: s.allBytes ?? 0,
     toldElapsed: 0,
     told: 0,
     handedIn: null,
@@ -149,6 +152,7 @@ function forward(
   out: PbftOut,
 ): void {
   const { forwardRequestsMax, forwardBytesMax } = s.options
+  const bytesMax = Math.min(forwardBytesMax, FORWARD_BYTES_MAX)
   let message: Request[] = []
   let size = new RequestSize()
   const send = (): void => {
@@ -157,7 +161,7 @@ function forward(
     size = new RequestSize()
   }
   for (const request of requests) {
-    const full = message.length >= forwardRequestsMax || size.with(request) > forwardBytesMax
+    const full = message.length >= forwardRequestsMax || size.with(request) > bytesMax
     if (full && message.length > 0) send()
     message.push(request)
     size.add(request)
@@ -184,6 +188,7 @@ export function tickForward(s: State, out: PbftOut): void {
   forwardToPrimary(s, out)
   const due = new DueRequests(s.options)
   const { requestTicks } = s.options
+  let delay: ReturnType<typeof delayOf> | null = null
   for (const waiting of s.waiting.values()) {
     // The replica that the client asked is first. The others follow if that did not help, for large
     // requests only when the client must have given up.
@@ -191,6 +196,8 @@ export function tickForward(s: State, out: PbftOut): void {
     const first = Math.ceil(timeouts * requestTicks)
     // Also when this replica has left the view and the others have not.
     if (++waiting.toldElapsed < first * 2 ** waiting.told || isProposed(s, waiting)) continue
+    delay ??= delayOf(s)
+    if (waiting.toldElapsed < first * 2 ** waiting.told + delay(waiting)) continue
     // The rest follows in the next tick: too many at once would crowd votes out of the send queues.
     if (due.isFull) break
     due.add(waiting.request)
@@ -210,7 +217,7 @@ export function forwardToPrimary(s: State, out: PbftOut): void {
   if (!s.active || isPrimary(s)) return
   const due = new DueRequests(s.options)
   const quarter = Math.ceil(s.requestTicks / 4)
-  let busyTicks: number | null = null
+  let delay: ReturnType<typeof delayOf> | null = null
   for (const waiting of s.waiting.values()) {
     // Those of other replicas are sent twice, as the primary ignores the first copy of what it just
     // executed (`onForward`).
@@ -220,8 +227,8 @@ export function forwardToPrimary(s: State, out: PbftOut): void {
     if (!waiting.own) {
       const first = isAgain ? 2 * quarter : quarter
       if (waiting.elapsed < first) continue
-      busyTicks ??= busyWith(s)
-      if (waiting.elapsed < first + busyTicks) continue
+      delay ??= delayOf(s)
+      if (waiting.elapsed < first + delay(waiting)) continue
     }
     if (due.isFull) break
     due.add(waiting.request)
@@ -232,13 +239,15 @@ export function forwardToPrimary(s: State, out: PbftOut): void {
 }
 
 /**
- * Returns for how many ticks the primary may be busy with the large requests that are known here.
- * It is sent no copies of them meanwhile. This is shorter than the timeout for those requests.
+ * Returns a function that gives the ticks by which a step is put off while the primary's links are
+ * busy. Steps 2 and 3 share the request's allowance.
  */
-function busyWith(s: State): number {
-  let bytes = 0
-  for (const { request } of unanswered(s)) bytes += largeBytesOf(request, s.options)
-  return Math.min(ticksFor(bytes), 2 * s.requestTicks)
+function delayOf(s: State): (waiting: Waiting) => number {
+  const allowance = allowanceOf(s)
+  // A primary that is silent or orders nothing is not busy, and the others have to see that in time.
+  const isStalled = ({ elapsed }: Waiting): boolean =>
+    s.primaryElapsed >= s.requestTicks || Math.min(s.movedElapsed, elapsed) >= 2 * s.requestTicks
+  return (waiting) => (isStalled(waiting) ? 0 : Math.floor(allowance(waiting) / 2))
 }
 
 /**

@@ -8,7 +8,7 @@ import { RequestSize, sizeOf } from '../../request-size.js'
 import type { Options } from '../options.js'
 import { clientOf } from './quota.js'
 
-type Bounds = Pick<Options, 'batchBytesMax' | 'batchRequestsMax'>
+export type BatchBounds = Pick<Options, 'batchBytesMax' | 'batchRequestsMax'>
 
 /**
  * Part of a full batch for the oldest requests, since the replicas' request timers run for the
@@ -19,7 +19,7 @@ const OLDEST_FIRST = 3 / 4
 const ROUNDS = 64
 
 /** Whether the queue has enough requests or bytes for a full batch. */
-export function fillsABatch(queue: readonly Request[], bounds: Bounds): boolean {
+export function fillsABatch(queue: readonly Request[], bounds: BatchBounds): boolean {
   const { batchBytesMax, batchRequestsMax } = bounds
   if (queue.length >= batchRequestsMax) return true
   const size = new RequestSize()
@@ -33,7 +33,7 @@ export function fillsABatch(queue: readonly Request[], bounds: Bounds): boolean 
 /** Returns the next batch, and the requests that remain in the queue. */
 export function cutBatch(
   queue: readonly Request[],
-  bounds: Bounds,
+  bounds: BatchBounds,
 ): { readonly batch: readonly Request[]; readonly rest: Request[] } {
   if (countThatFits(queue, bounds) === queue.length) return { batch: queue, rest: [] }
   const first = countThatFits(queue, {
@@ -61,7 +61,7 @@ export function cutBatch(
 }
 
 /** Returns how many requests from the front fit into a batch: at least one, however large it is. */
-function countThatFits(queue: readonly Request[], bounds: Bounds): number {
+function countThatFits(queue: readonly Request[], bounds: BatchBounds): number {
   const size = new RequestSize()
   let count = 0
   for (const request of queue) {
@@ -78,7 +78,7 @@ function countThatFits(queue: readonly Request[], bounds: Bounds): number {
  * requests delays only itself. Requests of one client keep their order. Those signed together
  * mostly stay together, as their encoding is shorter.
  */
-function roundRobin(queue: readonly Request[], bounds: Bounds): Request[] {
+function roundRobin(queue: readonly Request[], bounds: BatchBounds): Request[] {
   const usage = new Map<string, Usage>()
   const rounds: Request[][] = []
   for (const request of queue) {

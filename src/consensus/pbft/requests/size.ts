@@ -6,10 +6,10 @@ import type { Batch } from '../messages.js'
 import type { Options } from '../options.js'
 
 /**
- * Bytes that a busy cluster surely executes in a tick (3 MB a second). Timeouts are extended by one
- * tick for as many.
+ * The least bandwidth from the primary to each backup (200 KB a second). Timeouts are extended by one
+ * tick for so many bytes.
  */
-const BYTES_PER_TICK = 64 * 1024
+const BYTES_PER_TICK = 4 * 1024
 
 /** More than the signatures of one request take. */
 const SIGNATURES_BYTES_MAX = 512 * 1024
@@ -58,7 +58,7 @@ export function largeBytesOf(request: Request, options: LargeFrom): number {
   return isLarge(request, options) ? sizeOf(request) : 0
 }
 
-/** Returns by how many ticks timeouts are extended for so many bytes of large requests. */
+/** Returns by how many ticks timeouts are extended for so many bytes. */
 export function ticksFor(bytes: number): number {
   return Math.floor(bytes / BYTES_PER_TICK)
 }

@@ -69,6 +69,10 @@ export function normalise(s: State, setting: Setting, normal: Normal = new WeakS
   s.lostPrimary = null
   s.unfit.clear()
   s.executedBytes = 0
+  s.allBytes = 0
+  s.batchSource = undefined
+  // The batches of these worlds are far smaller than the smallest window.
+  if (s.primary !== null) s.primary.pacing = undefined
   s.primarySuspected = false
   // Every waiting replica may start a view change at any time. Requests go only to primaries, and
   // each leads one view.

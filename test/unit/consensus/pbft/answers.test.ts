@@ -102,7 +102,8 @@ it('a replica whose request was over the limit repeats it and catches up', () =>
       n4.step({ type: 'Receive', from: message.sender, message })
   cluster.settle()
   expect(n4.core.state.lastExecuted).toBe(0)
-  cluster.pass(12)
+  // The two silent replicas get their turns as the source first.
+  cluster.pass(10 + 14 * n4.core.state.options.statusTicks)
   expect(n4.core.state.lastExecuted).toBe(3)
 })
 

@@ -1,4 +1,5 @@
 /** Messages and queues have a maximum size: large requests must not prevent smaller messages from arriving. */
+import { payloadOf } from '../../../../src/consensus/pbft/messages.js'
 import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
 import { encodeMessage } from '../../../../src/consensus/pbft/codec.js'
@@ -103,10 +104,14 @@ function forwarded(
 
 const sum = (bytes: Map<string, number>): number => [...bytes.values()].reduce((a, b) => a + b, 0)
 
-it('large requests are not collected: each fills a batch, and three are proposed at once', () => {
+it('large requests each fill a batch, and three are proposed at once when the links have proved fast', () => {
   const cluster = new PbftCluster(4, { unpreparedIndices: 1, pipelineIndices: 8 })
-  cluster.replica('n1').step({ type: 'Propose', requests: requests(6, 1.2 * MIB) })
-  expect(cluster.replica('n1').core.state.primary?.lastProposed).toBe(3)
+  const [n1, asked] = [cluster.replica('n1'), requests(8, 1.2 * MIB)]
+  n1.step({ type: 'Propose', requests: asked.slice(0, 2) })
+  expect(n1.core.state.primary?.lastProposed).toBe(1)
+  cluster.settle()
+  n1.step({ type: 'Propose', requests: asked.slice(2) })
+  expect(n1.core.state.primary?.lastProposed).toBe(2 + 3)
 })
 
 describe('forwarded requests', () => {
@@ -223,20 +228,17 @@ describe('forwarded requests', () => {
     expect(cluster.replica('n3').core.state.view).toBe(0)
   })
 
-  it('in a large batch are proposed again after the time to send it, in a small one with each Status', () => {
-    const proposals = (bytes: number): number => {
-      const cluster = new PbftCluster(4, WIDE)
-      let count = 0
-      cluster.tamper = (flight) => {
-        if (flight.message.type === 'PrePrepare' && flight.to === 'n2') count++
-        return flight.message.type === 'Prepare' ? [] : [flight]
-      }
-      cluster.replica('n1').step({ type: 'Propose', requests: requests(1, bytes) })
-      cluster.pass(9)
-      return count
+  it('are proposed again with each Status, as a payload that the host can recognize', () => {
+    const cluster = new PbftCluster(4, WIDE)
+    const payloads: (string | null)[] = []
+    cluster.tamper = (flight) => {
+      const { message, to } = flight
+      if (message.type === 'PrePrepare' && to === 'n2') payloads.push(payloadOf(message))
+      return message.type === 'Prepare' ? [] : [flight]
     }
-    expect(proposals(100)).toBe(2)
-    expect(proposals(1.2 * MIB)).toBe(1)
+    cluster.replica('n1').step({ type: 'Propose', requests: requests(1, 1.2 * MIB) })
+    cluster.pass(9)
+    expect(payloads).toEqual([expect.any(String), payloads[0]])
   })
 
   it('without a reaction are sent again after twice the time, four and eight times', () => {

@@ -1,4 +1,5 @@
 /** The common manifest of requests that were signed together, in messages and in memory. */
+import { FORWARD_BYTES_MAX } from '../../../../src/consensus/request-size.js'
 import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
 import {
@@ -72,9 +73,9 @@ it('is counted as encoded for the next snapshot, however many copies a replica h
 
 describe('with a manifest for each request, messages are no larger than others', () => {
   it.each([
-    ['PrePrepare', 'n1', 1_024],
-    ['Forward', 'n3', 2 * FORWARD_REQUESTS_MAX],
-  ] as const)('%s, requested from %s', (type, asked, count) => {
+    ['PrePrepare', 'n1', 1_024, MIB],
+    ['Forward', 'n3', 2 * FORWARD_REQUESTS_MAX, FORWARD_BYTES_MAX],
+  ] as const)('%s, requested from %s', (type, asked, count, bytesMax) => {
     const requests = Array.from({ length: count }, (_, i) => request(i + 1, manifest(i & 255)))
     const cluster = new PbftCluster(4)
     const lengths: number[] = []
@@ -86,7 +87,7 @@ describe('with a manifest for each request, messages are no larger than others',
     cluster.replica(asked).step({ type: 'Propose', requests, forward: true })
     cluster.settle()
     for (const one of requests) expect(cluster.timesExecuted(one)).toBe(1)
-    expect(Math.max(...lengths)).toBeGreaterThan(MIB / 2)
-    expect(Math.max(...lengths)).toBeLessThan(1.1 * MIB)
+    expect(Math.max(...lengths)).toBeGreaterThan(bytesMax / 2)
+    expect(Math.max(...lengths)).toBeLessThan(1.1 * bytesMax)
   })
 })

@@ -168,7 +168,7 @@ describe('on links that are slower than the bound', () => {
     const requests = Array.from({ length: 4 }, () => ({ ...cluster.request(), command }))
     const primary = cluster.replica('n1')
     primary.step({ type: 'Propose', requests })
-    expect(primary.core.state.primary?.lastProposed).toBe(3)
+    expect(primary.core.state.primary?.lastProposed).toBe(1)
     cluster.settle()
     expect(executed(cluster)).toEqual([4, 4, 4, 4])
   })

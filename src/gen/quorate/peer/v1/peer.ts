@@ -434,7 +434,11 @@ export interface HelloReply {
     | PeerMachine
     | undefined;
   /** With a welcome over PBFT: the clock of who answers, ms since 1970. Releases up to 0.5.0 send none, and ignore it. */
-  wallMs?: number | undefined;
+  wallMs?:
+    | number
+    | undefined;
+  /** With a welcome: the node returns a receipt for each probe among the messages. From 0.7.0 on. */
+  returnsProbes?: boolean | undefined;
 }
 
 export interface Refusal {
@@ -459,6 +463,7 @@ export interface PeerFrame {
 }
 
 export interface ExchangeResponse {
+  /** Absent: the response only shows that frames are arriving. Every release ignores it otherwise. */
   hello: HelloReply | undefined;
 }
 
@@ -2878,6 +2883,7 @@ function createBaseHelloReply(): HelloReply {
     epochProofs: [],
     machine: undefined,
     wallMs: undefined,
+    returnsProbes: undefined,
   };
 }
 
@@ -2921,6 +2927,9 @@ export const HelloReply: MessageFns<HelloReply> = {
     }
     if (message.wallMs !== undefined) {
       writer.uint32(161).double(message.wallMs);
+    }
+    if (message.returnsProbes !== undefined) {
+      writer.uint32(168).bool(message.returnsProbes);
     }
     return writer;
   },
@@ -3040,6 +3049,14 @@ export const HelloReply: MessageFns<HelloReply> = {
             }
 
             message.wallMs = reader.double();
+            continue;
+          }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.returnsProbes = reader.bool();
             continue;
           }
         }

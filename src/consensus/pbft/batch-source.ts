@@ -1,0 +1,93 @@
+/**
+ * Chooses the one replica from which this one gets the batches that it lacks. That is the primary at
+ * first: it has sent each batch already, so only its host can tell a slow one from a lost one. A source
+ * that delivers less than the least bandwidth is replaced by the next replica.
+ */
+import type { NodeId } from '../ids.js'
+import { isReachable } from './connectivity.js'
+import { ticksFor } from './requests/size.js'
+import type { Slot } from './slot.js'
+import { others, primary, type State, unexecuted } from './state.js'
+
+/** A source gets two status intervals, and each further one twice as long, up to so many. */
+const STATUS_INTERVALS_MAX = 8
+
+export interface BatchSource {
+  /** Where the search begins, in the ring of the replicas. Null: at the primary. */
+  first: NodeId | null
+  /** Ticks spent behind the others, less the time that the batches executed meanwhile may take. */
+  stalledTicks: number
+  /** Sources that were replaced since this replica last executed a batch. */
+  failures: number
+}
+
+/** Returns whom to ask for the batch of this slot. Default: the next one to execute. */
+export function sourceOf(
+  s: State,
+  slot: Slot | undefined = s.slots.get(s.lastExecuted + 1),
+): NodeId {
+  const { first = null, failures = 0 } = s.batchSource ?? {}
+  const ring = ringFrom(s, first ?? primary(s))
+  // Votes and reports may be false, or outdated by a lost disk. In the end every replica is asked.
+  const holder = failures < s.replicas.length ? ring.find((id) => mayHold(s, id, slot)) : undefined
+  return holder ?? ring[0] ?? s.id
+}
+
+function mayHold(s: State, id: NodeId, slot: Slot | undefined): boolean {
+  const index = slot?.index ?? s.lastExecuted + 1
+  // A replica that is far behind spares the primary's uplink, which is the cluster's bottleneck.
+  const isFar = reportedIndex(s) > s.lastExecuted + s.options.pipelineIndices
+  const isNew = s.active && index > (s.newView?.proposals.at(-1)?.index ?? 0)
+  if (id === primary(s) && (isNew || isFar)) return !isFar
+  if (slot?.prepares.has(id) === true || slot?.commits.has(id) === true) return true
+  if ((s.reports?.of.get(id)?.executed ?? 0) >= index) return true
+  const shown = s.newView?.viewChanges.find(({ sender }) => sender === id)?.prepared ?? []
+  return shown.some(({ proposed }) => proposed.index === index)
+}
+
+export function tickBatchSource(s: State): void {
+  const missing = unexecuted(s).find(lacksBatch)
+  const isBehind = missing !== undefined || others(s).some((id) => isAhead(s, id))
+  if (!isBehind) {
+    if (s.batchSource !== undefined) s.batchSource.stalledTicks = 0
+    return
+  }
+  s.batchSource ??= { first: null, stalledTicks: 0, failures: 0 }
+  const source = s.batchSource
+  const intervals = Math.min(2 ** (source.failures + 1), STATUS_INTERVALS_MAX)
+  if (++source.stalledTicks < intervals * s.options.statusTicks) return
+  const rest = ringFrom(s, sourceOf(s, missing)).slice(1)
+  source.first = rest.find((id) => isReachable(s, id)) ?? rest[0] ?? null
+  source.stalledTicks = 0
+  source.failures = Math.min(source.failures + 1, s.replicas.length)
+}
+
+/** This replica has executed a slot with so many bytes. */
+export function creditBatchSource(s: State, slot: Slot, bytes: number): void {
+  const source = s.batchSource
+  if (source === undefined) return
+  source.stalledTicks = Math.max(0, source.stalledTicks - 1 - ticksFor(bytes))
+  source.failures = 0
+  // The primary's proposals arrive again.
+  if (slot.proposed?.view === s.view && slot.index >= reportedIndex(s)) s.batchSource = undefined
+}
+
+function lacksBatch({ committed, proposed, batches }: Slot): boolean {
+  const digest = committed?.[0]?.digest ?? proposed?.digest
+  return digest !== undefined && !batches.has(digest)
+}
+
+/** One report is enough, as only one correct replica may have executed the next index. */
+function isAhead(s: State, id: NodeId): boolean {
+  return (s.reports?.of.get(id)?.executed ?? 0) > s.lastExecuted
+}
+
+function reportedIndex(s: State): number {
+  return s.reports?.summary?.executed ?? 0
+}
+
+/** Returns the other replicas, beginning with this one. */
+function ringFrom({ replicas, id }: State, first: NodeId): NodeId[] {
+  const at = Math.max(0, replicas.indexOf(first))
+  return [...replicas.slice(at), ...replicas.slice(0, at)].filter((one) => one !== id)
+}

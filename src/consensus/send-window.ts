@@ -1,0 +1,54 @@
+/**
+ * Limits the bytes in flight to what the bottleneck has carried in a target time. That keeps it busy,
+ * and leaves the rest of a backlog with the sender. The rate is sampled as in BBR (Cardwell et al.,
+ * ACM Queue 2016): the bytes that were acknowledged while one message was in flight.
+ */
+
+/** The first and the smallest window: 0.3 s of an uplink of 10 Mbit/s to three peers. */
+const BYTES_MIN = 128 * 1024
+/** Added to each estimate, so that senders which share a bottleneck converge on equal windows. */
+const BYTES_ADDED = 16 * 1024
+/** Limits the growth in one round trip. Acknowledgements that arrive together overstate the rate. */
+const GROWTH_MAX = 4
+
+export interface SendWindow {
+  bytes: number
+  /** The shortest latency with almost nothing in flight, or null if there was none. */
+  baseMs: number | null
+  /** Since the window was created. */
+  acknowledgedBytes: number
+  /** The time of the last acknowledgement, or of the first message after a pause (ms). */
+  acknowledgedAt: number
+}
+
+/** What the window had acknowledged when a message was sent. */
+export type SendMark = Readonly<Pick<SendWindow, 'acknowledgedBytes' | 'acknowledgedAt'>>
+
+export function newSendWindow(): SendWindow {
+  return { bytes: BYTES_MIN, baseMs: null, acknowledgedBytes: 0, acknowledgedAt: 0 }
+}
+
+export function markSent(w: SendWindow, now: number, inFlightBytes: number): SendMark {
+  if (inFlightBytes === 0) w.acknowledgedAt = now
+  return { acknowledgedBytes: w.acknowledgedBytes, acknowledgedAt: w.acknowledgedAt }
+}
+
+/** Resizes the window for a queueing delay of `queueMs`. Returns the measured bytes per ms. */
+export function acknowledge(
+  w: SendWindow,
+  sent: SendMark,
+  bytes: number,
+  now: number,
+  queueMs: number,
+): number {
+  w.acknowledgedBytes += bytes
+  w.acknowledgedAt = now
+  const carried = w.acknowledgedBytes - sent.acknowledgedBytes
+  const ms = Math.max(1, now - sent.acknowledgedAt)
+  if (carried <= BYTES_ADDED) w.baseMs = Math.min(w.baseMs ?? ms, ms)
+  const growth = ((w.baseMs ?? 0) + queueMs) / ms
+  const estimate = Math.floor(carried * Math.min(growth, GROWTH_MAX)) + BYTES_ADDED
+  // A quick sample may only show that there was little to send, so it never shrinks the window.
+  w.bytes = Math.max(estimate, growth >= 1 ? w.bytes : BYTES_MIN)
+  return carried / ms
+}

@@ -1,0 +1,193 @@
+/**
+ * Sheds load at the door (docs/internals/overload.md). A node lets about one second of its clients'
+ * requests into the protocol, and keeps the rest in a backlog. No copy of those has left the node, so
+ * it can still reject the ones that would miss their deadlines.
+ */
+import {
+  addUsage,
+  fitsFairQuota,
+  NO_USAGE,
+  removeUsage,
+  type Usage,
+} from '../../base/fair-quota.js'
+import type { Request } from '../../consensus/contract.js'
+import { clientOf } from '../../consensus/pbft/requests/quota.js'
+import { sizeOf } from '../../consensus/request-size.js'
+import { acknowledge, markSent, newSendWindow, type SendMark } from '../../consensus/send-window.js'
+
+/** One slow round trip may be a stall or an election, which says nothing about the capacity. */
+const SLOW_ROUNDS_MIN = 2
+/**
+ * Once the load has proved too high, a request has to fit into this share of its timeout. Otherwise
+ * each one would finish at its deadline, and half of them just after it.
+ */
+const TIMEOUT_SHARE = 0.8
+
+export interface Applicant {
+  readonly request: Request
+  /** When it was submitted, and when its last caller gives up (ms). */
+  readonly since: number
+  readonly deadline: number
+  /** Its place in the backlog, or its mark while it is in flight. Only `Admission` sets it. */
+  admission: { readonly client: string; readonly rank: number } | SendMark | null
+}
+
+interface AdmissionSetup<A> {
+  /** The queueing delay that the window aims at. */
+  readonly queueMs: number
+  readonly backlogMax: Usage
+  readonly admit: (applicant: A) => void
+  readonly reject: (applicant: A, reason: string) => void
+}
+
+export class Admission<A extends Applicant> {
+  readonly #setup: AdmissionSetup<A>
+  readonly #window = newSendWindow()
+  #inFlightBytes = 0
+  /** In the order of admission. Applicants that have ended stay in it until the next tick. */
+  #backlog: A[] = []
+  readonly #usage: Usage = { pieces: 0, bytes: 0 }
+  readonly #usageOf = new Map<string, Usage>()
+  /** A round trip ends with the first response to a request that was admitted during it. */
+  #roundFromBytes = 0
+  #slowRounds = 0
+  /** In bytes per ms: the last sample, and the last one of the round trip before. */
+  #rate = 0
+  #rateBefore = 0
+  #isShedding = false
+  #now = 0
+
+  constructor(setup: AdmissionSetup<A>) {
+    this.#setup = setup
+  }
+
+  /** Number of requests in the backlog. */
+  get waiting(): number {
+    return this.#usage.pieces
+  }
+
+  /** Whether a new request has to wait. */
+  get isCongested(): boolean {
+    return this.waiting > 0 || this.#isSaturated || this.#inFlightBytes >= this.#window.bytes
+  }
+
+  get #isSaturated(): boolean {
+    return this.#slowRounds >= SLOW_ROUNDS_MIN
+  }
+
+  offer(applicant: A): void {
+    if (!this.isCongested) return this.#admit(applicant)
+    const [bytes, client] = [sizeOf(applicant.request), clientOf(applicant.request) ?? '']
+    const own = this.#usageOf.get(client) ?? NO_USAGE
+    const quota = {
+      max: this.#setup.backlogMax,
+      all: this.#usage,
+      own: () => (client === '' ? null : own),
+    }
+    if (!fitsFairQuota(bytes, quota)) return this.#setup.reject(applicant, 'too many requests wait')
+    // Fair queueing among the clients that sign their requests: one with many delays only itself.
+    const rank = this.#window.acknowledgedBytes + own.bytes
+    const after = this.#backlog.findLastIndex(
+      ({ admission: one }) =>
+        one !== null && 'rank' in one && (one.client === client || one.rank <= rank),
+    )
+    this.#backlog.splice(after + 1, 0, applicant)
+    applicant.admission = { client, rank }
+    addUsage(this.#usageOf, client, bytes)
+    this.#usage.pieces++
+    this.#usage.bytes += bytes
+  }
+
+  /** Admits from the backlog what the window allows. */
+  advance(): void {
+    while (this.#backlog.length > 0 && this.#inFlightBytes < this.#window.bytes) {
+      const next = this.#backlog.shift()
+      if (next === undefined || !isInBacklog(next)) continue
+      const isLate = this.#isLate(next, this.#inFlightBytes)
+      this.#leaveBacklog(next)
+      if (isLate) this.#shed(next)
+      else this.#admit(next)
+    }
+  }
+
+  /** Rejects the requests of the backlog that would miss their deadlines. */
+  tick(now: number): void {
+    this.#now = now
+    if (this.#backlog.length === 0) return
+    let aheadBytes = this.#inFlightBytes
+    // A copy, since a rejected caller may submit again.
+    for (const applicant of [...this.#backlog]) {
+      if (!isInBacklog(applicant)) continue
+      if (this.#isLate(applicant, aheadBytes)) this.#shed(applicant)
+      else aheadBytes += sizeOf(applicant.request)
+    }
+    this.#backlog = this.#backlog.filter(isInBacklog)
+  }
+
+  /** The request has an outcome. `isExecuted`: that is its result. */
+  ended(applicant: A, isExecuted: boolean): void {
+    const { admission } = applicant
+    if (admission === null) return
+    if ('rank' in admission) this.#leaveBacklog(applicant)
+    else {
+      const bytes = sizeOf(applicant.request)
+      applicant.admission = null
+      this.#inFlightBytes -= bytes
+      if (isExecuted) this.#measure(admission, bytes)
+      this.#isShedding ||= this.#isSaturated && this.#now > applicant.deadline
+    }
+    if (this.#inFlightBytes + this.waiting === 0) this.#endSaturation()
+  }
+
+  #admit(applicant: A): void {
+    applicant.admission = markSent(this.#window, this.#now, this.#inFlightBytes)
+    this.#inFlightBytes += sizeOf(applicant.request)
+    this.#setup.admit(applicant)
+  }
+
+  #shed(applicant: A): void {
+    this.#isShedding = true
+    this.#setup.reject(applicant, 'the cluster cannot commit it within its timeout')
+  }
+
+  #leaveBacklog(applicant: A): void {
+    const bytes = sizeOf(applicant.request)
+    applicant.admission = null
+    removeUsage(this.#usageOf, clientOf(applicant.request) ?? '', bytes)
+    this.#usage.pieces--
+    this.#usage.bytes -= bytes
+  }
+
+  #measure(sent: SendMark, bytes: number): void {
+    const window = this.#window
+    const { queueMs } = this.#setup
+    const rate = acknowledge(window, sent, bytes, this.#now, queueMs)
+    if (sent.acknowledgedBytes >= this.#roundFromBytes) {
+      this.#roundFromBytes = window.acknowledgedBytes
+      this.#rateBefore = this.#rate
+      const queuedMs = this.#now - sent.acknowledgedAt - (window.baseMs ?? 0)
+      // Without a backlog the rate is that of the clients, and the capacity may be far higher.
+      const isSlow = queuedMs >= queueMs / 2 && (this.waiting > 0 || this.#isShedding)
+      if (isSlow) this.#slowRounds++
+      else this.#endSaturation()
+    }
+    this.#rate = rate
+  }
+
+  #endSaturation(): void {
+    this.#slowRounds = 0
+    this.#isShedding = false
+  }
+
+  /** Whether the request would miss its deadline behind so many bytes. In doubt it would not. */
+  #isLate({ request, since, deadline }: A, aheadBytes: number): boolean {
+    if (!this.#isSaturated) return false
+    const rate = Math.max(this.#rate, this.#rateBefore)
+    const endsAt = this.#window.acknowledgedAt + (aheadBytes + sizeOf(request)) / rate
+    return endsAt - since > (deadline - since) * (this.#isShedding ? TIMEOUT_SHARE : 1)
+  }
+}
+
+export function isInBacklog({ admission }: Applicant): boolean {
+  return admission !== null && 'rank' in admission
+}

@@ -1,0 +1,90 @@
+import { expect, it } from 'vitest'
+import type { Request } from '../../../src/consensus/contract.js'
+import { DEFAULT_LIMITS } from '../../../src/replica/driver/limits.js'
+import { Pending } from '../../../src/replica/driver/pending.js'
+
+const TICK_MS = 20
+const COMMAND = new Uint8Array(10_000)
+
+/** A leader whose link commits so many requests in each tick. */
+function leader(perTick = 1) {
+  const pending = new Pending(DEFAULT_LIMITS, () => true)
+  const link = { perTick, queue: [] as Request[], sent: new Set<number>() }
+  const ended: { type: string; ms: number; seq: number; client: number }[] = []
+  let [now, last] = [0, 0]
+  pending.expire(now)
+  const submit = (count: number, { timeoutMs = 5_000, client = 0 } = {}) => {
+    for (let i = 0; i < count; i++) {
+      const [seq, since] = [++last, now]
+      const auth = client === 0 ? {} : { auth: new Uint8Array(64).fill(client) }
+      pending.submit({ session: 1, seq, ackedThrough: 0, command: COMMAND, ...auth }, 1, {
+        deadline: now + timeoutMs,
+        done: ({ type }) => ended.push({ type, ms: now - since, seq, client }),
+      })
+    }
+  }
+  const run = (ms: number, eachTick = () => {}) => {
+    for (const end = now + ms; now < end; ) {
+      eachTick()
+      pending.admit()
+      const { own } = pending.take(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)
+      pending.proposed(1, { term: 1, ms: now })
+      link.queue.push(...own)
+      for (const { seq } of own) link.sent.add(seq)
+      now += TICK_MS
+      pending.expire(now)
+      for (const request of link.queue.splice(0, link.perTick)) pending.answer(request, COMMAND)
+    }
+  }
+  const of = (type: string) => ended.filter((one) => one.type === type)
+  return { link, ended, submit, run, of }
+}
+
+it('admits a burst that needs nearly the whole timeout, in its order', () => {
+  const { submit, run, of } = leader()
+  submit(245)
+  run(5_000)
+  expect(of('Answer').map(({ seq }) => seq)).toEqual(Array.from({ length: 245 }, (_, i) => i + 1))
+})
+
+it.each([5_000, 1_000])(
+  'keeps its throughput at four times the capacity, with timeouts of %i ms',
+  (timeoutMs) => {
+    const { link, ended, submit, run, of } = leader()
+    run(10_000, () => submit(4, { timeoutMs }))
+    ended.length = 0
+    run(10_000, () => submit(4, { timeoutMs }))
+    expect(of('Answer').length).toBeGreaterThan(490)
+    expect(of('Indeterminate')).toEqual([])
+    // A rejection is quick, and no copy of its request can commit.
+    expect(of('Overloaded').filter(({ ms, seq }) => ms > 100 || link.sent.has(seq))).toEqual([])
+  },
+)
+
+it('does not take a stall for a lack of capacity', () => {
+  const { link, submit, run, of } = leader(0)
+  submit(2_000)
+  run(3_000)
+  link.perTick = 50
+  run(2_000)
+  expect(of('Answer').length).toBe(2_000)
+})
+
+it('serves a client beside one that floods', () => {
+  const { ended, submit, run } = leader()
+  for (let i = 0; i < 20; i++) {
+    run(500, () => submit(4, { client: 1 }))
+    submit(1, { client: 2 })
+  }
+  run(1_200)
+  const served = ended.filter(
+    ({ client, type, ms }) => client === 2 && type === 'Answer' && ms <= 1_200,
+  )
+  expect(served.length).toBe(20)
+})
+
+it('bounds the queue of the link if callers give up at once', () => {
+  const { link, submit, run } = leader()
+  run(20_000, () => submit(4, { timeoutMs: 40 }))
+  expect(link.queue.length).toBeLessThan(100)
+})
