@@ -1,112 +1,13 @@
 /** Clients with default options leave an endpoint that is silent, and no other, in simulated time. */
 import { describe, expect, it } from 'vitest'
-import { Client, type ClientOptions, EtcdClient } from '../../../src/client/index.js'
+import { EtcdClient } from '../../../src/client/index.js'
 import { PROBE } from '../../../src/client/liveness.js'
-import { STATUS } from '../../../src/client/methods.js'
-import { type Cluster, ROOT } from '../../../src/node-sim/cluster.js'
-import type { Member } from '../../../src/node-sim/member.js'
 import type { Plan } from '../../../src/node-sim/plan.js'
-import { connect } from '../../../src/rpc/channel.js'
-import type { Channel } from '../../../src/rpc/types.js'
 import { openTables, queue, table } from '../../../src/tables/index.js'
-import { simulated } from './simulated.js'
+import { LAN, played, type Scene, sleep, timed } from './client-scene.js'
 
-const LAN = { latencyMs: 0.2, bytesPerMs: 100_000, bufferBytes: 256 * 1024, splitRate: 0 }
 const LAYOUT = { counters: table<number>(), jobs: queue<number>() }
 const SLOW = { tags: 'slow' }
-
-const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
-
-class Scene {
-  readonly cluster: Cluster
-  readonly leader: Member
-  readonly follower: Member
-  /** Each call, and each message of a stream but the subscriptions of PBFT. */
-  readonly sent: { endpoint: string; path: string; at: number }[] = []
-  closedConnections = 0
-  movedWatches = 0
-
-  constructor(cluster: Cluster, leader: Member) {
-    this.cluster = cluster
-    this.leader = leader
-    this.follower = cluster.members.find((one) => one !== leader)!
-  }
-
-  options(first: Member = this.follower): ClientOptions {
-    const { members, plan } = this.cluster
-    const endpoints = [...new Set([first, ...members])].map(({ endpoint }) => endpoint)
-    return { endpoints, dial: (to) => this.#dial(to), ...(plan.tokens && { user: ROOT }) }
-  }
-
-  async client(more: Partial<ClientOptions> = {}): Promise<Client> {
-    const replicas = this.leader.config.pbft?.replicas
-    const pbft = replicas && { pbft: { cluster: { clusterId: this.cluster.id, replicas } } }
-    const client = new Client({ ...this.options(), ...pbft, ...more })
-    const first = client.get('key')
-    await this.cluster.runtime.real(() => import('../../../src/client/pbft/engine.js'))
-    await first
-    return client
-  }
-
-  async watch(at?: Member) {
-    const onDisconnect = () => void this.movedWatches++
-    const watch = new EtcdClient(this.options(at)).watch('watched', { onDisconnect })
-    await watch.created
-    return watch
-  }
-
-  /** Probes do not count, nor does the question with which a PBFT client connects again. */
-  callsTo({ endpoint }: Member, since: number): number {
-    const calls = this.sent.filter(
-      ({ path, at }) => ![PROBE.path, STATUS.path].includes(path) && at >= since,
-    )
-    return calls.filter((one) => one.endpoint === endpoint).length
-  }
-
-  #dial(endpoint: string): Channel {
-    const { dial } = this.cluster.networkOf('client')
-    const counted: typeof dial = (...values) => {
-      const socket = dial(...values)
-      socket.onClose(() => this.closedConnections++)
-      return socket
-    }
-    const channel = connect(endpoint, {}, { network: { dial: counted } })
-    const [unary, stream] = [channel.unary.bind(channel), channel.stream.bind(channel)]
-    const note = (path: string) => this.sent.push({ endpoint, path, at: performance.now() })
-    channel.unary = (method, ...rest) => {
-      note(method.path)
-      return unary(method, ...rest)
-    }
-    channel.stream = (method, options) => {
-      const opened = stream(method, options)
-      const write = opened.write.bind(opened)
-      opened.write = (message) => {
-        if ((message as { commands?: unknown[] }).commands?.length !== 0) note(method.path)
-        return write(message)
-      }
-      return opened
-    }
-    return channel
-  }
-}
-
-function played(plan: Partial<Plan>, script: (scene: Scene) => Promise<void>): Promise<void> {
-  const { protocol = 'raft', members = protocol === 'raft' ? 3 : 4 } = plan
-  const timing = { electionTimeoutMs: 1_000, heartbeatMs: 100, tickMs: 20 }
-  const plain = { nameLength: 0, syncMs: 1, hasPriorities: false, timing, network: LAN }
-  return simulated({ ...plain, load: 'light', protocol, members, ...plan }, async (cluster) => {
-    for (const member of cluster.members) member.start()
-    await sleep(4_000)
-    const leader = cluster.members.find(({ node }) => node?.status.numbers().isLeader)
-    await script(new Scene(cluster, leader!))
-  })
-}
-
-async function timed(work: Promise<unknown>): Promise<number> {
-  const from = performance.now()
-  await work
-  return performance.now() - from
-}
 
 /** Awaits one call after the other, and returns the sum of the times of those that were delayed. */
 async function pausedMs(forMs: number, call: () => Promise<unknown>): Promise<number> {
