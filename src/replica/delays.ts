@@ -48,20 +48,21 @@ export class Delays {
   }
 
   syncEnded(now: number): void {
-    this.#diskMsMax = Math.max(this.#diskMsMax, this.#runningSyncMs(now))
+    this.#diskMsMax = Math.max(this.#diskMsMax, this.runningSyncMs(now))
     this.#syncSince = Number.POSITIVE_INFINITY
   }
 
   /** Returns the longest single delays since the last call. A running sync counts. */
   takeLongest(now: number): Delay {
-    const diskMs = Math.max(this.#diskMsMax, this.#runningSyncMs(now))
+    const diskMs = Math.max(this.#diskMsMax, this.runningSyncMs(now))
     const longest = { loopMs: this.#loopMsMax, diskMs }
     this.#loopMsMax = 0
     this.#diskMsMax = 0
     return longest
   }
 
-  #runningSyncMs(now: number): number {
+  /** Negative if no sync is running. */
+  runningSyncMs(now: number): number {
     return now - this.loopMsTotal(now) - this.#syncSince
   }
 }

@@ -96,7 +96,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'A follower of {{ $labels.instance }} does not catch up'
+          summary: '{{ $labels.instance }} or one of its followers does not catch up'
           description: >-
             `quorate status` names it. See docs/something-is-wrong.md#member-behind
       - alert: QuorateReplicaNotVoting

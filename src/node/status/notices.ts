@@ -49,6 +49,10 @@ export class Notices {
     if (ms - blockedMs > SLOW_SYNC_MS) this.#warn(took(ms, SLOW_SYNC_MS), 'slow fdatasync')
   }
 
+  syncHung(ms: number): void {
+    this.#warn(took(ms, SLOW_SYNC_MS), 'fdatasync has not returned')
+  }
+
   /** The node may go on with a last address, but could not after a restart. */
   readonly silentName: OnSilence = (host, isSilent) => {
     if (isSilent) this.#warn({ host }, 'DNS does not answer in time for a name')

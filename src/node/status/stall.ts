@@ -1,0 +1,40 @@
+/**
+ * Detects a member that knows of committed entries and makes no progress. It still hears its leader,
+ * so its watches would otherwise go silent without an error.
+ */
+import type { Running } from '../local-replica.js'
+import { entriesBehind } from '../requests/health.js'
+
+/** Election timeouts after which a sync counts as hung, and a member that waits for it as stalled. */
+const HUNG_TIMEOUTS = 3
+/** The same without a hung sync. It is longer, since a large entry may be crossing a slow link. */
+const UNEXPLAINED_TIMEOUTS = 10
+
+export class StallDetector {
+  isStalled = false
+  isSyncHung = false
+  readonly #electionTimeoutMs: number
+  #appliedIndex = 0
+  #snapshotBytesMissing: number | null = null
+  #progressAt: number = Number.POSITIVE_INFINITY
+
+  constructor(electionTimeoutMs: number) {
+    this.#electionTimeoutMs = electionTimeoutMs
+  }
+
+  tick(running: Running, now: number): void {
+    const { machine, snapshots, delays } = running
+    // A pause of the process does not count.
+    const activeMs = now - delays.loopMsTotal(now)
+    const hasProgress =
+      machine.appliedIndex !== this.#appliedIndex ||
+      snapshots.bytesMissing !== this.#snapshotBytesMissing ||
+      !machine.isBetweenEntries
+    this.#appliedIndex = machine.appliedIndex
+    this.#snapshotBytesMissing = snapshots.bytesMissing
+    if (hasProgress || entriesBehind(running) === 0) this.#progressAt = activeMs
+    this.isSyncHung = delays.runningSyncMs(now) >= HUNG_TIMEOUTS * this.#electionTimeoutMs
+    const timeouts = this.isSyncHung ? HUNG_TIMEOUTS : UNEXPLAINED_TIMEOUTS
+    this.isStalled = activeMs - this.#progressAt >= timeouts * this.#electionTimeoutMs
+  }
+}
