@@ -107,11 +107,17 @@ function submitCommand(
     const endpointOf = (name: NodeId) => node.members.clientEndpointOf(name)
     const timeoutMs = timeoutOf(node, context)
     if (signed == null) {
-      node.requests.submit(asked, timeoutMs, (outcome) => {
-        if (outcome.type !== 'Answer') return reject(toRpcError(outcome, endpointOf))
-        answered(asked, outcome.bytes)
-        resolve({ answer: outcome.bytes })
-      })
+      const way = context.metadata('quorate-forward') === 'true' ? { forward: true } : undefined
+      node.requests.submit(
+        asked,
+        timeoutMs,
+        (outcome) => {
+          if (outcome.type !== 'Answer') return reject(toRpcError(outcome, endpointOf))
+          answered(asked, outcome.bytes)
+          resolve({ answer: outcome.bytes })
+        },
+        way,
+      )
       return
     }
     const hear: Hear = ({ answers: [first], voucher }) =>

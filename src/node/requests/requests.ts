@@ -17,7 +17,7 @@ import { AuditTrail } from '../../server/etcd/users/trail.js'
 import type { ServedRequests, Way } from '../../server/served-node.js'
 import type { SignedReplies } from '../../server/signed-replies.js'
 import type { Node } from '../node.js'
-import { Senders } from './senders.js'
+import { featuresOfNew, Senders } from './senders.js'
 import { SessionClient } from './session-client.js'
 import { isUnauthorizedUpgrade, UPGRADE_DENIED } from './upgrade-admission.js'
 import { usersOf } from './users.js'
@@ -124,6 +124,8 @@ export class Requests implements ServedRequests {
     const { recorder } = status.traces
     if (recorder !== null) done = recorder.received(request, done)
     if (isUnauthorizedUpgrade(this.#node, request)) return done(UPGRADE_DENIED)
+    const isOfClient = way === undefined || request.user !== undefined
+    if (isOfClient && way !== undefined && !this.#forwardsForClients()) way = undefined
     const opensSession = request.session === 0 && request.enables !== true
     // No command gets past this without a session. The answer is late, as callers try again at once.
     const reason = opensSession ? members.tooFewVoters() : null
@@ -133,10 +135,10 @@ export class Requests implements ServedRequests {
         reason,
         timedOut: true,
       })
-    const decided = way === undefined ? this.#spaceDecided(request) : null
+    const decided = isOfClient ? this.#spaceDecided(request, way) : null
     if (decided !== null) {
       const endsAt = life.clock.now() + timeoutMs
-      const go = () => this.#submit(request, Math.max(0, endsAt - life.clock.now()), done)
+      const go = () => this.#submit(request, Math.max(0, endsAt - life.clock.now()), done, way)
       return void decided.then(go).catch(life.fail)
     }
     if (!opensSession || !members.machines.holdsFirstCommand)
@@ -149,13 +151,21 @@ export class Requests implements ServedRequests {
       .catch(life.fail)
   }
 
+  /** Otherwise the command is handled as a plain one, and after a rejection its client tries another member. */
+  #forwardsForClients(): boolean {
+    const { replica, status, dataDir } = this.#node
+    if (replica.leads || !status.leaderKnown || status.isStalled) return false
+    // Without senders in the log, the leader could not keep a client out of its own sessions.
+    return replica.features.has('senders') || featuresOfNew(dataDir.identity).has('senders')
+  }
+
   /**
    * A command in a client's own session cannot be refused here, as it may repeat one that was executed.
    * So above the quota it waits for the compaction or the alarm, and the store then decides.
    */
-  #spaceDecided({ session }: Request): Promise<void> | null {
+  #spaceDecided({ session }: Request, way: Way | undefined): Promise<void> | null {
     const { data, replica } = this.#node
-    if (session === 0 || this.signed !== null || !replica.leads) return null
+    if (session === 0 || this.signed !== null || !(replica.leads || way?.forward)) return null
     return data.store?.space.enforceQuota() ?? null
   }
 
