@@ -14,6 +14,7 @@ import { type Verdict, verdictOfError } from './verdict.js'
 export interface AttemptOptions {
   readonly timeoutMs: number
   readonly observer?: CallObserver | undefined
+  readonly metadata?: Readonly<Record<string, string>>
 }
 
 type Settle = (verdict: Verdict) => void
@@ -29,13 +30,14 @@ export class Attempts {
   }
 
   command(to: NodeId, request: Request, options: AttemptOptions, settle: Settle): void {
-    if (this.#transport === 'stream') {
+    // Metadata belongs to a whole call, so such a command cannot share the stream.
+    if (this.#transport === 'stream' && options.metadata === undefined) {
       let stream = this.#streams.get(to)
       if (stream === undefined) {
         stream = new CommandStream(this.channels.to(to))
         this.#streams.set(to, stream)
       }
-      stream.send(request, options.timeoutMs, settle)
+      stream.send(request, options.timeoutMs, settle, options.observer)
       return
     }
     const { session, seq, ackedThrough, command } = request

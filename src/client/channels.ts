@@ -44,6 +44,11 @@ export class Channels {
     return channel !== undefined && this.liveness.avoids(channel)
   }
 
+  /** Returns the channel to this endpoint, unless that would open one. */
+  existing(endpoint: string): Channel | undefined {
+    return this.#channels.get(endpoint)
+  }
+
   /** Observes the endpoint of a call until the result is called. Returns null if there is no other. */
   wait(endpoint: string, waiter: Waiter): (() => void) | null {
     if (this.#closed || this.liveness.endpoints().length < 2) return null

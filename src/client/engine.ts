@@ -6,6 +6,7 @@
 import { randomInt } from 'node:crypto'
 import { EMPTY } from '../base/bytes.js'
 import { TIMER_MS_MAX } from '../base/timers.js'
+import { PROBE_BYTES_MAX } from '../consensus/client/retry.js'
 import {
   type ClientEffect,
   type ClientInput,
@@ -17,7 +18,7 @@ import {
   QUEUE_FULL,
   type Unanswered,
 } from '../consensus/client/state.js'
-import { stepClient } from '../consensus/client/step.js'
+import { isOverdue, stepClient } from '../consensus/client/step.js'
 import type { NodeId } from '../consensus/ids.js'
 import { encodeOk } from '../machine/answers.js'
 import { Code } from '../rpc/status.js'
@@ -26,6 +27,7 @@ import type { Attempts } from './attempts.js'
 import { publish } from './diagnostics.js'
 import { followsHint } from './endpoints.js'
 import { ClientError } from './errors.js'
+import { LeaderProbe } from './leader-probe.js'
 import { SILENT } from './liveness.js'
 import { NO_ANSWER_YET, OPEN_ATTEMPTS_MAX, OpenAttempt } from './open-attempt.js'
 import { HINTED_ENDPOINTS_MAX, type Settings } from './options.js'
@@ -37,6 +39,9 @@ import type { Verdict } from './verdict.js'
 const TICK_MS = 10
 const BACKOFF_MS_MIN = 10
 const BACKOFF_MS_MAX = 100
+/** After this time a follower that forwards is asked for the leader again, which may have changed. */
+const FORWARD_MS = 2_000
+const FORWARD = { 'quorate-forward': 'true' }
 
 interface PendingCall {
   readonly resolve: (bytes: Uint8Array) => void
@@ -50,7 +55,7 @@ interface PendingCall {
   /** Set when the outcome is certain; the core is then told to finish. */
   refusal: ClientError | null
   /** Attempts without a result. `latest`: the last attempt of the core that waits for this one. */
-  readonly open: { readonly observer: OpenAttempt; latest: number }[]
+  readonly open: { readonly observer: OpenAttempt; readonly isForwarded: boolean; latest: number }[]
 }
 
 /** Ends an operation in the core. Its caller gets `refusal` instead. */
@@ -67,6 +72,10 @@ export class Engine {
   readonly #runner: Runner<ClientInput>
   /** Nodes whose last attempt could not connect, and why. */
   readonly #unreachable = new Map<NodeId, string>()
+  /** Followers whose leader this client cannot reach, and until when they are asked to forward. */
+  readonly #forwardUntil = new Map<NodeId, number>()
+  /** By the endpoints at which commands are overdue. */
+  #probes = new Map<NodeId, LeaderProbe>()
   #opening: Verdict | null = null
   #lastId = OPENING
   #closed = false
@@ -90,7 +99,7 @@ export class Engine {
       step: (input) => {
         for (const effect of stepClient(this.#core, input)) this.#perform(effect)
       },
-      tick: () => this.#runner.feed({ type: 'Tick', now: now() }),
+      tick: () => this.#tick(now()),
       idle: () => this.#calls.size === 0,
       tickMs: TICK_MS,
     })
@@ -107,6 +116,7 @@ export class Engine {
     this.#given = endpoints.length
     for (const node of this.#unreachable.keys())
       if (!endpoints.includes(node)) this.#unreachable.delete(node)
+    this.#forwardUntil.clear()
     this.#runner.feed({ type: 'NodesChanged' })
   }
 
@@ -146,6 +156,31 @@ export class Engine {
     this.#calls.clear()
   }
 
+  /** Reports to the core which overdue attempts are only delayed. A copy would delay them further. */
+  #tick(at: number): void {
+    const inFlight = new Set<number>()
+    const probes = new Map<NodeId, LeaderProbe>()
+    let commandBytes = 0
+    for (const { kind, payload } of this.#core.underWay.values())
+      if (kind !== 'query') commandBytes += payload.length
+    for (const { id, kind, attempt } of this.#core.underWay.values()) {
+      if (attempt === null || !isOverdue(attempt, at)) continue
+      const sent = this.#calls.get(id)?.open.find(({ latest }) => latest === attempt.number)
+      if (sent === undefined || !sent.observer.hasBegun) continue
+      if (sent.observer.hasProgress(this.#settings.attemptTimeoutMs)) inFlight.add(id)
+      else if (kind !== 'query' && commandBytes > PROBE_BYTES_MAX) {
+        const { to } = attempt
+        const probe =
+          probes.get(to) ?? this.#probes.get(to) ?? new LeaderProbe(to, this.#attempts.channels)
+        probes.set(to, probe)
+        if (!probe.suspectsLoss(sent.isForwarded)) inFlight.add(id)
+      }
+    }
+    this.#probes = probes
+    for (const probe of probes.values()) probe.poll(this.#nodes, at)
+    this.#runner.feed({ type: 'Tick', now: at, inFlight })
+  }
+
   #perform(effect: ClientEffect): void {
     switch (effect.type) {
       case 'SendCommand':
@@ -157,7 +192,7 @@ export class Engine {
   }
 
   /**
-   * The core makes another attempt when one is silent, and accepts a late answer. So a call of its own
+   * The core makes another attempt when one is silent, and accepts a late answer. So each attempt
    * has all of the operation's time.
    */
   #send(effect: Exclude<ClientEffect, { type: 'Done' }>): void {
@@ -172,10 +207,9 @@ export class Engine {
     }
     const isQuery = effect.type === 'SendQuery'
     if (call !== undefined && isQuery && this.#waitsForOpen(call, to, effect.attempt)) return
-    const left = Math.max(1, Math.min(Math.ceil(effect.deadline - now()), TIMER_MS_MAX))
-    const isUnary = isQuery || this.#settings.transport === 'unary'
-    const sent = { observer: new OpenAttempt(to), latest: effect.attempt }
-    const timeoutMs = isUnary ? left : Math.min(left, effect.timeoutMs)
+    const timeoutMs = Math.max(1, Math.min(Math.ceil(effect.deadline - now()), TIMER_MS_MAX))
+    const isForwarded = !isQuery && this.#core.now < (this.#forwardUntil.get(to) ?? 0)
+    const sent = { observer: new OpenAttempt(to), isForwarded, latest: effect.attempt }
     if (call !== undefined) {
       const silent = call.open.at(-1)?.observer.endpoint
       if (silent !== undefined) publish('failure', { endpoint: silent, reason: NO_ANSWER_YET })
@@ -184,26 +218,76 @@ export class Engine {
       if (!isQuery) call.unknown++
     }
     if (!isQuery) sent.observer.requestBytes = effect.request.command.length
+    if (!isQuery && !isForwarded) sent.observer.lossCheck = () => this.#lossCheck(to)
     sent.observer.waitAt(channels, () => {
       const outcome = { type: 'Indeterminate', reason: SILENT } as const
       this.#runner.feed({ type: 'Reply', attempt: sent.latest, id, outcome })
     })
     const settle = (said: Verdict) => {
       sent.observer.end()
+      if (said.type === 'Answer') sent.observer.received()
       const verdict = this.#followed(said)
       if (call !== undefined) {
         const at = call.open.indexOf(sent)
         if (at >= 0) call.open.splice(at, 1)
         else if (sent.observer.isCancelled && verdict.type !== 'Answer') return
         // An attempt that ended with the operation's time tells less than an earlier answer of a node.
-        const saysLess = timeoutMs === left && ranOut(verdict) && saysWhy(call.last)
+        const saysLess = ranOut(verdict) && saysWhy(call.last)
         if (verdict.type !== 'Answer' && !saysLess) call.last = verdict
+      }
+      if (
+        !isQuery &&
+        !isForwarded &&
+        this.#isCurrent(effect) &&
+        this.#startsForwarding(to, verdict)
+      ) {
+        if (call !== undefined) call.unknown--
+        return this.#send(effect)
       }
       this.#onVerdict(to, verdict.type === 'Answer' ? effect.attempt : sent.latest, id, verdict)
     }
     const options = { timeoutMs, observer: sent.observer }
     if (isQuery) this.#attempts.query(to, effect.query, options, settle)
-    else this.#attempts.command(to, effect.request, options, settle)
+    else
+      this.#attempts.command(
+        to,
+        effect.request,
+        isForwarded ? { ...options, metadata: FORWARD } : options,
+        settle,
+      )
+  }
+
+  #lossCheck(leader: NodeId): () => boolean {
+    const probe = new LeaderProbe(leader, this.#attempts.channels)
+    return () => {
+      probe.poll(this.#nodes, now())
+      return probe.suspectsLoss(false)
+    }
+  }
+
+  #isCurrent({ id, attempt }: { readonly id: number; readonly attempt: number }): boolean {
+    const operation = id === OPENING ? this.#core.opening : this.#core.underWay.get(id)
+    return !this.#closed && operation?.attempt?.number === attempt
+  }
+
+  /** If the follower names a leader that this client cannot reach, it is asked to forward from now on. */
+  #startsForwarding(follower: NodeId, verdict: Verdict): boolean {
+    if (verdict.type !== 'NotLeader') return false
+    const { leader, isLeaderHidden } = verdict
+    // Containers may all advertise one address, which leads back to the follower.
+    if (isLeaderHidden !== true && leader !== follower) {
+      const { channels } = this.#attempts
+      if (leader === null || !(this.#unreachable.has(leader) || channels.avoids(leader)))
+        return false
+      void channels.liveness.probe(channels.to(leader)).then((isReachable) => {
+        if (!isReachable) return
+        this.#unreachable.delete(leader)
+        this.#forwardUntil.delete(follower)
+      })
+    }
+    this.#unreachable.delete(follower)
+    this.#forwardUntil.set(follower, now() + FORWARD_MS)
+    return true
   }
 
   /**
@@ -215,7 +299,7 @@ export class Engine {
     const mayRepeat = this.#nodes.length === 1 && call.open.length === 1
     const awaited = call.open.find(
       ({ observer }) =>
-        (observer.endpoint === to && !mayRepeat) || observer.isReceiving(attemptTimeoutMs),
+        (observer.endpoint === to && !mayRepeat) || observer.hasProgress(attemptTimeoutMs),
     )
     if (awaited !== undefined) awaited.latest = attempt
     return awaited !== undefined
@@ -224,7 +308,9 @@ export class Engine {
   #followed(verdict: Verdict): Verdict {
     if (verdict.type !== 'NotLeader' || verdict.leader === null) return verdict
     const given = this.#nodes.slice(0, this.#given)
-    return followsHint(given, verdict.leader) ? verdict : { ...verdict, leader: null }
+    return followsHint(given, verdict.leader)
+      ? verdict
+      : { ...verdict, leader: null, isLeaderHidden: true }
   }
 
   #onVerdict(from: NodeId, attempt: number, id: number, verdict: Verdict): void {
@@ -281,6 +367,7 @@ export class Engine {
     // If nodes return under other addresses, the newest address is the right one.
     for (const oldest of this.#nodes.splice(this.#given, 1)) {
       this.#unreachable.delete(oldest)
+      this.#forwardUntil.delete(oldest)
       this.#attempts.forget(oldest)
     }
   }

@@ -9,6 +9,7 @@ import { PassingMap } from '../base/passing-map.js'
 import { Code, RpcError } from '../rpc/status.js'
 import type { Channel, UnaryMethod } from '../rpc/types.js'
 import { publish } from './diagnostics.js'
+import { ResponseHistory } from './response-history.js'
 
 /** The reason in errors and in the event `failure`. */
 export const SILENT = 'it is silent, while another endpoint answers'
@@ -31,13 +32,19 @@ type Kind = keyof typeof QUIET_MS
 
 const PROBE_TIMEOUT_MS = 5_000
 /** A probe waits behind a large request, which gets the time that it needs at 2 Mbit/s. */
-const UPLOAD_BYTES_PER_MS = 250
+export const UPLOAD_BYTES_PER_MS = 250
+/** A longer round trip counts as this one, which bounds the time until a verdict. */
+const ROUND_TRIP_MS_MAX = 1_500
 /** A member that answers probes, but has let a request time out, is used last for this time. */
 const SLOW_MS = 10_000
+/** Interval of `lossCheck`. A backlog that needs less time than this gets none. */
+const LOSS_CHECK_MS = 20
 const NEVER = Number.NEGATIVE_INFINITY
 
 export interface Waiter {
   readonly requestBytes?: number
+  /** Returns a function that polls the other members, and returns whether they have replaced this one. */
+  readonly lossCheck?: (() => () => boolean) | undefined
   /** Called at most once. */
   onSilent(): void
 }
@@ -53,6 +60,11 @@ class Waiting {
 class Health {
   readonly call = new Waiting()
   readonly stream = new Waiting()
+  readonly responses = new ResponseHistory()
+  /** The latency of the last probe, or of a later call that was faster. */
+  roundTripMs = 0
+  /** When the requests that have no waiter should have arrived. */
+  uploadedAt = NEVER
   isSilent = false
   slowUntil = NEVER
   probedAt = NEVER
@@ -89,11 +101,33 @@ export class Liveness {
     if (!waiting.isObserved) void this.#observe(channel, kind)
   }
 
+  /** Records a message on a stream, behind which a probe has to wait. */
+  uploads(channel: Channel, bytes: number): void {
+    const health = this.#healthOf(channel)
+    // Further messages must not keep postponing the verdict on a lost machine.
+    const endsAt =
+      Math.max(health.call.since, channel.heardAt ?? NEVER) + bytes / UPLOAD_BYTES_PER_MS
+    health.uploadedAt = Math.max(health.uploadedAt, endsAt)
+  }
+
+  /** Records a response, or a part of one. */
+  responded(channel: Channel, sentAt: number, receivedAt: number): void {
+    const health = this.#healthOf(channel)
+    health.responses.record(sentAt, receivedAt)
+    health.roundTripMs = Math.min(health.roundTripMs, receivedAt - sentAt)
+  }
+
+  /** Returns when the queue ahead of a call last moved. */
+  progressAt(channel: Channel, sentAt: number): number {
+    const { isSilent, responses } = this.#healthOf(channel)
+    return isSilent ? NEVER : responses.progressAt(sentAt)
+  }
+
   /** Whether the channel must get no call now. Then it gets a probe instead. */
   avoids(channel: Channel): boolean {
     const health = this.#health.get(channel)
     if (health?.isSilent !== true) return false
-    if (performance.now() - health.probedAt >= QUIET_MS.call) void this.#probe(channel)
+    if (performance.now() - health.probedAt >= QUIET_MS.call) void this.probe(channel)
     return this.#others(channel).some((other) => !isDown(other) && !this.#healthOf(other).isSilent)
   }
 
@@ -131,18 +165,34 @@ export class Liveness {
     const stepMs = QUIET_MS[kind]
     const probedAt = performance.now()
     const isOpen = (): boolean => !isDown(channel) && !isHeard(channel, probedAt)
-    if (this.#others(channel).length > 0) void this.#probe(channel)
+    if (this.#others(channel).length > 0) void this.probe(channel)
     await pause(stepMs)
     if (!isOpen()) return false
     // Their round trip shows what the network and this process need at the moment.
     const askedAt = performance.now()
-    if (!(await isAnyTrue(this.#others(channel).map((other) => this.#probe(other))))) return false
+    if (!(await isAnyTrue(this.#others(channel).map((other) => this.probe(other))))) return false
     const roundTripMs = performance.now() - askedAt
+    const health = this.#healthOf(channel)
     let bytes = 0
-    for (const { requestBytes = 0 } of this.#healthOf(channel).call.waiters.values())
-      bytes = Math.max(bytes, requestBytes)
-    let leftMs = Math.max(stepMs / 2, 2 * roundTripMs) + bytes / UPLOAD_BYTES_PER_MS
+    let backlogBytes = 0
+    let lossCheck: Waiter['lossCheck']
+    for (const waiter of health.call.waiters.values()) {
+      bytes = Math.max(bytes, waiter.requestBytes ?? 0)
+      backlogBytes += waiter.requestBytes ?? 0
+      lossCheck ??= waiter.lossCheck
+    }
+    // The probe may wait behind all open requests. Time for that must not delay a failover, so it is
+    // granted only while the other members do not confirm the loss.
+    let backlogMs = Math.min((backlogBytes - bytes) / UPLOAD_BYTES_PER_MS, PROBE_TIMEOUT_MS)
+    const isLost = backlogMs > LOSS_CHECK_MS && isOpen() ? lossCheck?.() : undefined
+    isLost?.()
+    // This endpoint may be much further away than the one that has responded.
+    const dueAt = Math.max(probedAt, health.uploadedAt) + 2 * health.roundTripMs
+    const waitMs = Math.max(stepMs / 2, 2 * roundTripMs, dueAt - performance.now())
+    let leftMs = waitMs + bytes / UPLOAD_BYTES_PER_MS
     for (; leftMs > 0 && isOpen(); leftMs -= stepMs) await pause(Math.min(leftMs, stepMs))
+    for (; backlogMs > 0 && isOpen() && isLost?.() === false; backlogMs -= LOSS_CHECK_MS)
+      await pause(LOSS_CHECK_MS)
     return isOpen()
   }
 
@@ -156,7 +206,8 @@ export class Liveness {
     }
   }
 
-  #probe(channel: Channel): Promise<boolean> {
+  /** Resolves with whether the endpoint has responded. */
+  probe(channel: Channel): Promise<boolean> {
     const health = this.#healthOf(channel)
     if (health.probe !== null) return health.probe
     health.probedAt = performance.now()
@@ -170,10 +221,18 @@ export class Liveness {
       .then(() => true, isRefusal)
       .then((isAnswered) => {
         health.probe = null
-        if (isAnswered) health.isSilent = false
+        if (isAnswered) this.#onProbeResponse(channel, health)
         return isAnswered
       })
     return health.probe
+  }
+
+  #onProbeResponse(channel: Channel, health: Health): void {
+    const before = health.roundTripMs
+    health.isSilent = false
+    health.roundTripMs = Math.min(performance.now() - health.probedAt, ROUND_TRIP_MS_MAX)
+    // A second measurement distinguishes a distant member from one that was paused.
+    if (health.roundTripMs > before + QUIET_MS.call) void this.probe(channel)
   }
 
   #others({ endpoint, state }: Channel): Channel[] {

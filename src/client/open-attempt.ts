@@ -14,12 +14,15 @@ export const OPEN_ATTEMPTS_MAX = 3
 
 export class OpenAttempt implements CallObserver, Waiter {
   readonly endpoint: string
+  readonly #sentAt = performance.now()
+  #channels: Channels | undefined
   #receivedAt = Number.NEGATIVE_INFINITY
   #cancel: (() => void) | null = null
   #stopWaiting: (() => void) | null = null
   #onSilent: (() => void) | null = null
   isCancelled = false
   requestBytes = 0
+  lossCheck: Waiter['lossCheck']
 
   constructor(endpoint: string) {
     this.endpoint = endpoint
@@ -33,6 +36,7 @@ export class OpenAttempt implements CallObserver, Waiter {
   /** Calls back if its endpoint turns out to be silent before `end` or `cancel`. */
   waitAt(channels: Channels | undefined, onSilent: () => void): void {
     this.#onSilent = onSilent
+    this.#channels = channels
     this.#stopWaiting = channels?.wait(this.endpoint, this) ?? null
   }
 
@@ -50,11 +54,20 @@ export class OpenAttempt implements CallObserver, Waiter {
 
   received(): void {
     this.#receivedAt = performance.now()
+    const channel = this.#channels?.existing(this.endpoint)
+    if (channel) this.#channels?.liveness.responded(channel, this.#sentAt, this.#receivedAt)
   }
 
-  /** Whether a part of its answer has arrived within the last `ms`. */
-  isReceiving(ms: number): boolean {
-    return performance.now() - this.#receivedAt < ms
+  /**
+   * Whether a part of its response has arrived within the last `ms`, or the queue ahead of it moves.
+   * The queue gets half of the time, so that the last responses before a failure delay no retry.
+   */
+  hasProgress(ms: number): boolean {
+    const now = performance.now()
+    if (now - this.#receivedAt < ms) return true
+    const channel = this.#channels?.existing(this.endpoint)
+    if (this.#channels === undefined || channel === undefined) return false
+    return now - this.#channels.liveness.progressAt(channel, this.#sentAt) < ms / 2
   }
 
   end(): void {

@@ -92,7 +92,7 @@ class Request<T> {
     if (stop !== null && this.#open.length === 0)
       return this.#fail(repeat === 'read' ? stop : (this.#unknown ?? stop))
     const waits =
-      isLate || stop !== null || this.#open.some((one) => one.isReceiving(attemptTimeoutMs))
+      isLate || stop !== null || this.#open.some((one) => one.hasProgress(attemptTimeoutMs))
     let sent: OpenAttempt | null = null
     try {
       const attempt = waits ? null : this.#nextAttempt()
@@ -169,7 +169,7 @@ class Request<T> {
 
   #onSlow(sent: OpenAttempt | null): void {
     const { attemptTimeoutMs, onSlow } = this.#retries
-    if (sent !== null && !sent.isReceiving(attemptTimeoutMs)) {
+    if (sent !== null && !sent.hasProgress(attemptTimeoutMs)) {
       publish('failure', { endpoint: sent.endpoint, reason: NO_ANSWER_YET })
       onSlow?.(sent.endpoint)
     }

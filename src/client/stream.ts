@@ -11,7 +11,7 @@ import type {
   SubmitCommandsResponse,
 } from '../gen/quorate/v1/quorate.js'
 import type { RpcError } from '../rpc/status.js'
-import type { Channel, ClientStream } from '../rpc/types.js'
+import type { CallObserver, Channel, ClientStream } from '../rpc/types.js'
 import { markOf } from './key-value-mark.js'
 import { SUBMIT_COMMANDS } from './methods.js'
 import { type Verdict, verdictOfError, verdictOfResult } from './verdict.js'
@@ -39,7 +39,7 @@ export class CommandStream {
     this.#channel = channel
   }
 
-  send(request: Request, timeoutMs: number, settle: Settle): void {
+  send(request: Request, timeoutMs: number, settle: Settle, observer?: CallObserver): void {
     const { session, seq, ackedThrough, command } = request
     let ofSession = this.#waiting.get(session)
     if (ofSession === undefined) {
@@ -58,6 +58,7 @@ export class CommandStream {
       timeoutMs,
       keyValue: markOf(command),
     })
+    observer?.began(() => this.#withdraw(request, settle), command.length)
     if (this.#flushing || this.#held) return
     this.#flushing = true
     setImmediate(() => {
@@ -70,6 +71,15 @@ export class CommandStream {
     // The queued commands would otherwise open another stream.
     this.#outgoing = []
     this.#stream?.cancel()
+  }
+
+  /** Drops a cancelled command that still waits for a congested link. */
+  #withdraw({ session, seq }: Request, settle: Settle): void {
+    const ofSession = this.#waiting.get(session)
+    if (!this.#held || ofSession?.get(seq) !== settle) return
+    this.#outgoing = this.#outgoing.filter((one) => one.seq !== seq || one.session !== session)
+    ofSession.delete(seq)
+    if (ofSession.size === 0) this.#waiting.delete(session)
   }
 
   #flush(): void {

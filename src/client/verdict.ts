@@ -13,8 +13,14 @@ export type Verdict =
   | { readonly type: 'Answer'; readonly bytes: Uint8Array }
   /**
    * Not executed; another node may accept it. `reason`: why this node serves no requests at all.
+   * `isLeaderHidden`: it knows a leader, but no endpoint of it that this client can use.
    */
-  | { readonly type: 'NotLeader'; readonly leader: NodeId | null; readonly reason?: string }
+  | {
+      readonly type: 'NotLeader'
+      readonly leader: NodeId | null
+      readonly reason?: string
+      readonly isLeaderHidden?: true
+    }
   /** Not executed; this node may accept it later. */
   | { readonly type: 'Overloaded'; readonly reason: string }
   /** Not executed; there was no connection. */
@@ -69,7 +75,7 @@ export function verdictOfError(failure: Failure): Verdict {
   if (undelivered === 'unsent') return { type: 'Unreachable', reason }
   switch (undelivered === 'refused' ? 'Overloaded' : meaningOf(failure)) {
     case 'NotLeader':
-      return { type: 'NotLeader', leader: hintOf(failure) }
+      return notLeader(failure.trailers['quorate-leader-name'] ?? '', hintOf(failure))
     case 'NotServing':
       return { type: 'NotLeader', leader: null, reason }
     case 'Overloaded':
@@ -107,7 +113,7 @@ export function verdictOfResult(outcome: Result['outcome']): Verdict {
     case 'answer':
       return { type: 'Answer', bytes: outcome.value }
     case 'notLeader':
-      return { type: 'NotLeader', leader: normalized(outcome.value.leaderEndpoint) }
+      return notLeader(outcome.value.leaderName, hintedEndpoint(outcome.value.leaderEndpoint))
     case 'overloaded':
       return { type: 'Overloaded', reason: outcome.value.reason }
     case 'indeterminate':
@@ -126,10 +132,18 @@ export function verdictOfResult(outcome: Result['outcome']): Verdict {
  * Returns the leader's endpoint that the node reports, or null if there is none that can be used.
  */
 function hintOf({ trailers }: Failure): NodeId | null {
-  return normalized(trailers['quorate-leader-endpoint'] ?? '')
+  return hintedEndpoint(trailers['quorate-leader-endpoint'] ?? '')
 }
 
-function normalized(text: string): NodeId | null {
+function notLeader(name: string, leader: NodeId | null): Verdict {
+  return {
+    type: 'NotLeader',
+    leader,
+    ...(name !== '' && leader === null && { isLeaderHidden: true }),
+  }
+}
+
+export function hintedEndpoint(text: string): NodeId | null {
   if (isSocket(text)) return text
   const endpoint = parseEndpoint(text)
   return endpoint === null ? null : formatEndpoint(endpoint)

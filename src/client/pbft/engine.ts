@@ -21,7 +21,7 @@ import {
   SESSION_EXPIRED,
 } from '../../consensus/client/state.js'
 import type { NodeId, RequestId } from '../../consensus/ids.js'
-import { epochOf } from '../../consensus/pbft/quorum.js'
+import { epochOf, quorum } from '../../consensus/pbft/quorum.js'
 import { nodeSuite } from '../../crypto/node.js'
 import type { Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
 import { REFUSED_BY_CHECK } from '../../machine/answers.js'
@@ -98,7 +98,7 @@ export class PbftEngine {
           link.open(at)
           link.flush()
         }
-        this.#runner.feed({ type: 'Tick', now: at })
+        this.#runner.feed({ type: 'Tick', now: at, roundTripMs: this.#quorumLatencyMs() })
         if (this.#settings.failFast) this.#failIfTooFew()
       },
       idle: () => this.#calls.size === 0,
@@ -197,6 +197,14 @@ export class PbftEngine {
     return this.#cluster?.core.faultyMax ?? 0
   }
 
+  /** Returns the read latency of the Q-th fastest replica, so that f slow ones do not raise it, or 0. */
+  #quorumLatencyMs(): number {
+    if (this.#cluster === null) return 0
+    const { links, core } = this.#cluster
+    const latencies = links.flatMap((link) => link.readLatencyMs ?? []).sort((a, b) => a - b)
+    return Math.ceil(latencies[quorum(core.replicas.length) - 1] ?? 0)
+  }
+
   #step(input: PbftClientInput): void {
     if (this.#cluster === null) return
     for (const effect of stepPbftClient(this.#cluster.core, input)) this.#perform(effect)
@@ -225,6 +233,7 @@ export class PbftEngine {
     if (this.#cluster === null || entry === undefined) return
     const { keyring, voice } = this.#cluster
     const { session, seq, answer, readEpoch } = answered
+    if (readEpoch === undefined) entry.outstanding?.delete(link)
     const named =
       readEpoch === undefined ? entry.digest : readDigest(voice, entry.digest, readEpoch)
     if (!equalBytes(named, answered.request) || !batch.isAuthentic(keyring, voice)) return
@@ -240,6 +249,7 @@ export class PbftEngine {
   #onRefused(link: ReplicaLink, result: Result): void {
     const { session, seq, outcome } = result
     const entry = this.#inFlight?.of(result)
+    entry?.outstanding?.delete(link)
     // An unsigned answer does not count.
     if (entry === undefined || outcome?.$case === 'answer') return
     if (outcome?.$case === 'invalid') {

@@ -6,11 +6,18 @@
 
 import { requestDigest, type Voice } from '../../consensus/authentication/sealed.js'
 import { numberOf, type PbftClientState } from '../../consensus/client/pbft-state.js'
+import { PROBE_BYTES_MAX } from '../../consensus/client/retry.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
 import type { ConnectedCluster } from './connect-cluster.js'
 import type { ReplicaLink } from './link.js'
 import type { Signing, SigningClient } from './signing.js'
+
+/**
+ * A replica responds to each copy within its request timeout, but drops replies if the client reads
+ * too slowly. So a copy without a response counts as lost after this time.
+ */
+const OUTSTANDING_MS_MAX = 15_000
 
 type Numbered = Pick<Request, 'session' | 'seq'>
 
@@ -26,6 +33,11 @@ export interface InFlightRequest {
   readonly signed: Request
   /** Number of copies that were or may have been sent, by link. */
   readonly copies: Map<ReplicaLink, number>
+  /** The last copy on each link, until the replica responds. Null for a small request. */
+  readonly outstanding: Map<
+    ReplicaLink,
+    { readonly generation: number; readonly sentAt: number }
+  > | null
   /** The replies so far. */
   readonly answers: { readonly link: ReplicaLink; readonly answer: Uint8Array }[]
   /** Endpoints that reject it as invalid, why, and how many of its copies. */
@@ -98,7 +110,15 @@ export class InFlightRequests implements SigningClient {
   signed(requests: readonly Request[]): void {
     for (const signed of requests) {
       const digest = requestDigest(this.voice, signed)
-      const entry = { digest, signed, copies: new Map(), answers: [], invalid: new Map() }
+      const outstanding = signed.command.length > PROBE_BYTES_MAX ? new Map() : null
+      const entry = {
+        digest,
+        signed,
+        outstanding,
+        copies: new Map(),
+        answers: [],
+        invalid: new Map(),
+      }
       this.#byNumber.set(numberOf(signed), entry)
       this.#lone = this.#byNumber.size === 1 ? entry : null
     }
@@ -116,11 +136,21 @@ export class InFlightRequests implements SigningClient {
       const named =
         to === null ? [] : this.#links.filter((link) => link.name === to && !link.isSilent)
       for (const link of named.length > 0 ? named : this.#links) {
+        if (to === null && this.#isOutstanding(entry, link)) continue
+        if (unordered !== true)
+          entry.outstanding?.set(link, { generation: link.generation, sentAt: this.#core.now })
         entry.copies.set(link, (entry.copies.get(link) ?? 0) + 1)
         link.send(unordered === true ? { ...entry.signed, unordered } : entry.signed)
       }
     }
     for (const link of this.#links) link.flush()
+  }
+
+  /** A stream loses nothing, so another copy would only queue behind the last one. */
+  #isOutstanding({ outstanding }: InFlightRequest, link: ReplicaLink): boolean {
+    const copy = outstanding?.get(link)
+    if (copy === undefined || copy.generation !== link.generation) return false
+    return this.#core.now - copy.sentAt < OUTSTANDING_MS_MAX
   }
 
   /** Whether its operation is still open. */

@@ -4,7 +4,7 @@
  */
 
 import type { Request } from '../../consensus/contract.js'
-import type { NodeId } from '../../consensus/ids.js'
+import type { NodeId, RequestId } from '../../consensus/ids.js'
 import type { Command, Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import type { Channel } from '../../rpc/types.js'
@@ -26,6 +26,10 @@ import type { SignedReplyBatch } from './signed-reply-batch.js'
 const REOPEN_MS_MIN = 100
 /** Time between two questions about later epochs. A faulty replica can claim one in each reply. */
 const ASK_MS_MIN = 250
+/** A timed request without a reply is replaced by another after this time. */
+const SAMPLE_MS_MAX = 5_000
+/** The share of the measured read latency that remains after a faster read. */
+const LATENCY_DECAY = 0.75
 
 export interface LinkEvents {
   readonly liveness: Liveness
@@ -65,6 +69,12 @@ export class ReplicaLink {
   readonly endpoint: string
   /** The name that the replica reports. Not verified, so it only decides where requests are sent. */
   name: NodeId | null = null
+  /** The recent latency of queries that are not ordered. Null: unknown. */
+  readLatencyMs: number | null = null
+  /** Grows whenever replies to the requests sent so far may have been lost. */
+  generation = 0
+  /** One request at a time is timed. Its reply counts even if the operation has ended. */
+  #timed: (RequestId & { readonly sentAt: number }) | null = null
   readonly #channel: Channel
   readonly #dialTimeoutMs: number
   readonly #events: LinkEvents
@@ -103,6 +113,7 @@ export class ReplicaLink {
     this.#events.liveness.expect(this.#channel)
     while (this.#stream !== null && this.#outgoing.length > 0 && !this.#held) {
       const commands = takeMessage(this.#outgoing).map(toCommand)
+      this.#onSent(commands)
       if (!this.#stream.write({ commands, listen: [] })) this.#held = true
     }
   }
@@ -154,6 +165,7 @@ export class ReplicaLink {
   subscribe(on: boolean): void {
     if (on === this.#subscribed) return
     this.#subscribed = on
+    if (!on) this.generation++
     if (this.name === null) return
     const wish = on ? this.#events.proof(this.name) : this.#events.key
     this.#stream?.write({ commands: [], listen: [wish] })
@@ -171,6 +183,25 @@ export class ReplicaLink {
     this.#stream?.cancel()
   }
 
+  #onSent(commands: readonly Command[]): void {
+    const bytes = commands.reduce((sum, { command }) => sum + command.length, 0)
+    this.#events.liveness.uploads(this.#channel, bytes)
+    const sentAt = performance.now()
+    if (this.#timed !== null && sentAt - this.#timed.sentAt < SAMPLE_MS_MAX) return
+    const timed = commands.find(({ unordered }) => unordered) ?? commands[0]
+    if (timed !== undefined) this.#timed = { session: timed.session, seq: timed.seq, sentAt }
+  }
+
+  #onResponse({ session, seq }: RequestId, isRead: boolean): void {
+    const timed = this.#timed
+    if (timed?.seq !== seq || timed.session !== session) return
+    this.#timed = null
+    const now = performance.now()
+    this.#events.liveness.responded(this.#channel, timed.sentAt, now)
+    if (isRead)
+      this.readLatencyMs = Math.max(now - timed.sentAt, LATENCY_DECAY * (this.readLatencyMs ?? 0))
+  }
+
   #onReport(report: ReplicaReport): void {
     if (this.#closed) return
     this.#events.learn(report)
@@ -185,8 +216,14 @@ export class ReplicaLink {
     this.#opening = false
     this.name = name
     const stream = commandStream(this.#channel, {
-      answered: (batch, answer) => this.#events.answered(this, batch, answer),
-      refused: (result) => this.#events.refused(this, result),
+      answered: (batch, answer) => {
+        this.#onResponse(answer, answer.readEpoch !== undefined)
+        this.#events.answered(this, batch, answer)
+      },
+      refused: (result) => {
+        this.#onResponse(result, false)
+        this.#events.refused(this, result)
+      },
       drained: () => {
         this.#held = false
         this.flush()
@@ -209,10 +246,13 @@ export class ReplicaLink {
     this.#held = false
     this.#reopenAt = performance.now() + REOPEN_MS_MIN
     this.#reason = reasonOf(error)
+    this.#timed = null
+    this.readLatencyMs = null
     this.#drop()
   }
 
   #drop(): void {
+    this.generation++
     const reason = this.#reason
     const unsent = this.#outgoing
     this.#outgoing = []

@@ -28,7 +28,7 @@ export interface PbftClientOptions {
   /** Interval between two broadcasts of a request. It doubles up to the maximum. */
   readonly againMsMin: number
   readonly againMsMax: number
-  /** Time for Q equal answers to a query, before it is ordered. Absent: all are ordered at once. */
+  /** Least time for Q equal answers to a query, before it is ordered. Absent: all are ordered at once. */
   readonly unorderedMs?: number
   readonly session: SessionCodec
 }
@@ -50,6 +50,10 @@ export interface PbftOperation {
   sentAt: number
   /** When it is sent next. Except for the first time it goes to all replicas. */
   askAllAt: number
+  /** It is not retransmitted before this time, because it waits behind earlier requests. */
+  queuedUntil: number
+  /** The bound of `queuedUntil`. It is 0 after evidence of loss. */
+  queuedUntilMax: number
   /** Whether any replica may have received it. If not, it was certainly not executed. */
   told: boolean
   /** The last answer of each replica. */
@@ -73,6 +77,8 @@ export interface PbftClientState extends SessionState {
   orderedNext: number
   readonly random: RandomState
   now: number
+  /** The time in which Q replicas have recently responded to a query. 0: unknown. */
+  roundTripMs: number
   /** The highest view that each replica has reported. */
   readonly views: Map<NodeId, number>
   /** The highest view that f+1 replicas have reached, and so at least one honest one. */
@@ -129,7 +135,7 @@ export type PbftClientInput =
   | { readonly type: 'GiveUp' }
   /** Ends an operation as if its deadline had passed. */
   | { readonly type: 'Abort'; readonly id: number }
-  | { readonly type: 'Tick'; readonly now: number }
+  | { readonly type: 'Tick'; readonly now: number; readonly roundTripMs?: number }
 
 export type PbftClientEffect =
   /** `to` is null for all replicas. */
@@ -155,6 +161,7 @@ export function newPbftClient(options: PbftClientOptions): PbftClientState {
     orderedNext: 0,
     random: seededRandom(options.seed),
     now: 0,
+    roundTripMs: 0,
     views: new Map(),
     view: 0,
     ...noSession(),

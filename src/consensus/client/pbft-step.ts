@@ -18,7 +18,7 @@ import {
   type PbftClientState,
   type PbftOperation,
 } from './pbft-state.js'
-import { backoffMs } from './retry.js'
+import { backoffMs, transferMs } from './retry.js'
 import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
 import {
   type ClientOutcome,
@@ -29,10 +29,12 @@ import {
 } from './state.js'
 
 /**
- * Large requests take longer, and sending them to all replicas costs as much again. So the timeout
- * grows with their size.
+ * A queue delays the first broadcast by at most this multiple of `primaryMs`, and half of the
+ * operation's time. A faulty primary could otherwise trickle replies, unnoticed by the backups.
  */
-const BYTES_A_MS = 1_000
+const QUEUED_FACTOR_MAX = 10
+/** Bounds the wait for Q equal answers on a long round trip, as a multiple of `primaryMs`. */
+const UNORDERED_FACTOR_MAX = 4
 /**
  * While others write, replicas seldom answer alike. So after each failure in a row twice as many
  * queries are ordered at once, up to this number.
@@ -65,6 +67,7 @@ export function stepPbftClient(c: PbftClientState, input: PbftClientInput): Pbft
     case 'Tick':
       assert(input.now >= c.now, 'the clock is monotonic')
       c.now = input.now
+      c.roundTripMs = input.roundTripMs ?? 0
       expire(c, out)
       break
     default:
@@ -79,6 +82,7 @@ function onRefused(c: PbftClientState, input: PbftClientInput & { type: 'Refused
   const operation = c.byNumber.get(numberOf(input))
   if (operation === undefined) return
   operation.told = input.told
+  operation.queuedUntilMax = 0
   operation.askAllAt = Math.min(operation.askAllAt, c.now + c.options.againMsMin)
   const { replica, isLost } = input
   // Only the primary had it. The backups hand it to the next one.
@@ -102,6 +106,7 @@ function onEpoch(c: PbftClientState, input: PbftClientInput & { type: 'Epoch' })
     for (const replica of input.changed) operation.answers.delete(replica)
     operation.reads?.clear()
     operation.askAllAt = c.now
+    operation.queuedUntilMax = 0
   }
 }
 
@@ -109,7 +114,9 @@ function hearOfView(c: PbftClientState, replica: NodeId, view: number): void {
   if (view <= (c.views.get(replica) ?? 0)) return
   c.views.set(replica, view)
   const views = c.replicas.map((id) => c.views.get(id) ?? 0).sort((a, b) => b - a)
+  const before = c.view
   c.view = Math.max(views[c.faultyMax] ?? 0, firstView(c.epoch))
+  if (c.view > before) for (const operation of c.underWay.values()) operation.queuedUntilMax = 0
 }
 
 export function believedPrimary(c: PbftClientState): NodeId {
@@ -144,6 +151,8 @@ function newOperation(
     sends: 0,
     sentAt: 0,
     askAllAt: 0,
+    queuedUntil: 0,
+    queuedUntilMax: 0,
     told: false,
     answers: new Map(),
     reads: null,
@@ -170,8 +179,12 @@ function advance(c: PbftClientState, out: PbftClientEffect[]): void {
     if (operation.kind === 'query') sendUnordered(c, operation, out)
   }
   if (started > 0) c.queue = c.queue.slice(started)
-  if (c.opening !== null) send(c, c.opening, out)
-  for (const operation of c.underWay.values()) send(c, operation, out)
+  if (c.opening !== null) send(c, c.opening, 0, out)
+  let queuedBytes = 0
+  for (const operation of c.underWay.values()) {
+    queuedBytes += operation.payload.length
+    send(c, operation, queuedBytes, out)
+  }
 }
 
 /** Gives the operation its final bytes. */
@@ -222,7 +235,7 @@ function sendUnordered(
   operation: PbftOperation,
   out: PbftClientEffect[],
 ): void {
-  const { unorderedMs } = c.options
+  const { unorderedMs, primaryMs } = c.options
   const { request } = operation
   if (unorderedMs === undefined || request === null) return
   if (request.command.length > UNORDERED_QUERY_BYTES_MAX) return
@@ -231,7 +244,8 @@ function sendUnordered(
     return
   }
   operation.reads = new Map()
-  operation.askAllAt = c.now + primaryTimeout(unorderedMs, operation, c.now)
+  const distantMs = Math.min(2 * c.roundTripMs, UNORDERED_FACTOR_MAX * primaryMs)
+  operation.askAllAt = c.now + primaryTimeout(Math.max(unorderedMs, distantMs), operation, c.now)
   out.push({ type: 'Send', to: null, request, unordered: true })
 }
 
@@ -268,8 +282,15 @@ function countOf(answers: ReadonlyMap<NodeId, Uint8Array | null>, answer: Uint8A
   return same
 }
 
-function send(c: PbftClientState, operation: PbftOperation, out: PbftClientEffect[]): void {
+/** `queuedBytes`: of this request and those ahead of it. */
+function send(
+  c: PbftClientState,
+  operation: PbftOperation,
+  queuedBytes: number,
+  out: PbftClientEffect[],
+): void {
   if (operation.request === null || c.now < operation.askAllAt) return
+  if (c.now < Math.min(operation.queuedUntil, operation.queuedUntilMax)) return
   const { primaryMs, againMsMin, againMsMax } = c.options
   const first = operation.sends === 0
   const request = first ? acknowledging(c, operation.request, out) : operation.request
@@ -277,12 +298,14 @@ function send(c: PbftClientState, operation: PbftOperation, out: PbftClientEffec
   // The request for a session goes to all replicas at once, which also tells the client their view.
   const to = first && operation.kind !== 'open' ? believedPrimary(c) : null
   out.push({ type: 'Send', to, request })
-  const onItsWayMs = Math.floor(request.command.length / BYTES_A_MS)
+  const onItsWayMs = transferMs(request.command.length)
   operation.askAllAt =
     c.now +
     (first
       ? primaryTimeout(primaryMs + onItsWayMs, operation, c.now)
       : backoffMs(againMsMin, againMsMax, operation.sends - 1) + onItsWayMs)
+  operation.queuedUntil = first ? c.now + primaryMs + transferMs(queuedBytes) : 0
+  operation.queuedUntilMax = c.now + primaryTimeout(QUEUED_FACTOR_MAX * primaryMs, operation, c.now)
   if (first) operation.sentAt = c.now
   operation.sends++
   operation.told = true
@@ -333,6 +356,7 @@ function onAccepted(
     // fault.
     operation.answers.clear()
     operation.sends = 0
+    operation.queuedUntilMax = 0
     operation.askAllAt = c.now + c.options.againMsMin
     return
   }
@@ -342,10 +366,28 @@ function onAccepted(
     finish(c, operation, { type: 'Indeterminate', reason: SESSION_EXPIRED }, out)
     return
   }
+  postponeLater(c, operation)
   // A query leaves no trace in the session and does not keep it alive.
   if (operation.kind !== 'query' && operation.request?.session === c.session)
     c.sessionAliveAt = Math.max(c.sessionAliveAt, operation.sentAt)
   finish(c, operation, { type: 'Answer', bytes }, out)
+}
+
+/** Restarts the timers of the requests behind a completed one. Those that it has overtaken keep theirs. */
+function postponeLater(c: PbftClientState, completed: PbftOperation): void {
+  // It completed right after its first broadcast, so the others may need one too.
+  if (completed.sends === 2) return
+  // Without a queue the timers have enough time left.
+  if (c.now - completed.sentAt < c.options.primaryMs / 4) return
+  let isLater = false
+  let queuedBytes = 0
+  for (const operation of c.underWay.values()) {
+    if (isLater) {
+      queuedBytes += operation.payload.length
+      operation.queuedUntil = c.now + c.options.primaryMs + transferMs(queuedBytes)
+    }
+    isLater ||= operation === completed
+  }
 }
 
 function onOpened(

@@ -14,6 +14,17 @@ export type FailureType =
   /** Repeating it is useless. */
   | 'Refused'
 
+/**
+ * A payload up to this size fits into one packet, so a copy costs no more than a probe would. A larger
+ * one is retransmitted only on evidence of loss.
+ */
+export const PROBE_BYTES_MAX = 1_024
+
+/** Returns the time that a payload needs at 8 Mbit/s. */
+export function transferMs(bytes: number): number {
+  return Math.floor(bytes / 1_000)
+}
+
 export function mayRepeat(repeat: Repeat, failure: FailureType): boolean {
   return failure === 'NotExecuted' || (failure === 'Unknown' && repeat !== 'write')
 }

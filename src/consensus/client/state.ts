@@ -97,7 +97,8 @@ export type ClientInput =
       readonly id: number
       readonly outcome: ReplyOutcome
     }
-  | { readonly type: 'Tick'; readonly now: number }
+  /** `inFlight`: the operations whose attempts are delayed but not lost. These do not time out now. */
+  | { readonly type: 'Tick'; readonly now: number; readonly inFlight?: ReadonlySet<number> }
   /** Ends an operation as if its deadline had passed. */
   | { readonly type: 'Abort'; readonly id: number }
   /** The host has changed `options.nodes`. */

@@ -7,7 +7,7 @@ import { assert, unreachable } from '../../base/assert.js'
 import { nextInt } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
-import { backoffMs } from './retry.js'
+import { backoffMs, transferMs } from './retry.js'
 import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
 import {
   type Attempt,
@@ -59,7 +59,7 @@ export function stepClient(c: ClientState, input: ClientInput): ClientEffect[] {
     case 'Tick':
       assert(input.now >= c.now, 'the clock is monotonic')
       c.now = input.now
-      expire(c, out)
+      expire(c, input.inFlight, out)
       break
     default:
       unreachable(input)
@@ -219,6 +219,10 @@ function onReply(
   if (outcome.type === 'Indeterminate') operation.unanswered++
   operation.failures++
   operation.retryAt = retryAt(c, current, operation.failures, outcome)
+  if (outcome.type !== 'Overloaded') return
+  // Rejected payloads would otherwise fill the link that the accepted ones need.
+  const copyMs = transferMs(operation.payload.length)
+  operation.retryAt += backoffMs(copyMs, c.options.attemptTimeoutMs, operation.failures)
 }
 
 /** Returns whether this ended the operation. */
@@ -301,7 +305,11 @@ function newAttempt(c: ClientState, unanswered: number): Attempt {
 }
 
 /** Ends attempts without an answer, and operations whose deadline has passed. */
-function expire(c: ClientState, out: ClientEffect[]): void {
+function expire(
+  c: ClientState,
+  inFlight: ReadonlySet<number> | undefined,
+  out: ClientEffect[],
+): void {
   const opening = c.opening?.attempt
   if (opening != null && isOverdue(opening, c.now))
     onOpened(c, opening.number, { type: 'Indeterminate', reason: 'no answer' })
@@ -312,7 +320,7 @@ function expire(c: ClientState, out: ClientEffect[]): void {
       giveUp(c, operation, out)
       continue
     }
-    if (attempt === null || !isOverdue(attempt, c.now)) continue
+    if (attempt === null || !isOverdue(attempt, c.now) || inFlight?.has(operation.id)) continue
     const outcome = { type: 'Indeterminate', reason: 'no answer' } as const
     onReply(c, { attempt: attempt.number, id: operation.id, outcome }, out)
   }
@@ -321,7 +329,7 @@ function expire(c: ClientState, out: ClientEffect[]): void {
   c.queue = c.queue.filter((operation) => operation.deadline > c.now)
 }
 
-function isOverdue({ sentAt, timeoutMs }: Attempt, now: number): boolean {
+export function isOverdue({ sentAt, timeoutMs }: Attempt, now: number): boolean {
   return sentAt + timeoutMs <= now
 }
 

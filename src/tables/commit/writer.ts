@@ -5,6 +5,7 @@
  */
 import crypto from 'node:crypto'
 import { compare, op } from '../../client/etcd/txn.js'
+import { UPLOAD_BYTES_PER_MS } from '../../client/liveness.js'
 import type { RequestOp, ResponseOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { COMPACTION_KEY } from '../../machine/kv/default-compaction.js'
 import { reserveLeaseId, reserveMark } from '../../machine/kv/reserve.js'
@@ -16,7 +17,7 @@ import { indeterminate } from './call.js'
 
 /** The lease is never renewed. Another writer takes over after half of it. */
 const LEASE_SECONDS = 600
-/** For the first attempt. Each further one gets as much more. */
+/** The least time for the first attempt. Each further one gets as much more. */
 const ATTEMPT_MS = 2_000
 
 export interface Receipt {
@@ -33,6 +34,8 @@ export class Writer {
   readonly #key: Uint8Array
   readonly #getReceipt: RequestOp
   #version = 0
+  /** Of the last attempt that got a response. */
+  #latencyMs = 0
   #usableUntil = performance.now() + (LEASE_SECONDS * 1_000) / 2
 
   static async open(store: Store): Promise<Writer> {
@@ -90,6 +93,10 @@ export class Writer {
     }
     const key = this.#key
     const marks = usesReserve ? [reserveMark(key)] : []
+    // An attempt that is given up has used the link in vain, and the cluster may replicate both copies.
+    const uploadMs = putBytes(txn.success) / UPLOAD_BYTES_PER_MS
+    const attemptMs = Math.ceil(Math.max(ATTEMPT_MS, 2 * this.#latencyMs, uploadMs))
+    const sentAt = performance.now()
     const { responses, revision } = await store.txn(
       {
         compare: [compare.version(key, '=', this.#version), ...marks],
@@ -97,9 +104,10 @@ export class Writer {
         failure: [this.#getReceipt],
       },
       // Later attempts keep their time, or a very slow link could end each of them.
-      { timeoutMs: attempt * ATTEMPT_MS, endsIfSilent: attempt === 1 },
+      { timeoutMs: attempt * attemptMs, endsIfSilent: attempt === 1 },
     )
     this.#version++
+    this.#latencyMs = performance.now() - sentAt
     const inner = responses[0]?.response
     if (inner?.$case === 'responseTxn')
       return { succeeded: inner.value.succeeded, revision, last: inner.value.responses.at(-1) }
@@ -109,6 +117,15 @@ export class Writer {
     this.#usableUntil = 0
     throw new TablesError('Unavailable', 'the receipt of this process was removed')
   }
+}
+
+function putBytes(operations: readonly RequestOp[]): number {
+  let bytes = 0
+  for (const { request } of operations)
+    if (request?.$case === 'requestPut')
+      bytes += request.value.key.length + request.value.value.length
+    else if (request?.$case === 'requestTxn') bytes += putBytes(request.value.success)
+  return bytes
 }
 
 /** If this is the first write of the store, it also asks the members to compact the history. */

@@ -476,3 +476,35 @@ describe('a later epoch', () => {
     expect(believedPrimary(b.client)).toBe(replicas[5_000_000 % 7])
   })
 })
+
+describe('a request in a queue', () => {
+  /** Completes one of 40 requests every 200 ms. Returns when the request `seq` is first broadcast. */
+  function broadcastAfterMs(seq: number, firstCompleted: number, view = 0): number | null {
+    const b = new Bench().opened()
+    for (let id = 2; id <= 40; id++) b.command(id)
+    for (let step = 0; step < 30; step++) {
+      b.later(200)
+      if (b.sent.some(({ to, request }) => to === null && request.seq === seq))
+        return 200 * (step + 1)
+      for (const replica of ['n1', 'n2'])
+        b.ok(replica, { session: 5, seq: firstCompleted + step }, '', view)
+    }
+    return null
+  }
+
+  it('is not broadcast while earlier requests complete', () => {
+    expect(broadcastAfterMs(20, 1)).toBeNull()
+  })
+
+  it('is broadcast after ten times primaryMs if the primary trickles replies', () => {
+    expect(broadcastAfterMs(40, 1)).toBe(5_000)
+  })
+
+  it('is broadcast without delay if only later requests complete', () => {
+    expect(broadcastAfterMs(1, 2)).toBe(600)
+  })
+
+  it('is broadcast without delay after a view change', () => {
+    expect(broadcastAfterMs(40, 1, 1)).toBe(600)
+  })
+})

@@ -1,0 +1,81 @@
+/**
+ * Finds out whether an endpoint can still commit the commands that wait there. It polls the status of
+ * the members, which costs a slow link less than a copy of each command.
+ */
+import type { StatusResponse } from '../gen/quorate/v1/quorate.js'
+import { asRpcError } from './attempts.js'
+import type { Channels } from './channels.js'
+import { STATUS } from './methods.js'
+import { now } from './runner.js'
+import { hintedEndpoint, verdictOfError } from './verdict.js'
+
+const POLL_MS_MIN = 100
+const POLL_MS_MAX = 1_000
+/** The interval is this share of the time since the first poll. */
+const POLL_SHARE = 0.25
+const STATUS_TIMEOUT_MS = 5_000
+
+type Report = Pick<StatusResponse, 'role' | 'term' | 'leader' | 'leaderEndpoint' | 'commitIndex'>
+
+/** Lives only while commands are overdue at its endpoint, so that no report is older than they are. */
+export class LeaderProbe {
+  readonly #endpoint: string
+  readonly #channels: Channels
+  readonly #reports = new Map<string, Report>()
+  readonly #pending = new Set<string>()
+  readonly #startedAt = now()
+  #pollAt = 0
+  #voters = 0
+  #isRejected = false
+
+  constructor(endpoint: string, channels: Channels) {
+    this.#endpoint = endpoint
+    this.#channels = channels
+  }
+
+  poll(endpoints: readonly string[], at: number): void {
+    if (at < this.#pollAt) return
+    const intervalMs = Math.max(POLL_MS_MIN, POLL_SHARE * (at - this.#startedAt))
+    this.#pollAt = at + Math.min(intervalMs, POLL_MS_MAX)
+    for (const endpoint of endpoints)
+      if (!this.#pending.has(endpoint) && !this.#channels.avoids(endpoint)) void this.#ask(endpoint)
+  }
+
+  /** `isForwarded`: the endpoint only needs to know the leader. */
+  suspectsLoss(isForwarded: boolean): boolean {
+    if (this.#isRejected) return true
+    const own = this.#reports.get(this.#endpoint)
+    const reports = [...this.#reports.values()]
+    if (own === undefined) return !isForwarded && reports.some((one) => this.#namesOther(one))
+    if (isForwarded ? own.leader === '' : own.role !== 'leader') return true
+    return reports.some(({ term }) => term > own.term)
+  }
+
+  #namesOther({ role, leader, leaderEndpoint }: Report): boolean {
+    if (role === 'leader') return true
+    // If only followers respond, the leader is at this endpoint unless the client lacks some members.
+    return (
+      leader !== '' &&
+      this.#reports.size + 1 < this.#voters &&
+      hintedEndpoint(leaderEndpoint) !== this.#endpoint
+    )
+  }
+
+  async #ask(endpoint: string): Promise<void> {
+    this.#pending.add(endpoint)
+    try {
+      const options = { timeoutMs: STATUS_TIMEOUT_MS, isBackground: true }
+      const report = await this.#channels.to(endpoint).unary(STATUS, {}, options)
+      const before = this.#reports.get(endpoint) ?? report
+      this.#reports.set(endpoint, report)
+      this.#voters = report.configuration?.voters.length ?? 0
+      // A member that commits has a quorum, and frequent polls would add to its load.
+      if (endpoint === this.#endpoint && report.commitIndex > before.commitIndex)
+        this.#pollAt = now() + POLL_MS_MAX
+    } catch (error) {
+      // A proxy may not permit this method. The attempt timeout then decides alone.
+      this.#isRejected ||= verdictOfError(asRpcError(error)).type === 'Rejected'
+    }
+    this.#pending.delete(endpoint)
+  }
+}
