@@ -2,7 +2,6 @@
 
 import type { Core } from '../../consensus/contract.js'
 import type { NodeId } from '../../consensus/ids.js'
-import { check } from '../checkers/violation.js'
 import { SLOWNESS } from '../slow-links.js'
 import { DAMAGES } from '../swarm.js'
 import type { Demands } from './options.js'
@@ -10,9 +9,8 @@ import { type Phases, until } from './phases.js'
 import { drawQuorum } from './quorum.js'
 import { beIdle, followWriters, leaveBehind, type Recovering } from './recovery.js'
 import { healRottenFiles, healRottenLogs } from './rotting.js'
+import { executeForEachClient } from './starvation.js'
 
-/** Maximum number of rounds in which a client starts one more operation. */
-const ASK_ROUNDS_MAX = 8
 /** Time for the processes of a quorum to start and read their disks (ms). */
 const UP_MS_MAX = 20_000
 /** Time for a running quorum to elect a leader, in maximum election timeouts. */
@@ -158,31 +156,4 @@ function* converge<M extends { readonly type: string }, R, O, C extends Core<M, 
     if (!cluster.isLed(ids)) yield* executeForEachClient(run)
   }
   yield until(healMs, () => cluster.isConverged(ids), demand)
-}
-
-/**
- * Every client must execute one more operation. If its session has expired, the operation fails and
- * the client opens a new session in the next round. The others sit that round out: with small
- * limits their writes could fill the log each time, and a wait for a snapshot outlasts a short session.
- */
-function* executeForEachClient<M extends { readonly type: string }, R, O, C extends Core<M, R>>({
-  workload,
-  healMs,
-}: Healing<M, R, O, C>): Phases {
-  const executed = new Set<number>()
-  let missing: readonly string[] = []
-  for (let round = 0; round < ASK_ROUNDS_MAX; round++) {
-    const asked = workload.askOnce(healMs, executed)
-    const outcomes = () => [...asked.values()].map(({ outcome }) => outcome)
-    const ended = () => !outcomes().includes('pending')
-    yield until(healMs, ended, 'liveness: last requests are answered')
-    for (const [client, { outcome }] of asked) if (outcome === 'ok') executed.add(client)
-    missing = outcomes().filter((outcome) => outcome !== 'ok')
-    if (missing.length === 0) return
-  }
-  check(
-    missing.length === 0,
-    'liveness',
-    () => `a cluster that is well let a request end as ${missing[0]}, again and again`,
-  )
 }
