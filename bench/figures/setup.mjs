@@ -37,8 +37,8 @@ export function newestEtcd() {
   return found.sort((a, b) => b.version.localeCompare(a.version, 'en', { numeric: true }))[0]
 }
 
-export async function describeMachine() {
-  const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+export async function describeMachine(checkout = ROOT) {
+  const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'))
   const cores = `${availableParallelism()} cores (${cpus()[0].model.trim()})`
   const memory = `${(totalmem() / 2 ** 30).toFixed(0)} GiB of memory`
   const busy = (await idleShare()) < IDLE_SHARE_MIN ? ', while the machine had other work' : ''
