@@ -27,7 +27,7 @@ it('the manual states exactly the cells that are limits', () => {
 })
 
 it.each([
-  ['Ways in', 'way'],
+  ['Access paths', 'way'],
   ['Promises', 'promise'],
 ] as const)('the table "%s" has those of the cells', (heading, field) => {
   expect(tableOf(heading).map(([name]) => String(name))).toEqual([
