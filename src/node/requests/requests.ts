@@ -154,7 +154,8 @@ export class Requests implements ServedRequests {
   /** Otherwise the command is handled as a plain one, and after a rejection its client tries another member. */
   #forwardsForClients(): boolean {
     const { replica, status, dataDir } = this.#node
-    if (replica.leads || !status.leaderKnown || status.isStalled) return false
+    if (replica.leader === null || replica.leads) return false
+    if (!status.leaderKnown || status.isStalled) return false
     // Without senders in the log, the leader could not keep a client out of its own sessions.
     return replica.features.has('senders') || featuresOfNew(dataDir.identity).has('senders')
   }
