@@ -37,6 +37,8 @@ export const UPLOAD_BYTES_PER_MS = 250
 const ROUND_TRIP_MS_MAX = 1_500
 /** A member that answers probes, but has let a request time out, is used last for this time. */
 const SLOW_MS = 10_000
+/** The open commands at a leader get the time that they need at 0.5 Mbit/s. */
+const BACKLOG_BYTES_PER_MS = 64
 /** Interval of `lossCheck`. A backlog that needs less time than this gets none. */
 const LOSS_CHECK_MS = 20
 const NEVER = Number.NEGATIVE_INFINITY
@@ -183,7 +185,7 @@ export class Liveness {
     }
     // The probe may wait behind all open requests. Time for that must not delay a failover, so it is
     // granted only while the other members do not confirm the loss.
-    let backlogMs = Math.min((backlogBytes - bytes) / UPLOAD_BYTES_PER_MS, PROBE_TIMEOUT_MS)
+    let backlogMs = Math.min(backlogBytes / BACKLOG_BYTES_PER_MS, PROBE_TIMEOUT_MS)
     const isLost = backlogMs > LOSS_CHECK_MS && isOpen() ? lossCheck?.() : undefined
     isLost?.()
     // This endpoint may be much further away than the one that has responded.

@@ -1,5 +1,6 @@
 /** A client that accepts what f+1 replicas agree on, with one faulty replica of four, or two of seven. */
 import { describe, expect, it } from 'vitest'
+import { SESSIONS } from '../../../../src/client/sessions.js'
 import {
   newPbftClient,
   type PbftClientEffect,
@@ -480,7 +481,7 @@ describe('a later epoch', () => {
 describe('a request in a queue', () => {
   /** Completes one of 40 requests every 200 ms. Returns when the request `seq` is first broadcast. */
   function broadcastAfterMs(seq: number, firstCompleted: number, view = 0): number | null {
-    const b = new Bench().opened()
+    const b = new Bench(4, { session: SESSIONS }).opened()
     for (let id = 2; id <= 40; id++) b.command(id)
     for (let step = 0; step < 30; step++) {
       b.later(200)
