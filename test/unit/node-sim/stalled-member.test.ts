@@ -1,6 +1,7 @@
 /** A member that stops applying committed entries sheds its clients. A slow one keeps them. */
 import { describe, expect, it } from 'vitest'
 import { EtcdClient } from '../../../src/client/index.js'
+import type { Wal } from '../../../src/wal/wal.js'
 import { played, type Scene, sleep } from './client-scene.js'
 
 const WRITES = 400
@@ -13,7 +14,7 @@ async function writeWithSlowDisk(scene: Scene, syncMs: number): Promise<{ events
   void (async () => {
     for await (const { events } of watch) seen.events += events.length
   })()
-  const wal = scene.follower.node!.data.wal!
+  const wal = scene.follower.node!.data.wal as Wal
   const sync = wal.sync.bind(wal)
   wal.sync = (done) => void setTimeout(() => sync(done), syncMs)
   for (let i = 0; i < WRITES; i++) await client.put('watched', '')
