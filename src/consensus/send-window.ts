@@ -4,8 +4,8 @@
  * ACM Queue 2016): the bytes that were acknowledged while one message was in flight.
  */
 
-/** The first and the smallest window: 0.3 s of an uplink of 10 Mbit/s to three peers. */
-const BYTES_MIN = 128 * 1024
+/** The first and the smallest window: 0.16 s of an uplink of 10 Mbit/s to three peers. */
+const BYTES_MIN = 64 * 1024
 /** Added to each estimate, so that senders which share a bottleneck converge on equal windows. */
 const BYTES_ADDED = 16 * 1024
 /** Limits the growth in one round trip. Acknowledgements that arrive together overstate the rate. */

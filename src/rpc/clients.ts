@@ -1,11 +1,12 @@
 /** The HTTP/2 connections of a server: their limits, keepalive and end. */
+
 import { randomBytes } from 'node:crypto'
 import type { ByteStream } from './byte-stream.js'
 import type { HeaderList } from './http2/fields.js'
 import { OutputBuffers, Session } from './http2/session.js'
 import type { Settings } from './http2/settings.js'
 import type { Stream } from './http2/stream.js'
-import { http2SettingsOf, type ServerLimits } from './limits.js'
+import { http2SettingsOf, PROGRESS_BYTES_MIN, type ServerLimits } from './limits.js'
 import type { MayStall, OpenCalls, StallLimits } from './open-calls.js'
 
 const PING_BYTES = 8
@@ -120,12 +121,14 @@ export class ClientConnection implements MayStall {
   /** Sends a ping with a random payload, which a client that does not read cannot guess. */
   #ask(): void {
     if (this.#deadline !== null) return
-    const { stream, connection } = this.session
+    const { stream, connection, receivedBytes } = this.session
     const { drains } = stream
     this.#deadline = setTimeout(() => {
       this.#deadline = null
       // Reading is a sign of life too: much data may be queued before the ping.
-      if (stream.drains === drains) this.session.destroy()
+      // So is an upload, behind which the client's response may wait.
+      const isUploading = this.session.receivedBytes - receivedBytes >= PROGRESS_BYTES_MIN
+      if (stream.drains === drains && !isUploading) this.session.destroy()
     }, this.#timeoutMs).unref()
     connection.pings.send(randomBytes(PING_BYTES), () => this.#isAlive())
   }

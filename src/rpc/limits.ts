@@ -5,6 +5,9 @@ import type { CallBounds } from './open-calls.js'
 const KIB = 1024
 const MIB = 1024 * KIB
 
+/** Fewer bytes are no sign of life: pings and heartbeats, or a link that is too slow to be of use. */
+export const PROGRESS_BYTES_MIN: number = 8 * KIB
+
 export interface ServerLimits extends CallBounds {
   /** Concurrent calls per connection. Clients queue more. */
   readonly streamsPerConnectionMax: number

@@ -78,6 +78,8 @@ export interface ServedMembers {
 export interface Way {
   /** Whether a node that does not lead forwards the request, and waits while there is no leader. */
   readonly forward: boolean
+  /** PBFT: its client turns to a backup only by sending the request to all replicas. */
+  readonly isBroadcast?: boolean
 }
 
 export type TransferRefusal =

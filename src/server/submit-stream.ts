@@ -241,10 +241,15 @@ class SubmitStream {
       hear: listens ? null : this.#hearOwn,
       answered: listens ? this.#answered : this.#hooks.answered,
     })
-    this.#node.requests.submit(request, timeoutMs, (outcome) => {
-      if (!expected.callOff()) return
-      this.#answer({ session, seq, outcome: toResult(displaced(outcome), this.#node) })
-    })
+    this.#node.requests.submit(
+      request,
+      timeoutMs,
+      (outcome) => {
+        if (!expected.callOff()) return
+        this.#answer({ session, seq, outcome: toResult(displaced(outcome), this.#node) })
+      },
+      { forward: true, isBroadcast: true },
+    )
   }
 
   #read(signed: SignedSubmissions, request: Request): void {

@@ -133,6 +133,10 @@ export class InFlightRequests implements SigningClient {
       const entry = this.of(request)
       if (entry === undefined) continue
       for (const link of this.#links) link.claim(request.session)
+      const deadline =
+        request.session === 0 ? undefined : this.#core.byNumber.get(numberOf(request))?.deadline
+      const outgoing =
+        unordered === true ? { ...entry.signed, unordered } : { ...entry.signed, deadline }
       const named =
         to === null ? [] : this.#links.filter((link) => link.name === to && !link.isSilent)
       for (const link of named.length > 0 ? named : this.#links) {
@@ -140,7 +144,7 @@ export class InFlightRequests implements SigningClient {
         if (unordered !== true)
           entry.outstanding?.set(link, { generation: link.generation, sentAt: this.#core.now })
         entry.copies.set(link, (entry.copies.get(link) ?? 0) + 1)
-        link.send(unordered === true ? { ...entry.signed, unordered } : entry.signed)
+        link.send(outgoing)
       }
     }
     for (const link of this.#links) link.flush()

@@ -3,6 +3,7 @@
  * client's key. It is opened when first needed, and again after it was lost.
  */
 
+import { TIMER_MS_MAX } from '../../base/timers.js'
 import type { Request } from '../../consensus/contract.js'
 import type { NodeId, RequestId } from '../../consensus/ids.js'
 import type { Command, Result, VouchedAnswer } from '../../gen/quorate/v1/quorate.js'
@@ -54,7 +55,7 @@ export interface LinkEvents {
 }
 
 /** `unordered`: a query that the replica is to answer from its own state. */
-type Outgoing = Request & { readonly unordered?: true }
+type Outgoing = Request & { readonly unordered?: true; readonly deadline?: number | undefined }
 
 /** Why a stream was lost. */
 export interface Loss {
@@ -267,13 +268,18 @@ function reasonOf(error: RpcError | null): Pick<Loss, 'why' | 'denied'> {
 }
 
 function toCommand(request: Outgoing): Command {
-  const { session, seq, ackedThrough, command, auth, readOnly, manifest, unordered } = request
+  const { session, seq, ackedThrough, command, auth, readOnly, manifest, unordered, deadline } =
+    request
   return {
     session,
     seq,
     ackedThrough,
     command,
-    timeoutMs: 0,
+    // A busy replica would otherwise admit a late copy, and commit it when nobody waits any more.
+    timeoutMs:
+      deadline === undefined
+        ? 0
+        : Math.min(TIMER_MS_MAX, Math.max(1, Math.ceil(deadline - performance.now()))),
     keyValue: markOf(command),
     ...(auth === undefined ? {} : { auth }),
     ...(readOnly === undefined ? {} : { readOnly }),

@@ -54,9 +54,12 @@ export function tickBatchSource(s: State): void {
   }
   s.batchSource ??= { first: null, stalledTicks: 0, failures: 0 }
   const source = s.batchSource
+  const current = sourceOf(s, missing)
+  // It stays the source, since another one would send what this one has in flight.
+  if (current !== primary(s)) source.first = current
   const intervals = Math.min(2 ** (source.failures + 1), STATUS_INTERVALS_MAX)
   if (++source.stalledTicks < intervals * s.options.statusTicks) return
-  const rest = ringFrom(s, sourceOf(s, missing)).slice(1)
+  const rest = ringFrom(s, current).slice(1)
   source.first = rest.find((id) => isReachable(s, id)) ?? rest[0] ?? null
   source.stalledTicks = 0
   source.failures = Math.min(source.failures + 1, s.replicas.length)

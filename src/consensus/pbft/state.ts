@@ -41,8 +41,10 @@ export interface Waiting {
   readonly request: Request
   /** Whose quota it uses; null if its client is unknown. */
   readonly payer: string | null
-  /** Received from a client, not from another replica. */
+  /** Whether this replica forwards it at once, as no other is known to have it. */
   own: boolean
+  /** It first came from its client, not from another replica. */
+  readonly isFromClient?: boolean
   /** Ticks that it has waited in this view. */
   elapsed: number
   /** Values of `largeBytes` and `allBytes` when it came. */

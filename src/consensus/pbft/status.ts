@@ -19,7 +19,7 @@ import {
 import { advance, prepare, slotAt, votesOf } from './ordering.js'
 import { commitsProblem } from './proofs.js'
 import { epochOf } from './quorum.js'
-import { bytesOf } from './requests/size.js'
+import { bytesOf, isCheapToCopy } from './requests/size.js'
 import { addBatch, batchAt, committedBatch } from './slot.js'
 import { repeatVote } from './snapshot.js'
 import { highWatermark, isPrimary, others, type PbftOut, type State, unexecuted } from './state.js'
@@ -173,8 +173,10 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     // Single commits count in their own epoch only.
     const isOld = index <= (beganAt(s) ?? 0)
     const isNear = !isFar && !isOld
-    // A replica that is near and has moved since its last Status is about to execute the batch.
-    if (!isTiny(s, size) && (m.hasOtherSource === true || (isNear && again === 0))) {
+    // A replica that is near and has moved since its last Status is about to execute the batch. One
+    // that is far behind turns from the primary to a backup as soon as it knows that.
+    const mayNotNeed = again === 0 && (isNear || (isFar && isPrimary(s)))
+    if (!isCheapToCopy(size, s.options) && (m.hasOtherSource === true || mayNotNeed)) {
       if (!isNear) return
       for (const commit of slot.committed) out.send(to, commit)
       continue
@@ -186,11 +188,6 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     if (bytes >= s.options.catchUpBytesMax)
       s.served.set(to, (s.served.get(to) ?? 0) - (through - index))
   }
-}
-
-/** Such a batch costs little more than its certificate, so every replica sends it. */
-function isTiny({ options }: State, bytes: number): boolean {
-  return bytes <= options.largeRequestBytes / 4
 }
 
 function offerSnapshot(s: State, to: NodeId, executed: Index, out: PbftOut): void {

@@ -36,7 +36,6 @@ interface Writer {
 
 interface Write {
   readonly outcome: 'written' | 'rejected' | 'failed'
-  readonly copies: number
   /** Since the load began. */
   readonly endedMs: number
 }
@@ -67,16 +66,16 @@ export class Overload {
     for (const member of cluster.members) member.start()
     const writers = await this.#connect()
     const normalMs = await this.#smallWriteMs(writers)
-    const [terms, bytesBefore] = [this.#terms(), this.#sentBytes()]
+    const [terms, bytesBefore, revision] = [this.#terms(), this.#sentBytes(), this.#revision()]
 
     const writes = await this.#offer(writers, forMs)
-    const sentBytes = this.#sentBytes() - bytesBefore
     await cluster.sleep(RECOVERY_MS)
+    const [sentBytes, committed] = [this.#sentBytes() - bytesBefore, this.#revision() - revision]
     const afterMs = await this.#smallWriteMs(writers)
 
     this.#check('keeps-leader', this.#terms() === terms, `terms ${terms}, then ${this.#terms()}`)
     this.#checkThroughput(writes, forMs)
-    this.#checkBytes(writes, sentBytes)
+    this.#checkBytes(writers, committed, sentBytes)
     const latencies = `a small write took ${normalMs} ms before the load, and ${afterMs} ms after it`
     this.#check('drains', afterMs <= 2 * normalMs + 200, latencies)
   }
@@ -112,12 +111,12 @@ export class Overload {
     const { world, history } = this.#cluster
     const { load, valueBytes } = this.#scene
     const [value, beganAt] = [new Uint8Array(valueBytes), world.now]
-    const write = async ({ put, copies }: Writer): Promise<Write> => {
+    const write = async ({ put }: Writer): Promise<Write> => {
       const error = await attempt(() => put(value).then(() => null))
       const failure = error?.code === Code.RESOURCE_EXHAUSTED ? 'rejected' : 'failed'
       if (error === null) history.operations.ok++
       else world.tell(() => `a write ${failure}: ${error.message}`)
-      return { outcome: error === null ? 'written' : failure, copies, endedMs: world.now - beganAt }
+      return { outcome: error === null ? 'written' : failure, endedMs: world.now - beganAt }
     }
     const count = Math.floor((load === 'burst' ? BURST_MS : load * forMs) / this.#valueMs)
     const writes: Promise<Write>[] = []
@@ -152,9 +151,9 @@ export class Overload {
     )
   }
 
-  #checkBytes(writes: readonly Write[], sentBytes: number): void {
-    const written = writes.filter(({ outcome }) => outcome === 'written')
-    const copies = written.reduce((sum, one) => sum + one.copies, 0)
+  #checkBytes(writers: readonly Writer[], committed: number, sentBytes: number): void {
+    // A write may commit after its timeout. That is a matter for the check of the throughput.
+    const copies = committed * (writers.reduce((sum, one) => sum + one.copies, 0) / writers.length)
     const ratio = sentBytes / (copies * this.#scene.valueBytes)
     const max = AMPLIFICATION_MAX[this.#cluster.plan.protocol]
     this.#check('amplification', ratio <= max, `${ratio.toFixed(2)} times the necessary bytes`)
@@ -168,6 +167,10 @@ export class Overload {
       Promise.all(writers.map(({ put }) => put(Uint8Array.of(0)))),
     )
     return Math.round(cluster.world.now - beganAt)
+  }
+
+  #revision(): number {
+    return Math.max(...this.#cluster.members.map(({ node }) => node?.replica.kv?.revision ?? 0))
   }
 
   #terms(): string {

@@ -213,7 +213,8 @@ export class Requests implements ServedRequests {
   /** Every replica accepts a signed request, and keeps it when the view changes. */
   #within(timeoutMs: number, way: Way | undefined): AskOptions {
     const forward = (way?.forward ?? false) || this.signed !== null
-    return { deadline: this.#node.life.clock.now() + timeoutMs, forward }
+    const isBroadcast = way?.isBroadcast === true
+    return { deadline: this.#node.life.clock.now() + timeoutMs, forward, isBroadcast }
   }
 }
 

@@ -17,6 +17,8 @@ import { acknowledge, markSent, newSendWindow, type SendMark } from '../../conse
 
 /** One slow round trip may be a stall or an election, which says nothing about the capacity. */
 const SLOW_ROUNDS_MIN = 2
+/** After so long without a request, the last rate says nothing about the next burst. */
+const IDLE_MS = 2_000
 /**
  * Once the load has proved too high, a request has to fit into this share of its timeout. Otherwise
  * each one would finish at its deadline, and half of them just after it.
@@ -66,9 +68,8 @@ export class Admission<A extends Applicant> {
     return this.#usage.pieces
   }
 
-  /** Whether a new request has to wait. */
-  get isCongested(): boolean {
-    return this.waiting > 0 || this.#isSaturated || this.#inFlightBytes >= this.#window.bytes
+  get inFlightBytes(): number {
+    return this.#inFlightBytes
   }
 
   get #isSaturated(): boolean {
@@ -76,7 +77,10 @@ export class Admission<A extends Applicant> {
   }
 
   offer(applicant: A): void {
-    if (!this.isCongested) return this.#admit(applicant)
+    const isIdle = this.#inFlightBytes === 0
+    if (isIdle && this.#now - this.#window.acknowledgedAt > IDLE_MS) this.#endSaturation()
+    const hasRoom = isIdle || (!this.#isSaturated && this.#inFlightBytes < this.#window.bytes)
+    if (hasRoom && this.waiting === 0) return this.#admit(applicant)
     const [bytes, client] = [sizeOf(applicant.request), clientOf(applicant.request) ?? '']
     const own = this.#usageOf.get(client) ?? NO_USAGE
     const quota = {
@@ -136,7 +140,6 @@ export class Admission<A extends Applicant> {
       if (isExecuted) this.#measure(admission, bytes)
       this.#isShedding ||= this.#isSaturated && this.#now > applicant.deadline
     }
-    if (this.#inFlightBytes + this.waiting === 0) this.#endSaturation()
   }
 
   #admit(applicant: A): void {

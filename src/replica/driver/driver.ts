@@ -229,8 +229,17 @@ export class Driver<M extends { readonly type: string }, R> {
       return
     }
     const { deadline, forward } = options
-    this.#pending.submit(request, this.#leadership.term, { deadline, done }, forward)
+    const isShared = options.isBroadcast === true && !this.#isForwarderOf(request)
+    this.#pending.submit(request, this.#leadership.term, { deadline, done }, forward, isShared)
     this.#schedule()
+  }
+
+  /** The backups take turns in forwarding a broadcast at once. The others wait for its proposal. */
+  #isForwarderOf({ seq }: Request): boolean {
+    const { leader, configuration } = this.coreStatus
+    if (leader === this.#setup.id) return true
+    const backups = configuration.voters.filter((id) => id !== leader)
+    return backups[seq % backups.length] === this.#setup.id
   }
 
   /**

@@ -37,6 +37,8 @@ interface PendingRequest extends Applicant {
   /** The last term or view in which it was appended here. ELSEWHERE: another node may have appended it. */
   appendedTerm: number
   ended: boolean
+  /** Other replicas have it too, so the core need not forward it at once. */
+  readonly isShared: boolean
   /** Null if it may not be forwarded. */
   forwarding: Forwarding | null
 }
@@ -63,6 +65,9 @@ const ELSEWHERE = Number.MAX_SAFE_INTEGER
 const TIMEOUTS_MAX = 8
 /** Time that admitted requests may wait for a busy link or disk, unless the election timeout is shorter. */
 const QUEUE_MS_MAX = 1_000
+/** For how long a request without callers counts as load, if more than so many bytes are in flight. */
+const LINGER_MS = 5_000
+const LINGER_BYTES_MIN = 4 * 1024
 const UNPROPOSED = 'the deadline passed before it was proposed'
 const RESTORED: SubmitOutcome = {
   type: 'Indeterminate',
@@ -138,7 +143,13 @@ export class Pending {
   }
 
   /** `term`: in which this node leads, or null. Calls `waiter.done` immediately if a limit is reached. */
-  submit(request: Request, term: number | null, waiter: Waiter, mayForward = false): void {
+  submit(
+    request: Request,
+    term: number | null,
+    waiter: Waiter,
+    mayForward = false,
+    isShared = false,
+  ): void {
     const key = keyOf(request)
     const known = this.#sessions.get(key)?.get(request.seq)
     if (known !== undefined) {
@@ -173,6 +184,7 @@ export class Pending {
       queued: false,
       appendedTerm: NEVER,
       ended: false,
+      isShared,
       forwarding: mayForward ? newForwarding() : null,
     }
     let session = this.#sessions.get(key)
@@ -205,7 +217,7 @@ export class Pending {
       pending.queued = false
       if (pending.ended) continue
       proposed.push(pending)
-      if (pending.forwarding === null) own.push(pending.request)
+      if (pending.forwarding === null || pending.isShared) own.push(pending.request)
       else toForward.push(pending.request)
     }
     this.#proposed = proposed
@@ -246,7 +258,8 @@ export class Pending {
       if (forwarding === null || queued) continue
       const timeouts = (now.ms - forwarding.at) / timeoutMs
       if (forwarding.term === now.term && !isDueAgain(forwarding, timeouts, probe)) continue
-      if (this.#fullness(request, this.size - 1) === null) this.#enqueue(pending)
+      if (pending.deadline <= now.ms) this.#end(pending, indeterminate('the deadline passed'))
+      else if (this.#fullness(request, this.size - 1) === null) this.#enqueue(pending)
     }
   }
 
@@ -328,9 +341,10 @@ export class Pending {
    * occupies the links, and clients with short timeouts could otherwise fill them without limit.
    */
   #lingering(pending: PendingRequest): Waiter | undefined {
-    const deadline = pending.deadline + QUEUE_MS_MAX
-    if (pending.appendedTerm === NEVER || deadline <= this.#now || !this.#admission.isCongested)
-      return undefined
+    const deadline = pending.deadline + LINGER_MS
+    const isLoad =
+      pending.appendedTerm !== NEVER && this.#admission.inFlightBytes > LINGER_BYTES_MIN
+    if (!isLoad || deadline <= this.#now) return undefined
     this.#earliest = Math.min(this.#earliest, deadline)
     return { deadline, done: () => {} }
   }

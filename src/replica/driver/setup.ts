@@ -81,6 +81,8 @@ export interface AskOptions {
    * Absent: a node that does not lead rejects it, and the client goes to the leader.
    */
   readonly forward?: boolean
+  /** PBFT: its client turns to a backup only by sending it to all replicas. */
+  readonly isBroadcast?: boolean
 }
 
 export interface DriverStatus extends CoreStatus {

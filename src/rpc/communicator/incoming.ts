@@ -16,6 +16,7 @@ import {
   RefusalCode,
 } from '../../gen/quorate/peer/v1/peer.js'
 import { firstMessageOf } from '../frame-codec.js'
+import { PROGRESS_BYTES_MIN } from '../limits.js'
 import { peer } from '../services.js'
 import { Code, RpcError } from '../status.js'
 import { type CallContext, type Route, type ServerStream, streaming } from '../types.js'
@@ -40,8 +41,6 @@ const FRAME_REST_BYTES = 64 * 1024
 /** A peer with more unread replies is disconnected, as all peers share the budget for them. */
 const UNREAD_BYTES_MAX = 1024 * 1024
 
-/** Fewer bytes are no progress: pings and heartbeats, or a link that is too slow to be of use. */
-const PROGRESS_BYTES_MIN = 8 * 1024
 const ENDPOINT = /^(?:https:\/\/)?[\w.:%[\]-]{1,255}:([0-9]{1,5})$/
 const UNIX_ENDPOINT = /^unixs?:\/\/[!-~]{1,255}$/
 const PORT_MAX = 65_535

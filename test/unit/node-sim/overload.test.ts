@@ -108,6 +108,7 @@ describe('after a silent loss', { tags: ['slow'] }, () => {
       const before = sentBytes()
       for (const { communicator } of heals ? nodes : [leader])
         communicator.setPartition([follower.id])
+      if (heals) follower.communicator.setPartition(nodes.map(({ id }) => id))
       for (let i = 0; i < 30; i++) await leader.client.put('key', new Uint8Array(100_000))
       if (heals) for (const { communicator } of nodes) communicator.setPartition([])
       await cluster.sleep(2_500)

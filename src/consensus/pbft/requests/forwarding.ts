@@ -24,7 +24,7 @@ import { keepNewest } from '../../../base/oldest.js'
 import { requestKey } from '../../auth.js'
 import type { Input, Request } from '../../contract.js'
 import type { NodeId } from '../../ids.js'
-import { FORWARD_BYTES_MAX, RequestSize } from '../../request-size.js'
+import { FORWARD_BYTES_MAX, RequestSize, sizeOf } from '../../request-size.js'
 import { knownPrimary } from '../connectivity.js'
 import type { Message } from '../messages.js'
 import type { Options } from '../options.js'
@@ -43,7 +43,7 @@ import {
 import { allowanceOf } from './allowance.js'
 import { onQueued } from './lockstep.js'
 import { chargeQuota, fitsQuota, recordAnswered, releaseQuota } from './quota.js'
-import { fitsBatch, isLarge } from './size.js'
+import { fitsBatch, isCheapToCopy, isLarge } from './size.js'
 
 /** The time between two broadcasts of a request doubles up to three times. */
 const BROADCAST_DOUBLINGS_MAX = 3
@@ -62,8 +62,8 @@ export function onPropose(
   }
   const news: Request[] = []
   for (const request of requests) {
-    const own = isOnlyHere || !isLarge(request, s.options)
-    const verdict = take(s, request, own)
+    const own = isOnlyHere || isCheapToCopy(sizeOf(request), s.options)
+    const verdict = take(s, request, own, true)
     // `forwardToPrimary` sends the others to the primary later.
     if (verdict === 'new' && (own || isPrimary(s))) news.push(request)
     if (verdict === 'new' || verdict === 'known') continue
@@ -96,7 +96,12 @@ export function onForward(s: State, requests: readonly Request[], out: PbftOut):
   if (s.active && isPrimary(s)) enqueue(s, news, out)
 }
 
-function take(s: State, request: Request, own: boolean): 'new' | 'known' | 'full' | 'oversized' {
+function take(
+  s: State,
+  request: Request,
+  own: boolean,
+  isFromClient = false,
+): 'new' | 'known' | 'full' | 'oversized' {
   const key = requestKey(request)
   const known = s.waiting.get(key)
   if (known !== undefined) {
@@ -111,6 +116,7 @@ function take(s: State, request: Request, own: boolean): 'new' | 'known' | 'full
     request,
     payer,
     own,
+    isFromClient,
     elapsed: 0,
     since: s.largeBytes,
     allSince: s.allBytes ?? 0,
@@ -119,7 +125,9 @@ function take(s: State, request: Request, own: boolean): 'new' | 'known' | 'full
     handedIn: null,
     insistedIn: null,
     proposedIn:
-      isLarge(request, s.options) && !isPrimary(s) && isProposedAlready(s, request) ? s.view : null,
+      !isCheapToCopy(sizeOf(request), s.options) && !isPrimary(s) && isProposedAlready(s, request)
+        ? s.view
+        : null,
   })
   return 'new'
 }
@@ -240,14 +248,18 @@ export function forwardToPrimary(s: State, out: PbftOut): void {
 
 /**
  * Returns a function that gives the ticks by which a step is put off while the primary's links are
- * busy. Steps 2 and 3 share the request's allowance.
+ * busy. A replica that a client asked takes most of the request's allowance, and leaves the rest to the
+ * others.
  */
 function delayOf(s: State): (waiting: Waiting) => number {
   const allowance = allowanceOf(s)
   // A primary that is silent or orders nothing is not busy, and the others have to see that in time.
   const isStalled = ({ elapsed }: Waiting): boolean =>
     s.primaryElapsed >= s.requestTicks || Math.min(s.movedElapsed, elapsed) >= 2 * s.requestTicks
-  return (waiting) => (isStalled(waiting) ? 0 : Math.floor(allowance(waiting) / 2))
+  return (waiting) =>
+    isStalled(waiting)
+      ? 0
+      : Math.floor(allowance(waiting) * (waiting.own || waiting.isFromClient ? 3 / 4 : 1 / 4))
 }
 
 /**

@@ -11,6 +11,8 @@ import type { Options } from '../options.js'
  */
 const BYTES_PER_TICK = 4 * 1024
 
+const CHEAP_BYTES_MAX = 1024
+
 /** More than the signatures of one request take. */
 const SIGNATURES_BYTES_MAX = 512 * 1024
 
@@ -61,4 +63,9 @@ export function largeBytesOf(request: Request, options: LargeFrom): number {
 /** Returns by how many ticks timeouts are extended for so many bytes. */
 export function ticksFor(bytes: number): number {
   return Math.floor(bytes / BYTES_PER_TICK)
+}
+
+/** Whether a request or batch costs little more than a certificate, so that every replica may send it. */
+export function isCheapToCopy(bytes: number, { largeRequestBytes }: LargeFrom): boolean {
+  return bytes <= Math.min(largeRequestBytes, CHEAP_BYTES_MAX)
 }
