@@ -1,11 +1,13 @@
 // `npm run figures -- [SECTION...] [--trial]`: runs the benches, and writes the tables of docs/reference/performance.md and the
-// headline figures of the README. A section that fails keeps its old figures. Linux.
+// summary in the README. A section that fails keeps its old figures. Linux.
 //
 // `--trial` only shows that everything works: it uses tiny sizes, and writes to copies of the pages.
+// `--readme` measures nothing: it rewrites the README's summary from the recorded results.
 import { copyFileSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { blocksOf, paragraph, withBlock } from './figures/markdown.mjs'
+import { withSummary } from './figures/readme.mjs'
 import { runBench } from './figures/run.mjs'
 import { SECTIONS } from './figures/sections.mjs'
 import { describeMachine, installTools, newestEtcd, ROOT } from './figures/setup.mjs'
@@ -16,11 +18,14 @@ const named = words.filter((word) => word !== '--trial')
 const known = Object.keys(SECTIONS)
 const names = named.length > 0 ? named : known
 const [page, readme] = pagesToWrite()
+if (words.includes('--readme')) {
+  writeSummary()
+  process.exit(0)
+}
 for (const name of names) {
   if (!known.includes(name)) refuse(`no section ${name}; there are ${known.join(', ')}`)
-  for (const file of SECTIONS[name].hasHeadline ? [page, readme] : [page])
-    if (!blocksOf(readFileSync(file, 'utf8')).includes(name))
-      refuse(`${file} has no block from "<!-- figures: ${name} -->" to "<!-- figures: end -->"`)
+  if (!blocksOf(readFileSync(page, 'utf8')).includes(name))
+    refuse(`${page} has no block from "<!-- figures: ${name} -->" to "<!-- figures: end -->"`)
 }
 // The handlers of `exit` then end the bench that runs.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1))
@@ -47,18 +52,22 @@ for (const name of names) {
 console.log(['', ...outcomes, '', page, readme].join('\n'))
 
 async function measure(name) {
-  const { benches, render, hasHeadline, isWithoutEtcd, minutesMax } = SECTIONS[name]
+  const { benches, render, isWithoutEtcd, minutesMax } = SECTIONS[name]
   const commands = benches.map(({ full, trial }) => (isTrial ? trial : full))
   const results = []
   for (const command of commands) results.push(await runBench(command, etcd.folder, minutesMax))
-  const { body, headline } = render(results, `etcd ${etcd.version}`)
+  const { body } = render(results)
   const failed = results.flat().reduce((sum, { errors = 0 }) => sum + errors, 0)
   const method = paragraph(`
     Measured with ${isWithoutEtcd ? '' : `etcd ${etcd.version},`} ${machine}.
     ${failed > 0 ? `${failed} requests failed and are not counted.` : ''}`)
   const listing = commands.map((command) => `    node bench/${command}`).join('\n')
   write(page, name, [...body, method, listing].join('\n\n'))
-  if (hasHeadline) write(readme, name, paragraph(headline))
+  writeSummary()
+}
+
+function writeSummary() {
+  writeFileSync(readme, withSummary(readFileSync(readme, 'utf8'), readFileSync(page, 'utf8')))
 }
 
 function write(file, name, text) {

@@ -8,6 +8,12 @@ export function blocksOf(page) {
   return [...page.matchAll(BLOCK)].map(([, name]) => name)
 }
 
+export function blockOf(page, name) {
+  const match = [...page.matchAll(BLOCK)].find(([, own]) => own === name)
+  if (match === undefined) throw new Error(`the page has no block ${name}`)
+  return match[0]
+}
+
 export function withBlock(page, name, text) {
   if (!blocksOf(page).includes(name)) throw new Error(`the page has no block ${name}`)
   return page.replace(BLOCK, (block, own) =>

@@ -1,5 +1,4 @@
 // The sections of docs/reference/performance.md: the benches of each, and how the rows that they report become its tables.
-import { availableParallelism } from 'node:os'
 import { beside, megabytes, microseconds, pairOf, rowOf } from './cells.mjs'
 import { duration, number, paragraph, table } from './markdown.mjs'
 import { growth, memory, overload, rivals, sqlite, tables, takeOver } from './tables.mjs'
@@ -41,12 +40,11 @@ const bench = (name, full, trial) => ({
 const requestLoads = '100,500,1,range,range-1,watch,txn,1mb'
 const pbftLoads = 'program-100-1kb,100-1kb,1-1kb,1-read'
 
-/** `render` gets the rows of each bench. It returns the parts of the `body`, and the README's `headline`. */
+/** `render` gets the rows of each bench. It returns the parts of the `body`. */
 export const SECTIONS = {
   rivals: {
     benches: [bench('rivals', '--seconds 0.5 --turns 4', '--seconds 0.1 --turns 1 --warm-up 0')],
     render: rivals,
-    hasHeadline: true,
     isWithoutEtcd: true,
     minutesMax: 12,
   },
@@ -66,12 +64,10 @@ export const SECTIONS = {
       bench('users', '7 1', '1 0.5'),
     ],
     render: requests,
-    hasHeadline: true,
   },
   footprint: {
     benches: [bench('start', '5', '1'), bench('idle', '15', '3'), bench('load', '5', '1')],
     render: footprint,
-    hasHeadline: true,
   },
   failover: {
     benches: [
@@ -80,7 +76,6 @@ export const SECTIONS = {
       bench('lost-machine', '3 30', '1 8'),
     ],
     render: failover,
-    hasHeadline: true,
   },
   pbft: {
     benches: [
@@ -88,7 +83,6 @@ export const SECTIONS = {
       bench('bearing', '1-1kb 3 2 1000000', '1-1kb 1 0 1000000'),
     ],
     render: pbft,
-    hasHeadline: true,
     isWithoutEtcd: true,
   },
   watches: {
@@ -141,12 +135,10 @@ export const SECTIONS = {
   transport: { benches: [bench('transport', '3', '1')], render: transport, isWithoutEtcd: true },
 }
 
-function requests([plain, tls, [users]], etcd) {
+function requests([plain, tls, [users]]) {
   const loads = Object.entries(REQUESTS).map(([load, label]) => [label, pairOf(plain, { load })])
   loads.push(['Put over TLS with client certificates, 100 clients', pairOf(tls)])
   const latencies = ({ p50Ms, p99Ms }) => `${number(p50Ms)}; ${number(p99Ms)} ms`
-  const [put, range, large] = ['100', 'range', '1mb'].map((load) => pairOf(plain, { load }))
-  const ratio = (pair, key) => number(pair[1][key] / pair[0][key])
   return {
     body: [
       table(
@@ -163,10 +155,6 @@ function requests([plain, tls, [users]], etcd) {
       ),
       `With [users](../users.md), a Put takes Quorate ${users.ratio.toFixed(2)} times the CPU that it takes without.`,
     ],
-    headline: `On ${availableParallelism()} cores that three nodes and 100 clients share, Quorate serves
-      ${number(put[1].rate)} writes or ${number(range[1].rate)} linearizable reads a second. That is
-      ${ratio(put, 'rate')} and ${ratio(range, 'rate')} times what ${etcd} does there. A small write takes
-      ${ratio(put, 'us')} times etcd's CPU, and one of 1 MB ${ratio(large, 'us')} times.`,
   }
 }
 
@@ -189,29 +177,22 @@ function footprint([start, idle, library]) {
         library.map((row) => [`\`${row.entry}\``, duration(row.imported), duration(row.required)]),
       ),
     ],
-    headline: `An idle node takes ${memory[1]} of memory and ${cpu[1]} of CPU a second, where etcd takes
-      ${memory[0]} and ${cpu[0]}.`,
   }
 }
 
 function failover([raft, [primary], lost]) {
   const cell = (times) =>
     times ? `${duration(times.medianMs)} (${duration(times.longestMs)})` : ''
-  const [killed, frozen] = ['killed, idle', 'frozen, idle'].map((failure) =>
-    pairOf(raft, { failure }, ['etcd', 'Quorate']).map(({ clients }) =>
-      duration(clients[0].medianMs),
-    ),
-  )
   const rows = raft.map(({ failure, name, clients: [go, etcdClient, client] }) => [
     `${failure}: ${name}`,
     ...[go, etcdClient, client].map(cell),
   ])
   rows.push(['killed, idle: Quorate over PBFT', '', '', cell(primary)])
-  const program = lostMachine(lost)
   return {
-    body: [program.table, table(['leader', "etcd's Go client", '`EtcdClient`', '`Client`'], rows)],
-    headline: `${program.headline} A Go client that begins a Put every 50 ms writes again ${killed[1]} after the leader
-      is killed (etcd: ${killed[0]}), and ${frozen[1]} after it freezes.`,
+    body: [
+      lostMachine(lost),
+      table(['leader', "etcd's Go client", '`EtcdClient`', '`Client`'], rows),
+    ],
   }
 }
 
@@ -237,18 +218,8 @@ function lostMachine(rows) {
       ['get', 'put', 'watch'].map((call) => line(name, `Go ${call}`, `Go client's ${call}`)),
     ),
   ]
-  const worse = (name, ...clients) =>
-    time(Math.max(...clients.flatMap((one) => both(name, one)).map(({ medianMs }) => medianMs)))
-  const ours = (...clients) => worse('Quorate', ...clients)
   const head = ['follower', 'leader'].flatMap((role) => [`lost ${role}`, 'pauses', 'failed'])
-  return {
-    table: table(['cluster and client', ...head], lines),
-    headline: `When a machine of a Raft cluster is lost, a caller of \`Client\` waits ${ours('Client get', 'Client put')},
-      one of tables ${ours('tables write')}, and a reader with \`EtcdClient\` ${ours('EtcdClient get')}. A watch or a job
-      is ${ours('EtcdClient watch', 'tables work')} late. A Put that \`EtcdClient\` has sent there fails, which costs
-      ${ours('EtcdClient put')}. With default options, a reader with etcd's Go client waits ${worse('etcd', 'Go get')} of
-      the next ${seconds} s on etcd, and ${ours('Go get')} on Quorate.`,
-  }
+  return table(['cluster and client', ...head], lines)
 }
 
 function pbft([small, large]) {
@@ -258,11 +229,8 @@ function pbft([small, large]) {
   }
   const rows = Object.entries(PBFT_LOADS).map(([load, label]) => [label, ...cells(small, load)])
   rows.push(['one client writes values of 1 MB', ...cells(large, '1-1kb')])
-  const [shared, alone] = ['program-100-1kb', '1-1kb'].map((load) => cells(small, load)[2])
   return {
     body: [table(['requests a second', 'Raft', 'PBFT', 'ratio', 'Raft, p50', 'PBFT, p50'], rows)],
-    headline: `PBFT reaches ${shared} times Raft's writes with 100 clients that share connections, and ${alone} times
-      with one client.`,
   }
 }
 

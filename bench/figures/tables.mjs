@@ -37,7 +37,6 @@ export function rivals([rows]) {
   const programs = Object.assign({}, ...rows.map(({ versions }) => versions), LIBRARIES)
   const versions = Object.entries(programs).map((pair) => pair.join(' '))
   const stale = of('stale-32', 'client').us / of('read-32', 'client').us
-  const replicated = (load) => number(ratio(load, 'three', 'standby'))
   return {
     body: [
       byLoad('CPU, as a ratio', RIVAL_PAIRS, (load, pair) => marked(ratio(load, ...pair))),
@@ -47,11 +46,6 @@ export function rivals([rows]) {
         one. A job that runs alone takes ${of('jobs-1', 'three').commits.toFixed(2)} commits, with its share of the one
         that adds it. The rivals are ${new Intl.ListFormat('en-GB').format(versions)}.`),
     ],
-    headline: `A read of tables on a lone embedded node takes ${number(ratio('read-1', 'alone', 'redis'))} times the CPU
-      of a GET from Redis with one caller, and ${number(ratio('read-32', 'alone', 'redis'))} times with 32. Beside
-      Postgres with a synchronous standby, three embedded nodes take
-      ${replicated('update-32')} times the CPU for an update and ${replicated('jobs-32')} times for a job, with 32 at a
-      time. With one at a time, they take ${replicated('update-1')} and ${replicated('jobs-1')} times.`,
   }
 }
 

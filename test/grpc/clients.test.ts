@@ -78,18 +78,18 @@ afterAll(() => rmSync(cwd, { recursive: true, force: true }))
 
 describe.each(['raft', 'pbft'])('over %s', (protocol) => {
   it("runs the README's grpcurl commands", async () => {
-    const { leader, first } = await startDev(protocol)
+    const { leader } = await startDev(protocol)
     const seen: unknown[] = []
     for (const line of commandsIn(README, 'grpcurl')) {
       const isFault = line.includes('FaultInjection')
-      const output = await sh(at(isFault ? first : leader, line))
-      const faults = `grpcurl -plaintext -emit-defaults ${first} quorate.v1.FaultInjection/GetFaults`
+      const output = await sh(at(leader, line))
+      const faults = `grpcurl -plaintext -emit-defaults ${leader} quorate.v1.FaultInjection/GetFaults`
       seen.push(JSON.parse(isFault ? await sh(faults) : output))
     }
     expect(seen).toMatchObject([
       { put: { revision: '2' } },
       { get: { found: true, value: '1' } },
-      { blockedNodeIds: ['n2', 'n3'] },
+      { blockedNodeIds: ['n1', 'n2', 'n3'] },
       { blockedNodeIds: [] },
     ])
   })

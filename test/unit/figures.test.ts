@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { blocksOf, duration, withBlock } from '../../bench/figures/markdown.mjs'
+import { duration, withBlock } from '../../bench/figures/markdown.mjs'
+import { withSummary } from '../../bench/figures/readme.mjs'
 
 const pageOf = (a: string, b: string) =>
   `before\n<!-- figures: a -->\n${a}\n\n<!-- figures: b -->\n${b}\n\n<!-- figures: end -->\nafter\n`
@@ -14,9 +15,18 @@ it('refuses a block without an end', () => {
   expect(() => withBlock('<!-- figures: a -->\nprose\n', 'a', '1')).toThrow('no block a')
 })
 
-it('finds the blocks of the headline figures in the README', () => {
-  const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8')
-  expect(blocksOf(readme).sort()).toEqual(['failover', 'footprint', 'pbft', 'requests', 'rivals'])
+const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
+const README = read('README.md')
+const RESULTS = read('docs/reference/performance.md')
+
+it("the README's summary matches the recorded results", () => {
+  const generated = withSummary(withBlock(README, 'summary', ''), RESULTS)
+  expect(README, 'run: node bench/figures.mjs --readme').toBe(generated)
+})
+
+it('refuses to write a summary with a missing result', () => {
+  const incomplete = RESULTS.replaceAll('| Put, 100 clients |', '| renamed |')
+  expect(() => withSummary(README, incomplete)).toThrow('Put, 100 clients')
 })
 
 it.each([

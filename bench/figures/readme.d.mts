@@ -1,0 +1,1 @@
+export function withSummary(readme: string, page: string): string
