@@ -60,7 +60,7 @@ export interface SignedRepliesSetup {
   readUnordered?(request: Request, done: (read: UnorderedAnswer | null) => void): void
   /** Fault injection: returns what is sent instead of an answer, or null for nothing. */
   readonly lie?: ((answer: Uint8Array) => Uint8Array | null) | null
-  /** Called when a reply is queued, also for a request that came through another replica. */
+  /** Called when a reply is sent, also for a request that came through another replica. */
   onReply?(request: Request): void
   /** Runs a task after this turn of the event loop (setImmediate). */
   later(task: () => void): void
@@ -219,7 +219,6 @@ export class SignedReplies implements SignedSubmissions {
     const named = readEpoch === undefined ? digest : readDigest(voice, digest, readEpoch)
     const answered = { session, seq, request: named, answer: told ?? EMPTY, readEpoch }
     const due = { request, digest, answered, hear: told === null ? [] : of.hear, waiting }
-    if (due.hear.length > 0) this.#setup.onReply?.(request)
     if (this.#due.push(due) === 1) this.#setup.later(() => this.#flush())
   }
 
@@ -230,6 +229,8 @@ export class SignedReplies implements SignedSubmissions {
     const told = toldOf(due)
     const view = this.#setup.view()
     const seals = this.#seals(told, view)
+    // Replies are queued before the driver records the execution, so a trace must not record them earlier.
+    for (const { request, hear } of due) if (hear.length > 0) this.#setup.onReply?.(request)
     told.forEach(({ hear, answers, asked }, i) => {
       const voucher = { replica: this.#setup.replica, view, seal: seals[i] ?? EMPTY }
       hear({ voucher, answers }, asked)

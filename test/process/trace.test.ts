@@ -181,6 +181,15 @@ describe('a trace over PBFT', () => {
     expect(new Set(answers)).toEqual(new Set(['answered']))
   })
 
+  it('shows that a replica executes the command before it replies', async () => {
+    const { at, steps } = await tracePut()
+    for (const name of at('(client)', 'accepted').quorum!) {
+      const kinds = steps.filter(({ node }) => node === name).map(({ kind }) => kind)
+      const order = kinds.filter((kind) => kind === 'applied' || kind === 'answered')
+      expect(order.slice(0, 2)).toEqual(['applied', 'answered'])
+    }
+  })
+
   it('shows a silent primary as a view change, and who made each quorum', async () => {
     const [primary, ...backups] = await roles()
     await cluster.client.setByzantine(cluster.endpoint(primary), ['silent'])
