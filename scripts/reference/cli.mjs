@@ -1,5 +1,6 @@
 // The reference of the commands, from the definitions that also give `--help`.
 import { Command, Option } from 'commander'
+import { EXAMPLES } from '../../dist/cli/program/help.js'
 import {
   clientOptions,
   env,
@@ -8,7 +9,7 @@ import {
   submitterOptions,
   writeOutOption,
 } from '../../dist/cli/program/options.js'
-import { buildProgram, EXAMPLES } from '../../dist/cli/program/program.js'
+import { buildProgram } from '../../dist/cli/program/program.js'
 import { tablesOptions } from '../../dist/cli/program/tables.js'
 import { code, fenced, page, paragraph, table } from './markdown.mjs'
 

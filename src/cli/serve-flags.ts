@@ -29,7 +29,7 @@ export function envNameOf(flag: string, prefix = 'QUORATE'): string {
 
 function etcdOption(name: string): Option {
   const today = plainName(name)
-  const option = new Option(`--${name} [value]`, `older name of --${today}`)
+  const option = new Option(`--${name} [value]`, `older name for --${today}`)
   if (today !== name) option.env(envNameOf(name))
   return option.hideHelp(today === name || name.startsWith('experimental-'))
 }
@@ -50,15 +50,15 @@ export function addServeOptions(command: Command, args: readonly string[]): Comm
   for (const name of ETCD_FLAGS)
     if (plainName(name) !== name || given.has(`--${name}`)) command.addOption(etcdOption(name))
   command.addOption(new Option('--etcd-defaults', 'set by bin/etcd').hideHelp())
-  command.option('--check-config', 'check the settings and exit; starts and changes nothing')
+  command.option('--check-config', 'validate the configuration and exit, without changing anything')
   command.addHelpText(
     'after',
-    '\nOther flags of etcd are accepted. They have no effect or are refused, with a message that says why.',
+    '\nOther etcd flags are ignored or rejected, with a message that explains why.',
   )
   return command.addOption(
     new Option(
       '--config-file <file>',
-      'YAML file with these names; flags and variables take precedence, but not ETCD_* in bin/etcd',
+      'YAML file with flag names as keys; flags and environment variables override it, except ETCD_* in bin/etcd',
     ).env('QUORATE_CONFIG_FILE'),
   )
 }

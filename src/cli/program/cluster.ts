@@ -19,13 +19,13 @@ import {
 export function addCluster(program: Command, setExitCode: SetExitCode): void {
   const client = (name: string, description: string) =>
     nodesOptions(program.command(name).description(description))
-  client('status', 'show what is wrong, and the state of all nodes')
+  client('status', 'show cluster problems and the state of each node')
     .option('--json', 'print JSON')
-    .option('--cluster', 'also ask the members that are not among --endpoints')
+    .option('--cluster', 'also query members that are not in --endpoints')
     .addOption(
       new Option(
         '--check [severity]',
-        'end with exit code 1 for a problem of at least this severity',
+        'exit with 1 if there is a problem of at least this severity',
       )
         .choices(['warning', 'critical'])
         .preset('warning'),
@@ -40,9 +40,16 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
   operatorOptions(
     program.command('partition').description('inject a network partition between groups of nodes'),
   )
-    .argument('<groups...>', 'each comma-separated; other nodes stay connected to all')
+    .argument(
+      '<groups...>',
+      'groups of comma-separated node names; unlisted nodes stay connected to all groups',
+    )
     .option('--one-way', 'only drop messages from the first group to the others')
-    .option('--ttl <duration>', 'end after this time, such as 30s', duration('--ttl'))
+    .option(
+      '--ttl <duration>',
+      'remove the fault after this duration, such as 30s',
+      duration('--ttl'),
+    )
     .action(async (groups, options) => {
       await (await import('../commands/partition.js')).partition(groups, options)
     })
@@ -50,23 +57,24 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
   addRelocate(program)
   addUpgrade(program)
   addFaults(program)
-  operatorOptions(program.command('heal').description('end all partitions'))
+  operatorOptions(program.command('heal').description('remove all injected partitions'))
     .argument('[names...]', 'only on these nodes')
     .action(async (names, options) => {
       await (await import('../commands/partition.js')).heal(names, options)
     })
-  client('scale', 'set the wanted members, where nodes join by themselves')
-    .argument('<members...>', 'their number, or their names; all others are removed')
+  client('scale', 'set the desired members of an auto-join cluster')
+    .argument('<members...>', 'number or names of the desired members; all others are removed')
     .addOption(
       new Option(
         '--from <members>',
-        'the present ones; if they stay, a failure is only a warning',
+        'current members; if they equal the desired members, a failure is only a warning',
       ).env('QUORATE_SCALE_FROM'),
     )
     .addOption(
-      new Option('--if-deployed', 'do nothing without --from, as before a first deployment').env(
-        'QUORATE_SCALE_IF_DEPLOYED',
-      ),
+      new Option(
+        '--if-deployed',
+        'do nothing unless --from is set, for example before the first deployment',
+      ).env('QUORATE_SCALE_IF_DEPLOYED'),
     )
     .addOption(
       new Option('--grow-only', 'fail instead of removing a member').env('QUORATE_SCALE_GROW_ONLY'),
@@ -74,7 +82,7 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
     .action(async (members, options) => {
       await (await import('../commands/scale.js')).scale(members, options)
     })
-  client('transfer-leader', 'transfer leadership to another node')
+  client('transfer-leader', 'transfer leadership to a node, by name')
     .argument('<name>')
     .action(async (name, options) => {
       await (await import('../commands/transfer.js')).transfer(name, options)
@@ -84,20 +92,20 @@ export function addCluster(program: Command, setExitCode: SetExitCode): void {
 function addInit(program: Command): void {
   const init = program
     .command('init')
-    .description('let nodes that wait with --auto-join form a cluster, or restore one')
+    .description('bootstrap or restore a cluster of --auto-join nodes')
   peerOptions(init)
     .option(
       '--restore-from <path>',
-      'backup, or a folder for its newest one, on the node whose name sorts first',
+      'backup file or directory (uses the latest backup) on the node whose name sorts first',
     )
     .option(
       '--restore-bump-revision <number>',
-      'continue so many revisions after that backup, and drop its history',
+      'increase the restored revision by this number, and compact the history',
       number('--restore-bump-revision', 0, 2 ** 50),
     )
     .addOption(
       env(
-        new Option('--command-timeout <duration>', 'time for the whole command')
+        new Option('--command-timeout <duration>', 'timeout for the whole command')
           .default(60_000, '1m')
           .argParser(duration('--command-timeout')),
       ),
@@ -110,16 +118,16 @@ function addInit(program: Command): void {
 function addRelocate(program: Command): void {
   const relocate = program
     .command('relocate')
-    .description('tell members that wait at new addresses whether they have moved, or are copies')
+    .description('resume a cluster that was moved or copied to new addresses')
   const kinds = {
-    moved: 'go on as the same cluster; the members never run at their former addresses again',
-    copy: 'make a cluster with a new id of copied data directories',
+    moved: 'continue as the same cluster; the members must never run at their old addresses again',
+    copy: 'create a cluster with a new ID from copied data directories',
   } as const
   for (const kind of ['moved', 'copy'] as const)
     peerOptions(relocate.command(kind).description(kinds[kind]))
       .addOption(
         env(
-          new Option('--command-timeout <duration>', 'time for the whole command')
+          new Option('--command-timeout <duration>', 'timeout for the whole command')
             .default(60_000, '1m')
             .argParser(duration('--command-timeout')),
         ),
@@ -131,9 +139,7 @@ function addRelocate(program: Command): void {
 
 /** With `--data-dir` the program has to run, since its release counts and not that of the command. */
 function addUpgrade(program: Command): void {
-  const upgrade = program
-    .command('upgrade')
-    .description('follow and finish an upgrade to a new release')
+  const upgrade = program.command('upgrade').description('monitor and finish a rolling upgrade')
   nodesOptions(upgrade.command('status').description('show the release of each member'))
     .option('--json', 'print JSON')
     .addOption(dataDirOption())
@@ -142,7 +148,7 @@ function addUpgrade(program: Command): void {
     })
   const finish = upgrade
     .command('finish')
-    .description('enable all features of the new release; members cannot return to an earlier one')
+    .description('enable all features of the new release; members can no longer be downgraded')
   submitterOptions(clientOptions(finish))
     .addOption(dataDirOption())
     .action(async (_, command) => {
@@ -151,26 +157,28 @@ function addUpgrade(program: Command): void {
 }
 
 function addFaults(program: Command): void {
-  const fault = program
-    .command('fault')
-    .description('inject faults into the messages between nodes')
+  const fault = program.command('fault').description('inject network faults or Byzantine behaviour')
   const chance = (command: Command, name: string, description: string) =>
     command.option(`--${name} <p>`, `${description}, 0 to 1`, probability(`--${name}`))
   const network = fault
     .command('network')
     .description(
-      'lose, delay, duplicate or reorder messages sent by these nodes; replaces earlier faults',
+      'drop, delay, duplicate or reorder messages sent by these nodes; replaces earlier faults',
     )
     .argument('[names...]', 'names of the senders (default: all)')
     .option('--to <names>', 'only messages to these nodes, comma-separated')
     .option('--delay <duration>', 'delay each message', duration('--delay'))
     .option(
       '--jitter <duration>',
-      'add a random delay up to this; the order is kept',
+      'maximum additional random delay; preserves message order',
       duration('--jitter'),
     )
-    .option('--ttl <duration>', 'end after this time, such as 30s', duration('--ttl'))
-  chance(network, 'loss', 'probability of losing a message')
+    .option(
+      '--ttl <duration>',
+      'remove the fault after this duration, such as 30s',
+      duration('--ttl'),
+    )
+  chance(network, 'loss', 'probability of dropping a message')
   chance(network, 'duplicate', 'probability of sending a message twice')
   chance(network, 'reorder', 'probability of delivering a message late')
   operatorOptions(network).action(async (names, options) => {
@@ -182,12 +190,12 @@ function addFaults(program: Command): void {
     .argument('<name>', 'name of the replica')
     .argument(
       '[kinds...]',
-      'behaviours, such as equivocate (docs/faults.md); clear: none; default: show them',
+      'behaviours, such as equivocate (docs/faults.md); clear removes them; omit to show the active ones',
     )
     .action(async (name, kinds, options) => {
       await (await import('../commands/fault.js')).faultByzantine(name, kinds, options)
     })
-  operatorOptions(fault.command('clear').description('end all injected faults'))
+  operatorOptions(fault.command('clear').description('remove all injected faults'))
     .argument('[names...]', 'only on these nodes')
     .action(async (names, options) => {
       await (await import('../commands/fault.js')).faultClear(names, options)
@@ -197,24 +205,26 @@ function addFaults(program: Command): void {
 export function addIncident(program: Command): void {
   const incident = program
     .command('incident')
-    .description('save what the nodes have recorded, and see what happened')
-  operatorOptions(incident.command('save').description('save the last minutes of every node'))
-    .option('--dir <dir>', 'folder for the files', '.')
-    .option('--stored', 'also save the incidents that the nodes have written themselves')
+    .description('save and replay recordings of incidents')
+  operatorOptions(
+    incident.command('save').description("save each node's recording of the last few minutes"),
+  )
+    .option('--dir <dir>', 'output directory', '.')
+    .option('--stored', 'also save the incidents that the nodes stored automatically')
     .action(async (options) => {
       await (await import('../commands/incident-save.js')).saveIncident(options)
     })
   operatorOptions(
-    incident.command('list').description('list the incidents that the nodes have written'),
+    incident.command('list').description('list the incidents stored on the nodes'),
   ).action(async (options) => {
     await (await import('../commands/incident-save.js')).listIncidents(options)
   })
   incident
     .command('open')
-    .description('replay recordings, say what happened, and show it in the playground')
-    .argument('<files...>', 'recordings of one or several nodes, or folders with them')
-    .option('--text', 'only say what happened, and end')
-    .option('--replay-all', 'also replay recordings of another build')
+    .description('replay recordings, print a summary and show them in the playground')
+    .argument('<files...>', 'recordings from one or more nodes, or directories that contain them')
+    .option('--text', 'print the summary and exit')
+    .option('--replay-all', 'also replay recordings made by a different build')
     .action(async (files, options) => {
       await (await import('../commands/incident-open.js')).openIncidentFiles(files, options)
     })

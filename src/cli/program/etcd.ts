@@ -29,15 +29,16 @@ export function addEtcd(program: Command, setExitCode: SetExitCode): void {
 const revision = (flag: string) => number(flag, 0, Number.MAX_SAFE_INTEGER)
 
 function addWatch(program: Command): void {
-  storeOptions(
-    program.command('watch').description('print the changes of a key or a range of keys'),
-  )
+  storeOptions(program.command('watch').description('watch a key or a range of keys for changes'))
     .usage('[options] KEY [RANGE_END] [-- COMMAND...]')
-    .argument('[words...]', 'COMMAND runs for each change, described by variables ETCD_WATCH_...')
+    .argument(
+      '[words...]',
+      'COMMAND runs for each event, which it receives in ETCD_WATCH_... variables',
+    )
     .option('--rev <n>', 'first revision to print (default: the next)', revision('--rev'))
     .option('--prefix', 'all keys that start with KEY')
     .option('--prev-kv', 'also print the previous key and value')
-    .option('--progress-notify', 'print the current revision regularly while nothing changes')
+    .option('--progress-notify', 'print the current revision periodically while the watch is idle')
     .option('-i, --interactive', 'read watches from stdin, one per line: watch [flags] KEY')
     .addOption(writeOutOption())
     .addOption(hexOption())
@@ -60,35 +61,36 @@ function addLease(program: Command): void {
   const sub = (name: string, description: string) =>
     storeOptions(lease.command(name).description(description)).addOption(writeOutOption())
   sub('grant', 'create a lease')
-    .argument('<ttl>', 'seconds')
+    .argument('<ttl>', 'time to live, in seconds')
     .action(async (ttl, options) => (await import('../commands/lease.js')).grant(ttl, options))
-  sub('revoke', 'end a lease and delete its keys')
-    .argument('<id>', 'in hex')
+  sub('revoke', 'revoke a lease and delete its keys')
+    .argument('<id>', 'ID in hex')
     .action(async (id, options) => (await import('../commands/lease.js')).revoke(id, options))
   sub('timetolive', 'show the remaining time of a lease')
-    .argument('<id>', 'in hex')
+    .argument('<id>', 'ID in hex')
     .option('--keys', 'also show its keys')
     .action(async (id, options) => (await import('../commands/lease.js')).timeToLive(id, options))
   sub('list', 'list all leases').action(async (options) =>
     (await import('../commands/lease.js')).list(options),
   )
   sub('keep-alive', 'renew a lease until interrupted')
-    .argument('<id>', 'in hex')
-    .option('--once', 'renew it once')
+    .argument('<id>', 'ID in hex')
+    .option('--once', 'renew the lease once and exit')
     .action(async (id, options) => (await import('../commands/lease.js')).keepAlive(id, options))
 }
 
 function addHolding(program: Command, setExitCode: SetExitCode): void {
   storeOptions(
-    program
-      .command('lock')
-      .description('acquire a lock, and hold it until interrupted or while a command runs'),
+    program.command('lock').description('hold a lock until interrupted or while a command runs'),
   )
     .argument('<name>')
-    .argument('[command...]', 'runs with ETCD_LOCK_KEY and the fencing token ETCD_LOCK_REV')
+    .argument(
+      '[command...]',
+      'command to run; receives ETCD_LOCK_KEY and the fencing token ETCD_LOCK_REV',
+    )
     .option(
       '--ttl <seconds>',
-      'seconds until the lock is free if this process fails',
+      'seconds until the lock is released if this process fails',
       number('--ttl', 0, 9e9),
       10,
     )
@@ -99,11 +101,11 @@ function addHolding(program: Command, setExitCode: SetExitCode): void {
       setExitCode(await (await import('../commands/hold.js')).lock(name, command, options))
     })
   storeOptions(
-    program.command('elect').description('take part in a leader election, or observe one'),
+    program.command('elect').description('campaign in a leader election, or observe one'),
   )
     .argument('<name>')
     .argument('[proposal]')
-    .option('-l, --listen', 'print the leader, and each new one')
+    .option('-l, --listen', 'print the current leader and each leader change')
     .addOption(writeOutOption())
     .addOption(hexOption())
     .action(async (name, proposal, options) => {
@@ -112,27 +114,32 @@ function addHolding(program: Command, setExitCode: SetExitCode): void {
 }
 
 function addMembers(program: Command, setExitCode: SetExitCode): void {
-  const endpoint = program.command('endpoint').description('show the state of each endpoint')
+  const endpoint = program
+    .command('endpoint')
+    .description('show the status, health or hash of each endpoint')
   const ask = (name: string, description: string) =>
     nodesOptions(endpoint.command(name).description(description))
-      .option('--cluster', 'all members of the cluster, instead of --endpoints')
+      .option('--cluster', 'use all cluster members instead of --endpoints')
       .addOption(writeOutOption())
   ask('status', 'show version, size, leader, term and index').action(async (options) => {
     setExitCode(await (await import('../commands/endpoint.js')).status(options))
   })
-  ask('health', 'check that it serves linearizable reads, and that no alarm is active').action(
-    async (options) => {
-      setExitCode(await (await import('../commands/endpoint.js')).health(options))
-    },
-  )
+  ask(
+    'health',
+    'check that each endpoint serves linearizable reads and has no active alarm',
+  ).action(async (options) => {
+    setExitCode(await (await import('../commands/endpoint.js')).health(options))
+  })
   ask('hashkv', 'show a hash of the store, to compare members at the same revision')
     .option('--rev <n>', 'hash up to this revision', revision('--rev'))
     .action(async (options) => {
       setExitCode(await (await import('../commands/endpoint.js')).hashKv(options))
     })
-  const member = program.command('member').description('list and change the members of the cluster')
+  const member = program
+    .command('member')
+    .description('list, add, remove and replace cluster members')
   operatorOptions(member.command('list').description('list all members and their addresses'))
-    .option('--hex', 'print ids in hex in all formats')
+    .option('--hex', 'print IDs in hex in all formats')
     .addOption(archiveOption())
     .addOption(writeOutOption())
     .action(async (_, command) =>
@@ -145,43 +152,44 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
     run: (word: string, flags: ClientFlags) => Promise<void>,
     word: string,
   ) => reaching(command, false, (flags) => run(word, flags))
-  const peerUrls = () => new Option('--peer-urls <urls>', 'where the other members connect to it')
+  const peerUrls = () =>
+    new Option('--peer-urls <urls>', 'peer URLs of the member, comma-separated')
   const keys = () => import('../commands/member-key.js')
   const signedChange = (name: string, description: string, file: string) =>
     submitterOptions(clientOptions(member.command(name).description(description))).option(
       '--change-file <file>',
-      `PBFT: the change to be signed (default: NAME-${file}.json)`,
+      `PBFT: file that collects the signatures for this change (default: NAME-${file}.json)`,
     )
   const publicKey = () =>
-    new Option('--public-key <hex>', 'PBFT: the key of the new replica, from quorate keygen')
-  signedChange('add', 'add a member; then start it', 'add')
+    new Option('--public-key <hex>', 'PBFT: public key of the new replica, from quorate keygen')
+  signedChange('add', 'add a member; run this before starting the new node', 'add')
     .argument('<name>')
     .addOption(peerUrls())
-    .option('--learner', 'without a vote until it is promoted')
+    .option('--learner', 'add as a learner, which does not vote until it is promoted')
     .addOption(publicKey())
-    .option('--client-url <url>', 'PBFT: where clients connect to it, or none')
+    .option('--client-url <url>', 'PBFT: client URL of the new replica, or none')
     .action(async (name, options, command) => {
       const isPbft = (options.publicKey ?? options.clusterFile) !== undefined
       await change(command, isPbft ? (await keys()).addReplica : (await changes()).add, name)
     })
   nodesOptions(member.command('token').description('print a new join token for an added member'))
-    .argument('<peer_url>', 'the URL with which it was added')
+    .argument('<peer_url>', 'peer URL that the member was added with')
     .action(async (peerUrl, _, command) => change(command, (await changes()).token, peerUrl))
   signedChange('remove', 'remove a member permanently', 'remove')
-    .argument('<member>', 'name, or id in hex')
+    .argument('<member>', 'name, or ID in hex')
     .action(async (id, options, command) => {
       const isPbft = options.clusterFile !== undefined
       await change(command, isPbft ? (await keys()).removeReplica : (await changes()).remove, id)
     })
   nodesOptions(member.command('update').description('change the peer URLs of a member'))
-    .argument('<member>', 'name, or id in hex')
+    .argument('<member>', 'name, or ID in hex')
     .addOption(peerUrls())
     .action(async (id, _, command) => change(command, (await changes()).update, id))
-  nodesOptions(member.command('promote').description('give a learner its vote'))
-    .argument('<member>', 'name, or id in hex')
+  nodesOptions(member.command('promote').description('promote a learner to a voting member'))
+    .argument('<member>', 'name, or ID in hex')
     .action(async (id, _, command) => change(command, (await changes()).promote, id))
-  signedChange('replace', 'replace a member by a new one', 'key-change')
-    .argument('<member>', 'name or id')
+  signedChange('replace', 'replace a member with a new one', 'key-change')
+    .argument('<member>', 'name or ID')
     .addOption(peerUrls())
     .addOption(publicKey())
     .action(async (old, options, command) => {
@@ -191,42 +199,40 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
   for (const command of member.commands) command.addOption(dataDirOption())
   member
     .command('sign')
-    .description('PBFT: agree to a change of the replicas, also offline')
-    .argument('<file>', 'from quorate member add, remove or replace')
+    .description('PBFT: sign a membership change; works offline')
+    .argument('<file>', 'change file written by quorate member add, remove or replace')
     .option('--signing-key <file>', 'private key of a replica')
     .action(async (file, options) => {
       ;(await keys()).sign(file, options)
     })
   member
     .command('verify')
-    .description('PBFT: check that the replicas have signed for the keys in a newer cluster file')
-    .argument('<file>', 'the newer file')
-    .option('--cluster-file <file>', 'the trusted file')
+    .description("PBFT: verify the replicas' signatures on the key changes in a newer cluster file")
+    .argument('<file>', 'cluster file to verify')
+    .option('--cluster-file <file>', 'trusted cluster file')
     .action(async (file, options) => {
       ;(await keys()).verify(file, options)
     })
-  nodesOptions(program.command('move-leader').description('transfer leadership to another member'))
-    .argument('<member_id>', 'in hex')
+  nodesOptions(program.command('move-leader').description('transfer leadership to a member, by ID'))
+    .argument('<member_id>', 'ID in hex')
     .action(async (id, options) => (await import('../commands/member.js')).moveLeader(id, options))
   operatorOptions(program.command('compaction').description('delete the history before a revision'))
     .argument('<revision>')
-    .option('--physical', 'wait until the space is free')
+    .option('--physical', 'wait until the space has been freed')
     .action(async (rev, options) => {
       await (await import('../commands/maintenance.js')).compaction(rev, options)
     })
   nodesOptions(
-    program
-      .command('defrag')
-      .description('give back the memory and disk space that compactions have freed'),
+    program.command('defrag').description('release the memory and disk space freed by compaction'),
   )
-    .option('--cluster', 'all members of the cluster, instead of --endpoints')
+    .option('--cluster', 'use all cluster members instead of --endpoints')
     .action(async (options) => {
       setExitCode(await (await import('../commands/endpoint.js')).defrag(options))
     })
   const alarm = program.command('alarm').description('list and disarm alarms, such as NOSPACE')
   for (const verb of ['list', 'disarm'] as const)
     operatorOptions(
-      alarm.command(verb).description(verb === 'list' ? 'list all alarms' : 'end all alarms'),
+      alarm.command(verb).description(verb === 'list' ? 'list all alarms' : 'disarm all alarms'),
     )
       .addOption(writeOutOption())
       .action(async (options) => (await import('../commands/maintenance.js')).alarm(verb, options))
@@ -242,7 +248,7 @@ export function addPerf(check: Command, setExitCode: SetExitCode): void {
     )
     .option(
       '--prefix <prefix>',
-      'prefix of the keys that it writes and deletes',
+      'prefix of the test keys, which are deleted afterwards',
       '/etcdctl-check-perf/',
     )
     .option('--auto-compact', 'compact afterwards')
@@ -264,17 +270,17 @@ function addSnapshot(program: Command): void {
       env(
         new Option(
           '--signing-key <file>',
-          "PBFT: root's private key, to have f+1 replicas confirm the backup",
+          "PBFT: root's private key, required for f+1 replicas to confirm the backup",
         ),
       ),
     )
     .argument(
       '<file>',
-      'a file, a folder for a dated and verified backup, s3://BUCKET/FILE, s3://BUCKET/FOLDER/, or - for stdout',
+      'file, directory (for a timestamped, verified backup), s3://BUCKET/FILE, s3://BUCKET/FOLDER/, or - for stdout',
     )
     .option(
       '--keep <n>',
-      'in a folder: afterwards delete all but the newest n backups',
+      'when saving to a directory, keep only the latest n backups',
       number('--keep', 1, 100_000),
     )
     .addOption(dataDirOption())
@@ -286,17 +292,20 @@ function addSnapshot(program: Command): void {
   snapshot
     .command('status')
     .description('check a backup and show its contents')
-    .argument('<file>', 'a backup, or a folder for its newest one; also as s3://BUCKET/PATH')
+    .argument(
+      '<file>',
+      'backup file or directory (uses the latest backup); a local path or s3://BUCKET/PATH',
+    )
     .addOption(writeOutOption())
     .action(async (file, options) =>
       (await import('../commands/snapshot.js')).status(file, options),
     )
   const restore = snapshot
     .command('restore')
-    .description("create a member's data directory from a backup, also of etcd")
+    .description("create a member's data directory from a Quorate or etcd backup")
     .argument(
       '<file>',
-      'a backup, a folder for its newest one, or an archive; also as s3://BUCKET/PATH',
+      'backup file, directory (uses the latest backup) or archive; a local path or s3://BUCKET/PATH',
     )
   for (const flag of RESTORE_FLAGS) {
     const shown = shownDefault(flag)
@@ -307,15 +316,18 @@ function addSnapshot(program: Command): void {
     .option('--wal-dir <dir>', 'no effect; the log is in --data-dir')
     .option(
       '--at <time>',
-      'of an archive: its state at this time, such as 2030-01-01T12:00Z or "10m ago"',
+      'restore an archive to this time, such as 2030-01-01T12:00Z or "10m ago"',
     )
     .option(
       '--revision <n>',
-      'of an archive: its state at this revision',
+      'restore an archive to this revision',
       number('--revision', 1, Number.MAX_SAFE_INTEGER),
     )
-    .option('--branch <id>', 'of a forked archive: the branch that `snapshot list` shows')
-    .option('--skip-hash-check', "for a copy of etcd's db file, which has no checksum")
+    .option('--branch <id>', 'branch to restore from a forked archive; see `snapshot list`')
+    .option(
+      '--skip-hash-check',
+      "skip the checksum; required for a copy of etcd's db file, which has none",
+    )
     .option(
       '--bump-revision <n>',
       'increase the revision by this number',
@@ -334,25 +346,25 @@ function addArchive(snapshot: Command): void {
   const commands = () => import('../commands/snapshot-archive.js')
   snapshot
     .command('list')
-    .description('show the moments that an archive can restore')
-    .argument('<archive>', 'a folder, or s3://BUCKET/PREFIX')
-    .option('--verify', 'read every backup and piece, and check the states that they lead to')
+    .description('list the points in time that an archive can restore')
+    .argument('<archive>', 'a directory, or s3://BUCKET/PREFIX')
+    .option('--verify', 'read all backups and archived changes, and verify the resulting states')
     .option('--json', 'print JSON')
     .action(async (place, options) => (await commands()).list(place, options))
   snapshot
     .command('renew')
-    .description('have the leader save a new backup in its archive, as after damage')
-    .argument('<archive>', 'a folder, or s3://BUCKET/PREFIX')
+    .description('ask the leader to save a new backup to its archive, for example after corruption')
+    .argument('<archive>', 'a directory, or s3://BUCKET/PREFIX')
     .action(async (place) => (await commands()).renew(place))
   snapshot
     .command('forget')
-    .description('end a fork of an archive: delete what only one of its histories has')
-    .argument('<archive>', 'a folder, or s3://BUCKET/PREFIX')
-    .requiredOption('--branch <id>', 'the branch to delete, as `snapshot list` shows it')
+    .description('resolve an archive fork by deleting the data that belongs only to one branch')
+    .argument('<archive>', 'a directory, or s3://BUCKET/PREFIX')
+    .requiredOption('--branch <id>', 'branch to delete; see `snapshot list`')
     .action(async (place, options) => (await commands()).forget(place, options))
   snapshot
     .command('detach')
-    .description('make a data directory forget its archive, which is not changed')
+    .description('detach a data directory from its archive, without changing the archive')
     .argument('<dir>', 'the data directory; its node may be running')
     .action(async (dir) => (await import('../commands/snapshot-detach.js')).detach(dir))
 }
@@ -360,7 +372,7 @@ function addArchive(snapshot: Command): void {
 function addTakeOver(snapshot: Command): void {
   snapshot
     .command('salvage')
-    .description('save the readable keys of a stopped, damaged node, and name the lost ones')
+    .description('recover the readable keys of a stopped, corrupt node, and report the lost ones')
     .argument('<dir>', "the node's data directory, which is not changed")
     .argument('<file>', 'the backup to write')
     .action(async (dir, file) => {
@@ -368,13 +380,16 @@ function addTakeOver(snapshot: Command): void {
     })
   snapshot
     .command('take-over')
-    .description('make the first member of a cluster from a stopped member of etcd')
+    .description('convert a stopped etcd member into the first member of a Quorate cluster')
     .argument('<dir>', "etcd's data directory")
     .option('--dry-run', 'check and print everything, but write nothing')
     .addOption(
-      new Option('--undo', "go back to etcd: move Quorate's files aside").conflicts('dryRun'),
+      new Option('--undo', "roll back to etcd by moving Quorate's files aside").conflicts('dryRun'),
     )
-    .option('--data-dir <dir>', "where Quorate's files go (default: beside etcd's, which stay)")
+    .option(
+      '--data-dir <dir>',
+      "directory for Quorate's files (default: next to etcd's files, which are kept)",
+    )
     .option('--wal-dir <dir>', "etcd's --wal-dir, if it had one")
     .option('--name <name>', "name of this member (default: as in etcd's data)")
     .option('--initial-cluster <members>', "name=url of every member (default: as in etcd's data)")

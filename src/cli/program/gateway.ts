@@ -10,11 +10,13 @@ export function addGateway(program: Command): void {
       .argParser(duration(flags.split(' ')[0] ?? flags))
   program
     .command('gateway')
-    .description("serve etcd's API for a PBFT cluster, to run beside an application")
+    .description("serve etcd's API for a PBFT cluster, as a sidecar")
     .addOption(option('--cluster-file <file>', 'public keys of the replicas to trust'))
     .addOption(option('--signing-key-file <file>', 'private key that signs the requests'))
     .addOption(
-      option('--listen <host:port>', 'where etcd clients connect').default('127.0.0.1:2379'),
+      option('--listen <host:port>', 'address to listen on for etcd clients').default(
+        '127.0.0.1:2379',
+      ),
     )
     .addOption(
       option(
@@ -22,16 +24,11 @@ export function addGateway(program: Command): void {
         'host:port of all replicas, comma-separated (default: those in the cluster file)',
       ),
     )
-    .addOption(time('--command-timeout <duration>', 'time for a request', 5_000, '5s'))
-    .addOption(time('--dial-timeout <duration>', 'time to connect to a replica', 2_000, '2s'))
+    .addOption(time('--command-timeout <duration>', 'request timeout', 5_000, '5s'))
     .addOption(
-      time(
-        '--watch-interval <duration>',
-        'interval for reading changes while there are watches',
-        100,
-        '100ms',
-      ),
+      time('--dial-timeout <duration>', 'timeout for connecting to a replica', 2_000, '2s'),
     )
+    .addOption(time('--watch-interval <duration>', 'polling interval for watches', 100, '100ms'))
     .addOption(
       option(
         '--host-whitelist <list>',
@@ -44,7 +41,7 @@ export function addGateway(program: Command): void {
         'origins of web pages that may send requests, comma-separated; *: any',
       ),
     )
-    .addOption(option('--cert-file <file>', 'certificate for clients, which then use TLS'))
+    .addOption(option('--cert-file <file>', 'server certificate; enables TLS for clients'))
     .addOption(option('--key-file <file>', 'private key for --cert-file'))
     .addOption(
       option('--trusted-ca-file <file>', 'require client certificates signed by these authorities'),
@@ -54,7 +51,7 @@ export function addGateway(program: Command): void {
     .addOption(
       option('--client-key-file <file>', 'TLS to the replicas: private key for --client-cert-file'),
     )
-    .addOption(option('--insecure', 'accept other machines without client certificates'))
+    .addOption(option('--insecure', 'accept remote clients without client certificates'))
     .action(async (options) => {
       const { gateway } = await import('../commands/gateway.js')
       await gateway(options)

@@ -6,7 +6,7 @@ export function addKeys(program: Command): void {
   program
     .command('keygen')
     .description('create a PBFT key pair and print the public key')
-    .argument('<file>', 'file for the private key, which must not exist')
+    .argument('<file>', 'output file for the private key; must not exist')
     .option('--public', 'print the public key of an existing file')
     .option('--json', 'print JSON')
     .action(async (file, options) => (await import('../commands/keygen.js')).keygen(file, options))
@@ -19,29 +19,29 @@ function addClusterFile(program: Command): void {
   const clients = ['--clients <files>', 'public keys of clients, comma-separated: app.pub'] as const
   const group = program
     .command('cluster-file')
-    .description('make the file of a PBFT cluster from public keys')
+    .description('create, edit and inspect a PBFT cluster file')
   group
     .command('create')
-    .description('create the file of a new cluster; NAME.pub has what keygen has printed')
+    .description('create a cluster file from NAME.pub files, which contain the output of keygen')
     .argument('<file>', 'the cluster file, which must not exist')
     .requiredOption(
       '--replicas <files>',
       'public keys with client endpoints, comma-separated: n1.pub=10.0.0.1:2379',
     )
-    .option('--root <file>', 'public key of the first user; users are then on from the start')
+    .option('--root <file>', 'public key of the root user; enables authentication at bootstrap')
     .option(...clients)
     .option('--json', 'print JSON')
     .action(async (file, options) => (await load()).create(file, options))
   group
     .command('add')
-    .description('list further clients; a replica accepts them after its restart')
+    .description('add clients; restart each replica to apply the change')
     .argument('<file>', 'the cluster file')
     .requiredOption(...clients)
     .option('--json', 'print JSON')
     .action(async (file, options) => (await load()).add(file, options))
   group
     .command('show')
-    .description('print the keys of a file, and a fingerprint to compare with other copies')
+    .description("print a cluster file's keys, and a fingerprint for comparing copies")
     .argument('<file>', 'the cluster file')
     .option('--json', 'print JSON')
     .action(async (file, options) => (await load()).show(file, options))
@@ -59,7 +59,7 @@ function addPki(program: Command): void {
     // Not `requiredOption`, which would also apply to `renew`.
     .option('--nodes <names>', 'members, comma-separated, with their hosts: n1=10.0.0.1')
     .option('--clients <names>', 'clients, comma-separated')
-    .option('--dir <dir>', 'folder for the files; existing ones are kept')
+    .option('--dir <dir>', 'output directory; existing files are never overwritten')
     .addOption(
       new Option(
         '--protocol <name>',
@@ -68,9 +68,9 @@ function addPki(program: Command): void {
     )
     .option(
       '--root <name>',
-      'PBFT: client that is the first user; users are then on from the start',
+      'PBFT: client to use as the root user; enables authentication at bootstrap',
     )
-    .option('--allow-anonymous-clients', 'PBFT: accept requests of clients with any key')
+    .option('--allow-anonymous-clients', 'PBFT: accept requests signed with any client key')
     .option(
       '--token <token>',
       'value of --initial-cluster-token (default: quorate-cluster, with PBFT a random one)',
@@ -81,8 +81,8 @@ function addPki(program: Command): void {
     .action(async (options) => (await import('../commands/pki.js')).pki(options))
   pki
     .command('add')
-    .description('create files for further members and clients')
-    .requiredOption('--dir <dir>', 'folder with ca.crt and ca.key')
+    .description('create certificates and keys for additional members and clients')
+    .requiredOption('--dir <dir>', 'directory with ca.crt and ca.key')
     .option('--nodes <names>', 'members, comma-separated, with their hosts: n4=10.0.0.4')
     .option('--clients <names>', 'clients, comma-separated')
     .addOption(days())
@@ -91,8 +91,8 @@ function addPki(program: Command): void {
   pki
     .command('renew')
     .description('renew certificates, with the same keys')
-    .argument('[names...]', 'only these; n1=10.0.0.9 also changes the host')
-    .requiredOption('--dir <dir>', 'folder with ca.crt, ca.key and the certificates')
+    .argument('[names...]', 'certificates to renew; n1=10.0.0.9 also changes the host')
+    .requiredOption('--dir <dir>', 'directory with ca.crt, ca.key and the certificates')
     .addOption(days())
     .option('--json', 'print JSON')
     .action(async (names, options) => {

@@ -24,14 +24,14 @@ export function clientOptions(command: Command): Command {
     )
     .addOption(
       env(
-        new Option('--command-timeout <duration>', 'time for the whole command')
+        new Option('--command-timeout <duration>', 'timeout for the whole command')
           .default(5_000, '5s')
           .argParser(duration('--command-timeout')),
       ),
     )
     .addOption(
       env(
-        new Option('--dial-timeout <duration>', 'time to connect')
+        new Option('--dial-timeout <duration>', 'connection timeout')
           .default(2_000, '2s')
           .argParser(duration('--dial-timeout')),
       ),
@@ -52,14 +52,16 @@ export function clientOptions(command: Command): Command {
         new Option('--insecure-transport [yes]', 'false: use TLS for endpoints without a scheme'),
       ),
     )
-    .addOption(env(new Option('--user <user>', 'name, or NAME:PASSWORD, if the cluster has users')))
-    .addOption(env(new Option('--password <password>', 'password of --user')))
+    .addOption(
+      env(new Option('--user <user>', 'NAME or NAME:PASSWORD, if authentication is enabled')),
+    )
+    .addOption(env(new Option('--password <password>', 'password for --user')))
 }
 
 /** For commands that ask or maintain single nodes, for which no keys are needed. */
 export function nodesOptions(command: Command): Command {
   const file = new Option('--cluster-file <file>', 'PBFT: file with the addresses of the nodes')
-  const key = new Option('--signing-key <file>', 'PBFT: accepted, and not needed by this command')
+  const key = new Option('--signing-key <file>', 'PBFT: accepted but not required by this command')
   return clientOptions(command).addOption(env(file)).addOption(key)
 }
 
@@ -67,7 +69,7 @@ export function nodesOptions(command: Command): Command {
 export function operatorOptions(command: Command): Command {
   const file = new Option(
     '--cluster-file <file>',
-    'PBFT: the replicas, with their keys and addresses',
+    "PBFT: file with the replicas' public keys and addresses",
   )
   const key = new Option('--signing-key <file>', 'PBFT: private key of the user')
   return clientOptions(command).addOption(env(file)).addOption(env(key))
@@ -91,12 +93,12 @@ export function storeOptions(command: Command): Command {
 
 /** No variable sets it: where `serve` runs, QUORATE_DATA_DIR is set and the commands use endpoints. */
 export function dataDirOption(): Option {
-  return new Option('--data-dir <dir>', "reach a program's node through its directory, not a port")
+  return new Option('--data-dir <dir>', 'connect to an embedded node through its data directory')
 }
 
 /** For the commands that may run the node of `--data-dir`. No variable sets it, as the directory may be a copy. */
 export function archiveOption(): Option {
-  const help = "with --data-dir: the program's archive, for changes while the program is stopped"
+  const help = 'with --data-dir: archive for changes made while the application is stopped'
   return new Option('--archive <place>', help).argParser((text) => {
     if (text.trim() !== '') return text
     throw usageError('--archive: expected a folder or s3://BUCKET/PREFIX, got nothing')
@@ -128,13 +130,19 @@ export async function reaching<F extends ClientFlags, T>(
 /** For commands that call peer ports. cli/peer-access.ts also reads the variables of `serve`. */
 export function peerOptions(command: Command): Command {
   return command
-    .argument('[peer-urls...]', 'of one or more nodes (default: those in the settings of `serve`)')
-    .option('--initial-cluster <list>', 'the nodes, as name=http://host:port,...')
-    .option('--cluster-secret-file <file>', 'the secret that the members share')
+    .argument(
+      '[peer-urls...]',
+      'peer URLs of one or more nodes (default: from the settings of `serve`)',
+    )
+    .option('--initial-cluster <list>', 'initial members, as name=http://host:port,...')
+    .option('--cluster-secret-file <file>', "file with the members' shared secret")
     .option('--peer-cert-file <file>', "TLS: a member's certificate")
-    .option('--peer-key-file <file>', 'TLS: its private key')
-    .option('--peer-trusted-ca-file <file>', "TLS: the authority of the members' certificates")
-    .option('--config-file <file>', "a node's YAML file, from which these settings are read")
+    .option('--peer-key-file <file>', 'TLS: private key for --peer-cert-file')
+    .option(
+      '--peer-trusted-ca-file <file>',
+      "TLS: certificate authority that signed the members' certificates",
+    )
+    .option('--config-file <file>', "read these settings from a node's YAML file")
 }
 
 export function submitterOptions(command: Command): Command {
@@ -147,7 +155,7 @@ export function submitterOptions(command: Command): Command {
 }
 
 export function consistencyOption(): Option {
-  return new Option('--consistency <kind>', 'linearizable, or stale: works without a leader')
+  return new Option('--consistency <kind>', 'read consistency; stale reads work without a leader')
     .choices(['linearizable', 'stale', 'l', 's'])
     .default('linearizable')
 }

@@ -14,7 +14,8 @@ const overview = () => import('../tables/overview.js')
 export function addTables(program: Command): void {
   const tables = program
     .command('tables')
-    .description("show and mend a program's tables, queues and crons; by itself, count them")
+    .description('inspect and edit tables, queues and cron jobs')
+    .addHelpText('after', '\nWithout a subcommand, prints an overview with row and job counts.')
   tablesOptions(tables)
     .allowExcessArguments()
     // The flags may also stand before the subcommand.
@@ -46,65 +47,68 @@ export function addTables(program: Command): void {
     })
   }
   const limit = (what: string) =>
-    new Option('--limit <n>', `at most so many ${what}; 0: all`)
+    new Option('--limit <n>', `maximum number of ${what}; 0: all`)
       .default(100)
       .argParser(whole('--limit'))
   const ifRevision = () =>
     new Option(
       '--if-revision <n>',
-      'only if the row has this revision, from get --json; 0: if there is none',
+      'require this row revision, from get --json; 0: the row must not exist',
     ).argParser(whole('--if-revision'))
   const states = (command: Command) =>
     command
       .option('--waiting', 'jobs that are due')
       .option('--delayed', 'jobs that are due later')
-      .option('--running', 'jobs that a worker has')
-      .option('--dead', 'jobs that have failed for good')
+      .option('--running', 'jobs that a worker has claimed')
+      .option('--dead', 'jobs that have failed permanently')
   const KEY = `a string, a number, or JSON such as '["ada",1]'`
 
   sub('list', 'list the rows of a table, by key or by an index', async () => (await rows()).list)
     .argument('<table>')
-    .option('--index <name>', 'in the order of this index; the bounds are then its values')
+    .option('--index <name>', 'sort by this index; range options then apply to its values')
     .addOption(
-      new Option('--equals <value>', 'rows with this value, or with these first parts').conflicts([
-        'from',
-        'to',
-      ]),
+      new Option(
+        '--equals <value>',
+        'rows that match this value, or these leading parts of a compound value',
+      ).conflicts(['from', 'to']),
     )
-    .option('--prefix <text>', 'rows whose key or value begins so')
-    .option('--from <value>', 'from this key or value on')
-    .option('--to <value>', 'up to this key or value')
-    .option('--reverse', 'the last rows first')
+    .option('--prefix <text>', 'rows whose key or index value starts with this prefix')
+    .option('--from <value>', 'first key or index value of the range')
+    .option('--to <value>', 'end of the range of keys or index values')
+    .option('--reverse', 'list in reverse order')
     .addOption(limit('rows'))
-    .option('--after <cursor>', 'go on where an earlier list has ended')
+    .option('--after <cursor>', 'continue from the cursor of a previous list')
   sub('get', 'print a row', async () => (await rows()).get)
     .argument('<table>')
     .argument('<key>', KEY)
-  sub('set', 'replace or add a row; no schema is checked', async () => (await rows()).set)
+  sub('set', 'insert or replace a row, without schema validation', async () => (await rows()).set)
     .argument('<table>')
     .argument('<key>', KEY)
-    .argument('[row]', 'as JSON (default: stdin)')
+    .argument('[row]', 'the row as JSON (default: stdin)')
     .addOption(
-      new Option('--ttl <duration>', 'it expires after this time, such as 24h')
+      new Option('--ttl <duration>', 'expire the row after this duration, such as 24h')
         .argParser(ttl)
         .conflicts('expires'),
     )
-    .option('--expires <time>', 'such as 2030-01-01T00:00Z, or never (default: as before)')
+    .option(
+      '--expires <time>',
+      'expiry time, such as 2030-01-01T00:00Z, or never (default: unchanged)',
+    )
     .option(
       '--date <field>',
-      'this field is a Date; can be repeated (default: as before)',
+      'store this field as a Date; can be repeated (default: unchanged)',
       (field, all: string[] = []) => [...all, field],
     )
     .addOption(ifRevision())
-    .option('--create', 'also if the store does not know the table yet')
+    .option('--create', 'create the table if it does not exist')
   sub('delete', 'delete a row', async () => (await rows()).remove)
     .argument('<table>')
     .argument('<key>', KEY)
     .addOption(ifRevision())
   states(sub('jobs', 'list the jobs of a queue', async () => (await jobs()).jobs))
     .argument('<queue>')
-    .addOption(limit('of each state'))
-  sub('retry', 'give dead jobs new attempts', async () => (await jobs()).retry)
+    .addOption(limit('jobs per state'))
+  sub('retry', 'retry dead jobs', async () => (await jobs()).retry)
     .argument('<queue>')
     .argument('[ids...]')
     .option('--all', 'all dead jobs')
@@ -112,34 +116,36 @@ export function addTables(program: Command): void {
   states(sub('cancel', 'remove jobs', async () => (await jobs()).cancel))
     .argument('<queue>')
     .argument('[ids...]')
-    .option('--all', 'all jobs of the named states')
-  sub('crons', 'list the crons', async () => (await overview()).crons)
+    .option('--all', 'all jobs in the selected states')
+  sub('crons', 'list cron jobs', async () => (await overview()).crons)
   sub(
     'remove-cron',
-    'stop a cron on all instances',
+    'remove a cron job from all instances',
     async () => (await overview()).removeCron,
   ).argument('<name>')
   sub('indexes', 'list the indexes', async () => (await overview()).indexes)
   sub('verify-index', 'compare an index with its table', async () => (await overview()).verifyIndex)
     .argument('<table>')
     .argument('<index>')
-    .option('--repair', 'fill it again if it differs; its queries wait meanwhile')
+    .option('--repair', 'rebuild the index if it differs; its queries wait for the rebuild')
   sub('drop-index', 'remove an index', async () => (await overview()).dropIndex)
     .argument('<table>')
     .argument('<index>')
   sub(
     'export',
-    'write the tables as JSON lines, all of one revision',
+    'export tables as JSON lines, at a single revision',
     async () => (await import('../tables/export.js')).exportAll,
   )
     .argument('[file]', 'default: stdout')
-    .option('--only <names>', 'these tables and queues, comma-separated')
+    .option('--only <names>', 'export only these tables and queues, comma-separated')
   const importing = tables
     .command('import')
-    .description('add or replace what an export has, or plain objects; no schema is checked')
+    .description(
+      'insert or replace data from an export or from plain objects, without schema validation',
+    )
     .allowExcessArguments(false)
     .argument('[file]', 'default: stdin')
-    .option('--table <name>', 'the input is a JSON array or JSON lines of rows for this table')
+    .option('--table <name>', 'import a JSON array or JSON lines as rows of this table')
     .action(async (file: string | undefined, flags: ImportFlags, command: Command) => {
       const keyField = flags.table === undefined ? undefined : takeKeyField(command)
       const { Import } = await import('../tables/import.js')
@@ -148,18 +154,18 @@ export function addTables(program: Command): void {
     })
   sub(
     'dashboard',
-    'serve a page on 127.0.0.1 that shows and edits the tables',
+    'serve a web UI on 127.0.0.1 for viewing and editing tables',
     async () => (await import('../tables/dashboard.js')).dashboard,
   )
     .addOption(
-      new Option('--port <n>', 'its port; 0: any free one')
+      new Option('--port <n>', 'port to listen on; 0: any free port')
         .default(0)
         .argParser(number('--port', 0, 65_535)),
     )
-    .option('--read-only', 'the page changes nothing')
+    .option('--read-only', 'disable editing')
   for (const command of tables.commands) tablesOptions(command)
   for (const option of importing.options.filter(({ long }) => long === '--key'))
-    option.description = `with --table: the field that has the key of each row; else ${option.description}`
+    option.description = `with --table: the key field of each row; otherwise ${option.description}`
 }
 
 /** Elsewhere `--key` is the private key for TLS. Beside `--table`, only the variable names that. */
@@ -177,7 +183,7 @@ function takeKeyField(command: Command): string {
 }
 
 export function tablesOptions(command: Command): Command {
-  const prefix = new Option('--tables-prefix <prefix>', 'the option `prefix` of openTables')
+  const prefix = new Option('--tables-prefix <prefix>', 'key prefix, as passed to openTables')
   command
     .option('--json', 'print JSON')
     .addOption(dataDirOption())
@@ -185,7 +191,7 @@ export function tablesOptions(command: Command): Command {
     .addOption(env(prefix.default('/tables/')))
   const timeout = storeOptions(command).options.find(({ long }) => long === '--command-timeout')
   if (timeout !== undefined)
-    timeout.default(TIMEOUT_MS, '15s').description = 'time for each request or batch'
+    timeout.default(TIMEOUT_MS, '15s').description = 'timeout for each request or batch'
   return command.setOptionValueWithSource('commandTimeout', TIMEOUT_MS, 'default')
 }
 

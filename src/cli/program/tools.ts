@@ -16,16 +16,16 @@ function addWal(program: Command, setExitCode: SetExitCode): void {
   wal
     .command('dump')
     .description('print every record, and the operation and keys of each command')
-    .argument('<dir>', "a node's data directory, or its wal folder")
+    .argument('<dir>', "a node's data directory, or its wal subdirectory")
     .option('--json', 'print one JSON object per line')
-    .option('--values', 'also print the values, and the commands of your own state machine')
+    .option('--values', 'also print values, and the commands of a custom state machine')
     .action(async (dir, options) => {
       setExitCode(await (await import('../commands/wal.js')).dump(dir, options))
     })
   wal
     .command('verify')
-    .description('verify the log and the snapshots; exit with 7 if they are damaged')
-    .argument('<dir>', "a node's data directory, or its wal folder")
+    .description('verify the log and the snapshots; exit with 7 if they are corrupt')
+    .argument('<dir>', "a node's data directory, or its wal subdirectory")
     .option('--json', 'print JSON')
     .action(async (dir, options) => {
       setExitCode(await (await import('../commands/wal.js')).verify(dir, options))
@@ -35,7 +35,7 @@ function addWal(program: Command, setExitCode: SetExitCode): void {
 function addBench(program: Command, setExitCode: SetExitCode): void {
   program
     .command('bench')
-    .description('measure a new cluster on this machine, which takes 60 to 90 s')
+    .description('benchmark a temporary local cluster (takes 60 to 90 s)')
     .addOption(
       new Option('--protocol <name>', 'raft, or pbft to compare both')
         .choices(['raft', 'pbft'])
@@ -44,11 +44,11 @@ function addBench(program: Command, setExitCode: SetExitCode): void {
     .option('--seconds <n>', 'duration of each measurement', number('--seconds', 1, 8))
     .option(
       '--warm-up <n>',
-      'seconds of load before each measurement, until the code is compiled (default: 1)',
+      'seconds of JIT warm-up before each measurement (default: 1)',
       number('--warm-up', 1, 60),
     )
     .option('--only <names>', 'only these measurements, such as unary-100,stream')
-    .option('--dir <dir>', 'folder for temporary data, on the disk to measure')
+    .option('--dir <dir>', 'directory for temporary data, on the disk to measure')
     .addOption(
       new Option('--against <rival>', 'compare Put and Range with an installed etcd').choices([
         'etcd',
@@ -67,9 +67,12 @@ function addBench(program: Command, setExitCode: SetExitCode): void {
 function addSim(program: Command, setExitCode: SetExitCode): void {
   program
     .command('sim')
-    .description('simulate whole clusters with random faults and check every step')
+    .description('simulate clusters under random faults, checking every step')
     .option('--protocol <name>', 'raft or pbft', 'raft')
-    .option('--machine <name>', "state machine: ledger, the simulator's own, or etcd (ledger)")
+    .option(
+      '--machine <name>',
+      'state machine: ledger (built into the simulator) or etcd (default: ledger)',
+    )
     .option('--seeds <range>', 'A..B or one seed', '1..100')
     .option(
       '--nodes <n>',
@@ -91,23 +94,23 @@ function addSim(program: Command, setExitCode: SetExitCode): void {
     )
     .option('--small-limits', 'reduce internal limits, so that runs reach them')
     .option('--member-changes', 'change members, or keys with pbft, in every seed')
-    .option('--whole-nodes', 'run whole nodes, with their ports and the real clients')
+    .option('--whole-nodes', 'simulate complete nodes, including their ports and the real clients')
     .option('--tables', 'with --whole-nodes: the clients use quorate/tables')
     .option('--progress', 'with --tables: check that calls, jobs and expiry happen in time')
     .option('--reads', 'with --tables: each member reads its own store, while the members change')
     .option('--jobs <n>', 'number of processes (default: one per core)', number('--jobs', 1, 256))
     .option('--trace', 'print all events')
-    .option('--open', 'serve one seed, or --recipe, as a page to step through')
+    .option('--open', 'step through one seed, or --recipe, in a browser')
     .option('--doublecheck', 'run each seed in two processes and compare the histories')
-    .option('--history <file>', "write the operations of one seed's clients, as JSON lines")
-    .option('--shrink', 'reduce the failing run of one seed to few events, and draw it')
+    .option('--history <file>', 'write the client operations of one seed as JSON lines')
+    .option('--shrink', 'minimize the failing run of one seed, and draw it')
     .option(
       '--shrink-runs <n>',
-      'maximum number of runs',
+      'maximum number of runs for --shrink',
       number('--shrink-runs', 1, 100_000),
       3_000,
     )
-    .option('--shrink-for <duration>', 'maximum real time', '2m')
+    .option('--shrink-for <duration>', 'wall-clock time limit for --shrink', '2m')
     .option('--recipe <file>', 'write the reduced run to this file; without --shrink, replay it')
     .option('--diagram <file>', 'draw the run to this file: .html, or .mmd for Mermaid')
     .option('--json', 'print JSON')
@@ -127,7 +130,7 @@ function addCheck(program: Command, setExitCode: SetExitCode): void {
       '--model <name>',
       'register, cas-register, multi-register, list-append, kv, set, queue, fifo-queue, lock or mvcc (default: detected)',
     )
-    .option('--initial <json>', 'value of each register before the history (default: null)')
+    .option('--initial <json>', 'initial value of each register (default: null)')
     .option('--format <name>', 'json, jepsen or edn (default: detected)')
     .option('--keyed', 'values are [key value] (default: detected)')
     .option(
@@ -140,12 +143,12 @@ function addCheck(program: Command, setExitCode: SetExitCode): void {
       'meaning of a cas that failed without an error: ignored or observed',
     )
     .addOption(
-      new Option('--timeout <duration>', 'time to decide')
+      new Option('--timeout <duration>', 'timeout for the check')
         .default(10_000, '10s')
         .argParser(duration('--timeout')),
     )
     .option('--html <file>', 'draw the violation to this file')
-    .option('--watch', 'the file contains the events of watches')
+    .option('--watch', 'check a history of watch events')
     .option('--json', 'print JSON')
     .action(async (history, options) => {
       setExitCode(await (await import('../commands/check.js')).check(history, options))
@@ -156,9 +159,9 @@ function addCheck(program: Command, setExitCode: SetExitCode): void {
 function addExplore(program: Command, setExitCode: SetExitCode): void {
   program
     .command('explore')
-    .description('check every order of events in small clusters; exit with 1 on a violation')
+    .description('model-check all event orders in small clusters; exit with 1 on a violation')
     .option('--protocol <name>', 'raft or pbft', 'raft')
-    .option('--world <names>', 'only these worlds, comma-separated')
+    .option('--world <names>', 'check only these worlds (model configurations), comma-separated')
     .option('--states <n>', 'maximum number of states', number('--states', 1, 2 ** 30))
     .option('--jobs <n>', 'number of processes (default: one per core)', number('--jobs', 1, 256))
     .option('--list', 'list the worlds')

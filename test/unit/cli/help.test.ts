@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { isAbsolute, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, it } from 'vitest'
+import { buildProgram } from '../../../src/cli/program/program.js'
 import { run } from './run.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-help-'))
@@ -28,4 +29,20 @@ it('--help names every command, goes to stdout, and loads little code', async ()
   expect(loaded.length).toBeGreaterThan(1)
   const bytes = loaded.reduce((sum, path) => sum + statSync(path).size, 0)
   expect(bytes).toBeLessThan(LOADED_BYTES_MAX)
+})
+
+it('--help lists each command under a task, in one block when piped', async () => {
+  const { stdout } = await run(['--help'])
+  const [block = ''] = stdout.split('\nCommands:\n')[1]!.split('\n\n')
+  const [grouped = '', other = ''] = block.split(' Other:\n')
+  const namesIn = (text: string) => text.match(/(?<=^ {2})[a-z-]+/gm)
+  expect(grouped).toMatch(/^ Get started:\n {2}dev /)
+  const all = buildProgram(() => {}).commands.map((command) => command.name())
+  expect(namesIn(grouped)?.sort()).toEqual(all.sort())
+  expect(namesIn(other)).toEqual(['help'])
+})
+
+it.each(['status', 'relocate moved'])('%s --help shows examples', async (command) => {
+  const { stdout } = await run([...command.split(' '), '--help'])
+  expect(stdout).toContain(`Examples:\n  quorate ${command}`)
 })
