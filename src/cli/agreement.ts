@@ -16,7 +16,7 @@ export function agreed<T>(lists: readonly (readonly T[])[], needed: number): T[]
 export function tooFewAnswers(answers: number, needed: number, why: string): CliError {
   return new CliError(
     EXIT.unavailable,
-    `${needed} replicas have to agree, and ${answers} answered: ${why}`,
+    `${needed} replicas must agree, but ${answers} responded: ${why}`,
   )
 }
 
@@ -32,7 +32,7 @@ export function withTrueNames(seen: readonly Seen[], cluster: Trust): Seen[] {
     if (status.name !== expected)
       return {
         endpoint,
-        error: `it calls itself ${JSON.stringify(status.name)}, and is ${expected} in the cluster file`,
+        error: `it reports the name ${JSON.stringify(status.name)}, but is ${expected} in the cluster file`,
       }
     const isMember = ({ name }: { readonly name: string }) => members.has(name)
     const peers = status.peers.filter(isMember).map((peer) => ({ ...peer, label: undefined }))

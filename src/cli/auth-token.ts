@@ -36,7 +36,7 @@ export function readAuthToken(text: string, where: string, warnings: string[]): 
     throw usageError(`${where}: expected sign-method=${[...METHODS.keys()].join(' or ')}`)
   const ttlMs = parseDuration(options.get('ttl') ?? TTL, Number.MAX_SAFE_INTEGER)
   if (ttlMs === null || ttlMs < 1_000)
-    throw usageError(`${where}: expected ttl= with a duration from 1s on, such as 10m`)
+    throw usageError(`${where}: expected ttl= with a duration of at least 1s, such as 10m`)
   const privateFile = options.get('priv-key')
   const publicFile = options.get('pub-key')
   const read = (file: string, make: (bytes: Buffer) => KeyObject): KeyObject => {
@@ -49,7 +49,8 @@ export function readAuthToken(text: string, where: string, warnings: string[]): 
     }
   }
   if (method.type === 'secret') {
-    if (privateFile === undefined) throw usageError(`${where}: priv-key= is missing: the secret`)
+    if (privateFile === undefined)
+      throw usageError(`${where}: priv-key= is missing; expected the file with the secret`)
     const secret = read(privateFile, createSecretKey)
     const warning = encodingWarning(privateFile, secret.export())
     if (warning !== null) warnings.push(warning)

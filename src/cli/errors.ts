@@ -88,11 +88,11 @@ export function exitCodeOf(error: unknown): number {
 const LOGIN_FAILED = /etcdserver: (authentication failed|user name is empty|invalid auth token)/
 /** etcd's words for a request without a user while users are on. */
 const WITHOUT_USER = /etcdserver: user name is empty/
-const NAME_USER = 'the cluster has users: name one with --user'
+const NAME_USER = 'authentication is enabled: log in with --user'
 /** The answer of a port that serves something else, or of an earlier release. */
 const NOT_SERVED = /^unknown method$/
 const NAME_CLIENT_PORT =
-  'check --endpoints: this is what the port for other nodes answers, or an earlier release'
+  'check --endpoints: this is a peer port, or the node runs an earlier release'
 
 function nextOf(kind: ClientErrorKind, message: string): string {
   if (WITHOUT_USER.test(message)) return NAME_USER
@@ -104,11 +104,11 @@ export function whenUnreachable(reasons: string): string {
   if (WITHOUT_USER.test(reasons)) return NAME_USER
   if (/has not formed yet/.test(reasons)) return 'the first start needs all initial members'
   if (/node is (starting|stopping)/.test(reasons)) return 'try again in a moment'
-  if (/too few endpoints/.test(reasons)) return 'name all replicas with --endpoints'
+  if (/too few endpoints/.test(reasons)) return 'list all replicas in --endpoints'
   // All have answered, and the message has its advice.
   if (/too few were asked/.test(reasons)) return ''
   if (/replicas agreed/.test(reasons))
-    return 'check with quorate status how many replicas answer, and try again'
+    return 'check with quorate status how many replicas respond, and try again'
   if (LOGIN_FAILED.test(reasons)) return 'check --user and its password'
   // Only `quorate dev` puts a node on that port, and the default endpoints have it.
   if (/127\.0\.0\.1:2399: connection refused/.test(reasons))
@@ -118,10 +118,10 @@ export function whenUnreachable(reasons: string): string {
   if (/no such host|DNS/.test(reasons)) return 'check the names in --endpoints, and DNS'
   if (/unknown method/.test(reasons)) return NAME_CLIENT_PORT
   if (/not speak TLS/.test(reasons))
-    return 'write http:// before nodes without TLS; is this the client port?'
+    return 'use http:// for nodes without TLS; is this the client port?'
   if (/certificate/.test(reasons)) return 'check --cacert, --cert and --key'
   if (/^unix:.*Deadline exceeded/.test(reasons))
-    return 'check with quorate status whether the node answers, and has a quorum'
+    return 'check with quorate status whether the node responds and has a quorum'
   if (/no connection in time|Deadline exceeded/.test(reasons))
     return 'check --endpoints and the firewall, and whether the nodes are frozen or their disks hang'
   return 'check --endpoints; nodes with TLS need https:// and --cacert'

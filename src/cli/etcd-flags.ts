@@ -8,7 +8,7 @@ import type { Written } from './serve-written.js'
 import { readSwitch } from './switches.js'
 
 const V2_DISCOVERY = 'there is no v2 API: use --discovery-token or --discovery-srv'
-const ASKED = 'the discovery service is asked until it answers'
+const ASKED = 'discovery requests are retried until the service responds'
 const STORE = 'the store is in memory, and on disk as a log and snapshots'
 const PROXY = 'there is no proxy'
 const COMPARED = 'members compare their states every --corrupt-check-time'
@@ -17,7 +17,7 @@ const BOUND = 'the limit is fixed'
 /** What the node does instead. */
 const IGNORED: Readonly<Record<string, string>> = {
   'wal-dir': 'the log is in --data-dir',
-  'initial-election-tick-advance': 'the first election is quick in any case',
+  'initial-election-tick-advance': 'the first election is always fast',
   'max-snapshots': 'old snapshots are deleted automatically',
   'max-wals': 'old segments of the log are deleted automatically',
   'backend-batch-interval': STORE,
@@ -25,9 +25,9 @@ const IGNORED: Readonly<Record<string, string>> = {
   'backend-bbolt-freelist-type': STORE,
   'max-txn-ops': `${BOUND}: 128 operations`,
   'max-request-bytes': `${BOUND}: 1.5 MiB`,
-  'grpc-keepalive-min-time': 'clients may ping as often as they like',
+  'grpc-keepalive-min-time': 'client pings are not rate-limited',
   'grpc-keepalive-interval': 'an idle connection is pinged every 30 s',
-  'grpc-keepalive-timeout': 'a connection is closed 10 s after a ping without an answer',
+  'grpc-keepalive-timeout': 'a connection is closed 10 s after an unacknowledged ping',
   'socket-reuse-port': 'ports are not shared',
   'socket-reuse-address': 'ports are not shared',
   'socket-options': 'ports are not shared',
@@ -38,9 +38,9 @@ const IGNORED: Readonly<Record<string, string>> = {
   'enable-grpc-gateway': 'the JSON gateway is always on',
   'enable-pprof': 'use node --prof or --inspect',
   metrics: 'all metrics are always reported',
-  logger: 'choose the form of the log with --log-format',
-  'log-package-levels': 'there is one --log-level for all',
-  'disable-log-sampling': 'frequent lines are limited one by one',
+  logger: 'set the log format with --log-format',
+  'log-package-levels': '--log-level applies to all components',
+  'disable-log-sampling': 'frequent log lines are rate-limited individually',
   debug: 'set --log-level',
   'enable-distributed-tracing': 'there is no tracing',
   'distributed-tracing-address': 'there is no tracing',

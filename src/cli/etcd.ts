@@ -34,7 +34,7 @@ if (args.includes('--version')) {
 async function serve(): Promise<void> {
   const [first = ''] = args
   if (PROXIES.includes(first))
-    throw usageError(`'${first}' is not part of Quorate: use that of etcd, which works with it`)
+    throw usageError(`'${first}' is not part of Quorate: use etcd's own, which is compatible`)
   // Like etcd it listens on any address that it is given. A warning says who can connect.
   const words = ['serve', '--insecure', '--etcd-defaults', ...args]
   const program = buildProgram(() => {}, words)

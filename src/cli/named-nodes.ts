@@ -103,6 +103,6 @@ export async function tellAll(
 function whyRefused(error: unknown): string {
   const isOff = error instanceof Error && 'code' in error && error.code === Code.UNIMPLEMENTED
   return isOff
-    ? 'it injects no faults; start it with --enable-fault-injection, as quorate dev does'
+    ? 'fault injection is disabled; start it with --enable-fault-injection, as quorate dev does'
     : lineOf(error)
 }

@@ -19,9 +19,9 @@ export async function withGateway<T>(
   work: (client: EtcdClient) => Promise<T>,
 ): Promise<T> {
   if (flags.user !== undefined)
-    throw usageError('--user: over PBFT the key of a client is its user: --signing-key')
+    throw usageError('--user: PBFT identifies users by their keys; use --signing-key')
   if (flags.directory !== undefined)
-    throw usageError('expected either --data-dir or --cluster-file, and got both')
+    throw usageError('expected either --data-dir or --cluster-file, got both')
   const { cluster, signer = nodeSuite.signer(new Uint8Array(randomBytes(32))) } = keysOf(flags)
   const { tls } = tlsOf(flags)
   const gateway = await Gateway.inProcess({

@@ -100,7 +100,7 @@ export async function withPassword<T extends ClientFlags>(flags: T): Promise<T> 
   if (user === null) return flags
   const password =
     user.password ??
-    (await askPassword('Password: ', 'name it with --password, or as NAME:PASSWORD'))
+    (await askPassword('Password: ', 'pass it with --password, or as NAME:PASSWORD'))
   return { ...flags, user: user.name, password }
 }
 
@@ -220,12 +220,12 @@ export async function withSubmitter<T>(
     clusterFile === undefined && !hasKey ? {} : (await import('./cluster-keys.js')).keysOf(flags)
   const withKey = (trust: PbftTrust): Promise<T> => {
     if (flags.user !== undefined)
-      throw usageError('--user: over PBFT the key of a client is its user: --signing-key')
+      throw usageError('--user: PBFT identifies users by their keys; use --signing-key')
     return withClient(flags, (client) => work(client, true), { ...extra, pbft: trust })
   }
   if (clusterFile !== undefined) return withKey(pbft)
   const onTrustOnFirstUse = (): void =>
-    note('trust on first use: the keys are what the nodes say; name them with --cluster-file')
+    note('trust on first use: using the keys that the nodes report; pin them with --cluster-file')
   const detect = async (client: Client) => {
     if (!(await speaksPbft(client, flags.dialTimeout))) return work(client, false)
     return withKey({ onTrustOnFirstUse, ...pbft })

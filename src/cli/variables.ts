@@ -24,7 +24,7 @@ const SHARED = [
 
 /** Those that would change what a command does, and what to use instead. Others change nothing. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {
-  DISCOVERY_SRV: 'name the nodes with --endpoints',
+  DISCOVERY_SRV: 'list the nodes in --endpoints',
   AUTH_JWT_TOKEN: 'log in with --user',
 }
 

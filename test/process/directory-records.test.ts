@@ -86,7 +86,7 @@ it('a command writes only to an archive that it is given, and warns if the archi
   const before = objects()
   expect(await set('a')).toMatchObject({
     code: 0,
-    stderr: expect.stringContaining(`without --archive, no change reaches the archive ${archive}`),
+    stderr: expect.stringContaining(`without --archive, changes are not archived to ${archive}`),
   })
   expect(await set('b', '--archive', `${archive}2`)).toMatchObject({ code: 2 })
   expect(objects()).toEqual(before)

@@ -123,6 +123,6 @@ it("saves a program's machine over PBFT on one replica's word, and says so", asy
     ...['--cluster-file', clusterFile, '--signing-key', clientKeyFile],
     `--endpoints=${nodes.map((node) => node.clientEndpoint)}`,
   ])
-  expect(stderr).toMatch(/one replica's word: .* key-value store/)
+  expect(stderr).toMatch(/one replica and is unconfirmed: .* key-value store/)
   expect(existsSync(join(root, 'backup'))).toBe(true)
 })

@@ -147,7 +147,7 @@ describe('quorate init', () => {
     const status = () => quorate(['status', '--data-dir', cluster.node('n1').dataDir])
     await expect
       .poll(status)
-      .toMatchObject({ code: 3, stderr: expect.stringMatching(/no cluster yet/) })
+      .toMatchObject({ code: 3, stderr: expect.stringMatching(/not joined a cluster yet/) })
     expect(await initCluster(common)).toMatchObject({ outcome: 'formed' })
     const [n1, n2] = await Promise.all(starting)
     await write(n1!, 'a')

@@ -87,7 +87,7 @@ describe('a trace over Raft', () => {
     expect([del, txn].map(({ stdout }) => stdout.split('\n')[0])).toEqual(['0', 'SUCCESS'])
     expect([del, txn, submit, failed, query].map(({ code }) => code)).toEqual([0, 0, 0, 2, 2])
     expect(failed.stderr).toContain('lease not found')
-    expect(query.stderr).toContain('leave out --query')
+    expect(query.stderr).toContain('omit --query')
   })
 
   it('shows a delayed link on that link, in its direction', async () => {

@@ -86,7 +86,7 @@ async function save(cluster, build) {
 /** As in 0.5.0, only a replica with a client key gives a backup. */
 async function checkUnconfirmed(cluster, build, isKeyless) {
   const { isSaved, log } = await save(cluster, build)
-  match(log, /one replica's word.*upgrade finish/)
+  match(log, /one replica and is unconfirmed.*upgrade finish/)
   equal(isSaved, !isKeyless, log)
 }
 

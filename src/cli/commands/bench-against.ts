@@ -22,7 +22,7 @@ export async function benchAgainst(flags: AgainstFlags): Promise<number> {
   takeSignals(['SIGINT', 'SIGTERM'], () => process.exit(EXIT.interrupted))
   const rivals = await Rivals.start(flags.dir ?? null)
   const limit = setTimeout(() => {
-    complain(`not done within ${AGAINST_MS_MAX / 1_000} s: the measurement is given up`)
+    complain(`the benchmark timed out after ${AGAINST_MS_MAX / 1_000} s`)
     process.exit(EXIT.unknown)
   }, AGAINST_MS_MAX)
   try {

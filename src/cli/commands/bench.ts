@@ -51,7 +51,7 @@ export async function bench(flags: BenchFlags): Promise<number> {
   const benchMsMax = BENCH_MS_MAX + scenarios.length * (times.warmUpMs - WARM_UP * 1_000)
   let cluster: BenchCluster | null = null
   const limit = setTimeout(() => {
-    complain(`not done within ${benchMsMax / 1_000} s: the measurement is given up`)
+    complain(`the benchmark timed out after ${benchMsMax / 1_000} s`)
     process.exit(EXIT.unknown)
   }, benchMsMax)
   takeSignals(['SIGINT', 'SIGTERM'], () => process.exit(EXIT.interrupted))

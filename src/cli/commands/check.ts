@@ -74,7 +74,7 @@ async function checkHistory(source: string, file: string, flags: CheckFlags): Pr
     ...(format === undefined ? {} : { format }),
     ...(flags.keyed === undefined ? {} : { keyed: flags.keyed }),
   })
-  if (events.length === 0) throw usageError(`${nameOf(file)}: it contains no operation`)
+  if (events.length === 0) throw usageError(`${nameOf(file)}: it contains no operations`)
   const plain = (format ?? formatOf(source)) === 'jepsen'
   const model = modelOf(events, plain, flags)
   const started = performance.now()

@@ -32,7 +32,7 @@ interface CreateFlags extends ShowFlags {
 
 export function create(file: string, flags: CreateFlags): void {
   if (existsSync(file))
-    throw usageError(`${file} exists already, and is not overwritten; choose another file`)
+    throw usageError(`${file} already exists and will not be overwritten; choose another file`)
   const root = flags.root === undefined ? undefined : publicKeyIn('--root', flags.root)
   const text = encodeClusterFile({
     token: `pbft-${randomUUID()}`,
@@ -114,7 +114,7 @@ function publicKeyIn(flag: string, path: string): NamedKey {
   }
   if (text.includes('PRIVATE KEY'))
     throw usageError(
-      `${flag}: ${path} holds a private key, which stays with its owner; quorate keygen --public prints the public one`,
+      `${flag}: ${path} holds a private key, which must not be shared; quorate keygen --public prints the public one`,
     )
   const publicKey = /^[0-9a-f]{64}$/.test(text) ? fromHex(text) : null
   if (publicKey === null)

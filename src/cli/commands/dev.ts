@@ -121,7 +121,7 @@ class DevCluster {
       const why = lasting ? `: ${last}` : ''
       print(`quorate: ${name} ended (${how})${why}; it is not restarted; log: ${log}`)
       if (this.#children.every((one) => !one.running) && this.#timers.size === 0)
-        this.#fail(death.code ?? EXIT.generic, 'all nodes have ended')
+        this.#fail(death.code ?? EXIT.generic, 'all nodes have exited')
       return
     }
     if (delayMs === null) {

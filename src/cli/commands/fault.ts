@@ -37,7 +37,7 @@ export function targetsOf(flags: Omit<FaultFlags, keyof ClientFlags>): TargetFau
   }
   if (Object.values(faults).every((value) => value === 0))
     throw usageError(
-      'fault network: expected some of --loss, --delay, --jitter, --duplicate and --reorder above 0 (to end faults: quorate fault clear)',
+      'fault network: expected some of --loss, --delay, --jitter, --duplicate and --reorder above 0 (to remove faults: quorate fault clear)',
     )
   const names = namesIn(flags.to === undefined ? [] : [flags.to])
   if (flags.to !== undefined && names.length === 0)
@@ -110,7 +110,7 @@ async function onNodes(
     if (left.length > 0)
       throw new CliError(
         EXIT.unavailable,
-        `not reached: ${left.join(', ')} (give every node's address with --endpoints; a node that is down forgets its faults when it starts again)`,
+        `not reached: ${left.join(', ')} (give every node's address with --endpoints; a node that is down clears its faults when it restarts)`,
       )
   })
 }

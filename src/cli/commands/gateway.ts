@@ -100,7 +100,7 @@ function portTlsOf(flags: GatewayFlags, listen: Address): { readonly tls?: TlsCo
     ...(trustedCaFile === undefined ? {} : { 'trusted-ca-file': trustedCaFile }),
   }
   const urls = '--listen'
-  const risk = "has what this gateway's key has"
+  const risk = "gets the permissions of this gateway's key"
   const missing = missingFlags(values, ['cert-file', 'trusted-ca-file'])
   const caller = { isProgram: false, warn: complain }
   checkReach({ urls, addresses: [listen], risk, missing, insecure }, caller)
@@ -165,7 +165,7 @@ function endpointsOf(
   const least = Math.floor((n - 1) / 3) + 1
   if (endpoints.length >= least) return endpoints
   throw usageError(
-    `--endpoints: expected the client endpoints of all ${n} replicas, at least ${least}, got ${endpoints.length}${text === undefined ? ` from ${clusterFile}` : ''}; so many replicas have to agree`,
+    `--endpoints: expected the client endpoints of all ${n} replicas, at least ${least}, got ${endpoints.length}${text === undefined ? ` from ${clusterFile}` : ''}; that is the minimum number of replicas that must agree`,
   )
 }
 

@@ -64,7 +64,7 @@ async function readFiles(paths: readonly string[]): Promise<IncidentFile[]> {
     try {
       for (const path of await filesAt(given)) {
         bytes += (await stat(path)).size
-        if (bytes > BYTES_MAX) throw new Error('the files have more than 1 GiB; open fewer of them')
+        if (bytes > BYTES_MAX) throw new Error('the files exceed 1 GiB; open fewer of them')
         files.set(path, { name: basename(path), bytes: await readFile(path) })
       }
     } catch (error) {
@@ -80,5 +80,5 @@ async function filesAt(path: string): Promise<string[]> {
   const files = names.filter((name) => name.endsWith(EXTENSION)).map((name) => join(path, name))
   if (files.length > 0) return files
   if (names.includes('incidents')) return filesAt(join(path, 'incidents'))
-  throw new Error(`this folder has no files that end in ${EXTENSION}`)
+  throw new Error(`this directory has no files that end in ${EXTENSION}`)
 }

@@ -81,7 +81,7 @@ async function askEach(
       ),
     )
     for (const id of membersOf(seen).filter((one) => !nodes.has(one)))
-      complain(`${names.of(id)} is left out: it does not answer`)
+      complain(`${names.of(id)} was skipped: it does not respond`)
     const fatal = failures.length === nodes.size ? failures.pop() : undefined
     for (const { message } of failures) complain(message)
     if (fatal !== undefined) throw fatal
@@ -90,5 +90,5 @@ async function askEach(
 
 function whyRefused(error: unknown): string {
   const isOld = error instanceof Error && 'code' in error && error.code === Code.UNIMPLEMENTED
-  return isOld ? 'it runs a release that records no incidents' : lineOf(error)
+  return isOld ? 'its release does not record incidents' : lineOf(error)
 }

@@ -74,7 +74,7 @@ export async function put(key: string, value: string | undefined, flags: PutFlag
   const lease = flags.lease === undefined ? {} : { lease: leaseIdOf(flags.lease, '--lease') }
   const { prevKv = false, ignoreValue = false, ignoreLease = false } = flags
   if (ignoreValue && value !== undefined)
-    throw usageError('--ignore-value: expected no value beside it, got one')
+    throw usageError('--ignore-value: cannot be combined with a value')
   const options = { ...lease, prevKv, ignoreValue, ignoreLease }
   const bytes = ignoreValue ? EMPTY : value === undefined ? await readStdin() : utf8Encode(value)
   await runWrite(flags, {
@@ -116,7 +116,7 @@ const SORT_TARGETS = {
 export async function get(key: string, end: string | undefined, flags: GetFlags): Promise<void> {
   const { writeOut: format = 'simple', printValueOnly, countOnly } = flags
   if (printValueOnly === true && format !== 'simple')
-    throw usageError('--print-value-only: only with -w simple')
+    throw usageError('--print-value-only: requires -w simple')
   const range = span(key, end, flags)
   const options = {
     ...range.options,
@@ -149,7 +149,7 @@ function getInParts(
   flags: GetFlags,
 ): Promise<RangeResponse> {
   if (flags.order === 'DESCEND' || (flags.sortBy ?? 'KEY') !== 'KEY')
-    throw usageError('--stream: only in the ascending order of the keys')
+    throw usageError('--stream: supports only ascending key order')
   const { consistency = 'linearizable', ...range } = options
   return withSubmitter(flags, async (client, isPbft) => {
     const serializable = consistency === 'stale'
@@ -209,10 +209,8 @@ function span(
   { prefix = false, fromKey = false }: SpanFlags,
 ) {
   if (end !== undefined && (prefix || fromKey))
-    throw usageError(
-      `--${prefix ? 'prefix' : 'from-key'}: expected no range_end beside it, got one`,
-    )
-  if (prefix && fromKey) throw usageError('--from-key: expected no --prefix beside it, got one')
+    throw usageError(`--${prefix ? 'prefix' : 'from-key'}: cannot be combined with range_end`)
+  if (prefix && fromKey) throw usageError('--from-key: cannot be combined with --prefix')
   if (fromKey) return { key: key === '' ? EVERYTHING : key, options: { rangeEnd: EVERYTHING } }
   return { key, options: end === undefined ? { prefix } : { rangeEnd: end } }
 }

@@ -35,7 +35,8 @@ export async function add(
       peerURLs,
       isLearner: flags.learner === true,
     })
-    if (member === undefined) throw new CliError(EXIT.unavailable, 'no member in the answer')
+    if (member === undefined)
+      throw new CliError(EXIT.unavailable, 'the response contains no member')
     const what = flags.learner === true ? 'added as learner' : 'added'
     print(`Member ${hexId(member.ID)} ${what} to cluster ${hexId(header?.clusterId ?? '0')}`)
     print('')
@@ -152,7 +153,9 @@ async function onceReadable<T>(flags: ClientFlags, change: () => Promise<T>): Pr
         until = performance.now() + UPGRADED_MS_MAX
       if (isPbft || performance.now() >= until) throw error
       if (now !== before && now !== '')
-        note(`members can change once all run ${FEATURES.memberChanges}; waiting: ${now}`)
+        note(
+          `membership changes require all members to run ${FEATURES.memberChanges}; waiting for: ${now}`,
+        )
       before = now
     }
 }

@@ -61,7 +61,7 @@ export async function partition(texts: readonly string[], flags: PartitionFlags)
     if (missing.length > 0)
       throw new CliError(
         EXIT.unavailable,
-        `not reached, and so still sending to all: ${missing.map((id) => known.of(id)).join(', ')} (give every node's address with --endpoints)`,
+        `not reached, so still sending to all nodes: ${missing.map((id) => known.of(id)).join(', ')} (give every node's address with --endpoints)`,
       )
   })
   print(groups.map((group) => group.join(',')).join(oneWay ? ' -/-> ' : ' | '))
@@ -82,7 +82,7 @@ export async function heal(names: readonly string[], flags: ClientFlags): Promis
     if (left.length > 0)
       throw new CliError(
         EXIT.unavailable,
-        `not reached: ${left.join(', ')} (give every node's address with --endpoints; a node that is down forgets its partition when it starts again)`,
+        `not reached: ${left.join(', ')} (give every node's address with --endpoints; a node that is down clears its partition when it restarts)`,
       )
   })
 }

@@ -46,7 +46,7 @@ export async function perf(flags: PerfFlags): Promise<number> {
     if (kvs.length > 0)
       throw new CliError(
         EXIT.usage,
-        `check perf: there are keys below ${JSON.stringify(flags.prefix)}, which would be deleted; choose another --prefix`,
+        `check perf: there are keys with the prefix ${JSON.stringify(flags.prefix)}, which would be deleted; choose another --prefix`,
       )
     note(`${load.rate} writes a second for ${SECONDS} s`)
     const tookMs = await write(client, load, flags.prefix)

@@ -44,7 +44,7 @@ export async function addToPki(flags: AddFlags): Promise<void> {
   const cluster = clusterOfAuthority(new X509Certificate(authority.certificate).subjectAltName)
   if (cluster === null)
     throw usageError(
-      `${join(dir, CA_CERTIFICATE)} names no cluster; expected the folder of quorate pki`,
+      `${join(dir, CA_CERTIFICATE)} does not identify a cluster; expected the output directory of quorate pki`,
     )
   const isPbft = existsSync(join(dir, CLUSTER_FILE))
   checkNames(machines, isPbft ? 'pbft' : 'raft')
@@ -75,7 +75,7 @@ function listing(dir: string, machines: readonly Machine[]) {
   const { replicas, clients } = clusterOf(path)
   const known = [...replicas, ...clients].map(({ name }) => name)
   const twice = machines.find(({ name }) => known.includes(name))
-  if (twice !== undefined) throw usageError(`--clients: ${twice.name} is in ${path} already`)
+  if (twice !== undefined) throw usageError(`--clients: ${twice.name} is already in ${path}`)
   const added = machines.map(({ name }) => ({ name, ...generateKey() }))
   return {
     text: addClients(readTextFile(path), added),

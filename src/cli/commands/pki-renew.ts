@@ -66,10 +66,7 @@ export function authorityIn(dir: string): Authority {
   const file = join(dir, CA_KEY)
   const key = asUsage(() =>
     textOf(
-      readPrivateFile(
-        file,
-        'new certificates are signed with it: --dir names the folder where it is',
-      ),
+      readPrivateFile(file, 'it is required to sign new certificates: set --dir to its directory'),
     ),
   )
   const certificate = read(join(dir, CA_CERTIFICATE))
@@ -89,7 +86,8 @@ function holdersIn(dir: string): NamedHosts[] {
   const names = files
     .filter((file) => file !== CA_CERTIFICATE)
     .map((file) => file.slice(0, -EXTENSION.length))
-  if (names.length === 0) throw usageError(`--dir: ${dir} has no certificate but ${CA_CERTIFICATE}`)
+  if (names.length === 0)
+    throw usageError(`--dir: ${dir} has no certificate other than ${CA_CERTIFICATE}`)
   return names.sort().map((name) => ({ name, hosts: [] }))
 }
 

@@ -138,7 +138,8 @@ export function checkNames(machines: readonly Machine[], protocol: Protocol): vo
       throw usageError(
         `${flag}: expected names of A-Z a-z 0-9 . _ -, 1 to 63 characters, got ${JSON.stringify(one.name)}`,
       )
-    if (names.indexOf(one.name) !== i) throw usageError(`${flag}: ${one.name} is a node already`)
+    if (names.indexOf(one.name) !== i)
+      throw usageError(`${flag}: ${one.name} is already the name of a node`)
   }
 }
 
@@ -190,7 +191,7 @@ export function writeAll(dir: string, files: readonly NewFile[]): void {
   for (const path of paths)
     if (existsSync(path))
       throw usageError(
-        `${path} exists already, and is not overwritten; choose another --dir, or renew its certificates with quorate pki renew`,
+        `${path} already exists and will not be overwritten; choose another --dir, or renew its certificates with quorate pki renew`,
       )
   const written: string[] = []
   try {

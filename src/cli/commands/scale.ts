@@ -40,7 +40,7 @@ async function scaleTo(names: readonly string[], flags: ScaleFlags): Promise<voi
   const text = names.join()
   const isSize = /^[\d.+-]*$/.test(text)
   if (isSize && !/^[1-9]\d{0,8}$/.test(text))
-    throw usageError(`expected a number of members from 1, or their names, got "${text}"`)
+    throw usageError(`expected a member count of at least 1, or member names, got "${text}"`)
   if (flags.growOnly === true) {
     if (isSize) throw usageError('--grow-only needs the names of the members, not their number')
     await requireAllStay(names, flags)

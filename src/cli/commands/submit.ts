@@ -16,7 +16,7 @@ interface SubmitFlags extends WriteFlags {
 
 export async function submit(text: string, flags: SubmitFlags): Promise<void> {
   if (flags.trace === true && flags.query === true)
-    throw usageError('--trace: only a command has a trace, so leave out --query')
+    throw usageError('--trace: queries cannot be traced, so omit --query')
   const bytes = await bytesOf(text, flags.hex === true)
   const consistency = consistencyOf(flags.consistency)
   await runWrite(flags, {

@@ -30,9 +30,11 @@ export async function watch(words: readonly string[], flags: WatchFlags): Promis
     const { range, command } = splitCommand(words)
     const [key, end, more] = range.length > 0 ? range : rangeInEnvironment()
     if (key === undefined || more !== undefined)
-      throw usageError('watch: expected a key and at most an end, or -i; a command goes behind --')
+      throw usageError(
+        'watch: expected a key and an optional range end, or -i; put a command after --',
+      )
     if (end !== undefined && flags.prefix === true)
-      throw usageError('--prefix: expected no range_end beside it, got one')
+      throw usageError('--prefix: cannot be combined with range_end')
     const { prefix = false, prevKv = false, rev = 0 } = flags
     const ask = { key, ...(end === undefined ? {} : { end }), prefix, prevKv, rev, command }
     await follow(client, ask, flags)

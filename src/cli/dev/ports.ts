@@ -59,7 +59,7 @@ export async function requireFree(cluster: Cluster): Promise<void> {
         await close(await listen(port))
       } catch (error) {
         const code = systemCode(error) ?? 'taken'
-        const what = code === 'EADDRINUSE' ? 'is taken' : `cannot be had (${code})`
+        const what = code === 'EADDRINUSE' ? 'is taken' : `is unavailable (${code})`
         throw usageError(
           `port ${port} (${seat.name}, ${use}) ${what}: is a cluster running already? otherwise choose other ports with --base-port (0: free ones)`,
         )

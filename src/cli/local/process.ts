@@ -75,7 +75,10 @@ export class LocalProcess {
   /** Like `ended`, but throws if the process does not end in time. */
   exited(msMax = WAIT_MS_MAX): Promise<number | null> {
     return new Promise((resolve, reject) => {
-      const limit = setTimeout(() => reject(this.#error(`did not end within ${msMax} ms`)), msMax)
+      const limit = setTimeout(
+        () => reject(this.#error(`did not finish within ${msMax} ms`)),
+        msMax,
+      )
       this.ended.then(resolve).finally(() => clearTimeout(limit))
     })
   }

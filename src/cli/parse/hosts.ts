@@ -18,7 +18,7 @@ export function parseNamedHosts(text: string): Parsed<NamedHosts[]> {
     const i = found.findIndex((one) => one.name === name)
     const known = found[i]
     if (known !== undefined && (address === undefined || known.hosts.length === 0))
-      return { problem: `${name} is there twice` }
+      return { problem: `${name} is listed twice` }
     const host = address === undefined ? null : parseHost(address)
     if (host !== null && 'problem' in host) return { problem: `${name}: ${host.problem}` }
     const hosts = [...new Set([...(known?.hosts ?? []), ...(host === null ? [] : [host.value])])]
@@ -35,7 +35,9 @@ export function parseHost(text: string): Parsed<string> {
   const [, bracketed] = /^\[([^\]%]+)(?:%[^\]]*)?\](?::\d+)?$/.exec(bare) ?? []
   const host = bracketed ?? (isIP(bare) > 0 ? bare.replace(/%.*$/, '') : bare.replace(/:\d+$/, ''))
   if (host === '0.0.0.0' || host === '::')
-    return { problem: `${host} stands for every address: name the one that others connect to` }
+    return {
+      problem: `${host} is a wildcard address: specify the address that other machines connect to`,
+    }
   if (isIP(host) > 0) return { value: host }
   // These characters end a host in a URL, and domainToASCII would drop the rest.
   const isWhole = !/[\s/\\?#@:%]/.test(host)

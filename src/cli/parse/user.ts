@@ -16,7 +16,7 @@ export function userOf({
   password,
 }: UserFlags): { readonly name: string; readonly password: string | null } | null {
   if (user === undefined) {
-    if (password !== undefined) throw usageError('--user is missing: whose password is it?')
+    if (password !== undefined) throw usageError('--user is missing: --password requires it')
     return null
   }
   const given = password === undefined ? splitUser(user) : { name: user, password }

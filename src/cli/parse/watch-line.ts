@@ -46,7 +46,7 @@ export function parseWatchLine(line: string): WatchAsk | null {
   }
   const [key, end, more] = keys
   if (key === undefined || more !== undefined)
-    throw usageError(`watch -i: expected a key and at most an end, got ${line}`)
+    throw usageError(`watch -i: expected a key and an optional range end, got ${line}`)
   return { key, ...(end === undefined ? {} : { end }), ...flags, command }
 }
 

@@ -122,7 +122,7 @@ export async function reaching<F extends ClientFlags, T>(
     )
   if (flags.dataDir === undefined) return action(flags)
   if (command.getOptionValueSource('endpoints') === 'cli')
-    throw usageError('expected either --data-dir or --endpoints, and got both')
+    throw usageError('expected either --data-dir or --endpoints, got both')
   await prepare?.(flags.dataDir)
   return (await import('../directory.js')).withDirectory(flags, borrows, action)
 }

@@ -172,7 +172,7 @@ export function addTables(program: Command): void {
 function takeKeyField(command: Command): string {
   const { key, cert } = command.opts<ImportFlags>()
   if (key === undefined || command.getOptionValueSource('key') !== 'cli')
-    throw usageError('--table needs the field that has the key of each row, as in --key id')
+    throw usageError('--table needs the key field of the rows, as in --key id')
   const file = process.env.QUORATE_KEY || undefined
   if (cert !== undefined && file === undefined)
     throw usageError(

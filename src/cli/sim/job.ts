@@ -81,7 +81,7 @@ export function parseFaults(text: string, protocol: SimProtocolName = 'raft'): F
     )
   const timed = TIME_KINDS.find((kind) => wanted.has(kind))
   if (timed !== undefined && protocol !== 'pbft')
-    throw usageError(`--faults: ${timed} needs --protocol pbft: Raft goes by no wall clock`)
+    throw usageError(`--faults: ${timed} needs --protocol pbft: Raft does not use the wall clock`)
   return FAULT_KINDS.filter((kind) => wanted.has(kind))
 }
 

@@ -71,7 +71,9 @@ function work(
       child.send(value)
       const ms = msMaxOf(value)
       limit = setTimeout(() => {
-        reject(new CliError(EXIT.generic, `seed ${value.seed} did not end within ${ms / 1_000} s`))
+        reject(
+          new CliError(EXIT.generic, `seed ${value.seed} did not finish within ${ms / 1_000} s`),
+        )
         child.kill('SIGKILL')
       }, ms)
     }

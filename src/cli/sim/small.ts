@@ -33,9 +33,10 @@ const PROGRESS_MS = 1_000
 
 export async function small(flags: SimFlags): Promise<number> {
   for (const other of ['doublecheck', 'history', 'json', 'liars'] as const)
-    if (flags[other] !== undefined) throw usageError(`--${other}: not with --shrink or --recipe`)
+    if (flags[other] !== undefined)
+      throw usageError(`--${other}: cannot be combined with --shrink or --recipe`)
   if (flags.machine !== undefined && flags.machine !== 'ledger')
-    throw usageError('--machine: not with --shrink or --recipe')
+    throw usageError('--machine: cannot be combined with --shrink or --recipe')
   parseProtocol(flags.protocol)
   if (flags.diagram !== undefined) format(flags.diagram)
   if (flags.shrink === true) return shrinkSeed(flags)

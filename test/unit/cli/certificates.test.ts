@@ -111,7 +111,7 @@ describe('quorate pki add', () => {
     const holder = { role: 'member', cluster: 'quorate-cluster', name: 'n4' } as const
     expect(claimOf(certificate('n4').subjectAltName, holder)).toBe('own')
     const again = await run(['pki', 'add', ...flags])
-    expect(again.stderr).toContain('n4.tls.key exists already')
+    expect(again.stderr).toContain('n4.tls.key already exists')
   })
 
   it('adds a PBFT client to the cluster file, and keeps its other content', async () => {
@@ -128,7 +128,7 @@ describe('quorate pki add', () => {
       { name: 'bob', publicKey: readKeyFile(join(folder, 'bob.key')).publicKey },
     ])
     expect(endpoints.get('n1')).toBe('db1:2379')
-    expect((await add('--clients', 'n1')).stderr).toContain('n1 is in')
+    expect((await add('--clients', 'n1')).stderr).toContain('n1 is already in')
     expect((await add('--nodes', 'n5')).stdout).toContain('n5.crt')
     expect(readClusterFile(file).clients).toEqual(clients)
   })

@@ -35,7 +35,7 @@ it('makes a file from public keys, and keeps its root when a client is added', a
   const add = () => run(['cluster-file', 'add', at('cluster.json'), '--clients', at('later.pub')])
   expect(await add()).toMatchObject({ code: 0 })
   expect((await add()).stderr).toContain('later is there twice')
-  expect((await create('cluster.json')).stderr).toContain('exists already')
+  expect((await create('cluster.json')).stderr).toContain('already exists')
   const { genesis, clients, endpoints } = readClusterFile(at('cluster.json'))
   expect(genesis).toEqual({ features: [...READABLE], root: textOf('root.pub') })
   expect(clients.map(({ name }) => name)).toEqual(['root', 'app', 'later'])

@@ -19,15 +19,15 @@ it('names the program once, in one line', () => {
 it.each([
   ['no endpoint answers (127.0.0.1:2399: connection refused)', /start one with quorate dev/],
   ['no endpoint answers (10.0.0.1:2379: connection refused)', /start its nodes/],
-  ['no endpoint answers (https://127.0.0.1:1: it does not speak TLS)', /write http:/],
+  ['no endpoint answers (https://127.0.0.1:1: it does not speak TLS)', /use http:/],
   ['the cluster has not formed yet: waiting for n3', /needs all initial members$/],
-  ['too few endpoints: 2 replicas have to agree', /; name all replicas with --endpoints$/],
+  ['too few endpoints: 2 replicas have to agree', /; list all replicas in --endpoints$/],
   ['(too few were asked); name their keys with --cluster-file', /--cluster-file$/],
   ['the node is starting', /try again/],
-  ['no node answers: 127.0.0.1:2380: unknown method', /port for other nodes/],
+  ['no node answers: 127.0.0.1:2380: unknown method', /peer port/],
   [
     'the deadline passed before 2 replicas agreed (127.0.0.1:1: connection refused)',
-    /how many replicas answer/,
+    /how many replicas respond/,
   ],
 ])('%s: names the next step', (message, next) => {
   expect(lineOf(new ClientError('Unavailable', message))).toMatch(next)

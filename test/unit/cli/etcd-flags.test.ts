@@ -167,7 +167,7 @@ describe("etcd's file, as its release 3.6 reads it", () => {
     const lines = ['corrupt-check-time: 60000000000', 'watch-progress-notify-interval: 5000000000']
     const { node } = fromFile(lines)
     expect(node).toMatchObject({ stateCheckMs: 60_000, limits: { watchProgressMs: 5_000 } })
-    expect(() => fromFile(['corrupt-check-time: 5'])).toThrow('expected a time from 1s')
+    expect(() => fromFile(['corrupt-check-time: 5'])).toThrow('expected a duration of at least 1s')
   })
 })
 

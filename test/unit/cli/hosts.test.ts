@@ -38,6 +38,6 @@ describe('names with hosts', () => {
   })
 
   it.each(['n1,n1', 'n1,n1=a', 'n1=a,n1'])('appear once if no host is given: %s', (text) => {
-    expect(parseNamedHosts(text)).toEqual({ problem: 'n1 is there twice' })
+    expect(parseNamedHosts(text)).toEqual({ problem: 'n1 is listed twice' })
   })
 })

@@ -189,7 +189,7 @@ describe('quorate pki', () => {
     const folder = at('half')
     mkdirSync(folder)
     writeFileSync(join(folder, 'n3.key'), 'precious')
-    await expect(pki({ nodes: NODES, dir: folder })).rejects.toThrow('n3.key exists already')
+    await expect(pki({ nodes: NODES, dir: folder })).rejects.toThrow('n3.key already exists')
     expect(readdirSync(folder)).toEqual(['n3.key'])
   })
 
@@ -201,9 +201,9 @@ describe('quorate pki', () => {
     [{ nodes: 'n1=10.0.0.300' }, '--nodes: n1: expected a host name or an IP address'],
     [{ nodes: 'n1,n2,n3,n 4' }, 'expected names of A-Z'],
     [{ nodes: 'n1,n2,n3,../n4' }, 'expected names of A-Z'],
-    [{ nodes: 'n1,n2,n3,n1' }, '--nodes: n1 is there twice'],
-    [{ nodes: NODES, clients: 'n1' }, '--clients: n1 is a node already'],
-    [{ nodes: NODES, clients: 'a,a' }, '--clients: a is there twice'],
+    [{ nodes: 'n1,n2,n3,n1' }, '--nodes: n1 is listed twice'],
+    [{ nodes: NODES, clients: 'n1' }, '--clients: n1 is already the name of a node'],
+    [{ nodes: NODES, clients: 'a,a' }, '--clients: a is listed twice'],
     [{ nodes: Array.from({ length: 101 }, (_, i) => `n${i}`).join() }, 'at most 100'],
   ] as const)('rejects %o', async (flags, message) => {
     const folder = at('refused')
@@ -274,7 +274,7 @@ describe('put and get with PBFT', () => {
       const put = await run(['put', 'k', 'v', ...flags, '--signing-key', keyFile])
       expect(put).toMatchObject({ code: 0, stdout: 'OK\n' })
       expect(put.stderr).toBe(
-        'trust on first use: the keys are what the nodes say; name them with --cluster-file\n',
+        'trust on first use: using the keys that the nodes report; pin them with --cluster-file\n',
       )
       const file = at('fake-cluster.json')
       const nodes = cluster.nodes.map(({ name, signer, endpoint }) => ({

@@ -37,7 +37,7 @@ it('no replica is added or removed while another one runs an earlier release', (
 it('a change of a key whose outcome is unknown exits with 4, and says to repeat the command', () => {
   expect(unfinished(new ClientError('Indeterminate', 'the deadline passed'))).toMatchObject({
     exitCode: 4,
-    message: 'the deadline passed; repeat the command: it goes on where it was',
+    message: 'the deadline passed; repeat the command to resume',
   })
 })
 
@@ -45,10 +45,10 @@ it.each<[string, string[], string]>([
   ['add n2', [], 'n2 is a replica already'],
   ['add alice', [], 'the name of a client'],
   ['add n/5', [], 'a name has'],
-  ['add n5', ['--public-key', toHex(signerOf(20).publicKey)], 'that of a client'],
+  ['add n5', ['--public-key', toHex(signerOf(20).publicKey)], 'belongs to a client'],
   ['add n5', ['--peer-urls', '10.0.0.5:2380'], '--peer-urls: expected'],
   ['add n5', ['--client-url', '10.0.0.5'], '--client-url: expected'],
-  ['add n5', ['--learner'], 'no replicas without a vote'],
+  ['add n5', ['--learner'], 'does not support learners'],
   ['remove n4', [], '4 replicas at least'],
   ['remove n9', [], 'has no replica n9'],
 ])('member %s %j is refused before anybody signs', async (words, more, why) => {

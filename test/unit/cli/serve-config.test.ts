@@ -205,7 +205,7 @@ describe('the configuration of a node', () => {
     ['name: [1]\n', 'q.yaml: name', 'got [1]'],
     ['snapshot-count: [5]\n', 'snapshot-count: expected a whole number', 'got [5]'],
     ['quota-backend-bytes: [5]\n', 'quota-backend-bytes: expected a number', 'got [5]'],
-    ['corrupt-check-time: [5m]\n', 'corrupt-check-time: expected a time'],
+    ['corrupt-check-time: [5m]\n', 'corrupt-check-time: expected a duration'],
     [
       'watch-progress-notify-interval: [0]\n',
       'watch-progress-notify-interval: expected a duration',

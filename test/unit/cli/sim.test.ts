@@ -104,7 +104,7 @@ describe('quorate sim', () => {
       () => {},
       () => 50,
     )
-    await expect(ran).rejects.toThrow('seed 7 did not end within 0.05 s')
+    await expect(ran).rejects.toThrow('seed 7 did not finish within 0.05 s')
   })
 
   it('accepts nodes and faults, and reports in JSON what occurred', { tags: 'slow' }, async () => {

@@ -41,7 +41,7 @@ test('names what to use instead of a variable that would select other nodes or a
   expect(
     takeEtcdctlVariables({ ETCDCTL_DISCOVERY_SRV: 'a.b', ETCDCTL_AUTH_JWT_TOKEN: 't' }),
   ).toEqual([
-    'ETCDCTL_DISCOVERY_SRV has no effect: name the nodes with --endpoints',
+    'ETCDCTL_DISCOVERY_SRV has no effect: list the nodes in --endpoints',
     'ETCDCTL_AUTH_JWT_TOKEN has no effect: log in with --user',
   ])
 })
