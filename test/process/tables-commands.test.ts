@@ -186,7 +186,7 @@ describe('the tables of a program that runs', () => {
     await client.authEnable()
     const flags = ['--endpoints', `${node.clientEndpoint}`, '--tables-prefix', '/app/']
     const tables = (...args: string[]) => runHere(['tables', ...args, ...flags])
-    expect((await tables()).stderr).toContain('name one with --user')
+    expect((await tables()).stderr).toContain('log in with --user')
     flags.push('--user', 'reader:secret')
     expect((await tables('export')).stdout).toContain('"key":"a"')
     expect((await tables('delete', 'users', 'a')).code).toBe(6)
