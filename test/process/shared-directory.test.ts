@@ -251,7 +251,7 @@ describe('a take-over', () => {
     const holder = await server(place)
     holder.pause()
     const { visit } = open(place)
-    const message = `process ${holder.child.pid} holds ${place.dataDir} and does not respond`
+    const message = `process ${holder.child.pid} holds ${place.dataDir} and does not answer`
     await expect(visit(3_000)).rejects.toMatchObject({
       kind: 'Unavailable',
       message: expect.stringContaining(message),
