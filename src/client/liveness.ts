@@ -187,12 +187,15 @@ export class Liveness {
     // granted only while the other members do not confirm the loss.
     let backlogMs = Math.min(backlogBytes / BACKLOG_BYTES_PER_MS, PROBE_TIMEOUT_MS)
     const isLost = backlogMs > LOSS_CHECK_MS && isOpen() ? lossCheck?.() : undefined
-    isLost?.()
     // This endpoint may be much further away than the one that has responded.
     const dueAt = Math.max(probedAt, health.uploadedAt) + 2 * health.roundTripMs
     const waitMs = Math.max(stepMs / 2, 2 * roundTripMs, dueAt - performance.now())
     let leftMs = waitMs + bytes / UPLOAD_BYTES_PER_MS
-    for (; leftMs > 0 && isOpen(); leftMs -= stepMs) await pause(Math.min(leftMs, stepMs))
+    for (; leftMs > 0 && isOpen(); leftMs -= stepMs) {
+      // Polls ahead, so that the result is there when the time is over.
+      if (leftMs <= stepMs + roundTripMs) isLost?.()
+      await pause(Math.min(leftMs, stepMs))
+    }
     for (; backlogMs > 0 && isOpen() && isLost?.() === false; backlogMs -= LOSS_CHECK_MS)
       await pause(LOSS_CHECK_MS)
     return isOpen()
