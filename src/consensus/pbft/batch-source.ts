@@ -33,10 +33,18 @@ export function sourceOf(
   return holder ?? ring[0] ?? s.id
 }
 
+/** Whether that replica is to send batches in response to a Status, and not only their commits. */
+export function wantsBatchesFrom(s: State, id: NodeId): boolean {
+  const next = s.slots.get(s.lastExecuted + 1)
+  // A Status ages in a queue. By then this replica has usually executed what it was voting on.
+  const isVoting = next?.proposed != null && !lacksBatch(next) && !isFarBehind(s)
+  return (!isVoting || (s.batchSource?.failures ?? 0) > 0) && id === sourceOf(s)
+}
+
 function mayHold(s: State, id: NodeId, slot: Slot | undefined): boolean {
   const index = slot?.index ?? s.lastExecuted + 1
   // A replica that is far behind spares the primary's uplink, which is the cluster's bottleneck.
-  const isFar = reportedIndex(s) > s.lastExecuted + s.options.pipelineIndices
+  const isFar = isFarBehind(s)
   const isNew = s.active && index > (s.newView?.proposals.at(-1)?.index ?? 0)
   if (id === primary(s) && (isNew || isFar)) return !isFar
   if (slot?.prepares.has(id) === true || slot?.commits.has(id) === true) return true
@@ -83,6 +91,10 @@ function lacksBatch({ committed, proposed, batches }: Slot): boolean {
 /** One report is enough, as only one correct replica may have executed the next index. */
 function isAhead(s: State, id: NodeId): boolean {
   return (s.reports?.of.get(id)?.executed ?? 0) > s.lastExecuted
+}
+
+function isFarBehind(s: State): boolean {
+  return reportedIndex(s) > s.lastExecuted + s.options.pipelineIndices
 }
 
 function reportedIndex(s: State): number {

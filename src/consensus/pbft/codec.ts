@@ -42,7 +42,7 @@ const ACTIVE = 1
 const OVER = 2
 const UNFIT = 4
 const LOST_PRIMARY = 8
-const OTHER_SOURCE = 16
+const NO_BATCHES = 16
 
 /**
  * The last encoded message. A message to all replicas is encoded once, as it is sent to one after
@@ -83,7 +83,7 @@ function encode(m: Message): Uint8Array {
             (m.isOver ? OVER : 0) |
             (m.isUnfit ? UNFIT : 0) |
             (m.hasLostPrimary ? LOST_PRIMARY : 0) |
-            (m.hasOtherSource ? OTHER_SOURCE : 0),
+            (m.wantsNoBatches ? NO_BATCHES : 0),
         )
         .varint(m.stable)
         .varint(m.executed)
@@ -145,7 +145,7 @@ function readMessage(r: Reader, tag: number): Message | null {
         isOver: (flags & OVER) !== 0,
         isUnfit: (flags & UNFIT) !== 0,
         ...((flags & LOST_PRIMARY) !== 0 && { hasLostPrimary: true }),
-        ...((flags & OTHER_SOURCE) !== 0 && { hasOtherSource: true }),
+        ...((flags & NO_BATCHES) !== 0 && { wantsNoBatches: true }),
       }
     }
     case TAGS.FetchBatch:

@@ -129,8 +129,8 @@ export interface Status {
   readonly isUnfit: boolean
   /** The sender's connection from the primary has closed. Releases up to 0.3.0 ignore it. */
   readonly hasLostPrimary?: true
-  /** The sender gets its large batches from another replica. Releases up to 0.6.0 ignore it. */
-  readonly hasOtherSource?: true
+  /** The sender has its next batch, or asks another replica. Releases up to 0.6.0 ignore it. */
+  readonly wantsNoBatches?: true
 }
 
 export interface FetchBatch {

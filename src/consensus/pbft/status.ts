@@ -5,7 +5,7 @@
  */
 
 import type { Index, NodeId } from '../ids.js'
-import { sourceOf, tickBatchSource } from './batch-source.js'
+import { tickBatchSource, wantsBatchesFrom } from './batch-source.js'
 import { rulesAt } from './checkpoint.js'
 import { beganAt, helpIntoEpoch, helpToEnd } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
@@ -80,7 +80,7 @@ export function sendStatus(s: State, id: NodeId, out: PbftOut): void {
     executed,
     isOver,
     isUnfit: isUnfit(s),
-    ...(id !== sourceOf(s) && { hasOtherSource: true }),
+    ...(!wantsBatchesFrom(s, id) && { wantsNoBatches: true }),
   }
   out.send(id, s.lostPrimary?.views.get(s.id) === view ? { ...m, hasLostPrimary: true } : m)
 }
@@ -176,7 +176,7 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     // A replica that is near and has moved since its last Status is about to execute the batch. One
     // that is far behind turns from the primary to a backup as soon as it knows that.
     const mayNotNeed = again === 0 && (isNear || (isFar && isPrimary(s)))
-    if (!isCheapToCopy(size, s.options) && (m.hasOtherSource === true || mayNotNeed)) {
+    if (!isCheapToCopy(size, s.options) && (m.wantsNoBatches === true || mayNotNeed)) {
       if (!isNear) return
       for (const commit of slot.committed) out.send(to, commit)
       continue
