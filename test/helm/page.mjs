@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ROOT } from './images.mjs'
 
-const PAGES = ['docs/helm.md', 'docs/upgrades.md']
+const PAGES = ['docs/helm.md', 'CHANGELOG.md']
 
 /** The commands of the first block under a heading of these pages that contains `text`. */
 export function stepsOf(heading, text = '') {
