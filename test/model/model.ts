@@ -1,4 +1,5 @@
 /** The table and the queue of program.ts as a plain Map. It shares no code with tables, and runs no schema. */
+import { isDeepStrictEqual } from 'node:util'
 import { type Any, type Call, FAR_MS, INDEXES, perform, type Release, type Row } from './program.ts'
 
 type Parts = readonly (string | number)[]
@@ -34,17 +35,26 @@ function readBy(release: Release, row: Row): Row {
 
 export function updatedBy(release: Release, row: Row, fields: Row): Row {
   const before = readBy(release, row)
-  const isRemoved = (name: string) => name in fields && fields[name] === undefined
-  const unknown = without(
-    row,
-    (name) => name in before || ['mail', 'euros'].includes(name) || isRemoved(name),
-  )
-  const keepsRole = Object.keys(fields).length > 0 && !('role' in fields)
-  return {
-    ...unknown,
-    ...readBy(release, { ...before, ...fields }),
-    ...(keepsRole && defined({ role: row.role })),
+  const wanted = readBy(release, { ...before, ...fields })
+  const isRewrite = Object.keys(fields).length === 0
+  const readsRight = (tried: Row) => isDeepStrictEqual(readBy(release, tried), wanted)
+  const isOld = row.v === 1 && release > 1
+  const isReplaced = (name: string) =>
+    (name in fields && (fields[name] === undefined || name in wanted)) ||
+    (release > 1 && ['email', 'cents'].includes(name))
+  // The first shape of release 2 has no defaults. A row keeps that shape if it can express the update.
+  if (isOld && release === 2 && !isRewrite) {
+    const { plan, role, ...inPlace } = {
+      ...without(row, isReplaced),
+      ...without(wanted, (name) => !isReplaced(name)),
+    }
+    if (readsRight(inPlace)) return inPlace
   }
+  const isCopy = (name: string) => isOld && name === 'mail' && row.mail === before.email
+  const unknown = without(row, (name) => name in before || isReplaced(name) || isCopy(name))
+  const upgraded = { ...unknown, ...wanted }
+  const withRole = { ...upgraded, ...defined({ role: row.role }) }
+  return !isRewrite && !('role' in fields) && readsRight(withRole) ? withRole : upgraded
 }
 
 /** Compares as many parts as the bound has. */

@@ -97,4 +97,11 @@ export const BUGS: Bugs = {
     why: 'A new index lacks one row for each commit that was full.',
     caughtBy: { test: { file: 'tables/batches.test.ts', title: 'did not fit into a commit' } },
   },
+  'unique-checks-one-entry': {
+    file: 'tables/engine/indexing.ts',
+    find: 'const limit = changes.size - added.length + 2',
+    replace: 'const limit = 1',
+    why: 'A write that removes one of several old duplicates can add a new one.',
+    caughtBy: { test: ofUse('one of several old duplicates') },
+  },
 }

@@ -205,4 +205,11 @@ export const BUGS: Bugs = {
     why: 'A worker claims its next job although the end of the last has not committed.',
     caughtBy: { test: { file: 'tables/claims.test.ts', title: 'is never passed by that claim' } },
   },
+  'rewrite-overwrites-a-write': {
+    file: 'tables/rows/rewrite.ts',
+    find: 'allBefore(changed.map(',
+    replace: 'allBefore(changed.slice(1).map(',
+    why: 'A rewrite loses a concurrent write to the first row of a batch.',
+    caughtBy: { test: { file: 'tables/rewrite.test.ts', title: 'keeps a concurrent write' } },
+  },
 }

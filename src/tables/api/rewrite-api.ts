@@ -36,5 +36,7 @@ export interface RewriteReport<K = Key> extends RewriteCounts {
     changed: K[]
     rejected: { key: K; message: string }[]
     duplicates: { key: K; otherKey: K; index: string }[]
+    /** Up to 100 removed fields, such as `address.fax`, each with the number of rows that lose it. */
+    removed: { field: string; rows: number }[]
   }
 }

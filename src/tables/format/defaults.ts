@@ -5,14 +5,11 @@
 import { types } from 'node:util'
 import { TablesError } from '../api/errors.js'
 import { agrees, isAlike, isEqual } from './equality.js'
-import { cloneOf, copyOf, fieldOf, isPlainObject, type Serialized, serialize } from './json.js'
+import { edited, missingNames, nameOf, type Path, valueAt, wrapped } from './fields.js'
+import { copyOf, fieldOf, isPlainObject, type Serialized, serialize } from './json.js'
 
 /** Each group of parts runs the schema. */
 const GROUPS_MAX = 100
-/** A schema that looks at a field rejects this value, or reads the field otherwise. */
-const PROBE = Symbol('probe')
-
-type Path = readonly (string | number)[]
 
 /** A value of the output that the input does not have. */
 interface Part {
@@ -45,7 +42,10 @@ export function settled(
     // What comes from the clock or from chance differs for the bare input too.
     if (parts.length > 0 && !isEqual(output, again) && !agrees(output, again, read(copyOf(input))))
       continue
-    return { ...stored, unstored: [...new Set([...refused, ...changing].map(nameOf))] }
+    return {
+      ...stored,
+      unstored: [...new Set([...refused, ...changing].map(({ path }) => nameOf(path)))],
+    }
   }
   return { ...input, unstored: [] }
 }
@@ -67,7 +67,7 @@ function sorted(
   const isDerived = (group: readonly Part[]) =>
     readsRight(
       group,
-      group.map((part) => ({ ...part, value: PROBE })),
+      group.map((part) => ({ ...part, value: wrapped(part.value) })),
     )
   const isStorable = ({ value }: Part) =>
     !(serialize(value, allowsDates, {}) instanceof TablesError)
@@ -94,44 +94,29 @@ function partsOf(input: unknown, output: unknown, path: Path): Part[] {
     return partsOf(input, { ...output }, path).map((part) => ({ ...part, isOfInstance: true }))
   if (!isAlike(input, output)) return [{ path, value: output, isAbsent: input === undefined }]
   const members = Array.isArray(output) ? [...output.entries()] : Object.entries(Object(output))
-  return members.flatMap(([step, value]) =>
+  const parts = members.flatMap(([step, value]) =>
     partsOf(fieldOf(Object(input), step), value, [...path, step]),
   )
+  // The schema may have sorted the array. Replacing values by position would mix up the omitted fields.
+  const mayMix =
+    Array.isArray(output) && output.length > 1 && missingNames(input, output).length > 0
+  return mayMix ? parts.filter(({ isAbsent }) => isAbsent) : parts
 }
 
 /** The elements of an array go together, and those of a large record too. Defaults come first. */
 function groupsOf(parts: readonly Part[]): Part[][] {
-  const areMany = new Set(parts.map(nameOf)).size > GROUPS_MAX
+  const areMany = new Set(parts.map(({ path }) => nameOf(path))).size > GROUPS_MAX
   const groups = new Map<string, Part[]>()
   for (const part of parts.toSorted((a, b) => Number(b.isAbsent) - Number(a.isAbsent))) {
     const { path, isAbsent } = part
-    const name = `${isAbsent} ${areMany ? `${path.length} ${path.at(-1)}` : nameOf(part)}`
+    const name = `${isAbsent} ${areMany ? `${path.length} ${path.at(-1)}` : nameOf(path)}`
     if (groups.get(name)?.push(part) === undefined) groups.set(name, [part])
   }
   return [...groups.values()]
 }
 
-function withParts(input: Serialized, parts: readonly Part[]): unknown {
-  const row = copyOf(input)
-  for (const { path, value } of parts) {
-    let holder = Object(row)
-    for (const [at, step] of path.entries()) {
-      // A schema may change its input.
-      const member = at < path.length - 1 ? (fieldOf(holder, step) ?? {}) : cloneOf(value)
-      // An assignment to `__proto__` would not make a field.
-      const field = { value: member, enumerable: true, configurable: true, writable: true }
-      Reflect.defineProperty(holder, step, field)
-      holder = member
-    }
-  }
-  return row
-}
-
-const valueAt = (value: unknown, path: Path): unknown =>
-  path.reduce((holder, step) => fieldOf(Object(holder), step), value)
-
-const nameOf = ({ path }: Part): string =>
-  ['value', ...path.filter((step) => typeof step === 'string')].join('.')
+const withParts = (input: Serialized, parts: readonly Part[]): unknown =>
+  edited(copyOf(input), parts)
 
 const isObject = (value: unknown): value is object =>
   Object.prototype.toString.call(value) === '[object Object]'

@@ -8,6 +8,7 @@ export const isEqual = (a: unknown, b: unknown): boolean => agrees(a, b, a)
 /** Whether `first` equals `other` wherever it equals `again`. */
 export function agrees(first: unknown, other: unknown, again: unknown): boolean {
   if (first === other) return true
+  if (typeof first !== 'object' && first === again) return false
   if (isAlike(first, other)) {
     const [a, b, c] = [Object(first), Object(other), Object(again)]
     for (const name of Object.keys(a))

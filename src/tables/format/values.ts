@@ -54,14 +54,32 @@ function readsAs(stored: Serialized, wanted: Serialized, schema: Schema<unknown>
   return !(read instanceof TablesError) && isSame(read, wanted)
 }
 
-/** Returns undefined if the schema rejects the value. */
-export function outputOf(value: unknown, schema: Schema<unknown>): unknown {
-  try {
-    return validate(value, schema, {})
-  } catch {
-    return undefined
-  }
+export interface Outcome {
+  /** Undefined if the schema rejects the value. */
+  readonly output: unknown
+  /** The path of each issue. It is empty if the issue concerns the whole value. */
+  readonly rejected: readonly (readonly string[])[]
 }
+
+/** Like `validate`, but a rejection does not pay for an error and its stack trace. */
+export function outcomeOf(value: unknown, schema: Schema<unknown>): Outcome {
+  try {
+    const result = schema['~standard'].validate(value)
+    if ('then' in result) result.catch(() => {})
+    else if (result.issues === undefined) return { output: result.value, rejected: [] }
+    else {
+      const rejected = Array.from(result.issues, ({ path = [] }) => Array.from(path, nameOf))
+      return { output: undefined, rejected }
+    }
+  } catch {
+    // A schema that throws rejects the whole value.
+  }
+  return { output: undefined, rejected: [[]] }
+}
+
+/** Returns undefined if the schema rejects the value. */
+export const outputOf = (value: unknown, schema: Schema<unknown>): unknown =>
+  outcomeOf(value, schema).output
 
 function isSame(a: Serialized, b: Serialized): boolean {
   if (a.json === b.json && a.dates.length + b.dates.length === 0) return true
@@ -121,13 +139,6 @@ export function validate(
     return `${['value', ...steps].join('.')}: ${message}`
   })
   throw invalid(`the schema rejects ${issues.join('; ')}`, result.issues)
-}
-
-/** Returns the top-level fields that an error of `validate` names. */
-export function rejectedFields(error: unknown): string[] {
-  const { cause } = Object(error)
-  const steps = Array.isArray(cause) ? Array.from(cause, (issue) => issue?.path?.[0]) : []
-  return [...new Set(steps.filter((step) => step !== undefined).map(nameOf))]
 }
 
 const nameOf = (step: PropertyKey | { readonly key: PropertyKey }): string =>

@@ -1,236 +1,250 @@
-/** What `update` keeps of a stored row although its schema drops or replaces it. */
+/** Puts back the stored values that the schema omits or replaces, since another release may need them. */
 import { type Place, TablesError } from '../api/errors.js'
-import { isAlike, isEqual } from '../format/equality.js'
-import { cloneOf, copyOf, fieldOf, isPlainObject, serialize } from '../format/json.js'
-import type { Storable } from '../format/values.js'
-import { differingFields, type Fields, neighboursOf, type Reading, TRIES_MAX } from './reading.js'
+import { isEqual } from '../format/equality.js'
+import {
+  differences,
+  edited,
+  type Field,
+  type Fields,
+  fieldsOf,
+  merged,
+  missingNames,
+  nameOf,
+  type Path,
+  picked,
+  valueAt,
+  wrapped,
+} from '../format/fields.js'
+import { isPlainObject } from '../format/json.js'
+import { matches, namesOf, newNameOf, originsOf, stableNames } from './matching.js'
+import { CONFIRMATIONS, type Reading, TRIES_MAX } from './reading.js'
 
-/** Each group of edits runs the schema. */
-const GROUPS_MAX = 100
-
-type Path = readonly (string | number)[]
-
-/** Undefined deletes. */
-interface Edit {
-  readonly path: Path
-  readonly value: unknown
-}
-
-/** A stored value that the schema does not return as it is. `path` is its place in the new row. */
-interface Difference extends Edit {
-  readonly storedAt: Path
-  readonly isDropped: boolean
-}
+/** A default from the clock looks constant within one write, so it is recognized by its form. */
+const TIMESTAMPS = /\d{10,}|\d{4}-\d\d-\d\d[^"]*/g
 
 interface Update {
   readonly fields: Fields
+  /** The named fields that are already merged into the old row. They are not stored values. */
+  readonly applied: readonly string[]
   readonly indexed: readonly string[]
-  /** The row in the store. The old row may have some of the named fields already. */
-  readonly found: Reading
+  /** The reading before any named field was applied. */
+  readonly before: Reading
+  readonly place: Place
 }
 
-/**
- * A newer release may have stored a field that this schema drops, or a value that it replaces, as `catch`
- * does. Each goes back into the row unless the row would then read otherwise. A dropped field whose
- * value the schema carries into another is renamed, and does not go back.
- */
-export function withKept(row: Storable, old: Reading, update: Update, place: Place): Storable {
-  if (old.isUnchanged) return row
-  const { fields, indexed, found } = update
-  const isMended = found.output === undefined
-  const differing = differingFields(old.input, old.output ?? {})
-  if (differing.length === 0) return row
-  const input = copyOf(row)
-  if (!isPlainObject(input)) return row
-  const wanted = old.of(input)
+interface Walk extends Update {
+  /** The top-level fields that also keep the stored values that the schema replaces. */
+  readonly untouched: ReadonlySet<unknown>
+  readonly isRewrite: boolean
+}
+
+interface Candidate extends Field {
+  /** The object of the new row that would get the omitted field. */
+  readonly holder?: Reading
+}
+
+type Test = (row: unknown, rounds: number) => boolean
+
+/** Returns the input of `wanted` with each stored value that does not change its reading. */
+export function withKept(old: Reading, wanted: Reading, update: Update): unknown {
+  const { fields, indexed, before } = update
+  const [stored, row] = [Object(old.input), wanted.input]
+  if (!isPlainObject(row)) return row
   const isRewrite = Object.keys(fields).length === 0
-  const before = isMended ? old : found
-  const isUntouched = (name: string) =>
-    !isRewrite &&
-    !Object.hasOwn(fields, name) &&
-    !indexed.includes(name) &&
-    isEqual(before.field(name), wanted.field(name))
-
-  const whole = differing
-    .filter((name) => Object.hasOwn(old.input, name) && old.field(name) !== undefined)
-    .filter(isUntouched)
-    .map((name) => ({ path: [name], value: old.input[name] }))
-  // A fallback from the clock or from chance is drawn again at each read, as it was before.
-  const isFallback = (name: string, tried: Fields) =>
-    isUntouched(name) &&
-    !isAlike(old.input[name], old.field(name)) &&
-    !old.changesWith(tried)?.includes(name)
-  const isAsBefore = (tried: Fields) =>
-    wanted.changesWith(tried)?.every((name) => isFallback(name, tried)) === true
-  const base = edited(input, passing(whole, input, isAsBefore, place))
-  const next = base === input ? wanted : old.of(base)
-
-  const versions = {
-    stored: old.input,
-    read: { ...old.output },
-    row: base,
-    next: { ...next.output },
-  }
-  // The schema returns the field as undefined, so it knows it. A value that it only hides is not given up.
-  const isCleared = ({ storedAt, value }: Difference) => {
-    const name = String(storedAt.at(-1))
-    const isIndexed = storedAt.length === 1 && indexed.includes(name)
-    const isDue = isIndexed || (isRewrite && (value === null || value === ''))
-    return isDue && Object.hasOwn(holderOf(versions.read, storedAt), name)
-  }
-  const parts = [...differencesOf(versions, [], [])].filter((part) => {
-    const { path, isDropped } = part
-    const name = String(path[0])
-    if (isRemovedBy(fields, path) || (isMended && Object.hasOwn(fields, name))) return false
-    return isDropped ? !isCleared(part) : path.length > 1 && isUntouched(name)
-  })
-  const dropped = parts.filter(({ isDropped }) => isDropped)
-  const renamed = renamedOf(dropped, old, place)
-  const edits = [
-    ...dropped.filter((part) => !renamed.has(part)),
-    ...parts.filter(({ isDropped }) => !isDropped),
-  ]
-  const kept = passing(edits, base, (tried) => next.isSameWith(tried), place)
-  const result = serialize(edited(base, kept), true, place)
-  if (result instanceof TablesError) throw result
-  return { ...row, ...result }
-}
-
-function renamedOf(dropped: readonly Difference[], old: Reading, place: Place): Set<Difference> {
-  const removals = dropped.map((part) => ({ part, path: part.storedAt, value: undefined }))
-  const unread = new Set(passing(removals, old.input, (tried) => old.isSameWith(tried), place))
-  const read = removals.filter((one) => !unread.has(one)).map(({ part }) => part)
-  const isCarried = ({ path, value }: Edit): boolean => {
-    const rowWith = (other: unknown) => edited(old.input, [{ path, value: other }])
-    const [a, b] = neighboursOf(value).map(rowWith)
-    return a && b ? !old.of(a).isSameWith(b) : !old.isSameWith(rowWith(undefined))
-  }
-  const isRenamed = ([part]: readonly Difference[]) =>
-    part !== undefined && leavesOf(part.value, part.storedAt).slice(0, TRIES_MAX).every(isCarried)
-  const atDefault = convertedOf(
-    [...unread].map(({ part }) => part),
-    old,
-    place,
+  const replaced = replacedNames(old, row, update)
+  const untouched = new Set(
+    isRewrite ? [] : [...replaced].filter((name) => !indexed.includes(name)),
   )
-  return new Set([...groupsOf(read, place).filter(isRenamed).flat(), ...atDefault])
-}
-
-/** Of the fields without which the row reads the same, those that the schema converts into a default. */
-function convertedOf(unread: readonly Difference[], old: Reading, place: Place): Difference[] {
-  const variants = unread.flatMap((part) => {
-    const others = typeof part.value === 'boolean' ? [!part.value] : neighboursOf(part.value)
-    return others.length === 0 ? [] : [{ part, others, path: part.storedAt, value: others[0] }]
-  })
-  const ignored = new Set(passing(variants, old.input, (tried) => old.isSameWith(tried), place))
-  const isConverted = ([first]: typeof variants): boolean => {
-    const [a, b] = first?.others.map((value) => edited(old.input, [{ ...first, value }])) ?? []
-    if (first === undefined || a === undefined || !old.changesWith(a)?.length) return false
-    // The schema drops only this value, and not the field.
-    const holder = holderOf({ ...old.of(a).output }, first.path)
-    if (fieldOf(holder, String(first.path.at(-1))) !== undefined) return false
-    return b === undefined || (!old.isSameWith(b) && !old.of(a).isSameWith(b))
+  const readsRight: Test = (tried, rounds) => {
+    const changes = wanted.changesWith(tried, rounds)
+    if (changes === null || changes.length === 0) return changes !== null
+    // A stored value may read differently each time, as with a fallback from the clock.
+    const isReplaced = ([name]: Path) => replaced.has(String(name))
+    return changes.every(isReplaced) && before.changesWith(tried, rounds, isReplaced)?.length === 0
   }
-  const read = variants.filter((one) => !ignored.has(one))
-  return groupsOf(read, place)
-    .filter(isConverted)
-    .flatMap((group) => group.map(({ part }) => part))
-}
-
-function leavesOf(value: unknown, path: Path): Edit[] {
-  if (!isPlainObject(value) && !Array.isArray(value)) return [{ path, value }]
-  return Object.entries(value).flatMap(([name, part]) => leavesOf(part, [...path, name]))
-}
-
-/** One part of the old row as it is stored and read, and of the new one as it is written and read. */
-type Versions = Readonly<Record<'stored' | 'read' | 'row' | 'next', unknown>>
-
-function* differencesOf(versions: Versions, storedAt: Path, path: Path): Generator<Difference> {
-  const { stored, read, row, next } = versions
-  const within = (from: Path[0], to: Path[0]) => {
-    const before = { stored: fieldOf(Object(stored), from), read: fieldOf(Object(read), from) }
-    const after = { row: fieldOf(Object(row), to), next: fieldOf(Object(next), to) }
-    return differencesOf({ ...before, ...after }, [...storedAt, from], [...path, to])
+  const whole = [...untouched]
+    .filter((name) => !gainsDefaults(old.part(name), row[name]))
+    .map((name) => ({ path: [name], value: stored[name] }))
+  const base = withPassing(whole, row, readsRight)
+  const next = base === row ? wanted : old.of(base)
+  const parts = [...candidatesOf(old, next, [], { ...update, untouched, isRewrite })]
+  let kept = edited(base, parts)
+  const fits = parts.length === 0 || readsRight(kept, 1)
+  if (!fits) {
+    const unblocked = parts.length > TRIES_MAX ? parts.filter((part) => !isBlocked(part)) : parts
+    kept = withPassing(unblocked, base, readsRight)
   }
-  if (isEqual(stored, read) || isEqual(stored, row)) return
-  if (isPlainObject(stored) && isPlainObject(read) && isPlainObject(row)) {
-    for (const name of Object.keys(stored)) yield* within(name, name)
-  } else if (
-    Array.isArray(stored) &&
-    Array.isArray(read) &&
-    Array.isArray(row) &&
-    stored.length === read.length
-  ) {
-    if (Array.isArray(next) && next.length === row.length)
-      for (const [from, to] of movesOf(read, next)) yield* within(from, to)
-  } else if (read === undefined ? row === undefined : isEqual(read, next))
-    yield { path, value: stored, storedAt, isDropped: read === undefined }
+  const isComplete = fits && whole.every(({ path, value }) => isEqual(value, valueAt(kept, path)))
+  if (isComplete || isRewrite) return kept
+  const defaults = missingDefaults(old)
+  // A row that lacks defaults predates this schema. Other releases may ignore new fields under its old version.
+  if (fits && defaults.length > 0) return kept
+  return plainMerge(old, wanted.of(kept), { ...update, defaults }, readsRight) ?? kept
 }
 
-/** An element is recognised by its value, wherever it has moved. */
-function* movesOf(
-  before: readonly unknown[],
-  after: readonly unknown[],
-): Generator<[number, number]> {
-  const textOf = (element: unknown) =>
-    JSON.stringify(element, (_, value) => (typeof value === 'bigint' ? `${value}n` : value))
-  const places = new Map<string, number[]>()
-  for (let at = before.length - 1; at >= 0; at--) {
-    const text = textOf(before[at])
-    if (places.get(text)?.push(at) === undefined) places.set(text, [at])
+/** The unnamed fields whose stored value the row replaces, except those derived from a named field. */
+function replacedNames(old: Reading, row: Fields, { fields, before }: Update): Set<string> {
+  const isReplaced = (name: string) =>
+    !Object.hasOwn(fields, name) &&
+    old.field(name) !== undefined &&
+    !old.isAt([name], old.input) &&
+    !isEqual(valueAt(old.input, [name]), row[name])
+  const names = new Set(Object.keys(Object(old.input)).filter(isReplaced))
+  if (names.size === 0) return names
+  const derived = before.changesWith(row, CONFIRMATIONS, ([name]) => names.has(String(name)))
+  for (const [name] of derived ?? []) names.delete(String(name))
+  return names
+}
+
+/** Whether putting back the whole stored value would undo nested defaults that must be drawn only once. */
+function gainsDefaults(old: Reading, value: unknown): boolean {
+  const isAbsent = (path: Path) => valueAt(old.input, path) === undefined
+  const paths = differences(old.input, value)
+  const added = paths.filter(isAbsent).map((path) => valueAt(value, path))
+  if (added.length === 0 || added.length === paths.length) return added.length > 0
+  const known = new Set(JSON.stringify(old.input).match(TIMESTAMPS))
+  const times = JSON.stringify(added).match(TIMESTAMPS) ?? []
+  return times.some((time) => !known.has(time)) || old.unstable.some(isAbsent)
+}
+
+/** Yields the stored values that the new row lacks. `old` and `next` are the same part of both rows. */
+function* candidatesOf(old: Reading, next: Reading, path: Path, walk: Walk): Generator<Candidate> {
+  if (isEqual(old.input, old.output) || isEqual(old.input, next.input)) return
+  const versions = [old.input, old.output, next.input]
+  const isUntouched = walk.untouched.has(path[0])
+  if (versions.every(isPlainObject)) yield* candidatesOfObject(old, next, path, walk)
+  else if (versions.every(Array.isArray)) {
+    if (isUntouched || missingNames(old.input, old.output).length > 0)
+      yield* candidatesOfArray(old, next, path, walk)
+  } else if (isUntouched && path.length > 1) yield { path, value: old.input }
+}
+
+function* candidatesOfObject(
+  old: Reading,
+  next: Reading,
+  path: Path,
+  walk: Walk,
+): Generator<Candidate> {
+  const given = Object(valueAt(walk.fields, path))
+  for (const [name, value] of Object.entries(Object(old.input))) {
+    const at = [...path, name]
+    if (Object.hasOwn(given, name) && given[name] === undefined) continue
+    // Like `set`, an update does not store an input such as a password. It may clear a stored one.
+    const clears = !value && valueAt(walk.before.input, at) !== undefined
+    if (path.length === 0 && walk.applied.includes(name) && !clears) continue
+    if (old.field(name) !== undefined) {
+      if (value !== old.field(name)) yield* candidatesOf(old.part(name), next.part(name), at, walk)
+      continue
+    }
+    if (valueAt(next.input, [name]) !== undefined) continue
+    // A schema that returns the field as `undefined` knows it, so this is a replaced value.
+    const isIndexed = path.length === 0 && walk.indexed.includes(name)
+    const isCleared =
+      isIndexed ||
+      Object.hasOwn(given, name) ||
+      (walk.isRewrite && (value === null || value === ''))
+    if (isCleared && Object.hasOwn(Object(old.output), name)) continue
+    const target = newNameOf(name, old, next)
+    if (target !== undefined && isEqual(value, old.field(target))) continue
+    yield { path: at, value, holder: next }
+    // A renamed object takes its unknown fields along.
+    if (target !== undefined && valueAt(old.input, [target]) === undefined)
+      yield* candidatesOf(old.part(name, target), next.part(target), [...path, target], walk)
   }
-  for (const [to, element] of after.entries()) {
-    const from = places.get(textOf(element))?.pop()
-    if (from !== undefined) yield [from, to]
+}
+
+function* candidatesOfArray(
+  old: Reading,
+  next: Reading,
+  path: Path,
+  walk: Walk,
+): Generator<Candidate> {
+  const [origins, targets] = [originsOf(old), originsOf(next)]
+  const known = namesOf(old.output)
+  // A rewrite drops the elements that the schema filters out, unless they may have unknown fields.
+  const mayShrink = walk.isRewrite && [...namesOf(old.input)].every((name) => known.has(name))
+  const isComplete =
+    (mayShrink || origins.length === Object(old.input).length) &&
+    ![...origins, ...targets].includes(undefined)
+  const sources = matches(old.output, next.output, stableNames(old))
+  const isSame = sources.length === origins.length && sources.every((from, to) => from === to)
+  const isNamed = Object.hasOwn(walk.fields, path[0] ?? '')
+  if (isSame ? !isComplete : !isNamed) {
+    yield { path, value: old.input }
+    return
+  }
+  for (const [index, source] of sources.entries()) {
+    if (source === undefined) continue
+    const [from, to] = [origins[source], targets[index]]
+    if (from === undefined || to === undefined) {
+      if (fieldsOf(valueAt(old.output, [source])).length === 0) continue
+      const message = `cannot match the elements of ${nameOf(path)} to their unknown fields: replace the row with \`set\``
+      throw new TablesError('Invalid', message, walk.place)
+    }
+    yield* candidatesOf(old.part(from, source), next.part(to, index), [...path, to], walk)
   }
 }
 
-function isRemovedBy(fields: unknown, [step, ...rest]: Path): boolean {
-  if (step === undefined || !Object.hasOwn(Object(fields), step)) return false
-  const value = fieldOf(Object(fields), step)
-  return value === undefined || isRemovedBy(value, rest)
+/** Checks a field of an array element without reading the other elements, which would take quadratic time. */
+function isBlocked({ path, value, holder }: Candidate): boolean {
+  if (!holder?.budget.allowsSearch || path.every((step) => typeof step === 'string')) return false
+  const element = merged(holder.input, { [String(path.at(-1))]: value })
+  return !holder.isSameWith(element, CONFIRMATIONS) && holder.isSameWith(holder.input)
 }
 
-/** Returns the edits with which the row passes the test. */
-function passing<E extends Edit>(
-  edits: E[],
-  row: Fields,
-  test: (row: Fields) => boolean,
-  place: Place,
-): E[] {
-  if (edits.length === 0 || test(edited(row, edits))) return edits
-  let passed: E[] = []
-  for (const group of groupsOf(edits, place)) {
-    const tried = [...passed, ...group]
-    if (test(edited(row, tried))) passed = tried
-  }
-  return passed
-}
-
-/** Few edits are tried one by one. Of many, those of one name go together, as in the elements of an array. */
-function groupsOf<E extends Edit>(edits: readonly E[], place: Place): E[][] {
-  if (edits.length <= TRIES_MAX) return edits.map((edit) => [edit])
-  const groups = new Map<unknown, E[]>()
-  for (const edit of edits) {
-    const name = `${edit.path[0]} ${edit.path.findLast((step) => typeof step === 'string')}`
-    if (groups.get(name)?.push(edit) === undefined) groups.set(name, [edit])
-  }
-  if (groups.size <= GROUPS_MAX) return [...groups.values()]
-  const message = `the schema changes over ${GROUPS_MAX} fields of the stored row: replace it with \`set\``
-  throw new TablesError('TooLarge', message, place)
-}
-
-const holderOf = (row: Fields, path: Path): Fields =>
-  path.slice(0, -1).reduce((part, step) => Object(fieldOf(part, step)), row)
-
-function edited(row: Fields, edits: readonly Edit[]): Fields {
+/** Applies the edits that pass the test, by bisection. An edit is left out only after repeated failures. */
+function withPassing(edits: readonly Field[], row: unknown, test: Test): unknown {
   if (edits.length === 0) return row
-  const result = cloneOf(row)
-  for (const { path, value } of edits) {
-    const holder = holderOf(result, path)
-    const name = String(path.at(-1))
-    if (value === undefined) Reflect.deleteProperty(holder, name)
-    // An assignment to `__proto__` would not make a field.
-    else Reflect.defineProperty(holder, name, { value, enumerable: true, configurable: true })
-  }
-  return result
+  const all = edited(row, edits)
+  if (test(all, edits.length === 1 ? CONFIRMATIONS : 1)) return all
+  if (edits.length === 1) return row
+  const half = edits.length >> 1
+  return withPassing(edits.slice(half), withPassing(edits.slice(0, half), row, test), test)
+}
+
+/** The fields that are read but not stored, although the stored shape accepts and uses them. */
+function missingDefaults(old: Reading): string[] {
+  const rowWith = (name: string, value: unknown) => merged(old.input, { [name]: value })
+  const isUsed = (name: string) =>
+    old.of(rowWith(name, old.field(name))).output !== undefined &&
+    !old.isSameWith(rowWith(name, wrapped(old.field(name))), CONFIRMATIONS)
+  return Object.keys(Object(old.output))
+    .filter((name) => old.field(name) !== undefined && valueAt(old.input, [name]) === undefined)
+    .filter(
+      (name, at) =>
+        at >= TRIES_MAX || isUsed(name) || old.unstable.some(([first]) => first === name),
+    )
+}
+
+/** Returns the row in its stored shape with the named fields, if that reads as intended. */
+function plainMerge(
+  old: Reading,
+  kept: Reading,
+  update: Update & { readonly defaults: readonly string[] },
+  readsRight: Test,
+): unknown {
+  const { fields, indexed, before, defaults } = update
+  // A field that this shape lacks is added only if its value changes.
+  const named = Object.keys(fields).filter(
+    (name) => valueAt(old.input, [name]) !== undefined || !before.isAt([name], kept.output),
+  )
+  const start = merged(old.input, picked(kept.input, named))
+  const changes = kept.changesWith(start)
+  if (changes === null) return undefined
+  const isDerived = (name: string) => !before.isAt([name], kept.output)
+  // Defaults, derived values and indexed values are still stored, where this shape permits.
+  const additions = Object.keys(merged(start, Object(kept.input)))
+    .filter(
+      (name) =>
+        defaults.includes(name) ||
+        isDerived(name) ||
+        indexed.includes(name) ||
+        (Object.hasOwn(start, name) && gainsDefaults(old.part(name), valueAt(kept.input, [name]))),
+    )
+    .map((name) => ({ path: [name], value: valueAt(kept.input, [name]) }))
+  const isNoWorse: Test = (tried, rounds) =>
+    (kept.changesWith(tried, rounds)?.length ?? Number.POSITIVE_INFINITY) <= changes.length
+  const row = withPassing(additions, start, isNoWorse)
+  const isOutdated = (name: string) => isDerived(name) && !kept.isAt([name], row)
+  return !indexed.some(isOutdated) && readsRight(row, CONFIRMATIONS) ? row : undefined
 }

@@ -6,7 +6,7 @@ import type { Transaction } from '../engine/transaction.js'
 import { isPlainObject } from '../format/json.js'
 import { startingWith } from '../format/paths.js'
 import { membersOf } from '../format/values.js'
-import { Reading, TRIES_MAX } from './reading.js'
+import { readingOf, TRIES_MAX } from './reading.js'
 
 const RANGE = ['equals', 'prefix', 'gt', 'gte', 'lt', 'lte']
 const OPTIONS = [...RANGE, 'after', 'limit', 'reverse', 'raw', 'signal', 'timeoutMs']
@@ -26,10 +26,14 @@ export function checkQuery(table: string, query: unknown): string[] {
       throw invalid(`\`equals\` needs a value, and is ${inspect(query.equals, SHOWN)}`)
   }
   const unknown = Object.keys(query).filter((name) => !OPTIONS.includes(name))
-  const word = unknown.find((name) => CONDITION.test(name))
+  const word = unknown.find((name) => isCondition(query, name))
   if (word !== undefined) throw invalid(`"${word}" is no condition: there are ${RANGE.join(', ')}`)
   return unknown
 }
+
+/** An optional filter that is not set asks for all rows, so nothing is ignored. */
+const isCondition = (query: unknown, name: string): boolean =>
+  CONDITION.test(name) && Object(query)[name] !== undefined
 
 /** A framework may hand a program the options of a request as an instance of a class. */
 function isQuery(query: unknown): query is object {
@@ -50,7 +54,9 @@ export async function refuseFields(
   const sample = isPlainObject(row) ? row : {}
   const isChecked = (name: string) =>
     schema !== undefined &&
-    new Reading({ ...sample, [name]: Symbol() }, schema).rejected.includes(name)
+    readingOf({ ...sample, [name]: Symbol() }, schema, { table }).rejected.some(
+      ([first]) => first === name,
+    )
   const isField = (name: string) =>
     indexing.declared.some((index) => index.table === table && index.on.includes(name)) ||
     Object.hasOwn(sample, name) ||
@@ -64,7 +70,9 @@ export async function refuseFields(
 
 /** The lists of jobs have no range. */
 export function refuseConditions(queue: string, options: unknown): void {
-  const word = Object.keys(Object(options)).find((one) => one === 'equals' || CONDITION.test(one))
+  const word = Object.keys(Object(options)).find(
+    (one) => one === 'equals' || isCondition(options, one),
+  )
   if (word === undefined) return
   const message = `"${word}" is no condition: jobs are listed only by \`state\``
   throw new TablesError('Invalid', message, { table: queue })

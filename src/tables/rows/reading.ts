@@ -1,87 +1,138 @@
-/** What a schema makes of a row, and whether it makes the same of another. */
-import { types } from 'node:util'
+/** A value, what the schema reads from it, and how that reading changes with another value. */
 import type { Schema } from '../api/api.js'
-import { agrees, isEqual } from '../format/equality.js'
-import { cloneOf, fieldOf } from '../format/json.js'
-import { rejectedFields, validate } from '../format/values.js'
+import { type Place, TablesError } from '../api/errors.js'
+import { isEqual } from '../format/equality.js'
+import { differences, merged, type Path, valueAt } from '../format/fields.js'
+import { cloneOf, fieldOf, isPlainObject } from '../format/json.js'
+import { type Outcome, outcomeOf } from '../format/values.js'
 
-/** A search tries at most so many fields or values, since each try runs the schema. */
+/** A search tries at most this many fields, since each try runs the schema. */
 export const TRIES_MAX = 32
+/** A random default fakes the same difference this often with a probability below 4^-16. */
+export const CONFIRMATIONS = 16
+/** Searches may pass this many values to the schema, plus this many rows. A write fails at three times that. */
+const BUDGET = { values: 200_000, rows: 200 }
 
-export type Fields = Readonly<Record<string, unknown>>
+type Read = (input: unknown) => Outcome
 
 export class Reading {
-  readonly input: Fields
-  readonly schema: Schema<unknown>
+  readonly input: unknown
   /** Undefined if the schema rejects the input. */
-  readonly output: Fields | undefined
-  /** The fields that the schema names when it rejects the input. */
-  readonly rejected: readonly string[] = []
-  #isUnchanged: boolean | undefined
+  readonly output: unknown
+  /** The paths that the schema reports when it rejects the input. */
+  readonly rejected: Outcome['rejected']
+  readonly budget: WorkBudget
+  readonly #read: Read
+  #unstable: Path[] | undefined
 
-  constructor(input: Fields, schema: Schema<unknown>) {
+  constructor(input: unknown, read: Read, budget: WorkBudget, outcome = read(input)) {
     this.input = input
-    this.schema = schema
-    try {
-      this.output = Object(validate(cloneOf(input), schema, {}))
-    } catch (error) {
-      this.rejected = rejectedFields(error)
-    }
+    this.output = outcome.output
+    this.rejected = outcome.rejected
+    this.budget = budget
+    this.#read = read
   }
 
-  /** Whether the schema returns the input as it is, as it does with most rows. */
-  get isUnchanged(): boolean {
-    this.#isUnchanged ??= isEqual(this.input, this.output)
-    return this.#isUnchanged
+  /** The fields of the input that reads omit. */
+  get omitted(): string[] {
+    return Object.keys(Object(this.input)).filter((name) => this.field(name) === undefined)
   }
 
-  /** The fields of the input that the output lacks. */
-  get dropped(): string[] {
-    return Object.keys(this.input).filter((name) => this.field(name) === undefined)
+  /** The paths whose values vary between reads, such as random defaults. */
+  get unstable(): Path[] {
+    this.#unstable ??= Array.from({ length: CONFIRMATIONS }, () =>
+      differences(this.output, this.of(this.input).output),
+    ).flat()
+    return this.#unstable
   }
 
-  of(input: Fields): Reading {
-    return new Reading(input, this.schema)
+  of(input: unknown): Reading {
+    return new Reading(input, this.#read, this.budget)
   }
 
   field(name: string): unknown {
-    return fieldOf(this.output ?? {}, name)
+    return fieldOf(Object(this.output), name)
+  }
+
+  /** Narrows the reading to a field or element, which is at `from` in the input and `to` in the output. */
+  part(from: Path[0], to = from): Reading {
+    const { input } = this
+    const isElement = Array.isArray(input)
+    let length: number | undefined
+    const holderOf = (value: unknown): unknown => {
+      if (!isElement) return merged(input, { [from]: value })
+      // The array may have a minimum length.
+      length ??= this.#read([valueAt(input, [from])]).output ? 1 : Math.min(input.length, TRIES_MAX)
+      return Array(length).fill(value)
+    }
+    const read: Read = (value) => {
+      const outcome = this.#read(holderOf(value))
+      return { ...outcome, output: valueAt(outcome.output, [isElement ? 0 : to]) }
+    }
+    const outcome = { output: valueAt(this.output, [to]), rejected: [] }
+    return new Reading(valueAt(input, [from]), read, this.budget, outcome)
   }
 
   /**
-   * Returns the fields that read otherwise with another input, or null if one of the two is rejected.
-   * A value from the clock or from chance does not count: it differs even for the same input.
+   * Returns the paths that read differently with another input, or null if the schema rejects it.
+   * A difference counts only if it recurs in each round, which excludes clocks and random values.
    */
-  changesWith(input: Fields): string[] | null {
-    const other = this.of(input)
-    if (this.output === undefined || other.output === undefined) return null
-    const differing = differingFields(this.output, other.output)
-    if (differing.length === 0) return differing
-    const again = this.of(this.input)
-    return differing.filter(
-      (name) => !agrees(this.field(name), other.field(name), again.field(name)),
-    )
+  changesWith(input: unknown, rounds = 1, counts = (_: Path) => true): Path[] | null {
+    const { output } = this.of(input)
+    if (output === undefined) return null
+    let paths = differences(this.output, output).filter(counts)
+    for (let round = 0; round < rounds && paths.length > 0; round++) {
+      const other = round === 0 ? output : this.of(input).output
+      const again = this.of(this.input).output
+      paths = paths.filter((path) => this.isAt(path, again) && !this.isAt(path, other))
+    }
+    return paths
   }
 
-  isSameWith(input: Fields): boolean {
-    return this.changesWith(input)?.length === 0
+  isSameWith(input: unknown, rounds = 1): boolean {
+    return this.changesWith(input, rounds)?.length === 0
+  }
+
+  /** Whether another output equals this one at the path. */
+  isAt(path: Path, output: unknown): boolean {
+    return isEqual(valueAt(this.output, path), valueAt(output, path))
   }
 }
 
-export function differingFields(a: Fields, b: Fields): string[] {
-  return Object.keys({ ...a, ...b }).filter((name) => !isEqual(fieldOf(a, name), fieldOf(b, name)))
+export function readingOf(row: unknown, schema: Schema<unknown>, place: Place): Reading {
+  const budget = new WorkBudget(place)
+  const read: Read = (input) => {
+    budget.spend(sizeOf(input))
+    return outcomeOf(cloneOf(input), schema)
+  }
+  return new Reading(row, read, budget)
 }
 
-/** Returns two other values that a schema probably accepts as well, if the type has any. */
-export function neighboursOf(value: unknown): unknown[] {
-  if (typeof value === 'string') return [`${value}a`, `${value}b`]
-  if (typeof value === 'number') return [value + 1, value - 1]
-  return types.isDate(value) ? [1, -1].map((ms) => new Date(value.getTime() + ms)) : []
+/** Limits the schema runs of one write. Optional searches stop first, and keep the fields in question. */
+class WorkBudget {
+  readonly #place: Place
+  #spent = 0
+  #limit = 0
+
+  constructor(place: Place) {
+    this.#place = place
+  }
+
+  get allowsSearch(): boolean {
+    return this.#spent < this.#limit
+  }
+
+  spend(values: number): void {
+    this.#spent += values
+    this.#limit = Math.max(this.#limit, BUDGET.values + BUDGET.rows * values)
+    if (this.#spent <= 3 * this.#limit) return
+    const message = 'the schema changes too many fields of the stored row: replace it with `set`'
+    throw new TablesError('TooLarge', message, this.#place)
+  }
 }
 
-/** Returns the row with these fields, and without those that are undefined. */
-export function merged(row: Fields, fields: Fields): Fields {
-  const result = { ...row, ...fields }
-  for (const name of Object.keys(fields)) if (fields[name] === undefined) delete result[name]
-  return result
+function sizeOf(value: unknown, parents: readonly unknown[] = []): number {
+  if ((!isPlainObject(value) && !Array.isArray(value)) || parents.includes(value)) return 1
+  const chain = [...parents, value]
+  return Object.values(value).reduce((sum: number, member) => sum + sizeOf(member, chain), 1)
 }

@@ -5,9 +5,11 @@ import type { RewriteOptions, RewriteReport } from '../api/rewrite-api.js'
 import { inBatches } from '../engine/batches.js'
 import type { Engine } from '../engine/engine.js'
 import { clashOf, isNamed } from '../format/catalog.js'
+import { missingNames } from '../format/fields.js'
 import { isPlainObject } from '../format/json.js'
 import { placeOf, startingWith } from '../format/paths.js'
 import { isOverdue } from '../format/timers.js'
+import { membersOf } from '../format/values.js'
 import { DuplicateSearch } from '../indexes/duplicate-search.js'
 import { listIndexes } from '../indexes/index-calls.js'
 import { BadChange, type Rule, rewritten } from './rewritten.js'
@@ -29,6 +31,7 @@ interface Result {
   readonly path: string
   readonly text?: string
   readonly isChanged?: boolean
+  readonly removed?: readonly string[]
   readonly error?: unknown
 }
 
@@ -48,10 +51,15 @@ export async function rewrite(
     })
 
   const counts = { rows: 0, changed: 0, rejected: 0, duplicates: 0 }
-  const first: RewriteReport['first'] = { changed: [], rejected: [], duplicates: [] }
+  const first: RewriteReport['first'] = { changed: [], rejected: [], duplicates: [], removed: [] }
   const search = new DuplicateSearch(dryRun ? rule.indexes : [])
   for await (const results of resultsOf(engine, rule, dryRun, call)) {
-    for (const { path, text, isChanged, error } of results) {
+    for (const { path, text, isChanged, removed = [], error } of results) {
+      for (const field of removed) {
+        const known = first.removed.find((one) => one.field === field)
+        if (known !== undefined) known.rows++
+        else if (first.removed.length < FINDINGS_MAX) first.removed.push({ field, rows: 1 })
+      }
       counts.rows++
       search.add(path, text)
       if (error instanceof DuplicateError) {
@@ -128,10 +136,19 @@ async function* resultsOf(
   }
 }
 
+/** A removed object is listed without its own fields. */
+function removedFields(before: string, after: string): string[] {
+  const names = new Set(missingNames(membersOf(before).row, membersOf(after).row))
+  return [...names]
+    .filter((name) => !names.has(name.slice(0, name.lastIndexOf('.'))))
+    .map((name) => name.slice('value.'.length, MESSAGE_LENGTH_MAX))
+}
+
 function resultOf(path: string, before: string, rule: Rule): Result {
   try {
     const text = rewritten(path, before, rule)
-    return { path, text, isChanged: text !== before }
+    if (text === before) return { path, text }
+    return { path, text, isChanged: true, removed: removedFields(before, text) }
   } catch (error) {
     if (!(error instanceof TablesError)) throw error
     return { path, text: before, error }

@@ -13,7 +13,7 @@ import { never } from '../store/waiting.js'
 import { queriesOf } from './by.js'
 import { checkQuery, refuseFields } from './query.js'
 import { updated } from './update.js'
-import { refuseWriteBack } from './write-back.js'
+import { lostSourceCheck, refuseWriteBack } from './write-back.js'
 
 /** So many fields of one value are named in warnings. */
 const UNSTORED_MAX = 8
@@ -56,20 +56,23 @@ export function rowsOf(
     key: Key,
     row: Storable,
     expires: string | undefined,
-    names?: readonly string[],
+    { names, check }: { names?: readonly string[]; check?: ((before: string) => void) | undefined },
   ): string => {
     const text = textOf(row, expires)
     requireIndexable(indexes, row, key)
-    if (schema === undefined || !row.isInput) transaction.set(path, text)
-    else {
+    if (schema === undefined || !row.isInput) {
+      if (check === undefined) transaction.set(path, text)
+      else transaction.replace(path, text, check)
+    } else {
       scope.warn(
         `${table} stores the input of its schema, as the output cannot be stored or would change ` +
           'again. So the fields that it strips are stored',
       )
       warnOfUnstored(scope, table, row.unstored)
-      transaction.replace(path, text, (old) =>
-        refuseWriteBack(old, row, schema, { table, key }, names),
-      )
+      transaction.replace(path, text, (old) => {
+        check?.(old)
+        refuseWriteBack(old, row, schema, { table, key }, names)
+      })
     }
     return text
   }
@@ -83,7 +86,7 @@ export function rowsOf(
     const old = writes.has(path) ? writes.get(path) : read
     if (old === undefined) return undefined
     const row = updated(old, fields, { schema, indexed: indexes.flatMap(({ on }) => on) }, place)
-    return rowOf(key, put(path, key, row, expires ?? expiryOf(old), Object.keys(fields)))
+    return rowOf(key, put(path, key, row, expires ?? expiryOf(old), { names: Object.keys(fields) }))
   }
   // This runs for each table in each call, so it avoids spreads.
   const readers = readersOf(scope, table, schema, rowOf)
@@ -102,7 +105,13 @@ export function rowsOf(
     set(key, row, options = {}) {
       checkOptions('set', options)
       const [path, expires] = [pathOf(table, key), expiryIn(key, options.ttlMs)]
-      put(path, key, storableOf(row, schema, true, { table, key }), expires)
+      const stored = storableOf(row, schema, true, { table, key })
+      const { reads, writes } = transaction.run
+      const check =
+        schema === undefined || stored.isAsGiven
+          ? undefined
+          : lostSourceCheck(row, schema, { table, key }, reads.has(path) || writes.has(path))
+      put(path, key, stored, expires, { check })
     },
     update: (key, fields, options) => transaction.run.watched(update(key, fields, options)),
     delete(key, options?: unknown) {

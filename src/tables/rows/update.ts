@@ -1,35 +1,19 @@
 /**
- * The row that `update` stores.
- *
- * A program names fields of the row as it reads it, but the store may have an older or a newer shape.
- * A Standard Schema does not describe itself, so all that is known of it comes from running it:
- *
- * 1. Find an input of today's shape that reads as the stored row does. Usually that is the row as it is
- *    read. A field that the schema would transform a second time keeps its stored value (upgraded.ts).
- * 2. Merge the named fields into that input, and treat the result as `set` does.
- * 3. Put back what the schema has dropped or replaced, wherever the row still reads the same (kept.ts).
- *
- * Where step 1 finds nothing, the fields are merged into the stored row, and refused if that loses one.
+ * The row that `update` stores: merge, check the result by reading it, and keep every stored value that
+ * does not change that reading. docs/internals/tables.md lists the steps.
  */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
 import { isEqual } from '../format/equality.js'
-import { cloneOf, copyOf, fieldOf, isPlainObject } from '../format/json.js'
+import { type Fields, merged, picked } from '../format/fields.js'
+import { cloneOf, copyOf, isPlainObject, serialize } from '../format/json.js'
 import { decode, type Storable, storableOf, validate } from '../format/values.js'
+import { baseOf, storedBaseOf } from './base.js'
+import { refuseIgnored, refuseOldUnit, refusePaths } from './ignored.js'
 import { withKept } from './kept.js'
-import { withNewNames } from './moved.js'
-import {
-  differingFields,
-  type Fields,
-  merged,
-  neighboursOf,
-  Reading,
-  TRIES_MAX,
-} from './reading.js'
-import { upgradedInput } from './upgraded.js'
-
-/** A schema that looks at a field rejects this value, or reads the row otherwise. */
-const PROBE = Symbol('probe')
+import { newNameOf } from './matching.js'
+import { CONFIRMATIONS, type Reading, readingOf, TRIES_MAX } from './reading.js'
+import { refuseLostSource } from './write-back.js'
 
 export function updated(
   text: string,
@@ -45,124 +29,79 @@ export function updated(
       '`update` needs a row and fields that are plain objects',
       place,
     )
+  refusePaths(stored, fields, schema, place)
   if (schema === undefined) return storableOf({ ...stored, ...fields }, schema, true, place)
-  const found = new Reading(stored, schema)
-  // The fields may mend a row that the schema rejects.
-  const mended = found.output === undefined ? found.of(merged(stored, fields)) : found
-  if (mended.output === undefined) {
-    const { rejected } = mended
-    if (rejected.length === 0 || rejected.some((name) => !Object.hasOwn(fields, name)))
-      validate(cloneOf(mended.input), schema, place, true)
-    return storableOf(mended.input, schema, true, place)
+  const found = readingOf(stored, schema, place)
+  const simple = simpleMerge(found, fields)
+  if (simple !== undefined) return simple
+
+  const isRepair = found.output === undefined
+  const applied = isRepair ? Object.keys(fields) : inputOnlyNames(found, fields)
+  const old = applied.length === 0 ? found : found.of(merged(stored, picked(fields, applied)))
+  if (old.output === undefined) {
+    const blamesFields = old.rejected.every(([name = '']) => Object.hasOwn(fields, name))
+    if (isRepair && !blamesFields) validate(cloneOf(old.input), schema, place, true)
+    return storableOf(old.input, schema, true, place)
   }
-
-  const { old, rest } = withInputFields(mended, fields)
-  const upgraded = upgradedInput(old)
-  const input = upgraded === undefined ? merged(old.input, rest) : withRevealed(old, upgraded, rest)
-  const row = storableOf(input, schema, true, place)
-  if (upgraded === undefined || row.isInput || !(row.isAsGiven || isEqual(copyOf(row), input)))
-    refuseLost(old, old.of(input), { fields: rest, isUpgraded: upgraded !== undefined }, place)
-  return withKept(row, old, { fields, indexed, found }, place)
-}
-
-/** Applies the fields that only the stored shape has, such as the old name of a renamed one, and renames them. */
-function withInputFields(stored: Reading, fields: Fields): { old: Reading; rest: Fields } {
-  if (stored.isUnchanged) return { old: stored, rest: fields }
-  let old = stored
-  const rest = { ...fields }
-  const unread = Object.keys(fields).filter((name) => stored.field(name) === undefined)
-  for (const name of unread.slice(0, TRIES_MAX)) {
-    if (fields[name] === undefined) continue
-    const next = old.of({ ...old.input, [name]: fields[name] })
-    if (next.output === undefined || next.field(name) !== undefined || ignores(next, name)) continue
-    old = next
-    delete rest[name]
-  }
-  return { old: withNewNames(old, fields), rest }
-}
-
-/** The named fields may make the schema read stored ones that it has dropped, as by another variant of a union. */
-function withRevealed(old: Reading, upgraded: Fields, fields: Fields): Fields {
-  const rowWith = (names: readonly string[]) =>
-    merged(
-      { ...upgraded, ...Object.fromEntries(names.map((name) => [name, old.input[name]])) },
-      fields,
-    )
-  const { dropped } = old
-  if (dropped.length === 0) return merged(upgraded, fields)
-  const withAll = old.of(rowWith(dropped))
-  return rowWith(dropped.filter((name) => withAll.field(name) !== undefined))
-}
-
-function refuseLost(
-  old: Reading,
-  next: Reading,
-  update: { readonly fields: Fields; readonly isUpgraded: boolean },
-  place: Place,
-): void {
-  const { fields, isUpgraded } = update
-  for (const name of Object.keys(fields)
-    .filter((one) => !isEqual(fields[one], next.field(one)))
-    .slice(0, TRIES_MAX)) {
-    const lost = (why: string) =>
-      new TablesError('Invalid', `value.${name} would be lost, as ${why}`, place)
-    if (isConverted(next, name) || (!isUpgraded && isIgnored(old, next, fields, name)))
-      throw lost(
-        'the stored shape differs, and the schema cannot read its own output for this row: replace the row with `set`',
-      )
-    const source = isUpgraded ? sourceOf(old, next, fields, name) : undefined
-    if (source !== undefined)
-      throw lost(
-        `the schema takes it from value.${source}: update that field too, or let the schema drop it`,
-      )
-  }
-}
-
-/** For a field that is merged into the stored row, whose shape may lack it. */
-function isIgnored(old: Reading, next: Reading, fields: Fields, name: string): boolean {
-  if (isPlainObject(old.output)) {
-    const unlikeSet = next.changesWith(merged(old.output, fields))
-    if (unlikeSet !== null) return unlikeSet.includes(name)
-  } else if (!(name in Object(old.output))) return false
-  return !isEqual(fields[name], old.field(name)) && ignores(next, name) && ignores(old, name)
-}
-
-/** Whether the field has the unit of an old version: it would read otherwise under today's number. */
-function isConverted(row: Reading, name: string): boolean {
-  if (!Object.hasOwn(row.input, name) || ignores(row, name)) return false
-  const isNumber = (one: string) =>
-    [fieldOf(row.input, one), row.field(one)].every((value) => typeof value === 'number')
-  const versions = differingFields(row.input, row.output ?? {}).filter(
-    (one) => one !== name && row.field(one) !== undefined,
+  const names = Object.keys(fields).filter(
+    (name) => !applied.includes(name) || old.field(name) !== undefined,
   )
-  return versions.slice(0, TRIES_MAX).some((version) => {
-    const changes = row.changesWith({ ...row.input, [version]: row.field(version) })
-    return changes?.includes(name) ?? (isNumber(name) && isNumber(version))
-  })
+  const rest = picked(fields, names)
+  const base = baseOf(old)
+  const input = merged(withRevealed(old, base ?? storedBaseOf(old), rest), rest)
+  const row = storableOf(input, schema, true, place)
+  const before = isRepair ? old : found
+  if (!row.isAsGiven && names.length > 0) {
+    const next = old.of(input)
+    refuseIgnored(before, next, rest, place)
+    if (base === undefined) refuseOldUnit(next, rest, place)
+    refuseLostSource(old, next, { ...input, ...fields }, place, names)
+  }
+  if (isEqual(old.input, old.output)) return row
+  const kept = withKept(old, old.of(copyOf(row)), { fields, applied, indexed, before, place })
+  return { ...row, ...storableOf(kept, undefined, true, place) }
 }
 
-function ignores(row: Reading, name: string): boolean {
-  return [undefined, PROBE].every((value) => row.isSameWith(merged(row.input, { [name]: value })))
+/** The common case: the schema changes no value before or after the merge, and only omits unknown fields. */
+function simpleMerge(old: Reading, fields: Fields): Storable | undefined {
+  const { input, output, omitted } = old
+  if (!isPlainObject(output) || !isEqual(merged(input, picked({}, omitted)), output)) return
+  const row = serialize(merged(input, fields), true, {})
+  if (row instanceof TablesError) return
+  const next = old.of(copyOf(row))
+  const isUnknown = (name: string) =>
+    !Object.hasOwn(output, name) && newNameOf(name, old, next) === undefined
+  return isEqual(next.output, merged(output, fields)) && omitted.every(isUnknown) ? row : undefined
 }
 
-/**
- * Returns the old name of a field that the schema renames, and also passes on:
- *
- * 1. `{ mail: 'a' }` is read as `{ mail: 'a', email: 'a' }`.
- * 2. `email` becomes 'b', and the schema replaces it by `mail` again.
- */
-function sourceOf(old: Reading, next: Reading, fields: Fields, name: string): string | undefined {
-  const [value, read] = [fields[name], next.field(name)]
-  if (value === undefined || read === undefined || !isEqual(read, old.field(name))) return undefined
-  const others = Object.keys(next.input).filter((one) => !Object.hasOwn(fields, one))
-  return others.slice(0, TRIES_MAX).find((other) => {
-    const rowWith = (one: unknown) => next.of(merged(next.input, { [other]: one }))
-    // A field that is derived, and not renamed, gets no value of its own without its source.
-    const without = rowWith(undefined)
-    if (!without.changesWith({ ...without.input, [name]: read })?.includes(name)) return false
-    if (typeof value === 'boolean') return rowWith(value).field(name) === value
-    // A limit lets the value pass from one of its sides.
-    const [a, b] = neighboursOf(value).map((one) => rowWith(one).field(name))
-    return !isEqual(a, b) && !isEqual(a, value) && !isEqual(b, value)
-  })
+/** The named fields that the schema uses but does not return, such as an old name. They apply to the stored row. */
+function inputOnlyNames(old: Reading, fields: Fields): string[] {
+  return Object.keys(fields)
+    .filter((name) => fields[name] !== undefined && old.field(name) === undefined)
+    .slice(0, TRIES_MAX)
+    .filter((name) => {
+      const next = old.of(merged(old.input, picked(fields, [name])))
+      if (next.output === undefined || next.field(name) !== undefined) return false
+      const others = [old.input, merged(old.input, { [name]: undefined })]
+      return others.some((other) => !next.isSameWith(other, CONFIRMATIONS))
+    })
+}
+
+/** Adds the omitted fields that only matter after the update, such as those of another variant of a union. */
+function withRevealed(old: Reading, base: Fields, fields: Fields): Fields {
+  const omitted = old.omitted.filter((name) => !Object.hasOwn(base, name))
+  if (omitted.length === 0 || Object.keys(fields).length === 0) return base
+  const baseWith = (names: readonly string[]) => merged(base, picked(old.input, names))
+  const [bare, whole] = [old.of(merged(base, fields)), old.of(merged(baseWith(omitted), fields))]
+  if (isEqual(bare.output, whole.output)) return base
+  const before = old.of(baseWith(omitted))
+  const isRevealed = (name: string, at: number) => {
+    if (whole.field(name) !== undefined) return before.field(name) === undefined
+    if (at >= TRIES_MAX || !old.isSameWith(baseWith([name]))) return false
+    // An old name must not hide that the new value is invalid.
+    if (bare.output === undefined) return bare.rejected.some(([first]) => first === name)
+    const changes = bare.changesWith(merged(baseWith([name]), fields)) ?? []
+    return changes.length > 0 && changes.every(([first = '']) => !Object.hasOwn(fields, first))
+  }
+  return baseWith(omitted.filter(isRevealed))
 }

@@ -1,8 +1,40 @@
 /** Writing a row again: which value must not be written back. */
 import type { Schema } from '../api/api.js'
 import { type Place, TablesError } from '../api/errors.js'
-import { copyOf, isPlainObject } from '../format/json.js'
+import { isAlike, isEqual } from '../format/equality.js'
+import {
+  differences,
+  edited,
+  fieldsOf,
+  missingNames,
+  nameOf,
+  type Path,
+  valueAt,
+} from '../format/fields.js'
+import { cloneOf, copyOf, isPlainObject } from '../format/json.js'
 import { decode, membersOf, outputOf, type Storable } from '../format/values.js'
+import { baseOf } from './base.js'
+import { CONFIRMATIONS, type Reading, readingOf, TRIES_MAX } from './reading.js'
+
+/**
+ * Returns the check that a `set` needs against the row that it replaces, if any. A check makes the commit
+ * read that row, so a field that the schema merely strips causes one only if the row `isRead` anyway.
+ */
+export function lostSourceCheck(
+  given: unknown,
+  schema: Schema<unknown>,
+  place: Place,
+  isRead: boolean,
+): ((before: string) => void) | undefined {
+  const next = readingOf(cloneOf(given), schema, place)
+  const isReturned = (path: Path) =>
+    Object.hasOwn(Object(valueAt(next.output, path.slice(0, -1))), String(path.at(-1)))
+  if (!isRead && !overwrittenIn(next).some(isReturned)) return undefined
+  return (before) => {
+    if (membersOf(before).row === undefined) return
+    refuseLostSource(next.of(decode(before, 'row', undefined, place)), next, next.input, place)
+  }
+}
 
 /**
  * For a row that is stored as the schema's input. Throws if it has a value that the schema has made
@@ -46,3 +78,63 @@ function leavesOf(value: unknown, name = 'value', leaves = new Map<string, strin
 }
 
 const textOf = (leaf: unknown): string => String(leaf instanceof Date ? leaf.getTime() : leaf)
+
+/** Returns the given values that the schema overwrites whether they are present or not, one for each name. */
+function overwrittenIn(next: Reading): Path[] {
+  const paths = differences(next.input, next.output).filter(
+    (path) => typeof path.at(-1) === 'string' && valueAt(next.input, path) !== undefined,
+  )
+  return [...new Map(paths.map((path) => [nameOf(path), path])).values()]
+    .slice(0, TRIES_MAX)
+    .filter((path) => {
+      const { output } = next.of(edited(next.input, [{ path, value: undefined }]))
+      return output !== undefined && next.isAt(path, output)
+    })
+}
+
+/**
+ * Throws if a value is written back as it was read, but without the stored field that supplies it:
+ *
+ * 1. `{ banned_at: '2030' }` is stored, and read as `{ bannedAt: '2030' }`.
+ * 2. The row is written back, and is then read as `{ bannedAt: null }`.
+ *
+ * `given` is the input of `next`, including the fields that the application removes with `undefined`.
+ */
+export function refuseLostSource(
+  old: Reading,
+  next: Reading,
+  given: unknown,
+  place: Place,
+  names?: readonly string[],
+): void {
+  if (!isAlike(old.output, old.output) || isEqual(old.input, old.output)) return
+  const omitted = new Set(missingNames(old.input, old.output))
+  if (omitted.size === 0) return
+  const read = fieldsOf(old.output)
+  for (const path of overwrittenIn(next)) {
+    const [name, value] = [nameOf(path), valueAt(next.input, path)]
+    if (names?.includes(String(path[0])) === false) continue
+    if (!read.some((one) => nameOf(one.path) === name && isEqual(one.value, value))) continue
+    const lost = new Set(omitted)
+    // Other elements of an array do not supply this one.
+    for (const one of fieldsOf(given))
+      if (
+        one.path.every(
+          (step, at) =>
+            typeof step === 'string' || typeof path[at] !== 'number' || step === path[at],
+        )
+      )
+        lost.delete(nameOf(one.path))
+    const base = baseOf(old) ?? old.input
+    const removals = fieldsOf(base)
+      .filter((one) => lost.has(nameOf(one.path)))
+      .map((one) => ({ path: one.path, value: undefined }))
+    const isAffected = (one: Path) => `${name}.`.startsWith(`${nameOf(one)}.`)
+    const without = edited(base, removals.reverse())
+    if (!old.changesWith(without, CONFIRMATIONS, isAffected)?.length) continue
+    const message =
+      `${name} would be lost, because the schema takes it from a stored field that reads omit: ` +
+      'pass that field too, or use `update` for the other fields'
+    throw new TablesError('Invalid', message, place)
+  }
+}

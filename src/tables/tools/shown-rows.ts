@@ -9,7 +9,8 @@ import { type Batch, Batches } from '../engine/batches.js'
 import { readCatalog } from '../engine/stored-catalog.js'
 import { indexError, isNamed } from '../format/catalog.js'
 import { rowPathOf, spanOfIndex, storedEntryOf } from '../format/entries.js'
-import { fieldOf, type Serialized, serialize } from '../format/json.js'
+import { type Field, fieldsOf, nameOf, valueAt } from '../format/fields.js'
+import { type Serialized, serialize } from '../format/json.js'
 import { beyond, folderOf, placeOf, spanOf } from '../format/paths.js'
 import { dateOf, expiryOf, isOverdue } from '../format/timers.js'
 import { membersOf } from '../format/values.js'
@@ -109,13 +110,9 @@ async function rowsBehind(run: Run, index: StoredIndex, entries: readonly Entry[
 
 /** Returns what to store in the place of `before`. Throws if a program could not read it as it is meant. */
 export function textOfEdit(edit: RowEdit, before: string | undefined, place: Place): string {
-  const {
-    row,
-    expires = expiryOf(before),
-    dates: listed = keptDates(row, before),
-    addedDates,
-  } = edit
+  const { row, expires = expiryOf(before), addedDates } = edit
   const plain = storable(row, false, place)
+  const { dates: listed = keptDates(row, before) } = edit
   if (!Array.isArray(listed) || !listed.every(Array.isArray))
     throw new TablesError('Invalid', 'dates must be a list like [["createdAt"]]', place)
   const dates = addedDates === undefined ? listed : distinct([...listed, ...addedDates])
@@ -157,14 +154,33 @@ function storable(row: unknown, allowsDates: boolean, place: Place): Serialized 
   return serialized
 }
 
-/** What begins like a date is meant to stay one, and is refused if it is no whole time. */
+/**
+ * Returns where the edited row has Dates. A string that starts like a date stays a Date if its field was one.
+ * Array elements may have moved, so their previous value decides before their position does.
+ */
 export function keptDates(row: unknown, before: string | undefined): DatePlaces {
-  const { dates } = membersOf(before)
-  return (Array.isArray(dates) ? dates : []).filter((steps) => {
-    const value = Array.isArray(steps) && valueAt(row, steps)
-    return typeof value === 'string' && /^[+-]?\d{4,6}-\d/.test(value)
-  })
+  const { row: old, dates } = membersOf(before)
+  if (!Array.isArray(dates)) return []
+  const placeText = (path: readonly unknown[]) => JSON.stringify(path.map(String))
+  const listed = new Set(dates.filter(Array.isArray).map(placeText))
+  const [ofDates, ofStrings] = [new Set<string>(), new Set<string>()]
+  for (const { path, value } of stringsOf(old)) {
+    const seen = listed.has(placeText(path)) ? ofDates : ofStrings
+    seen.add(nameOf(path)).add(`${nameOf(path)} ${value}`)
+  }
+  return stringsOf(row)
+    .filter(({ path, value }) => {
+      if (!/^[+-]?\d{4,6}-\d/.test(String(value))) return false
+      const clue = [`${nameOf(path)} ${value}`, nameOf(path)].find(
+        (one) => ofDates.has(one) !== ofStrings.has(one),
+      )
+      return clue === undefined ? listed.has(placeText(path)) : ofDates.has(clue)
+    })
+    .map(({ path }) => path)
 }
+
+const stringsOf = (row: unknown): Field[] =>
+  [{ path: [], value: row }, ...fieldsOf(row)].filter(({ value }) => typeof value === 'string')
 
 /** Returns the time of a timer in the stored form. */
 export const timeOf = (name: string, value: unknown, place: Place): string =>
@@ -177,6 +193,3 @@ function isoOf(name: string, value: unknown, place: Place): string {
   const message = `${name} must be a time like 2030-01-01T00:00:00Z, and is ${inspect(value, { maxStringLength: 64 })}`
   throw new TablesError('Invalid', message, place)
 }
-
-const valueAt = (row: unknown, steps: readonly (string | number)[]): unknown =>
-  steps.reduce((holder: unknown, step) => fieldOf(Object(holder), step), row)

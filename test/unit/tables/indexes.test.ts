@@ -336,3 +336,15 @@ it('expires rows that have the most indexes', async () => {
   await db.advance(60_000)
   expect(await db.verifyIndex('rows', '15')).toMatchObject({ rows: 0, stale: [] })
 })
+
+it('a unique value stays taken while one of several old duplicates has it', async () => {
+  const store = new SharedStore()
+  await store
+    .open({ users: table() })
+    .write(({ users }) => ['a', 'b', 'c'].map((key) => users.set(key, user('x'))))
+  const write = store.open(layout).write(({ users }) => {
+    for (const key of ['a', 'b']) users.delete(key)
+    users.set('d', user('x'))
+  })
+  await expect(write).rejects.toMatchObject({ kind: 'Duplicate', otherKey: 'c' })
+})

@@ -184,6 +184,14 @@ describe('an edit', () => {
     expect(await store.dump('notes/')).toEqual({ 'notes/a': '{"row":{"near":null}}' })
   })
 
+  it('keeps each Date and each string when array elements move', async () => {
+    const { tables } = setUp()
+    const [date, text] = [0, 1].map((ms) => ({ at: new Date(ms).toJSON() }))
+    await tables.set('notes', 'a', { row: [date, text], dates: [[0, 'at']] })
+    await tables.set('notes', 'a', { row: [text, {}, date] })
+    expect((await tables.get('notes', 'a'))?.dates).toEqual([[2, 'at']])
+  })
+
   it('fails if the row has another revision', async () => {
     const { tables } = setUp()
     await tables.set('notes', 'a', { row: 1 }, { ifRevision: 0 })

@@ -42,9 +42,10 @@ describe.each<[string, z.ZodType, unknown, unknown]>([
     expect(await updated({ tier })).toEqual({ tier, newer: plan })
   })
 
-  it('loses its old name in a rewrite', async () => {
+  it('keeps its old name in a rewrite, unless the schema requires the field', async () => {
     const { rewritten } = await tableWith({ newer: plan, plan }, renaming(field))
-    expect(await rewritten()).toEqual({ tier: plan, newer: plan })
+    const isRequired = !field.safeParse(undefined).success
+    expect(await rewritten()).toEqual({ tier: plan, newer: plan, ...(!isRequired && { plan }) })
   })
 
   it('loses its old name within an object', async () => {
@@ -65,7 +66,7 @@ describe('a renamed field', () => {
     expect(await updated({ tier: 'pro' })).toEqual({ tier: 'pro' })
   })
 
-  it('that is converted into the default loses its old name, unless it is carried only in part', async () => {
+  it('that is converted keeps its old name', async () => {
     const schema = z.preprocess(
       ({ euros = 0, isOff, visits, ...row }: Row) => ({
         cents: 100 * Number(euros),
@@ -76,13 +77,23 @@ describe('a renamed field', () => {
       z.object({ cents: z.number(), isOn: z.boolean(), isKnown: z.boolean() }),
     )
     const { updated } = await tableWith({ euros: 0, isOff: false, visits: 0 }, schema)
-    expect(await updated({ cents: 7 })).toEqual({ cents: 7, isOn: true, isKnown: false, visits: 0 })
+    expect(await updated({ cents: 7 })).toEqual({
+      cents: 7,
+      isOn: true,
+      isKnown: false,
+      visits: 0,
+      euros: 0,
+      isOff: false,
+    })
   })
 
   it('takes its unknown fields to the new name', async () => {
     const schema = renaming(z.object({ seats: z.number() }))
     const { updated } = await tableWith({ plan: { seats: 1, newer: 7 } }, schema)
-    expect(await updated({ tier: { seats: 2 } })).toEqual({ tier: { seats: 2, newer: 7 } })
+    expect(await updated({ tier: { seats: 2 } })).toEqual({
+      tier: { seats: 2, newer: 7 },
+      plan: { seats: 1, newer: 7 },
+    })
   })
 })
 

@@ -48,6 +48,7 @@ it.each<[unknown, number]>([
   [{ equals: 'ada', gt: ['ada', 0] }, 1],
   [{ equals: 'ada', prefix: 'b' }, 0],
   [{ prefix: undefined, after: null, cache: true }, 8],
+  [{ filter: undefined, where: undefined, equals: 'ada' }, 2],
   [new Paging(), 4],
 ])('%o selects %d rows in each call', async (query, count) => {
   warnings()
@@ -83,10 +84,11 @@ it('clears what is equal, and knows fields without a schema', async () => {
 })
 
 it('lists jobs after null, and by no condition', async () => {
+  warnings()
   const { db } = await filled()
   await db.write(({ jobs }) => jobs.add(1))
   const list = (more: object) => db.read(({ jobs }) => jobs.list({ state: 'waiting', ...more }))
-  expect(await list({ after: null })).toHaveLength(1)
+  expect(await list({ after: null, filter: undefined })).toHaveLength(1)
   await expect(list({ where: {} })).rejects.toThrow('is no condition')
 })
 

@@ -87,6 +87,32 @@ describe('rewrite', () => {
     expect(a.changed + b.changed).toBeLessThanOrEqual(101)
   })
 
+  it.each(['a', 'b', 'c'])(
+    'keeps a concurrent write to the single row %s of a batch',
+    async (key) => {
+      const { store, old, stored } = await storeWith({ a: MANY.u0, b: MANY.u1, c: MANY.u2 })
+      store.commitHooks.push(async (execute) => {
+        await old.write(({ users }) => users.set(key, { email: 'new' }))
+        return execute()
+      })
+      await store.open({ users: table(User) }).rewrite('users')
+      expect((await stored())[key]).toEqual({ email: 'new', plan: 'free' })
+    },
+  )
+
+  it.each([true, false])('counts the rows that lose each field (dryRun: %s)', async (dryRun) => {
+    const { old } = await storeWith({
+      a: { fax: { n: 1 }, items: [{ x: 1 }, { x: 2 }] },
+      b: { fax: 1, items: [] },
+      c: { items: [] },
+    })
+    const { first } = await old.rewrite('users', { dryRun, change: () => ({ items: [] }) })
+    expect(first.removed).toEqual([
+      { field: 'fax', rows: 2 },
+      { field: 'items.x', rows: 1 },
+    ])
+  })
+
   it.each<[unknown, RegExp]>([
     [{ change: ({ email }: never) => ({ email: `${email}!` }) }, /leave its own result alone/],
     [{ change: ({ email }: never) => ({ mail: email }) }, /leave its own result alone/],

@@ -105,7 +105,7 @@ describe('an update', () => {
       renaming('heading', 'title', z.object({ title, n })),
       { more: 'x', heading: 'Q&A', n: 1 },
       { n: 2 },
-      { more: 'x', title: 'Q&A', n: 2 },
+      { more: 'x', heading: 'Q&A', title: 'Q&A', n: 2 },
     ],
     [
       'beside an object that is caught',
@@ -173,7 +173,7 @@ describe('an update', () => {
       ]),
       { v: 1, price: 1, gold: 'yes' },
       { price: 70 },
-      { v: 2, price: 70, vip: 'yes' },
+      { v: 2, price: 70, vip: 'yes', gold: 'yes' },
     ],
     [
       'of an input whose output is stored too',
@@ -218,6 +218,33 @@ describe('an update', () => {
       { n: 1, at: 'newer', more: 1 },
       { n: 2 },
       { n: 2, at: 'newer', more: 1 },
+    ],
+    [
+      'that makes an omitted field matter',
+      z
+        .object({ n, rate: n.default(1) })
+        .transform((row) => ({ n: row.n, total: row.n * row.rate })),
+      { n: 0, rate: 5 },
+      { n: 2 },
+      { n: 2, rate: 5, total: 10 },
+    ],
+    [
+      'of a renamed field, if the output is not an input',
+      renaming(
+        'mail',
+        'email',
+        z.object({ email: z.string(), n }).transform((row) => ({ email: row.email, count: row.n })),
+      ),
+      { mail: 'a', n: 1 },
+      { email: 'b' },
+      { email: 'b', n: 1, count: 1 },
+    ],
+    [
+      'of a tuple with an unknown field',
+      z.object({ pair: z.tuple([n, z.object({ id: z.string().trim() })]) }),
+      { pair: [1, { id: ' a', more: 1 }] },
+      { pair: [2, { id: 'a' }] },
+      { pair: [2, { id: 'a', more: 1 }] },
     ],
     [
       'that another field limits',
@@ -276,7 +303,9 @@ describe('an update', () => {
     })
   })
 
-  it('is refused if too many renamed fields would have to be told from unknown ones', async () => {
+  it('keeps the old names that its work budget cannot confirm as copies', {
+    tags: 'slow',
+  }, async () => {
     const Shouting = z
       .record(z.string(), n)
       .transform((row) =>
@@ -284,8 +313,11 @@ describe('an update', () => {
       )
     const rowOf = (count: number) =>
       Object.fromEntries(Array.from({ length: count }, (_, at) => [`f${at}`, at]))
-    expect(await update(Shouting, rowOf(100), {})).toEqual(Shouting.parse(rowOf(100)))
-    await expect(update(Shouting, rowOf(201), {})).rejects.toMatchObject({ kind: 'TooLarge' })
+    expect(await update(Shouting, rowOf(30), {})).toEqual(Shouting.parse(rowOf(30)))
+    expect(await update(Shouting, rowOf(201), {})).toMatchObject({
+      ...Shouting.parse(rowOf(201)),
+      f200: 200,
+    })
   })
 })
 

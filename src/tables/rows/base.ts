@@ -1,0 +1,91 @@
+/** The base of an update: an input in the current shape that reads like the stored row. */
+import { TablesError } from '../api/errors.js'
+import { isAlike, isEqual } from '../format/equality.js'
+import { type Fields, merged, type Path, picked } from '../format/fields.js'
+import { fieldOf, isPlainObject, serialize } from '../format/json.js'
+import { CONFIRMATIONS, type Reading, TRIES_MAX } from './reading.js'
+
+/** Starts from the row as it is read, and uses the stored value where the schema would reject or change that. */
+export function baseOf(old: Reading): Fields | undefined {
+  const { input: stored, output: read } = old
+  if (!isPlainObject(stored) || !isPlainObject(read)) return undefined
+  if (isEqual(stored, read)) return stored
+  const asStored = (row: Fields, names: readonly string[]) => merged(row, picked(stored, names))
+  const differing = Object.keys(read).filter(
+    (name) => read[name] !== undefined && !isEqual(fieldOf(stored, name), read[name]),
+  )
+  const start = asStored(
+    read,
+    differing.filter((name) => serialize(read[name], true, {}) instanceof TablesError),
+  )
+  const isAccepted = (row: Fields) => old.of(row).output !== undefined
+  const first = old.of(start)
+  if (isEqual(first.output, read)) return start
+  let base: Fields | undefined = corrected(old, start, (row) => old.of(row).rejected)
+  if (!isAccepted(base)) {
+    // A union does not report which field it rejects. Stored values come last: one may be the old version.
+    const changed = differing.filter((name) => Object.hasOwn(stored, name)).slice(0, TRIES_MAX)
+    const retyped = asStored(
+      start,
+      changed.filter((name) => !hasTypesOf(stored[name], read[name])),
+    )
+    const singles = [...differing.filter((name) => !changed.includes(name)), ...changed]
+      .slice(0, TRIES_MAX)
+      .flatMap((name) => [start, retyped].flatMap((row) => withSourcesOf(name, row, old)))
+    base = [retyped, ...singles.slice(0, 2 * TRIES_MAX), asStored(start, changed)].find(isAccepted)
+    if (base === undefined) return undefined
+    for (const name of changed) {
+      const nearer = merged(base, picked(start, [name]))
+      if (base[name] !== start[name] && isAccepted(nearer)) base = nearer
+    }
+  }
+  base = corrected(old, base, (row) => old.changesWith(row))
+  return old.isSameWith(base, CONFIRMATIONS) ? base : undefined
+}
+
+/** The fallback: the stored row, in which each renamed or converted field is replaced by its reading. */
+export function storedBaseOf(old: Reading): Fields {
+  const stored: Fields = Object(old.input)
+  if (!isPlainObject(old.output)) return stored
+  const added = Object.keys(old.output).filter((name) => !Object.hasOwn(stored, name))
+  const steps = [
+    ...added.slice(0, TRIES_MAX).map((name) => picked(old.output, [name])),
+    ...old.omitted.slice(0, TRIES_MAX).map((name) => ({ [name]: undefined })),
+  ].filter((step) => !(serialize(step, true, {}) instanceof TablesError))
+  return steps.reduce(
+    (row, step) => (old.isSameWith(merged(row, step)) ? merged(row, step) : row),
+    stored,
+  )
+}
+
+/** Gives each wrong field the stored value from which it was read. `wrongIn` returns null if it cannot tell. */
+function corrected(
+  old: Reading,
+  start: Fields,
+  wrongIn: (row: Fields) => readonly Path[] | null,
+): Fields {
+  // Stored fields go first, since the others may be derived from them.
+  const rankOf = (name: string) => Number(!Object.hasOwn(Object(old.input), name))
+  const wrong = [...new Set(wrongIn(start)?.flatMap((path) => path.slice(0, 1).map(String)))]
+    .filter((name) => old.field(name) !== undefined)
+    .sort((a, b) => rankOf(a) - rankOf(b))
+  return wrong.slice(0, TRIES_MAX).reduce((row, name) => {
+    const tries = [...(row === start ? [] : [row]), ...withSourcesOf(name, row, old)]
+    const isRight = (tried: Fields) => wrongIn(tried)?.every(([first]) => first !== name)
+    return tries.find((tried) => old.budget.allowsSearch && isRight(tried)) ?? row
+  }, start)
+}
+
+/** A field that is not stored comes from a default, or from a field that reads omit. */
+function withSourcesOf(name: string, row: Fields, old: Reading): Fields[] {
+  const stored = Object(old.input)
+  const others = Object.hasOwn(stored, name) ? [] : old.omitted.slice(0, TRIES_MAX)
+  return [name, ...others].map((source) => merged(row, { [name]: fieldOf(stored, source) }))
+}
+
+function hasTypesOf(a: unknown, b: unknown): boolean {
+  if (!isAlike(a, b)) return a === undefined || b === undefined || tagOf(a) === tagOf(b)
+  return Object.entries(Object(a)).every(([name, one]) => hasTypesOf(one, fieldOf(Object(b), name)))
+}
+
+const tagOf = (value: unknown): string => Object.prototype.toString.call(value)

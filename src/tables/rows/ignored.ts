@@ -1,0 +1,130 @@
+/** Rejects an update that would commit without giving a named field its value. */
+import type { Schema } from '../api/api.js'
+import { type Place, TablesError } from '../api/errors.js'
+import { isEqual } from '../format/equality.js'
+import {
+  edited,
+  type Field,
+  type Fields,
+  fieldsOf,
+  merged,
+  nameOf,
+  type Path,
+  picked,
+  valueAt,
+  wrapped,
+} from '../format/fields.js'
+import { isPlainObject } from '../format/json.js'
+import { CONFIRMATIONS, type Reading, readingOf, TRIES_MAX } from './reading.js'
+
+const lost = (path: Path, why: string, place: Place): TablesError =>
+  new TablesError('Invalid', `${nameOf(path)} would be lost, because ${why}`, place)
+
+const isBlank = (value: unknown): boolean => value === undefined || value === null || value === ''
+
+/** Unlike `valueAt`, it also calls the getters of a class instance. */
+const readAt = ({ output }: Reading, path: Path): unknown =>
+  path.reduce((holder, step) => Object(holder)[step], output)
+
+/** A value is ignored if its field reads as before rather than as given, with or without the value. */
+export function refuseIgnored(old: Reading, next: Reading, fields: Fields, place: Place): void {
+  const isUnchanged = ({ path, value }: Field) =>
+    path.every((step) => typeof step === 'string') &&
+    String(path.at(-1)) in Object(readAt(next, path.slice(0, -1))) &&
+    isEqual(readAt(next, path), readAt(old, path)) &&
+    !isEquivalent(value, readAt(next, path))
+  for (const { path, value } of fieldsOf(fields).filter(isUnchanged).slice(0, TRIES_MAX)) {
+    const read = readAt(next, path)
+    const readWith = (at: Path, other: unknown) =>
+      next.of(edited(next.input, [{ path: at, value: other }]))
+    const isSame = (other: Reading) =>
+      other.output !== undefined && isEqual(readAt(other, path), read)
+    if (!isSame(readWith(path, undefined))) continue
+    // A blank value resets a default. It is lost only if an omitted field still supplies the old value.
+    const others = isBlank(value) ? next.omitted : Object.keys(Object(next.input))
+    const source = others.slice(0, TRIES_MAX).find((name) => {
+      if (Object.hasOwn(fields, name)) return false
+      const without = readWith([name], undefined)
+      if (without.output !== undefined) return !isSame(without)
+      return next.field(name) === undefined && isEqual(valueAt(next.input, [name]), read)
+    })
+    if (source !== undefined)
+      throw lost(path, `the schema takes it from value.${source}: update that field`, place)
+    // The schema may instead convert the value into the default, as 'no' into false.
+    if (!isBlank(value) && isSame(readWith(path, wrapped(value))))
+      throw lost(
+        path,
+        'the schema ignores this value: pass the field that it takes as input',
+        place,
+      )
+  }
+}
+
+/** Whether an ordinary coercion explains the value that is read. */
+function isEquivalent(given: unknown, read: unknown): boolean {
+  const textOf = (value: unknown) =>
+    String(value ?? '')
+      .trim()
+      .toLowerCase()
+  if (read === true) return Boolean(given)
+  const areScalars = Object(given) !== given && Object(read) !== read
+  return areScalars ? textOf(given) === textOf(read) : isEqual(given, read)
+}
+
+/**
+ * Applies to fields that were merged into the stored row, because there was no base:
+ *
+ * 1. `{ v: 1, price: 10 }` is read as `{ v: 2, price: 1000 }`.
+ * 2. The update sets the price to 300, which would be read as 30000.
+ */
+export function refuseOldUnit(next: Reading, fields: Fields, place: Place): void {
+  const { input, output } = next
+  if (!isPlainObject(input) || !isPlainObject(output)) return
+  const converted = Object.keys(output).filter(
+    (name) => next.field(name) !== undefined && !next.isAt([name], input),
+  )
+  const named = converted.filter((name) => Object.hasOwn(fields, name))
+  const versions = named.length === 0 ? [] : converted.filter((name) => !named.includes(name))
+  for (const version of versions.slice(0, TRIES_MAX)) {
+    const upgraded = merged(input, picked(output, [version]))
+    const whole = merged(output, upgraded)
+    for (const row of [upgraded, whole, merged(whole, picked({}, next.omitted))]) {
+      if (!next.isAt([version], next.of(row).output)) continue
+      const [path] =
+        next.changesWith(row, CONFIRMATIONS, ([name]) => named.includes(`${name}`)) ?? []
+      if (path !== undefined)
+        throw lost(
+          path,
+          'the schema would convert it as an old value: replace the row with `set`',
+          place,
+        )
+    }
+  }
+}
+
+/** Other databases accept `'address.city'` as a path. Here it is the name of a top-level field. */
+export function refusePaths(
+  stored: Fields,
+  fields: Fields,
+  schema: Schema<unknown> | undefined,
+  place: Place,
+): void {
+  const dotted = Object.keys(fields).filter(
+    (one) => one.includes('.') && !Object.hasOwn(stored, one),
+  )
+  if (dotted.length === 0) return
+  const next = schema && readingOf(merged(stored, fields), schema, place)
+  const isStripped = (name: string) =>
+    !isBlank(fields[name]) &&
+    isPlainObject(next?.output) &&
+    next.field(name) === undefined &&
+    [undefined, wrapped(fields[name])].every((value) =>
+      next.isSameWith(merged(next.input, { [name]: value })),
+    )
+  const name = dotted
+    .slice(0, TRIES_MAX)
+    .find((one) => valueAt(stored, one.split('.')) !== undefined || isStripped(one))
+  if (name === undefined) return
+  const message = `\`update\` takes top-level fields, not paths like "${name}": pass the whole value of "${name.split('.')[0]}"`
+  throw new TablesError('Invalid', message, place)
+}

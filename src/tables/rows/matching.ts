@@ -1,0 +1,107 @@
+/** Finds where stored data appears in a reading: under another field name, or at another array index. */
+import { isAlike, isEqual } from '../format/equality.js'
+import { fieldsOf, merged, nameOf, type Path, valueAt } from '../format/fields.js'
+import { CONFIRMATIONS, type Reading } from './reading.js'
+
+/** JSON values that a schema often supplies as constants. */
+const COMMON = /^(true|false|null|-?\d|""|\[\]|\{\})$/
+
+/** Returns the name under which the value of an omitted field is read, only while that field is present. */
+export function newNameOf(name: string, old: Reading, next: Reading): string | undefined {
+  if (!old.budget.allowsSearch) return undefined
+  const [value, targets] = [valueAt(old.input, [name]), Object.keys(Object(old.output))]
+  old.budget.spend(targets.length)
+  return targets.find((target) => {
+    const [read, updated] = [old.field(target), next.field(target)]
+    if (!old.budget.allowsSearch || !(isEqual(value, read) || isAlike(value, read))) return false
+    const readWith = (one: unknown) =>
+      old.of(merged(old.input, { [target]: undefined, [name]: one }))
+    const yields = (one: unknown, wanted: unknown) => isEqual(readWith(one).field(target), wanted)
+    // Each test runs twice in a row, so that a default that alternates cannot pass.
+    const isConfirmed = (contrast: () => boolean) =>
+      Array.from({ length: 2 * CONFIRMATIONS }).every((_, at) =>
+        at % 4 < 2 ? yields(value, read) : contrast(),
+      )
+    if (!yields(value, read)) return false
+    const isUpdated = updated !== undefined && !isEqual(updated, read)
+    const { output, rejected } = readWith(undefined)
+    if (rejected.some((path) => path.at(-1) === target)) return true
+    if (isUpdated && isConfirmed(() => yields(updated, updated))) return true
+    // A rejection only shows that the field is required, so the equal value could be a coincidence.
+    const isDistinctive = () =>
+      isEqual(value, read) &&
+      !COMMON.test(JSON.stringify(value)) &&
+      Object.values(merged(old.input, { [target]: undefined })).filter((other) =>
+        isEqual(other, value),
+      ).length === 1
+    return (output !== undefined || isDistinctive()) && isConfirmed(() => !yields(undefined, read))
+  })
+}
+
+/** For each element of the output array, returns its index in the input array if that is certain. */
+export function originsOf(array: Reading): (number | undefined)[] {
+  const [input, output] = [elementsOf(array.input), elementsOf(array.output)]
+  if (isEqual(input, output)) return [...input.keys()]
+  const [stored, read] = [namesOf(input), namesOf(output)]
+  const isShared = (name: string) => stored.has(name) && read.has(name)
+  // Elements that differ only in a renamed field must not count as equal.
+  const needsUnique = ![...read].every(isShared)
+  const direct = matches(input, output, isShared, needsUnique)
+  if (input.length === output.length && !direct.includes(undefined)) return direct
+  const alone = input.map((element, at) =>
+    array.budget.allowsSearch ? array.part(at).of(element).output : undefined,
+  )
+  // The elements of a tuple cannot be read alone, but may differ in their field names.
+  const shapeOf = (element: unknown) => [...namesOf(element)].filter(isShared).sort().join()
+  const found = [
+    matches(alone, output, stableNames(array)),
+    matches(alone, output, isShared, true),
+    matches(input, output, isShared, true),
+    matches(input.map(shapeOf), output.map(shapeOf), () => true, true),
+  ]
+  const gapsOf = (origins: unknown[]) => origins.filter((at) => at === undefined).length
+  return found.reduce((best, other) => (gapsOf(other) < gapsOf(best) ? other : best))
+}
+
+/** Returns a filter that excludes the random defaults of an array's elements. */
+export function stableNames(array: Reading): (name: string) => boolean {
+  const stored = namesOf(array.input)
+  const hasDefaults = [...namesOf(array.output)].some((name) => !stored.has(name))
+  const unstable = new Set(
+    hasDefaults && array.budget.allowsSearch ? array.unstable.map(nameOf) : [],
+  )
+  return (name) => stored.has(name) || !unstable.has(name)
+}
+
+/** For each element of `to`, returns the index of an equal one in `from`. Equal elements match in order. */
+export function matches(
+  from: unknown,
+  to: unknown,
+  isCompared: (name: string) => boolean,
+  needsUnique = false,
+): (number | undefined)[] {
+  const keyOf = (element: unknown) =>
+    fieldsOf([element])
+      .filter(({ path, value }) => value !== undefined && isCompared(nameOf(path)))
+      .map(({ path, value }) => textOf(path, isAlike(value, value) ? {} : value))
+      .sort()
+      .join()
+  const indexesOf = (keys: readonly string[]) => {
+    const indexes = new Map<string, number[]>()
+    for (const [at, key] of [...keys.entries()].reverse())
+      if (indexes.get(key)?.push(at) === undefined) indexes.set(key, [at])
+    return indexes
+  }
+  const keys = elementsOf(to).map(keyOf)
+  const [sources, targets] = [indexesOf(elementsOf(from).map(keyOf)), indexesOf(keys)]
+  const isUnique = (key: string) => sources.get(key)?.length === 1 && targets.get(key)?.length === 1
+  return keys.map((key) => (needsUnique && !isUnique(key) ? undefined : sources.get(key)?.pop()))
+}
+
+const elementsOf = (value: unknown): unknown[] => (Array.isArray(value) ? value : [])
+
+export const namesOf = (array: unknown): Set<string> =>
+  new Set(fieldsOf(array).flatMap(({ path, value }) => (value === undefined ? [] : nameOf(path))))
+
+const textOf = (path: Path, value: unknown): string =>
+  JSON.stringify([path, value], (_, one) => (typeof one === 'bigint' ? `${one}n` : one))

@@ -1,0 +1,173 @@
+/** Two releases share a row. After one updates it, both read it unchanged except for the named fields. */
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { z } from 'zod'
+import { type Schema, table } from '../../../src/tables/index.js'
+import { SharedStore, warnings } from './support.js'
+
+// biome-ignore lint/suspicious/noExplicitAny: the schemas are put together at run time
+type Row = Record<string, any>
+
+const RUNS = process.env.QUORATE_TESTS === 'all' ? 500 : 10
+const [n, text, one] = [z.number(), z.string(), fc.constantFrom]
+const object = <Shape extends z.ZodRawShape>(shape: Shape) => z.object({ visits: n, ...shape })
+const ROLES = ['admin', 'editor', 'banned', 'member'] as const
+const role = one(...ROLES)
+const toFlag = ({ role, ...row }: Row) => ({ ...row, isAdmin: role === 'admin' })
+const toRole = ({ isAdmin, ...row }: Row) => ({ ...row, role: isAdmin ? 'admin' : 'member' })
+const [Flag, Role] = [object({ isAdmin: z.boolean() }), object({ role: z.enum(ROLES) })]
+const [First, Second] = [Flag.extend({ v: z.literal(1) }), Role.extend({ v: z.literal(2) })]
+const renaming = (name: string) =>
+  z.preprocess(
+    ({ mail, email = mail, ...row }: Row) => ({ ...row, [name]: email }),
+    object({ [name]: text.default('a') }),
+  )
+const members = fc.array(fc.record({ name: one('a', 'A', 'm', 'Z'), role }), { maxLength: 4 })
+const Team = object({ members: z.array(z.object({ name: text, role: text })) })
+const sorted = (name: z.ZodType<string>) =>
+  object({
+    members: z
+      .array(z.object({ name }))
+      .transform((all) => all.toSorted((a, b) => a.name.localeCompare(b.name))),
+  })
+
+interface Pair {
+  /** `draw` is a seeded source of random defaults. */
+  readonly older: (draw: () => string) => z.ZodType
+  readonly newer: z.ZodType
+  /** The fields that the newer release writes. */
+  readonly fields: Record<string, fc.Arbitrary<unknown>>
+}
+
+const PAIRS: Record<string, Pair> = {
+  'a lossy conversion': {
+    older: () => z.union([Role.transform(toFlag), Flag]),
+    newer: z.union([Role, Flag.transform(toRole)]),
+    fields: { role },
+  },
+  'a lossy conversion between strict shapes': {
+    older: () => z.union([Role.strict().transform(toFlag), Flag.strict()]),
+    newer: z.union([Role.strict(), Flag.strict().transform(toRole)]),
+    fields: { role },
+  },
+  'a lossy conversion between numbered versions': {
+    older: () => z.union([First, Second.transform((row) => ({ ...toFlag(row), v: 1 }))]),
+    newer: z.union([Second, First.transform((row) => ({ ...toRole(row), v: 2 }))]),
+    fields: { role, v: one(2) },
+  },
+  'a converted value that equals a constant': {
+    older: () =>
+      z.union([
+        object({ level: n }).transform(({ level, ...row }) => ({
+          ...row,
+          isAdmin: level > 1,
+          strikes: 0,
+        })),
+        Flag.extend({ strikes: n }),
+      ]),
+    newer: object({ level: n }),
+    fields: { level: fc.nat(2) },
+  },
+  'an enum with a new value': {
+    older: () => object({ role: z.enum(['admin', 'member']).catch('member') }),
+    newer: Role,
+    fields: { role },
+  },
+  'a derived field': {
+    older: () =>
+      z.preprocess(
+        (row: Row) => ({ ...row, hasPin: 'pin' in row }),
+        object({ hasPin: z.boolean() }),
+      ),
+    newer: object({ pin: n.optional() }),
+    fields: { pin: one(0, 1234, undefined) },
+  },
+  'a default with two values': {
+    older: (draw) => object({ group: text.default(draw) }),
+    newer: object({ grade: text }),
+    fields: { grade: one('a', 'b') },
+  },
+  'a renamed field with a default': {
+    older: () => renaming('mail'),
+    newer: renaming('email'),
+    fields: { email: one('a', 'b') },
+  },
+  'a sorted array': { older: () => sorted(text), newer: Team, fields: { members } },
+  'a sorted array of converted elements': {
+    older: () => sorted(text.toLowerCase()),
+    newer: Team,
+    fields: { members },
+  },
+}
+
+const withoutGroup = (row: unknown): unknown =>
+  JSON.parse(JSON.stringify(row, (name, value) => (name === 'group' ? undefined : value)))
+
+it.each(Object.entries(PAIRS))(
+  'an update changes only the named fields, with %s',
+  async (_name, pair) => {
+    warnings()
+    const drawn = fc.record({
+      nesting: one('none', 'object', 'array'),
+      row: fc.record({ ...pair.fields, visits: fc.nat(2) }, { noNullPrototype: true }),
+      steps: fc.array(fc.tuple(fc.nat(1), fc.nat(2)), { minLength: 1, maxLength: 4 }),
+      draws: fc.infiniteStream(fc.noBias(one('a', 'b'))),
+    })
+    const law = fc.asyncProperty(drawn, async ({ nesting, row, steps, draws }) => {
+      const store = new SharedStore()
+      const open = (schema: z.ZodType) => {
+        const nested = object({ inner: nesting === 'array' ? z.array(schema) : schema })
+        return store.open({ rows: table((nesting === 'none' ? schema : nested) as Schema<Row>) })
+      }
+      await using older = open(pair.older(() => draws.next().value))
+      await using newer = open(pair.newer)
+      const first =
+        nesting === 'none' ? row : { visits: 0, inner: nesting === 'array' ? [row, row] : row }
+      await newer.write(({ rows }) => rows.set('k', first))
+      const readBoth = () =>
+        Promise.all([older, newer].map((db) => db.read(({ rows }) => rows.get('k'))))
+      let hasDefaults = false
+      for (const [writer, visits] of steps) {
+        const wanted = (await readBoth()).map((before) => ({ ...before, visits }))
+        await [older, newer][writer]!.write(({ rows }) => rows.update('k', { visits }))
+        // A random default varies until the older release has written the row.
+        if (hasDefaults) expect(await readBoth()).toEqual(wanted)
+        else expect(withoutGroup(await readBoth())).toEqual(withoutGroup(wanted))
+        hasDefaults ||= writer === 0
+      }
+    })
+    await fc.assert(law, { numRuns: RUNS, seed: Number(process.env.FIRST_SEED || 1) })
+  },
+)
+
+it('unknown fields stay with their elements when a sorted array is rewritten or extended', async () => {
+  warnings()
+  const names = one<z.ZodType<string>>(text, text.toLowerCase())
+  const law = fc.asyncProperty(
+    members,
+    names,
+    fc.boolean(),
+    fc.boolean(),
+    async (all, name, isRewrite, storesInput) => {
+      const store = new SharedStore()
+      await store.set('rows/k', JSON.stringify({ row: { visits: 0, size: '1', members: all } }))
+      await using db = store.open({
+        rows: table(
+          sorted(name).extend({ size: storesInput ? text.transform(Number) : text }) as Schema<Row>,
+        ),
+      })
+      const added = isRewrite ? [] : [{ name: 'n' }]
+      if (isRewrite) await db.rewrite('rows')
+      else
+        await db.write(async ({ rows }) =>
+          rows.update('k', { members: [...added, ...(await rows.get('k'))!.members] }),
+        )
+      const textsOf = (list: Row[]) =>
+        list.map((each) => `${each.name.toLowerCase()} ${each.role}`).sort()
+      expect(textsOf(Object(await db.read(({ rows }) => rows.raw.get('k'))).members)).toEqual(
+        textsOf([...all, ...added]),
+      )
+    },
+  )
+  await fc.assert(law, { numRuns: 4 * RUNS, seed: Number(process.env.FIRST_SEED || 1) })
+})
