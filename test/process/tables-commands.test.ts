@@ -89,7 +89,7 @@ describe('the tables of a program that runs', () => {
     for (const [text, message] of [
       [`${row('a')}\n{"table":"users"}\n`, 'line 3: users: "key" is missing'],
       [START + row('a'), 'the export was cut short'],
-      [row('a') + row('b').slice(0, 20), 'the file was cut short'],
+      [row('a') + row('b').slice(0, 20), 'the file is truncated'],
       [
         `${row('a')}{"queue":"users","id":"a","due":"2030-01-01T00:00Z","data":1}`,
         'line 2: users: this is a table',
@@ -142,7 +142,7 @@ describe('the tables of a program that runs', () => {
     expect(await imported('[{"id":7}]', ...flags)).toMatchObject({ code: 2, stderr })
     expect(await imported('{"table":"users","key":7,"row":{}}')).toMatchObject({ code: 0, stderr })
     expect((await imported('[{"id":"7","at":"2030-01-01"}]', ...flags)).stderr).toContain(
-      'a string has replaced a Date in 1 row',
+      'a string replaced a Date in 1 row',
     )
   })
 

@@ -30,7 +30,7 @@ export function dashboard(flags: Flags): Promise<void> {
     })
     const stopped = new Promise((stop) => takeSignals(['SIGINT', 'SIGTERM'], () => stop(null)))
     print(flags.json === true ? json({ url: page.url }) : page.url)
-    note('Open this address in a browser on this machine. Ctrl-C stops the page.')
+    note('Open this address in a browser on this machine. Ctrl-C stops the server.')
     await stopped
     page.close()
   })

@@ -25,7 +25,9 @@ export function exportAll(
 ): Promise<void> {
   const found = file === '-' ? undefined : statSync(file, { throwIfNoEntry: false })
   if (found?.isFile() === false)
-    throw usageError(`${file} is no file: name one, or leave it out for stdout`)
+    throw usageError(
+      `${file} is not a regular file: pass a file name, or omit it to write to stdout`,
+    )
   return withTables(flags, async (session) => {
     const { tables, client, call, overview, unused } = session
     // An empty export would take the place of a good one.
@@ -44,7 +46,7 @@ export function exportAll(
     const onForeign = (path: string) => {
       if (foreign++ < NAMED_MAX)
         complain(
-          `left out ${json(Buffer.from(path, 'latin1').toString())}, which another tool has stored`,
+          `skipped ${json(Buffer.from(path, 'latin1').toString())}, which another tool stored`,
         )
     }
     // A bar would be drawn between the lines.

@@ -107,7 +107,7 @@ export class ImportReader {
       if (mismatch === null) return
       this.#samples.set(table, [])
       return warn(
-        `line ${position}: ${invalid(mismatch).message}. Keys of two types never name the same row`,
+        `line ${position}: ${invalid(mismatch).message}. Keys of different types never refer to the same row`,
       )
     }
     if (mismatch !== null) throw invalid(`${mismatch}: convert the field, as with CAST in SQL`)
@@ -115,7 +115,7 @@ export class ImportReader {
     if (earlier !== null) throw invalid(`the key is repeated: ${shownPosition(earlier)} has it too`)
     if (this.count === SEEN_KEYS_MAX)
       warn(
-        `from ${shownPosition(position)} on, a new key that is repeated replaces its row unnoticed`,
+        `duplicates among the keys after ${shownPosition(position)} are not detected: the last row with a key wins`,
       )
   }
 }
@@ -123,12 +123,12 @@ export class ImportReader {
 function valueIn(text: string): unknown {
   if (text === '{')
     throw new Error(
-      'this JSON is spread over many lines: put each row on one, as jq -c does, or pass --table and --key',
+      'this JSON spans several lines: put each row on one line, as jq -c does, or pass --table and --key',
     )
   try {
     return parseJson(text)
   } catch (error) {
     const isCut = text.startsWith('{') && !/[},]$/.test(text)
-    throw isCut ? new Error(`${messageOf(error)}: the line or the file was cut short`) : error
+    throw isCut ? new Error(`${messageOf(error)}: the line or the file is truncated`) : error
   }
 }

@@ -45,7 +45,7 @@ export class Import {
     const { table } = flags
     if (file === '-' && process.stdin.isTTY) throw usageError('expected a file, or lines on stdin')
     if (table !== undefined && !NAME.test(table))
-      throw usageError('--table: a name has 1 to 64 letters, digits, _ and -')
+      throw usageError('--table: a name must have 1 to 64 letters, digits, _ and -')
     this.#flags = flags
     this.#file = file === '-' ? undefined : file
     this.#isRegular = file !== '-' && isRegular(file)
@@ -63,7 +63,7 @@ export class Import {
     } catch (error) {
       throw new CliError(codeOf(error), plain(lineOf(error)))
     }
-    note(plain(`Began a new store in ${resolve(dataDir)}`))
+    note(plain(`Created a new store in ${resolve(dataDir)}`))
   }
 
   readonly run = (reached: TablesFlags): Promise<void> =>
@@ -114,7 +114,7 @@ export class Import {
         // Also the lines before a bad one.
         .finally(flush)
       progress.stop()
-      progress = workProgress('filling the indexes')
+      progress = workProgress('building the indexes')
       await tables.addIndexes(reader.structure.indexes, call)
     } catch (error) {
       throw this.#failure(error, written(importer, codeOf(causeOf(error))))
@@ -127,10 +127,8 @@ export class Import {
   #report({ structure: { added, indexes } }: ImportReader, importer: Importer): void {
     const { unchanged, newer, undated } = importer
     if (newer > 0)
-      note(
-        `Kept the store's ${counted(newer, 'record of crons', 'records of crons')}, since the imported state is older`,
-      )
-    if (undated > 0) warn(`a string has replaced a Date in ${counted(undated, 'row')}`)
+      note(`Kept the store's ${counted(newer, 'cron record')}, since the imported state is older`)
+    if (undated > 0) warn(`a string replaced a Date in ${counted(undated, 'row')}`)
     const totals = { ...importer.totals, indexes: indexes.length }
     const same = unchanged === 0 ? '' : `; ${unchanged.toLocaleString('en')} of them stored already`
     const names = added.length === 0 ? '' : `. New in the store: ${added.join(', ')}`
@@ -167,8 +165,8 @@ function written({ line, totals }: Importer, code: number): string {
   const known =
     line === 0 ? 'Nothing was written' : `Written up to ${shownPosition(line)}: ${describe(totals)}`
   const isInDoubt = code === EXIT.unknown || code === EXIT.interrupted
-  const next = isInDoubt || code === EXIT.unavailable ? 'Run' : 'Mend that, and run'
-  return `${known}${isInDoubt ? '; a further batch may have been' : ''}. ${next} the import again`
+  const next = isInDoubt || code === EXIT.unavailable ? 'Run' : 'Fix the problem and run'
+  return `${known}${isInDoubt ? '; one more batch may have been written' : ''}. ${next} the import again`
 }
 
 /** A new volume has `lost+found`. */
@@ -187,5 +185,5 @@ function isRegular(file: string): boolean {
   } catch (error) {
     throw usageError(systemCode(error) === 'ENOENT' ? `there is no file ${file}` : messageOf(error))
   }
-  throw usageError(`${file} is a directory: name a file`)
+  throw usageError(`${file} is a directory: pass a file name`)
 }

@@ -6,12 +6,13 @@ import { usageError } from '../errors.js'
 
 /** A row has 1 MiB, and an escape six bytes. */
 export const LINE_BYTES_MAX = 8 * 1024 * 1024
-export const NOT_UTF8 = 'it is not UTF-8, or was cut short: save the file as UTF-8'
+export const NOT_UTF8 = 'it is not UTF-8, or is truncated: save the file as UTF-8'
 const [LF, CR] = [10, 13]
+const TOKENS = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*|[{}]/g
 const OTHER_FILES = [
   [/^1f8b/, 'is compressed: unpack it with gunzip'],
-  [/^504b0304/, 'is a ZIP archive or a spreadsheet, and no text'],
-  [/^(fffe0000|0000feff|..000000|000000..)/, 'is in UTF-32, or no text: save it as UTF-8'],
+  [/^504b0304/, 'is a ZIP archive or a spreadsheet, not text'],
+  [/^(fffe0000|0000feff|..000000|000000..)/, 'is in UTF-32, or is not text: save it as UTF-8'],
 ] as const
 
 type Bytes = AsyncIterable<Buffer>
@@ -42,7 +43,7 @@ export async function* linesOf(utf8: Bytes): AsyncGenerator<[number, string][], 
     if (rest.length > LINE_BYTES_MAX)
       throw new LineError(
         number + 1,
-        new Error(`it has over ${LINE_BYTES_MAX} bytes: a line is one row`),
+        new Error(`it exceeds ${LINE_BYTES_MAX} bytes: put each row on its own line`),
       )
   }
   for await (const piece of utf8) yield* split(piece)
@@ -59,7 +60,7 @@ export async function* asUtf8(bytes: Bytes): AsyncGenerator<Buffer, void> {
     try {
       return decoder === null ? piece : Buffer.from(decoder.decode(piece, { stream }))
     } catch {
-      throw usageError('the input is not valid UTF-16, or was cut short')
+      throw usageError('the input is not valid UTF-16, or is truncated')
     }
   }
   for await (const piece of bytes) {
@@ -78,7 +79,7 @@ function decoderFor(head: Buffer): InstanceType<typeof TextDecoder> | null {
   return new TextDecoder(/^(feff|00)/.test(hex) ? 'utf-16be' : 'utf-16le', { fatal: true })
 }
 
-/** Also refuses a whole number that JavaScript would round, such as an id of 64 bits. Throws Error. */
+/** Also rejects what `JSON.parse` would silently lose: a repeated name, or digits of an integer. Throws Error. */
 export function parseJson(text: string): unknown {
   let value: unknown
   try {
@@ -86,14 +87,32 @@ export function parseJson(text: string): unknown {
   } catch (error) {
     throw new Error(`it is not JSON (${messageOf(error)})`)
   }
-  if (!/\d{16}/.test(text)) return value
-  for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g)) {
-    if (!/^-?\d{16,}$/.test(token) || String(Number(token)) === token) continue
-    // A double may have its exact value, and yet be written with other digits.
-    if (digitsOf(Number(token).toExponential()) !== digitsOf(token))
-      throw new Error(`the number ${token.slice(0, 40)} would be rounded: write it as a string`)
+  const objects: Set<string>[] = []
+  for (const [token, string, colon] of text.matchAll(TOKENS)) {
+    if (token === '{') objects.push(new Set())
+    else if (token === '}') objects.pop()
+    else if (string === undefined) requireExact(token)
+    else if (colon !== undefined) {
+      const name: string = string.includes('\\') ? JSON.parse(string) : string.slice(1, -1)
+      if (objects.at(-1)?.has(name))
+        throw new Error(
+          `the field ${string.slice(0, 100)} appears twice in one object: rename one, for example with AS in SQL`,
+        )
+      objects.at(-1)?.add(name)
+    }
   }
   return value
 }
 
-const digitsOf = (number: string): string => number.replace(/e.*|\D/g, '').replace(/0+$/, '')
+function requireExact(token: string): void {
+  const number = Number(token)
+  if (Math.abs(number) <= Number.MAX_SAFE_INTEGER) return
+  // Databases print large floating-point values with an exponent, and with more digits than a double needs.
+  if (/e/i.test(token) && digitsOf(token).length <= Math.log10(Math.abs(number))) return
+  // A double may have the exact value, and yet be printed with other digits.
+  if (digitsOf(number.toExponential()) !== digitsOf(token))
+    throw new Error(`the number ${token.slice(0, 40)} would be rounded: write it as a string`)
+}
+
+const digitsOf = (number: string): string =>
+  /[1-9](\d*[1-9])?/.exec(number.replace(/e.*|\D/gi, ''))?.[0] ?? ''

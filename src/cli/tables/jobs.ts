@@ -140,7 +140,7 @@ export function cancel(flags: JobFlags, queue: string, ids: readonly string[]): 
 }
 
 function requireChoice({ all = false }: JobFlags, ids: readonly string[]): void {
-  if (all === ids.length > 0) throw usageError('expected either the ids of jobs, or --all')
+  if (all === ids.length > 0) throw usageError('expected either job ids or --all')
 }
 
 async function forEach(

@@ -54,25 +54,27 @@ class Splitter {
     this.#parts.push(piece.subarray(start))
     this.#partBytes += piece.length - start
     if (this.#partBytes > LINE_BYTES_MAX)
-      throw this.#error(`it has over ${LINE_BYTES_MAX} bytes, or lacks its }: an object is one row`)
+      throw this.#error(
+        `it exceeds ${LINE_BYTES_MAX} bytes, or has no closing }: each object must be one row`,
+      )
   }
 
   end(): void {
-    if (this.#depth > 0) throw this.#error('it lacks its }, or the file was cut short')
+    if (this.#depth > 0) throw this.#error('it has no closing }, or the file is truncated')
     if (this.#state !== 'outside')
-      throw this.#error('the array lacks its ]: the file was cut short', this.#line)
+      throw this.#error('the array has no closing ]: the file is truncated', this.#line)
   }
 
   #between(byte: number): void {
     const [allowed, found] = [NEXT[this.#state], String.fromCharCode(byte)]
     const next = allowed[found]
     if (found === ']' && this.#state === 'afterComma')
-      throw this.#error('JSON allows no comma before ]', this.#line)
+      throw this.#error('JSON does not allow a comma before ]', this.#line)
     if (next === undefined) {
       const advice =
         byte === BACKSLASH
           ? "Postgres's COPY escapes JSON, so run the SELECT with psql -At"
-          : 'the input is JSON without comments: an array of objects, or one on each line'
+          : 'the input must be JSON without comments: an array of objects, or one on each line'
       const expected = Object.keys(allowed).join(' or ')
       throw this.#error(
         `expected ${expected} and found ${JSON.stringify(found)}: ${advice}`,
@@ -91,7 +93,8 @@ class Splitter {
     else if (byte === QUOTE) this.#isInString = !this.#isInString
     else if (!this.#isInString) this.#depth += Number(byte === OPEN) - Number(byte === CLOSE)
     else if (byte === BACKSLASH) this.#isEscaped = true
-    else if (byte === LF || byte === CR) throw this.#error('a string does not end on its line')
+    else if (byte === LF || byte === CR)
+      throw this.#error('a string has no closing quote on this line')
     return this.#depth === 0
   }
 

@@ -17,7 +17,7 @@ export function otherFormatOf(start: string, { file = 'FILE', table }: Names): s
   if (table === undefined && head.startsWith('['))
     return 'this is a JSON array: import its objects with --table NAME --key FIELD'
   if (table !== undefined && head.startsWith('{"format":"quorate-tables"'))
-    return 'this is an export, which names its tables and keys: leave out --table and --key'
+    return 'this is an export, which names its tables and keys: omit --table and --key'
   if (/^([[{<]|\/\/|\/\*.*?\*\/\s*[[{])/s.test(head)) return null
   // A name with other characters would need another quoting in each shell.
   const path = /^[\w./][\w./-]*$/.test(file) ? file : 'FILE'
@@ -27,13 +27,13 @@ export function otherFormatOf(start: string, { file = 'FILE', table }: Names): s
   const psql = `psql -At -c "SELECT json_agg(t) FROM ${name} t"`
   const select = `"SELECT * FROM [${name}]"`
   if (head.startsWith('SQLite format 3'))
-    return advice('a database of SQLite', `sqlite3 -json ${path} ${select}`)
+    return advice('an SQLite database', `sqlite3 -json ${path} ${select}`)
   if (/^\w+\s*$|^\w+ *\r?\n-{3}/.test(head) && /^\w*json|\n-{3}/.test(head))
-    return `this is a table that psql has drawn: run it with -At, as in \`${psql}\``
+    return `this is psql's table output: run it with -At, as in \`${psql}\``
   const dump = OTHER_DUMP.exec(head)
   if (dump?.[1]?.startsWith('M'))
-    return `this is SQL of ${dump[1]}: select its rows there with JSON_OBJECT`
-  if (dump !== null) return advice('a dump of Postgres, which has to be restored first', psql)
+    return `this is a ${dump[1]} dump: select its rows there with JSON_OBJECT`
+  if (dump !== null) return advice('a Postgres dump, which must be restored first', psql)
   if (SQL.test(head)) return advice('SQL', `sqlite3 -json :memory: ".read ${path}" ${select}`)
   const [first = ''] = head.split(/[\r\n]/).filter((line) => /[,;\t|]/.test(line))
   if (first === '' || /^\s*[[{]/.test(first)) return null

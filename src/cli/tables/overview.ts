@@ -46,7 +46,7 @@ export function overview(flags: TablesFlags): Promise<void> {
     if (parts.length === 0) print(`No tables below ${flags.tablesPrefix}`)
     if (overdue.timers > 0)
       note(
-        `up to ${counted(overdue.timers, 'row')} among these expired; a program deletes them when it runs`,
+        `up to ${counted(overdue.timers, 'row')} in these counts expired; the application deletes expired rows when it runs`,
       )
   })
 }
@@ -135,8 +135,8 @@ export function verifyIndex(
       print('This command knows no schema: db.verifyIndex also finds the rows that need db.rewrite')
     }
     if (isWrong && !repair)
-      throw new CliError(EXIT.generic, 'the index differs from its table: mend it with --repair')
+      throw new CliError(EXIT.generic, 'the index differs from its table: fix it with --repair')
     if (unindexable.length + duplicates.length > 0)
-      throw new CliError(EXIT.generic, 'some rows do not fit the index: change or delete them')
+      throw new CliError(EXIT.generic, 'some rows violate the index: change or delete them')
   })
 }

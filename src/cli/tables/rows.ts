@@ -64,7 +64,7 @@ export function list(flags: ListFlags, table: string): Promise<void> {
         return count === 0 && flags.json !== true ? note('no rows') : undefined
       if (left === 0)
         return note(
-          `${flags.limit} of ${counted(count, 'row')}; go on with --after=${next}, or see all with --limit 0`,
+          `${flags.limit} of ${counted(count, 'row')}; continue with --after=${next}, or see all with --limit 0`,
         )
     }
   })
@@ -139,7 +139,7 @@ export async function set(
   await withTables(flags, async (session) => {
     const { tables, call } = session
     if (flags.create !== true)
-      requireKnown(session, table, 'table', ' (--create begins a new table)')
+      requireKnown(session, table, 'table', ' (--create creates a new table)')
     const key = await keyIn(session, table, text)
     const { key: own, revision, row: inner } = Object(row)
     if (inner !== undefined && typeof revision === 'number' && isDeepStrictEqual(own, key))
@@ -181,7 +181,7 @@ async function rowOf(given: string | undefined): Promise<unknown> {
   try {
     return parseJson(bytes.toString().trim())
   } catch (error) {
-    const example = `a row is like '{"name":"Ada"}', and a string like '"Ada"'`
-    throw usageError(`the row is refused: ${visibleJson(messageOf(error))}; ${example}`)
+    const example = `write an object as '{"name":"Ada"}', and a string as '"Ada"'`
+    throw usageError(`invalid row: ${visibleJson(messageOf(error))}; ${example}`)
   }
 }

@@ -40,7 +40,7 @@ export function withTables<T>(
     const format = await client.get(flags.tablesPrefix + FORMAT.path)
     const unused =
       format === null
-        ? `no tables were ever written below ${flags.tablesPrefix}: check --tables-prefix, and that this is the right store`
+        ? `no tables were ever written under ${flags.tablesPrefix}: check --tables-prefix, and that this is the right store`
         : null
     try {
       return await work({ tables, client, call, unused, overview: await tables.overview(call) })
@@ -53,7 +53,8 @@ export function withTables<T>(
   })
 }
 
-const WHERE = "name the program's directory with --data-dir, or its servers with --endpoints"
+const WHERE =
+  "pass the application's data directory with --data-dir, or its servers with --endpoints"
 
 const CODES: Partial<Record<ErrorKind, number>> = {
   Invalid: EXIT.usage,

@@ -37,8 +37,8 @@ it.each([
   ['line 2: it is not UTF-8', Buffer.from('{}\n"é"\n', 'latin1')],
   ['is compressed', gzipSync(TEXT)],
   ['is in UTF-32', Buffer.from('fffe00007b000000', 'hex')],
-  ['not valid UTF-16, or was cut short', utf16(TEXT).subarray(0, -1)],
-  ['line 1: it has over 8388608 bytes', Buffer.alloc(9_000_000, 'x')],
+  ['not valid UTF-16, or is truncated', utf16(TEXT).subarray(0, -1)],
+  ['line 1: it exceeds 8388608 bytes', Buffer.alloc(9_000_000, 'x')],
 ])('a file is refused with "%s"', async (message, bytes) => {
   await expect(read(bytes, 1_000_000)).rejects.toThrow(message)
 })
@@ -56,3 +56,29 @@ it('refuses a whole number that would be rounded, and no other', () => {
   ]
   for (const text of kept.map(String)) expect(parseJson(text)).toEqual(JSON.parse(text))
 })
+
+it.each([
+  '9007199254740993.00',
+  '-9007199254740993.5',
+  '9.007199254740993E15',
+  '90071992547409930e-1',
+])('rejects %s, whose integer part would be rounded', (text) => {
+  expect(() => parseJson(text)).toThrow('would be rounded')
+})
+
+it.each([
+  '9007199254740992.00',
+  '1.0e+22',
+  '6.0221407599999999e+23',
+  '0.33333333333333333333',
+  '{"a":{"a":1},"b":[{"a":"\\"a\\":"},{"a":"}"}]}',
+])('accepts %s', (text) => {
+  expect(parseJson(text)).toEqual(JSON.parse(text))
+})
+
+it.each(['{"id":1,"id":2}', '[{"a":{"id":{},"id" : 2}}]', '{"\\u0069d":1,"id":2}'])(
+  'rejects the repeated name in %s',
+  (text) => {
+    expect(() => parseJson(text)).toThrow('"id" appears twice')
+  },
+)

@@ -70,7 +70,7 @@ it('reads any array of objects as JSON.parse does, and refuses each part of it',
         indent,
       )
       expect(await read(text, 1 + (cut % 50))).toEqual([...JSON.parse(text).entries()])
-      await expect(read(text.slice(0, cut % text.length))).rejects.toThrow(/cut short|empty/)
+      await expect(read(text.slice(0, cut % text.length))).rejects.toThrow(/truncated|empty/)
     },
   )
   await fc.assert(property, { seed: 1 })
@@ -96,15 +96,15 @@ it.each([
   ['line 2: users "1": the key is a string', '{"id":1}\n{"id":"1"}'],
   ['line 1: expected { or ] and found "["', '[[1]]'],
   ['line 1: it is not UTF-8', Buffer.from('{"id":"é"}', 'latin1')],
-  ['line 1: it has over 8388608 bytes', `{"id":"${'x'.repeat(8_500_000)}`],
+  ['line 1: it exceeds 8388608 bytes', `{"id":"${'x'.repeat(8_500_000)}`],
   ['COPY escapes JSON', '[{"id":1}, \\n {"id":2}]'],
   ['run it with -At', `${' '.repeat(5_000)}json_agg${' '.repeat(5_000)}\n-----\n [{"id":1}]`],
   ['sqlite3 -csv :memory: ".import in t"', '\ufeff"id","name"\r\n1,Ada'],
   ['".separator ;"', 'id;name\n1;Ada'],
   ['sqlite3 -json :memory: ".read in"', 'PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;'],
   ['sqlite3 -json in ', 'SQLite format 3\0'],
-  ['a dump of Postgres', '--\n-- PostgreSQL database dump\n'],
-  ['leave out --table', '{"format":"quorate-tables","version":1}'],
+  ['a Postgres dump', '--\n-- PostgreSQL database dump\n'],
+  ['omit --table', '{"format":"quorate-tables","version":1}'],
 ])('refuses a file with: %s', async (message, input) => {
   await expect(read(input)).rejects.toThrow(message)
 })
