@@ -125,7 +125,7 @@ export class MachineDisk implements Disk {
   }
 
   /** A machine runs one process at a time, but that may start one node after another. */
-  async lock(directory: string): ReturnType<Disk['lock']> {
+  async lock(directory: string): ReturnType<NonNullable<Disk['lock']>> {
     await this.#takes('open')
     if (this.#lockedBy === this.process) throw dataRefused(`${directory} is in use`)
     this.#lockedBy = this.process

@@ -8,7 +8,7 @@ import { secretFileOf } from '../../src/cli/dev/keys.js'
 import { parseClusterFile } from '../../src/crypto/cluster-file.js'
 import { generateKey } from '../../src/crypto/key-file.js'
 import type { EmbeddedNode } from '../../src/index.js'
-import { DirectoryLock } from '../../src/node/host/directory-lock.js'
+import { DirectoryLock } from '../../src/node/directory/lock.js'
 import { quorate } from './support/cluster.js'
 import { embedded, POLL, read, write } from './support/embedded-nodes.js'
 

@@ -1,7 +1,7 @@
 /** `dev`: runs a cluster on this machine and restarts failed nodes until it is stopped. */
 import { join, resolve } from 'node:path'
 import type { PbftTrust } from '../../client/index.js'
-import { DirectoryLock, requireUnlocked } from '../../node/host/directory-lock.js'
+import { DirectoryLock, requireUnlocked } from '../../node/directory/lock.js'
 import { Child, type Death } from '../dev/child.js'
 import {
   CLUSTER_FILE,

@@ -7,6 +7,7 @@ import { basename, dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import type { Done, FileError, FileSystem } from '../../wal/file-system.js'
 import type { Disk, Lock } from '../host/disk.js'
+import { lockIdOf } from './lock.js'
 
 const DIRECTORY_LOST = 'DIRECTORY_LOST'
 
@@ -27,14 +28,14 @@ export class LockedDisk {
     this.#disk = disk
     this.#path = path
     this.#lock = lock
-    this.#lockId = disk.lockIdOf(path)
+    this.#lockId = lockIdOf(path, disk)
   }
 
   /** Returns whether the path still leads to the locked directory. It renews a deleted lock if it can. */
   confirmLock(): boolean {
-    if (this.#disk.lockIdOf(this.#path) === this.#lockId) return true
+    if (lockIdOf(this.#path, this.#disk) === this.#lockId) return true
     if (this.#lock.renew?.() !== true) return false
-    this.#lockId = this.#disk.lockIdOf(this.#path)
+    this.#lockId = lockIdOf(this.#path, this.#disk)
     return true
   }
 

@@ -6,7 +6,6 @@ import { promisify } from 'node:util'
 import { systemCode } from '../../base/error-code.js'
 import { readTextFile, textOf } from '../../crypto/text-file.js'
 import type { FileSystem } from '../../wal/file-system.js'
-import { DirectoryLock, lockIdOf } from './directory-lock.js'
 import { logFileSystem, nodeFileSystem, renameOnceFree } from './file-system.js'
 import { replaceFile, replaceFileSync, syncDirectory } from './small-file.js'
 
@@ -32,10 +31,10 @@ export interface Disk {
   freeBytes(path: string): Promise<number | null>
   /** The size of the files in a directory, as far as they can be seen. */
   usedBytes(directory: string): Promise<number>
-  /** Throws NodeError if another process uses the directory. */
-  lock(directory: string): Promise<Lock>
-  /** What tells the directory's locked file from a later one at its path. Null if there is none. */
-  lockIdOf(directory: string): string | null
+  /** Replaces the lock of directory/lock.ts: in a simulation, or if the caller already holds it. */
+  lock?(directory: string): Promise<Lock>
+  /** Replaces the function of directory/lock.ts in a simulation. */
+  lockIdOf?(directory: string): string
 }
 
 export interface Lock {
@@ -66,8 +65,6 @@ export const realDisk: Disk = {
       .catch(() => null)
       .then((space) => (space === null ? null : availableBytes(space))),
   usedBytes,
-  lock: (directory) => DirectoryLock.take(directory),
-  lockIdOf,
 }
 
 /**

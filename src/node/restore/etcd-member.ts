@@ -17,7 +17,7 @@ import type { Alarm } from '../../machine/kv/alarms.js'
 import type { Store } from '../../machine/kv/store.js'
 import { dataRefused } from '../../replica/errors.js'
 import { DEFAULT_USERS } from '../config.js'
-import { isLocked } from '../host/directory-lock.js'
+import { isLocked } from '../host/file-lock.js'
 import { openBackup } from './backup-file.js'
 import { concernsMembers, type EtcdMember, membersOf } from './etcd-membership.js'
 

@@ -9,8 +9,8 @@ import { dialSocket } from '../../rpc/socket-stream.js'
 import type { Attempt, Connection } from '../../tables/store/opener.js'
 import { isAlone, type NodeConfig } from '../config.js'
 import { startForProgram } from '../create-node.js'
+import { type DirectoryLock, lockDirectory, writeHolder } from '../directory/lock.js'
 import { localClient } from '../embedded/local-client.js'
-import { type DirectoryLock, writeHolder } from '../host/directory-lock.js'
 import { type Host, realHost } from '../host/host.js'
 import type { NodeOptions } from '../node-options.js'
 import { problemsText } from './problems.js'
@@ -146,7 +146,7 @@ function hostWith(lock: DirectoryLock, onSynced: () => void): Host {
           onSynced()
         }),
       lock: async (path) =>
-        path === lock.path ? { release: async () => {} } : host.disk.lock(path),
+        path === lock.path ? { release: async () => {} } : lockDirectory(path, host.disk),
     },
     network: {
       ...host.network,

@@ -3,7 +3,7 @@ import { createServer, Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { DirectoryLock, requireUnlocked } from '../../../src/node/host/directory-lock.js'
+import { DirectoryLock, requireUnlocked } from '../../../src/node/directory/lock.js'
 
 const made: string[] = []
 

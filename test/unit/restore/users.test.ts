@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { type Genesis, newGenesis } from '../../../src/consensus/genesis.js'
 import { KvMachine } from '../../../src/machine/kv/kv-machine.js'
 import type { Store } from '../../../src/machine/kv/store.js'
-import { restoreMember } from '../../../src/node/restore/restore.js'
+import { restoreMember } from '../../../src/node/start/restore-member.js'
 import { backupOf } from '../backup/helpers.js'
 import { enabled } from '../machine/auth/helpers.js'
 
