@@ -30,6 +30,17 @@ const LAYERS = [
   'monitoring',
   'tools',
 ]
+/**
+ * The layers of src/node, from the lowest to the highest. Its other top-level files share the last one.
+ * Only imports of values count, because all parts refer to the type `Node`.
+ */
+const NODE_LAYERS = [
+  ...['config.ts', 'life.ts', 'pages.ts', 'host', 'directory'],
+  ...['requests', 'members', 'data', 'status', 'auto-join', 'ports', 'protocols', 'rules'],
+  ...['restore', 'archive', 'gateway', 'embedded', 'start-plan.ts', 'start', 'shared'],
+]
+const IMPORT = /(?:from|import)\s*\(?\s*'([^']+)'/g
+const TYPE_IMPORT = /^(?:import|export) type (?:\{[^}]*\}|\* as \w+) from '[^']+'/gm
 /** The one npm package that pure floors may import. */
 const PURE_PACKAGE = '@bufbuild/protobuf/wire'
 
@@ -48,6 +59,25 @@ function layerOf(path) {
   return LAYERS.includes(folder) ? LAYERS.indexOf(folder) : LAYERS.length
 }
 
+/** Returns -1 for a folder that is not listed, and undefined outside src/node. */
+function nodeLayerOf(path) {
+  const [floor, name] = path.split(sep)
+  if (floor !== 'node') return undefined
+  const layer = NODE_LAYERS.indexOf(name)
+  return layer < 0 && name.endsWith('.ts') ? NODE_LAYERS.length - 1 : layer
+}
+
+const importedPath = (file, target) => join(dirname(file), target).replace(/\.js$/, '.ts')
+
+function nodeProblems(file, text) {
+  if (nodeLayerOf(file) < 0) return [`src/${file}: is in no layer of node in scripts/walls.mjs`]
+  return Array.from(text.replace(TYPE_IMPORT, '').matchAll(IMPORT), ([, target]) => target)
+    .filter((target) => target.startsWith('.'))
+    .map((target) => importedPath(file, target))
+    .filter((path) => nodeLayerOf(path) > nodeLayerOf(file))
+    .map((path) => `src/${file}: imports a value of ${path}, which is in a higher layer of node`)
+}
+
 const problems = []
 let files = 0
 for (const file of readdirSync(root, { recursive: true }).filter((one) => one.endsWith('.ts'))) {
@@ -56,13 +86,14 @@ for (const file of readdirSync(root, { recursive: true }).filter((one) => one.en
   if (floor < 0) problems.push(`src/${file}: is on no floor of scripts/walls.mjs`)
   const lines = readFileSync(join(root, file), 'utf8').split('\n')
   const text = lines.filter((line) => file !== LATE.file || !LATE.line.test(line)).join('\n')
-  for (const [, target] of text.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/g)) {
+  problems.push(...nodeProblems(file, text))
+  for (const [, target] of text.matchAll(IMPORT)) {
     if (!target.startsWith('.')) {
       if (isPure(floor) && target !== PURE_PACKAGE && FLOORS[floor] !== 'gen')
         problems.push(`src/${file}: a pure floor may not import ${target}`)
       continue
     }
-    const path = join(dirname(file), target).replace(/\.js$/, '.ts')
+    const path = importedPath(file, target)
     if (floorOf(path) < 0 || floorOf(path) > floor)
       problems.push(`src/${file}: imports ${path}, which is not on a lower floor`)
     else if (layerOf(path) > layerOf(file))
