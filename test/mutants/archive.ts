@@ -68,6 +68,13 @@ export const BUGS: Bugs = {
     why: 'A copy that has run further in its log replaces the newest state of its original.',
     caughtBy: BY_WRITERS,
   },
+  'archive-ended-branch-grows': {
+    file: 'node/data/own-branches.ts',
+    find: 'through ?? index',
+    replace: 'Math.max(through ?? 0, index)',
+    why: 'A copy claims the points that its original wrote after the copy was taken.',
+    caughtBy: { test: { file: 'node/directory-files.test.ts', title: 'an ended branch' } },
+  },
   'archive-refuses-a-listed-branch': {
     file: 'node/archive/moments.ts',
     find: 'shareOf(one) === most',

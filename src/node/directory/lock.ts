@@ -22,17 +22,9 @@ import { dataRefused } from '../../replica/errors.js'
 import type { Disk, Lock } from '../host/disk.js'
 import { closed, IN_USE, takeSocket, tryLock } from '../host/file-lock.js'
 import { onDisk } from '../host/small-file.js'
+import { LOCKED_FILE } from './files.js'
 
 type Offered = Parameters<typeof holderText>[1]
-
-/**
- * This file is never removed. Otherwise two processes could use the directory:
- *
- * 1. A holds the lock, and removes the file when it ends.
- * 2. B has opened the file before that, and locks it although it no longer has a name.
- * 3. C creates the file again and locks the new one.
- */
-export const LOCKED_FILE = 'node.lock'
 
 /**
  * `look`: a command has the lock for a moment when it looks whether the directory is free. `release`: one

@@ -103,7 +103,10 @@ export async function makeDirectory(path: string): Promise<void> {
     if (code === 'EEXIST') return
     if (code !== 'ENOENT' || parent === path) throw error
     await makeDirectory(parent)
-    await mkdir(path, { mode: 0o700 })
+    await mkdir(path, { mode: 0o700 }).catch((again: unknown) => {
+      // Another process may have created it meanwhile.
+      if (systemCode(again) !== 'EEXIST') throw again
+    })
   }
   await syncDirectory(parent)
 }

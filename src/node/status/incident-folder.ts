@@ -11,6 +11,7 @@ import {
   type Reason,
   sizeOfFrames,
 } from '../../replica/incident/format.js'
+import { INCIDENTS_FOLDER } from '../directory/files.js'
 import { availableBytes } from '../host/disk.js'
 
 export const FILE_EVERY_MS = 10 * 60_000
@@ -46,7 +47,7 @@ export class IncidentFolder {
 
   constructor(dataDir: string, reserveBytes: number) {
     this.#dataDir = dataDir
-    this.#path = join(dataDir, 'incidents')
+    this.#path = join(dataDir, INCIDENTS_FOLDER)
     this.#reserveBytes = reserveBytes
   }
 
