@@ -2,7 +2,8 @@
  * The file `lock` of a data directory, which only the directory's owner can read. It names the process
  * that holds the directory, and says how the other processes of the machine reach its node.
  *
- * Its lines are the process id, the host, and an Offer as JSON. Releases up to 0.4.0 have the first two.
+ * Its lines are the process id, the host, an Offer as JSON or nothing, and a Claim as JSON. Releases up
+ * to 0.4.0 have the first two, and those up to 0.6.0 the first three.
  */
 import { readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -39,6 +40,8 @@ export interface Offer {
   readonly options?: Readonly<Record<string, string>> | undefined
 }
 
+export type OwnOffer = Omit<Offer, 'directory'>
+
 /** Any user may connect to the address, or take it when the holder has ended. So both sides prove themselves. */
 export interface Socket {
   readonly address: string
@@ -46,6 +49,20 @@ export interface Socket {
   readonly question: string
   /** The holder replies with this. */
   readonly answer: string
+}
+
+/** Identifies one acquisition of the directory's lock (node/directory/holder-file.ts). */
+export interface Claim {
+  readonly token: string
+  /** As in an Offer. */
+  readonly directory: string
+  /** Linux's boot id, which all containers of a machine share. Empty on other systems. */
+  readonly bootId: string
+}
+
+export interface HolderRecord extends Holder {
+  readonly host: string
+  readonly claim: Claim | null
 }
 
 export interface Holder {
@@ -58,25 +75,28 @@ export interface Holder {
 /** Returns null if there is no such file. It stays when its process is killed. Throws the system's error. */
 export function readHolder(dataDir: string): Holder | null {
   try {
-    const lines = readFileSync(join(dataDir, HOLDER_FILE), 'utf8').split('\n')
-    const [pid = '', host = '', json = ''] = lines
-    if (pid === '') return null
-    const where = host === '' || host === hostname() ? '' : ` on ${host}`
-    const offer = offerOf(json)
-    return {
-      name: `process ${pid}${where}`,
-      offer: offer?.directory === directoryIdOf(dataDir) ? offer : null,
-    }
+    const record = parseHolder(readFileSync(join(dataDir, HOLDER_FILE), 'utf8'))
+    if (record === null) return null
+    const { name, offer } = record
+    return { name, offer: offer?.directory === directoryIdOf(dataDir) ? offer : null }
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return null
     throw error
   }
 }
 
+/** Returns null for an empty file. The offer may belong to another directory. */
+export function parseHolder(text: string): HolderRecord | null {
+  const [pid = '', host = '', offer = '', claim = ''] = text.split('\n')
+  if (pid === '') return null
+  const where = host === '' || host === hostname() ? '' : ` on ${host}`
+  return { name: `process ${pid}${where}`, host, offer: jsonOf(offer), claim: jsonOf(claim) }
+}
+
 /** Returns the content of the file for this process. */
-export function holderText(dataDir: string, offer?: Omit<Offer, 'directory'>): string {
-  const shared = offer && JSON.stringify({ directory: directoryIdOf(dataDir), ...offer })
-  return `${process.pid}\n${hostname()}\n${shared === undefined ? '' : `${shared}\n`}`
+export function holderText(claim: Claim, offer?: OwnOffer): string {
+  const shared = offer === undefined ? '' : JSON.stringify({ directory: claim.directory, ...offer })
+  return `${process.pid}\n${hostname()}\n${shared}\n${JSON.stringify(claim)}\n`
 }
 
 export function directoryIdOf(dataDir: string): string {
@@ -84,7 +104,7 @@ export function directoryIdOf(dataDir: string): string {
   return `${dev}-${ino}`
 }
 
-function offerOf(json: string): Offer | null {
+function jsonOf<T>(json: string): T | null {
   try {
     return JSON.parse(json)
   } catch {

@@ -13,18 +13,16 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import type { Server } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { HOLDER_FILE, holderText, RECALL_FILE, readHolder } from '../../client/holder.js'
+import { type OwnOffer, RECALL_FILE, readHolder } from '../../client/holder.js'
 import { dataRefused } from '../../replica/errors.js'
 import type { Disk, Lock } from '../host/disk.js'
 import { closed, IN_USE, takeSocket, tryLock } from '../host/file-lock.js'
 import { onDisk } from '../host/small-file.js'
 import { LOCKED_FILE } from './files.js'
-
-type Offered = Parameters<typeof holderText>[1]
+import { HolderFile, REFRESH_INTERVAL_MS } from './holder-file.js'
 
 /**
  * `look`: a command has the lock for a moment when it looks whether the directory is free. `release`: one
@@ -44,14 +42,21 @@ export class DirectoryLock implements Lock {
   readonly #socket: Server | null
   #id: string | null
   readonly #directoryId: string | null
+  readonly #holderFile: HolderFile
+  readonly #refreshTimer: NodeJS.Timeout
+  #takeoverListener = (): void => {}
   #released = false
 
-  private constructor(path: string, fd: number, socket: Server | null) {
+  private constructor(path: string, fd: number, socket: Server | null, holderFile: HolderFile) {
     this.path = path
     this.#fd = fd
     this.#socket = socket
     this.#id = lockIdOf(path)
     this.#directoryId = idOf(path)
+    this.#holderFile = holderFile
+    this.#refreshTimer = setInterval(() => {
+      if (this.isInPlace && !this.isTakenOver()) holderFile.refresh()
+    }, REFRESH_INTERVAL_MS).unref()
   }
 
   /** False once the directory was removed, moved or replaced. Another process could then lock that path. */
@@ -74,8 +79,8 @@ export class DirectoryLock implements Lock {
     }
   }
 
-  /** As `take`, but it returns null if another process uses the directory. */
-  static async takeIfFree(path: string, offer?: Offered): Promise<DirectoryLock | null> {
+  /** As `take`, but it returns null if another process has the kernel's lock. */
+  static async takeIfFree(path: string, offer?: OwnOffer): Promise<DirectoryLock | null> {
     const socket = await takeSocket(path)
     if (socket === IN_USE) return null
     let fd: number | null = null
@@ -83,10 +88,11 @@ export class DirectoryLock implements Lock {
     try {
       fd = await onDisk(path, () => openSync(join(path, LOCKED_FILE), 'a+', 0o600))
       if (!tryLock(path, fd, true)) return null
-      await onDisk(path, () => writeHolder(path, offer))
+      const holderFile = await onDisk(path, () => new HolderFile(path, offer))
+      await onDisk(path, () => holderFile.acquire())
       if (offer?.isBorrowed !== true)
         await onDisk(path, () => rmSync(join(path, RECALL_FILE), { force: true }))
-      lock = new DirectoryLock(path, fd, socket)
+      lock = new DirectoryLock(path, fd, socket, holderFile)
       return lock
     } finally {
       if (lock === null && fd !== null) closeSync(fd)
@@ -116,11 +122,27 @@ export class DirectoryLock implements Lock {
     }
   }
 
+  isTakenOver(): boolean {
+    // A directory that has replaced this one may have a holder of its own, which shares no file with it.
+    if (this.#released || !this.#holderFile.isTakenOver() || !this.isInPlace) return false
+    queueMicrotask(this.#takeoverListener)
+    return true
+  }
+
+  onTakeover(listener: () => void): void {
+    this.#takeoverListener = listener
+  }
+
+  publish(offer: OwnOffer): void {
+    if (!this.#released && this.isInPlace) this.#holderFile.publish(offer)
+  }
+
   async release(): Promise<void> {
     // After a second close, the number could belong to another file.
     if (this.#released) return
     this.#released = true
-    if (this.isInPlace) await rm(join(this.path, HOLDER_FILE), { force: true }).catch(() => {})
+    clearInterval(this.#refreshTimer)
+    if (this.isInPlace) this.#holderFile.remove()
     try {
       if (fstatSync(this.#fd).size > 0) ftruncateSync(this.#fd)
     } catch {
@@ -155,13 +177,6 @@ function idOf(path: string): string | null {
   } catch {
     return null
   }
-}
-
-/** For the process that has the lock. A new file each time, as others may be able to read an old one. */
-export function writeHolder(path: string, offer?: Offered): void {
-  const file = join(path, HOLDER_FILE)
-  rmSync(file, { force: true })
-  writeFileSync(file, holderText(path, offer), { mode: 0o600, flag: 'wx' })
 }
 
 /** Throws NodeError if a process uses this directory. Changes nothing in it. */

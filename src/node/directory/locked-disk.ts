@@ -5,7 +5,7 @@
  */
 import { basename, dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
-import type { Done, FileError, FileSystem } from '../../wal/file-system.js'
+import type { Done, File, FileError, FileSystem } from '../../wal/file-system.js'
 import type { Disk, Lock } from '../host/disk.js'
 import { lockIdOf } from './lock.js'
 
@@ -14,6 +14,7 @@ const DIRECTORY_LOST = 'DIRECTORY_LOST'
 export class LockedDisk {
   /** Why nothing is written once the directory is not in place. */
   readonly whyLost: string
+  readonly whyTakenOver: string
   readonly files: FileSystem
   readonly #disk: Disk
   readonly #path: string
@@ -24,6 +25,7 @@ export class LockedDisk {
 
   constructor(disk: Disk, path: string, lock: Lock) {
     this.whyLost = `${path} was removed or replaced while it was open`
+    this.whyTakenOver = `${path} was taken over by another process, because its mount does not share file locks; open the directory from one place only`
     this.files = this.#guard(disk.files)
     this.#disk = disk
     this.#path = path
@@ -33,6 +35,7 @@ export class LockedDisk {
 
   /** Returns whether the path still leads to the locked directory. It renews a deleted lock if it can. */
   confirmLock(): boolean {
+    if (this.#lock.isTakenOver?.() === true) return false
     if (lockIdOf(this.#path, this.#disk) === this.#lockId) return true
     if (this.#lock.renew?.() !== true) return false
     this.#lockId = lockIdOf(this.#path, this.#disk)
@@ -107,20 +110,48 @@ export class LockedDisk {
     await this.#disk.remove(file)
   }
 
-  /** Only calls with a path are checked, so that a write to the log costs nothing more. */
+  /** Calls with a path need the directory to be in place. Open files only need to be this node's. */
   #guard(fs: FileSystem): FileSystem {
     return {
       mkdir: (path, done) => this.#ifLocked(done, () => fs.mkdir(path, done)),
       list: (path, done) => this.#inFolder(path, done, (over) => fs.list(path, over)),
       open: (path, mode, done) =>
         mode === 'create'
-          ? this.#inFolder(dirname(path), done, (over) => fs.open(path, mode, over))
-          : fs.open(path, mode, done),
+          ? this.#inFolder(dirname(path), done, (over) => fs.open(path, mode, this.#fencing(over)))
+          : fs.open(path, mode, this.#fencing(done)),
       ...(fs.openUncached && { openUncached: fs.openUncached.bind(fs) }),
       rename: (from, to, done) => this.#ifLocked(done, () => fs.rename(from, to, done)),
       unlink: (path, done) => this.#ifLocked(done, () => fs.unlink(path, done)),
       syncDirectory: (path, done) =>
         this.#inFolder(path, done, (over) => fs.syncDirectory(path, over)),
+    }
+  }
+
+  #fencing(done: Done<File>): Done<File> {
+    if (this.#lock.isTakenOver === undefined) return done
+    return (error, file) => done(error, file && this.#fenced(file))
+  }
+
+  /** After a takeover, a write would corrupt the new holder's files, and a sync must acknowledge nothing. */
+  #fenced(file: File): File {
+    const { path } = file
+    const check = (): FileError | null =>
+      this.#lock.isTakenOver?.() === true
+        ? { code: DIRECTORY_LOST, operation: 'write', path, message: this.whyTakenOver }
+        : null
+    return {
+      path,
+      read: file.read.bind(file),
+      readNow: file.readNow.bind(file),
+      size: file.size.bind(file),
+      close: file.close.bind(file),
+      write(at, bytes, done) {
+        const error = check()
+        if (error === null) file.write(at, bytes, done)
+        else queueMicrotask(() => done(error, null))
+      },
+      writeNow: (at, bytes) => check() ?? file.writeNow(at, bytes),
+      datasync: (done) => file.datasync((error) => done(error ?? check(), null)),
     }
   }
 

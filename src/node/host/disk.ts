@@ -4,6 +4,7 @@ import { mkdir, readdir, readFile, stat, statfs, unlink } from 'node:fs/promises
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { systemCode } from '../../base/error-code.js'
+import type { OwnOffer } from '../../client/holder.js'
 import { readTextFile, textOf } from '../../crypto/text-file.js'
 import type { FileSystem } from '../../wal/file-system.js'
 import { logFileSystem, nodeFileSystem, renameOnceFree } from './file-system.js'
@@ -41,6 +42,12 @@ export interface Lock {
   release(): Promise<void>
   /** Creates and locks a deleted file again, and returns whether it did. Absent: it never does. */
   renew?(): boolean
+  /** Checks whether another process has opened the same files despite the lock. Absent: none can. */
+  isTakenOver?(): boolean
+  /** Sets the function that is called after each check that finds a takeover. */
+  onTakeover?(listener: () => void): void
+  /** Advertises how other processes reach this node. Throws the system's error. */
+  publish?(offer: OwnOffer): void
 }
 
 export const realDisk: Disk = {

@@ -9,8 +9,9 @@ import { dialSocket } from '../../rpc/socket-stream.js'
 import type { Attempt, Connection } from '../../tables/store/opener.js'
 import { isAlone, type NodeConfig } from '../config.js'
 import { startForProgram } from '../create-node.js'
-import { type DirectoryLock, lockDirectory, writeHolder } from '../directory/lock.js'
+import { type DirectoryLock, lockDirectory } from '../directory/lock.js'
 import { localClient } from '../embedded/local-client.js'
+import type { Lock } from '../host/disk.js'
 import { type Host, realHost } from '../host/host.js'
 import type { NodeOptions } from '../node-options.js'
 import { problemsText } from './problems.js'
@@ -61,7 +62,7 @@ export async function hold(
       signal: options.signal === undefined ? signal : AbortSignal.any([signal, options.signal]),
       onWaiting: (why) => {
         waitsFor(`${starts}, which is ${why}`)
-        writeHolder(options.dataDir, { ...mark, obstacle: WAITS + why })
+        lock.publish({ ...mark, obstacle: WAITS + why })
       },
     },
   ).catch(async (error: unknown) => {
@@ -135,6 +136,12 @@ async function untilServing({ config, status, closed }: RunningNode, signal: Abo
  */
 function hostWith(lock: DirectoryLock, onSynced: () => void): Host {
   const host = realHost()
+  const held: Lock = {
+    release: async () => {},
+    isTakenOver: () => lock.isTakenOver(),
+    onTakeover: (listener) => lock.onTakeover(listener),
+    publish: (offer) => lock.publish(offer),
+  }
   return {
     ...host,
     holdsProcess: false,
@@ -145,8 +152,7 @@ function hostWith(lock: DirectoryLock, onSynced: () => void): Host {
           synced?.(seconds)
           onSynced()
         }),
-      lock: async (path) =>
-        path === lock.path ? { release: async () => {} } : lockDirectory(path, host.disk),
+      lock: async (path) => (path === lock.path ? held : lockDirectory(path, host.disk)),
     },
     network: {
       ...host.network,

@@ -10,8 +10,8 @@ import { join } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
 import {
   directoryIdOf,
-  HOLDER_FILE,
   type Offer,
+  type OwnOffer,
   SECRET_CHARS,
   SOCKET_FILE,
   SOCKET_PATH_BYTES_MAX,
@@ -23,7 +23,6 @@ import { CLIENT_PORT_LIMITS, limitsWithin } from '../../rpc/limits.js'
 import { createServer } from '../../rpc/server.js'
 import { SocketStream } from '../../rpc/socket-stream.js'
 import { type CallContext, type Route, type Server, streaming, unary } from '../../rpc/types.js'
-import { lockIdOf, writeHolder } from '../directory/lock.js'
 import type { Node } from '../node.js'
 import { clientRoutes } from '../ports/listen.js'
 import { BATCH_FORMAT, FIRST_BYTE } from './batch-codec.js'
@@ -57,7 +56,6 @@ export async function serveDirectory(
 class DirectorySocket {
   readonly #node: Node
   readonly #dataDir: string
-  readonly #lockId: string | null
   readonly #options: Readonly<Record<string, string>>
   readonly #mark: Mark
   readonly #secrets = { question: newSecret(), answer: newSecret() }
@@ -69,7 +67,7 @@ class DirectorySocket {
   /** Made for the first client, since most nodes never have one. */
   #served: { readonly server: Server; readonly accept: PortOptions['onHttp2'] } | null = null
   #batches: BatchService | null = null
-  #offered: Parameters<typeof writeHolder>[1] = {}
+  #offered: OwnOffer = {}
   #listensInside = false
   #isClosed = false
 
@@ -77,7 +75,6 @@ class DirectorySocket {
     this.#node = node
     this.#mark = mark
     this.#dataDir = node.config.dataDir
-    this.#lockId = lockIdOf(this.#dataDir)
     this.#options = options
   }
 
@@ -103,9 +100,7 @@ class DirectorySocket {
   }
 
   #look(): void {
-    // People delete a file of this name when they take it for a stale lock.
-    if (!existsSync(join(this.#dataDir, HOLDER_FILE))) this.#publish(this.#offered)
-    const { socket, obstacle, joining = null } = this.#offered ?? {}
+    const { socket, obstacle, joining = null } = this.#offered
     if (socket !== undefined && joining !== this.#node.status.joining()) this.#offer(obstacle)
     void this.#listenIfWanted()
   }
@@ -152,12 +147,11 @@ class DirectorySocket {
     this.#publish({ socket, obstacle, joining, batchFormat: BATCH_FORMAT, options: this.#options })
   }
 
-  #publish(offer: Parameters<typeof writeHolder>[1]): void {
+  #publish(offer: OwnOffer): void {
     this.#offered = offer
-    // A directory that has replaced this one may have a holder of its own.
-    if (this.#isClosed || lockIdOf(this.#dataDir) !== this.#lockId) return
+    if (this.#isClosed) return
     try {
-      writeHolder(this.#dataDir, { ...this.#mark, ...offer })
+      this.#node.dataDir.lock.publish?.({ ...this.#mark, ...offer })
     } catch (error) {
       this.#node.log.warn({ err: error }, 'other processes cannot find the socket of this node')
     }
