@@ -62,7 +62,7 @@ export const BUGS: Bugs = {
     caughtBy: BY_WRITERS,
   },
   'archive-continued-by-a-copy': {
-    file: 'node/archive/leadership.ts',
+    file: 'node/archive/ancestry.ts',
     find: 'isRecorded: isAlone(node) &&',
     replace: 'isRecorded: false &&',
     why: 'A copy that has run further in its log replaces the newest state of its original.',
