@@ -8,6 +8,11 @@ export type * from './api/rewrite-api.js'
 export type * from './api/trace-api.js'
 export { PermanentError } from './jobs/failures.js'
 export { indexed, queue, table } from './layout.js'
-export { type DirectoryOptions, type OpenedTables, openTables } from './open.js'
+export {
+  type DirectoryOptions,
+  type OpenedCloseOptions,
+  type OpenedTables,
+  openTables,
+} from './open.js'
 export type * from './simulation/api.js'
 export { simulateTables, testTables } from './testing.js'

@@ -38,6 +38,23 @@ export interface OpenedTables<L> extends api.Tables<L> {
    * Any other member does not wait for its peers. Rejects as `Refused` if the node cannot start.
    */
   open(): Promise<void>
+  /**
+   * Stops workers and live queries, waits for calls in flight, and closes the connection or the node. A node
+   * with an archive tries for up to 5 s to upload its last changes.
+   *
+   *     await db.close({ archived: true })
+   */
+  close(options?: OpenedCloseOptions): Promise<void>
+}
+
+/** The options for closing tables that have their own connection. */
+export interface OpenedCloseOptions extends api.CloseOptions {
+  /**
+   * Rejects as `Unavailable` unless the archive is confirmed to have every write that was acknowledged before
+   * the call. Rejects as `Invalid` unless the tables were opened on a single Raft node with `dataDir` and
+   * `archive`. The tables are closed in both cases. Default: false.
+   */
+  readonly archived?: boolean | undefined
 }
 
 /**
@@ -109,7 +126,10 @@ function unexpected(): TablesError {
 
 function directoryOf(options: DirectoryOptions): Place {
   let directory: Place | undefined
+  const { archive, peers, protocol } = options
   return {
+    confirmsArchive:
+      Boolean(archive) && protocol !== 'pbft' && Object.keys(peers ?? {}).length <= 1,
     async connect(attempt) {
       directory ??= new (await import('../node/shared/directory.js')).SharedDirectory(options)
       return directory.connect(attempt)
@@ -149,6 +169,9 @@ const REPLACEABLE = Symbol.for('quorate.tables.replaceable')
 
 class OpenedDatabase<L extends api.Layout> extends Database<L> implements OpenedTables<L> {
   readonly #opener: Opener
+  readonly #confirmsArchive: boolean
+  /** The result of the first `close` with `archived`. */
+  #whyUnarchived: Promise<string | null> | undefined
   /** Equal for all tables with the same rows. */
   readonly #name: string
   readonly #onError: (error: Error) => void
@@ -161,6 +184,7 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
     const onError = (error: Error) => void (opener.isReported(error) || report(error))
     super(opener, layout, { ...options, onError }, () => Date.now())
     this.#opener = opener
+    this.#confirmsArchive = place.confirmsArchive === true
     this.#onError = report
     this.#name = JSON.stringify([where, options?.prefix ?? '/tables/'])
     let isFirstUse = true
@@ -203,10 +227,30 @@ class OpenedDatabase<L extends api.Layout> extends Database<L> implements Opened
     return this.#replacing(`cron ${values[0]}`, super.cron(...values))
   }
 
-  override async close(options?: api.CloseOptions): Promise<void> {
-    await this.#opener.close(super.close(options))
+  override async close(options?: OpenedCloseOptions): Promise<void> {
+    // As the listener of a signal, it gets a string.
+    const hasOption = typeof options === 'object' && options !== null && 'archived' in options
+    const { archived, ...rest }: OpenedCloseOptions = hasOption ? options : {}
+    const lastUse = super.close(hasOption ? rest : options)
+    if (archived && this.#confirmsArchive)
+      this.#whyUnarchived ??= this.#opener.closeArchived(lastUse).catch((error: unknown) => {
+        // An invalid option has closed nothing.
+        this.#whyUnarchived = undefined
+        throw error
+      })
+    const [why] = await Promise.all([this.#whyUnarchived ?? this.#opener.close(lastUse), lastUse])
     for (const [name, end] of this.#entries)
       if (replaceable().get(name) === end) replaceable().delete(name)
+    if (!archived || why === null) return
+    throw this.#confirmsArchive
+      ? new TablesError(
+          'Unavailable',
+          `the tables are closed, but the archive may lack their last writes: ${why}`,
+        )
+      : new TablesError(
+          'Invalid',
+          'the tables are closed, but `archived` needs a single Raft node with dataDir and archive',
+        )
   }
 
   #replacing(what: string, worker: api.Worker): api.Worker {

@@ -14,6 +14,7 @@ import { localClient } from '../embedded/local-client.js'
 import type { Lock } from '../host/disk.js'
 import { type Host, realHost } from '../host/host.js'
 import type { NodeOptions } from '../node-options.js'
+import { ownArchiveCheck } from './archived.js'
 import { problemsText } from './problems.js'
 // Loaded before it is needed, so that a take-over neither waits for it nor reads the files of a later deploy.
 import '../protocols/raft.js'
@@ -86,6 +87,7 @@ export async function hold(
     newClient: () => localClient(node),
     metrics: async () => problemsText(node.status.problems.list()),
     joining: () => node.status.joining(),
+    checkArchive: ownArchiveCheck(node),
     ended,
     close: () => stop(node).then(() => ended.catch(() => {})),
   }

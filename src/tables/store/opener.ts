@@ -5,6 +5,8 @@
  * Only the program's own calls, live queries and workers keep the process from ending. The requests of
  * work in the background, such as expiry, wait without a timer whenever they could not succeed.
  */
+
+import { present } from '../../base/assert.js'
 import { TIMER_MS_MAX } from '../../base/timers.js'
 import { onAbort } from '../../client/abort.js'
 import { ClientError } from '../../client/errors.js'
@@ -32,9 +34,17 @@ const SUCCESSOR_MS = 3_000
 const QUIET_MS = 2_000
 /** So often `open` asks whether a new member is ready. */
 const JOINING_MS = 20
+/** The wait for another process to archive. It equals the time that a node takes for that at its shutdown. */
+const ARCHIVE_TIMEOUT_MS = 5_000
+const ARCHIVE_POLL_INTERVAL_MS = 100
+
+/** Returns null if the archive has this revision, and otherwise the reason. */
+export type ArchiveCheck = (revision: number, timeoutMs: number) => Promise<string | null>
 
 /** Where the store is. */
 export interface Place {
+  /** Whether `closeArchived` works. In a cluster, only the next leader would know the result. */
+  readonly confirmsArchive?: boolean
   /** Resolves with null if it has to be tried again. Rejects if this process cannot run the node. */
   connect(attempt: Attempt): Promise<Connection | null>
   /** Returns the metrics of a node to which there is no connection. */
@@ -61,6 +71,8 @@ export interface Connection {
   joining?(): string | null
   /** Returns the metrics of a node that belongs to the program. A server has its own page. */
   metrics?(timeoutMs: number): Promise<string>
+  /** Only for a directory. A holder knows the result once it has closed. */
+  readonly checkArchive?: ArchiveCheck
   /** Rejects if the node of this process has failed, or was removed. */
   readonly ended: Promise<void>
   close(): Promise<void>
@@ -87,6 +99,7 @@ export class Opener implements Source {
   #quiet: NodeJS.Timeout | null = null
   #isRetiring = false
   #isClosed = false
+  #wasConnected = false
 
   constructor(place: Place, onError: (error: Error) => void) {
     this.#place = place
@@ -151,6 +164,42 @@ export class Opener implements Source {
     this.#isClosed = true
     clearInterval(this.#keepAlive ?? undefined)
     await this.#end()
+  }
+
+  /** As `close`. Returns null if the archive has all writes so far, and otherwise the reason. */
+  async closeArchived(lastUse: Promise<void>): Promise<string | null> {
+    await keepingAlive(lastUse)
+    try {
+      return this.#wasConnected ? await keepingAlive(this.#untilArchived()) : null
+    } finally {
+      await this.close(lastUse)
+    }
+  }
+
+  /** The holder may close at the same time. This process then takes over, and archives the rest. */
+  async #untilArchived(): Promise<string | null> {
+    const release = this.hold()
+    const deadline = performance.now() + ARCHIVE_TIMEOUT_MS
+    const remainingMs = () =>
+      Math.max(ARCHIVE_POLL_INTERVAL_MS, Math.ceil(deadline - performance.now()))
+    let revision: number | undefined
+    let why: string | null = 'the tables were already closed'
+    while (why !== null && !this.#isClosed && performance.now() < deadline) {
+      try {
+        const client = await this.#connected(remainingMs())
+        const connection = this.#connection
+        // Also shows that a node that has just taken over leads, and has applied its log.
+        const { header } = await client.range('/', { countOnly: true, timeoutMs: remainingMs() })
+        revision ??= present(header).revision
+        if (connection?.isHolder) await this.close(Promise.resolve())
+        why = await present(connection?.checkArchive, 'the connection')(revision, remainingMs())
+      } catch (error) {
+        why = messageOf(error)
+      }
+      if (why !== null && !this.#isClosed) await this.#changed(ARCHIVE_POLL_INTERVAL_MS, undefined)
+    }
+    release()
+    return why
   }
 
   /** Whether this error of work in the background only repeats the failure that was reported. */
@@ -279,6 +328,7 @@ export class Opener implements Source {
   #use(connection: Connection | null): void {
     const wasHolder = this.#connection?.isHolder === true
     this.#connection = connection
+    this.#wasConnected ||= connection !== null
     this.#dropClient()
     clearTimeout(this.#quiet ?? undefined)
     this.#quiet = null
@@ -369,7 +419,7 @@ function isUnanswered({ message }: ClientError): boolean {
   return message.includes('DEADLINE_EXCEEDED') || message.includes(NO_CONNECTION)
 }
 
-function keepingAlive(work: Promise<void>): Promise<void> {
+function keepingAlive<T>(work: Promise<T>): Promise<T> {
   const timer = setInterval(() => {}, TIMER_MS_MAX)
   return work.finally(() => clearInterval(timer))
 }

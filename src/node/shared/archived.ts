@@ -1,0 +1,31 @@
+/** Whether the archive of a directory has a revision, for `db.close({ archived: true })`. */
+import type { DirectoryConnection } from '../../client/directory.js'
+import { STATUS } from '../../client/methods.js'
+import type { ArchiveCheck } from '../../tables/store/opener.js'
+import type { Node } from '../node.js'
+
+/** Call the check after the node has closed. */
+export function ownArchiveCheck({ data, life }: Node): ArchiveCheck {
+  return async (revision) => {
+    const drained = data.archiver?.lastDrain
+    if (!drained) return life.failure?.message ?? 'the node stopped before it could archive'
+    return drained.revision >= revision ? null : drained.why
+  }
+}
+
+export function holderArchiveCheck({ holder, clientOptions }: DirectoryConnection): ArchiveCheck {
+  let firstSeen = 0
+  return async (revision, timeoutMs) => {
+    const channel = clientOptions.dial(clientOptions.endpoints.join())
+    const { archive } = await channel
+      .unary(STATUS, {}, { timeoutMs })
+      .finally(() => channel.close())
+    if (archive === undefined) return `${holder.name} runs the node without an archive`
+    // Until its first upload, a node that undoes writes reports the revision of the undone history.
+    firstSeen ||= archive.revision
+    const isCurrent = archive.behindMs === 0 || archive.revision !== firstSeen
+    return isCurrent && archive.revision >= revision
+      ? null
+      : `${holder.name} runs the node, and has not sent them`
+  }
+}
