@@ -1,1 +1,5 @@
-export function startMinio(): Promise<{ readonly root: string; close(): void }>
+export function startMinio(): Promise<{
+  readonly root: string
+  readonly port: number
+  close(): void
+}>
