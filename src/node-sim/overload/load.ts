@@ -36,6 +36,7 @@ interface Writer {
 
 interface Write {
   readonly outcome: 'written' | 'rejected' | 'failed'
+  readonly copies: number
   /** Since the load began. */
   readonly endedMs: number
 }
@@ -75,7 +76,7 @@ export class Overload {
 
     this.#check('keeps-leader', this.#terms() === terms, `terms ${terms}, then ${this.#terms()}`)
     this.#checkThroughput(writes, forMs)
-    this.#checkBytes(writers, committed, sentBytes)
+    this.#checkBytes(writes, committed, sentBytes)
     const latencies = `a small write took ${normalMs} ms before the load, and ${afterMs} ms after it`
     this.#check('drains', afterMs <= 2 * normalMs + 200, latencies)
   }
@@ -111,12 +112,12 @@ export class Overload {
     const { world, history } = this.#cluster
     const { load, valueBytes } = this.#scene
     const [value, beganAt] = [new Uint8Array(valueBytes), world.now]
-    const write = async ({ put }: Writer): Promise<Write> => {
+    const write = async ({ put, copies }: Writer): Promise<Write> => {
       const error = await attempt(() => put(value).then(() => null))
       const failure = error?.code === Code.RESOURCE_EXHAUSTED ? 'rejected' : 'failed'
       if (error === null) history.operations.ok++
       else world.tell(() => `a write ${failure}: ${error.message}`)
-      return { outcome: error === null ? 'written' : failure, endedMs: world.now - beganAt }
+      return { outcome: error === null ? 'written' : failure, copies, endedMs: world.now - beganAt }
     }
     const count = Math.floor((load === 'burst' ? BURST_MS : load * forMs) / this.#valueMs)
     const writes: Promise<Write>[] = []
@@ -151,9 +152,10 @@ export class Overload {
     )
   }
 
-  #checkBytes(writers: readonly Writer[], committed: number, sentBytes: number): void {
+  #checkBytes(writes: readonly Write[], committed: number, sentBytes: number): void {
     // A write may commit after its timeout. That is a matter for the check of the throughput.
-    const copies = committed * (writers.reduce((sum, one) => sum + one.copies, 0) / writers.length)
+    const written = writes.filter(({ outcome }) => outcome === 'written')
+    const copies = committed * (written.reduce((sum, one) => sum + one.copies, 0) / written.length)
     const ratio = sentBytes / (copies * this.#scene.valueBytes)
     const max = AMPLIFICATION_MAX[this.#cluster.plan.protocol]
     this.#check('amplification', ratio <= max, `${ratio.toFixed(2)} times the necessary bytes`)
