@@ -73,9 +73,9 @@ export class Deliveries {
   }
 
   /** A message of this node or of the peer was dropped here. The next receipt reports a loss. */
-  dropped(peer: NodeId, direction: 'to' | 'from'): void {
+  dropped(peer: NodeId, direction: 'outgoing' | 'incoming'): void {
     const link = this.#linkTo(peer)
-    if (direction === 'to') link.sent++
+    if (direction === 'outgoing') link.sent++
     else link.received = Math.max(0, link.received - 1)
   }
 

@@ -125,7 +125,7 @@ export class Effects<M extends { readonly type: string }, R> {
         return
       case 'Note':
         if (effect.note.event === 'forward-dropped' && effect.note.peer !== undefined)
-          this.#deliveries.dropped(effect.note.peer, 'from')
+          this.#deliveries.dropped(effect.note.peer, 'incoming')
         notes.note(effect.note)
         return
       default:
@@ -144,7 +144,7 @@ export class Effects<M extends { readonly type: string }, R> {
         return this.#deliveries.send(to, bytes)
       }
       if (this.#commit.sendDurable(to, bytes)) return
-      this.#deliveries.dropped(to, 'to')
+      this.#deliveries.dropped(to, 'outgoing')
     }
     this.#ports.notes.note({ rule: 'driver', event: 'not-sent', peer: to })
   }

@@ -65,7 +65,7 @@ describe('a payload that a core sends again', () => {
     offer()
     deliver()
     if (how === 'restarts') nodes.b = start(3)
-    else nodes.b.dropped('a', 'from')
+    else nodes.b.dropped('a', 'incoming')
     offer()
     deliver()
     expect(state.copies).toBe(2)
@@ -73,7 +73,7 @@ describe('a payload that a core sends again', () => {
 
   it('is not blamed for a loss before it', () => {
     const { state, nodes, offer, deliver } = link()
-    nodes.a.dropped('b', 'to')
+    nodes.a.dropped('b', 'outgoing')
     offer()
     offer()
     deliver()
