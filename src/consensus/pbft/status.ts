@@ -7,7 +7,7 @@
 import type { Index, NodeId } from '../ids.js'
 import { tickBatchSource, wantsBatchesFrom } from './batch-source.js'
 import { rulesAt } from './checkpoint.js'
-import { beganAt, helpIntoEpoch, helpToEnd } from './epochs.js'
+import { helpIntoEpoch, helpToEnd } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
 import {
   type CommittedBatch,
@@ -170,14 +170,14 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     // Deleted below a checkpoint. The other replica fetches a snapshot if it knows a certified one.
     if (slot?.committed == null || batch === undefined) return offerSnapshot(s, to, executed, out)
     const size = bytesOf(batch)
-    // Single commits count in their own epoch only.
-    const isOld = index <= (beganAt(s) ?? 0)
+    // A single commit does not count beside a later one of its sender, or in a later epoch.
+    const isOld = slot.committed[0]?.view !== s.view
     const isNear = !isFar && !isOld
     // A replica that is near and has moved since its last Status is about to execute the batch. One
     // that is far behind turns from the primary to a backup as soon as it knows that.
     const mayNotNeed = again === 0 && (isNear || (isFar && isPrimary(s)))
     if (!isCheapToCopy(size, s.options) && (m.wantsNoBatches === true || mayNotNeed)) {
-      if (!isNear) return
+      if (!isNear || s.mute) return
       for (const commit of slot.committed) out.send(to, commit)
       continue
     }

@@ -51,7 +51,8 @@ function capacityOf(
   { members }: Cluster,
   { uplinkBytesPerMs, diskBytesPerMs }: Pick<Scene, 'uplinkBytesPerMs' | 'diskBytesPerMs'>,
 ): number {
-  return Math.min(uplinkBytesPerMs / (members.length - 1), diskBytesPerMs)
+  // The log fills each segment with zeros before it writes records there.
+  return Math.min(uplinkBytesPerMs / (members.length - 1), diskBytesPerMs / 2)
 }
 
 /** Returns the time from one commit to the next at the capacity. */

@@ -78,6 +78,9 @@ export function pbftCodec({
     encode: (message) => {
       const isProof = message.type === 'CommittedBatch' && !isByzantine()
       if (isProof && !macs.areShowable(message.commits)) return null
+      // The receiver would count an invalid signature against this replica.
+      const isRelayed = message.type === 'Commit' && message.sender !== name && !isByzantine()
+      if (isRelayed && !macs.areShowable([message])) return null
       const bytes = protocols.pbft.encodeMessage(message)
       return message.type === 'Commit' && message.sender === name ? macs.macedOf(bytes) : bytes
     },
