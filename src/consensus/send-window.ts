@@ -9,7 +9,7 @@ const BYTES_MIN = 64 * 1024
 /** Added to each estimate, so that senders which share a bottleneck converge on equal windows. */
 const BYTES_ADDED = 16 * 1024
 /** Limits the growth in one round trip. Acknowledgements that arrive together overstate the rate. */
-const GROWTH_MAX = 4
+const GROWTH_MAX = 8
 
 export interface SendWindow {
   bytes: number
@@ -46,7 +46,9 @@ export function acknowledge(
   const carried = w.acknowledgedBytes - sent.acknowledgedBytes
   const ms = Math.max(1, now - sent.acknowledgedAt)
   if (carried <= BYTES_ADDED) w.baseMs = Math.min(w.baseMs ?? ms, ms)
-  const growth = ((w.baseMs ?? 0) + queueMs) / ms
+  const baseMs = w.baseMs ?? 0
+  // The second term decides below the target. Without it, a long and empty link would fill slowly.
+  const growth = Math.max((baseMs + queueMs) / ms, queueMs / Math.max(1, ms - baseMs))
   const estimate = Math.floor(carried * Math.min(growth, GROWTH_MAX)) + BYTES_ADDED
   // A quick sample may only show that there was little to send, so it never shrinks the window.
   w.bytes = Math.max(estimate, growth >= 1 ? w.bytes : BYTES_MIN)

@@ -305,7 +305,7 @@ export const BUGS: Bugs = {
   },
   'pbft-large-told-to-all': {
     file: 'consensus/pbft/requests/forwarding.ts',
-    find: 'const own = isOnlyHere || !isLarge(request, s.options)',
+    find: 'const own = isOnlyHere || isCheapToCopy(sizeOf(request), s.options)',
     replace: 'const own = true',
     why: 'Large requests that clients send to all replicas are also forwarded by each to each, which leaves no capacity for other messages.',
     caughtBy: {

@@ -40,6 +40,8 @@ export interface PbftOperation {
   readonly payload: Uint8Array
   /** In ms of the inputs' clock. */
   readonly deadline: number
+  /** Under overload it is rejected if it is still queued at this time. */
+  staleAt: number
   /**
    * Null until it is sent. Signed, so it then stays the same unless it is rejected as overloaded.
    */
@@ -79,6 +81,9 @@ export interface PbftClientState extends SessionState {
   now: number
   /** The time in which Q replicas have recently responded to a query. 0: unknown. */
   roundTripMs: number
+  /** When an operation last succeeded, and until when the cluster counts as overloaded. */
+  succeededAt: number
+  overloadedUntil: number
   /** The highest view that each replica has reported. */
   readonly views: Map<NodeId, number>
   /** The highest view that f+1 replicas have reached, and so at least one honest one. */
@@ -162,6 +167,8 @@ export function newPbftClient(options: PbftClientOptions): PbftClientState {
     random: seededRandom(options.seed),
     now: 0,
     roundTripMs: 0,
+    succeededAt: Number.NEGATIVE_INFINITY,
+    overloadedUntil: 0,
     views: new Map(),
     view: 0,
     ...noSession(),

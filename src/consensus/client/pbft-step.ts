@@ -33,6 +33,8 @@ import {
  * operation's time. A faulty primary could otherwise trickle replies, unnoticed by the backups.
  */
 const QUEUED_FACTOR_MAX = 10
+/** Under overload, the share of its timeout that an operation may spend in the client's queue. */
+const QUEUED_SHARE_MAX = 1 / 4
 /** Bounds the wait for Q equal answers on a long round trip, as a multiple of `primaryMs`. */
 const UNORDERED_FACTOR_MAX = 4
 /**
@@ -139,7 +141,9 @@ function start(
     out.push({ type: 'Done', id, outcome })
     return
   }
-  c.queue.push(newOperation({ id, kind: KINDS[input.type], payload, deadline }))
+  const operation = newOperation({ id, kind: KINDS[input.type], payload, deadline })
+  operation.staleAt = c.now + QUEUED_SHARE_MAX * (deadline - c.now)
+  c.queue.push(operation)
 }
 
 function newOperation(
@@ -148,6 +152,7 @@ function newOperation(
   // Copied fields come last: in Node 20 each field after them costs 1 µs.
   return {
     request: null,
+    staleAt: 0,
     sends: 0,
     sentAt: 0,
     askAllAt: 0,
@@ -367,6 +372,7 @@ function onAccepted(
     return
   }
   postponeLater(c, operation)
+  c.succeededAt = c.now
   // A query leaves no trace in the session and does not keep it alive.
   if (operation.kind !== 'query' && operation.request?.session === c.session)
     c.sessionAliveAt = Math.max(c.sessionAliveAt, operation.sentAt)
@@ -410,11 +416,25 @@ function giveUpAll(c: PbftClientState, out: PbftClientEffect[]): void {
 /** Ends operations whose deadline has passed. */
 function expire(c: PbftClientState, out: PbftClientEffect[]): void {
   // A Map allows the deletion of entries during the iteration.
-  for (const operation of c.underWay.values())
-    if (operation.deadline <= c.now) giveUp(c, operation, out)
+  for (const operation of c.underWay.values()) {
+    if (operation.deadline > c.now) continue
+    giveUp(c, operation, out)
+    // In an outage nothing succeeds, and the queue may still drain in time.
+    if (c.now - c.succeededAt < c.options.primaryMs)
+      c.overloadedUntil = c.now + (c.now - operation.sentAt)
+  }
   if (c.queue.length === 0) return
   for (const operation of c.queue) if (operation.deadline <= c.now) giveUp(c, operation, out)
   c.queue = c.queue.filter((operation) => operation.deadline > c.now)
+  if (c.now < c.overloadedUntil && c.session !== 0) shedStale(c, out)
+}
+
+/** Otherwise each operation would leave the queue just before its deadline, and none would succeed. */
+function shedStale(c: PbftClientState, out: PbftClientEffect[]): void {
+  for (const operation of c.queue)
+    if (operation.staleAt <= c.now)
+      finish(c, operation, { type: 'Failed', reason: QUEUE_FULL }, out)
+  c.queue = c.queue.filter((operation) => operation.staleAt > c.now)
 }
 
 /**

@@ -41,7 +41,7 @@ export function onPropose(
 }
 
 /**
- * Handles requests that a follower forwards. They wait here while the log is full. For those that
+ * Handles requests that a follower forwards. They wait here while a limit is reached. For those that
  * it drops, the note `forward-dropped` has the host report a loss, and the follower sends them again.
  */
 export function onForward(s: State, from: NodeId, m: Forward, out: RaftOut): void {
@@ -72,7 +72,8 @@ function proposeFor(
   if (refused.length < requests.length) leader.owedNews.set(from, Log.lastIndex(s.log))
   if (refused.length === 0) return
   noteRefused(reason, out)
-  noteDropped(from, out)
+  if (full === null) delay(s, leader, from, refused, out)
+  else noteDropped(from, out)
 }
 
 /** Keeps forwarded requests until the log has space. What exceeds the limits is dropped. */

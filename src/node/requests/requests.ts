@@ -20,6 +20,7 @@ import type { Node } from '../node.js'
 import { featuresOfNew, Senders } from './senders.js'
 import { SessionClient } from './session-client.js'
 import { isUnauthorizedUpgrade, UPGRADE_DENIED } from './upgrade-admission.js'
+import { isUrgentCommand } from './urgent.js'
 import { usersOf } from './users.js'
 import { Voter } from './voter.js'
 
@@ -178,7 +179,11 @@ export class Requests implements ServedRequests {
     const refusal = data.missing.refusalOf(request)
     if (refusal !== null) return done({ type: 'Overloaded', reason: refusal, outOfService: true })
     const { driver, machine } = replica.running
-    const options = this.#within(timeoutMs, way)
+    const options = this.#within(
+      timeoutMs,
+      way,
+      replica.kv !== null && isUrgentCommand(request.command),
+    )
     // A member's own commands are most of all, and need nothing more than their session.
     const isFirst = request.session === 0 || request.user !== undefined
     if (!isFirst || this.signed !== null || machine.features.has('senders'))
@@ -211,10 +216,10 @@ export class Requests implements ServedRequests {
   }
 
   /** Every replica accepts a signed request, and keeps it when the view changes. */
-  #within(timeoutMs: number, way: Way | undefined): AskOptions {
+  #within(timeoutMs: number, way: Way | undefined, isUrgent = false): AskOptions {
     const forward = (way?.forward ?? false) || this.signed !== null
     const isBroadcast = way?.isBroadcast === true
-    return { deadline: this.#node.life.clock.now() + timeoutMs, forward, isBroadcast }
+    return { deadline: this.#node.life.clock.now() + timeoutMs, forward, isBroadcast, isUrgent }
   }
 }
 

@@ -15,6 +15,8 @@ import { clientOf } from '../../consensus/pbft/requests/quota.js'
 import { sizeOf } from '../../consensus/request-size.js'
 import { acknowledge, markSent, newSendWindow, type SendMark } from '../../consensus/send-window.js'
 
+/** From these shares of the target delay on, a round trip is slow. Short timeouts allow no long queue. */
+const QUEUED_MIN = { waiting: 1 / 2, missed: 1 / 8 }
 /** One slow round trip may be a stall or an election, which says nothing about the capacity. */
 const SLOW_ROUNDS_MIN = 2
 /** After so long without a request, the last rate says nothing about the next burst. */
@@ -57,6 +59,8 @@ export class Admission<A extends Applicant> {
   #rate = 0
   #rateBefore = 0
   #isShedding = false
+  /** Whether a request was rejected, or passed its deadline in flight, during this round trip. */
+  #hasMissed = false
   #now = 0
 
   constructor(setup: AdmissionSetup<A>) {
@@ -138,7 +142,7 @@ export class Admission<A extends Applicant> {
       applicant.admission = null
       this.#inFlightBytes -= bytes
       if (isExecuted) this.#measure(admission, bytes)
-      this.#isShedding ||= this.#isSaturated && this.#now > applicant.deadline
+      if (this.#now > applicant.deadline) this.#missed()
     }
   }
 
@@ -148,8 +152,13 @@ export class Admission<A extends Applicant> {
     this.#setup.admit(applicant)
   }
 
+  #missed(): void {
+    this.#hasMissed = true
+    this.#isShedding = this.#isSaturated
+  }
+
   #shed(applicant: A): void {
-    this.#isShedding = true
+    this.#missed()
     this.#setup.reject(applicant, 'the cluster cannot commit it within its timeout')
   }
 
@@ -165,16 +174,22 @@ export class Admission<A extends Applicant> {
     const window = this.#window
     const { queueMs } = this.#setup
     const rate = acknowledge(window, sent, bytes, this.#now, queueMs)
-    if (sent.acknowledgedBytes >= this.#roundFromBytes) {
-      this.#roundFromBytes = window.acknowledgedBytes
-      this.#rateBefore = this.#rate
-      const queuedMs = this.#now - sent.acknowledgedAt - (window.baseMs ?? 0)
-      // Without a backlog the rate is that of the clients, and the capacity may be far higher.
-      const isSlow = queuedMs >= queueMs / 2 && (this.waiting > 0 || this.#isShedding)
-      if (isSlow) this.#slowRounds++
-      else this.#endSaturation()
-    }
+    if (sent.acknowledgedBytes >= this.#roundFromBytes)
+      this.#endRound((this.#now - sent.acknowledgedAt - (window.baseMs ?? 0)) / queueMs)
     this.#rate = rate
+  }
+
+  /** `queued`: the queueing delay of the round trip, as a share of the target. */
+  #endRound(queued: number): void {
+    // Without a backlog or a miss the rate is that of the clients, and the capacity may be far higher.
+    const isSlow = this.#hasMissed
+      ? queued >= QUEUED_MIN.missed
+      : queued >= QUEUED_MIN.waiting && (this.waiting > 0 || this.#isShedding)
+    if (isSlow) this.#slowRounds++
+    else this.#endSaturation()
+    this.#roundFromBytes = this.#window.acknowledgedBytes
+    this.#rateBefore = this.#rate
+    this.#hasMissed = false
   }
 
   #endSaturation(): void {

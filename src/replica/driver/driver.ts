@@ -228,9 +228,12 @@ export class Driver<M extends { readonly type: string }, R> {
       done({ type: 'Overloaded', reason: 'the node stops' })
       return
     }
-    const { deadline, forward } = options
+    const { deadline, forward, isUrgent = false } = options
     const isShared = options.isBroadcast === true && !this.#isForwarderOf(request)
-    this.#pending.submit(request, this.#leadership.term, { deadline, done }, forward, isShared)
+    this.#pending.submit(request, this.#leadership.term, { deadline, done }, forward, {
+      isShared,
+      isUrgent,
+    })
     this.#schedule()
   }
 

@@ -148,7 +148,7 @@ export class Pending {
     term: number | null,
     waiter: Waiter,
     mayForward = false,
-    isShared = false,
+    { isShared = false, isUrgent = false } = {},
   ): void {
     const key = keyOf(request)
     const known = this.#sessions.get(key)?.get(request.seq)
@@ -196,7 +196,7 @@ export class Pending {
     this.size++
     // A follower rejects it without any work. Commands without a session are few, and others wait for them.
     const isExempt = (term === null && !mayForward) || request.session === 0
-    if (isExempt) this.#enqueue(pending)
+    if (isExempt || isUrgent) this.#enqueue(pending)
     else this.#admission.offer(pending)
   }
 
@@ -423,11 +423,10 @@ function isDueAgain(
   probe: (position: number) => Delivery,
 ): boolean {
   const wait = Math.min(2 ** (tries - 1), TIMEOUTS_MAX)
-  // Early enough for the receipt to be back when the wait is over.
-  if (timeouts < wait / 2) return false
+  if (timeouts < wait / TIMEOUTS_MAX) return false
   const delivery = probe(position)
   if (delivery === 'in-flight') return false
-  return timeouts >= (delivery === 'delivered' ? TIMEOUTS_MAX : wait)
+  return delivery === 'lost' || timeouts >= (delivery === 'delivered' ? TIMEOUTS_MAX : wait)
 }
 
 function waitersOf(pending: PendingRequest): Waiter[] {

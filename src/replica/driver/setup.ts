@@ -83,6 +83,8 @@ export interface AskOptions {
   readonly forward?: boolean
   /** PBFT: its client turns to a backup only by sending it to all replicas. */
   readonly isBroadcast?: boolean
+  /** It does not wait for admission, and is not shed under overload. */
+  readonly isUrgent?: boolean
 }
 
 export interface DriverStatus extends CoreStatus {

@@ -187,6 +187,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
         this.#checkVoteView(from, replica, m.view)
         return this.#checkEquivocation(from, m.type, m)
       case 'Commit':
+        if (m.sender !== from) return
         isPromised(from, promised.hasPrepared(m), () => `prepared ${name(m)}`)
         this.#checkVoteView(from, replica, m.view)
         return this.#checkEquivocation(from, m.type, m)

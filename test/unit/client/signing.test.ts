@@ -234,7 +234,7 @@ describe('a client', () => {
       flush: () => {},
       send: (one: Request) => sent.push(one),
     }
-    const byNumber = { has: () => true }
+    const byNumber = { has: () => true, get() {} }
     const met = { voice, links: [link], core: { byNumber } } as unknown as ConnectedCluster
     const asked = new InFlightRequests(met, new Signing())
     const ask = (seq: number) =>
@@ -256,7 +256,7 @@ describe('a request that follows others', () => {
     const voice = { suite: nodeSuite, signer: signerOf(100), clusterId: 'c', epoch: 0 }
     const sent: Request[] = []
     const link = { name: 'n1', claim() {}, flush() {}, forget() {}, send: sent.push.bind(sent) }
-    const met = { voice, links: [link], core: { byNumber: { has: () => true } } }
+    const met = { voice, links: [link], core: { byNumber: { has: () => true, get() {} } } }
     const asked = new InFlightRequests(met as unknown as ConnectedCluster, signing)
     const command = Uint8Array.of(1)
     const ask = (seq: number) =>

@@ -256,10 +256,13 @@ function delayOf(s: State): (waiting: Waiting) => number {
   // A primary that is silent or orders nothing is not busy, and the others have to see that in time.
   const isStalled = ({ elapsed }: Waiting): boolean =>
     s.primaryElapsed >= s.requestTicks || Math.min(s.movedElapsed, elapsed) >= 2 * s.requestTicks
-  return (waiting) =>
-    isStalled(waiting)
-      ? 0
-      : Math.floor(allowance(waiting) * (waiting.own || waiting.isFromClient ? 3 / 4 : 1 / 4))
+  return (waiting) => {
+    if (isStalled(waiting)) return 0
+    const share = waiting.own || waiting.isFromClient ? 3 / 4 : 1 / 4
+    const ticks = Math.floor(share * allowance(waiting))
+    // The primary may lack such a request, so that waiting longer would not help.
+    return waiting.own ? ticks : Math.min(ticks, 2 * s.requestTicks)
+  }
 }
 
 /**

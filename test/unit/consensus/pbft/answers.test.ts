@@ -125,6 +125,11 @@ describe('a replica that is behind', () => {
 
   it('asks again at once after an answer that is full by its bytes', () => {
     const cluster = away({ snapshotIndices: 1_000, catchUpBytesMax: 2_000 }, 20)
+    // It learns that it is far behind, and asks a backup.
+    for (const id of ['n1', 'n2', 'n3', 'n4']) {
+      cluster.replica(id).tick()
+      cluster.settle()
+    }
     // For the last four it gets only the commits at first.
     expect(cluster.replica('n4').core.state.lastExecuted).toBeGreaterThanOrEqual(16)
   })
