@@ -42,14 +42,6 @@ export function updatedBy(release: Release, row: Row, fields: Row): Row {
   const isReplaced = (name: string) =>
     (name in fields && (fields[name] === undefined || name in wanted)) ||
     (release > 1 && ['email', 'cents'].includes(name))
-  // The first shape of release 2 has no defaults. A row keeps that shape if it can express the update.
-  if (isOld && release === 2 && !isRewrite) {
-    const { plan, role, ...inPlace } = {
-      ...without(row, isReplaced),
-      ...without(wanted, (name) => !isReplaced(name)),
-    }
-    if (readsRight(inPlace)) return inPlace
-  }
   const isCopy = (name: string) => isOld && name === 'mail' && row.mail === before.email
   const unknown = without(row, (name) => name in before || isReplaced(name) || isCopy(name))
   const upgraded = { ...unknown, ...wanted }

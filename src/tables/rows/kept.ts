@@ -13,7 +13,6 @@ import {
   type Path,
   picked,
   valueAt,
-  wrapped,
 } from '../format/fields.js'
 import { isPlainObject } from '../format/json.js'
 import { matches, namesOf, newNameOf, originsOf, stableNames } from './matching.js'
@@ -74,13 +73,16 @@ export function withKept(old: Reading, wanted: Reading, update: Update): unknown
     const unblocked = parts.length > TRIES_MAX ? parts.filter((part) => !isBlocked(part)) : parts
     kept = withPassing(unblocked, base, readsRight)
   }
-  const isComplete = fits && whole.every(({ path, value }) => isEqual(value, valueAt(kept, path)))
-  if (isComplete || isRewrite) return kept
-  const defaults = missingDefaults(old)
-  // A row that lacks defaults predates this schema. Other releases may ignore new fields under its old version.
-  if (fits && defaults.length > 0) return kept
-  return plainMerge(old, wanted.of(kept), { ...update, defaults }, readsRight) ?? kept
+  const blocked = whole.filter(({ path, value }) => !isEqual(value, valueAt(kept, path)))
+  // A row moves up to this version. Left in its old one, it would hide new fields from other releases.
+  const rises = ({ path, value }: Field) => versionOf(value) < versionOf(valueAt(kept, path))
+  if (isRewrite || (fits && blocked.every(rises))) return kept
+  return plainMerge(old, wanted.of(kept), { ...update, addsAll: !fits }, readsRight) ?? kept
 }
+
+/** Returns NaN unless the value is like `2` or `'v2'`. */
+const versionOf = (value: unknown): number =>
+  typeof value === 'object' ? Number.NaN : Number(/^v?([\d.]+)$/.exec(String(value))?.[1])
 
 /** The unnamed fields whose stored value the row replaces, except those derived from a named field. */
 function replacedNames(old: Reading, row: Fields, { fields, before }: Update): Set<string> {
@@ -102,9 +104,12 @@ function gainsDefaults(old: Reading, value: unknown): boolean {
   const paths = differences(old.input, value)
   const added = paths.filter(isAbsent).map((path) => valueAt(value, path))
   if (added.length === 0 || added.length === paths.length) return added.length > 0
+  return hasNewTime(old, added) || old.unstable.some(isAbsent)
+}
+
+function hasNewTime(old: Reading, value: unknown): boolean {
   const known = new Set(JSON.stringify(old.input).match(TIMESTAMPS))
-  const times = JSON.stringify(added).match(TIMESTAMPS) ?? []
-  return times.some((time) => !known.has(time)) || old.unstable.some(isAbsent)
+  return (JSON.stringify(value).match(TIMESTAMPS) ?? []).some((time) => !known.has(time))
 }
 
 /** Yields the stored values that the new row lacks. `old` and `next` are the same part of both rows. */
@@ -116,8 +121,16 @@ function* candidatesOf(old: Reading, next: Reading, path: Path, walk: Walk): Gen
   else if (versions.every(Array.isArray)) {
     if (isUntouched || missingNames(old.input, old.output).length > 0)
       yield* candidatesOfArray(old, next, path, walk)
-  } else if (isUntouched && path.length > 1) yield { path, value: old.input }
+  } else if (isUntouched ? path.length > 1 : isNewerTag(old, path, walk))
+    yield { path, value: old.input }
 }
+
+/** An application that writes back an object as it was read does not mean to downgrade it. */
+const isNewerTag = (old: Reading, path: Path, { fields, indexed }: Walk): boolean =>
+  /^_*v$|version$/i.test(String(path.at(-1))) &&
+  Object.hasOwn(fields, String(path[0])) &&
+  !indexed.includes(String(path[0])) &&
+  versionOf(old.input) > versionOf(old.output)
 
 function* candidatesOfObject(
   old: Reading,
@@ -202,46 +215,31 @@ function withPassing(edits: readonly Field[], row: unknown, test: Test): unknown
   return withPassing(edits.slice(half), withPassing(edits.slice(0, half), row, test), test)
 }
 
-/** The fields that are read but not stored, although the stored shape accepts and uses them. */
-function missingDefaults(old: Reading): string[] {
-  const rowWith = (name: string, value: unknown) => merged(old.input, { [name]: value })
-  const isUsed = (name: string) =>
-    old.of(rowWith(name, old.field(name))).output !== undefined &&
-    !old.isSameWith(rowWith(name, wrapped(old.field(name))), CONFIRMATIONS)
-  return Object.keys(Object(old.output))
-    .filter((name) => old.field(name) !== undefined && valueAt(old.input, [name]) === undefined)
-    .filter(
-      (name, at) =>
-        at >= TRIES_MAX || isUsed(name) || old.unstable.some(([first]) => first === name),
-    )
-}
-
 /** Returns the row in its stored shape with the named fields, if that reads as intended. */
 function plainMerge(
   old: Reading,
   kept: Reading,
-  update: Update & { readonly defaults: readonly string[] },
+  { fields, indexed, before, addsAll }: Update & { readonly addsAll: boolean },
   readsRight: Test,
 ): unknown {
-  const { fields, indexed, before, defaults } = update
-  // A field that this shape lacks is added only if its value changes.
-  const named = Object.keys(fields).filter(
-    (name) => valueAt(old.input, [name]) !== undefined || !before.isAt([name], kept.output),
+  const isDerived = (name: string) => !before.isAt([name], kept.output)
+  const named = Object.keys(fields)
+  const required = named.filter(
+    (name) => valueAt(old.input, [name]) !== undefined || isDerived(name),
   )
-  const start = merged(old.input, picked(kept.input, named))
+  const start = merged(old.input, picked(kept.input, required))
   const changes = kept.changesWith(start)
   if (changes === null) return undefined
-  const isDerived = (name: string) => !before.isAt([name], kept.output)
-  // Defaults, derived values and indexed values are still stored, where this shape permits.
-  const additions = Object.keys(merged(start, Object(kept.input)))
-    .filter(
-      (name) =>
-        defaults.includes(name) ||
-        isDerived(name) ||
-        indexed.includes(name) ||
-        (Object.hasOwn(start, name) && gainsDefaults(old.part(name), valueAt(kept.input, [name]))),
-    )
-    .map((name) => ({ path: [name], value: valueAt(kept.input, [name]) }))
+  // A converted value would become stale in a row of another version, so that row gets only generated defaults.
+  const isDefault = ({ path: [name = ''], value }: Field) =>
+    Object.hasOwn(start, name)
+      ? gainsDefaults(old.part(name), value)
+      : addsAll || hasNewTime(old, value) || old.unstable.some(([first]) => first === name)
+  const additions = Object.keys(merged(start, Object(kept.input))).flatMap((name) => {
+    const field = { path: [name], value: valueAt(kept.input, [name]) }
+    const isStored = named.includes(name) || indexed.includes(name) || isDerived(name)
+    return isStored || isDefault(field) ? [field] : []
+  })
   const isNoWorse: Test = (tried, rounds) =>
     (kept.changesWith(tried, rounds)?.length ?? Number.POSITIVE_INFINITY) <= changes.length
   const row = withPassing(additions, start, isNoWorse)

@@ -25,7 +25,8 @@ export function newNameOf(name: string, old: Reading, next: Reading): string | u
     if (!yields(value, read)) return false
     const isUpdated = updated !== undefined && !isEqual(updated, read)
     const { output, rejected } = readWith(undefined)
-    if (rejected.some((path) => path.at(-1) === target)) return true
+    // If other fields are rejected too, this one selects a shape, and the target may be a constant of that shape.
+    if (rejected.length > 0 && rejected.every((path) => path.at(-1) === target)) return true
     if (isUpdated && isConfirmed(() => yields(updated, updated))) return true
     // A rejection only shows that the field is required, so the equal value could be a coincidence.
     const isDistinctive = () =>

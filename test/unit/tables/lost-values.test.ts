@@ -42,12 +42,66 @@ describe('update', () => {
     [text.toLowerCase().default('free'), 'FREE'],
     [z.coerce.boolean().default(true), 1],
     [z.coerce.number().catch(0), '0'],
+    [n.transform((value) => Math.max(0, value)).default(0), -1],
     [z.object({ n: n.default(0) }).prefault({}), {}],
     [text.default('free'), undefined],
   ])('accepts a value that converts to the default (%#)', async (field, value) => {
     const schema = z.object({ field })
     const { read, update } = await tableWith(schema, {})
     expect(schema.parse(await update({ field: value }))).toEqual(read)
+  })
+
+  it('accepts a value that is clamped to the default after a step that copies the row', async () => {
+    const clamped = z.object({ n: n.transform((value) => Math.max(0, value)).default(0) })
+    const { update } = await tableWith(
+      z.preprocess((row: Row) => ({ ...row }), clamped),
+      { n: 0 },
+    )
+    expect(await update({ n: -1 })).toEqual({ n: 0 })
+  })
+
+  it('keeps the version of a newer object that is written back', async () => {
+    const Older = z.union([
+      z.object({ v: z.literal(1), n, isAdmin: z.boolean() }),
+      z
+        .object({ v: z.literal(2), n, role: text })
+        .transform((row) => ({ v: 1, n: row.n, isAdmin: row.role === 'admin' })),
+    ])
+    const user = { v: 2, n: 1, role: 'banned' }
+    const top = await tableWith(Older, user)
+    for (const n of [2, 3])
+      expect(await top.update({ ...top.read, n })).toMatchObject({ ...user, n })
+    expect(await top.update({ ...top.read, isAdmin: true })).toMatchObject({ v: 1, isAdmin: true })
+    const list = await tableWith(z.object({ users: z.array(Older) }), { users: [user] })
+    const added = { v: 1, n: 5, isAdmin: true }
+    expect(await list.update({ users: [added, top.read] })).toMatchObject({ users: [added, user] })
+  })
+
+  it('upgrades an old version, which cannot store the defaults of the new one', async () => {
+    const Second = z.object({ v: z.literal(2), n, email: text, since: n.default(1e12) })
+    const First = z
+      .object({ v: z.literal(1), n, mail: text })
+      .transform((row) => Second.parse({ ...row, v: 2, email: row.mail }))
+    const { update } = await tableWith(z.union([Second, First]), { v: 1, n: 1, mail: 'a' })
+    expect(await update({ n: 2 })).toEqual({ v: 2, n: 2, email: 'a', since: 1e12 })
+  })
+
+  it('adds a generated default to a newer version without downgrading it', async () => {
+    let ids = 0
+    const Common = z.object({ n, id: n.default(() => ids++) })
+    const Older = z.union([
+      Common.extend({ v: z.literal(1), isAdmin: z.boolean() }),
+      Common.extend({ v: z.literal(2), role: text }).transform(({ role, ...row }) => ({
+        ...row,
+        v: 1,
+        isAdmin: role === 'admin',
+      })),
+    ])
+    const [user, id] = [{ v: 2, n: 1, role: 'banned' }, expect.any(Number)]
+    const top = await tableWith(Older, user)
+    expect(await top.update({ n: 2 })).toEqual({ ...user, n: 2, id })
+    const nested = await tableWith(z.object({ user: Older, n }), { user, n: 1 })
+    expect(await nested.update({ n: 2 })).toMatchObject({ user: { ...user, id }, n: 2 })
   })
 
   it('changes one of two converted amounts', async () => {

@@ -287,10 +287,7 @@ describe.each(Object.entries(LIBRARIES))(
           const named = Object.keys(fields)
           for (const name of named.filter((one) => fields[one] === undefined))
             expect(after.raw[name]).toBe(name === 'plan' ? 'free' : undefined)
-          // A row keeps its version unless the update changes a converted field.
-          const isOld = named.length > 0 && before.raw.v === 1 && after.raw.v === 1
-          if (!isOld && before.raw.mail === before.read.email)
-            expect(after.raw.mail).toBeUndefined()
+          if (before.raw.mail === before.read.email) expect(after.raw.mail).toBeUndefined()
           if (before.raw.euros !== 0) expect(after.raw.euros).toBe(before.raw.euros)
           expect(after.raw.address?.zip).toBe(before.raw.address?.zip)
           if (!('items' in fields))
@@ -302,7 +299,7 @@ describe.each(Object.entries(LIBRARIES))(
           const inputs = ['title', 'count', 'big']
           const asRead =
             named.length > 0
-              ? [...(isOld ? [] : ['v', 'cents', 'weight']), ...(drawn.isIndexed ? ['email'] : [])]
+              ? ['v', 'cents', 'weight', ...(drawn.isIndexed ? ['email'] : [])]
               : Object.keys(after.read).filter((name) => !inputs.includes(name))
           expect(after.raw).toMatchObject(only(after.read, asRead))
           const kept = Object.keys(before.raw).filter(

@@ -55,6 +55,24 @@ const PAIRS: Record<string, Pair> = {
     newer: z.union([Second, First.transform((row) => ({ ...toRole(row), v: 2 }))]),
     fields: { role, v: one(2) },
   },
+  'numbered versions and a default that only the older release has': {
+    older: () => {
+      const theme = text.default('dark')
+      const Newer = Second.extend({ theme }).transform((row) => ({ ...toFlag(row), v: 1 }))
+      return z.union([First.extend({ theme }), Newer])
+    },
+    newer: z.union([Second, First.transform((row) => ({ ...toRole(row), v: 2 }))]),
+    fields: { role, v: one(2) },
+  },
+  'a field that selects a shape and equals one of its constants': {
+    older: () =>
+      z.preprocess(
+        (row: Row) => ('level' in row ? { ...row, isAdmin: row.level > 1, strikes: 0 } : row),
+        Flag.extend({ strikes: n }),
+      ),
+    newer: object({ level: n }),
+    fields: { level: one(0) },
+  },
   'a converted value that equals a constant': {
     older: () =>
       z.union([
