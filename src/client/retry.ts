@@ -15,6 +15,8 @@ import { verdictOfError } from './verdict.js'
 /** Pause after all endpoints were tried. It grows with each round, up to the second value. */
 const PAUSE_MS_MIN = 25
 const PAUSE_MS_MAX = 800
+/** An overloaded member gets no write in this last share of its time, where the outcome would be unknown. */
+const LAST_SHARE = 1 / 5
 
 export interface Failure {
   readonly type: FailureType
@@ -189,7 +191,9 @@ class Request<T> {
     else this.#rejection = error
     const n = ++this.#failures
     const pauseMs = n % round === 0 ? backoffMs(PAUSE_MS_MIN, PAUSE_MS_MAX, n / round - 1) : 0
-    const isLate = performance.now() + pauseMs >= this.#endsAt
+    const isShed = repeat === 'write' && error.kind === 'Overloaded'
+    const reserveMs = isShed ? Math.min(PAUSE_MS_MAX, LAST_SHARE * this.#retries.timeoutMs) : 0
+    const isLate = performance.now() + pauseMs + reserveMs >= this.#endsAt
     clearTimeout(this.#timer)
     if (pauseMs === 0 || isLate || stopped?.() != null) this.ask(isLate)
     else this.#timer = setTimeout(() => this.ask(), pauseMs)

@@ -118,7 +118,10 @@ export class Admission<A extends Applicant> {
     }
   }
 
-  /** Rejects the requests of the backlog that would miss their deadlines. */
+  /**
+   * Rejects the requests of the backlog that would miss their deadlines. Until one has run out of time,
+   * each is judged as if it were next: the cluster may be slow for a moment only.
+   */
   tick(now: number): void {
     this.#now = now
     if (this.#backlog.length === 0) return
@@ -127,7 +130,7 @@ export class Admission<A extends Applicant> {
     for (const applicant of [...this.#backlog]) {
       if (!isInBacklog(applicant)) continue
       if (this.#isLate(applicant, aheadBytes)) this.#shed(applicant)
-      else aheadBytes += sizeOf(applicant.request)
+      else if (this.#isShedding) aheadBytes += sizeOf(applicant.request)
     }
     this.#backlog = this.#backlog.filter(isInBacklog)
   }

@@ -61,8 +61,8 @@ it.each([5_000, 1_000])(
   },
 )
 
-it('does not take a stall for a lack of capacity', () => {
-  const { link, submit, run, of } = leader(0)
+it.each([0, 1])('does not take 3 s at %i requests a tick for the capacity', (perTick) => {
+  const { link, submit, run, of } = leader(perTick)
   submit(2_000)
   run(3_000)
   link.perTick = 50

@@ -75,6 +75,17 @@ describe('on a saturated link', { tags: ['slow'] }, () => {
       await Promise.all(writers)
     }))
 
+  it('a lease is renewed past a backlog that is longer than its TTL', () =>
+    simulated(planOf('raft'), async (cluster) => {
+      const { client } = (await started(cluster, 10)).leader
+      await client.put('held', '', { lease: (await client.lease(3)).id })
+      const write = async () => {
+        for (let i = 0; i < 3; i++) await client.put('large', new Uint8Array(50_000))
+      }
+      await Promise.all(Array.from({ length: 50 }, write))
+      expect(await client.get('held')).not.toBeNull()
+    }))
+
   it('a connection stays open while its ping waits behind one value', () =>
     simulated(planOf('raft'), async (cluster) => {
       const { leader, terms, sentBytes } = await started(cluster, 2)
