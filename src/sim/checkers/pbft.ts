@@ -1,4 +1,5 @@
 /** Checks the promises of PBFT for every correct replica over all its starts. */
+
 import { requestKey } from '../../consensus/auth.js'
 import type { Effect, Input } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
@@ -13,7 +14,9 @@ import {
 import { type NewView, type SlotId, statementsOf } from '../../consensus/pbft/messages.js'
 import { epochOf, quorum } from '../../consensus/pbft/quorum.js'
 import { unanswered } from '../../consensus/pbft/requests/quota.js'
-import { isReplica, type State, type Waiting } from '../../consensus/pbft/state.js'
+import { bytesOf } from '../../consensus/pbft/requests/size.js'
+import { batchAt } from '../../consensus/pbft/slot.js'
+import { isReplica, type State, unexecuted, type Waiting } from '../../consensus/pbft/state.js'
 import { PbftMarks } from '../marks/pbft.js'
 import { LostPrimaryChecker } from './lost-primary.js'
 import { Promises } from './promises.js'
@@ -138,7 +141,8 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
 
   /**
    * A replica that hears from Q replicas waits in one view no longer than its request timeout,
-   * not counting the time in which it fetches the state (TOCS 2002 §4.5.2: fairness).
+   * not counting the time in which it fetches the state (TOCS 2002 §4.5.2: fairness), or that
+   * the load explains.
    */
   #checkRequestTimeout(id: NodeId, replica: Replica, s: State): void {
     // Compared by object: a request that was executed and is sent again starts a new wait.
@@ -156,7 +160,8 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
     waits.ticks++
     waits.timeoutTicks = Math.max(waits.timeoutTicks, s.requestTicks)
     check(
-      waits.ticks <= waits.timeoutTicks + 1,
+      waits.ticks <= waits.timeoutTicks + 1 ||
+        waits.ticks <= waits.timeoutTicks + 1 + loadTicks(s, oldest),
       'oldest-request',
       () =>
         `${id} lets request ${requestKey(oldest.request)} wait for ${waits.ticks} ticks in view ${s.view}`,
@@ -282,4 +287,11 @@ function isPromised(id: NodeId, is: boolean, promise: () => string): void {
 
 function name({ view, index, digest }: SlotId): string {
   return `${view} ${index} ${digest}`
+}
+
+/** The most that load may add to a wait (docs/internals/pbft.md#timeouts): a tick for every 4 KiB. */
+function loadTicks(s: State, { allSince = 0 }: Waiting): number {
+  let bytes = (s.allBytes ?? 0) - allSince + s.waitingBytes
+  for (const slot of unexecuted(s)) bytes += bytesOf(batchAt(slot, slot.proposed?.digest))
+  return Math.min(Math.floor(bytes / 4_096), s.options.viewChangeTicksMax)
 }
