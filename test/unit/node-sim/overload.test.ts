@@ -129,3 +129,27 @@ describe('after a silent loss', { tags: ['slow'] }, () => {
     }),
   )
 })
+
+it(
+  'a PBFT replica that is alone in its view seldom repeats its VIEW-CHANGE',
+  { tags: ['slow'] },
+  () =>
+    simulated(planOf('pbft'), async (cluster) => {
+      const { nodes, leader, terms, sentBytes } = await started(cluster, 100)
+      const alone = present(nodes.at(-1))
+      for (let i = 0; i < 60; i++) await leader.client.put('key', '')
+      // The others follow it the first time, and then not for a whole tenure.
+      for (let i = 0; i < 2; i++) {
+        alone.communicator.setPartition(
+          nodes.map(({ id }) => id),
+          1_500,
+        )
+        await alone.client.put('key', '')
+        await cluster.sleep(10_000)
+      }
+      const before = sentBytes()
+      await cluster.sleep(16_000)
+      expect(new Set(terms()).size).toBe(2)
+      expect((sentBytes() - before) / 16).toBeLessThan(20_000)
+    }),
+)
