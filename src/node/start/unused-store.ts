@@ -4,17 +4,20 @@
  */
 import { join } from 'node:path'
 import { latin1Decode } from '../../base/latin1.js'
+import { COMMIT_MARK_BYTES, decodeCommitMark } from '../../consensus/commit-mark.js'
 import type { Request } from '../../consensus/contract.js'
 import { protocols } from '../../consensus/protocols.js'
 import type { RequestOp, TxnRequest } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { decodeCall } from '../../machine/auth/caller.js'
 import { STORE } from '../../machine/identity.js'
 import { decodeCommand } from '../../machine/kv/commands.js'
+import { isReserveLease } from '../../machine/kv/reserve.js'
 import { dataRefused } from '../../replica/errors.js'
-import { WAL_FOLDER } from '../../replica/storage.js'
+import { COMMIT_FILE, SNAPSHOT_FOLDER, WAL_FOLDER } from '../../replica/storage.js'
 import { inspectWal } from '../../wal/inspect.js'
 import type { Recovered } from '../../wal/recovery.js'
 import { segmentNumber } from '../../wal/segments.js'
+import { snapshotIndex } from '../../wal/snapshot-file.js'
 import { markUnformed } from '../directory/data-dir.js'
 import { namesIn, readContents } from '../directory/directory-contents.js'
 import { STATE_FILES } from '../directory/files.js'
@@ -56,15 +59,32 @@ async function isUnused(dataDir: string, disk: Disk): Promise<boolean> {
   if (!mayBeUnused || (identity?.machine ?? STORE).name !== STORE.name) return false
   const log = await readWholeLog(join(dataDir, WAL_FOLDER), disk)
   if (log === null) return false
-  return log.items.every((item) => {
-    if (item.kind === 'shape' || item.kind === 'mark') return true
+  let lastIndex = 0
+  for (const item of log.items) {
+    if (item.kind === 'shape' || item.kind === 'mark') continue
     const records = item.kind === 'lost' ? null : protocols.raft.decodeRecords(item.payload)
-    return records?.every(
-      (record) =>
-        record.type !== 'Append' ||
-        !record.entries.some(({ requests }) => requests.some(mayWriteData)),
-    )
-  })
+    if (records === null) return false
+    const entries = records.flatMap((record) => (record.type === 'Append' ? record.entries : []))
+    if (entries.some(({ requests }) => requests.some(mayWriteData))) return false
+    lastIndex = entries.at(-1)?.index ?? lastIndex
+  }
+  // A log that has lost its end looks intact, but the lost entries may have written data.
+  const snapshots = namesIn(join(dataDir, SNAPSHOT_FOLDER), disk)
+  if (snapshots.some((name) => (snapshotIndex(name) ?? 0) > lastIndex)) return false
+  const committed = await readCommitIndex(join(dataDir, COMMIT_FILE), disk)
+  return committed !== null && committed <= lastIndex
+}
+
+/** Returns 0 if there is no commit mark, and null if the file cannot be read. */
+function readCommitIndex(path: string, disk: Disk): Promise<number | null> {
+  return new Promise((resolve) =>
+    disk.files.open(path, 'existing', (error, file) => {
+      if (file === null) return resolve(error?.code === 'ENOENT' ? 0 : null)
+      file.read(0, COMMIT_MARK_BYTES, (_, bytes) =>
+        file.close(() => resolve(bytes && (decodeCommitMark(bytes, 0)?.index ?? 0))),
+      )
+    }),
+  )
 }
 
 /** Returns null unless the log is intact and still in its first segment, which bounds the work. */
@@ -86,9 +106,11 @@ function mayWriteData({ enables, session, command }: Request): boolean {
   switch (decoded.type) {
     case 'Txn':
       return txnWritesData(decoded.request)
+    case 'LeaseGrant':
+      // Tables mark the lease of their receipts. Any other lease belongs to the application.
+      return !isReserveLease(decoded.request.ID)
     case 'Range':
     case 'Compact':
-    case 'LeaseGrant':
     case 'LeaseKeepAlives':
     case 'LeaseRevoke':
       return false

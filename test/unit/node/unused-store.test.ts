@@ -68,6 +68,7 @@ describe('a store is never set aside', () => {
 
   it.each<[string, (node: EmbeddedNode) => Promise<unknown>]>([
     ['a deleted key', ({ client }) => client.put('key', '').then(() => client.delete('key'))],
+    ['a lease without keys', ({ client }) => client.grant(3_600)],
     ['a role', ({ client }) => client.roleAdd('readers')],
   ])('with %s', async (_, write) => {
     const dataDir = folderWith()
@@ -81,6 +82,20 @@ describe('a store is never set aside', () => {
     await run({ dataDir }, '~format')
     await expectKept(dataDir)
     rmSync(join(dataDir, 'wal'), { recursive: true })
+    await expectKept(dataDir)
+  })
+
+  it.each(['committed', 'snap'])('with a row that its log has lost, without %s', async (name) => {
+    const [dataDir, earlier] = [folderWith(), folderWith()]
+    await run({ dataDir })
+    cpSync(join(dataDir, 'wal'), earlier, { recursive: true })
+    const db = openTables({ ...COMMON, dataDir }, layout)
+    // Enough entries for a snapshot at shutdown.
+    for (let n = 0; n < 20; n++) await db.write(({ rows }) => rows.set('row', { n }))
+    await db.close()
+    rmSync(join(dataDir, 'wal'), { recursive: true })
+    cpSync(earlier, join(dataDir, 'wal'), { recursive: true })
+    rmSync(join(dataDir, name), { recursive: true })
     await expectKept(dataDir)
   })
 
