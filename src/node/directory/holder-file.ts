@@ -3,10 +3,10 @@
  * mount, as between a container and its host. This is best effort, because a mount may cache files.
  *
  * A holder rewrites the file if it is deleted. So a newcomer that finds the file of another mount or machine
- * deletes it, and waits. If the file stays away, the directory is a copy, or its holder is dead or frozen.
+ * renames it, and waits. If the file stays away, the directory is a copy, or its holder is dead or frozen.
  */
 import { randomBytes } from 'node:crypto'
-import { existsSync, readFileSync, statSync, unlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, renameSync, statSync, unlinkSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -21,7 +21,7 @@ import {
   parseHolder,
 } from '../../client/holder.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
-import { TAKEOVER_FILE } from './files.js'
+import { PROBED_FILE, TAKEOVER_FILE } from './files.js'
 
 /** A holder checks its file this often. So do the embedded nodes of 0.5.0 and 0.6.0. */
 export const REFRESH_INTERVAL_MS = 500
@@ -54,22 +54,29 @@ export class HolderFile {
 
   /** The caller holds the kernel's lock. Throws NodeError if another holder is alive, or the system's error. */
   async acquire(): Promise<void> {
-    const previous = parseHolder(textOf(this.#path))
+    // A newcomer can be killed during its probe. The next one must still learn of the holder.
+    const probedPath = join(this.#dataDir, PROBED_FILE)
+    const current = parseHolder(textOf(this.#path))
+    const previous = current ?? parseHolder(textOf(probedPath))
     const needsProbe = previous !== null && this.#mayBeAlive(previous)
-    unlinkIfExists(this.#path)
+    if (needsProbe && current !== null) ifExists(() => renameSync(this.#path, probedPath))
+    else unlinkIfExists(this.#path)
     if (needsProbe)
       for (let ms = 0; ms < PROBE_TIMEOUT_MS && !existsSync(this.#path); ms += PROBE_INTERVAL_MS)
         await sleep(PROBE_INTERVAL_MS)
     try {
       this.#create()
     } catch (error) {
-      throw systemCode(error) === 'EEXIST' ? this.#inUse(previous) : error
+      if (systemCode(error) !== 'EEXIST') throw error
+      unlinkIfExists(probedPath)
+      throw this.#inUse(previous)
     }
     // Without this record, a frozen holder could miss the takeover:
     // 1. A is frozen. B takes over, writes to the log, and removes `lock` when it exits.
     // 2. A resumes, takes the missing file for a probe, and overwrites B's entries.
     if (needsProbe) writeFileSync(this.#takeoverPath, this.#claim.token, { mode: 0o600 })
     this.#lastTakeover = textOf(this.#takeoverPath)
+    if (existsSync(probedPath)) unlinkIfExists(probedPath)
   }
 
   /** Whether another process has acquired the directory since. It usually costs one `stat`. */
@@ -132,8 +139,12 @@ export class HolderFile {
 }
 
 function unlinkIfExists(path: string): void {
+  ifExists(() => unlinkSync(path))
+}
+
+function ifExists(change: () => void): void {
   try {
-    unlinkSync(path)
+    change()
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw error
   }

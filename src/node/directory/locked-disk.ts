@@ -10,6 +10,8 @@ import type { Disk, Lock } from '../host/disk.js'
 import { lockIdOf } from './lock.js'
 
 const DIRECTORY_LOST = 'DIRECTORY_LOST'
+/** Far below the 2 s for which a newcomer probes before it takes over (holder-file.ts). */
+const CHECK_VALID_MS = 100
 
 export class LockedDisk {
   /** Why nothing is written once the directory is not in place. */
@@ -20,6 +22,7 @@ export class LockedDisk {
   readonly #path: string
   readonly #lock: Lock
   #lockId: string | null
+  #checkValidUntil = 0
   /** The small files by name, except for one that is being replaced. */
   readonly #texts = new Map<string, string>()
 
@@ -132,13 +135,21 @@ export class LockedDisk {
     return (error, file) => done(error, file && this.#fenced(file))
   }
 
-  /** After a takeover, a write would corrupt the new holder's files, and a sync must acknowledge nothing. */
+  /**
+   * After a takeover, a write would corrupt the new holder's files, and a sync must acknowledge nothing.
+   * A write always checks, because the clock of a paused machine may stand still. The sync and the commit
+   * mark that follow it reuse that check, so a batch costs one `stat`.
+   */
   #fenced(file: File): File {
     const { path } = file
-    const check = (): FileError | null =>
-      this.#lock.isTakenOver?.() === true
-        ? { code: DIRECTORY_LOST, operation: 'write', path, message: this.whyTakenOver }
-        : null
+    const check = (): FileError | null => {
+      this.#checkValidUntil = performance.now() + CHECK_VALID_MS
+      if (this.#lock.isTakenOver?.() !== true) return null
+      this.#checkValidUntil = 0
+      return { code: DIRECTORY_LOST, operation: 'write', path, message: this.whyTakenOver }
+    }
+    const checkIfDue = (): FileError | null =>
+      performance.now() < this.#checkValidUntil ? null : check()
     return {
       path,
       read: file.read.bind(file),
@@ -150,8 +161,8 @@ export class LockedDisk {
         if (error === null) file.write(at, bytes, done)
         else queueMicrotask(() => done(error, null))
       },
-      writeNow: (at, bytes) => check() ?? file.writeNow(at, bytes),
-      datasync: (done) => file.datasync((error) => done(error ?? check(), null)),
+      writeNow: (at, bytes) => checkIfDue() ?? file.writeNow(at, bytes),
+      datasync: (done) => file.datasync((error) => done(error ?? checkIfDue(), null)),
     }
   }
 

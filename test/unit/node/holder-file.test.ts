@@ -1,8 +1,8 @@
 /** A second HolderFile on one path stands for a process that the kernel's lock does not exclude. */
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { createNode } from '../../../src/index.js'
 import { TAKEOVER_FILE } from '../../../src/node/directory/files.js'
 import { HolderFile } from '../../../src/node/directory/holder-file.js'
@@ -58,6 +58,34 @@ it('shows a frozen holder a takeover by a process that has exited', { tags: 'slo
   newcomer.remove()
   frozen.refresh()
   expect(frozen.isTakenOver()).toBe(true)
+})
+
+it('repeats a probe that was interrupted', { tags: 'slow' }, async () => {
+  const [dir, interrupted] = [folderWith(), folderWith()]
+  await acquired(dir)
+  moveToOtherMount(dir)
+  const probing = acquired(dir)
+  cpSync(dir, interrupted, { recursive: true })
+  await Promise.all([probing, acquired(interrupted)])
+  expect(readdirSync(interrupted).sort()).toEqual(['lock', TAKEOVER_FILE])
+})
+
+it('checks the lock once for a batch, and again after a slow sync', async () => {
+  const now = vi.spyOn(performance, 'now').mockReturnValue(0)
+  onTestFinished(() => now.mockRestore())
+  const dir = folderWith('log')
+  const isTakenOver = vi.fn(() => false)
+  const { files } = new LockedDisk(realDisk, dir, { release: async () => {}, isTakenOver })
+  const file = (await promisify(files.open)(join(dir, 'log'), 'existing'))!
+  await promisify(file.write)(0, Uint8Array.of(1))
+  await promisify(file.datasync)()
+  file.writeNow(0, Uint8Array.of(1))
+  expect(isTakenOver).toHaveBeenCalledTimes(1)
+  const syncing = promisify(file.datasync)()
+  isTakenOver.mockReturnValue(true)
+  now.mockReturnValue(2_000)
+  await expect(syncing).rejects.toMatchObject({ code: 'DIRECTORY_LOST' })
+  await promisify(file.close)()
 })
 
 it("fails writes and syncs after a takeover, and leaves the new holder's file", async () => {
