@@ -8,7 +8,7 @@
 const BYTES_MIN = 64 * 1024
 /** Added to each estimate, so that senders which share a bottleneck converge on equal windows. */
 const BYTES_ADDED = 16 * 1024
-/** Limits the growth in one round trip. Acknowledgements that arrive together overstate the rate. */
+/** Limits the growth in one round trip, as a short burst may pass faster than a long one. */
 const GROWTH_MAX = 8
 
 export interface SendWindow {
@@ -19,32 +19,46 @@ export interface SendWindow {
   acknowledgedBytes: number
   /** The time of the last acknowledgement, or of the first message after a pause (ms). */
   acknowledgedAt: number
+  /** When the message that was acknowledged last was sent (ms). */
+  sentAt: number
 }
 
 /** What the window had acknowledged when a message was sent. */
-export type SendMark = Readonly<Pick<SendWindow, 'acknowledgedBytes' | 'acknowledgedAt'>>
+export interface SendMark {
+  readonly acknowledgedBytes: number
+  readonly acknowledgedAt: number
+  readonly sentAt: number
+  /** The time over which this message and those in flight before it were sent. */
+  readonly sendingMs: number
+}
 
 export function newSendWindow(): SendWindow {
-  return { bytes: BYTES_MIN, baseMs: null, acknowledgedBytes: 0, acknowledgedAt: 0 }
+  return { bytes: BYTES_MIN, baseMs: null, acknowledgedBytes: 0, acknowledgedAt: 0, sentAt: 0 }
 }
 
 export function markSent(w: SendWindow, now: number, inFlightBytes: number): SendMark {
-  if (inFlightBytes === 0) w.acknowledgedAt = now
-  return { acknowledgedBytes: w.acknowledgedBytes, acknowledgedAt: w.acknowledgedAt }
+  if (inFlightBytes === 0) {
+    w.acknowledgedAt = now
+    w.sentAt = now
+  }
+  const { acknowledgedBytes, acknowledgedAt } = w
+  return { acknowledgedBytes, acknowledgedAt, sentAt: now, sendingMs: now - w.sentAt }
 }
 
-/** Resizes the window for a queueing delay of `queueMs`. Returns the measured bytes per ms. */
+/** Resizes the window for a queueing delay of `queueMs`. */
 export function acknowledge(
   w: SendWindow,
   sent: SendMark,
   bytes: number,
   now: number,
   queueMs: number,
-): number {
+): void {
+  w.sentAt = sent.sentAt
   w.acknowledgedBytes += bytes
   w.acknowledgedAt = now
   const carried = w.acknowledgedBytes - sent.acknowledgedBytes
-  const ms = Math.max(1, now - sent.acknowledgedAt)
+  // Acknowledgements that arrive together would overstate the rate.
+  const ms = Math.max(1, now - sent.acknowledgedAt, sent.sendingMs)
   if (carried <= BYTES_ADDED) w.baseMs = Math.min(w.baseMs ?? ms, ms)
   const baseMs = w.baseMs ?? 0
   // The second term decides below the target. Without it, a long and empty link would fill slowly.
@@ -52,5 +66,4 @@ export function acknowledge(
   const estimate = Math.floor(carried * Math.min(growth, GROWTH_MAX)) + BYTES_ADDED
   // A quick sample may only show that there was little to send, so it never shrinks the window.
   w.bytes = Math.max(estimate, growth >= 1 ? w.bytes : BYTES_MIN)
-  return carried / ms
 }

@@ -74,9 +74,8 @@ export function sendAppend(s: State, to: NodeId, out: RaftOut): void {
     messages: s.options.inflightMessagesMax,
     bytes: Progress.scaleOf(p) * s.options.inflightBytesMax,
   }
-  const isPaced = s.role.owedNews.has(to)
   while (p.nextIndex <= Log.lastIndex(s.log)) {
-    if (!Progress.windowOpen(p, window) || (isPaced && !Progress.paceAllows(p))) {
+    if (!Progress.windowOpen(p, window)) {
       out.note({ rule: '§5.3', event: 'window-full', peer: to, index: p.nextIndex })
       return
     }
@@ -84,7 +83,7 @@ export function sendAppend(s: State, to: NodeId, out: RaftOut): void {
     const entries = nextEntries(s, p)
     const bytes = entries.reduce((sum, entry) => sum + entry.sizeBytes, 0)
     sendEntries(s, to, p, entries, out)
-    Progress.sent(p, present(entries.at(-1)).index, bytes, s.now)
+    Progress.sent(p, present(entries.at(-1)).index, bytes)
   }
 }
 
@@ -115,11 +114,8 @@ export function sendCommitNotices(s: State, leader: Leader, out: RaftOut): void 
   const isIdle = s.commitIndex === Log.lastIndex(s.log)
   for (const [peer, p] of leader.progress) {
     const forwardedThrough = leader.owedNews.get(peer)
-    const isComplete = forwardedThrough !== undefined && forwardedThrough <= s.commitIndex
-    if (isComplete) leader.owedNews.delete(peer)
-    // On a saturated link, the entries that would carry it take long to arrive.
-    const isAwaited =
-      isComplete || (forwardedThrough !== undefined && p.nextIndex <= forwardedThrough)
+    const isAwaited = forwardedThrough !== undefined && forwardedThrough <= s.commitIndex
+    if (isAwaited) leader.owedNews.delete(peer)
     // Entries that are still to be sent carry the commit index themselves.
     const hasAll = p.state === 'replicate' && p.nextIndex > s.commitIndex
     if (!hasAll || p.sentCommit >= s.commitIndex || !(isAwaited || isIdle)) continue
@@ -247,7 +243,7 @@ function onAccepted(
     if (p.state === 'probe') Progress.becomeProbe(p, Log.lastIndex(s.log) + 1)
     return
   }
-  const isNew = Progress.acknowledged(p, matchIndex, s.now)
+  const isNew = Progress.acknowledged(p, matchIndex)
   // An acceptance of less than the probe asks for is late. If it opened the window, replies that are
   // out of order would have the same entries sent over and over.
   if (p.state === 'probe' && matchIndex >= p.nextIndex - 1) {

@@ -3,25 +3,14 @@
  * In `replicate` it sends entries in a pipeline with a limited window. In `snapshot` it waits until
  * a snapshot has arrived.
  */
-
 import { assert } from '../../base/assert.js'
 import type { Index } from '../ids.js'
-import {
-  acknowledge,
-  markSent,
-  newSendWindow,
-  type SendMark,
-  type SendWindow,
-} from '../send-window.js'
 
 /**
  * A peer that is behind gets messages and a window so many times as large. With those of the others
  * it would gain nothing while clients write enough to fill them, however fast its link is.
  */
 export const CATCH_UP_SCALE = 2
-
-/** A follower whose clients wait for commits gets so much queueing delay, but at least two messages. */
-const PACED_MS = 400
 
 export interface Progress {
   state: 'probe' | 'replicate' | 'snapshot'
@@ -37,10 +26,8 @@ export interface Progress {
    */
   probeSent: boolean
   /** `replicate`: messages that are not acknowledged, oldest first. */
-  inflight: { lastIndex: Index; bytes: number; mark?: SendMark }[]
+  inflight: { lastIndex: Index; bytes: number }[]
   inflightBytes: number
-  /** What its link has carried. Absent until it forwards a request. */
-  pacing?: SendWindow | undefined
   /** `snapshot`: the index of the snapshot that is being sent. */
   pendingSnapshot: Index
   /** Whether the peer has replied since the last check for a quorum, and between the two before. */
@@ -84,7 +71,6 @@ export function newProgress(nextIndex: Index): Progress {
     round: 0,
     sentCommit: 0,
     catchUp: undefined,
-    pacing: undefined,
   }
 }
 
@@ -124,22 +110,11 @@ export function windowOpen(p: Progress, max: { messages: number; bytes: number }
   return p.inflight.length < max.messages && p.inflightBytes < max.bytes
 }
 
-/**
- * Whether a follower that forwards requests may get more entries. A longer queue would idle its link:
- * 1. The commit index waits behind all entries that are queued for the follower.
- * 2. The follower admits no further requests until that arrives, and by then the queue is empty.
- */
-export function paceAllows(p: Progress): boolean {
-  p.pacing ??= newSendWindow()
-  return p.inflight.length < 2 || p.inflightBytes < p.pacing.bytes
-}
-
-/** Records a message with entries up to `lastIndex` that was sent at `now` (ms). */
-export function sent(p: Progress, lastIndex: Index, bytes: number, now = 0): void {
+/** Records a sent message with entries up to `lastIndex`. */
+export function sent(p: Progress, lastIndex: Index, bytes: number): void {
   assert(p.state === 'replicate' && lastIndex >= p.nextIndex)
   p.nextIndex = lastIndex + 1
-  const mark = p.pacing && markSent(p.pacing, now, p.inflightBytes)
-  p.inflight.push(mark ? { lastIndex, bytes, mark } : { lastIndex, bytes })
+  p.inflight.push({ lastIndex, bytes })
   p.inflightBytes += bytes
 }
 
@@ -147,12 +122,11 @@ export function sent(p: Progress, lastIndex: Index, bytes: number, now = 0): voi
  * Records that the peer has everything up to `index` on disk. Returns false if that was known, as
  * replies come late, twice and reordered.
  */
-export function acknowledged(p: Progress, index: Index, now = 0): boolean {
+export function acknowledged(p: Progress, index: Index): boolean {
   let freed = 0
   for (const message of p.inflight) {
     if (message.lastIndex > index) break
     p.inflightBytes -= message.bytes
-    if (p.pacing && message.mark) acknowledge(p.pacing, message.mark, message.bytes, now, PACED_MS)
     freed++
   }
   if (freed > 0) p.inflight.splice(0, freed)

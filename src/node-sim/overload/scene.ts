@@ -19,7 +19,7 @@ const VALUES_MS_MAX = 2_500
 const PBFT_VALUE_MS_MAX = 700
 const DISK_MS_MAX = 250
 /** A member admits too few larger values to overlap their steps, so the times of the steps add up. */
-const PIPELINED_MS_MAX = 400
+const PIPELINED_MS_MAX = 200
 /** Smaller values only make the simulation slow. */
 const VALUE_MS_MIN = 7
 

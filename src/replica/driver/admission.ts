@@ -54,10 +54,12 @@ export class Admission<A extends Applicant> {
   readonly #usageOf = new Map<string, Usage>()
   /** A round trip ends with the first response to a request that was admitted during it. */
   #roundFromBytes = 0
+  /** The longest queueing delay in it, as a share of the target. */
+  #queued = 0
   #slowRounds = 0
-  /** In bytes per ms: the last sample, and the last one of the round trip before. */
+  /** In bytes per ms: the average of the last two round trips, and the mark that began the last one. */
   #rate = 0
-  #rateBefore = 0
+  #roundBefore: SendMark | null = null
   #isShedding = false
   /** Whether a request was rejected, or passed its deadline in flight, during this round trip. */
   #hasMissed = false
@@ -94,7 +96,7 @@ export class Admission<A extends Applicant> {
     }
     if (!fitsFairQuota(bytes, quota)) return this.#setup.reject(applicant, 'too many requests wait')
     // Fair queueing among the clients that sign their requests: one with many delays only itself.
-    const rank = this.#window.acknowledgedBytes + own.bytes
+    const rank = this.#window.acknowledgedBytes + this.#inFlightBytes + own.bytes
     const after = this.#backlog.findLastIndex(
       ({ admission: one }) =>
         one !== null && 'rank' in one && (one.client === client || one.rank <= rank),
@@ -118,10 +120,7 @@ export class Admission<A extends Applicant> {
     }
   }
 
-  /**
-   * Rejects the requests of the backlog that would miss their deadlines. Until one has run out of time,
-   * each is judged as if it were next: the cluster may be slow for a moment only.
-   */
+  /** Rejects the requests of the backlog that would miss their deadlines. */
   tick(now: number): void {
     this.#now = now
     if (this.#backlog.length === 0) return
@@ -130,7 +129,7 @@ export class Admission<A extends Applicant> {
     for (const applicant of [...this.#backlog]) {
       if (!isInBacklog(applicant)) continue
       if (this.#isLate(applicant, aheadBytes)) this.#shed(applicant)
-      else if (this.#isShedding) aheadBytes += sizeOf(applicant.request)
+      else aheadBytes += sizeOf(applicant.request)
     }
     this.#backlog = this.#backlog.filter(isInBacklog)
   }
@@ -176,14 +175,17 @@ export class Admission<A extends Applicant> {
   #measure(sent: SendMark, bytes: number): void {
     const window = this.#window
     const { queueMs } = this.#setup
-    const rate = acknowledge(window, sent, bytes, this.#now, queueMs)
-    if (sent.acknowledgedBytes >= this.#roundFromBytes)
-      this.#endRound((this.#now - sent.acknowledgedAt - (window.baseMs ?? 0)) / queueMs)
-    this.#rate = rate
+    acknowledge(window, sent, bytes, this.#now, queueMs)
+    const queued = (this.#now - sent.acknowledgedAt - (window.baseMs ?? 0)) / queueMs
+    this.#queued = Math.max(this.#queued, queued)
+    if (sent.acknowledgedBytes >= this.#roundFromBytes) {
+      // One stall delays requests of two round trips, and must not count twice.
+      this.#endRound(sent, this.#isSaturated ? this.#queued : queued)
+      this.#queued = 0
+    }
   }
 
-  /** `queued`: the queueing delay of the round trip, as a share of the target. */
-  #endRound(queued: number): void {
+  #endRound(sent: SendMark, queued: number): void {
     // Without a backlog or a miss the rate is that of the clients, and the capacity may be far higher.
     const isSlow = this.#hasMissed
       ? queued >= QUEUED_MIN.missed
@@ -191,7 +193,11 @@ export class Admission<A extends Applicant> {
     if (isSlow) this.#slowRounds++
     else this.#endSaturation()
     this.#roundFromBytes = this.#window.acknowledgedBytes
-    this.#rateBefore = this.#rate
+    const from = this.#roundBefore ?? sent
+    this.#rate =
+      (this.#window.acknowledgedBytes - from.acknowledgedBytes) /
+      Math.max(1, this.#now - from.acknowledgedAt)
+    this.#roundBefore = sent
     this.#hasMissed = false
   }
 
@@ -203,8 +209,13 @@ export class Admission<A extends Applicant> {
   /** Whether the request would miss its deadline behind so many bytes. In doubt it would not. */
   #isLate({ request, since, deadline }: A, aheadBytes: number): boolean {
     if (!this.#isSaturated) return false
-    const rate = Math.max(this.#rate, this.#rateBefore)
-    const endsAt = this.#window.acknowledgedAt + (aheadBytes + sizeOf(request)) / rate
+    // The cluster may be slow for a moment only. So the rate counts once a request has run out of time.
+    const usualMs = (this.#window.baseMs ?? 0) + this.#setup.queueMs
+    if (!this.#isShedding && deadline - this.#now > 1.25 * usualMs) return false
+    // Its response may come together with those of a whole window, which includes later requests.
+    const windowBytes = Math.min(this.#window.bytes, this.#inFlightBytes + this.#usage.bytes)
+    const endsAt =
+      this.#window.acknowledgedAt + Math.max(aheadBytes + sizeOf(request), windowBytes) / this.#rate
     return endsAt - since > (deadline - since) * (this.#isShedding ? TIMEOUT_SHARE : 1)
   }
 }

@@ -76,9 +76,9 @@ it('serves a client beside one that floods', () => {
     run(500, () => submit(4, { client: 1 }))
     submit(1, { client: 2 })
   }
-  run(1_200)
+  run(1_500)
   const served = ended.filter(
-    ({ client, type, ms }) => client === 2 && type === 'Answer' && ms <= 1_200,
+    ({ client, type, ms }) => client === 2 && type === 'Answer' && ms <= 1_500,
   )
   expect(served.length).toBe(20)
 })

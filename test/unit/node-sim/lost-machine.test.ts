@@ -128,9 +128,11 @@ describe('a leader stays', () => {
   it('if no probe gets through while a large message arrives slowly', () =>
     played(
       async (scene) => {
-        const written = scene.cluster.etcd('client').put('key', new Uint8Array(600_000))
+        // So slowly that its transit does not count as a heartbeat.
+        const written = scene.cluster.etcd('client').put('key', new Uint8Array(7_000))
         const sent = () => scene.leader.node!.status.counters().get('peer_bytes_sent')!
-        await scene.cluster.until('the entry is sent', () => sent() > 600_000, 1)
+        const before = sent()
+        await scene.cluster.until('the entry is sent', () => sent() > before + 14_000, 1)
         scene.cut('from')
         await scene.cluster.sleep(0.5 * T)
         expect(scene.counted('peer_probes')).toBeGreaterThan(0)
@@ -138,7 +140,7 @@ describe('a leader stays', () => {
         scene.cluster.network.heal()
         await written
       },
-      { bytesPerMs: 1_000 },
+      { bytesPerMs: 11 },
     ))
 
   it('and is not probed while it sends its heartbeats', () =>

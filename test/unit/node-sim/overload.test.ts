@@ -142,7 +142,7 @@ it(
       for (let i = 0; i < 2; i++) {
         alone.communicator.setPartition(
           nodes.map(({ id }) => id),
-          1_500,
+          2_500,
         )
         await alone.client.put('key', '')
         await cluster.sleep(10_000)
