@@ -1,9 +1,10 @@
 /** Messages and queues have a maximum size: large requests must not prevent smaller messages from arriving. */
-import { payloadOf } from '../../../../src/consensus/pbft/messages.js'
+
 import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
 import { encodeMessage } from '../../../../src/consensus/pbft/codec.js'
 import type { Message } from '../../../../src/consensus/pbft/messages.js'
+import { payloadOf } from '../../../../src/consensus/pbft/messages.js'
 import { PbftCluster, type PbftFlight } from '../../../support/pbft-cluster.js'
 
 const MIB = 1024 * 1024

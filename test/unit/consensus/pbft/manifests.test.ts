@@ -1,5 +1,5 @@
 /** The common manifest of requests that were signed together, in messages and in memory. */
-import { FORWARD_BYTES_MAX } from '../../../../src/consensus/request-size.js'
+
 import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
 import {
@@ -9,6 +9,7 @@ import {
 } from '../../../../src/consensus/pbft/codec.js'
 import { decodeBatch, encodeBatch } from '../../../../src/consensus/pbft/encoding.js'
 import type { Message } from '../../../../src/consensus/pbft/messages.js'
+import { FORWARD_BYTES_MAX } from '../../../../src/consensus/request-size.js'
 import { PbftCluster } from '../../../support/pbft-cluster.js'
 
 const MIB = 1024 * 1024
