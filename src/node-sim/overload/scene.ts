@@ -59,7 +59,7 @@ function capacityOf(
 export function intervalMsOf(cluster: Cluster, scene: Scene): number {
   const { valueBytes, uplinkBytesPerMs, diskBytesPerMs, target } = scene
   const ms = valueBytes / capacityOf(cluster, scene)
-  if (ms <= PIPELINED_MS_MAX) return ms
+  if (ms < PIPELINED_MS_MAX) return ms
   const hops = target === 'follower' ? 2 : 1
   const forwardMs = ((hops - 1) * valueBytes) / uplinkBytesPerMs
   return ms + forwardMs + valueBytes / diskBytesPerMs + 2 * hops * cluster.plan.network.latencyMs

@@ -32,6 +32,8 @@ export interface Applicant {
   /** When it was submitted, and when its last caller gives up (ms). */
   readonly since: number
   readonly deadline: number
+  /** The primary may have had it long before, so a quick response does not show a fast link. */
+  readonly isCopy: boolean
   /** Its place in the backlog, or its mark while it is in flight. Only `Admission` sets it. */
   admission: { readonly client: string; readonly rank: number } | SendMark | null
 }
@@ -40,6 +42,7 @@ interface AdmissionSetup<A> {
   /** The queueing delay that the window aims at. */
   readonly queueMs: number
   readonly backlogMax: Usage
+  readonly leads: () => boolean
   readonly admit: (applicant: A) => void
   readonly reject: (applicant: A, reason: string) => void
 }
@@ -143,7 +146,10 @@ export class Admission<A extends Applicant> {
       const bytes = sizeOf(applicant.request)
       applicant.admission = null
       this.#inFlightBytes -= bytes
+      const before = this.#window.bytes
       if (isExecuted) this.#measure(admission, bytes)
+      if (applicant.isCopy && !this.#setup.leads())
+        this.#window.bytes = Math.min(this.#window.bytes, before)
       if (this.#now > applicant.deadline) this.#missed()
     }
   }
@@ -211,7 +217,7 @@ export class Admission<A extends Applicant> {
     if (!this.#isSaturated) return false
     // The cluster may be slow for a moment only. So the rate counts once a request has run out of time.
     const usualMs = (this.#window.baseMs ?? 0) + this.#setup.queueMs
-    if (!this.#isShedding && deadline - this.#now > 1.25 * usualMs) return false
+    if (!this.#isShedding && deadline - this.#now > usualMs / TIMEOUT_SHARE) return false
     // Its response may come together with those of a whole window, which includes later requests.
     const windowBytes = Math.min(this.#window.bytes, this.#inFlightBytes + this.#usage.bytes)
     const endsAt =

@@ -229,8 +229,10 @@ export class Driver<M extends { readonly type: string }, R> {
       return
     }
     const { deadline, forward, isUrgent = false } = options
-    const isShared = options.isBroadcast === true && !this.#isForwarderOf(request)
+    const isCopy = options.isBroadcast === true && this.coreStatus.leader !== this.#setup.id
+    const isShared = isCopy && !this.#isForwarderOf(request)
     this.#pending.submit(request, this.#leadership.term, { deadline, done }, forward, {
+      isCopy,
       isShared,
       isUrgent,
     })
@@ -240,7 +242,6 @@ export class Driver<M extends { readonly type: string }, R> {
   /** The backups take turns in forwarding a broadcast at once. The others wait for its proposal. */
   #isForwarderOf({ seq }: Request): boolean {
     const { leader, configuration } = this.coreStatus
-    if (leader === this.#setup.id) return true
     const backups = configuration.voters.filter((id) => id !== leader)
     return backups[seq % backups.length] === this.#setup.id
   }

@@ -111,6 +111,7 @@ export class Pending {
       queueMs: Math.min(QUEUE_MS_MAX, limits.electionTimeoutMs),
       // It also holds what would otherwise wait in the core, which has limits like the queue's.
       backlogMax: { pieces: 2 * limits.queuedRequestsMax, bytes: 2 * limits.queuedBytesMax },
+      leads,
       admit: (pending) => this.#enqueue(pending),
       reject: (pending, reason) => this.#end(pending, { type: 'Overloaded', reason }),
     })
@@ -148,7 +149,7 @@ export class Pending {
     term: number | null,
     waiter: Waiter,
     mayForward = false,
-    { isShared = false, isUrgent = false } = {},
+    { isCopy = false, isShared = false, isUrgent = false } = {},
   ): void {
     const key = keyOf(request)
     const known = this.#sessions.get(key)?.get(request.seq)
@@ -184,6 +185,7 @@ export class Pending {
       queued: false,
       appendedTerm: NEVER,
       ended: false,
+      isCopy,
       isShared,
       forwarding: mayForward ? newForwarding() : null,
     }

@@ -83,6 +83,24 @@ it('serves a client beside one that floods', () => {
   expect(served.length).toBe(20)
 })
 
+it.each([
+  [false, 58],
+  [true, 7],
+])(
+  'widens its window after quick responses, unless the primary had the requests: %s',
+  (isCopy, admitted) => {
+    const pending = new Pending(DEFAULT_LIMITS)
+    pending.expire(0)
+    for (let seq = 1; seq <= 100; seq++) {
+      const request = { session: 1, seq, ackedThrough: 0, command: COMMAND }
+      pending.submit(request, null, { deadline: 5_000, done() {} }, true, { isCopy })
+    }
+    for (const request of pending.take(100, 1e9).toForward) pending.answer(request, COMMAND)
+    pending.admit()
+    expect(pending.queued).toBe(admitted)
+  },
+)
+
 it('bounds the queue of the link if callers give up at once', () => {
   const { link, submit, run } = leader()
   run(20_000, () => submit(4, { timeoutMs: 40 }))

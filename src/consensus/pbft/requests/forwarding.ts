@@ -42,11 +42,18 @@ import {
 } from '../state.js'
 import { allowanceOf } from './allowance.js'
 import { onQueued } from './lockstep.js'
-import { chargeQuota, fitsQuota, recordAnswered, releaseQuota } from './quota.js'
+import { chargeQuota, fitsQuota, isUnanswered, recordAnswered, releaseQuota } from './quota.js'
 import { fitsBatch, isCheapToCopy, isLarge } from './size.js'
 
 /** The time between two broadcasts of a request doubles up to three times. */
 const BROADCAST_DOUBLINGS_MAX = 3
+/**
+ * Timers send copies only of the oldest unproposed requests, up to so many bytes. One is enough to
+ * replace a primary, and the next follow when these are proposed. Otherwise:
+ * 1. A backlog outlasts its timers, and each replica sends all of it to all others.
+ * 2. Votes wait behind these copies, so the timers expire again, in every view.
+ */
+const COPIED_BYTES_MAX = 128 * 1024
 
 /**
  * Takes requests of this replica's clients. With `forward` no other replica is known to have them.
@@ -197,13 +204,17 @@ export function tickForward(s: State, out: PbftOut): void {
   const due = new DueRequests(s.options)
   const { requestTicks } = s.options
   let delay: ReturnType<typeof delayOf> | null = null
+  let olderBytes = 0
   for (const waiting of s.waiting.values()) {
+    const isOldest = olderBytes < COPIED_BYTES_MAX
+    olderBytes += unproposedBytes(s, waiting)
     // The replica that the client asked is first. The others follow if that did not help, for large
     // requests only when the client must have given up.
     const timeouts = waiting.own ? 1 / 2 : isLarge(waiting.request, s.options) ? 8 : 2
     const first = Math.ceil(timeouts * requestTicks)
     // Also when this replica has left the view and the others have not.
     if (++waiting.toldElapsed < first * 2 ** waiting.told || isProposed(s, waiting)) continue
+    if (!isOldest) continue
     delay ??= delayOf(s)
     if (waiting.toldElapsed < first * 2 ** waiting.told + delay(waiting)) continue
     // The rest follows in the next tick: too many at once would crowd votes out of the send queues.
@@ -226,7 +237,10 @@ export function forwardToPrimary(s: State, out: PbftOut): void {
   const due = new DueRequests(s.options)
   const quarter = Math.ceil(s.requestTicks / 4)
   let delay: ReturnType<typeof delayOf> | null = null
+  let olderBytes = 0
   for (const waiting of s.waiting.values()) {
+    const isOldest = olderBytes < COPIED_BYTES_MAX
+    olderBytes += unproposedBytes(s, waiting)
     // Those of other replicas are sent twice, as the primary ignores the first copy of what it just
     // executed (`onForward`).
     const isAgain = waiting.handedIn === s.view
@@ -234,7 +248,7 @@ export function forwardToPrimary(s: State, out: PbftOut): void {
     if (isProposed(s, waiting)) continue
     if (!waiting.own) {
       const first = isAgain ? 2 * quarter : quarter
-      if (waiting.elapsed < first) continue
+      if (waiting.elapsed < first || !isOldest) continue
       delay ??= delayOf(s)
       if (waiting.elapsed < first + delay(waiting)) continue
     }
@@ -277,6 +291,11 @@ export function resendAll(s: State): void {
     waiting.told = 0
     waiting.toldElapsed = 0
   }
+}
+
+/** A primary may ignore a request that was answered already, so that one must not hold up others. */
+function unproposedBytes(s: State, waiting: Waiting): number {
+  return isProposed(s, waiting) || !isUnanswered(waiting) ? 0 : sizeOf(waiting.request)
 }
 
 function isProposed(s: State, waiting: Waiting): boolean {

@@ -65,7 +65,11 @@ function isAnswered(s: State, request: Request): boolean {
  * replica, so the primary need not execute them in time.
  */
 export function unanswered(s: State): Waiting[] {
-  return [...s.waiting.values()].filter(({ payer }) => payer !== ANSWERED)
+  return [...s.waiting.values()].filter(isUnanswered)
+}
+
+export function isUnanswered({ payer }: Waiting): boolean {
+  return payer !== ANSWERED
 }
 
 /**

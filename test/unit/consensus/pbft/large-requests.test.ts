@@ -242,6 +242,17 @@ describe('forwarded requests', () => {
     expect(payloads).toEqual([expect.any(String), payloads[0]])
   })
 
+  it('are sent to all replicas only as far as they are the oldest', () => {
+    const cluster = new PbftCluster(4, WIDE)
+    const n3 = cluster.replica('n3')
+    n3.step({ type: 'Propose', requests: requests(20, 100_000), forward: true })
+    for (let tick = 0; tick < 160; tick++) n3.tick()
+    const copies = cluster.flights.flatMap(({ to, message }) =>
+      to === 'n4' && message.type === 'Forward' ? message.requests : [],
+    )
+    expect(new Set(copies.map(({ seq }) => seq)).size).toBe(2)
+  })
+
   it('without a reaction are sent again after twice the time, four and eight times', () => {
     const cluster = new PbftCluster(4)
     const n3 = cluster.replica('n3')
