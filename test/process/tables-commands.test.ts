@@ -114,7 +114,7 @@ describe('the tables of a program that runs', () => {
     fs.writeFileSync(file, text)
     expect((await tables('import', file)).stdout).toBe('Imported 2 rows. New in the store: usres\n')
     const { code, stderr } = await tables('export', file, '--tables-prefix', '/tabels/')
-    expect([code, stderr]).toEqual([2, expect.stringContaining('below /tabels/')])
+    expect([code, stderr]).toEqual([2, expect.stringContaining('under /tabels/')])
     expect(fs.readFileSync(file, 'utf8')).toBe(text)
   })
 
