@@ -25,7 +25,9 @@ it('a member with a wrong cluster secret is rejected until it starts with the ri
       ['n1', 'n2'].every((name) => refusal.test(cluster.node(name).log)) ? true : null,
     )
     await cluster.client.put('a', '2')
-    const [n1, n3] = [await cluster.statusOf('n1'), await cluster.statusOf('n3')]
+    // Its peers may reject it before it serves its status.
+    const n3 = await cluster.until('the status of n3', () => cluster.statusOf('n3'))
+    const n1 = await cluster.statusOf('n1')
     expect(n3?.lastIndex).toBeLessThan(n1?.lastIndex ?? 0)
     await cluster.node('n3').stop('SIGKILL')
     cluster.node('n3').start()
