@@ -79,8 +79,8 @@ async function proxyTo(port: number) {
 
 it('loses no row and does not fork in five deploys with an outage at each shutdown', async () => {
   const application = blockOf('docs/archive.md', 'SIGTERM') + WRITE
-  const localCheck = blockOf('docs/tables/production.md', 'no rows were checked')
-  const scratchCheck = blockOf('docs/tables/production.md', 'mkdtemp')
+  const localCheck = blockOf('docs/tables/migrations.md', 'no rows were checked')
+  const scratchCheck = blockOf('docs/tables/migrations.md', 'mkdtemp')
   const minio = await startMinio()
   onTestFinished(minio.close)
   const outage = await proxyTo(minio.port)
