@@ -15,6 +15,7 @@ import {
   type SetExitCode,
   storeOptions,
   submitterOptions,
+  targetFlags,
   writeOutOption,
 } from './options.js'
 
@@ -286,7 +287,8 @@ function addSnapshot(program: Command): void {
     .addOption(dataDirOption())
     .addOption(archiveOption())
     .action(async (file, _, command) => {
-      const { save } = await import('../commands/snapshot-save.js')
+      const { save, saveStoppedReplica } = await import('../commands/snapshot-save.js')
+      if (await saveStoppedReplica(file, targetFlags(command))) return
       await reaching(command, true, (flags) => save(file, flags))
     })
   snapshot

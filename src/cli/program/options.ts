@@ -115,16 +115,22 @@ export async function reaching<F extends ClientFlags, T>(
   action: (flags: F) => Promise<T>,
   prepare?: (dataDir: string) => Promise<void>,
 ): Promise<T> {
+  const flags = targetFlags<F>(command)
+  if (flags.dataDir === undefined) return action(flags)
+  await prepare?.(flags.dataDir)
+  return (await import('../directory.js')).withDirectory(flags, borrows, action)
+}
+
+/** Returns the flags of a command that has `dataDirOption`. Throws CliError if they contradict each other. */
+export function targetFlags<F extends ClientFlags>(command: Command): F {
   const flags = command.opts<F>()
   if (flags.dataDir === undefined && flags.archive !== undefined)
     throw usageError(
       '--archive: it needs --data-dir; a server uses the archive of its own settings',
     )
-  if (flags.dataDir === undefined) return action(flags)
-  if (command.getOptionValueSource('endpoints') === 'cli')
+  if (flags.dataDir !== undefined && command.getOptionValueSource('endpoints') === 'cli')
     throw usageError('expected either --data-dir or --endpoints, got both')
-  await prepare?.(flags.dataDir)
-  return (await import('../directory.js')).withDirectory(flags, borrows, action)
+  return flags
 }
 
 /** For commands that call peer ports. cli/peer-access.ts also reads the variables of `serve`. */

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
+import { type ExportedStore, exportStore } from '../../machine/backup/export.js'
 import { dataRefused, diskFailed, NodeError, USAGE } from '../../replica/errors.js'
 import { syncDirectory, syncFile } from '../host/small-file.js'
 
@@ -48,6 +49,21 @@ export async function writeWhole(
   await file.close()
   await onFile(path, () => rename(part, path))
   await onFile(path, () => syncDirectory(dirname(path)))
+}
+
+/** Yields the backup of a store that no node runs, and then its checksum. */
+export function* backupOf(
+  store: ExportedStore,
+  clusterId: string,
+  appliedIndex: number,
+): Generator<Uint8Array> {
+  const hash = createHash('sha256')
+  for (const piece of exportStore(store, { clusterId, appliedIndex, term: 1 })) {
+    if (!(piece instanceof Uint8Array)) continue
+    hash.update(piece)
+    yield piece.slice()
+  }
+  yield hash.digest()
 }
 
 /** Yields the pieces, and throws NodeError unless the last is the checksum of the others. */
