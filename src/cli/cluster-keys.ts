@@ -95,7 +95,7 @@ export function checkKey(
   if (cluster.allowAnonymousClients) return
   if (cluster.clients.some((one) => equalBytes(one.publicKey, publicKey))) return
   throw usageError(
-    `${flag}: the public key ${toHex(publicKey)} of ${file} is not among the clients in ${clusterFile}; add it there on every node and restart them, or use the key of ${clientsOf(cluster)}`,
+    `${flag}: the public key ${toHex(publicKey)} of ${file} is not among the clients in ${clusterFile}; add it there on every node, or use the key of ${clientsOf(cluster)}`,
   )
 }
 

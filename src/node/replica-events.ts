@@ -28,6 +28,7 @@ export function replicaEvents(node: Node): ReplicaEvents {
       status.tick(now)
       enableFirst(now)
       members.machines.tick(now)
+      void node.protocol.clientList?.poll(node, now)
     },
     applied: (entry, answers, ms) => {
       metrics.applied(ms / 1_000)

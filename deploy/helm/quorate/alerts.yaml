@@ -115,6 +115,30 @@ groups:
           summary: '{{ $labels.instance }} finds that the clock of a replica is wrong'
           description: >-
             `quorate status` names the replica. See docs/something-is-wrong.md#wrong-clock
+      - alert: QuorateTimeAhead
+        expr: quorate_problem{kind="time-ahead"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} reports that leases do not expire, because the clocks were set back'
+          description: >-
+            `quorate status` shows for how long. See docs/something-is-wrong.md#time-ahead
+      - alert: QuorateClientListsDiffer
+        expr: quorate_problem{kind="client-lists-differ"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} reports that the replicas accept different client keys'
+          description: >-
+            `quorate status` names the replica. See docs/something-is-wrong.md#client-lists-differ
+      - alert: QuorateClusterFileIgnored
+        expr: quorate_problem{kind="cluster-file-ignored"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} ignores a change of its cluster file'
+          description: >-
+            `quorate status` shows the cause. See docs/something-is-wrong.md#cluster-file-ignored
       - alert: QuorateStoreAlmostFull
         expr: quorate_problem{kind="store-almost-full"} == 1
         for: 5m

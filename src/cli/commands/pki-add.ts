@@ -65,7 +65,7 @@ export async function addToPki(flags: AddFlags): Promise<void> {
     print('A replica also needs a key of `quorate keygen`, and then `quorate member add`.')
   if (listed !== null)
     print(
-      `Bring ${CLUSTER_FILE} to every node, and restart one after the other, before they connect.`,
+      `Bring ${CLUSTER_FILE} to every replica before the new clients connect. Replicas of 0.6.0 or earlier need a restart.`,
     )
 }
 

@@ -34,7 +34,7 @@ function addClusterFile(program: Command): void {
     .action(async (file, options) => (await load()).create(file, options))
   group
     .command('add')
-    .description('add clients; restart each replica to apply the change')
+    .description('add clients; a running replica reads them from its file')
     .argument('<file>', 'the cluster file')
     .requiredOption(...clients)
     .option('--json', 'print JSON')

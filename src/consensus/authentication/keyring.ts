@@ -83,6 +83,11 @@ export class Keyring {
     return { verifications, remembered, macs: this.#clients.macsTaken }
   }
 
+  /** Permits another client. Throws KeyError for an invalid key. */
+  addClient(publicKey: Uint8Array): void {
+    this.#clients.add(this.#realm.suite.verifier(publicKey))
+  }
+
   /** For programs: `PbftTrust` exports the keyring. */
   hasReplica(name: NodeId): boolean {
     return this.#replicas.has(name)

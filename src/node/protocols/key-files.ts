@@ -1,5 +1,7 @@
 /** Reads the keys of a PBFT node and checks them against the initial members. */
 
+import { statSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { equalBytes, toHex } from '../../base/bytes.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
 import { isFeature } from '../../consensus/features.js'
@@ -13,7 +15,7 @@ import type { PbftKeys } from '../config.js'
 
 /** The files with the keys of a PBFT replica. */
 export interface PbftFiles {
-  /** Written by `quorate pki`. */
+  /** Written by `quorate pki`. The running node accepts clients that are added to it. */
   readonly clusterFile: string
   /** The replica's private key: PKCS8 in PEM, mode 0600. */
   readonly keyFile: string
@@ -69,6 +71,9 @@ export function readKeys(files: PbftFiles, names: readonly string[]): ReadKeys {
         changes,
         genesis,
         clusterFileText: readTextFile(files.clusterFile),
+        clusterFilePath: statSync(files.clusterFile).isFile()
+          ? resolve(files.clusterFile)
+          : undefined,
         signer: readKeyFile(files.keyFile),
         client: clientKeyFile === undefined ? null : clientKeyOf(clientKeyFile, files, cluster),
       },

@@ -54,6 +54,7 @@ import { admitsForwarded } from '../requests/upgrade-admission.js'
 import { prefixed } from '../status/status.js'
 import { Byzantine } from './byzantine.js'
 import { BYZANTINE_KINDS, ByzantineReplica } from './byzantine-replica.js'
+import { ClientList } from './client-list.js'
 import { pbftCodec } from './pbft-codec.js'
 import { divergenceOf } from './pbft-divergence.js'
 import { PbftMembership } from './pbft-membership.js'
@@ -140,6 +141,7 @@ export function pbftOf(
     isMute: () => core?.state.mute === true,
     seals: handshakeSeals(config.name, signing.voice, keyring),
     callKeys: { clusterId, replica: config.name, verify: (...call) => keyring.verifyCall(...call) },
+    clientList: new ClientList(clusterId, keys, keyring),
     weakQuorum: weakQuorum(keys.replicas.length),
     ...traitsOf(signing, byzantine),
     memberProof: () => memberProofOf(config, replicaKeys, epochs),

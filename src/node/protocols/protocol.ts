@@ -16,6 +16,7 @@ import type { Membership } from '../members/membership.js'
 import type { Node } from '../node.js'
 import type { SessionClientOptions } from '../requests/session-client.js'
 import type { Byzantine } from './byzantine.js'
+import type { ClientList } from './client-list.js'
 
 export type Typed = { readonly type: string }
 
@@ -26,6 +27,8 @@ export interface ProtocolTraits {
   signedReplies(node: Node): SignedReplies | null
   /** Absent if clients sign nothing. */
   readonly callKeys?: CallKeys
+  /** Absent if clients sign nothing. */
+  readonly clientList?: ClientList
   /** How the node submits requests of its own. */
   readonly submitting: Pick<SessionClientOptions, 'requestSigner' | 'refusal'>
   /** Signs this member's votes for maintenance. Absent if the members trust each other. */

@@ -69,7 +69,7 @@ export class SignedChanges {
     if (!(await this.#waitFor(() => keys.epoch >= change.epoch, until)))
       throw new RpcError(Code.DEADLINE_EXCEEDED, `epoch ${change.epoch} has not begun yet`)
     if (!isSameChange(present(keys.changes[change.epoch - 1]), change)) throw refused(OUTDATED)
-    const file = present(this.#own.clusterFileText)
+    const file = present(this.#node.protocol.clientList).addedTo(present(this.#own.clusterFileText))
     const { changes: listed = [] } = parseClusterFile(file)
     return keys.changes.slice(listed.length).reduce(withKeyChange, file)
   }
@@ -120,7 +120,7 @@ export class SignedChanges {
     if (change.epoch <= keys.epoch) throw refused(OUTDATED)
     if (change.epoch > keys.epoch + 1)
       throw refused('this replica has not heard of the previous change yet')
-    const client = this.#own.clients.find(
+    const client = present(this.#node.protocol.clientList).all.find(
       ({ name, publicKey }) => name === change.replica || equalBytes(publicKey, change.publicKey),
     )
     if (client !== undefined) throw refused(`the client ${client.name} has this name or key`)

@@ -1,19 +1,44 @@
 /** Wrong clocks of PBFT replicas, by the time that each peer reports when it answers a probe. */
 import { faultsMax } from '../../consensus/pbft/quorum.js'
-import { CLOCKS_APART_MS_MAX } from '../../consensus/time-bounds.js'
+import { CLOCKS_APART_MS_MAX, EARLY_MS_MAX } from '../../consensus/time-bounds.js'
 import type { Problem } from '../../gen/quorate/v1/quorate.js'
 import { problem } from '../../replica/problems.js'
 import type { ClockOffset } from '../../rpc/communicator/types.js'
 import type { Node } from '../node.js'
 
-export function clockProblems({ protocol, members, communicator, name }: Node): Problem[] {
+/** With correct clocks, the agreed time is never further ahead of any of them. */
+const AHEAD_MS_MAX = EARLY_MS_MAX + CLOCKS_APART_MS_MAX
+
+export function clockProblems(node: Node): Problem[] {
+  const { protocol, members, communicator, name, replica, life } = node
   if (protocol.electsLeader) return []
   const offsets = new Map<string, ClockOffset>()
   for (const { id } of members.list) {
     const offset = id === name ? { ms: 0, errorMs: 0 } : communicator.clockOf(id)
     if (offset !== null) offsets.set(members.nameOf(id), offset)
   }
-  return wrongClocks(offsets, faultsMax(members.list.length))
+  const f = faultsMax(members.list.length)
+  const aheadMs = replica.machine.time - life.clock.wall()
+  return [...wrongClocks(offsets, f), ...timeAhead(aheadMs, [...offsets.values()], f)]
+}
+
+/**
+ * The agreed time never goes back, so it stands still after the clocks are set back. `aheadMs` is
+ * relative to this replica's clock. That alone may be slow, so more than f clocks must confirm it.
+ */
+export function timeAhead(aheadMs: number, offsets: readonly ClockOffset[], f: number): Problem[] {
+  const leads = offsets.map(({ ms, errorMs }) => aheadMs - ms - errorMs).sort((a, b) => b - a)
+  const confirmedMs = Math.min(aheadMs, leads[f] ?? 0)
+  if (confirmedMs <= AHEAD_MS_MAX) return []
+  const seconds = Math.ceil(confirmedMs / 1_000)
+  const duration = seconds < 120 ? `${seconds} s` : `${Math.ceil(seconds / 60)} min`
+  return [
+    problem('time-ahead', {
+      what: "the cluster's time is ahead of the replicas' clocks, so no lease expires",
+      cause: `the clocks were set back, and need another ${duration} to reach the time of the last write`,
+      next: 'check the clocks. If they are correct, wait, and release abandoned locks with `quorate lease revoke`. If that takes too long, restore a new backup',
+    }),
+  ]
 }
 
 /**

@@ -12,6 +12,7 @@ import {
   warningOf,
 } from '../../replica/problems.js'
 import type { Node } from '../node.js'
+import { clientListProblems } from './client-list-problems.js'
 import { clockProblems } from './clock-problems.js'
 import { dataProblems } from './data-problems.js'
 import { LoneView } from './lone-view.js'
@@ -52,6 +53,7 @@ export class Problems {
       ...this.#laggards.problems(node),
       ...this.#loneView.problems(node),
       ...clockProblems(node),
+      ...clientListProblems(node),
       ...dataProblems(node),
       ...(node.data.archiver?.problems() ?? []),
       ...securityProblems(node),

@@ -8,6 +8,7 @@ import type { Member, SnapshotDelivery, SnapshotMeta } from '../../consensus/con
 import type { FaultPlan, TargetFaults } from '../../consensus/fault-injection/link.js'
 import { type Features, NO_FEATURES } from '../../consensus/features.js'
 import { addedAt, type NodeId } from '../../consensus/ids.js'
+import type { ClientListSummary } from '../../gen/quorate/peer/v1/peer.js'
 import type { CommunicatorPort } from '../../replica/driver/ports.js'
 import type { ProbeTimes } from '../../replica/surroundings.js'
 import { connect } from '../channel.js'
@@ -294,7 +295,12 @@ export class Communicator implements CommunicatorPort {
 
   /** As the peer says on its open stream. */
   hasFullDisk(id: NodeId): boolean {
-    return this.#incoming.hasFullDisk(id)
+    return this.#incoming.conditionOf(id)?.isDiskFull === true
+  }
+
+  /** Returns undefined if the peer has no open stream, or does not report its list. */
+  clientListOf(id: NodeId): ClientListSummary | undefined {
+    return this.#incoming.conditionOf(id)?.clientList
   }
 
   /** Returns null while our stream to it works, and before the first attempt has ended. */

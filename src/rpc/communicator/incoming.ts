@@ -67,7 +67,7 @@ interface Welcomed {
   readonly stream: ExchangeStream
   readonly uid: string
   readonly leaderPriority: number | undefined
-  readonly isDiskFull: boolean
+  readonly condition: Hello['condition']
   /** When the stream was first welcomed (monotonic ms). */
   readonly since: number
   /** The bytes of its messages, complete or not, when `arriving` last reported it. */
@@ -208,8 +208,8 @@ export class Incoming {
     return this.#current.get(id)?.since ?? null
   }
 
-  hasFullDisk(id: NodeId): boolean {
-    return this.#current.get(id)?.isDiskFull === true
+  conditionOf(id: NodeId): Hello['condition'] {
+    return this.#current.get(id)?.condition
   }
 
   route(): Route {
@@ -329,7 +329,7 @@ export class Incoming {
       stream,
       uid: hello.uid,
       leaderPriority: hello.leaderPriority,
-      isDiskFull: hello.condition?.isDiskFull === true,
+      condition: hello.condition,
       since: last?.stream === stream ? last.since : performance.now(),
       reportedBytes: this.bytesFrom(hello.nodeId),
     })

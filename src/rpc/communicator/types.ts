@@ -121,7 +121,7 @@ export type BootstrapFor = (peer: NodeId) => Uint8Array
 
 export interface CommunicatorOptions {
   readonly machines?: MachineHandshake
-  /** What members tell each other about disks and backups. `heard` gets it from welcome callers. */
+  /** What members tell each other about disks, backups and clients. `heard` gets it from welcome callers. */
   readonly condition?: { own(): PeerCondition; heard(condition: PeerCondition): void }
   readonly identity: Identity
   /** The endpoints of all other members: `host:port` or `https://host:port`. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { wrongClocks } from '../../../src/node/status/clock-problems.js'
+import { timeAhead, wrongClocks } from '../../../src/node/status/clock-problems.js'
 
 /** As n1 sees them. */
 function problemsOf(offsets: readonly number[], errorMs: number) {
@@ -17,4 +17,18 @@ it.each([
   ['behind slow links', [0, 1_500, -1_500, 1_500], 2_000, []],
 ])('a replica judges a clock %s', (_, offsets, errorMs, expected) => {
   expect(problemsOf(offsets, errorMs)).toEqual(expected)
+})
+
+it.each([
+  ['all clocks were set back by two hours', 7_200_000, [0, 0, 0, 0], ['120 min']],
+  ['a faulty peer reports a later time', 30_000, [0, 0, 0, 60_000], ['30 s']],
+  ['a faulty peer reports an earlier time', 30_000, [0, 0, 0, -60_000], ['30 s']],
+  ['the lead is within the bounds', 1_000, [0, 0, 0, 0], []],
+  ['only its own clock is slow', 60_000, [0, 60_000, 60_000, 60_000], []],
+  ['its readings of the peers predate a step forward', 0, [0, -60_000, -60_000, -60_000], []],
+  ['no peer reports its time', 60_000, [0], []],
+])('a replica judges the agreed time when %s', (_, aheadMs, offsets, expected) => {
+  const clocks = offsets.map((ms) => ({ ms, errorMs: 0 }))
+  const durations = timeAhead(aheadMs, clocks, 1).map(({ cause }) => /\d+ \w+/.exec(cause)?.[0])
+  expect(durations).toEqual(expected)
 })

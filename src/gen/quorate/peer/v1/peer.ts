@@ -395,6 +395,17 @@ export interface PeerCondition {
   backupSavedAtMs: number;
   backupFailedAtMs: number;
   backupError: string;
+  /** PBFT, from 0.7.0 on. A difference is reported, and never closes a connection. */
+  clientList?: ClientListSummary | undefined;
+}
+
+/** The client keys that a PBFT replica accepts. */
+export interface ClientListSummary {
+  /** If set, the list has no effect, and counts as empty. */
+  acceptsAny: boolean;
+  count: number;
+  /** Of the sorted keys, without their names. */
+  digest: Uint8Array;
 }
 
 /** The sender's state machine. */
@@ -2722,7 +2733,7 @@ export const PeerAddress: MessageFns<PeerAddress> = {
 };
 
 function createBasePeerCondition(): PeerCondition {
-  return { isDiskFull: false, backupSavedAtMs: 0, backupFailedAtMs: 0, backupError: "" };
+  return { isDiskFull: false, backupSavedAtMs: 0, backupFailedAtMs: 0, backupError: "", clientList: undefined };
 }
 
 export const PeerCondition: MessageFns<PeerCondition> = {
@@ -2738,6 +2749,9 @@ export const PeerCondition: MessageFns<PeerCondition> = {
     }
     if (message.backupError !== "") {
       writer.uint32(34).string(message.backupError);
+    }
+    if (message.clientList !== undefined) {
+      ClientListSummary.encode(message.clientList, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -2785,6 +2799,82 @@ export const PeerCondition: MessageFns<PeerCondition> = {
             }
 
             message.backupError = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.clientList = ClientListSummary.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseClientListSummary(): ClientListSummary {
+  return { acceptsAny: false, count: 0, digest: new Uint8Array(0) };
+}
+
+export const ClientListSummary: MessageFns<ClientListSummary> = {
+  encode(message: ClientListSummary, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.acceptsAny !== false) {
+      writer.uint32(8).bool(message.acceptsAny);
+    }
+    if (message.count !== 0) {
+      writer.uint32(16).uint32(message.count);
+    }
+    if (message.digest.length !== 0) {
+      writer.uint32(26).bytes(message.digest);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClientListSummary {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClientListSummary();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.acceptsAny = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.count = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.digest = reader.bytes();
             continue;
           }
         }

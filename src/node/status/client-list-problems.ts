@@ -1,0 +1,56 @@
+/** PBFT replicas that accept other client keys than their peers, or than their cluster file lists. */
+import { equalBytes } from '../../base/bytes.js'
+import { faultsMax } from '../../consensus/pbft/quorum.js'
+import type { ClientListSummary } from '../../gen/quorate/peer/v1/peer.js'
+import type { Problem } from '../../gen/quorate/v1/quorate.js'
+import { problem } from '../../replica/problems.js'
+import type { Node } from '../node.js'
+
+export function clientListProblems({ protocol, members, communicator, name }: Node): Problem[] {
+  const { clientList } = protocol
+  if (clientList === undefined) return []
+  const lists = new Map<string, ClientListSummary>()
+  for (const { id } of members.list) {
+    const list = id === name ? clientList.summary : communicator.clientListOf(id)
+    if (list !== undefined) lists.set(members.nameOf(id), list)
+  }
+  return [
+    ...differingLists(lists, faultsMax(members.list.length)),
+    ...ignoredFile(members.nameOf(name), clientList.rejection),
+  ]
+}
+
+/**
+ * Names each replica whose list differs from more than f others, and so from a correct one. Faulty
+ * replicas cannot get a correct one named while the correct ones agree.
+ */
+export function differingLists(
+  lists: ReadonlyMap<string, ClientListSummary>,
+  f: number,
+): Problem[] {
+  return [...lists].flatMap(([member, own]) => {
+    const others = [...lists].filter(
+      ([, list]) => list.acceptsAny !== own.acceptsAny || !equalBytes(list.digest, own.digest),
+    )
+    if (others.length <= f) return []
+    const peers = others.map(([name, list]) => `${name} (${sizeOf(list)})`).join(', ')
+    return problem('client-lists-differ', {
+      member,
+      what: `${member} accepts other client keys than its peers, so writes may stall`,
+      cause: `its list (${sizeOf(own)}) differs from those of ${peers}`,
+      next: 'compare `quorate cluster-file show` on all replicas, and add the missing clients. Do not use a new key or stop a replica until then',
+    })
+  })
+}
+
+function sizeOf({ acceptsAny, count }: ClientListSummary): string {
+  if (acceptsAny) return 'any key'
+  return count === 1 ? '1 key' : `${count} keys`
+}
+
+function ignoredFile(member: string, cause: string | null): Problem[] {
+  if (cause === null) return []
+  const what = `${member} ignores a change of its cluster file, and keeps its current keys`
+  const next = `correct the file before ${member} restarts. If the change is intended and needs a restart, restart ${member}`
+  return [problem('cluster-file-ignored', { member, what, cause, next })]
+}
