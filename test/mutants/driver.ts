@@ -62,7 +62,7 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'raft' },
   },
   'mark-of-a-node-that-does-not-know': {
-    file: 'replica/driver/driver.ts',
+    file: 'replica/driver/served-state.ts',
     find: '    if (!this.#serving.isOpen && !this.#serving.isMarked) return\n',
     replace: '',
     why: 'A node that does not know what is committed writes a mark, and its next start serves old data because of it.',
@@ -178,7 +178,7 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'raft' },
   },
   'shown-state-not-marked': {
-    file: 'replica/driver/driver.ts',
+    file: 'replica/driver/served-state.ts',
     find: 'const shown = Math.max(last.shown, appliedIndex)',
     replace: 'const shown = last.shown',
     why: 'A node does not record how far it has served its state, so after a restart it can serve an older one.',

@@ -5,8 +5,8 @@ const NODES = 'node-sim/overload.test.ts'
 
 export const BUGS: Bugs = {
   'forwarded-again-on-a-timer': {
-    file: 'replica/driver/pending.ts',
-    find: 'const delivery = probe(position)',
+    file: 'replica/driver/forwarding.ts',
+    find: 'const delivery = probe(this.#position)',
     replace: "const delivery = 'unknown'",
     why: 'A follower forwards each slow request again, and the leader replicates every copy.',
     caughtBy: { mode: 'raft-overload', test: { file: NODES, title: 'through a follower' } },

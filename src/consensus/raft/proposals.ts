@@ -11,7 +11,7 @@ import { type Leader, leaderOf, type RaftOut, type State } from './state.js'
 import { leaderTime } from './time.js'
 
 const TOO_MANY = 'too many uncommitted requests'
-/** Most election timeouts after which a follower repeats a request (replica/driver/pending.ts). */
+/** Most election timeouts after which a follower repeats a request (replica/driver/forwarding.ts). */
 const DELAYED_TIMEOUTS = 8
 
 /** Handles requests of this node's clients. */

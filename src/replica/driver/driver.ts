@@ -13,7 +13,6 @@
  *    far. It does not wait for an empty inbox, since under load there is none.
  */
 
-import type { CommitMark } from '../../consensus/commit-mark.js'
 import type {
   Arriving,
   Core,
@@ -33,22 +32,18 @@ import { Deliveries, type Delivery } from './deliveries.js'
 import { Effects } from './effects.js'
 import { FailoverWaits } from './failover-waits.js'
 import { type FencedReadDone, FencedReads } from './fenced-reads.js'
+import { forwarderOf } from './forwarding.js'
 import { Gathering } from './gathering.js'
 import { GroupCommit } from './group-commit.js'
 import { Inbox, InvalidMessageLimiter, type PeerMessage } from './inbox.js'
+import { Leadership } from './leadership.js'
 import { DEFAULT_LIMITS, type Limits } from './limits.js'
 import type { ReadDone, SubmitDone } from './outcomes.js'
-import { Leadership, Pending } from './pending.js'
+import { Pending } from './pending.js'
 import { Reads } from './reads.js'
 import { Retransmissions } from './retransmissions.js'
-import {
-  isConfirmed,
-  type Serving,
-  type ServingInput,
-  stepServing,
-  whyClosed,
-  whyUnconfirmed,
-} from './serving.js'
+import { ServedState } from './served-state.js'
+import { whyClosed, whyUnconfirmed } from './serving.js'
 import type { AskOptions, DriverSetup, DriverStatus, Ports } from './setup.js'
 import { Ticks } from './ticks.js'
 
@@ -74,16 +69,10 @@ export class Driver<M extends { readonly type: string }, R> {
   readonly #deliveries: Deliveries
   readonly #retransmissions: Retransmissions
   readonly #effects: Effects<M, R>
-  readonly #serving: Serving
+  readonly #served: ServedState
   /** Changes of the members whose callers wait. The core has at most one under way. */
   readonly #changes = new Map<number, (outcome: ChangeOutcome) => void>()
   #lastChange = 0
-  /** Whether a leader was asked for the commit index, to open the gate of this node's state. */
-  #asksCommitted = false
-  /** The last mark that was written. */
-  #commitMark: CommitMark
-  /** Whether a mark was written since the start. */
-  #hasMark = false
   /**
    * Results of snapshots, and requests of the host. There are few, and they come before peer
    * messages.
@@ -138,8 +127,12 @@ export class Driver<M extends { readonly type: string }, R> {
       onReceipt: (from) => this.#retransmissions.onReceipt(from),
     })
     this.#retransmissions = new Retransmissions(this.#deliveries, l.electionTimeoutMs, now)
-    this.#serving = setup.serving
-    this.#commitMark = { ...setup.serving.marked, shown: setup.serving.target }
+    this.#served = new ServedState(setup.serving, {
+      electionTimeoutMs: l.electionTimeoutMs,
+      commitMark: setup.ports.commitMark,
+      reads: this.#reads,
+      status: () => this.coreStatus,
+    })
     this.#effects = new Effects({
       setup,
       commit: this.#commit,
@@ -150,7 +143,7 @@ export class Driver<M extends { readonly type: string }, R> {
       complete: (input) => this.#complete(input),
       applied: (index) => {
         if (this.#pending.backlog > 0) this.#schedule()
-        if (!isConfirmed(this.#serving)) this.#serve({ type: 'Applied', index })
+        this.#served.applied(index)
       },
     })
     this.#initial = setup.effects
@@ -208,7 +201,7 @@ export class Driver<M extends { readonly type: string }, R> {
     const isInTouch = this.#hasHeard || configuration.members.length === 1
     const isDone = commitIndex === lastIndex && this.#commit.unsyncedBatches === 0
     const isAsked = this.#pending.size + this.#reads.size > 0
-    return leader !== null && isInTouch && isDone && !isAsked && this.#serving.isOpen
+    return leader !== null && isInTouch && isDone && !isAsked && this.#setup.serving.isOpen
   }
 
   /** Calls `done` once: immediately if a limit is reached. */
@@ -230,20 +223,13 @@ export class Driver<M extends { readonly type: string }, R> {
     }
     const { deadline, forward, isUrgent = false } = options
     const isCopy = options.isBroadcast === true && this.coreStatus.leader !== this.#setup.id
-    const isShared = isCopy && !this.#isForwarderOf(request)
+    const isShared = isCopy && forwarderOf(request, this.coreStatus) !== this.#setup.id
     this.#pending.submit(request, this.#leadership.term, { deadline, done }, forward, {
       isCopy,
       isShared,
       isUrgent,
     })
     this.#schedule()
-  }
-
-  /** The backups take turns in forwarding a broadcast at once. The others wait for its proposal. */
-  #isForwarderOf({ seq }: Request): boolean {
-    const { leader, configuration } = this.coreStatus
-    const backups = configuration.voters.filter((id) => id !== leader)
-    return backups[seq % backups.length] === this.#setup.id
   }
 
   /**
@@ -330,7 +316,7 @@ export class Driver<M extends { readonly type: string }, R> {
    */
   whyNotServing(state: 'stale' | 'current' = 'stale'): string | null {
     const why = state === 'stale' ? whyClosed : whyUnconfirmed
-    return why(this.#serving, this.coreStatus.commitIndex)
+    return why(this.#setup.serving, this.coreStatus.commitIndex)
   }
 
   status(): DriverStatus {
@@ -385,7 +371,7 @@ export class Driver<M extends { readonly type: string }, R> {
       this.#forwardToNewLeader()
       this.#runProposals()
       this.#runReads()
-      this.#markCommitted()
+      this.#served.markCommitted()
       this.#commit.startSync(ticked)
       if (ticked) this.#reportSilence()
     } catch (error) {
@@ -447,7 +433,7 @@ export class Driver<M extends { readonly type: string }, R> {
     this.#reads.expire(now)
     if (this.#failoverWaits.size > 0) this.#failoverWaits.release(now)
     this.#forwardAgain(now)
-    if (!isConfirmed(this.#serving)) this.#tickServing(now)
+    this.#served.tick(now)
     return true
   }
 
@@ -463,59 +449,6 @@ export class Driver<M extends { readonly type: string }, R> {
     const { leader, silentTicks = 0 } = this.coreStatus
     if (leader !== null && silentTicks > 0 && !this.#inbox.hasFrom(leader))
       this.#setup.onSilence?.(leader, silentTicks)
-  }
-
-  #tickServing(now: number): void {
-    const { leader, reported } = this.coreStatus
-    const { provesItself } = this.#serving
-    if (reported !== undefined) this.#serve({ type: 'Reported', index: reported.executed })
-    // A PBFT replica knows the primary of its view even if it is alone.
-    const isLed = provesItself ? reported !== undefined : leader !== null
-    this.#serve({ type: 'Tick', now, isLed })
-    if (!provesItself && !this.#asksCommitted) this.#askCommitted()
-  }
-
-  /**
-   * Sends an empty linearizable read. When it is ready, this node has applied all that the leader
-   * knew to be committed.
-   */
-  #askCommitted(): void {
-    this.#asksCommitted = true
-    const done: ReadDone = ({ type }) => {
-      this.#asksCommitted = false
-      if (type === 'Ready') this.#serve({ type: 'Confirmed' })
-      else if (type === 'Unsupported') this.#serve({ type: 'ProvesItself' })
-    }
-    this.#reads.add(Number.POSITIVE_INFINITY, done, true)
-  }
-
-  #serve(input: ServingInput): void {
-    const wasOpen = this.#serving.isOpen
-    stepServing(this.#serving, input, this.#limits.electionTimeoutMs)
-    // Entries applied while the gate was closed may be served from now on, and need a mark.
-    if (!wasOpen && this.#serving.isOpen) this.#markCommitted()
-  }
-
-  /**
-   * Writes the commit mark before the machine applies the entries of this turn, and so before a
-   * client can see them. A node without a mark of its last start writes none until its gate is
-   * open:
-   * 1. It starts without a mark, finds no leader, and marks its snapshot's index.
-   * 2. It starts again, still alone.
-   * 3. The mark counts, and the node serves a state older than what it has served before.
-   */
-  #markCommitted(): void {
-    if (!this.#serving.isOpen && !this.#serving.isMarked) return
-    const last = this.#commitMark
-    const { settled = last, appliedIndex } = this.coreStatus
-    const { index, term } = settled.index > last.index ? settled : last
-    const shown = Math.max(last.shown, appliedIndex)
-    const isSame = index === last.index && shown === last.shown
-    // A node that serves its state needs a mark even if nothing new is committed.
-    if (isSame && (this.#hasMark || !this.#serving.isOpen)) return
-    this.#hasMark = true
-    this.#commitMark = { index, term, shown }
-    this.#ports.commitMark.write(this.#commitMark)
   }
 
   /** Forwards waiting requests to a new leader at once, without waiting for a tick. */

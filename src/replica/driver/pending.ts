@@ -14,9 +14,10 @@
 
 import { PassingMap } from '../../base/passing-map.js'
 import { type RequestIdentity, sessionKey } from '../../consensus/auth.js'
-import type { CoreStatus, Request } from '../../consensus/contract.js'
+import type { Request } from '../../consensus/contract.js'
 import { Admission, type Applicant, isInBacklog } from './admission.js'
 import type { Delivery } from './deliveries.js'
+import { Forwarding, type Moment } from './forwarding.js'
 import type { Limits } from './limits.js'
 import type { SubmitDone, SubmitOutcome } from './outcomes.js'
 
@@ -43,26 +44,13 @@ interface PendingRequest extends Applicant {
   forwarding: Forwarding | null
 }
 
-interface Forwarding {
-  /** The term or view in which it was last forwarded, and when (ms). */
-  term: number
-  at: number
-  tries: number
-  /** Of its last copy on the link to the leader (deliveries.ts). */
-  position: number
-}
-
 type PendingLimits = Pick<
   Limits,
   'queuedRequestsMax' | 'queuedBytesMax' | 'pendingRequestsMax' | 'waitersMax' | 'electionTimeoutMs'
 >
 
 const NEVER = -1
-/** The last proposal was rejected. */
-const REFUSED = -2
 const ELSEWHERE = Number.MAX_SAFE_INTEGER
-/** Most election timeouts between two attempts to forward a request. */
-const TIMEOUTS_MAX = 8
 /** Time that admitted requests may wait for a busy link or disk, unless the election timeout is shorter. */
 const QUEUE_MS_MAX = 1_000
 /** For how long a request without callers counts as load, if more than so many bytes are in flight. */
@@ -187,7 +175,7 @@ export class Pending {
       ended: false,
       isCopy,
       isShared,
-      forwarding: mayForward ? newForwarding() : null,
+      forwarding: mayForward ? new Forwarding() : null,
     }
     let session = this.#sessions.get(key)
     if (session === undefined) {
@@ -228,38 +216,27 @@ export class Pending {
 
   /**
    * The core has handled the proposal. Requests that it did not reject are appended here if
-   * `leading` is a term, otherwise forwarded. `now.term` is the current term, whoever leads.
+   * `leading` is a term, otherwise forwarded.
    */
-  proposed(
-    leading: number | null,
-    now: { readonly term: number; readonly ms: number; readonly position?: number },
-  ): void {
+  proposed(leading: number | null, now: Moment): void {
     for (const pending of this.#proposed) {
       const { forwarding } = pending
       if (pending.ended) continue
       if (forwarding === null) pending.appendedTerm = leading ?? ELSEWHERE
-      else if (forwarding.term !== REFUSED) {
-        pending.appendedTerm = ELSEWHERE
-        forwarding.tries = forwarding.term === now.term ? forwarding.tries + 1 : 1
-        forwarding.term = now.term
-        forwarding.at = now.ms
-        forwarding.position = now.position ?? 0
-      } else forwarding.term = NEVER
+      else if (forwarding.attempted(now)) pending.appendedTerm = ELSEWHERE
     }
     this.#proposed = []
   }
 
   /** Queues requests again that were forwarded in another term, or were lost. `probe` asks the leader. */
   forwardAgain(
-    now: { readonly term: number; readonly ms: number },
+    now: Moment,
     timeoutMs: number,
     probe: (position: number) => Delivery = () => 'unknown',
   ): void {
     for (const pending of this.#forwarded.values()) {
       const { forwarding, queued, request } = pending
-      if (forwarding === null || queued) continue
-      const timeouts = (now.ms - forwarding.at) / timeoutMs
-      if (forwarding.term === now.term && !isDueAgain(forwarding, timeouts, probe)) continue
+      if (forwarding === null || queued || !forwarding.isDue(now, timeoutMs, probe)) continue
       if (pending.deadline <= now.ms) this.#end(pending, indeterminate('the deadline passed'))
       else if (this.#fullness(request, this.size - 1) === null) this.#enqueue(pending)
     }
@@ -273,14 +250,14 @@ export class Pending {
     // During a transfer the leader names its successor, which cannot take requests yet and would
     // send the client back.
     if (pending.forwarding === null && isNamed && this.#leads()) {
-      pending.forwarding = newForwarding()
+      pending.forwarding = new Forwarding()
       this.#forwarded.set(pending.number, pending)
     }
     if (
       pending.forwarding !== null &&
       (outcome.type === 'NotLeader' || pending.appendedTerm !== NEVER)
     )
-      pending.forwarding.term = REFUSED
+      pending.forwarding.refuse()
     else if (pending.appendedTerm === NEVER) this.#end(pending, outcome)
     else this.#end(pending, indeterminate('appended here earlier, and rejected now'))
   }
@@ -414,57 +391,10 @@ function keyOf(id: RequestIdentity): number | string {
   return id.user === '' ? -1 - id.session : `${id.session} ${id.user}`
 }
 
-function newForwarding(): Forwarding {
-  return { term: NEVER, at: 0, tries: 0, position: 0 }
-}
-
-/** `timeouts`: the election timeouts since the last copy was sent. */
-function isDueAgain(
-  { tries, position }: Forwarding,
-  timeouts: number,
-  probe: (position: number) => Delivery,
-): boolean {
-  const wait = Math.min(2 ** (tries - 1), TIMEOUTS_MAX)
-  if (timeouts < wait / TIMEOUTS_MAX) return false
-  const delivery = probe(position)
-  if (delivery === 'in-flight') return false
-  return delivery === 'lost' || timeouts >= (delivery === 'delivered' ? TIMEOUTS_MAX : wait)
-}
-
 function waitersOf(pending: PendingRequest): Waiter[] {
   return pending.more === null ? [pending.first] : [pending.first, ...pending.more]
 }
 
 function indeterminate(reason: string): SubmitOutcome {
   return { type: 'Indeterminate', reason }
-}
-
-/**
- * Whether this node leads, and the leaderships that it lost. Requests appended in one end an
- * election timeout later (PROTOCOL 2), since the next leader may commit them until then.
- */
-export class Leadership {
-  readonly #timeoutMs: number
-  readonly #over: (term: number) => void
-  /** The term or view in which this node leads, as last observed, or null. */
-  term: number | null = null
-  #ended: { readonly term: number; readonly at: number }[] = []
-
-  /** Calls `over` with each term in which this node led, `timeoutMs` after it ceased to lead. */
-  constructor(timeoutMs: number, over: (term: number) => void) {
-    this.#timeoutMs = timeoutMs
-    this.#over = over
-  }
-
-  observe({ role, term }: Pick<CoreStatus, 'role' | 'term'>, now: number): void {
-    const leading = role === 'leader' || role === 'primary' ? term : null
-    if (leading !== this.term) {
-      if (this.term !== null) this.#ended.push({ term: this.term, at: now + this.#timeoutMs })
-      this.term = leading
-    }
-    while (this.#ended[0] !== undefined && this.#ended[0].at <= now) {
-      this.#over(this.#ended[0].term)
-      this.#ended.shift()
-    }
-  }
 }

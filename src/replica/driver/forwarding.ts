@@ -1,0 +1,66 @@
+/** Decides which node forwards a request, and when it does so again (docs/internals/overload.md). */
+import type { CoreStatus, Request } from '../../consensus/contract.js'
+import type { NodeId } from '../../consensus/ids.js'
+import type { Delivery } from './deliveries.js'
+
+/** Most election timeouts between two attempts to forward a request. */
+const TIMEOUTS_MAX = 8
+const NO_TERM = -1
+
+export interface Moment {
+  /** The current term or view, whoever leads. */
+  readonly term: number
+  readonly ms: number
+  /** Of the messages that now leave for the leader (deliveries.ts). */
+  readonly position?: number
+}
+
+/** The attempts to forward one request. */
+export class Forwarding {
+  /** Of the last copy. */
+  #term = NO_TERM
+  #ms = 0
+  #position = 0
+  /** Copies in that term. */
+  #copies = 0
+  #isRefused = false
+
+  /** The core has rejected the current attempt. */
+  refuse(): void {
+    this.#isRefused = true
+    this.#term = NO_TERM
+  }
+
+  /** The core has handled an attempt. Returns whether it has accepted the request. */
+  attempted({ term, ms, position = 0 }: Moment): boolean {
+    if (this.#isRefused) {
+      this.#isRefused = false
+      return false
+    }
+    this.#copies = this.#term === term ? this.#copies + 1 : 1
+    this.#term = term
+    this.#ms = ms
+    this.#position = position
+    return true
+  }
+
+  /** Whether the last copy was sent in another term, or was lost. `probe` asks the leader. */
+  isDue(now: Moment, timeoutMs: number, probe: (position: number) => Delivery): boolean {
+    if (this.#term !== now.term) return true
+    const timeouts = (now.ms - this.#ms) / timeoutMs
+    const wait = Math.min(2 ** (this.#copies - 1), TIMEOUTS_MAX)
+    if (timeouts < wait / TIMEOUTS_MAX) return false
+    const delivery = probe(this.#position)
+    if (delivery === 'in-flight') return false
+    return delivery === 'lost' || timeouts >= (delivery === 'delivered' ? TIMEOUTS_MAX : wait)
+  }
+}
+
+/** PBFT's backups take turns in forwarding a broadcast at once. The others wait for its proposal. */
+export function forwarderOf(
+  { seq }: Request,
+  { leader, configuration }: CoreStatus,
+): NodeId | undefined {
+  const backups = configuration.voters.filter((id) => id !== leader)
+  return backups[seq % backups.length]
+}

@@ -1,0 +1,31 @@
+import type { CoreStatus } from '../../consensus/contract.js'
+
+/**
+ * Whether this node leads, and the leaderships that it lost. Requests appended in one end an
+ * election timeout later (PROTOCOL 2), since the next leader may commit them until then.
+ */
+export class Leadership {
+  readonly #timeoutMs: number
+  readonly #over: (term: number) => void
+  /** The term or view in which this node leads, as last observed, or null. */
+  term: number | null = null
+  #ended: { readonly term: number; readonly at: number }[] = []
+
+  /** Calls `over` with each term in which this node led, `timeoutMs` after it ceased to lead. */
+  constructor(timeoutMs: number, over: (term: number) => void) {
+    this.#timeoutMs = timeoutMs
+    this.#over = over
+  }
+
+  observe({ role, term }: Pick<CoreStatus, 'role' | 'term'>, now: number): void {
+    const leading = role === 'leader' || role === 'primary' ? term : null
+    if (leading !== this.term) {
+      if (this.term !== null) this.#ended.push({ term: this.term, at: now + this.#timeoutMs })
+      this.term = leading
+    }
+    while (this.#ended[0] !== undefined && this.#ended[0].at <= now) {
+      this.#over(this.#ended[0].term)
+      this.#ended.shift()
+    }
+  }
+}
