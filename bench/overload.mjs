@@ -29,8 +29,8 @@ const USAGE = `npm run build && node bench/overload.mjs [OPTIONS]
 
 /** Estimated cores for a cluster with its links and its load. */
 const CORES = {
-  raft: { base: 0.3, perMbit: 0.004 },
-  pbft: { base: 0.5, perMbit: 0.005 },
+  raft: { base: 0.5, perMbit: 0.012 },
+  pbft: { base: 1, perMbit: 0.01 },
   etcd: { base: 0.3, perMbit: 0.004 },
 }
 

@@ -97,7 +97,8 @@ async function sample() {
   return {
     at: performance.now(),
     cpuUs: cpuOf([process.pid, ...cluster.pids]),
-    idleMs: cpus().reduce((sum, { times }) => sum + times.idle, 0),
+    // Processes of low priority use only what the cluster leaves.
+    idleMs: cpus().reduce((sum, { times }) => sum + times.idle + times.nice, 0),
     ...(await clusterCounters()),
   }
 }
