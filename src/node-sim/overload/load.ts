@@ -19,6 +19,8 @@ const THROUGHPUT_SHARE_MIN = { raft: 0.85, pbft: 0.7 }
 const AMPLIFICATION_MAX = { raft: 1.2, pbft: 1.5 }
 /** Throughput is measured from here on, when the first requests have reached their timeout. */
 const SETTLED_MS = 6_000
+/** It takes at least two round trips to detect an overload. Each may carry two values of every writer. */
+const SETTLED_VALUES = 4
 /** An overloaded cluster has at least so much work left when the load ends. */
 const QUEUED_MS = 2_000
 /** A burst of so much work fits into the request timeout of 5 s. */
@@ -69,13 +71,15 @@ export class Overload {
     const normalMs = await this.#smallWriteMs(writers)
     const [terms, bytesBefore, revision] = [this.#terms(), this.#sentBytes(), this.#revision()]
 
-    const writes = await this.#offer(writers, forMs)
+    const settledMs = Math.max(SETTLED_MS, SETTLED_VALUES * writers.length * this.#valueMs)
+    const loadMs = forMs + settledMs - SETTLED_MS
+    const writes = await this.#offer(writers, loadMs)
     await cluster.sleep(RECOVERY_MS)
     const [sentBytes, committed] = [this.#sentBytes() - bytesBefore, this.#revision() - revision]
     const afterMs = await this.#smallWriteMs(writers)
 
     this.#check('keeps-leader', this.#terms() === terms, `terms ${terms}, then ${this.#terms()}`)
-    this.#checkThroughput(writes, forMs)
+    this.#checkThroughput(writes, settledMs, loadMs)
     this.#checkBytes(writes, committed, sentBytes)
     const latencies = `a small write took ${normalMs} ms before the load, and ${afterMs} ms after it`
     this.#check('drains', afterMs <= 2 * normalMs + 200, latencies)
@@ -128,7 +132,7 @@ export class Overload {
     return Promise.all(writes)
   }
 
-  #checkThroughput(writes: readonly Write[], forMs: number): void {
+  #checkThroughput(writes: readonly Write[], settledMs: number, forMs: number): void {
     const cluster = this.#cluster
     const { load } = this.#scene
     const count = (outcome: Write['outcome'], among = writes): number =>
@@ -141,8 +145,8 @@ export class Overload {
       return this.#check('admits', count('written') === writes.length, outcomes)
 
     const untilMs = forMs + QUEUED_MS * Number(load > 1)
-    const settled = writes.filter(({ endedMs }) => endedMs >= SETTLED_MS && endedMs < untilMs)
-    const possible = (untilMs - SETTLED_MS) / this.#valueMs
+    const settled = writes.filter(({ endedMs }) => endedMs >= settledMs && endedMs < untilMs)
+    const possible = (untilMs - settledMs) / this.#valueMs
     const written = count('written', settled)
     const least = Math.floor(THROUGHPUT_SHARE_MIN[cluster.plan.protocol] * possible)
     this.#check(
