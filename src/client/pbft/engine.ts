@@ -49,6 +49,8 @@ export interface PbftSetup extends PbftTrust {
   readonly channels: Channels
   /** Shared with the other clients of a program; absent: this one signs and verifies alone. */
   readonly connections?: Shared
+  /** Whether a command may pass a backlog of others. */
+  readonly isUrgent?: (command: Uint8Array) => boolean
 }
 
 /** What the clients of a program share in addition to their connections. */
@@ -128,6 +130,7 @@ export class PbftEngine {
     if (this.#cluster === null) await this.#connectOnce()
     signal?.throwIfAborted()
     const id = ++this.#lastId
+    const isUrgent = kind === 'command' && this.#trust.isUrgent?.(payload) === true
     const answer = new Promise<Uint8Array>((resolve, reject) => {
       if (this.#closed) {
         reject(new ClientError('Closed', 'the client is closed'))
@@ -135,7 +138,7 @@ export class PbftEngine {
       }
       this.#calls.set(id, { resolve, reject })
       this.#runner.startClock()
-      this.#runner.feed({ type: TYPES[kind], id, payload, deadline })
+      this.#runner.feed({ type: TYPES[kind], id, payload, deadline, isUrgent })
     })
     if (signal === undefined) return answer
     return answer.finally(onAbort(signal, () => this.#runner.feed({ type: 'Abort', id })))

@@ -7,6 +7,8 @@ import { type RandomState, seededRandom } from '../../base/random.js'
 import type { Request } from '../contract.js'
 import { compareNodeIds, FIRST_EPOCH, type NodeId } from '../ids.js'
 import { faultsMax } from '../pbft/quorum.js'
+import type { SendMark } from '../send-window.js'
+import { type CommandWindow, newCommandWindow } from './pbft-window.js'
 import { noSession, type SessionCodec, type SessionState } from './session.js'
 import type { ClientOutcome } from './state.js'
 
@@ -42,6 +44,9 @@ export interface PbftOperation {
   readonly deadline: number
   /** Under overload it is rejected if it is still queued at this time. */
   staleAt: number
+  /** Whether it waits for the window, and its mark there once it is sent. */
+  isPaced: boolean
+  mark: SendMark | null
   /**
    * Null until it is sent. Signed, so it then stays the same unless it is rejected as overloaded.
    */
@@ -84,6 +89,7 @@ export interface PbftClientState extends SessionState {
   /** When an operation last succeeded, and until when the cluster counts as overloaded. */
   succeededAt: number
   overloadedUntil: number
+  readonly window: CommandWindow
   /** The highest view that each replica has reported. */
   readonly views: Map<NodeId, number>
   /** The highest view that f+1 replicas have reached, and so at least one honest one. */
@@ -102,6 +108,8 @@ export type PbftClientInput =
       readonly id: number
       readonly payload: Uint8Array
       readonly deadline: number
+      /** The command passes those that wait for the window, as queries do. */
+      readonly isUrgent?: boolean
     }
   /** A reply for exactly the signed request. The host has verified the replica's signature. */
   | {
@@ -169,6 +177,7 @@ export function newPbftClient(options: PbftClientOptions): PbftClientState {
     roundTripMs: 0,
     succeededAt: Number.NEGATIVE_INFINITY,
     overloadedUntil: 0,
+    window: newCommandWindow(),
     views: new Map(),
     view: 0,
     ...noSession(),

@@ -18,6 +18,7 @@ import {
   type PbftClientState,
   type PbftOperation,
 } from './pbft-state.js'
+import { commandEnded, commandSent, isFull, neededMs } from './pbft-window.js'
 import { backoffMs, transferMs } from './retry.js'
 import { beginSession, isUsedUp, nonce, seqEnded } from './session.js'
 import {
@@ -143,7 +144,11 @@ function start(
   }
   const operation = newOperation({ id, kind: KINDS[input.type], payload, deadline })
   operation.staleAt = c.now + QUEUED_SHARE_MAX * (deadline - c.now)
-  c.queue.push(operation)
+  operation.isPaced = input.type === 'Command' && input.isUrgent !== true
+  const firstPaced =
+    operation.isPaced || !isFull(c.window) ? -1 : c.queue.findIndex(({ isPaced }) => isPaced)
+  if (firstPaced < 0) c.queue.push(operation)
+  else c.queue.splice(firstPaced, 0, operation)
 }
 
 function newOperation(
@@ -153,6 +158,8 @@ function newOperation(
   return {
     request: null,
     staleAt: 0,
+    isPaced: false,
+    mark: null,
     sends: 0,
     sentAt: 0,
     askAllAt: 0,
@@ -178,6 +185,10 @@ function advance(c: PbftClientState, out: PbftClientEffect[]): void {
       break
     }
     if (c.underWay.size >= c.options.inflightMax) break
+    if (operation.isPaced) {
+      if (isFull(c.window)) break
+      operation.mark = commandSent(c.window, operation.payload.length, c.now)
+    }
     started++
     c.underWay.set(operation.id, operation)
     number(c, operation)
@@ -426,15 +437,20 @@ function expire(c: PbftClientState, out: PbftClientEffect[]): void {
   if (c.queue.length === 0) return
   for (const operation of c.queue) if (operation.deadline <= c.now) giveUp(c, operation, out)
   c.queue = c.queue.filter((operation) => operation.deadline > c.now)
-  if (c.now < c.overloadedUntil && c.session !== 0) shedStale(c, out)
+  if (c.session !== 0) shedStale(c, out)
 }
 
 /** Otherwise each operation would leave the queue just before its deadline, and none would succeed. */
 function shedStale(c: PbftClientState, out: PbftClientEffect[]): void {
-  for (const operation of c.queue)
-    if (operation.staleAt <= c.now)
-      finish(c, operation, { type: 'Failed', reason: QUEUE_FULL }, out)
-  c.queue = c.queue.filter((operation) => operation.staleAt > c.now)
+  const [dueAt, isOverloaded] = [c.now + neededMs(c.window, c.now), c.now < c.overloadedUntil]
+  const isStale = ({ deadline, staleAt }: PbftOperation): boolean =>
+    deadline < dueAt || (isOverloaded && staleAt <= c.now)
+  const stale = c.queue.filter(isStale)
+  if (stale.length === 0) return
+  // Any other than the oldest may only have had a short timeout.
+  if (stale[0] === c.queue[0]) c.overloadedUntil = Math.max(c.overloadedUntil, dueAt)
+  for (const operation of stale) finish(c, operation, { type: 'Failed', reason: QUEUE_FULL }, out)
+  c.queue = c.queue.filter((operation) => !isStale(operation))
 }
 
 /**
@@ -461,7 +477,9 @@ function finish(
 ): void {
   c.underWay.delete(operation.id)
   out.push({ type: 'Done', id: operation.id, outcome })
-  const { request } = operation
+  const { request, mark, payload } = operation
+  if (mark !== null)
+    commandEnded(c.window, mark, payload.length, outcome.type === 'Answer' ? c.now : null)
   if (request === null) return
   forget(c, operation, out)
   // The session stores no answers to reads.

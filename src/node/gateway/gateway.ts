@@ -34,6 +34,7 @@ import { bind } from '../host/addresses.js'
 import { memoryMax } from '../host/memory.js'
 import { type NodeTls, openTls } from '../host/tls.js'
 import { httpListener } from '../ports/http.js'
+import { isUrgentCommand } from '../requests/urgent.js'
 import { gatewayIdentity, gatewayRoutes, type Identity } from './api.js'
 import { gatewayBackend } from './backend.js'
 import { ChangeFeed } from './change-feed.js'
@@ -94,6 +95,7 @@ export class Gateway {
     this.#keyring = replyKeyring(cluster)
     const settings = settingsOf({ endpoints, commandTimeoutMs, dialTimeoutMs, failFast })
     this.#engine = new PbftEngine(endpoints, settings, {
+      isUrgent: isUrgentCommand,
       channels: this.#channels,
       cluster,
       signer,

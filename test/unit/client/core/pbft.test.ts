@@ -509,3 +509,55 @@ describe('a request in a queue', () => {
     expect(broadcastAfterMs(40, 1, 1)).toBe(600)
   })
 })
+
+describe('a backlog of commands', () => {
+  const LARGE = 'x'.repeat(100_000)
+  function backlogged(count: number): Bench {
+    const b = new Bench(4, { session: SESSIONS }).opened()
+    for (let id = 2; id <= count; id++) b.command(id, LARGE, 5_000)
+    return b
+  }
+  const inFlight = (b: Bench) => [...b.client.underWay.keys()]
+  /** Executes the oldest request every 200 ms, until none is left. Returns the kinds of outcomes. */
+  function drain(b: Bench): string[] {
+    for (const { request } of b.client.underWay.values()) {
+      b.later(200)
+      for (const replica of ['n1', 'n2']) b.ok(replica, request!, 'ok')
+    }
+    return [...b.done.values()].map(({ type }) => type)
+  }
+
+  it('waits in the client, in its order', () => {
+    const b = backlogged(4)
+    b.command(5, 'small')
+    expect(inFlight(b)).toEqual([1, 2])
+    drain(b)
+    expect([...b.done.keys()]).toEqual([1, 2, 3, 4, 5])
+  })
+
+  it('lets queries and urgent commands pass', () => {
+    const b = backlogged(4)
+    const call = { payload: text('x'), deadline: b.now + 5_000 }
+    b.feed({ type: 'Query', id: 5, ...call })
+    b.feed({ type: 'Command', id: 6, isUrgent: true, ...call })
+    expect(inFlight(b)).toEqual([1, 2, 5, 6])
+  })
+
+  it('succeeds if it fits into the timeout, also beside a command with a short one', () => {
+    const b = backlogged(20)
+    b.command(21, 'hurried', 2_500)
+    expect(drain(b).filter((type) => type !== 'Answer')).toEqual(['Failed'])
+  })
+
+  it('rejects what does not fit before it is sent', () => {
+    const outcomes = drain(backlogged(60))
+    expect(new Set(outcomes)).toEqual(new Set(['Answer', 'Failed']))
+    expect(outcomes.filter((type) => type === 'Answer').length).toBeGreaterThanOrEqual(20)
+  })
+
+  it('outlasts an outage', () => {
+    const b = backlogged(4)
+    for (let i = 0; i < 20; i++) b.later(200)
+    expect(drain(b)).toEqual(Array(4).fill('Answer'))
+  })
+})

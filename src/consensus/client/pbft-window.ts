@@ -1,0 +1,59 @@
+/**
+ * Keeps a backlog of commands in the PBFT client (docs/internals/overload.md#clients). Only there can
+ * a command be rejected with certainty. In the primary's backlog it would look ignored, so the client
+ * would broadcast it, and each backup would add its own window of late requests.
+ */
+import {
+  acknowledge,
+  markSent,
+  newSendWindow,
+  type SendMark,
+  type SendWindow,
+} from '../send-window.js'
+
+/** The queueing delay that the window aims at. A replica admits as much. */
+const QUEUE_MS = 1_000
+/** A command needs this multiple of the expected latency before its deadline. */
+const LATENCY_MARGIN = 1.25
+
+export interface CommandWindow extends SendWindow {
+  inFlightBytes: number
+  /** Of the last command that succeeded. */
+  latencyMs: number
+}
+
+export function newCommandWindow(): CommandWindow {
+  return { inFlightBytes: 0, latencyMs: 0, ...newSendWindow() }
+}
+
+export function isFull(w: CommandWindow): boolean {
+  return w.inFlightBytes >= w.bytes
+}
+
+export function commandSent(w: CommandWindow, bytes: number, now: number): SendMark {
+  const mark = markSent(w, now, w.inFlightBytes)
+  w.inFlightBytes += bytes
+  return mark
+}
+
+/** `succeededAt` is null if it has failed. */
+export function commandEnded(
+  w: CommandWindow,
+  mark: SendMark,
+  bytes: number,
+  succeededAt: number | null,
+): void {
+  w.inFlightBytes -= bytes
+  if (succeededAt === null) return
+  w.latencyMs = succeededAt - mark.sentAt
+  acknowledge(w, mark, bytes, succeededAt, QUEUE_MS)
+}
+
+/**
+ * Returns the time that a queued command needs at least, or 0 if that is unknown. An outage says
+ * nothing about the capacity, and neither does the first response after one.
+ */
+export function neededMs(w: CommandWindow, now: number): number {
+  const isSteady = now - w.acknowledgedAt < QUEUE_MS && w.latencyMs < 2 * QUEUE_MS
+  return isFull(w) && isSteady ? LATENCY_MARGIN * w.latencyMs : 0
+}
