@@ -268,6 +268,15 @@ export class Client {
     resultOf(await this.#run('enable', encodeKeyChange(change), options))
   }
 
+  /**
+   * PBFT: orders an encoded change of users that Q replicas have signed, and returns its encoded
+   * result. `quorate member submit` uses it. Throws ClientError.
+   */
+  static async submitSigned(client: Client, change: Uint8Array): Promise<Uint8Array> {
+    // Static, since a further method would break programs that pass an object in a client's place.
+    return resultOf(await client.#run('enable', change, {}))
+  }
+
   /** Returns a node's report about itself. */
   status(endpoint: string, options: CallTimeout = {}): Promise<StatusResponse> {
     checkOptions('status', options)

@@ -28,8 +28,8 @@ export interface Request extends RequestId {
   readonly readOnly?: boolean
   /**
    * The command concerns the cluster itself and does not reach the state machine: it enables
-   * features (features.ts), changes the replicas of PBFT (key-change.ts), or is the vote of one
-   * (maintenance-vote.ts). It has no session.
+   * features (features.ts), is a change that PBFT's replicas have signed (key-change.ts,
+   * admin-change.ts), or is the vote of one (maintenance-vote.ts). It has no session.
    */
   readonly enables?: true
 }
@@ -41,7 +41,7 @@ export interface Entry {
   readonly index: Index
   readonly time: number
   readonly requests: readonly Request[]
-  /** Present if one of the requests is a replica's vote for maintenance. */
+  /** Present if one of the requests is a replica's vote for maintenance, or an administrative change. */
   readonly voters?: Voters
 }
 

@@ -57,6 +57,8 @@ export const FEATURES = {
   confirmedBackups: '0.6.0',
   /** Leases over PBFT last longer than their TTL, by what faulty replicas can take from it. */
   leaseGrace: '0.6.0',
+  /** Administrative changes that Q PBFT replicas sign, their counter in a snapshot, and built-in roles. */
+  governance: '0.7.0',
 } as const satisfies { readonly [name: string]: string }
 
 /** The name of a feature. */

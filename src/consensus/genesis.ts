@@ -11,14 +11,21 @@ export interface Genesis {
   readonly features: readonly string[]
   /** The public key, in hex, of a user with the role `root`. With it users are on. */
   readonly root?: string | undefined
+  /** Authentication is enabled without a root user. Only signed changes can then grant permissions. */
+  readonly authEnabled?: true | undefined
 }
 
 /** Each list of features has these. `genesis` keeps out the releases that would ignore the list. */
 export const GENESIS_FEATURES = ['upgrade', 'users', 'genesis'] as const
 
 /** Returns that of a cluster file which this release makes. */
-export function newGenesis(root?: string): Genesis {
-  return { features: [...READABLE], root }
+export function newGenesis(root?: string, enablesAuth = false): Genesis {
+  const features = [...READABLE]
+  return enablesAuth && root === undefined ? { features, authEnabled: true } : { features, root }
+}
+
+export function startsWithAuth(genesis: Genesis | undefined): boolean {
+  return genesis?.root !== undefined || genesis?.authEnabled === true
 }
 
 export function featuresAt(genesis: Genesis | undefined): Features {
@@ -28,5 +35,6 @@ export function featuresAt(genesis: Genesis | undefined): Features {
 /** Returns a text that is equal exactly for equal states. It is empty for a file that names none. */
 export function genesisText(genesis: Genesis | undefined): string {
   if (genesis === undefined) return ''
-  return JSON.stringify({ features: [...new Set(genesis.features)].sort(), root: genesis.root })
+  const { features, root, authEnabled } = genesis
+  return JSON.stringify({ features: [...new Set(features)].sort(), root, authEnabled })
 }

@@ -138,16 +138,23 @@ export interface KeyHolders {
  * Returns why the change is invalid, or null. Signatures are verified last, as they cost the most.
  */
 export function keyChangeProblem(change: KeyChange, holders: KeyHolders): string | null {
-  const { signatures } = change
-  const { clusterId, replicas, needed } = holders
   // No replicas precede the first epoch, and a quorum of none would need no signature.
   if (change.epoch <= FIRST_EPOCH) return 'no change begins the first epoch'
   const problem = contentProblem(change, holders)
   if (problem !== null) return problem
+  return signaturesProblem(keyChangeBytes(holders.clusterId, change), change.signatures, holders)
+}
+
+/** Returns why these are not the signatures of Q distinct replicas over the bytes, or null. */
+export function signaturesProblem(
+  bytes: Uint8Array,
+  signatures: readonly KeyChangeSignature[],
+  holders: KeyHolders,
+): string | null {
+  const { replicas, needed } = holders
   const signers = new Set(signatures.map(({ signer }) => signer))
   if (signers.size < signatures.length) return 'two signatures of one replica'
   if (signers.size < needed) return `${signers.size} signatures of ${needed}`
-  const bytes = keyChangeBytes(clusterId, change)
   for (const { signer, signature } of signatures)
     if (!replicas.includes(signer) || !holders.verify(signer, bytes, signature))
       return `the signature of ${signer} is invalid`
@@ -192,9 +199,7 @@ export function isSameChange(a: Unsigned, b: Unsigned): boolean {
 export function encodeKeyChange(change: KeyChange): Uint8Array {
   const w = new Writer(512).byte(MARK)
   writeBody(w, change)
-  w.varint(change.signatures.length)
-  for (const { signer, signature } of change.signatures)
-    w.chunk(utf8Encode(signer)).chunk(signature)
+  writeSignatures(w, change.signatures)
   writeKind(w, change)
   return w.finish()
 }
@@ -205,17 +210,28 @@ export function decodeKeyChange(bytes: Uint8Array): KeyChange | null {
   const r = new Reader(bytes, 1)
   const [epoch, replica] = [r.varint(), readShortText(r, NAME_BYTES_MAX)]
   const [formerKey, publicKey] = [r.copy(KEY_BYTES), r.copy(KEY_BYTES)]
+  const signatures = readSignatures(r)
+  const change = readKind(r, { epoch, replica, formerKey, publicKey, signatures })
+  return r.ok && r.left === 0 ? change : null
+}
+
+export function writeSignatures(w: Writer, signatures: readonly KeyChangeSignature[]): void {
+  w.varint(signatures.length)
+  for (const { signer, signature } of signatures) w.chunk(utf8Encode(signer)).chunk(signature)
+}
+
+/** Fails the reader if the list or one of its fields is too long. */
+export function readSignatures(r: Reader): KeyChangeSignature[] {
   const count = r.varint()
-  if (count > SIGNERS_MAX) return null
+  if (count > SIGNERS_MAX) r.fail()
   const signatures: KeyChangeSignature[] = []
   for (let i = 0; i < count && r.ok; i++) {
     const signer = readShortText(r, NAME_BYTES_MAX)
     const length = r.varint()
-    if (length > SIGNATURE_BYTES) return null
-    signatures.push({ signer, signature: r.copy(length) })
+    if (length > SIGNATURE_BYTES) r.fail()
+    else signatures.push({ signer, signature: r.copy(length) })
   }
-  const change = readKind(r, { epoch, replica, formerKey, publicKey, signatures })
-  return r.ok && r.left === 0 ? change : null
+  return signatures
 }
 
 function writeBody(w: Writer, { epoch, replica, formerKey, publicKey }: Unsigned): void {

@@ -3,6 +3,8 @@
  * so a backup accepts whatever a correct primary has accepted. They apply to new requests only:
  * logged and certified batches keep their meaning.
  */
+
+import { decodeAdminChange } from './admin-change.js'
 import type { Request } from './contract.js'
 import { decodeFeatures } from './features.js'
 import { decodeKeyChange } from './key-change.js'
@@ -47,13 +49,19 @@ export function impliesEnables(signed: {
 /** Whether this release can read the command of a request with `enables`. */
 export function isClusterCommand(command: Uint8Array): boolean {
   const decoders = [decodeFeatures, decodeKeyChange, decodeVersion, decodeVote]
-  return decoders.some((decode) => decode(command) !== null)
+  return decoders.some((decode) => decode(command) !== null) || isReadableAdminChange(command)
 }
 
-/** Only a key change may be longer, and its decoder limits each field. */
+/** Only signed changes may be longer, and their decoders limit each field. */
 function isNewClusterCommand(command: Uint8Array): boolean {
   if (command.length <= CLUSTER_COMMAND_BYTES_MAX) return isClusterCommand(command)
-  return decodeKeyChange(command) !== null
+  return decodeKeyChange(command) !== null || isReadableAdminChange(command)
+}
+
+function isReadableAdminChange(command: Uint8Array): boolean {
+  const features = decodeAdminChange(command)?.features
+  if (features === undefined || features.length > CLUSTER_COMMAND_BYTES_MAX) return false
+  return features.length === 0 || decodeFeatures(features) !== null
 }
 
 function isCounter(value: number): boolean {

@@ -19,6 +19,8 @@ import { checkPublicKey } from './strict.js'
 import { readTextFile } from './text-file.js'
 
 const CLUSTER_FILE_VERSION = 1
+/** Releases up to 0.6.0 reject it. They would ignore `authEnabled`, and run without authentication. */
+const VERSION_WITHOUT_ROOT = 2
 /**
  * Maximum number of replicas, with f = 33. Each index costs n² messages, and the window shrinks
  * with n² (checkpointIntervalOf). With more replicas it would be a few indices.
@@ -31,7 +33,7 @@ const Name = z
   .refine(isReplicaId, 'expected a name of A-Z a-z 0-9 . _ -, 1 to 63 characters')
 const PublicKey = z.string().regex(/^[0-9a-f]{64}$/, 'expected 64 hex digits in lower case')
 const ClusterFile = z.looseObject({
-  version: z.literal(CLUSTER_FILE_VERSION),
+  version: z.literal([CLUSTER_FILE_VERSION, VERSION_WITHOUT_ROOT]),
   protocol: z.literal('pbft'),
   token: z.string().min(1),
   nodes: z
@@ -49,6 +51,7 @@ const ClusterFile = z.looseObject({
   allowAnonymousClients: z.boolean().default(false),
   features: z.array(Name).optional(),
   root: PublicKey.optional(),
+  authEnabled: z.literal(true).optional(),
   keyChanges: z.array(KeyChangeJson).default([]),
 })
 
@@ -85,7 +88,7 @@ export function encodeClusterFile({
 }: ClusterFileContent): string {
   const named = ({ name, publicKey }: NamedKey) => ({ name, publicKey: toHex(publicKey) })
   const content = {
-    version: CLUSTER_FILE_VERSION,
+    version: genesis?.authEnabled === true ? VERSION_WITHOUT_ROOT : CLUSTER_FILE_VERSION,
     protocol: 'pbft',
     token,
     nodes: nodes.map((one) => ({ ...named(one), endpoint: one.endpoint })),
@@ -154,13 +157,18 @@ export function parseClusterFile(text: string): ClusterKeys {
   }
 }
 
-function genesisOf({ features, root, clients }: z.output<typeof ClusterFile>): Genesis | undefined {
+function genesisOf(file: z.output<typeof ClusterFile>): Genesis | undefined {
+  const { version, features, root, authEnabled = false, clients } = file
+  if (authEnabled !== (version === VERSION_WITHOUT_ROOT))
+    throw new KeyFileError('version: expected 2 in a file with authEnabled, and 1 in any other')
+  if (authEnabled && (root !== undefined || features?.includes('governance') !== true))
+    throw new KeyFileError('authEnabled: expected the feature governance, and no root')
   if (features === undefined && root === undefined) return undefined
   if (features === undefined || GENESIS_FEATURES.some((name) => !features.includes(name)))
     throw new KeyFileError(`features: expected at least ${GENESIS_FEATURES.join(', ')}`)
   if (root !== undefined && !clients.some(({ publicKey }) => publicKey === root))
     throw new KeyFileError('root: expected the public key of one of the clients')
-  return { features, root }
+  return authEnabled ? { features, authEnabled } : { features, root }
 }
 
 /** Returns the file after a change of a replica. Everything else in it stays. It must be valid. */

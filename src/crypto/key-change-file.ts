@@ -5,13 +5,14 @@
  */
 
 import { z } from 'zod'
-import { equalBytes, fromHex, toHex } from '../base/bytes.js'
+import { EMPTY, equalBytes, fromHex, toHex } from '../base/bytes.js'
 import { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
 import type { NamedKey, Signer } from '../consensus/authentication/suite.js'
 import { type Genesis, genesisText } from '../consensus/genesis.js'
 import {
   encodeKeyChange,
   type KeyChange,
+  type KeyChangeSignature,
   keyChangeBytes,
   PEER_URLS_MAX,
   URL_BYTES_MAX,
@@ -24,6 +25,17 @@ const hexOf = (bytes: number) =>
 
 const Url = z.string().regex(new RegExp(`^[!-~]{1,${URL_BYTES_MAX}}$`), 'expected a URL')
 
+/** By the signer's name. */
+export const SignaturesJson = z.record(z.string(), hexOf(64))
+
+export function signaturesFromJson(json: Record<string, string>): KeyChangeSignature[] {
+  return Object.entries(json).map(([signer, hex]) => ({ signer, signature: fromHex(hex) ?? EMPTY }))
+}
+
+export function signaturesToJson(all: readonly KeyChangeSignature[]): Record<string, string> {
+  return Object.fromEntries(all.map(({ signer, signature }) => [signer, toHex(signature)]))
+}
+
 /** An added replica has no former key, and a removed one no new key. */
 export const KeyChangeJson = z.looseObject({
   epoch: z.int().min(1),
@@ -33,15 +45,12 @@ export const KeyChangeJson = z.looseObject({
   addresses: z
     .object({ peerUrls: z.array(Url).min(1).max(PEER_URLS_MAX), endpoint: Url })
     .optional(),
-  signatures: z.record(z.string(), hexOf(64)),
+  signatures: SignaturesJson,
 })
 
 export function fromJson(json: z.infer<typeof KeyChangeJson>): KeyChange {
   const bytes = (hex = '') => fromHex(hex) ?? new Uint8Array(0)
-  const signatures = Object.entries(json.signatures).map(([signer, hex]) => ({
-    signer,
-    signature: bytes(hex),
-  }))
+  const signatures = signaturesFromJson(json.signatures)
   const { epoch, replica, formerKey, publicKey, addresses } = json
   return {
     ...{ epoch, replica, formerKey: bytes(formerKey), publicKey: bytes(publicKey), signatures },
@@ -52,7 +61,6 @@ export function fromJson(json: z.infer<typeof KeyChangeJson>): KeyChange {
 
 export function toJson(change: KeyChange): z.infer<typeof KeyChangeJson> {
   const { epoch, replica, formerKey, publicKey, addresses, signatures } = change
-  const signed = signatures.map(({ signer, signature }) => [signer, toHex(signature)])
   return {
     ...{ epoch, replica },
     ...(formerKey.length === 0 ? {} : { formerKey: toHex(formerKey) }),
@@ -60,7 +68,7 @@ export function toJson(change: KeyChange): z.infer<typeof KeyChangeJson> {
     ...(addresses === undefined
       ? {}
       : { addresses: { ...addresses, peerUrls: [...addresses.peerUrls] } }),
-    signatures: Object.fromEntries(signed),
+    signatures: signaturesToJson(signatures),
   }
 }
 
@@ -93,7 +101,16 @@ export function pendingText({ change, clusterId, replicas }: Pending): string {
 
 export function signedBy(pending: Pending, name: string, signer: Signer): Pending {
   const { change, clusterId } = pending
-  const signature = signer.sign(keyChangeBytes(clusterId, change))
+  return withSignature(pending, name, signer.sign(keyChangeBytes(clusterId, change)))
+}
+
+/** Replaces an earlier signature of the same replica. */
+export function withSignature<P extends { readonly change: Pick<KeyChange, 'signatures'> }>(
+  pending: P,
+  name: string,
+  signature: Uint8Array,
+): P {
+  const { change } = pending
   const others = change.signatures.filter((one) => one.signer !== name)
   const signatures = [...others, { signer: name, signature }]
   return { ...pending, change: { ...change, signatures } }

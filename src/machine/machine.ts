@@ -7,6 +7,7 @@
 import { assert } from '../base/assert.js'
 import { EMPTY, equalBytes } from '../base/bytes.js'
 import { finish, type Steps } from '../base/steps.js'
+import { type AdminChange, adminChangeIn } from '../consensus/admin-change.js'
 import { principalOf, type RequestIdentity } from '../consensus/auth.js'
 import type { Entry, Request, Voters } from '../consensus/contract.js'
 import {
@@ -22,6 +23,14 @@ import type { Index } from '../consensus/ids.js'
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
 import { decodeVersion, encodeVersion, FIRST_VERSION } from '../consensus/machine-version.js'
 import { type Vote, voteIn } from '../consensus/maintenance-vote.js'
+import {
+  type AdminResult,
+  encodeAdminResult,
+  encodeLastChange,
+  type LastAdminChange,
+  recordOf,
+  resultWithoutExecution,
+} from './admin-changes.js'
 import { encodeAnswer, encodeOk, encodeOkInSteps } from './answers.js'
 import { Hasher } from './hash.js'
 import { identityOf, needsVersion } from './identity.js'
@@ -65,6 +74,7 @@ export class SessionMachine {
   #time = 0
   #version: number = FIRST_VERSION
   #tally: Tally = NO_VOTES
+  #lastChange: LastAdminChange | null = null
   #ordinal = 0
   /** Bytes of the answers to reads in the current entry. */
   #readBytes = 0
@@ -124,6 +134,11 @@ export class SessionMachine {
     return isDisarmed ? disarmed(this.#tally) : this.#tally
   }
 
+  /** The number of the next administrative change. Undefined until the cluster has enabled them. */
+  get nextChangeNumber(): number | undefined {
+    return this.#features.has('governance') ? (this.#lastChange?.number ?? 0) + 1 : undefined
+  }
+
   get hasPages(): boolean {
     return pagesOf(this.#inner) !== null
   }
@@ -167,7 +182,7 @@ export class SessionMachine {
       const vote = voteIn(request)
       const answer =
         vote === null
-          ? this.#applyRequest(request, context)
+          ? this.#applyRequest(request, context, entry.voters)
           : this.#count(vote, principalOf(request.auth), entry.voters, context)
       answers.push(ArrayBuffer.isView(answer) ? answer : yield* answer)
     }
@@ -237,6 +252,7 @@ export class SessionMachine {
     if (this.#features.size > 0) outer.bytes(encodeFeatures(this.#features))
     if (this.#version > FIRST_VERSION) outer.number(this.#version)
     if (this.#tally.ballots.size > 0) outer.bytes(encodeTally(this.#tally))
+    if (this.#lastChange !== null) outer.bytes(encodeLastChange(this.#lastChange))
     return `${this.#inner.hash()}:${outer.finish().hex()}`
   }
 
@@ -269,6 +285,7 @@ export class SessionMachine {
       features: this.#features,
       version: this.#version,
       tally: this.#tally,
+      lastChange: this.#lastChange,
     }
     return writeSnapshot(place, { view, inner, onClose: () => sessions.close(view) }, this.#limits)
   }
@@ -302,11 +319,13 @@ export class SessionMachine {
     this.#features = place.features
     this.#version = place.version ?? FIRST_VERSION
     this.#tally = place.tally ?? NO_VOTES
+    this.#lastChange = place.lastChange ?? null
   }
 
   #applyRequest(
     request: Request,
     context: { index: Index; time: number },
+    voters: Voters | undefined,
   ): Uint8Array | Steps<Uint8Array> {
     // Reads are executed in order and leave no trace in the state. A repeated one is answered
     // again.
@@ -317,6 +336,8 @@ export class SessionMachine {
     const ordinal = ++this.#ordinal
     const time = this.#time
     const { seq, ackedThrough } = request
+    const change = adminChangeIn(request)
+    if (change !== null) return encodeOk(encodeAdminResult(this.#administer(change, seq, voters)))
     if (request.enables === true)
       return this.#mayEnable(request) ? this.#enable(request.command) : DENIED
     if (request.session === 0) return this.#openSession(request, ordinal)
@@ -393,6 +414,25 @@ export class SessionMachine {
     const all = new Set([...this.#features, ...features])
     if (all.size > this.#features.size) this.#features = all
     return encodeOk(encodeFeatures(this.#features))
+  }
+
+  /** A change that fails still uses up its number, so that it cannot take effect in a later state. */
+  #administer(change: AdminChange, nonce: number, voters: Voters | undefined): AdminResult {
+    // Raft has no voters, and verifies no signatures.
+    if (voters === undefined || !this.#features.has('governance')) return { verdict: 'not-enabled' }
+    const position = { last: this.#lastChange, epoch: voters.epoch }
+    const result = resultWithoutExecution(change, nonce, position)
+    if (result !== null) return result
+    const failure = this.#runAdminCommands(change) ?? ''
+    if (failure === '' && change.features.length > 0) this.#enable(change.features)
+    this.#lastChange = recordOf(change, nonce, failure)
+    return { verdict: 'executed', failure }
+  }
+
+  #runAdminCommands(change: AdminChange): string | null {
+    if (change.commands.length === 0 && !change.replacesUsers) return null
+    if (this.#steps.administer === undefined) return 'only the key-value store has users'
+    return this.#steps.administer(change)
   }
 
   /** Counts a replica's vote, and does what f+1 have asked for. */

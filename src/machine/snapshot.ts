@@ -19,6 +19,7 @@ import {
   FIRST_VERSION,
   VERSION_MAX,
 } from '../consensus/machine-version.js'
+import { decodeLastChange, encodeLastChange, type LastAdminChange } from './admin-changes.js'
 import { FrameReader, FrameWriter } from './frames.js'
 import { needsVersion } from './identity.js'
 import type { MachineLimits } from './limits.js'
@@ -41,6 +42,8 @@ const FEATURES = 4
 const VERSION = 5
 /** Follows once a replica of PBFT has voted for maintenance. */
 const TALLY = 6
+/** Follows once an administrative change was executed. */
+const LAST_CHANGE = 7
 
 /** The position in the order of entries. */
 export interface SnapshotPosition {
@@ -51,6 +54,7 @@ export interface SnapshotPosition {
   /** Of the state machine. Default: the first. */
   readonly version?: number
   readonly tally?: Tally
+  readonly lastChange?: LastAdminChange | null
 }
 
 /** What is written: captured before, and released with `onClose`. */
@@ -118,9 +122,10 @@ function* writePieces(
   const head = new Writer(64).raw(MAGIC).varint(place.appliedIndex).varint(place.time)
   yield* frames.frame(HEAD, head.varint(place.ordinal).varint(view.size).finish())
   if (place.features.size > 0) yield* frames.frame(FEATURES, encodeFeatures(place.features))
-  const { version = FIRST_VERSION, tally = NO_VOTES } = place
+  const { version = FIRST_VERSION, tally = NO_VOTES, lastChange = null } = place
   if (version > FIRST_VERSION) yield* frames.frame(VERSION, encodeVersion(version))
   if (tally.ballots.size > 0) yield* frames.frame(TALLY, encodeTally(tally))
+  if (lastChange !== null) yield* frames.frame(LAST_CHANGE, encodeLastChange(lastChange))
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
   for (let next = first; next.done !== true; next = chunks.next()) {
     demandBytes(next.value, 'snapshot')
@@ -153,7 +158,9 @@ export function* readSnapshot(
   const tally = next?.kind === TALLY ? decodeTally(next.payload) : NO_VOTES
   demand(tally !== null, 'malformed votes of the replicas')
   if (tally.ballots.size > 0) next = frames.next()
-  const place = { ...at, features, version, tally }
+  const lastChange = next?.kind === LAST_CHANGE ? readLastChange(next.payload) : null
+  if (lastChange !== null) next = frames.next()
+  const place = { ...at, features, version, tally, lastChange }
   const sessions = new Sessions(limits)
   const reader = new SessionsReader(sessions, place.ordinal, place.time)
   for (; next !== null && next.kind === SESSIONS; next = frames.next()) {
@@ -180,6 +187,12 @@ function readFeatures(payload: Uint8Array): Features {
   if (features === null)
     throw new SnapshotError('a later version wrote the snapshot: start that one')
   return features
+}
+
+function readLastChange(payload: Uint8Array): LastAdminChange {
+  const change = decodeLastChange(payload)
+  demand(change !== null, 'malformed record of the last administrative change')
+  return change
 }
 
 function readHead(

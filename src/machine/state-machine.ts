@@ -6,6 +6,7 @@
  */
 
 import type { Steps } from '../base/steps.js'
+import type { UnsignedAdminChange } from '../consensus/admin-change.js'
 import type { Features } from '../consensus/features.js'
 import type { PageWrite, StoredPages } from './pages/files.js'
 
@@ -123,6 +124,8 @@ export interface MachineSteps {
   maintain?(decision: Decision, context: ApplyContext): void
   /** Whether the client with this key may finish an upgrade. Absent: every client may. */
   mayUpgrade?(principal: Uint8Array): boolean
+  /** Runs the commands that Q replicas have signed. Returns why it changed nothing, or null. */
+  administer?(change: UnsignedAdminChange): string | null
 }
 
 /** What f+1 replicas of PBFT ask of the store. */

@@ -40,6 +40,7 @@ export class LocalReplica {
     )
     this.kv = machine instanceof KvMachine ? machine : null
     if (genesis?.root !== undefined) this.kv?.installRoot(genesis.root)
+    if (genesis?.authEnabled === true) this.kv?.enableWithoutRoot()
   }
 
   start(running: Running): void {

@@ -236,14 +236,14 @@ function allow(door: Door, context: CallContext, request?: unknown): Promise<voi
 }
 
 async function allowSigned(
-  { signedCalls, codec, path, rules: { needs } }: Door,
+  { signedCalls, codec, path, rules: { needs, role } }: Door,
   context: CallContext,
   request: unknown,
 ): Promise<void> {
   const header = context.metadata(SIGNATURE)
   if (!header || !signedCalls || !codec || (needs !== 'user' && needs !== 'root'))
     throw authError(AUTH_ERRORS.denied)
-  signedCalls.admit(header, path, codec.encode(request), needs)
+  signedCalls.admit(header, path, codec.encode(request), role ?? needs)
 }
 
 async function allowLater(

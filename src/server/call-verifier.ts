@@ -4,7 +4,6 @@
  */
 import { createHmac, randomBytes } from 'node:crypto'
 import { AUTH_ERRORS } from '../machine/auth/errors.js'
-import { ROOT } from '../machine/auth/rights.js'
 import type { KvMachine } from '../machine/kv/kv-machine.js'
 import { bytesToSign, CHALLENGE } from '../rpc/signed-call.js'
 import { Code, RpcError } from '../rpc/status.js'
@@ -23,7 +22,7 @@ export interface CallKeys {
   verify(publicKey: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean
 }
 
-interface KnownUsers extends Pick<KvMachine['auth'], 'user'> {
+interface KnownUsers extends Pick<KvMachine['auth'], 'user' | 'actsAs'> {
   /** Returns why they may be older than before this start, or null. */
   catchingUp(): string | null
 }
@@ -43,8 +42,11 @@ export class CallVerifier {
     this.#now = now
   }
 
-  /** Throws RpcError, with a new challenge if the header has no valid one. */
-  admit(header: string, path: string, request: Uint8Array, needs: 'user' | 'root'): void {
+  /**
+   * `needs`: 'user' for any user, or a built-in role. Throws RpcError, with a new challenge if the
+   * header has no valid one.
+   */
+  admit(header: string, path: string, request: Uint8Array, needs: string): void {
     const [, challenge = '', issued = '', nonce = '', key = '', signature = ''] =
       HEADER.exec(header) ?? []
     const nowMs = Math.floor(this.#now())
@@ -63,7 +65,7 @@ export class CallVerifier {
     const why = this.#auth.catchingUp()
     if (why !== null) throw notServing(why)
     const user = this.#auth.user(key)
-    if (user === null || (needs === 'root' && !user.roles.includes(ROOT)))
+    if (user === null || (needs !== 'user' && !this.#auth.actsAs(key, needs)))
       throw authError(AUTH_ERRORS.denied)
     if (this.#nonces.has(nonce))
       throw new RpcError(Code.PERMISSION_DENIED, 'quorate: this signed call was received before')

@@ -1,10 +1,13 @@
 /** Checks a client's command before it is proposed. */
+
+import { type AdminChange, decodeAdminChange } from '../consensus/admin-change.js'
 import type { Request } from '../consensus/contract.js'
 import { decodeFeatures, featureSet, unreadable } from '../consensus/features.js'
 import { decodeKeyChange, featuresOf } from '../consensus/key-change.js'
 import { decodeVersion } from '../consensus/machine-version.js'
 import { impliesEnables, requestProblem } from '../consensus/request-validation.js'
 import type { Command } from '../gen/quorate/v1/quorate.js'
+import { ADMIN_CHANGES_DISABLED } from '../machine/admin-changes.js'
 import type { CallerProof, Identity } from './etcd/users/identity.js'
 import type { ServedNode, ServedRequests } from './served-node.js'
 
@@ -53,8 +56,10 @@ export function identified(
     : { ...request, command }
 }
 
-/** Returns why these features, this version of the machine or this change of the replicas cannot be proposed, or null. */
+/** Returns why these features, this version of the machine or this signed change cannot be proposed, or null. */
 export function enablingRefusal(command: Uint8Array, node: ServedNode): string | null {
+  const admin = decodeAdminChange(command)
+  if (admin !== null) return adminRefusal(admin, node)
   const version = decodeVersion(command)
   if (version !== null && node.members.machines !== undefined)
     return node.members.machines.cannotRaise(version)
@@ -70,6 +75,16 @@ export function enablingRefusal(command: Uint8Array, node: ServedNode): string |
   // It enables them, too. The machine of a replica that leaves may be lost.
   const named = featureSet(missing.filter((feature) => feature !== 'upgrade'))
   return node.members.cannotEnable(named, change.replica)
+}
+
+/** Keeps a change out of the log while some replica may be unable to read it. */
+export function adminRefusal(change: AdminChange, node: ServedNode): string | null {
+  const { requests, replica, members } = node
+  if (requests.signed == null) return 'this cluster runs Raft: its members cannot sign changes'
+  if (!replica.features.has('governance')) return ADMIN_CHANGES_DISABLED
+  const features = decodeFeatures(change.features)
+  if (features === null || unreadable(features, replica.features).size === 0) return null
+  return members.cannotEnable(features)
 }
 
 /** `manifest`: that of the command before it in the message, if it has none itself. */

@@ -1,5 +1,6 @@
 /** What each method and HTTP route of the client port requires. One without its row does not compile. */
 import { present } from '../base/assert.js'
+import { INCIDENTS_ROLE } from '../machine/auth/rights.js'
 import {
   etcdAuth,
   etcdCluster,
@@ -15,6 +16,8 @@ import { faultInjection, incidents, quorate } from '../rpc/services.js'
 export interface MethodRules {
   /** While users are on. `rights`: the handler checks them for each command or watch. */
   readonly needs: 'nothing' | 'rights' | 'user' | 'root'
+  /** Over PBFT, a built-in role that suffices in place of `root`. */
+  readonly role?: string
   /** A learner serves what etcd's learners serve, so that clients use a voter for the rest. */
   readonly atLearner?: true
   /** It is answered from the member's own state, so a leader is not waited for. */
@@ -30,6 +33,7 @@ export interface MethodRules {
 const OPEN = { needs: 'nothing' } as const
 const RIGHTS = { needs: 'rights' } as const
 const ROOT = { needs: 'root' } as const
+const RECORDINGS = { ...ROOT, role: INCIDENTS_ROLE } as const
 const CHANGES_USERS = { needs: 'rights', isChange: true } as const
 const CHANGES_MEMBERS = { needs: 'root', isChange: true } as const
 
@@ -116,11 +120,11 @@ export const RULES: ReadonlyMap<string, MethodRules> = new Map([
     scale: CHANGES_MEMBERS,
   }),
   ...rows(incidents, {
-    listIncidents: ROOT,
-    captureIncident: ROOT,
-    readIncident: ROOT,
-    startTrace: ROOT,
-    readTrace: ROOT,
+    listIncidents: RECORDINGS,
+    captureIncident: RECORDINGS,
+    readIncident: RECORDINGS,
+    startTrace: RECORDINGS,
+    readTrace: RECORDINGS,
   }),
   ...rows(faultInjection, {
     setPartition: ROOT,

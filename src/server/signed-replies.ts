@@ -5,6 +5,7 @@
 
 import { EMPTY } from '../base/bytes.js'
 import { latin1Decode } from '../base/latin1.js'
+import { adminChangeIn } from '../consensus/admin-change.js'
 import { principalOf } from '../consensus/auth.js'
 import type { Keyring } from '../consensus/authentication/keyring.js'
 import type { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
@@ -109,6 +110,7 @@ export class SignedReplies implements SignedSubmissions {
   refusal(request: Request, isUnordered = false): string | null {
     if (request.auth === undefined) return NOT_SIGNED
     const problem = this.#setup.replicaKeys?.problem(request) ?? null
+    if (problem !== null && adminChangeIn(request) !== null) return `invalid change: ${problem}`
     if (problem !== null) return `the replicas cannot be changed: ${problem}`
     const { keyring } = this.#setup
     if (!(isUnordered ? keyring.verifyRead(request) : keyring.verifyRequest(request)))

@@ -7,8 +7,8 @@ const BY_WRITERS: CaughtBy = { mode: 'raft-writers' }
 export const BUGS: Bugs = {
   'archive-without-changes-of-users': {
     file: 'machine/kv/kv-machine.ts',
-    find: 'this.#follower?.commanded()',
-    replace: 'void 0',
+    find: 'this.#follower?.commanded()\n    this.#applied',
+    replace: 'this.#applied',
     why: 'A restore brings back the users of the last backup.',
     caughtBy: BY_SEEDS,
   },

@@ -97,7 +97,7 @@ export const BUGS: Bugs = {
   },
   'backup-for-any-user': {
     file: 'machine/kv/backup-command.ts',
-    find: 'auth.enabled && !isRoot',
+    find: 'auth.enabled && !isPermitted',
     replace: 'false',
     why: 'A key without rights reads the whole store.',
     caughtBy: by('only root'),

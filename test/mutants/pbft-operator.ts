@@ -78,7 +78,7 @@ export const BUGS: Bugs = {
   },
   'pbft-call-of-any-user': {
     file: 'server/call-verifier.ts',
-    find: '!user.roles.includes(ROOT)',
+    find: '!this.#auth.actsAs(key, needs)',
     replace: 'false',
     why: 'Each user can inject faults.',
     caughtBy: { test: { file: 'server/signed-calls.test.ts', title: 'without the role root' } },

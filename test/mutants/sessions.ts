@@ -104,9 +104,10 @@ export const BUGS: Bugs = {
     file: 'machine/snapshot.ts',
     find: `varint(view.size).finish())
   if (place.features.size > 0) yield* frames.frame(FEATURES, encodeFeatures(place.features))
-  const { version = FIRST_VERSION, tally = NO_VOTES } = place
+  const { version = FIRST_VERSION, tally = NO_VOTES, lastChange = null } = place
   if (version > FIRST_VERSION) yield* frames.frame(VERSION, encodeVersion(version))
   if (tally.ballots.size > 0) yield* frames.frame(TALLY, encodeTally(tally))
+  if (lastChange !== null) yield* frames.frame(LAST_CHANGE, encodeLastChange(lastChange))
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
 `,
     replace: `varint(0).finish())

@@ -27,6 +27,7 @@ interface ShowFlags {
 interface CreateFlags extends ShowFlags {
   readonly replicas: string
   readonly root?: string
+  readonly enableAuth?: boolean
   readonly clients?: string
 }
 
@@ -39,7 +40,7 @@ export function create(file: string, flags: CreateFlags): void {
     nodes: listOf(flags.replicas).map(replicaOf),
     clients: [...(root === undefined ? [] : [root]), ...clientsIn(flags.clients ?? '')],
     allowAnonymousClients: false,
-    genesis: newGenesis(root && toHex(root.publicKey)),
+    genesis: newGenesis(root && toHex(root.publicKey), flags.enableAuth),
   })
   asUsage(() => writeNewFile(file, checked(file, text)))
   show(file, flags)
@@ -69,10 +70,20 @@ export function show(file: string, { json }: ShowFlags): void {
     .update(JSON.stringify([token, keys, allowAnonymousClients, genesisText(genesis), history]))
     .digest('hex')
   const features = genesis?.features ?? []
-  if (json === true) return printJson({ token, keys, allowAnonymousClients, features, fingerprint })
+  if (json === true)
+    return printJson({
+      token,
+      keys,
+      allowAnonymousClients,
+      authEnabled: genesis?.authEnabled,
+      features,
+      fingerprint,
+    })
   printTable(['NAME', 'KIND', 'PUBLIC KEY', 'ENDPOINT'], keys.map(Object.values))
   if (allowAnonymousClients) print('Clients with any other key are accepted too.')
-  if (genesis?.root === undefined) print('The file names no root, so users are off at first.')
+  if (genesis?.authEnabled === true)
+    print('Authentication is enabled without a root: a quorum of replicas grants permissions.')
+  else if (genesis?.root === undefined) print('The file names no root, so users are off at first.')
   const later = newGenesis().features.filter((name) => !features.includes(name))
   if (later.length > 0) print(`These features are off at first: ${later.join(', ')}.`)
   print(`fingerprint: ${fingerprint}`)

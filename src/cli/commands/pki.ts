@@ -50,6 +50,7 @@ export interface PkiFlags {
   readonly nodes?: string
   readonly clients?: string
   readonly root?: string
+  readonly enableAuth?: boolean
   readonly dir?: string
   readonly protocol?: Protocol
   readonly token?: string
@@ -85,6 +86,8 @@ export async function pki(flags: PkiFlags): Promise<void> {
   const protocol = protocolOf(flags, machines)
   if (root !== undefined && protocol === 'raft')
     throw usageError('--root: only for PBFT; over Raft, use --initial-root-password-file of serve')
+  if (flags.enableAuth === true && protocol === 'raft')
+    throw usageError('--enable-auth: only for PBFT; Raft needs a root user')
   check(machines, protocol)
   // A Raft cluster then needs no flag for it.
   const token =
@@ -162,13 +165,13 @@ export async function certificatesOf(
 function signingFilesOf(
   machines: readonly Machine[],
   token: string,
-  { allowAnonymousClients = false, root }: PkiFlags,
+  { allowAnonymousClients = false, root, enableAuth }: PkiFlags,
 ): NewFile[] {
   const signers = machines.map(({ role, name }) => ({ role, name, ...generateKey() }))
   const nodes = signers.filter(({ role }) => role === 'member')
   const clients = signers.filter(({ role }) => role === 'client')
   const rootKey = clients.find(({ name }) => name === root)?.publicKey
-  const genesis = newGenesis(rootKey && toHex(rootKey))
+  const genesis = newGenesis(rootKey && toHex(rootKey), enableAuth)
   const text = encodeClusterFile({ token, nodes, clients, allowAnonymousClients, genesis })
   return [
     ...signers.map(({ name, pem }) => ({

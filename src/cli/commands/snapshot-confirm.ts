@@ -68,7 +68,10 @@ async function order(client: Client, id: Uint8Array, cluster: ClusterKeys): Prom
     const [code] = await client.submit(marked(encodeCommand(CommandTag.BACKUP, id)))
     if (code === Code.OK) return null
     if (code === Code.UNIMPLEMENTED) return 'replicas confirm backups after quorate upgrade finish'
-    throw new CliError(EXIT.notPermitted, '--signing-key: a backup needs a key with the role root')
+    throw new CliError(
+      EXIT.notPermitted,
+      '--signing-key: a backup needs a key with the role root or quorate:backup',
+    )
   } catch (error) {
     if (!(error instanceof ClientError)) throw error
     if (error.kind === 'InvalidRequest' && (await runsOwnMachine(client, cluster)))

@@ -18,6 +18,7 @@ import {
   targetFlags,
   writeOutOption,
 } from './options.js'
+import { addSignedChanges } from './signed-changes.js'
 
 export function addEtcd(program: Command, setExitCode: SetExitCode): void {
   addWatch(program)
@@ -198,22 +199,7 @@ function addMembers(program: Command, setExitCode: SetExitCode): void {
       await change(command, isPbft ? (await keys()).replaceKey : (await changes()).replace, old)
     })
   for (const command of member.commands) command.addOption(dataDirOption())
-  member
-    .command('sign')
-    .description('PBFT: sign a membership change; works offline')
-    .argument('<file>', 'change file written by quorate member add, remove or replace')
-    .option('--signing-key <file>', 'private key of a replica')
-    .action(async (file, options) => {
-      ;(await keys()).sign(file, options)
-    })
-  member
-    .command('verify')
-    .description("PBFT: verify the replicas' signatures on the key changes in a newer cluster file")
-    .argument('<file>', 'cluster file to verify')
-    .option('--cluster-file <file>', 'trusted cluster file')
-    .action(async (file, options) => {
-      ;(await keys()).verify(file, options)
-    })
+  addSignedChanges(member)
   nodesOptions(program.command('move-leader').description('transfer leadership to a member, by ID'))
     .argument('<member_id>', 'ID in hex')
     .action(async (id, options) => (await import('../commands/member.js')).moveLeader(id, options))

@@ -29,6 +29,7 @@ function addClusterFile(program: Command): void {
       'public keys with client endpoints, comma-separated: n1.pub=10.0.0.1:2379',
     )
     .option('--root <file>', 'public key of the root user; enables authentication at bootstrap')
+    .option('--enable-auth', 'enable authentication at bootstrap, even without a root user')
     .option(...clients)
     .option('--json', 'print JSON')
     .action(async (file, options) => (await load()).create(file, options))
@@ -70,6 +71,7 @@ function addPki(program: Command): void {
       '--root <name>',
       'PBFT: client to use as the root user; enables authentication at bootstrap',
     )
+    .option('--enable-auth', 'PBFT: enable authentication at bootstrap, even without a root user')
     .option('--allow-anonymous-clients', 'PBFT: accept requests signed with any client key')
     .option(
       '--token <token>',

@@ -5,6 +5,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { equalBytes } from '../../base/bytes.js'
+import { decodeAdminChange } from '../../consensus/admin-change.js'
 import type { Request } from '../../consensus/contract.js'
 import { decodeFeatures } from '../../consensus/features.js'
 import { decodeKeyChange, kindOf } from '../../consensus/key-change.js'
@@ -59,6 +60,12 @@ function ofCluster(command: Uint8Array): Operation {
   const change = decodeKeyChange(command)
   if (change !== null)
     return { name: 'ChangeReplicas', fields: { [kindOf(change)]: change.replica } }
+  const admin = decodeAdminChange(command)
+  if (admin !== null)
+    return {
+      name: 'SignedChange',
+      fields: { number: admin.number, commands: admin.commands.length },
+    }
   const vote = decodeVote(command)
   if (vote !== null) return { name: 'Vote', fields: { [vote.subject]: vote.value } }
   const version = decodeVersion(command)

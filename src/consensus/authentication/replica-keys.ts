@@ -2,6 +2,7 @@
  * The replicas of each epoch, and their keys. Statements of an epoch are valid with its keys only.
  */
 import { equalBytes } from '../../base/bytes.js'
+import { type AdminChange, adminChangeBytes, decodeAdminChange } from '../admin-change.js'
 import type { Request } from '../contract.js'
 import type { NodeId } from '../ids.js'
 import {
@@ -11,6 +12,7 @@ import {
   type KeyHolders,
   keyChangeProblem,
   kindOf,
+  signaturesProblem,
 } from '../key-change.js'
 import { digestAt } from '../pbft/digests.js'
 import { lastStateBytes, signedBytes } from '../pbft/encoding.js'
@@ -147,6 +149,8 @@ export class ReplicaKeys {
    */
   problem({ enables, command }: Pick<Request, 'enables' | 'command'>): string | null {
     if (enables !== true) return null
+    const admin = decodeAdminChange(command)
+    if (admin !== null) return this.#adminProblem(admin)
     const change = decodeKeyChange(command)
     // A change from a file may exceed the decoder's limits. It must not pass for another command.
     if (change === null) return isClusterCommand(command) ? null : MALFORMED
@@ -160,6 +164,13 @@ export class ReplicaKeys {
   /** Returns why this cannot be the next change, whoever signs it, or null. */
   contentProblem(change: Omit<KeyChange, 'signatures'>): string | null {
     return contentProblem(change, this.#holdersIn(this.epoch))
+  }
+
+  /** A change of an earlier epoch stays valid here, so that its primary is not suspected. */
+  #adminProblem(change: AdminChange): string | null {
+    if (change.epoch > this.epoch) return `epoch ${change.epoch} has not begun`
+    const bytes = adminChangeBytes(this.#realm.clusterId, change)
+    return signaturesProblem(bytes, change.signatures, this.#holdersIn(change.epoch))
   }
 
   #learnSigned(changes: readonly KeyChange[]): void {

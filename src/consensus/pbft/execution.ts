@@ -3,6 +3,7 @@
  * (TOCS 2002 §4.2).
  */
 
+import { adminChangeIn } from '../admin-change.js'
 import type { Entry, Request } from '../contract.js'
 import { isVote } from '../maintenance-vote.js'
 import { sizeOf } from '../request-size.js'
@@ -85,7 +86,8 @@ export function executeCommitted(s: State, out: PbftOut): void {
 
 function entryAt(s: State, requests: readonly Request[]): Entry {
   const entry = { index: s.lastExecuted, time: s.agreedTime, requests }
-  return requests.some(isVote) ? { ...entry, voters: votersAt(s, entry.index) } : entry
+  const needsVoters = requests.some((one) => isVote(one) || adminChangeIn(one) !== null)
+  return needsVoters ? { ...entry, voters: votersAt(s, entry.index) } : entry
 }
 
 /**

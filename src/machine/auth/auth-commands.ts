@@ -1,6 +1,7 @@
 /** Executes requests about users and roles, whose caller has the right to. */
 import { toHex } from '../../base/bytes.js'
 import { latin1Decode, latin1Encode } from '../../base/latin1.js'
+import type { Features } from '../../consensus/features.js'
 import { Permission_Type } from '../../gen/etcd/api/authpb/auth.js'
 import {
   AuthenticateResponse,
@@ -20,7 +21,7 @@ import type { Caller } from './caller.js'
 import { AUTH_ERRORS } from './errors.js'
 import type { Role } from './records.js'
 import type { AuthRequest } from './requests.js'
-import { ROOT } from './rights.js'
+import { BUILT_IN_ROLES, ROOT } from './rights.js'
 
 /** What a member does with the tokens that it keeps in memory. */
 export interface TokenListener {
@@ -45,6 +46,7 @@ export interface AuthContext {
   readonly userChanged: ((name: string) => void) | undefined
   /** Public key of the client that signed the command, or null if clients do not sign. */
   readonly principal: Uint8Array | null
+  readonly features: Features | undefined
 }
 
 export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): Uint8Array {
@@ -88,7 +90,7 @@ export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): 
       if (users.disable()) context.tokens?.loggedOut(null)
       return encodeMessage(OnlyHeader, { header })
     default: {
-      const error = change(users, auth, keeper)
+      const error = change(users, auth, keeper, builtInRoles(context))
       if (error !== null) return encodeError(error)
       if (auth.type === 'UserDelete' || auth.type === 'UserChangePassword')
         context.tokens?.loggedOut(auth.request.name)
@@ -100,19 +102,14 @@ export function runAuth(store: Store, auth: AuthRequest, context: AuthContext): 
   }
 }
 
-type Change = Exclude<
-  AuthRequest,
-  {
-    readonly type:
-      | 'Status'
-      | 'Disable'
-      | 'Authenticate'
-      | 'UserGet'
-      | 'UserList'
-      | 'RoleGet'
-      | 'RoleList'
-  }
->
+/** Executes one command of a change that Q replicas have signed. Returns why it failed, or null. */
+export function changeAsQuorum(users: AuthStore, auth: AuthRequest): KvError | null {
+  return isForKeys(auth) ? change(users, auth, ROOT, BUILT_IN_ROLES) : AUTH_ERRORS.keysOnly
+}
+
+function builtInRoles({ principal, features }: AuthContext): readonly string[] {
+  return principal !== null && features?.has('governance') === true ? BUILT_IN_ROLES : []
+}
 
 /** Whether the request makes sense where users are keys. */
 function isForKeys(auth: AuthRequest): boolean {
@@ -123,7 +120,12 @@ function isForKeys(auth: AuthRequest): boolean {
 
 const KEY_HEX = /^[0-9a-f]{64}$/
 
-function change(users: AuthStore, auth: Change, keeper: string): KvError | null {
+function change(
+  users: AuthStore,
+  auth: AuthRequest,
+  keeper: string,
+  builtIn: readonly string[],
+): KvError | null {
   switch (auth.type) {
     case 'Enable':
       return users.enable(keeper)
@@ -137,11 +139,11 @@ function change(users: AuthStore, auth: Change, keeper: string): KvError | null 
     case 'UserChangePassword':
       return users.changePassword(auth.request.name, auth.request.hashedPassword)
     case 'UserGrantRole':
-      return users.grantRole(auth.request.user, auth.request.role)
+      return users.grantRole(auth.request.user, auth.request.role, builtIn)
     case 'UserRevokeRole':
       return users.revokeRole(auth.request.name, auth.request.role, keeper)
     case 'RoleAdd':
-      return users.addRole(auth.request.name)
+      return users.addRole(auth.request.name, builtIn)
     case 'RoleDelete':
       return users.deleteRole(auth.request.role)
     case 'RoleGrantPermission': {
@@ -158,6 +160,8 @@ function change(users: AuthStore, auth: Change, keeper: string): KvError | null 
       const { role, key, rangeEnd } = auth.request
       return users.revokePermission(role, { key: latin1Decode(key), end: latin1Decode(rangeEnd) })
     }
+    default:
+      return AUTH_ERRORS.invalidManagement
   }
 }
 

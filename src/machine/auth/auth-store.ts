@@ -5,7 +5,8 @@
  * Invariants:
  * 1. The revision grows with each change except `enable`, so equal revisions mean equal rights.
  * 2. While users are on, somebody has the role `root`: the user `root`, or where users are keys,
- *    the user that made the last change. This user is the `keeper` of a change.
+ *    the user that made the last change. This user is the `keeper` of a change. Only a PBFT cluster
+ *    file, or a change that Q replicas have signed, can leave the store without a root.
  */
 import { Hasher } from '../hash.js'
 import type { KvError } from '../kv/errors.js'
@@ -73,6 +74,15 @@ export class AuthStore {
     return rights
   }
 
+  /**
+   * Whether the user has `root` or this built-in role. An ordinary role of the same name, which an
+   * earlier release may have created, does not count. Deleting that role revokes it from all users.
+   */
+  actsAs(name: string, builtIn: string): boolean {
+    const roles = this.#users.get(name)?.roles ?? []
+    return roles.includes(ROOT) || (roles.includes(builtIn) && !this.#roles.has(builtIn))
+  }
+
   /** Returns everything, sorted by name. */
   capture(): AuthState {
     return {
@@ -129,6 +139,15 @@ export class AuthStore {
     this.#changed()
   }
 
+  /** Enables authentication, and revokes the role `root`. Returns the users that had it. */
+  enableWithoutRoot(): string[] {
+    const roots = sorted(this.#users).filter(({ roles }) => roles.includes(ROOT))
+    for (const user of roots) this.#setUser(without(user, ROOT))
+    this.#enabled = true
+    this.#changed()
+    return roots.map(({ name }) => name)
+  }
+
   /** Returns whether users were on. */
   disable(): boolean {
     if (!this.#enabled) return false
@@ -158,11 +177,12 @@ export class AuthStore {
     return this.#changeUser({ ...user, passwordHash: user.noPassword ? '' : passwordHash })
   }
 
-  /** The role `root` can be granted without existing. */
-  grantRole(name: string, role: string): KvError | null {
+  /** `root` and the roles in `builtIn` can be granted without existing. */
+  grantRole(name: string, role: string, builtIn: readonly string[] = []): KvError | null {
     const user = this.#users.get(name)
     if (user === undefined) return AUTH_ERRORS.userNotFound
-    if (role !== ROOT && !this.#roles.has(role)) return AUTH_ERRORS.roleNotFound
+    if (role !== ROOT && !builtIn.includes(role) && !this.#roles.has(role))
+      return AUTH_ERRORS.roleNotFound
     if (user.roles.includes(role)) return null
     return this.#changeUser({ ...user, roles: [...user.roles, role].sort(compareNames) })
   }
@@ -175,8 +195,8 @@ export class AuthStore {
     return this.#changeUser(without(user, role))
   }
 
-  addRole(name: string): KvError | null {
-    if (this.#roles.has(name)) return AUTH_ERRORS.roleExists
+  addRole(name: string, builtIn: readonly string[] = []): KvError | null {
+    if (this.#roles.has(name) || builtIn.includes(name)) return AUTH_ERRORS.roleExists
     return this.#changeRole({ name, permissions: [] })
   }
 

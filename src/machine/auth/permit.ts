@@ -12,8 +12,8 @@ import { keyRange } from '../kv/range.js'
 import type { KeyRange, Store } from '../kv/store.js'
 import type { Caller } from './caller.js'
 import { AUTH_ERRORS } from './errors.js'
-import type { AuthRequest } from './requests.js'
-import { type Access, allows, type Rights } from './rights.js'
+import { type AuthRequest, isAuthQuery } from './requests.js'
+import { type Access, allows, BACKUP_ROLE, type Rights } from './rights.js'
 
 type State = Pick<Store, 'auth' | 'leases'>
 
@@ -69,6 +69,7 @@ function permitAuth(
   rights: Rights,
   request: AuthRequest,
 ): KvError | null {
+  if (isAuthQuery(request) && auth.actsAs(caller, BACKUP_ROLE)) return null
   switch (request.type) {
     case 'Authenticate':
       // Only a member that has checked the password may log somebody in.

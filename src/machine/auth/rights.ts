@@ -5,6 +5,13 @@ import type { KeyRange } from '../kv/store.js'
 import type { Permission, Role } from './records.js'
 
 export const ROOT = 'root'
+/** PBFT: may save confirmed backups, and list the users and roles, which a backup contains. */
+export const BACKUP_ROLE = 'quorate:backup'
+/** PBFT: may read incident recordings and traces. */
+export const INCIDENTS_ROLE = 'quorate:incidents'
+
+/** Like `root`, these are granted without being created. */
+export const BUILT_IN_ROLES: readonly string[] = [BACKUP_ROLE, INCIDENTS_ROLE]
 
 export type Access = 'read' | 'write'
 

@@ -39,7 +39,8 @@ export function ownSnapshot(
 ): IterableIterator<Uint8Array> {
   const hasher = new Hasher().begin(0).bytes(utf8Encode(clusterId)).number(place.ordinal)
   const ordinal = ordinalOf(hasher.finish().hex())
-  return withoutSessions({ ...place, appliedIndex: index, ordinal, tally: NO_VOTES }, chunks)
+  const first = { appliedIndex: index, ordinal, tally: NO_VOTES, lastChange: null }
+  return withoutSessions({ ...place, ...first }, chunks)
 }
 
 function ordinalOf(hash: string): number {

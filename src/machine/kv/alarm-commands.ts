@@ -1,4 +1,6 @@
 /** The Alarm command: raises, clears and lists alarms as etcd does. */
+
+import { equalBytes } from '../../base/bytes.js'
 import { type AlarmRequest, AlarmResponse, AlarmType } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { ALARMS_MAX, type Alarm } from './alarms.js'
 import { CommandTag } from './commands.js'
@@ -15,6 +17,13 @@ const ACTION_FIELD = 0x08
  * hosts take it as a request for a snapshot.
  */
 export const ASK_FOR_SNAPSHOT: Uint8Array = Uint8Array.of(CommandTag.ALARM, ACTION_FIELD, ACTIVATE)
+
+/** Deactivates the alarm of no type. In a signed change, that stands for all alarms. */
+export const DISARM_ALL: Uint8Array = Uint8Array.of(CommandTag.ALARM, ACTION_FIELD, DEACTIVATE)
+
+export function isDisarmAll(command: Uint8Array): boolean {
+  return equalBytes(command, DISARM_ALL)
+}
 
 export function runAlarm(store: Store, request: AlarmRequest, index: number): Uint8Array {
   const { alarms } = store

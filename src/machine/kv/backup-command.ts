@@ -5,6 +5,7 @@
 import { CommandTag } from '../../gen/quorate/kv/v1/kv.js'
 import type { Call } from '../auth/caller.js'
 import { AUTH_ERRORS } from '../auth/errors.js'
+import { BACKUP_ROLE } from '../auth/rights.js'
 import type { ApplyContext } from '../state-machine.js'
 import { KV_ERRORS } from './errors.js'
 import { encodeError } from './replies.js'
@@ -33,8 +34,8 @@ export function runBackup(
   // A replica of 0.5.0 gives this result, and its session keeps it.
   if (principal === undefined || features?.has('confirmedBackups') !== true)
     return encodeError(KV_ERRORS.unknownCommand)
-  const isRoot = caller?.type === 'User' && auth.rightsOf(caller.name)?.isRoot === true
-  if (auth.enabled && !isRoot) return encodeError(AUTH_ERRORS.denied)
+  const isPermitted = caller?.type === 'User' && auth.actsAs(caller.name, BACKUP_ROLE)
+  if (auth.enabled && !isPermitted) return encodeError(AUTH_ERRORS.denied)
   ordered?.({
     id: new Uint8Array(command.subarray(1)),
     index,

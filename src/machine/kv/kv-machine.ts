@@ -2,6 +2,7 @@
 
 import { latin1Decode } from '../../base/latin1.js'
 import { finish, type Steps } from '../../base/steps.js'
+import type { UnsignedAdminChange } from '../../consensus/admin-change.js'
 import type { Features } from '../../consensus/features.js'
 import type { TokenListener } from '../auth/auth-commands.js'
 import type { AuthStore } from '../auth/auth-store.js'
@@ -20,6 +21,7 @@ import type {
   PagedMachine,
   StateMachine,
 } from '../state-machine.js'
+import { runAdminCommands } from './admin-commands.js'
 import { isAlarmQuery } from './alarm-commands.js'
 import { ALARMS_MAX, type Alarm, VOTED_ALARM } from './alarms.js'
 import { type BackupOrder, isBackupCommand, runBackup } from './backup-command.js'
@@ -66,7 +68,10 @@ export interface StoreFollower {
 }
 
 /** What is read of the users and roles outside of the machine. */
-type AuthView = Pick<AuthStore, 'enabled' | 'revision' | 'untouched' | 'user' | 'capture'>
+type AuthView = Pick<
+  AuthStore,
+  'enabled' | 'revision' | 'untouched' | 'user' | 'actsAs' | 'capture'
+>
 
 function viewOf(current: () => AuthStore): AuthView {
   return {
@@ -80,6 +85,7 @@ function viewOf(current: () => AuthStore): AuthView {
       return current().untouched
     },
     user: (name) => current().user(name),
+    actsAs: (name, role) => current().actsAs(name, role),
     capture: () => current().capture(),
   }
 }
@@ -179,6 +185,17 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
   /** Turns users on, with this key in hex as `root`. Only before the first entry. */
   installRoot(name: string): void {
     this.#store.auth.installRoot(name)
+  }
+
+  /** Enables authentication without any user. Only before the first entry. */
+  enableWithoutRoot(): void {
+    this.#store.auth.enableWithoutRoot()
+  }
+
+  administer(change: UnsignedAdminChange): string | null {
+    const failure = runAdminCommands(this.#store, change)
+    this.#follower?.commanded()
+    return failure
   }
 
   /** Returns why the caller may not send the command now, or null. */

@@ -36,10 +36,17 @@ export interface RunContext {
 /** The caller commits the change. */
 export function* runCommand(store: Store, command: Command, run: RunContext): Steps<Uint8Array> {
   const { caller, context, tokens, userChanged } = run
-  const { index, principal = null } = context
+  const { index, principal = null, features } = context
   switch (command.type) {
     case 'Auth':
-      return runAuth(store, command.request, { caller, index, principal, tokens, userChanged })
+      return runAuth(store, command.request, {
+        caller,
+        index,
+        principal,
+        features,
+        tokens,
+        userChanged,
+      })
     case 'LeaseGrant':
       return grantLease(store, command.request, context)
     case 'LeaseRevoke':

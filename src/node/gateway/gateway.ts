@@ -15,6 +15,7 @@ import { protocolOf } from '../../client/pbft/detect.js'
 import { PbftEngine } from '../../client/pbft/engine.js'
 import { clientTls } from '../../client/tls.js'
 import type { Keyring } from '../../consensus/authentication/keyring.js'
+import { startsWithAuth } from '../../consensus/genesis.js'
 import { faultsMax } from '../../consensus/pbft/quorum.js'
 import { AlarmResponse } from '../../gen/etcd/api/etcdserverpb/rpc.js'
 import { alarmName } from '../../machine/kv/alarms.js'
@@ -219,7 +220,7 @@ export class Gateway {
     const view = () => this.#view
     const answers = () => this.#health.answers
     // Where users begin turned off, any caller could make itself root and lock all other clients out.
-    const routes = this.routes({ managesUsers: this.#config.cluster.genesis?.root !== undefined })
+    const routes = this.routes({ managesUsers: startsWithAuth(this.#config.cluster.genesis) })
     const tally = new CallTally(routes)
     const metrics = new GatewayMetrics({
       memberId: this.#identity.member,

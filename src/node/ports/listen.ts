@@ -1,6 +1,7 @@
 /** Opens a node's ports, for peers and for clients. */
 
 import type { Log } from '../../base/log.js'
+import { startsWithAuth } from '../../consensus/genesis.js'
 import { alarmName } from '../../machine/kv/alarms.js'
 import { CallTally } from '../../rpc/call-tally.js'
 import { CLIENT_PORT_LIMITS, limitsWithin, PEER_PORT_LIMITS } from '../../rpc/limits.js'
@@ -71,7 +72,7 @@ export async function listenToClients(node: Node): Promise<Listening | null> {
   readMetrics(node, tally)
   await node.life.nextTurn()
   // The names of prefixes and queues are stored data, and `/metrics` needs no key.
-  const shown = config.pbft?.genesis?.root === undefined ? tables : null
+  const shown = startsWithAuth(config.pbft?.genesis) ? null : tables
   const pages = {
     onError,
     notReady: () => node.status.notReady(),

@@ -9,7 +9,11 @@ export function signatureGate({
   life,
   status,
 }: Node): Gate {
-  const users = kv && { user: kv.auth.user, catchingUp: () => status.catchingUp() }
+  const users = kv && {
+    user: kv.auth.user,
+    actsAs: kv.auth.actsAs,
+    catchingUp: () => status.catchingUp(),
+  }
   return {
     needsSignature: () => kv?.auth.enabled === true,
     signedCalls: callKeys && users ? new CallVerifier(callKeys, users, life.clock.now) : undefined,

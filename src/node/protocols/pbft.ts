@@ -186,6 +186,7 @@ export function pbftOf(
         ...detailsOf({ ...keys, replicas: replicaKeys.newest }, core, evidence),
         keyChanges: replicaKeys.changes.map(encodeKeyChange),
         epochProofs: proofs().map(encodeEpochProof),
+        nextChangeNumber: owner?.replica.machine.nextChangeNumber,
       }
     },
   }

@@ -7,11 +7,14 @@
  * 2. It then claims to run an earlier release.
  * 3. Each primary in turn proposes the upgrade, and the backups reject its batch.
  */
+
+import { adminChangeIn } from '../../consensus/admin-change.js'
 import { principalOf } from '../../consensus/auth.js'
 import type { Request } from '../../consensus/contract.js'
 import { decodeFeatures, unreadable } from '../../consensus/features.js'
 import { raisesAbove } from '../../consensus/machine-version.js'
 import { AUTH_ERRORS } from '../../machine/auth/errors.js'
+import { adminRefusal } from '../../server/commands.js'
 import type { Node } from '../node.js'
 
 /** The outcome for a request that the node signs itself. */
@@ -29,6 +32,8 @@ export function isUnauthorizedUpgrade({ replica }: Node, request: Request): bool
 /** Whether this replica may order or wait for a request that a peer has forwarded. */
 export function admitsForwarded(node: Node, request: Request): boolean {
   if (request.enables !== true) return true
+  const change = adminChangeIn(request)
+  if (change !== null) return adminRefusal(change, node) === null
   const { replica, members } = node
   const features = decodeFeatures(request.command)
   if (features === null) return !raisesAbove(members.machines.supportedVersion, [request])

@@ -13,6 +13,7 @@
 import { assert } from '../../base/assert.js'
 import { equalBytes } from '../../base/bytes.js'
 import { crc32c } from '../../base/crc32c.js'
+import { decodeAdminChange } from '../../consensus/admin-change.js'
 import { PRINCIPAL_BYTES } from '../../consensus/auth.js'
 import { isList } from '../../consensus/authentication/manifest.js'
 import type { Request } from '../../consensus/contract.js'
@@ -228,7 +229,9 @@ function fieldsOf(request: Request, before: Request | undefined): number {
   if (manifest !== undefined) has |= HAS.manifest
   if (readOnly === true) has |= HAS.readOnly
   if (enables !== true) return has
-  return has | HAS.enables | (isClusterCommand(command) ? HAS.command : 0)
+  // An administrative change names users and keys, which a recording must not contain.
+  const isKept = isClusterCommand(command) && decodeAdminChange(command) === null
+  return has | HAS.enables | (isKept ? HAS.command : 0)
 }
 
 function isSameClient(auth: Uint8Array, other: Uint8Array | undefined): boolean {

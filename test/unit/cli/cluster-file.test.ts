@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { planCluster } from '../../../src/cli/dev/folder.js'
 import { READABLE } from '../../../src/consensus/features.js'
+import { genesisText } from '../../../src/consensus/genesis.js'
 import { readClusterFile } from '../../../src/crypto/cluster-file.js'
 import { runHere as run } from './run.js'
 
@@ -77,6 +78,32 @@ it('member verify refuses a file with another root', async () => {
   const newer = changed({ root: textOf('app.pub') })
   const { stderr } = await run(['member', 'verify', newer, '--cluster-file', at('cluster.json')])
   expect(stderr).toContain('another root')
+})
+
+it('member verify lists each difference that no signature covers', async () => {
+  const verify = async (fields: object) =>
+    (await run(['member', 'verify', changed(fields), '--cluster-file', at('cluster.json')])).stdout
+  expect(await verify({})).not.toContain('WARNING')
+  const { nodes, clients } = JSON.parse(textOf('cluster.json'))
+  const [app, other] = [textOf('app.pub'), (await run(['keygen', at('other.key')])).stdout.trim()]
+  nodes[0].endpoint = '127.0.0.1:4'
+  clients[1].publicKey = other
+  clients.push({ name: 'added', publicKey: app })
+  const output = await verify({ nodes, clients, allowAnonymousClients: true })
+  expect(output.match(/(?<=^ {2}).+/gm)).toEqual([
+    'allowAnonymousClients: false -> true',
+    `client app: ${app} -> ${other}`,
+    'endpoint of n1: 127.0.0.1:1 -> 127.0.0.1:4',
+    `client added: (none) -> ${app}`,
+  ])
+})
+
+it('the genesis is that of 0.6.0, unless the file has authEnabled', () => {
+  const of = (fields: object) => genesisText(readClusterFile(changed(fields)).genesis)
+  expect(of({ features: ['users', 'upgrade', 'genesis'] })).toBe(
+    `{"features":["genesis","upgrade","users"],"root":"${textOf('root.pub')}"}`,
+  )
+  expect(of({ root: undefined, version: 2, authEnabled: true })).not.toBe(of({ root: undefined }))
 })
 
 it('dev names the first features only for a new PBFT cluster', () => {

@@ -26,6 +26,12 @@ it('denies a key that is not a user any upgrade past 0.6.0, and enables no part 
   expect(upgrade(STRANGER, LATER)).toEqual({ isDenied: true, features: new Set() })
 })
 
+it('enables the features of 0.7.0 only for a user', () => {
+  const features = featuresUpTo('0.7.0')
+  expect(upgrade(STRANGER, features)).toEqual({ isDenied: true, features: new Set() })
+  expect(upgrade(USER, features)).toEqual({ isDenied: false, features })
+})
+
 it('stops at an authorized upgrade to a later release', () => {
   expect(() => upgrade(USER, LATER)).toThrow('a later release')
   expect(() => upgrade(STRANGER, LATER, false)).toThrow('a later release')

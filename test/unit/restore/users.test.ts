@@ -37,6 +37,18 @@ describe('a restore over PBFT', () => {
     expect([auth.enabled, auth.user(KEY)?.roles, warnings]).toEqual([true, ['root'], []])
   })
 
+  test('keeps users and revokes root if the file enables authentication without one', async () => {
+    const { auth, warnings } = await restore(enabled().machine, newGenesis(undefined, true))
+    expect(auth.enabled).toBe(true)
+    expect([auth.user('ann')?.roles, auth.user('root')?.roles]).toEqual([['some'], []])
+    expect(warnings).toEqual([expect.stringContaining('loses the role root')])
+  })
+
+  test('enables authentication with such a file, also in a store that had no users', async () => {
+    const { auth } = await restore(new KvMachine(), newGenesis(undefined, true))
+    expect([auth.enabled, auth.untouched]).toEqual([true, false])
+  })
+
   test.each([undefined, newGenesis()])(
     'drops users without a root, and has the features of the file',
     async (genesis) => {

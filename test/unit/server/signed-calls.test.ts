@@ -44,10 +44,11 @@ class Replica {
       const role = ROLES.get(name)
       return role === undefined ? null : { name, roles: [role], noPassword: true, passwordHash: '' }
     }
+    const actsAs = (name: string, role: string) => ROLES.get(name) === role
     const keys = { clusterId: 'c', replica: 'n1', verify }
     const signedCalls = new CallVerifier(
       keys,
-      { user, catchingUp: () => this.catchingUp },
+      { user, actsAs, catchingUp: () => this.catchingUp },
       () => this.nowMs,
     )
     const routes = [setPartition, setByzantine].map((method) =>

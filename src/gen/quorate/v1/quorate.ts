@@ -544,6 +544,8 @@ export interface PbftStatus {
   keyChanges: Uint8Array[];
   /** The same changes, each with a quorum of checkpoints that proves that its epoch has begun, if this replica has them. */
   epochProofs: Uint8Array[];
+  /** The number that the next signed change of users must have. Absent until the cluster has enabled such changes. */
+  nextChangeNumber?: number | undefined;
 }
 
 /** Two contradicting statements that one replica has signed. Anybody can verify both with its public key. */
@@ -3629,6 +3631,7 @@ function createBasePbftStatus(): PbftStatus {
     suspicions: [],
     keyChanges: [],
     epochProofs: [],
+    nextChangeNumber: undefined,
   };
 }
 
@@ -3669,6 +3672,9 @@ export const PbftStatus: MessageFns<PbftStatus> = {
     }
     for (const v of message.epochProofs) {
       writer.uint32(98).bytes(v!);
+    }
+    if (message.nextChangeNumber !== undefined) {
+      writer.uint32(200).uint64(message.nextChangeNumber);
     }
     return writer;
   },
@@ -3780,6 +3786,14 @@ export const PbftStatus: MessageFns<PbftStatus> = {
             }
 
             message.epochProofs.push(reader.bytes());
+            continue;
+          }
+          case 25: {
+            if (tag !== 200) {
+              break;
+            }
+
+            message.nextChangeNumber = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -3,9 +3,11 @@
  * and a refusal is an answer like any other. Over PBFT the key that signed a command is its user.
  */
 import { toHex } from '../../../base/bytes.js'
+import { type AdminChange, adminChangeIn } from '../../../consensus/admin-change.js'
 import { principalOf } from '../../../consensus/auth.js'
 import type { Request } from '../../../consensus/contract.js'
 import { decodeKeyChange, kindOf } from '../../../consensus/key-change.js'
+import { adminRejection } from '../../../machine/admin-changes.js'
 import { ANSWER_TAG } from '../../../machine/answers.js'
 import { decodeCall } from '../../../machine/auth/caller.js'
 import { isAuthQuery } from '../../../machine/auth/requests.js'
@@ -35,7 +37,9 @@ export class CommandAudit {
   /** To be called with the answer to each command, which is mostly a write without a report. */
   answered(request: Sent, answer: Uint8Array, source: Source): void {
     if (answer[0] !== ANSWER_TAG.Ok) return
-    if (request.enables === true) this.#enabled(request, source)
+    const change = adminChangeIn(request)
+    if (change !== null) this.#administered(change, answer, { ...source, user: userOf(request) })
+    else if (request.enables === true) this.#enabled(request, source)
     else if (answer[1] === 0) this.#executed(request, source)
     else this.queried(request, answer.subarray(1), source)
   }
@@ -64,6 +68,13 @@ export class CommandAudit {
     const { type: change } = decoded.request
     const subject = namesIn('request' in decoded.request ? decoded.request.request : null)
     this.#trail.changed({ ...source, user: userOf(request), change, subject })
+  }
+
+  #administered(change: AdminChange, answer: Uint8Array, by: Source & { user: string }): void {
+    if (adminRejection(change, answer.subarray(1)) !== null) return
+    const { number, replacesUsers, signatures } = change
+    const subject = { number, replacesUsers, signers: signatures.map(({ signer }) => signer) }
+    this.#trail.changed({ ...by, change: 'SignedChange', subject })
   }
 
   /** Another key of a replica makes it another member. */

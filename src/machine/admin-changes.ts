@@ -1,0 +1,100 @@
+/**
+ * Executes each administrative change at most once (consensus/admin-change.ts). Only such a change
+ * advances their counter. The auth revision would not do, since a stolen root key could keep raising it.
+ */
+import { equalBytes } from '../base/bytes.js'
+import { Sha256 } from '../base/sha256.js'
+import { utf8Decode } from '../base/utf8.js'
+import { Reader, Writer } from '../base/varint.js'
+import { type AdminChange, adminChangeBytes } from '../consensus/admin-change.js'
+
+/** The change that was executed last. Part of the replicated state. */
+export interface LastAdminChange {
+  readonly number: number
+  readonly digest: Uint8Array
+  /** The `seq` of its request. That has no session, and may be ordered again when it is retried. */
+  readonly nonce: number
+  /** Why it had no effect. Empty if it was applied. */
+  readonly failure: string
+}
+
+/** Results contain the positions. */
+const VERDICTS = ['executed', 'replayed', 'wrong-number', 'wrong-epoch', 'not-enabled'] as const
+
+export interface AdminResult {
+  readonly verdict: (typeof VERDICTS)[number]
+  /** In place of a wrong number or epoch. */
+  readonly expected?: number
+  /** Why an executed or replayed change had no effect. */
+  readonly failure?: string
+}
+
+/** Returns the result of a change that must not be executed now, or null. */
+export function resultWithoutExecution(
+  change: AdminChange,
+  nonce: number,
+  { last, epoch }: { readonly last: LastAdminChange | null; readonly epoch: number },
+): AdminResult | null {
+  if (last?.number === change.number && equalBytes(last.digest, digestOf(change)))
+    return { verdict: nonce === last.nonce ? 'executed' : 'replayed', failure: last.failure }
+  const next = (last?.number ?? 0) + 1
+  if (change.number !== next) return { verdict: 'wrong-number', expected: next }
+  // Signatures of an earlier epoch still verify, but those keys may have been stolen since.
+  if (change.epoch !== epoch) return { verdict: 'wrong-epoch', expected: epoch }
+  return null
+}
+
+export function recordOf(change: AdminChange, nonce: number, failure: string): LastAdminChange {
+  return { number: change.number, digest: digestOf(change), nonce, failure }
+}
+
+function digestOf(change: AdminChange): Uint8Array {
+  const hasher = new Sha256()
+  hasher.update(adminChangeBytes('', change))
+  return hasher.digest()
+}
+
+export function encodeLastChange({ number, digest, nonce, failure }: LastAdminChange): Uint8Array {
+  return new Writer(64).varint(number).chunk(digest).varint(nonce).text(failure).finish()
+}
+
+/** Returns null if the bytes are malformed. */
+export function decodeLastChange(bytes: Uint8Array): LastAdminChange | null {
+  const r = new Reader(bytes)
+  const [number, digest, nonce] = [r.varint(), new Uint8Array(r.chunk()), r.varint()]
+  const failure = utf8Decode(r.chunk())
+  return r.ok && r.left === 0 ? { number, digest, nonce, failure } : null
+}
+
+export function encodeAdminResult({
+  verdict,
+  expected = 0,
+  failure = '',
+}: AdminResult): Uint8Array {
+  return new Writer(64).byte(VERDICTS.indexOf(verdict)).varint(expected).text(failure).finish()
+}
+
+export const ADMIN_CHANGES_DISABLED =
+  'signed changes of users need a finished upgrade: run quorate upgrade finish'
+
+/** Returns why the request with this result did not apply the change, or null if it did. */
+export function adminRejection({ number, epoch }: AdminChange, result: Uint8Array): string | null {
+  const r = new Reader(result)
+  const [verdict, expected, failure] = [VERDICTS[r.byte()], r.varint(), utf8Decode(r.chunk())]
+  if (!r.ok || verdict === undefined) return `the result of change ${number} is malformed`
+  if (failure !== '') return `change ${number} failed, and had no effect: ${failure}`
+  switch (verdict) {
+    case 'executed':
+      return null
+    case 'replayed':
+      return `change ${number} was already applied`
+    case 'wrong-number':
+      return number < expected
+        ? `number ${number} was already used, by this change or another; the next is ${expected}`
+        : `change ${number} is out of order: the next number is ${expected}`
+    case 'wrong-epoch':
+      return `change ${number} was signed for epoch ${epoch}, but the cluster is in epoch ${expected}`
+    case 'not-enabled':
+      return ADMIN_CHANGES_DISABLED
+  }
+}
