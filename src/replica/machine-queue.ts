@@ -15,10 +15,10 @@ import { machineFailed } from './errors.js'
 import type { Snapshots } from './snapshots.js'
 import type { Clock, ReplicaEvents, Surroundings } from './surroundings.js'
 
-type SnapshotFiles = Pick<
-  Snapshots,
-  'write' | 'read' | 'bytesWritten' | 'mayHavePages' | 'unreadable'
->
+interface MachineSnapshots {
+  readonly files: Pick<Snapshots['files'], 'read' | 'mayHavePages' | 'unreadable'>
+  readonly writer: Pick<Snapshots['writer'], 'write' | 'bytesWritten'>
+}
 type Signer = Pick<ApplyContext, 'principal'>
 
 /** Begins a query that takes long. It calls one of the two functions, perhaps at once. */
@@ -44,7 +44,7 @@ const QUERIES_MAX = 16
 
 export class MachineQueue implements MachinePort {
   readonly #machine: SessionMachine
-  readonly #files: SnapshotFiles
+  readonly #snapshots: MachineSnapshots
   readonly #clock: Clock
   readonly #events: ReplicaEvents
   #tasks: Task[] = []
@@ -59,9 +59,13 @@ export class MachineQueue implements MachinePort {
   /** Each continues until its slice is over, and returns whether it has ended. */
   readonly #queries: ((isOver: () => boolean) => boolean)[] = []
 
-  constructor(machine: SessionMachine, files: SnapshotFiles, { clock, events }: Surroundings) {
+  constructor(
+    machine: SessionMachine,
+    snapshots: MachineSnapshots,
+    { clock, events }: Surroundings,
+  ) {
     this.#machine = machine
-    this.#files = files
+    this.#snapshots = snapshots
     this.#clock = clock
     this.#events = events
   }
@@ -128,18 +132,18 @@ export class MachineQueue implements MachinePort {
     // The state is captured here, in order. It is read, written and synced while later entries
     // are applied.
     this.inOrder(() => {
-      const files = this.#files
+      const { files, writer } = this.#snapshots
       const checkpoint = files.mayHavePages ? this.#machine.checkpoint(files.unreadable) : null
       if (checkpoint === null)
-        return files.write(snapshot, this.#pulled(this.#machine.snapshot()), written)
+        return writer.write(snapshot, this.#pulled(this.#machine.snapshot()), written)
       const { pages, chunks } = checkpoint
       pages.content = this.#pulled(pages.content)
-      files.write(snapshot, this.#pulled(chunks), written, pages)
+      writer.write(snapshot, this.#pulled(chunks), written, pages)
     })
   }
 
   snapshotBytes(): number {
-    return this.#files.bytesWritten
+    return this.#snapshots.writer.bytesWritten
   }
 
   restore(snapshot: SnapshotMeta, done: () => void): void {
@@ -151,7 +155,7 @@ export class MachineQueue implements MachinePort {
         this.#isReading = false
         this.#work()
       }
-      this.#files.read(snapshot, goOn, (task) => this.inOrder(task))
+      this.#snapshots.files.read(snapshot, goOn, (task) => this.inOrder(task))
     })
     this.#push(this.#restore(() => this.#machine.restoreInSteps(...read), done))
   }

@@ -22,7 +22,8 @@ import { LogScrubber } from './log-scrubber.js'
 import { MachineQueue } from './machine-queue.js'
 import type { Recovered } from './recovery.js'
 import { Scrubber, type ScrubLimits } from './scrubber.js'
-import { type SnapshotLimits, Snapshots } from './snapshots.js'
+import type { SnapshotLimits } from './snapshots/setup.js'
+import { Snapshots } from './snapshots.js'
 import { FETCHER_LIMITS, type FetcherLimits } from './state-transfer/fetcher.js'
 import { StateTransfer } from './state-transfer.js'
 import type { Storage } from './storage.js'
@@ -127,7 +128,8 @@ export class Replica<M extends { readonly type: string }, R> {
     this.snapshots = new Snapshots({ ...setup, ...files })
     const { snapshots } = this
     this.scrubber = new Scrubber({
-      ...{ clock, log: setup.log, events: setup.events, store, snapshots, limits: limits.scrub },
+      ...{ clock, log: setup.log, events: setup.events, store, limits: limits.scrub },
+      snapshots: snapshots.files,
       newest: () => this.driver.coreStatus.snapshot,
       replace: (damaged) =>
         setup.mayRewriteSnapshot?.() === false || this.driver.snapshotDamaged(damaged),
@@ -177,7 +179,7 @@ export class Replica<M extends { readonly type: string }, R> {
       onSilence: (leader, ticks) => this.#probe(leader, ticks * tickMs),
       diskNeeds: setup.diskNeeds,
       holding: () => ({
-        snapshotBytes: snapshots.lastSentBytes,
+        snapshotBytes: snapshots.outgoing.lastSentBytes,
         isMemoryLow: setup.isMemoryLow?.() === true,
       }),
       limits: { tickMs, electionTimeoutMs, quietTicks, busyRequests, ...limits.driver },
@@ -277,7 +279,7 @@ export class Replica<M extends { readonly type: string }, R> {
   /** Deletes the snapshot that is kept in case the last one is damaged. */
   removeOlderSnapshots(done: () => void): void {
     const { neededSnapshot } = this
-    this.queue.inOrder(() => this.snapshots.removeBelow(neededSnapshot, done))
+    this.queue.inOrder(() => this.snapshots.files.removeBelow(neededSnapshot, done))
   }
 
   /** After this, nothing is sent any more. */
@@ -400,7 +402,7 @@ export class Replica<M extends { readonly type: string }, R> {
     const keepFrom = Math.min(this.#previousSnapshot, needed)
     this.#previousSnapshot = named
     // In the machine's order, because a Restore that is still waiting there needs its file.
-    this.queue.inOrder(() => this.snapshots.removeBelow(keepFrom))
+    this.queue.inOrder(() => this.snapshots.files.removeBelow(keepFrom))
   }
 
   #communicatorPort(): CommunicatorPort {

@@ -9,7 +9,7 @@ import { isPageFile } from '../wal/page-files.js'
 import { SNAPSHOT_CORRUPT } from '../wal/snapshot-reader.js'
 import type { SnapshotStore } from '../wal/snapshot-store.js'
 import { type NamedFile, ownFileOf } from '../wal/snapshot-verifier.js'
-import type { Snapshots } from './snapshots.js'
+import type { SnapshotFiles } from './snapshots/files.js'
 import type { Surroundings } from './surroundings.js'
 
 export interface ScrubLimits {
@@ -32,7 +32,7 @@ const LAST_BYTES = 64 * 1024 * 1024
 
 interface ScrubberSetup extends Surroundings {
   readonly store: SnapshotStore
-  readonly snapshots: Pick<Snapshots, 'unreadable' | 'mayHavePages' | 'isBeingWritten'>
+  readonly snapshots: Pick<SnapshotFiles, 'unreadable' | 'mayHavePages' | 'isBeingWritten'>
   readonly limits?: ScrubLimits | undefined
   /** The core's snapshot: the same object until it has another one. */
   newest(): SnapshotMeta | undefined

@@ -5,7 +5,8 @@
 import { EMPTY, fromHex, toHex } from '../base/bytes.js'
 import type { SnapshotMeta } from '../consensus/contract.js'
 import type { NodeId } from '../consensus/ids.js'
-import type { SnapshotOwner, Snapshots } from './snapshots.js'
+import type { SnapshotOwner } from './snapshots/setup.js'
+import type { Snapshots } from './snapshots.js'
 import { Fetcher, type FetcherLimits } from './state-transfer/fetcher.js'
 import { PartServer } from './state-transfer/part-server.js'
 import type { Hashing } from './state-transfer/tree.js'
@@ -13,7 +14,7 @@ import type { Peers, Surroundings } from './surroundings.js'
 
 interface StateTransferSetup extends Surroundings {
   readonly peers: Pick<Peers, 'askPart' | 'leaveParts'>
-  readonly snapshots: Pick<Snapshots, 'openTarget' | 'openParts'>
+  readonly snapshots: Pick<Snapshots, 'incoming' | 'outgoing'>
   readonly owner: SnapshotOwner
   readonly parts: Hashing
   readonly limits: FetcherLimits | undefined
@@ -30,7 +31,7 @@ export class StateTransfer {
     this.#partServer = new PartServer(
       {
         newest: () => owner.status().snapshotIndex,
-        open: (index, done) => snapshots.openParts(index, done),
+        open: (index, done) => snapshots.outgoing.openParts(index, done),
         soon: (task) => clock.soon(task),
       },
       parts,
@@ -38,7 +39,7 @@ export class StateTransfer {
     this.#fetcher = new Fetcher(
       {
         own: (name, done) => this.#partServer.part(name, done),
-        openTarget: (target, done) => snapshots.openTarget(target, done),
+        openTarget: (target, done) => snapshots.incoming.openTarget(target, done),
         ask: (from, snapshot, part) =>
           peers.askPart(from, fromHex(snapshot) ?? EMPTY, fromHex(part) ?? EMPTY),
         leave: (from) => peers.leaveParts(from),

@@ -57,7 +57,7 @@ export interface ReplicaEvents {
 export interface Peers extends Pick<CommunicatorPort, 'returnsProbes' | 'arriving'> {
   connected(id: NodeId): boolean
   send(to: NodeId, message: Uint8Array): void
-  /** Streams what `Snapshots.openToSend` reads to the peer's `Snapshots.receive`. */
+  /** Streams what `OutgoingSnapshots` reads to the peer's `IncomingSnapshots`. */
   sendSnapshot(to: NodeId, snapshot: SnapshotMeta, done: (end: SnapshotDelivery) => void): void
   /** Calls the peer's `StateTransfer.asked`, and passes its answer to `answered` here. */
   askPart(from: NodeId, snapshot: Uint8Array, part: Uint8Array): void

@@ -1,7 +1,7 @@
 /** Carries a snapshot from the source of one replica to the sink of another, as their communicators do. */
 import type { SnapshotMeta } from '../consensus/contract.js'
 import type { Index, NodeId } from '../consensus/ids.js'
-import { PresentRanges } from '../replica/present-ranges.js'
+import { PresentRanges } from '../replica/snapshots/present-ranges.js'
 import type { Snapshots } from '../replica/snapshots.js'
 
 const CHUNKS = 3
@@ -20,7 +20,7 @@ export function readSnapshot(
   snapshot: SnapshotMeta,
   done: (sent: SentSnapshot | null) => void,
 ): void {
-  snapshots.openToSend(snapshot, (source) => {
+  snapshots.outgoing.openToSend(snapshot, (source) => {
     if (source === null) return done(null)
     const { meta, bytesTotal } = source
     const chunks: Uint8Array[] = []
@@ -53,7 +53,11 @@ export function storeSnapshot(
     ranges.add(offset, bytes)
     skipped(bytes)
   }
-  const sink = snapshots.receive(from, meta, bytesTotal, { ranges, present, verifying: () => {} })
+  const sink = snapshots.incoming.receive(from, meta, bytesTotal, {
+    ranges,
+    present,
+    verifying: () => {},
+  })
   if (typeof sink === 'string') return done(false)
   const abort = (): void => {
     sink.abort()

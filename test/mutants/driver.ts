@@ -190,8 +190,8 @@ export const BUGS: Bugs = {
   },
   'snapshot-deleted-before-it-is-restored': {
     file: 'replica/replica.ts',
-    find: 'this.queue.inOrder(() => this.snapshots.removeBelow(keepFrom))',
-    replace: 'this.snapshots.removeBelow(keepFrom)',
+    find: 'this.queue.inOrder(() => this.snapshots.files.removeBelow(keepFrom))',
+    replace: 'this.snapshots.files.removeBelow(keepFrom)',
     why: 'A node deletes a snapshot that its machine has not restored yet, and stops.',
     caughtBy: {
       test: {

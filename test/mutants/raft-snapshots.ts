@@ -37,7 +37,7 @@ export const BUGS: Bugs = {
     },
   },
   'damaged-page-file-not-sent-again': {
-    file: 'replica/checkpoint-transfer.ts',
+    file: 'replica/snapshots/checkpoint-transfer.ts',
     find: 'check([file], true,',
     replace: 'check([file], false,',
     why: 'A follower reports a file of pages as present without reading it, so its new checkpoint is damaged.',

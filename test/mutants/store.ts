@@ -24,7 +24,7 @@ export const BUGS: Bugs = {
     },
   },
   'checkpoint-relies-on-a-failed-one': {
-    file: 'replica/snapshots.ts',
+    file: 'replica/snapshots/writer.ts',
     find: 'pages.end(file === null ? null : own)',
     replace: 'pages.end(own)',
     why: 'A checkpoint lists the pages of one that has failed, whose file was deleted.',
@@ -243,7 +243,7 @@ export const BUGS: Bugs = {
     caughtBy: { test: { file: 'wal/page-files.test.ts', title: 'held after it began' } },
   },
   'received-pages-not-held': {
-    file: 'replica/checkpoint-transfer.ts',
+    file: 'replica/snapshots/checkpoint-transfer.ts',
     find: '= pages.hold(files.map(({ index }) => index))',
     replace: '= pages.hold([])',
     why: 'A sweep deletes files of pages that have arrived, before the snapshot that lists them has its name.',
@@ -280,7 +280,7 @@ export const BUGS: Bugs = {
     caughtBy: { mode: 'pbft' },
   },
   'sent-pages-not-held': {
-    file: 'replica/checkpoint-transfer.ts',
+    file: 'replica/snapshots/checkpoint-transfer.ts',
     find: 'store.pages.hold(files.map(({ index }) => index))',
     replace: 'store.pages.hold([])',
     why: 'The next checkpoint deletes files of pages that a transfer has yet to send.',
@@ -289,7 +289,7 @@ export const BUGS: Bugs = {
     },
   },
   'written-pages-not-held': {
-    file: 'replica/snapshots.ts',
+    file: 'replica/snapshots/writer.ts',
     find: 'pages.hold([index])',
     replace: 'pages.hold([])',
     why: 'A sweep deletes a new file of pages before the snapshot that lists it is written.',

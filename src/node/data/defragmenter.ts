@@ -157,12 +157,12 @@ export class Defragmenter {
     try {
       const wanted = await (certifiesState ? this.#askReplicas() : this.#nextIndex())
       disk.snapshotWanted = wanted
-      const { lastUnwritten } = snapshots
+      const { lastUnwritten } = snapshots.writer
       await this.#until(() => {
-        const unwritten = snapshots.lastUnwritten
+        const unwritten = snapshots.writer.lastUnwritten
         if (unwritten !== lastUnwritten && (unwritten?.index ?? 0) >= wanted) throw this.#noSpace()
         if (this.#running.neededSnapshot >= wanted) return true
-        snapshots.endPause()
+        snapshots.writer.endPause()
         if (certifiesState) this.#advance(wanted)
         return false
       })
@@ -207,7 +207,7 @@ export class Defragmenter {
   #advance(wanted: Index): void {
     const { backend, node } = this.#parts
     const { snapshots, driver } = this.#running
-    if (snapshots.isWriting || driver.coreStatus.snapshotIndex >= wanted) return
+    if (snapshots.files.isWriting || driver.coreStatus.snapshotIndex >= wanted) return
     if (node.status.leaderlessMs > backend.commandTimeoutMs)
       throw etcdError({ type: 'NotLeader', leader: null })
     if (this.#unanswered >= UNANSWERED_MAX) return

@@ -95,7 +95,7 @@ export class DiskGuard {
 
   get #lacksSnapshot(): boolean {
     const { kv, running } = this.#node.replica
-    return kv !== null && running?.snapshots.lacksSpace === true
+    return kv !== null && running?.snapshots.writer.lacksSpace === true
   }
 
   #changed(isLow: boolean, freeBytes: number): void {

@@ -28,10 +28,10 @@ export class StallDetector {
     const activeMs = now - delays.loopMsTotal(now)
     const hasProgress =
       machine.appliedIndex !== this.#appliedIndex ||
-      snapshots.bytesMissing !== this.#snapshotBytesMissing ||
+      snapshots.incoming.bytesMissing !== this.#snapshotBytesMissing ||
       !machine.isBetweenEntries
     this.#appliedIndex = machine.appliedIndex
-    this.#snapshotBytesMissing = snapshots.bytesMissing
+    this.#snapshotBytesMissing = snapshots.incoming.bytesMissing
     if (hasProgress || entriesBehind(running) === 0) this.#progressAt = activeMs
     this.isSyncHung = delays.runningSyncMs(now) >= HUNG_TIMEOUTS * this.#electionTimeoutMs
     const timeouts = this.isSyncHung ? HUNG_TIMEOUTS : UNEXPLAINED_TIMEOUTS

@@ -10,8 +10,8 @@ import type {
   SnapshotRequest,
   SnapshotResponse,
 } from '../../gen/quorate/peer/v1/peer.js'
-import { PresentRanges } from '../../replica/present-ranges.js'
-import type { SkippingSender, SnapshotSink } from '../../replica/snapshot-sink.js'
+import { PresentRanges } from '../../replica/snapshots/present-ranges.js'
+import type { SkippingSender, SnapshotSink } from '../../replica/snapshots/sink.js'
 import { peer } from '../services.js'
 import { Code, RpcError } from '../status.js'
 import { type Route, type ServerStream, streaming } from '../types.js'

@@ -13,8 +13,8 @@ import type {
   SnapshotRequest,
   SnapshotResponse,
 } from '../../gen/quorate/peer/v1/peer.js'
-import { PresentRanges } from '../../replica/present-ranges.js'
-import type { SnapshotSource } from '../../replica/snapshots.js'
+import type { SnapshotSource } from '../../replica/snapshots/outgoing.js'
+import { PresentRanges } from '../../replica/snapshots/present-ranges.js'
 import { peer } from '../services.js'
 import type { Channel, ClientStream } from '../types.js'
 import type { Host } from './host.js'

@@ -1,8 +1,8 @@
 /** Communicators of a few nodes in one process, on real sockets. */
 
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
-import type { SnapshotSink } from '../../../src/replica/snapshot-sink.js'
-import type { SnapshotSource } from '../../../src/replica/snapshots.js'
+import type { SnapshotSource } from '../../../src/replica/snapshots/outgoing.js'
+import type { SnapshotSink } from '../../../src/replica/snapshots/sink.js'
 import { Communicator } from '../../../src/rpc/communicator/communicator.js'
 import type { CommunicatorEvent, CommunicatorOptions } from '../../../src/rpc/communicator/types.js'
 import { PEER_PORT_LIMITS, type ServerLimits } from '../../../src/rpc/limits.js'

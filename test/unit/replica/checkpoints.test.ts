@@ -11,8 +11,9 @@ import { SessionMachine } from '../../../src/machine/machine.js'
 import { nativeHasher } from '../../../src/node/directory/storage.js'
 import { MachineQueue } from '../../../src/replica/machine-queue.js'
 import { Scrubber } from '../../../src/replica/scrubber.js'
-import type { SnapshotSink } from '../../../src/replica/snapshot-sink.js'
-import { type SnapshotSource, Snapshots } from '../../../src/replica/snapshots.js'
+import type { SnapshotSink } from '../../../src/replica/snapshots/sink.js'
+import type { SnapshotSource } from '../../../src/replica/snapshots/outgoing.js'
+import { Snapshots } from '../../../src/replica/snapshots.js'
 import { SMALL_PAGES } from '../../../src/sim/limits.js'
 import { readSnapshot, type SentSnapshot, storeSnapshot } from '../../../src/sim/snapshot-stream.js'
 import { SNAPSHOT_HEADER_BYTES } from '../../../src/wal/snapshot-file.js'
@@ -143,7 +144,7 @@ test('files of pages are deleted with the last snapshot that lists them', () => 
   for (let index = 1; index <= 30; index++) {
     one.write(index)
     const saved = { meta: one.save(index), content: one.content() }
-    one.snapshots.removeBelow(index)
+    one.snapshots.files.removeBelow(index)
     one.t.run()
     expect(one.pageFiles().length).toBeLessThan(6)
     expect(restarted(one.t, saved.meta)).toEqual(saved.content)
@@ -285,7 +286,7 @@ test.each(['complete', 'cut'] as const)('a file of a %s transfer is not sent aga
   const shared = peer.pageFiles().slice(0, 1)
   const [isDelivered, skipped] = transfer(sent(leader, next)!, peer)
   expect([isDelivered, Number(skipped) > 0]).toEqual([true, true])
-  peer.snapshots.removeBelow(3)
+  peer.snapshots.files.removeBelow(3)
   peer.t.run()
   expect(peer.pageFiles()).toEqual(expect.arrayContaining(shared))
   peer.t.disk.crash(seededRandom(1))
@@ -302,7 +303,7 @@ test("a file is sent again if the peer's copy is damaged", () => {
 test('a leader of 0.3.0 sends every file, also those that the peer has', () => {
   const { leader, peer, next } = afterTransfer('cut')
   const { meta, bytesTotal, chunks } = sent(leader, next)!
-  const sink = peer.snapshots.receive('n1', meta, bytesTotal) as SnapshotSink
+  const sink = peer.snapshots.incoming.receive('n1', meta, bytesTotal) as SnapshotSink
   expect(peer.outcome((done) => sink.chunk(0, Buffer.concat(chunks), done))).toBe(true)
   expect(peer.outcome((done) => sink.finish(done))).toBeNull()
   expect(restarted(peer.t, next)).toEqual(leader.content())
@@ -319,7 +320,7 @@ test('a source reads the file after one that is skipped', () => {
   const { leader, meta } = leaderWithFiles()
   const last = sent(leader, meta)!.chunks.at(-1)!
   const source = leader.outcome<SnapshotSource | null>((done) =>
-    leader.snapshots.openToSend(meta, done),
+    leader.snapshots.outgoing.openToSend(meta, done),
   )!
   const offset = source.bytesTotal - last.length
   expect(leader.outcome((done) => source.read(offset, last.length, done))).toEqual(last)
@@ -327,16 +328,16 @@ test('a source reads the file after one that is skipped', () => {
 
 test('a file that is being sent outlives the snapshots that list it', () => {
   const { leader, meta } = leaderWithFiles()
-  const source = leader.outcome<Parameters<Parameters<Snapshots['openToSend']>[1]>[0]>((done) =>
-    leader.snapshots.openToSend(meta, done),
+  const source = leader.outcome<SnapshotSource | null>((done) =>
+    leader.snapshots.outgoing.openToSend(meta, done),
   )!
   for (let round = 3; round < 9; round++) leader.write(round, 97)
   leader.save(9)
-  leader.snapshots.removeBelow(9)
+  leader.snapshots.files.removeBelow(9)
   leader.t.run()
   expect(leader.pageFiles()).toHaveLength(3)
   source.close()
-  leader.snapshots.removeBelow(9)
+  leader.snapshots.files.removeBelow(9)
   leader.t.run()
   expect(leader.pageFiles()).toHaveLength(1)
 })
@@ -374,7 +375,7 @@ function scrubbed(limits = { partMs: 100, passMs: 1_000 }) {
   one.write(2, 3)
   const core = { newest: one.save(2), isTaking: false }
   const scrubber = new Scrubber({
-    ...{ ...one.t.around, store: one.store, snapshots: one.snapshots, limits },
+    ...{ ...one.t.around, store: one.store, snapshots: one.snapshots.files, limits },
     newest: () => core.newest,
     replace: ({ index }) => {
       if (core.isTaking) return

@@ -6,11 +6,8 @@ import { MachineQueue } from '../../../src/replica/machine-queue.js'
 import { simulatedSurroundings } from '../../support/surroundings.js'
 
 const NO_FILES = {
-  write: () => {},
-  read: () => {},
-  bytesWritten: 0,
-  mayHavePages: false,
-  unreadable: new Set<string>(),
+  files: { read: () => {}, mayHavePages: false, unreadable: new Set<string>() },
+  writer: { write: () => {}, bytesWritten: 0 },
 }
 
 /** A queue whose slices end after so many looks at the clock. */

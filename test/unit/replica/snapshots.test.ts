@@ -5,7 +5,7 @@ import { encodeSnapshotMeta } from '../../../src/consensus/raft/codec.js'
 import { NO_CONFIGURATION } from '../../../src/consensus/raft/state.js'
 import { SessionMachine } from '../../../src/machine/machine.js'
 import { nativeHasher } from '../../../src/node/directory/storage.js'
-import type { SnapshotSink } from '../../../src/replica/snapshot-sink.js'
+import type { SnapshotSink } from '../../../src/replica/snapshots/sink.js'
 import { Snapshots } from '../../../src/replica/snapshots.js'
 import { SNAPSHOT_HEADER_BYTES } from '../../../src/wal/snapshot-file.js'
 import { SnapshotStore } from '../../../src/wal/snapshot-store.js'
@@ -35,7 +35,7 @@ function rig() {
     owner: { status: () => status, received: (_, { index }) => received.push(index) },
   })
   const offer = (meta = META) => {
-    const sink = snapshots.receive('n1', encodeSnapshotMeta(meta), meta.bytes)
+    const sink = snapshots.incoming.receive('n1', encodeSnapshotMeta(meta), meta.bytes)
     if (typeof sink === 'string') throw new Error(sink)
     return sink
   }
@@ -47,7 +47,7 @@ function rig() {
 function described(): SnapshotMeta {
   const t = rig()
   const written: (SnapshotMeta | null)[] = []
-  t.snapshots.write(META, [CONTENT].values(), (meta) => written.push(meta))
+  t.snapshots.writer.write(META, [CONTENT].values(), (meta) => written.push(meta))
   t.run()
   return written[0]!
 }
@@ -57,7 +57,7 @@ describe("a node's own snapshot", () => {
     const t = rig()
     t.faults.write = 'ENOSPC'
     const written: unknown[] = []
-    t.snapshots.write(META, [CONTENT].values(), (meta) => written.push(meta))
+    t.snapshots.writer.write(META, [CONTENT].values(), (meta) => written.push(meta))
     t.run(9_000)
     expect([t.errors, written]).toEqual([[{ code: 'ENOSPC' }], []])
     t.run(1_100)
@@ -70,7 +70,7 @@ describe("a node's own snapshot", () => {
    */
   it('is a disk failure if it cannot be read back correctly', () => {
     const t = rig()
-    t.snapshots.write(META, [CONTENT].values(), () => {})
+    t.snapshots.writer.write(META, [CONTENT].values(), () => {})
     while (!t.calls.includes('datasync')) t.world.step()
     t.disk.alter(t.disk.paths()[0]!, SNAPSHOT_HEADER_BYTES, (bytes) => bytes.fill(0))
     t.run()
@@ -98,7 +98,7 @@ describe("a node's own snapshot", () => {
       }
     }
     const written: unknown[] = []
-    t.snapshots.write(META, new SessionMachine(new Captured()).snapshot(), (meta) =>
+    t.snapshots.writer.write(META, new SessionMachine(new Captured()).snapshot(), (meta) =>
       written.push(meta),
     )
     t.run()

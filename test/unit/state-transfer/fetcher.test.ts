@@ -72,7 +72,7 @@ class Node {
     this.partServer = new PartServer(
       {
         newest: () => this.snapshot?.index ?? 0,
-        open: (index, done) => this.snapshots.openParts(index, done),
+        open: (index, done) => this.snapshots.outgoing.openParts(index, done),
         soon: (task) => turns.after(0, task),
       },
       HASHING,
@@ -108,7 +108,7 @@ function fetching(content: Uint8Array, answers: { [id: string]: Answer }, own?: 
   const fetcher: Fetcher = new Fetcher(
     {
       own: (name, done) => self.partServer.part(name, done),
-      openTarget: (meta, done) => self.snapshots.openTarget(meta, done),
+      openTarget: (meta, done) => self.snapshots.incoming.openTarget(meta, done),
       ask: (from, snapshot, part) => {
         asked.push({ from, part })
         source.partServer.partOf(snapshot, part, (found) => {

@@ -4,13 +4,13 @@
  * holds the state, and the receiver starts from them as after a restart. Files that the receiver
  * has from an earlier transfer, complete or not, are left out.
  */
-import { concat, EMPTY } from '../base/bytes.js'
-import type { FileError } from '../wal/file-system.js'
-import { decodePageList, type PageFiles } from '../wal/page-files.js'
-import { PIECE_BYTES, type SnapshotFile } from '../wal/snapshot-file.js'
-import type { SnapshotReader } from '../wal/snapshot-reader.js'
-import type { Receiving, SnapshotStore } from '../wal/snapshot-store.js'
-import type { SkippingSender } from './snapshot-sink.js'
+import { concat, EMPTY } from '../../base/bytes.js'
+import type { FileError } from '../../wal/file-system.js'
+import { decodePageList, type PageFiles } from '../../wal/page-files.js'
+import { PIECE_BYTES, type SnapshotFile } from '../../wal/snapshot-file.js'
+import type { SnapshotReader } from '../../wal/snapshot-reader.js'
+import type { Receiving, SnapshotStore } from '../../wal/snapshot-store.js'
+import type { SkippingSender } from './sink.js'
 
 type Ended = (error: FileError | null) => void
 

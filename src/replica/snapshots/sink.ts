@@ -2,9 +2,9 @@
  * A snapshot that a leader sends whole. A chunk that arrives before the file is open has to wait, and
  * the next one comes after that.
  */
-import { concat } from '../base/bytes.js'
+import { concat } from '../../base/bytes.js'
 import type { PresentRanges } from './present-ranges.js'
-import type { TargetFile } from './state-transfer/fetcher.js'
+import type { TargetFile } from '../state-transfer/fetcher.js'
 
 /** Receives one snapshot. Chunks come in order and were checked. */
 export interface SnapshotSink {

@@ -1,0 +1,139 @@
+/** Stores the snapshots that peers send, and decides which transfers may start. */
+import type { SnapshotMeta } from '../../consensus/contract.js'
+import type { NodeId } from '../../consensus/ids.js'
+import { decodeSnapshotMeta } from '../../consensus/raft/codec.js'
+import type { Done, FileError } from '../../wal/file-system.js'
+import type { Receiving } from '../../wal/snapshot-store.js'
+import { DISK_FULL } from '../errors.js'
+import type { TargetFile } from '../state-transfer/fetcher.js'
+import { CheckpointTarget } from './checkpoint-transfer.js'
+import { isDeleted, type SnapshotFiles } from './files.js'
+import type { SnapshotSetup } from './setup.js'
+import { COVERED, Sink, type SkippingSender, type SnapshotSink } from './sink.js'
+
+export class IncomingSnapshots {
+  readonly #files: SnapshotFiles
+  readonly #setup: SnapshotSetup
+  /** The newest snapshot that is being received. */
+  #sink: Sink | null = null
+  /** Earliest time at which the next snapshot from a peer may start. */
+  #receiveAgainAt = 0
+
+  constructor(files: SnapshotFiles, setup: SnapshotSetup) {
+    this.#files = files
+    this.#setup = setup
+  }
+
+  /** Missing bytes of the snapshot that a peer is sending, or null if none is. */
+  get bytesMissing(): number | null {
+    return this.#sink?.bytesMissing ?? null
+  }
+
+  /** Returns where to write a snapshot that a leader sends whole, or the reason why it is refused. */
+  receive(
+    from: NodeId,
+    meta: Uint8Array,
+    bytesTotal: number,
+    sender?: SkippingSender,
+  ): SnapshotSink | string {
+    const snapshot = decodeSnapshotMeta(meta)
+    if (snapshot === null || snapshot.bytes > bytesTotal) return 'malformed description'
+    // A file at or below the commit index could replace one of this node's own that has another
+    // digest.
+    const covered = (): boolean => snapshot.index <= this.#setup.owner.status().commitIndex
+    if (covered()) return COVERED
+    if (this.#files.isBeingWritten(snapshot.index)) return this.#refuseLater()
+    this.#sink = new Sink(
+      bytesTotal,
+      covered,
+      (opened) => this.openTarget(snapshot, opened, bytesTotal > snapshot.bytes, sender),
+      () => this.#setup.owner.received(from, snapshot),
+      sender?.ranges,
+    )
+    return this.#sink
+  }
+
+  /**
+   * Lets the second sender of a snapshot wait for the end of the first, which may take minutes. A leader
+   * that is refused at once begins again with each heartbeat.
+   */
+  #refuseLater(): SnapshotSink {
+    const hold = (done: () => void): void => {
+      const refuse = (): void => {
+        if (this.#files.writeListeners.delete(refuse)) done()
+      }
+      this.#files.writeListeners.add(refuse)
+      this.#setup.clock.after(this.#files.isWriting ? this.#setup.limits.fullPeerPauseMs : 0, refuse)
+    }
+    const refusal = 'this node was already writing this snapshot'
+    return {
+      refusal,
+      chunk: (_offset, _bytes, done) => hold(() => done(false)),
+      finish: (done) => hold(() => done(refusal)),
+      abort: () => {},
+    }
+  }
+
+  /** Opens the file for a peer's snapshot. `done` receives null if that is not possible now. */
+  openTarget(
+    target: SnapshotMeta,
+    done: (file: TargetFile | null) => void,
+    hasPages = false,
+    sender?: SkippingSender,
+  ): void {
+    const { clock } = this.#setup
+    if (this.#files.isBeingWritten(target.index)) return clock.soon(() => done(null))
+    this.#files.beginWriting(target.index)
+    const opened: Done<Receiving> = (error, receiving) => {
+      if (receiving !== null && !hasPages) return done(this.#targetFile(receiving, target))
+      if (receiving !== null) {
+        const setup = { store: this.#files.store, interrupted: this.#files.interrupted, sender }
+        const checkpoint = new CheckpointTarget(receiving, target.bytes, setup)
+        return done(this.#targetFile(checkpoint, target))
+      }
+      this.#files.endWriting(target.index)
+      this.#unreceived(error)
+      done(null)
+    }
+    // Right after there was no space for a snapshot, it would take all that the log needs again.
+    const waitMs = this.#receiveAgainAt - clock.now()
+    if (waitMs <= 0) this.#files.store.receive(target.index, opened)
+    else clock.after(waitMs, () => this.#files.store.receive(target.index, opened))
+  }
+
+  #targetFile(
+    receiving: Pick<Receiving, 'write' | 'finish' | 'abort'>,
+    target: SnapshotMeta,
+  ): TargetFile {
+    let isAborted = false
+    return {
+      write: (content, done) =>
+        receiving.write(content, (error) => {
+          // The file may have been closed during a write that a slow disk had not begun.
+          if (error !== null && !isAborted) this.#unreceived(error)
+          done(error === null)
+        }),
+      finish: (done) =>
+        receiving.finish(target, (error) => {
+          if (error !== null) this.#unreceived(error)
+          this.#files.endWriting(target.index)
+          done(error === null)
+        }),
+      abort: () => {
+        isAborted = true
+        receiving.abort()
+        this.#files.endWriting(target.index)
+      },
+    }
+  }
+
+  /** Without space for a peer's snapshot this node stays behind, but it still votes. */
+  #unreceived(error: FileError | null): void {
+    // Another content than was announced is no reason to stop.
+    if (error?.code === 'DIGEST') return
+    if (isDeleted(error)) return this.#files.logged(error, undefined)
+    if (error === null || !DISK_FULL.has(error.code)) return this.#files.fail(error)
+    this.#receiveAgainAt = this.#setup.clock.now() + this.#setup.limits.fullPeerPauseMs
+    this.#files.logFull(error, 'this node cannot receive a snapshot and catch up')
+  }
+}

@@ -1,0 +1,150 @@
+/** Writes snapshots of this node's own state, in slices that keep the event loop responsive. */
+import type { SnapshotMeta } from '../../consensus/contract.js'
+import type { Index } from '../../consensus/ids.js'
+import type { PageWrite } from '../../machine/pages/files.js'
+import type { Done, FileError } from '../../wal/file-system.js'
+import { encodePageList } from '../../wal/page-files.js'
+import type { SnapshotFile } from '../../wal/snapshot-file.js'
+import { DISK_FULL } from '../errors.js'
+import { isDeleted, type SnapshotFiles } from './files.js'
+import type { SnapshotSetup } from './setup.js'
+
+export class SnapshotWriter {
+  /** This node's last snapshot, if there was no space for it. */
+  lastUnwritten: { readonly index: Index; readonly at: number } | null = null
+  /** Reports that to the core. */
+  #resume: (() => void) | null = null
+  readonly #files: SnapshotFiles
+  readonly #setup: SnapshotSetup
+  /** The pages of the checkpoint that is being written. */
+  #pages: PageWrite | null = null
+
+  constructor(files: SnapshotFiles, setup: SnapshotSetup) {
+    this.#files = files
+    this.#setup = setup
+  }
+
+  /** How much of this node's own snapshot is complete, in bytes. */
+  get bytesWritten(): number {
+    if (this.#pages === null) return this.#files.store.bytesWritten
+    // The size of a checkpoint does not follow from that of the last one.
+    return Math.floor(this.#pages.share * (this.#setup.owner.status().snapshotBytesExpected ?? 0))
+  }
+
+  /** Whether a snapshot did not fit on the disk, for as long as the core tries it again. */
+  get lacksSpace(): boolean {
+    const { lastUnwritten } = this
+    if (lastUnwritten === null) return false
+    return this.#setup.clock.now() < lastUnwritten.at + 2 * this.#setup.limits.fullPauseMs
+  }
+
+  /**
+   * `done` receives the description with digest and size once it is on disk, or null if that failed.
+   * With `pages` it is a checkpoint.
+   */
+  write(
+    snapshot: SnapshotMeta,
+    chunks: Iterator<Uint8Array>,
+    done: (written: SnapshotMeta | null) => void,
+    pages: PageWrite | null = null,
+  ): void {
+    const { clock, events } = this.#setup
+    if (this.#files.isBeingWritten(snapshot.index)) {
+      // Releases what was captured for this snapshot.
+      chunks.return?.()
+      pages?.end(null)
+      return clock.soon(() => done(null))
+    }
+    this.#files.beginWriting(snapshot.index)
+    // This node has made progress without that snapshot, and needs the space.
+    this.#files.interrupted.discard()
+    const from = clock.now()
+    const ended: Done<SnapshotFile> = (error, file) => {
+      this.#files.endWriting(snapshot.index)
+      // The node goes on without a snapshot. All members write theirs at the same entry, so a
+      // full disk would otherwise stop them all at once, and again after each start.
+      if (error !== null && DISK_FULL.has(error.code)) {
+        this.#files.logFull(error, 'no snapshot can be written, and the log keeps growing')
+        const resume = (): void => done(null)
+        this.#resume = resume
+        this.lastUnwritten = { index: snapshot.index, at: clock.now() }
+        return clock.after(this.#setup.limits.fullPauseMs, () => {
+          if (this.#resume === resume) this.endPause()
+        })
+      }
+      if (file === null) {
+        if (isDeleted(error)) this.#files.logged(error, null)
+        else this.#files.fail(error)
+        return done(null)
+      }
+      this.lastUnwritten = null
+      events.snapshotSaved?.(clock.now() - from)
+      done({ ...snapshot, digest: file.digest, bytes: file.bytes })
+    }
+    if (pages === null) this.#files.store.write(snapshot.index, this.#joined(chunks), ended)
+    else this.#writeCheckpoint(snapshot.index, chunks, pages, ended)
+  }
+
+  /** The snapshot is written last, so that none ever lists a file which is not on disk. */
+  #writeCheckpoint(
+    index: Index,
+    chunks: Iterator<Uint8Array>,
+    pages: PageWrite,
+    done: Done<SnapshotFile>,
+  ): void {
+    const { store } = this.#files
+    const release = store.pages.hold([index])
+    const replaced = [...this.#files.unreadable]
+    const end = (error: FileError | null, file: SnapshotFile | null, own: SnapshotFile | null) => {
+      this.#pages = null
+      chunks.return?.()
+      pages.end(file === null ? null : own)
+      release()
+      if (file !== null) for (const digest of replaced) this.#files.unreadable.delete(digest)
+      else if (own !== null) store.pages.sweep(this.#files.failIf)
+      done(error, file)
+    }
+    const written: Done<SnapshotFile> = (unwritten, own) => {
+      if (own === null) return end(unwritten, null, null)
+      const content = this.#joined(chunks, encodePageList([...pages.kept, own]))
+      store.write(index, content, (error, file) => end(error, file, own))
+    }
+    this.#pages = pages
+    store.write(index, this.#joined(pages.content), written, 'pages')
+  }
+
+  /** Lets the core try again now, after a snapshot for which there was no space. */
+  endPause(): void {
+    const resume = this.#resume
+    this.#resume = null
+    resume?.()
+  }
+
+  /**
+   * Joins chunks in a buffer, which is used again for the next ones. This is no generator, as one that
+   * was never started would not release what was captured.
+   */
+  #joined(source: Iterator<Uint8Array>, first?: Uint8Array): Iterable<Uint8Array> {
+    const { write, awaitedWrite } = this.#setup.limits
+    let buffer = new Uint8Array(0)
+    let next: IteratorResult<Uint8Array> | null = first === undefined ? null : { value: first }
+    const join = (): IteratorResult<Uint8Array> => {
+      next ??= source.next()
+      if (next.done === true) return next
+      const { bytes, ms } = this.#setup.owner.status().isLogFull === true ? awaitedWrite : write
+      const isOver = this.#setup.clock.slice(ms)
+      const length = Math.max(bytes, next.value.length)
+      if (buffer.length !== length) buffer = new Uint8Array(length)
+      let filled = 0
+      while (next.done !== true && filled + next.value.length <= length) {
+        buffer.set(next.value, filled)
+        filled += next.value.length
+        next = source.next()
+        if (isOver()) break
+      }
+      return { done: false, value: buffer.subarray(0, filled) }
+    }
+    const end = () => source.return?.() ?? { done: true, value: undefined }
+    return { [Symbol.iterator]: () => ({ next: join, return: end }) }
+  }
+}
