@@ -384,7 +384,7 @@ export class Replica<M extends { readonly type: string }, R> {
       },
       release: (through, snapshotIndex) => {
         wal.release(through)
-        this.#removeSnapshots(through, snapshotIndex)
+        this.#removeSnapshots(snapshotIndex)
         this.scrubber.advance()
       },
     }
@@ -392,12 +392,13 @@ export class Replica<M extends { readonly type: string }, R> {
 
   /**
    * The rule for deleting snapshots: one stays besides the one that the log on disk names. With PBFT
-   * they also stay with the log after them. Raft may hold its log through any number of snapshots.
+   * those from the stable checkpoint on stay too. The log that is kept for peers holds no snapshot.
    */
-  #removeSnapshots(released: Index, named: Index): void {
+  #removeSnapshots(named: Index): void {
     const isRaft = this.transfer === null
     if (isRaft && named === this.#previousSnapshot) return
-    const needed = isRaft ? named : released
+    const stable = this.driver.coreStatus.firstIndex - 1
+    const needed = isRaft ? named : Math.min(named, stable)
     this.neededSnapshot = needed
     const keepFrom = Math.min(this.#previousSnapshot, needed)
     this.#previousSnapshot = named

@@ -156,6 +156,7 @@ export const pbftSim: PbftSim = {
       tenureTicks: 16 * swarm.electionTicks,
       statusTicks: statusTicksOf(swarm.heartbeatTicks),
       snapshotIndices: Math.min(SNAPSHOT_INDICES_MAX, swarm.snapshotEntries),
+      keepIndices: swarm.keepEntries,
     }
   },
   wallClock: true,

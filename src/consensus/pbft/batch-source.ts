@@ -1,7 +1,7 @@
 /**
  * Chooses the one replica from which this one gets the batches that it lacks. That is the primary at
  * first: it has sent each batch already, so only its host can tell a slow one from a lost one. A source
- * that delivers less than the least bandwidth is replaced by the next replica.
+ * that delivers less than the minimum bandwidth, or whose turn is over, is replaced by the next replica.
  */
 import type { NodeId } from '../ids.js'
 import { isReachable } from './connectivity.js'
@@ -19,6 +19,8 @@ export interface BatchSource {
   stalledTicks: number
   /** Sources that were replaced since this replica last executed a batch. */
   failures: number
+  /** Ticks for which this replica has been far behind with the current source. */
+  turnTicks?: number
 }
 
 /** Returns whom to ask for the batch of this slot. Default: the next one to execute. */
@@ -66,10 +68,14 @@ export function tickBatchSource(s: State): void {
   // It stays the source, since another one would send what this one has in flight.
   if (current !== primary(s)) source.first = current
   const intervals = Math.min(2 ** (source.failures + 1), STATUS_INTERVALS_MAX)
-  if (++source.stalledTicks < intervals * s.options.statusTicks) return
+  const isStalled = ++source.stalledTicks >= intervals * s.options.statusTicks
+  // A faulty source could deliver more than the minimum bandwidth, but less than the clients write.
+  source.turnTicks = isFarBehind(s) ? (source.turnTicks ?? 0) + 1 : 0
+  if (!isStalled && source.turnTicks < s.options.viewChangeTicksMax) return
   const rest = ringFrom(s, current).slice(1)
   source.first = rest.find((id) => isReachable(s, id)) ?? rest[0] ?? null
   source.stalledTicks = 0
+  source.turnTicks = 0
   source.failures = Math.min(source.failures + 1, s.replicas.length)
 }
 

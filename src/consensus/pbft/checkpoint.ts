@@ -5,6 +5,7 @@
  */
 
 import type { Index, NodeId } from '../ids.js'
+import { release } from './compaction.js'
 import { stateBytes } from './encoding.js'
 import { beganAt, checkpointDigest, endEpoch, epochAt, replicasIn } from './epochs.js'
 import type { Checkpoint, Digest } from './messages.js'
@@ -12,7 +13,7 @@ import { advance, inWindow, prepare, proposeQueued } from './ordering.js'
 import { type Rules, stableProblem } from './proofs.js'
 import { quorum } from './quorum.js'
 import { forgetRest } from './slot.js'
-import { highWatermark, others, type PbftOut, type State } from './state.js'
+import { others, type PbftOut, type State } from './state.js'
 import { countOnceDurable, digestOfBytes, signCheckpoint } from './statements.js'
 
 export function rulesOf(s: State): Rules {
@@ -217,33 +218,6 @@ export function makeStable(s: State, checkpoints: readonly Checkpoint[], out: Pb
     advance(s, slot, out)
   }
   proposeQueued(s, out)
-}
-
-/**
- * Releases the log up to the snapshot, not up to h: the log between them leads from one to the
- * other.
- */
-export function release(s: State, out: PbftOut): void {
-  dropFarAboveWindow(s)
-  const through = Math.min(s.snapshot?.index ?? 0, s.stable.index)
-  if (through === 0) return
-  out.release(through)
-  // One interval is kept for replicas that are slightly behind, and everything after the snapshot.
-  const needless = Math.min(through, s.stable.index - s.options.checkpointInterval)
-  for (const [index, slot] of s.slots) if (index <= needless && slot.executed) s.slots.delete(index)
-}
-
-/**
- * While a replica catches up with a busy cluster, each checkpoint may be outdated before it gets
- * there, so h stays behind. It has voted on nothing above H, and its snapshot covers these slots.
- */
-export function dropFarAboveWindow(s: State): void {
-  const { windowIndices, checkpointInterval } = s.options
-  const from = highWatermark(s) + windowIndices
-  const through = (s.snapshot?.index ?? 0) - checkpointInterval
-  if (through <= from) return
-  for (const [index, slot] of s.slots)
-    if (index > from && index <= through && slot.executed) s.slots.delete(index)
 }
 
 /** Counts this replica's own checkpoint once it is on disk. */

@@ -108,6 +108,12 @@ export interface Options {
    * value is higher than Raft's, as all replicas write their state at the same time.
    */
   readonly snapshotBytes: number
+  /**
+   * Maximum number and bytes of the batches that are kept below a snapshot, for replicas that are
+   * behind. At most half of `snapshotIndices` are kept. Absent in recordings up to 0.6.0.
+   */
+  readonly keepIndices?: number
+  readonly keepBytes?: number
 }
 
 const MIB = 1024 * 1024
@@ -142,6 +148,8 @@ export const DEFAULT_OPTIONS: Omit<Options, 'crypto' | 'clusterId'> = {
   timedBatchMsMin: 100,
   snapshotIndices: 10_000,
   snapshotBytes: 256 * MIB,
+  keepIndices: 5_000,
+  keepBytes: 64 * MIB,
 }
 
 /**

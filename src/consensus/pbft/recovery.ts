@@ -8,7 +8,8 @@ import type { Self } from '../contract.js'
 import { NO_FEATURES } from '../features.js'
 import { FIRST_EPOCH } from '../ids.js'
 import { membersBefore } from '../key-change.js'
-import { dropFarAboveWindow, takeRestoredCheckpoint } from './checkpoint.js'
+import { takeRestoredCheckpoint } from './checkpoint.js'
+import { compactionPoint, dropFarAboveWindow } from './compaction.js'
 import { enterEpoch, epochAt, noteEnding } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
 import type { Checkpoint, Commit, EpochProof, NewView, Prepare } from './messages.js'
@@ -17,7 +18,7 @@ import type { Options } from './options.js'
 import { inWindow, slotAt } from './ordering.js'
 import { epochOf } from './quorum.js'
 import type { StateRecord, WalRecord } from './records.js'
-import { addBatch, committedBatch, markExecuted, type Slot } from './slot.js'
+import { addBatch, committedBatch, forgetRest, markExecuted, type Slot } from './slot.js'
 import { ownVote } from './snapshot.js'
 import {
   configurationOf,
@@ -61,6 +62,7 @@ export function newState(self: Self, options: Options): State {
     ending: null,
     changeWaitsElapsed: null,
     restoredThrough: 0,
+    keptAfter: 0,
     agreedTime: 0,
     now: 0,
     recentTicksMs: 0,
@@ -103,6 +105,7 @@ export function newState(self: Self, options: Options): State {
     fetching: null,
     sourceFailures: new Map(),
     behindElapsed: 0,
+    behindFrom: undefined,
     askedInVainElapsed: null,
     servedFrom: new Map(),
     statusElapsed: 0,
@@ -135,17 +138,20 @@ export function recoverState(records: readonly WalRecord[], self: Self, options:
   s.agreedTime = s.snapshot?.time ?? 0
   s.history = s.snapshot === null ? NO_HISTORY : s.snapshotHistory
   s.restoredThrough = s.lastExecuted
+  s.keptAfter = compactionPoint(s)
   for (const [index, slot] of s.slots) {
     // The disk lost the NEW-VIEW of that proposal. Q may commit the batch, but this replica is not
     // in that view.
     if (s.mute && slot.proposed !== null && slot.proposed.view > s.view) slot.proposed = null
     forgetEndedEpochs(s, slot)
     if (index <= s.lastExecuted) markExecuted(slot)
-    if (index <= Math.min(s.lastExecuted, s.stable.index)) s.slots.delete(index)
+    if (index > Math.min(s.lastExecuted, s.stable.index)) continue
+    if (index > s.keptAfter) forgetRest(slot, s.id)
+    else s.slots.delete(index)
   }
   dropFarAboveWindow(s)
   // The snapshot may be the last state of an epoch, and the disk may have lost the end of it.
-  const last = s.slots.get(s.lastExecuted)
+  const last = s.lastExecuted > s.stable.index ? s.slots.get(s.lastExecuted) : undefined
   if (last !== undefined) noteEnding(s, committedBatch(last)?.requests ?? [])
   repeatOwnVotes(s)
   return s

@@ -4,10 +4,11 @@
  */
 import type { SnapshotMeta } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
-import { release } from './checkpoint.js'
+import { compactionPoint, release } from './compaction.js'
 import { executeCommitted, takeSnapshot } from './execution.js'
 import type { SnapshotVote } from './messages.js'
 import { areDistinctReplicas, weakQuorum } from './quorum.js'
+import { ticksFor } from './requests/size.js'
 import { isReplica, others, type PbftOut, type State } from './state.js'
 import { countOnceDurable, signSnapshotVote } from './statements.js'
 
@@ -31,6 +32,7 @@ export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: PbftOut):
   out.note({ rule: '4.3', event: 'snapshot-taken', index: snapshot.index })
   voteForSnapshot(s, out)
   certifyOwnSnapshot(s)
+  s.keptAfter = compactionPoint(s)
   release(s, out)
 }
 
@@ -137,11 +139,25 @@ function removeVote(s: State, index: Index, sender: NodeId): void {
  */
 export function tickUnserved(s: State, out: PbftOut): void {
   if (s.askedInVainElapsed === null) return
-  if (++s.askedInVainElapsed < s.options.viewChangeTicksMax) return
+  let isOverdue = false
+  for (const peer of s.servedFrom.values())
+    if (peer.stuckTicks !== undefined && ++peer.stuckTicks >= stuckTicksMax(s, peer.index))
+      isOverdue = true
+  if (++s.askedInVainElapsed < s.options.viewChangeTicksMax || !isOverdue) return
   s.askedInVainElapsed = null
   if (s.diverged || s.lastExecuted <= (s.snapshot?.index ?? 0)) return
   out.note({ rule: '5.3', event: 'asked-in-vain', index: s.lastExecuted })
   takeSnapshot(s, out)
+}
+
+/**
+ * A replica executes nothing while it fetches a snapshot, and only its source sees the transfer. So one
+ * that was offered a snapshot also gets the time to fetch it at the minimum bandwidth.
+ */
+function stuckTicksMax(s: State, executed: Index): number {
+  const offered = s.snapshotProof?.[0]
+  const bytes = offered !== undefined && offered.index > executed ? offered.bytes : 0
+  return s.options.viewChangeTicksMax + ticksFor(bytes)
 }
 
 /** Keeps W votes for this replica's own file, which others need to accept it. */

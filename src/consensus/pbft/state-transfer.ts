@@ -4,7 +4,8 @@
  */
 import type { SnapshotMeta } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
-import { release, settle, takeRestoredCheckpoint } from './checkpoint.js'
+import { settle, takeRestoredCheckpoint } from './checkpoint.js'
+import { keptIndicesMax, release } from './compaction.js'
 import { executeCommitted } from './execution.js'
 import type { SnapshotVote } from './messages.js'
 import { clearWaiting } from './requests/quota.js'
@@ -19,27 +20,49 @@ import { mayServe, sendStatus } from './status.js'
  */
 const BEHIND_TICKS_MAX = 25
 
-/** Fetches a certified snapshot if this replica has been behind it for a while. */
+/** A cautious estimate of how fast a snapshot is fetched and restored: about 3 MB a second. */
+const RESTORED_BYTES_PER_TICK = 64 * 1024
+
+/** Fetches a certified snapshot that is ahead, unless batches close the gap at a useful rate. */
 export function tickBehind(s: State, out: PbftOut): void {
+  if (s.fetching?.from === null && !isAhead(s, indexOf(s.fetching.proof))) s.fetching = null
   const newest = newestAhead(s)
   if (newest === null) {
     s.behindElapsed = 0
+    s.behindFrom = undefined
     return
   }
-  s.behindElapsed++
+  if (s.behindElapsed++ === 0) s.behindFrom = s.lastExecuted
   const { fetching } = s
   if (fetching?.from != null) return
   // A transfer continues with the next source at once. When all have failed, the newest snapshot is
   // fetched.
-  const goesOn =
-    fetching !== null && isAhead(s, indexOf(fetching.proof)) && untried(s, fetching).length > 0
-  if (goesOn) return fetch(s, fetching, out)
+  if (fetching !== null && untried(s, fetching).length > 0) return fetch(s, fetching, out)
+  const gap = indexOf(newest) - s.lastExecuted
+  if (s.behindElapsed < waitTicks(s, gap)) return
+  if (!s.diverged && isClosing(s, gap, newest[0]?.bytes ?? 0)) s.behindElapsed = 0
+  else fetch(s, { proof: newest, failed: [], from: null }, out)
+}
+
+/** Returns how long this replica measures its progress before it decides to fetch a snapshot. */
+function waitTicks({ fetching, diverged, options }: State, gap: number): number {
+  if (fetching !== null) return BEHIND_TICKS_MAX
+  if (diverged) return 0
+  // The others probably have the batches. This is long enough to replace a source that withholds them.
+  if (gap <= keptIndicesMax(options)) return Math.max(BEHIND_TICKS_MAX, options.viewChangeTicks)
   // The others have deleted batches so far below their snapshot. Waiting would only bring their next
   // snapshot closer, with which they delete those after this one.
-  const isFar = indexOf(newest) > s.lastExecuted + 2 * s.options.windowIndices
-  const atOnce = (s.diverged || isFar) && fetching === null
-  if (s.behindElapsed < BEHIND_TICKS_MAX && !atOnce) return
-  fetch(s, { proof: newest, failed: [], from: null }, out)
+  return gap > 2 * options.windowIndices ? 0 : BEHIND_TICKS_MAX
+}
+
+/**
+ * Whether the recent rate of batches closes the gap in about the time that the snapshot would take. If any
+ * progress were enough, a faulty source could hold this replica back with one batch in each period.
+ */
+function isClosing(s: State, gap: number, snapshotBytes: number): boolean {
+  const executed = s.lastExecuted - (s.behindFrom ?? s.lastExecuted)
+  const ticksMax = s.options.viewChangeTicksMax + snapshotBytes / RESTORED_BYTES_PER_TICK
+  return executed * ticksMax >= gap * s.behindElapsed
 }
 
 function indexOf(proof: readonly SnapshotVote[] | null): Index {
@@ -109,6 +132,7 @@ export function onSnapshotReceived(
   const proof = s.fetching?.proof ?? null
   const vote = proof?.[0]
   s.fetching = null
+  s.behindElapsed = 0
   if (vote === undefined || vote.index !== snapshot.index || vote.digest !== snapshot.digest)
     return out.note({ rule: '5.3', event: 'fetch-failed', index: snapshot.index })
   s.sourceFailures.delete(from)
@@ -121,6 +145,7 @@ export function onSnapshotReceived(
   s.askedInVainElapsed = null
   s.history = vote.history
   s.restoredThrough = snapshot.index
+  s.keptAfter = snapshot.index
   // If this replica's state had diverged, time and index may go back. The repeated execution has
   // the same times as everywhere.
   s.agreedTime = vote.time

@@ -95,6 +95,15 @@ export interface Fetching {
   readonly from: NodeId | null
 }
 
+/** A replica that asks for batches. */
+interface Lagging {
+  /** Its last executed index, and how often it has reported that index again. */
+  readonly index: Index
+  readonly again: number
+  /** Ticks for which batches have not helped it past that index. Absent: it is not stuck. */
+  stuckTicks?: number | undefined
+}
+
 export interface State {
   readonly id: NodeId
   readonly incarnation: number
@@ -111,7 +120,7 @@ export interface State {
   view: number
   active: boolean
   stable: Stable
-  /** By index, above the last snapshot. Votes are taken in (h, H]. */
+  /** By index, from the batches that are kept below the snapshot. Votes are taken in (h, H]. */
   readonly slots: Map<Index, Slot>
   /** The message that opened the current view; null in view 0. */
   newView: NewView | null
@@ -151,6 +160,8 @@ export interface State {
    * Up to this index the state was fetched from others, and this replica has no digests of its own.
    */
   restoredThrough: Index
+  /** The batches after this index are kept although the snapshot covers them. Absent: none are. */
+  keptAfter?: Index
   /** Bytes executed since a snapshot was due last. */
   executedBytes: number
   /** From the last Tick: the first checkpoint from this index on gets a snapshot. */
@@ -233,18 +244,17 @@ export interface State {
   fetching: Fetching | null
   /** How often each replica has failed as a source since it last succeeded. */
   readonly sourceFailures: Map<NodeId, number>
-  /** Ticks for which W replicas have certified a state ahead of this one. */
+  /** Ticks behind a certified snapshot, since this replica last decided whether to fetch it. */
   behindElapsed: number
+  /** `lastExecuted` when those ticks began. Absent while no certified snapshot is ahead. */
+  behindFrom?: Index | undefined
   /**
    * Ticks since a replica repeated a request that could not be served, without any progress; null
    * if none did.
    */
   askedInVainElapsed: number | null
-  /**
-   * The index at which each replica was last sent batches, and how often it has asked from there
-   * again.
-   */
-  readonly servedFrom: Map<NodeId, { readonly index: Index; readonly again: number }>
+  /** The replicas whose last Status was behind this one. */
+  readonly servedFrom: Map<NodeId, Lagging>
   /** Absent while the primary's proposals arrive. */
   batchSource?: BatchSource | undefined
   statusElapsed: number
@@ -318,6 +328,14 @@ export function unexecuted(s: State): Slot[] {
     }
   } else for (const slot of s.slots.values()) if (slot.index > s.lastExecuted) open.push(slot)
   return open
+}
+
+/**
+ * Whether this replica is on its way to a certified state, by batches or by a snapshot. It is not between
+ * failed attempts to fetch one.
+ */
+export function isCatchingUp({ fetching, behindFrom }: State): boolean {
+  return fetching === null ? behindFrom !== undefined : fetching.from !== null
 }
 
 /** Returns all replicas except this one. */

@@ -118,6 +118,7 @@ export function onStatus(s: State, from: NodeId, m: Status, out: PbftOut): void 
     if (own !== undefined && own.index > m.stable) out.send(from, own)
   }
   if (m.executed < s.lastExecuted) return sendCommitted(s, from, m, out)
+  s.servedFrom.delete(from)
   // A mute replica may lack some of its votes, so it repeats none.
   if (s.mute) return
   if (m.view === s.view && m.active && s.active) repeatVotes(s, from, m.executed, out)
@@ -147,7 +148,7 @@ function helpIntoView(s: State, from: NodeId, m: Status, out: PbftOut): void {
  *    checkpoint becomes stable, and the window fills.
  *
  * A replica whose state differs from that of Q cannot use them either, as it executes nothing until
- * it has their state. In each case a snapshot is due at the current index.
+ * it has their state. In each case a snapshot is due at the current index, if it stays stuck.
  */
 function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
   const { executed } = m
@@ -160,7 +161,8 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     // forgotten in a restart. The batches are still here, so nothing else would announce it.
     offerSnapshot(s, to, executed, out)
   }
-  s.servedFrom.set(to, { index: executed, again })
+  const stuckTicks = isStuck ? (before?.stuckTicks ?? 0) : undefined
+  s.servedFrom.set(to, { index: executed, again, stuckTicks })
   const isFar = executed + s.options.pipelineIndices < s.lastExecuted
   const through = Math.min(executed + s.options.catchUpBatchesMax, s.lastExecuted)
   let bytes = 0

@@ -4,6 +4,7 @@ import type { Input, Tick } from '../contract.js'
 import { NO_FEATURES } from '../features.js'
 import type { NodeId } from '../ids.js'
 import * as Checkpoints from './checkpoint.js'
+import { tickKeptLog } from './compaction.js'
 import { heardFrom, recordView, tickConnectivity } from './connectivity.js'
 import { onEpochEnd } from './epochs.js'
 import { tickChange } from './execution.js'
@@ -134,6 +135,7 @@ function onTick(s: State, input: Tick, out: PbftOut): void {
   ViewChanges.tickViewChange(s, out)
   StateTransfer.tickBehind(s, out)
   Snapshots.tickUnserved(s, out)
+  tickKeptLog(s, out)
   tickChange(s, out)
   Status.tickStatus(s, out)
 }

@@ -17,7 +17,15 @@ import { viewChangeProblem } from './proofs.js'
 import { quorum, weakQuorum } from './quorum.js'
 import { allowanceOf } from './requests/allowance.js'
 import { unanswered } from './requests/quota.js'
-import { isPrimary, others, type PbftOut, primary, type State, unexecuted } from './state.js'
+import {
+  isCatchingUp,
+  isPrimary,
+  others,
+  type PbftOut,
+  primary,
+  type State,
+  unexecuted,
+} from './state.js'
 import { countOnceDurable, signViewChange } from './statements.js'
 import { nextTenure } from './tenure.js'
 import { hasProposedInVain, holdsLate } from './time.js'
@@ -165,7 +173,7 @@ export function tickRequests(s: State, out: PbftOut): void {
  */
 function longestWait(s: State): number {
   // It lacks the state to execute anything, which is no fault of the primary.
-  if (s.fetching?.from != null) return 0
+  if (isCatchingUp(s)) return 0
   let oldest = 0
   for (const waiting of s.waiting.values()) waiting.elapsed++
   for (const { elapsed } of unanswered(s)) oldest = Math.max(oldest, elapsed)

@@ -21,7 +21,7 @@ export async function withProtocol<T>(
 ): Promise<T> {
   if (config.protocol === 'pbft') {
     const { pbftOf } = await host.outside(() => import('./pbft.js'))
-    return use(pbftOf(config, log, version))
+    return use(pbftOf(config, log, version, host.memory.maxBytes))
   }
   const { raftOf } = await host.outside(() => import('./raft.js'))
   return use(raftOf(config, host.memory.maxBytes, hasPages))

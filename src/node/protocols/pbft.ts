@@ -49,6 +49,7 @@ import { SignedReplies } from '../../server/signed-replies.js'
 import type { NodeConfig, PbftKeys } from '../config.js'
 import { initialNames } from '../directory/known.js'
 import { PARTS } from '../directory/storage.js'
+import { logShare, memoryMax } from '../host/memory.js'
 import type { Node } from '../node.js'
 import { admitsForwarded } from '../requests/upgrade-admission.js'
 import { prefixed } from '../status/status.js'
@@ -81,6 +82,7 @@ export function pbftOf(
   config: NodeConfig,
   log: Log,
   machineVersion: number = FIRST_VERSION,
+  memoryBytes: number = memoryMax(),
 ): NodeProtocol<Message, WalRecord> {
   const { pbft: keys } = config
   if (keys === null) throw new NodeError(USAGE, 'PBFT needs keys: a cluster file and a key file')
@@ -90,7 +92,7 @@ export function pbftOf(
   let owner: Node | null = null
   const acceptsVotes = () => core?.state.features.has('maintenanceVotes') === true
   const signing = signingOf(config.name, clusterId, keys, acceptsVotes)
-  const options = optionsOf(config, clusterId, keys.signer)
+  const options = { ...optionsOf(config, clusterId, keys.signer), keepBytes: logShare(memoryBytes) }
   const byzantine = config.enableFaultInjection ? new ByzantineReplica(config.dataDir) : null
   const proofs = () => core?.state.epochs ?? []
   /** The number of epochs that were compared with the cluster file. */
@@ -321,6 +323,7 @@ function optionsOf(config: NodeConfig, clusterId: string, signer: Signer): Optio
     windowIndices: 2 * interval,
     pipelineIndices: Math.min(DEFAULT_OPTIONS.pipelineIndices, interval),
     snapshotIndices: limits.snapshotEntries,
+    keepIndices: limits.keepEntries,
   }
 }
 

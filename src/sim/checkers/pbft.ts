@@ -16,7 +16,13 @@ import { epochOf, quorum } from '../../consensus/pbft/quorum.js'
 import { unanswered } from '../../consensus/pbft/requests/quota.js'
 import { bytesOf } from '../../consensus/pbft/requests/size.js'
 import { batchAt } from '../../consensus/pbft/slot.js'
-import { isReplica, type State, unexecuted, type Waiting } from '../../consensus/pbft/state.js'
+import {
+  isCatchingUp,
+  isReplica,
+  type State,
+  unexecuted,
+  type Waiting,
+} from '../../consensus/pbft/state.js'
 import { PbftMarks } from '../marks/pbft.js'
 import { LostPrimaryChecker } from './lost-primary.js'
 import { Promises } from './promises.js'
@@ -156,7 +162,7 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
       replica.waits = { oldest, view: s.view, ticks: 0, timeoutTicks: s.requestTicks }
       return
     }
-    if (lately + 1 < quorum(s.replicas.length) || s.fetching?.from != null) return
+    if (lately + 1 < quorum(s.replicas.length) || isCatchingUp(s)) return
     waits.ticks++
     waits.timeoutTicks = Math.max(waits.timeoutTicks, s.requestTicks)
     check(

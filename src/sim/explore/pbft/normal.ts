@@ -50,6 +50,7 @@ export function normalise(s: State, setting: Setting, normal: Normal = new WeakS
   s.movedElapsed = 0
   s.primaryElapsed = 0
   s.behindElapsed = 0
+  s.behindFrom = undefined
   s.askedInVainElapsed = null
   s.servedFrom.clear()
   s.served.clear()

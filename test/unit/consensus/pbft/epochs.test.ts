@@ -241,8 +241,11 @@ describe('the next epoch', () => {
       c.settle()
     }
     expect(c.replicas.map(({ core }) => core.state.lastExecuted)).toEqual([8, 8, 8, 8])
-    for (const { core } of c.replicas)
-      core.state.askedInVainElapsed = core.state.options.viewChangeTicksMax
+    for (const { core } of c.replicas) {
+      const stuckTicks = core.state.options.viewChangeTicksMax
+      core.state.askedInVainElapsed = stuckTicks
+      core.state.servedFrom.set('n4', { index: 0, again: 1, stuckTicks })
+    }
     c.pass(1)
     expect(c.replicas.map(({ core }) => core.state.snapshot?.index)).toEqual([8, 8, 8, 8])
     for (const replica of c.replicas) replica.crash()

@@ -122,8 +122,11 @@ it('a needless request causes no snapshot under load, and one per state on an id
       cluster.pass(1)
     }
   }
-  // Nobody certifies the state of n1, so its file is not proven.
-  cluster.tamper = (flight) => (flight.message.type === 'SnapshotVote' ? [] : [flight])
+  // Nobody certifies the state of n1, so its file is not proven. n4 never reports its true index.
+  cluster.tamper = (flight) => {
+    const { type } = flight.message
+    return type === 'SnapshotVote' || (type === 'Status' && flight.from === 'n4') ? [] : [flight]
+  }
   for (let i = 0; i < 10; i++) {
     cluster.ask(['n1'])
     cluster.settle()

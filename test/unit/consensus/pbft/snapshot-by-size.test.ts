@@ -16,7 +16,8 @@ function ask(cluster: PbftCluster, times: number): void {
 }
 
 it('all replicas take a snapshot at the first checkpoint after so many bytes', () => {
-  const cluster = new PbftCluster(4, { snapshotIndices: 1_000, snapshotBytes: SNAPSHOT_BYTES })
+  const limits = { snapshotBytes: SNAPSHOT_BYTES, keepBytes: SNAPSHOT_BYTES / 4 }
+  const cluster = new PbftCluster(4, { snapshotIndices: 1_000, ...limits })
   ask(cluster, 7)
   expect(snapshots(cluster)).toEqual([0, 0, 0, 0])
   ask(cluster, 1)

@@ -1,0 +1,77 @@
+/**
+ * Drops the batches that a snapshot covers, except the newest ones. Otherwise a replica that has missed
+ * a few batches just before a snapshot would have to fetch and restore the whole state.
+ */
+import type { Index } from '../ids.js'
+import { bytesOfEncoded } from './encoding.js'
+import type { Options } from './options.js'
+import { bytesOf } from './requests/size.js'
+import type { Slot } from './slot.js'
+import { highWatermark, type PbftOut, type State } from './state.js'
+
+/** Approximate memory for each commit of a kept batch, including its share of the slot. */
+const COMMIT_BYTES = 768
+
+/** Returns the maximum number of batches that are kept below a snapshot. */
+export function keptIndicesMax({ keepIndices = 0, snapshotIndices }: Options): number {
+  return Math.min(keepIndices, Math.ceil(snapshotIndices / 2))
+}
+
+/** Returns the last index that is not kept below this replica's snapshot. */
+export function compactionPoint(s: State): Index {
+  let index = s.snapshot?.index ?? 0
+  if (needsSpace(s)) return index
+  const lowest = Math.max(s.keptAfter ?? 0, index - keptIndicesMax(s.options))
+  for (let budget = s.options.keepBytes ?? 0; index > lowest; index--) {
+    const bytes = memoryOf(s.slots.get(index))
+    if (bytes === null || bytes > budget) break
+    budget -= bytes
+  }
+  return index
+}
+
+/** Returns null if the slot cannot be served, because it lacks its batch or its commits. */
+function memoryOf(slot: Slot | undefined): number | null {
+  const commits = slot?.committed ?? []
+  const batch = commits[0] && slot?.batches.get(commits[0].digest)
+  if (batch === undefined) return null
+  const batchBytes = batch instanceof Uint8Array ? bytesOfEncoded(batch) : bytesOf(batch)
+  return batchBytes + COMMIT_BYTES * commits.length
+}
+
+/** Frees the kept batches when the host needs their disk space. */
+export function tickKeptLog(s: State, out: PbftOut): void {
+  const index = s.snapshot?.index ?? 0
+  if (!needsSpace(s) || (s.keptAfter ?? index) === index) return
+  s.keptAfter = index
+  release(s, out)
+}
+
+function needsSpace({ snapshotWanted = 0 }: State): boolean {
+  return snapshotWanted > 0
+}
+
+/** Releases the log that is stable, covered by the snapshot, and not kept for other replicas. */
+export function release(s: State, out: PbftOut): void {
+  dropFarAboveWindow(s)
+  const covered = Math.min(s.snapshot?.index ?? 0, s.stable.index)
+  if (covered === 0) return
+  const through = Math.min(covered, s.keptAfter ?? covered)
+  out.release(through)
+  // The last interval always stays in memory, for replicas that are slightly behind.
+  const needless = Math.min(through, s.stable.index - s.options.checkpointInterval)
+  for (const [index, slot] of s.slots) if (index <= needless && slot.executed) s.slots.delete(index)
+}
+
+/**
+ * While a replica catches up with a busy cluster, each checkpoint may be outdated before it gets
+ * there, so h stays behind. It has voted on nothing above H, and its snapshot covers these slots.
+ */
+export function dropFarAboveWindow(s: State): void {
+  const { windowIndices, checkpointInterval } = s.options
+  const from = highWatermark(s) + windowIndices
+  const through = (s.snapshot?.index ?? 0) - checkpointInterval
+  if (through <= from) return
+  for (const [index, slot] of s.slots)
+    if (index > from && index <= through && slot.executed) s.slots.delete(index)
+}
