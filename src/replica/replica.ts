@@ -54,7 +54,7 @@ export type Recording<M> = Omit<RecorderSetup<M>, 'self' | 'clock' | 'timing' | 
 
 export interface ReplicaSetup<M extends { readonly type: string }, R> extends Surroundings {
   readonly consensus: Consensus<M, R>
-  readonly storage: Pick<Storage<R>, 'wal' | 'snapshots' | 'snapshotDisk' | 'records'> & {
+  readonly storage: Pick<Storage<R>, 'wal' | 'snapshots' | 'trees' | 'snapshotDisk' | 'records'> & {
     readonly commitFile: Pick<Storage<R>['commitFile'], 'found' | 'write' | 'tick'>
   }
   readonly recovered: Recovered<M, R>
@@ -119,7 +119,7 @@ export class Replica<M extends { readonly type: string }, R> {
       received: (...what: Parameters<Driver<M, R>['snapshotReceived']>) =>
         this.driver.snapshotReceived(...what),
     }
-    const { snapshots: store } = storage
+    const { snapshots: store, trees } = storage
     const { parts } = consensus
     this.neededSnapshot = parts === undefined ? snapshotIndex : 0
     // PBFT's replicas certify the digest of a snapshot, and their pages differ.
@@ -143,9 +143,9 @@ export class Replica<M extends { readonly type: string }, R> {
     })
     const fetcher = stretched(limits.fetcher ?? FETCHER_LIMITS, timing.electionTimeoutMs)
     this.transfer =
-      parts === undefined
+      trees === null
         ? null
-        : new StateTransfer({ ...setup, snapshots, owner, parts, limits: fetcher })
+        : new StateTransfer({ ...setup, snapshots, owner, trees, limits: fetcher })
     this.queue = new MachineQueue(this.machine, snapshots, setup)
     const { tickMs, heartbeatMs, electionTimeoutMs } = timing
     this.#succession = new Succession(setup.leaderPriority ?? 0, electionTimeoutMs)

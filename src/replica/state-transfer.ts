@@ -9,14 +9,14 @@ import type { SnapshotOwner } from './snapshots/setup.js'
 import type { Snapshots } from './snapshots.js'
 import { Fetcher, type FetcherLimits } from './state-transfer/fetcher.js'
 import { PartServer } from './state-transfer/part-server.js'
-import type { Hashing } from './state-transfer/tree.js'
+import type { TreeCache } from './state-transfer/tree-cache.js'
 import type { Peers, Surroundings } from './surroundings.js'
 
 interface StateTransferSetup extends Surroundings {
   readonly peers: Pick<Peers, 'askPart' | 'leaveParts'>
   readonly snapshots: Pick<Snapshots, 'incoming' | 'outgoing'>
   readonly owner: SnapshotOwner
-  readonly parts: Hashing
+  readonly trees: TreeCache
   readonly limits: FetcherLimits | undefined
 }
 
@@ -25,7 +25,7 @@ export class StateTransfer {
   readonly #partServer: PartServer
   readonly #fetcher: Fetcher
 
-  constructor({ peers, snapshots, owner, parts, limits, ...around }: StateTransferSetup) {
+  constructor({ peers, snapshots, owner, trees, limits, ...around }: StateTransferSetup) {
     const { clock } = around
     this.#around = around
     this.#partServer = new PartServer(
@@ -34,7 +34,7 @@ export class StateTransfer {
         open: (index, done) => snapshots.outgoing.openParts(index, done),
         soon: (task) => clock.soon(task),
       },
-      parts,
+      trees,
     )
     this.#fetcher = new Fetcher(
       {
@@ -44,9 +44,10 @@ export class StateTransfer {
           peers.askPart(from, fromHex(snapshot) ?? EMPTY, fromHex(part) ?? EMPTY),
         leave: (from) => peers.leaveParts(from),
         received: (from, target) => owner.received(from, target),
+        now: () => clock.now(),
         after: (ms, task) => clock.after(ms, task),
       },
-      parts,
+      trees.hashing,
       limits,
     )
   }

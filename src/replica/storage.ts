@@ -15,6 +15,7 @@ import { CommitFile } from './commit-file.js'
 import { EndingDisk } from './ending-disk.js'
 import { damaged, dataRefused, diskFailed, NodeError } from './errors.js'
 import { type Hashing, TreeHasher } from './state-transfer/tree.js'
+import { TreeCache } from './state-transfer/tree-cache.js'
 import type { Clock, Consensus, Surroundings } from './surroundings.js'
 
 /** Names in the directory. */
@@ -54,6 +55,8 @@ export interface Storage<R> {
   >
   readonly commitFile: CommitFile
   readonly snapshots: SnapshotStore
+  /** The hash trees of the latest snapshots. Null unless they are transferred in parts. */
+  readonly trees: TreeCache | null
   readonly snapshotDisk: EndingDisk
   /**
    * The log's records in order, with a Lost record for each damaged part. Emptied once the replica
@@ -101,14 +104,14 @@ export function openStorage<M extends { readonly type: string }, R>(
       CommitFile.open(disk, place, events, (commitFile) => {
         if (commitFile instanceof NodeError) return giveUp(commitFile)
         const snapshotDisk = new EndingDisk(disk, clock)
+        const trees = consensus.parts === undefined ? null : new TreeCache(consensus.parts)
         openSnapshots(
-          { ...setup, disk: snapshotDisk },
-          consensus.parts,
+          { ...setup, disk: snapshotDisk, newHasher: trees?.newHasher ?? newHasher },
           clock,
           (failed, snapshots) =>
             snapshots === null
               ? commitFile.close(() => giveUp(diskFailed(String(failed?.message))))
-              : done({ wal, commitFile, snapshots, snapshotDisk, records, damage, isAlone }),
+              : done({ wal, commitFile, snapshots, trees, snapshotDisk, records, damage, isAlone }),
         )
       })
     })
@@ -156,13 +159,12 @@ function* decode<M extends { readonly type: string }, R>(
 
 function openSnapshots(
   { disk, directory, newHasher, mayTake, verifiedBytesMax }: StorageSetup,
-  parts: Hashing | undefined,
   clock: Clock,
   done: Done<SnapshotStore>,
 ): void {
   const folder = `${directory}/${SNAPSHOT_FOLDER}`
   const store = new SnapshotStore(disk, folder, {
-    newHasher: snapshotHasher(newHasher, parts),
+    newHasher,
     soon: (task) => clock.soon(task),
     mayTake,
     verifiedBytesMax,

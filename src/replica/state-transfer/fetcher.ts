@@ -26,6 +26,8 @@ export interface FetcherPorts {
   /** Requests nothing more from this peer for now. */
   leave(from: NodeId): void
   received(from: NodeId, target: SnapshotMeta): void
+  /** Monotonic time (ms). */
+  now(): number
   /** Runs a task once, later. */
   after(ms: number, task: () => void): void
 }
@@ -38,9 +40,9 @@ export interface FetcherLimits {
   readonly window: number
   /** Time after which a part is requested again. */
   readonly againMs: number
-  /** Time in which a source must deliver a window of parts, or everything that was requested. */
+  /** Longest wait for one part. Like `turnMs`, it excludes the time of this node's own work. */
   readonly sourceTimeoutMs: number
-  /** Time after which another source is used, so that a deliberately slow one costs no more. */
+  /** Total wait after which another source is used, so that a deliberately slow one costs no more. */
   readonly turnMs: number
   /** Time for which received parts are kept for another attempt. */
   readonly keepMs: number
@@ -61,13 +63,14 @@ export type FetchProblem =
 interface SourceAttempt {
   readonly from: NodeId
   readonly failed: (why: FetchProblem) => void
-  readonly asked: Set<PartName>
-  /** Parts received since its progress was last checked. */
-  brought: number
-  /** Whether a part has arrived since the last look for lost ones. */
+  /** The outstanding parts, oldest first, each with the value of `waitedMs` when it was requested. */
+  readonly asked: Map<PartName, number>
+  /** Whether a part has arrived since the last check for lost ones. */
   isDelivering: boolean
-  lookedMs: number
-  elapsedMs: number
+  /** Time for which the transfer could do nothing but wait for this source. */
+  waitedMs: number
+  /** When `waitedMs` was last updated. */
+  countedAt: number
 }
 
 interface Transfer {
@@ -108,15 +111,13 @@ export class Fetcher {
   fetch(from: NodeId, target: SnapshotMeta, failed: (why: FetchProblem) => void): void {
     this.#giveUp('replaced')
     if (this.#transfer !== null && this.#transfer.target.digest !== target.digest) this.#drop()
-    const asked = new Set<PartName>()
-    const attempt = {
+    const attempt: SourceAttempt = {
       from,
       failed,
-      asked,
-      brought: 0,
+      asked: new Map(),
       isDelivering: false,
-      lookedMs: 0,
-      elapsedMs: 0,
+      waitedMs: 0,
+      countedAt: this.#ports.now(),
     }
     this.#attempt = attempt
     if (this.#transfer === null) this.#begin(from, target)
@@ -134,6 +135,7 @@ export class Fetcher {
     // An answer to an earlier attempt, or a duplicate.
     if (attempt?.from !== from || !attempt.asked.has(name) || plan === undefined || file === null)
       return
+    this.#countWait()
     if (part === null) return this.#giveUp('not available')
     if (!plan.take(name, part)) {
       this.counts.wrong++
@@ -141,7 +143,6 @@ export class Fetcher {
     }
     attempt.asked.delete(name)
     attempt.isDelivering = true
-    attempt.brought++
     this.counts.fetched++
     this.#goOn()
   }
@@ -160,6 +161,7 @@ export class Fetcher {
     this.#ports.openTarget(target, (file) => {
       if (this.#transfer !== transfer) return file?.abort()
       if (file === null) return this.#unwritable()
+      this.#countWait()
       transfer.file = file
       transfer.busy = false
       this.#goOn()
@@ -200,6 +202,7 @@ export class Fetcher {
     transfer.busy = true
     act(() => {
       if (this.#transfer !== transfer) return
+      this.#countWait()
       transfer.busy = false
       this.#goOn()
     })
@@ -208,30 +211,40 @@ export class Fetcher {
   #ask({ target }: Transfer, name: PartName): void {
     const attempt = this.#attempt
     if (this.#closed || attempt === null || attempt.asked.has(name)) return
-    attempt.asked.add(name)
+    attempt.asked.set(name, attempt.waitedMs)
     this.#ports.ask(attempt.from, target.digest, name)
   }
 
   /** Requests lost parts again, and abandons a source that delivers too little. */
   #watch(attempt: SourceAttempt): void {
-    const { window, againMs, sourceTimeoutMs, turnMs } = this.#limits
+    const { againMs, sourceTimeoutMs, turnMs } = this.#limits
     this.#ports.after(againMs, () => {
       if (this.#closed || this.#attempt !== attempt) return
-      attempt.elapsedMs += againMs
-      const waits = attempt.asked.size > 0
-      if (waits && attempt.elapsedMs >= turnMs) return this.#giveUp('slow')
-      if (attempt.elapsedMs - attempt.lookedMs >= sourceTimeoutMs) {
-        if (waits && attempt.brought < window) return this.#giveUp('silent')
-        attempt.lookedMs = attempt.elapsedMs
-        attempt.brought = 0
-      }
+      this.#countWait()
+      const { from, asked, waitedMs } = attempt
+      const [oldest = waitedMs] = asked.values()
+      if (asked.size > 0 && waitedMs >= turnMs) return this.#giveUp('slow')
+      if (waitedMs - oldest >= sourceTimeoutMs) return this.#giveUp('silent')
       const target = this.#transfer?.target
       // While parts arrive, the others are behind them on the same stream.
-      if (target !== undefined && !attempt.isDelivering)
-        for (const name of attempt.asked) this.#ports.ask(attempt.from, target.digest, name)
+      if (target !== undefined && !attempt.isDelivering && waitedMs - oldest >= againMs / 2)
+        for (const name of asked.keys()) this.#ports.ask(from, target.digest, name)
       attempt.isDelivering = false
       this.#watch(attempt)
     })
+  }
+
+  /**
+   * Charges the source with the time since the last call, unless this node was busy with its files.
+   * `#watch` calls this in each period, so any longer time is a stall of this process.
+   */
+  #countWait(): void {
+    const attempt = this.#attempt
+    if (attempt === null) return
+    const now = this.#ports.now()
+    if (this.#transfer?.busy === false)
+      attempt.waitedMs += Math.min(now - attempt.countedAt, this.#limits.againMs)
+    attempt.countedAt = now
   }
 
   #finish(transfer: Transfer, file: TargetFile): void {

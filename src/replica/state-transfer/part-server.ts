@@ -1,10 +1,10 @@
 /**
- * Serves parts of snapshots to peers. The hash tree of a snapshot is built once, when its first
- * part is requested, and its file stays open while parts are requested, even if there is a newer
- * snapshot.
+ * Serves parts of snapshots to peers. A file stays open while its parts are requested, even if there is
+ * a newer snapshot. Its hash tree is built from the file only if the cache has lost it.
  */
 import type { Index } from '../../consensus/ids.js'
-import { chunkPart, type Hashing, type PartName, type Tree, TreeHasher } from './tree.js'
+import { chunkPart, type PartName, type Tree, TreeHasher } from './tree.js'
+import type { TreeCache } from './tree-cache.js'
 
 /** An open snapshot file. Its content is verified against the file's checksums before it is returned. */
 export interface OpenFile {
@@ -39,7 +39,7 @@ const PIECE_BYTES = 64 * 1024
 const WAITING_MAX = 256
 
 /**
- * An unreadable snapshot is tried again after this number of requests, since each try reads the
+ * An unreadable snapshot is tried again after this number of requests, since each try may read the
  * whole file.
  */
 const REQUESTS_UNTIL_RETRY = 32
@@ -48,14 +48,14 @@ type PartDone = (part: Uint8Array | null) => void
 
 export class PartServer {
   readonly #ports: PartServerPorts
-  readonly #hashing: Hashing
+  readonly #trees: TreeCache
   /** Least recently used first. */
   #snapshots: ServedSnapshot[] = []
   #unreadable: { readonly index: Index; requests: number } | null = null
 
-  constructor(ports: PartServerPorts, hashing: Hashing) {
+  constructor(ports: PartServerPorts, trees: TreeCache) {
     this.#ports = ports
-    this.#hashing = hashing
+    this.#trees = trees
   }
 
   /** Calls `done` with a part of the snapshot with this digest, or with null if it is not available. */
@@ -106,7 +106,6 @@ export class PartServer {
   }
 
   #make(snapshot: ServedSnapshot, file: OpenFile): void {
-    const hasher = new TreeHasher(this.#hashing)
     const end = (tree: Tree | null): void => {
       // The content does not match the digest in the header, or the snapshot is not served any more.
       if (tree?.digest === file.digest && this.#snapshots.includes(snapshot))
@@ -114,6 +113,9 @@ export class PartServer {
       file.close()
       this.#made(snapshot, null)
     }
+    const cached = this.#trees.get(file.digest)
+    if (cached !== null) return end(cached)
+    const hasher = new TreeHasher(this.#trees.hashing)
     const next = (at: number): void => {
       if (!this.#snapshots.includes(snapshot)) return end(null)
       if (at >= file.bytes) return end(hasher.tree())

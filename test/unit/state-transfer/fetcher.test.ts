@@ -3,14 +3,14 @@
  * silent and slow ones.
  */
 import { describe, expect, it } from 'vitest'
-import { concat } from '../../../src/base/bytes.js'
+import { concat, toHex } from '../../../src/base/bytes.js'
 import { nextInt, seededRandom } from '../../../src/base/random.js'
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
 import { Snapshots } from '../../../src/replica/snapshots.js'
 import { Fetcher, type FetcherLimits } from '../../../src/replica/state-transfer/fetcher.js'
 import { PartServer } from '../../../src/replica/state-transfer/part-server.js'
 import type { PartName } from '../../../src/replica/state-transfer/tree.js'
-import { TreeHasher } from '../../../src/replica/state-transfer/tree.js'
+import { TreeCache } from '../../../src/replica/state-transfer/tree-cache.js'
 import { MemoryFileSystem } from '../../../src/wal/memory-file-system.js'
 import { SnapshotStore } from '../../../src/wal/snapshot-store.js'
 import { simulatedSurroundings } from '../../support/surroundings.js'
@@ -53,13 +53,20 @@ class Node {
   readonly partServer: PartServer
   readonly fs: MemoryFileSystem
   snapshot: SnapshotMeta | null = null
-  /** Number of parts that it has sent. */
-  served = 0
+  readonly trees = new TreeCache(HASHING)
+  /** The duration of each disk operation, and their number. */
+  diskMs = 0
+  operations = 0
 
   constructor(turns: Turns) {
-    this.fs = new MemoryFileSystem({ soon: (_operation, _path, task) => turns.after(0, task) })
+    this.fs = new MemoryFileSystem({
+      soon: (_operation, _path, task) => {
+        this.operations++
+        turns.after(this.diskMs, task)
+      },
+    })
     this.store = new SnapshotStore(this.fs, '/snap', {
-      newHasher: () => new TreeHasher(HASHING),
+      newHasher: this.trees.newHasher,
       soon: (task) => turns.after(0, task),
     })
     const { around } = simulatedSurroundings()
@@ -75,7 +82,7 @@ class Node {
         open: (index, done) => this.snapshots.outgoing.openParts(index, done),
         soon: (task) => turns.after(0, task),
       },
-      HASHING,
+      this.trees,
     )
   }
 
@@ -121,6 +128,7 @@ function fetching(content: Uint8Array, answers: { [id: string]: Answer }, own?: 
       received: (from) => {
         receivedFrom = from
       },
+      now: () => turns.now,
       after: (ms, task) => turns.after(ms, task),
     },
     HASHING,
@@ -294,6 +302,24 @@ describe('a source that', () => {
 })
 
 describe('the fetcher', () => {
+  it('does not blame a source for its own slow disk', () => {
+    const { run, self, failures, turns } = fetching(randomBytes(1, 6_000), {
+      a: (part) => ({ part, afterMs: 30 }),
+    })
+    self.diskMs = 130
+    expect(run(['a'])).toBe('a')
+    expect(turns.now).toBeGreaterThan(2 * LIMITS.turnMs)
+    expect(failures).toEqual([])
+  })
+
+  it('does not blame a distant source from which it needs few parts', () => {
+    const own = randomBytes(1, 6_000)
+    const distant: Answer = (part) => ({ part, afterMs: 110 })
+    const { run, failures } = fetching(own.with(3_000, own[3_000]! ^ 1), { a: distant }, own)
+    expect(run(['a'])).toBe('a')
+    expect(failures).toEqual([])
+  })
+
   it('starts again for another snapshot and keeps nothing of the previous one', () => {
     const content = randomBytes(1, 6_000)
     const { fetcher, target, self, turns, source } = fetching(content, { b: HONEST, s: SILENT })
@@ -316,6 +342,21 @@ describe('the fetcher', () => {
 })
 
 describe('the part server', () => {
+  it('reads no content to serve the tree of a snapshot that it has written', () => {
+    const [small, large] = [1_000, 140_000].map((bytes) => {
+      const turns = new Turns()
+      const node = new Node(turns)
+      const { digest } = node.hold(turns, 70, randomBytes(1, bytes))
+      const served: unknown[] = []
+      node.operations = 0
+      node.partServer.partOf(digest, digest, (part) => served.push(part))
+      while (turns.step(turns.now));
+      expect(served).toEqual([expect.any(Uint8Array)])
+      return node.operations
+    })
+    expect(large).toBe(small)
+  })
+
   it('continues to serve a snapshot that a newer one has replaced', () => {
     const content = randomBytes(1, 6_000)
     const turns = new Turns()
@@ -333,16 +374,19 @@ describe('the part server', () => {
     expect(told).toEqual([tree.node(first.digest), tree.node(first.digest)])
   })
 
-  it('serves nothing of an unknown snapshot or a damaged file', () => {
+  it('serves nothing of an unknown snapshot, and no corrupted chunk', () => {
     const turns = new Turns()
     const node = new Node(turns)
     const { digest } = node.hold(turns, 70, randomBytes(1, 6_000))
+    const tree = node.trees.get(digest)!
+    let chunk = digest
+    while (tree.chunk(chunk) === null) chunk = toHex(tree.node(chunk)!.subarray(1, 33))
     const told: (Uint8Array | null)[] = []
     node.partServer.partOf('00'.repeat(32), digest, (part) => told.push(part))
     node.fs.alter('/snap/snap-00000000000046.snap', 500, (bytes) => {
       bytes[0] = (bytes[0] ?? 0) ^ 1
     })
-    node.partServer.partOf(digest, digest, (part) => told.push(part))
+    node.partServer.partOf(digest, chunk, (part) => told.push(part))
     while (turns.step(turns.now));
     expect(told).toEqual([null, null])
   })

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import type { SnapshotMeta } from '../../../src/consensus/contract.js'
 import { FETCHER_LIMITS, Fetcher } from '../../../src/replica/state-transfer/fetcher.js'
 import { PartServer } from '../../../src/replica/state-transfer/part-server.js'
+import { TreeCache } from '../../../src/replica/state-transfer/tree-cache.js'
 import { HASHING, randomBytes, treeOf } from './support.js'
 
 const content = randomBytes(1, 5_000)
@@ -25,6 +26,7 @@ function fetching() {
       ask: () => {},
       leave: () => {},
       received: () => {},
+      now: () => now,
       after: (ms, task) => due.push({ at: now + ms, task }),
     },
     HASHING,
@@ -94,7 +96,7 @@ it('does not open an unreadable snapshot again for each part', async () => {
       },
       soon: setImmediate,
     },
-    HASHING,
+    new TreeCache(HASHING),
   )
   for (let i = 0; i < 100; i++)
     expect(await new Promise((done) => partServer.part('11'.repeat(32), done))).toBeNull()

@@ -28,6 +28,7 @@ it('a late write of an abandoned transfer does not affect the next one', () => {
       ask: (_, __, part) => void asked.push(part),
       leave: () => {},
       received: () => {},
+      now: () => 0,
       after: (ms, task) => void (ms === 0 && tasks.push(task)),
     },
     HASHING,

@@ -13,6 +13,7 @@ import { nodeFileSystem } from '../../../src/node/host/file-system.js'
 import { Life } from '../../../src/node/life.js'
 import { Snapshots } from '../../../src/replica/snapshots.js'
 import { CUTTING } from '../../../src/replica/state-transfer/cutter.js'
+import { TreeCache } from '../../../src/replica/state-transfer/tree-cache.js'
 import { FETCHER_LIMITS } from '../../../src/replica/state-transfer/fetcher.js'
 import { type Hashing, TreeHasher } from '../../../src/replica/state-transfer/tree.js'
 import { StateTransfer } from '../../../src/replica/state-transfer.js'
@@ -94,7 +95,8 @@ async function newRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): P
     }
     const snapshots = new Snapshots({ ...around, store, owner })
     const limits = { ...FETCHER_LIMITS, againMs: 50, sourceTimeoutMs }
-    const setup = { peers: node.communicator, snapshots, owner, parts: hashing, limits }
+    const trees = new TreeCache(hashing)
+    const setup = { peers: node.communicator, snapshots, owner, trees, limits }
     transfers.set(id, new StateTransfer({ ...around, ...setup }))
     nodes.set(id, await node.start())
   }
