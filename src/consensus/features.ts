@@ -59,6 +59,8 @@ export const FEATURES = {
   leaseGrace: '0.6.0',
   /** Administrative changes that Q PBFT replicas sign, their counter in a snapshot, and built-in roles. */
   governance: '0.7.0',
+  /** The frames of the store's whole snapshots end at keys that a hash selects, which changes their digest. */
+  keyedFrames: '0.7.0',
 } as const satisfies { readonly [name: string]: string }
 
 /** The name of a feature. */

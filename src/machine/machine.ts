@@ -261,7 +261,7 @@ export class SessionMachine {
    * `return`. Each piece is valid until the next one is pulled.
    */
   snapshot(): IterableIterator<Uint8Array> {
-    return this.#around(this.#inner.snapshot())
+    return this.#around(pagesOf(this.#inner)?.snapshot(this.#features) ?? this.#inner.snapshot())
   }
 
   /**

@@ -25,7 +25,7 @@ import { needsVersion } from './identity.js'
 import type { MachineLimits } from './limits.js'
 import { SessionsReader, writeSessions } from './session-records.js'
 import { Sessions, type SessionsView } from './sessions.js'
-import { demand, demandBytes, type MachineSteps, SnapshotError } from './state-machine.js'
+import { demand, demandBytes, type MachineSteps, NO_CHUNK, SnapshotError } from './state-machine.js'
 import { decodeTally, encodeTally, NO_VOTES, type Tally } from './tally.js'
 
 const MAGIC = utf8Encode('QRM1')
@@ -129,7 +129,8 @@ function* writePieces(
   for (const batch of writeSessions(view, snapshotBatchBytes)) yield* frames.frame(SESSIONS, batch)
   for (let next = first; next.done !== true; next = chunks.next()) {
     demandBytes(next.value, 'snapshot')
-    yield* frames.frame(CHUNK, next.value)
+    if (next.value === NO_CHUNK) yield NO_CHUNK
+    else yield* frames.frame(CHUNK, next.value)
   }
   yield frames.end()
 }

@@ -143,8 +143,13 @@ export interface Checkpoint<Chunks = Iterable<Uint8Array>> {
   readonly chunks: Chunks
 }
 
+/** Ends a step of a snapshot without adding a frame. It is compared by identity, as chunks may be empty. */
+export const NO_CHUNK: Uint8Array = new Uint8Array(0)
+
 /** A state machine that can write what has changed instead of its whole state. */
 export interface PagedMachine {
+  /** As `StateMachine.snapshot`, in the format that the features allow. It may yield `NO_CHUNK`. */
+  snapshot(features: Features): Iterable<Uint8Array>
   /** `unreadable`: the digests of files that it must not refer to. */
   checkpointPages(unreadable: ReadonlySet<string>): Checkpoint
   restorePages(chunks: Iterable<Uint8Array>, stored: StoredPages): Steps<void>

@@ -29,7 +29,7 @@ export function machineSnapshot(
   features: Features = featuresOf(store),
 ): IterableIterator<Uint8Array> {
   const place = { appliedIndex: index, time: 0, ordinal: ordinalOf(store.hash()), features }
-  return withoutSessions(place, new SnapshotView(store, () => {}))
+  return withoutSessions(place, new SnapshotView(store, () => {}, features))
 }
 
 /** The same for an embedder's machine, whose time goes on. The old replicas' votes do not count. */

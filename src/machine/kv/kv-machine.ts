@@ -360,10 +360,11 @@ export class KvMachine implements StateMachine, MachineSteps, PagedMachine {
     return yield* runCommand(store, command, this.#runContext(caller, context, store.revision))
   }
 
-  snapshot(): Iterable<Uint8Array> {
-    const view: SnapshotView = new SnapshotView(this.#store, () => {
+  snapshot(features?: Features): Iterable<Uint8Array> {
+    const onClose = (): void => {
       this.#views = this.#views.filter((open) => open !== view)
-    })
+    }
+    const view = new SnapshotView(this.#store, onClose, features)
     this.#views.push(view)
     if (this.#views.length > this.#store.limits.snapshotsMax) this.#views[0]?.supersede()
     return view

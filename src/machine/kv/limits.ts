@@ -35,7 +35,7 @@ export interface KvLimits {
    * Optional, as programs of 0.2.0 have limits without it.
    */
   readonly stepKeys?: number
-  /** A chunk of a snapshot ends after so many bytes or keys. */
+  /** One step of a snapshot ends after at most so many bytes or keys (chunk-writer.ts). */
   readonly snapshotChunkBytes: number
   readonly snapshotChunkKeys: number
   /** Maximum number of open snapshots, as each keeps garbage. One more closes the oldest. */

@@ -8,11 +8,13 @@
  * collection until it is closed. A checkpoint has the table of its pages instead.
  */
 import { assert } from '../../base/assert.js'
-import { latin1Encode } from '../../base/latin1.js'
+import { latin1Decode, latin1Encode } from '../../base/latin1.js'
 import { utf8Encode } from '../../base/utf8.js'
 import { Writer } from '../../base/varint.js'
+import type { Features } from '../../consensus/features.js'
 import { writeAuth } from '../auth/records.js'
 import { type Checkpoint, demand } from '../state-machine.js'
+import { ChunkWriter } from './chunk-writer.js'
 import { PagedVersions } from './paged-versions.js'
 import { CHUNK, FLAG_DELETED, FLAG_LEASE, MAGIC } from './snapshot-format.js'
 import type { Store } from './store.js'
@@ -34,12 +36,13 @@ export class SnapshotView implements IterableIterator<Uint8Array> {
   #close: (() => void) | null
   #superseded = false
 
-  /** `onClose` is called once. */
-  constructor(store: Store, onClose: () => void) {
+  /** `onClose` is called once. `features`: those of the state that is captured. */
+  constructor(store: Store, onClose: () => void, features?: Features) {
     const { revision, compactRevision } = store
-    this.#chunks = capture(store, function* (out) {
-      const bases = yield* writeBases(store, compactRevision, out)
-      return { bases, events: yield* writeEvents(store, { compactRevision, revision }, out) }
+    const isKeyed = features?.has('keyedFrames') === true
+    this.#chunks = capture(store, isKeyed, function* (chunk) {
+      const bases = yield* writeBases(store, compactRevision, chunk)
+      return { bases, events: yield* writeEvents(store, { compactRevision, revision }, chunk) }
     })
     store.pin(compactRevision)
     this.#close = () => {
@@ -79,7 +82,7 @@ export function checkpointOf(store: Store, unreadable: ReadonlySet<string>): Che
   assert(versions instanceof PagedVersions, 'a checkpoint of a store without pages')
   const trees = versions.writeHead(new Writer().byte(TREES)).finish()
   const pages = versions.pages.checkpoint(unreadable)
-  const chunks = capture(store, function* () {
+  const chunks = capture(store, false, function* () {
     yield trees
     yield* pages.table(PAGES)
     return { bases: 0, events: 0 }
@@ -88,24 +91,26 @@ export function checkpointOf(store: Store, unreadable: ReadonlySet<string>): Che
 }
 
 /** Captures everything but the versions at once. */
-function capture(store: Store, writeVersions: (out: Writer) => Chunks<Written>): Chunks {
+function capture(
+  store: Store,
+  isKeyed: boolean,
+  writeVersions: (chunk: ChunkWriter) => Chunks<Written>,
+): Chunks {
   const { revision, compactRevision } = store
   const { snapshotChunkBytes } = store.limits
   const hash = store.hash()
   const leases = store.leases.capture()
   const alarms = store.alarms.list()
   const users = store.auth.untouched ? [] : writeAuth(store.auth.capture())
-  // One buffer for all chunks. The last value of a chunk may exceed its size.
-  const out = new Writer(snapshotChunkBytes + 1024)
+  const chunk = new ChunkWriter(snapshotChunkBytes, isKeyed)
+  const { out } = chunk
   function* list<T>(kind: number, items: Iterable<T>, write: (item: T) => void): Chunks {
-    out.restart().byte(kind)
+    chunk.begin(kind)
     for (const item of items) {
       write(item)
-      if (out.length < snapshotChunkBytes) continue
-      yield out.finish()
-      out.restart().byte(kind)
+      if (chunk.isComplete) yield* chunk.flush()
     }
-    if (out.length > 1) yield out.finish()
+    if (!chunk.isEmpty) yield* chunk.flush()
   }
   function* chunks(): Chunks {
     out.restart().byte(HEADER).raw(MAGIC).varint(revision)
@@ -113,61 +118,71 @@ function capture(store: Store, writeVersions: (out: Writer) => Chunks<Written>):
       .varint(compactRevision + 1)
       .chunk(utf8Encode(hash))
       .finish()
-    const { bases, events } = yield* writeVersions(out)
-    yield* list(LEASES, leases, ({ id, ttl, deadline }) =>
-      out.chunk(latin1Encode(id)).varint(ttl).varint(deadline),
-    )
+    const { bases, events } = yield* writeVersions(chunk)
+    yield* list(LEASES, leases, ({ id, ttl, deadline }) => {
+      out.chunk(latin1Encode(id)).varint(ttl).varint(deadline)
+      chunk.endRecord(id)
+    })
     out.restart().byte(ALARMS)
     for (const { memberID, alarm } of alarms) out.chunk(latin1Encode(memberID)).varint(alarm)
     if (alarms.length > 0) yield out.finish()
-    yield* list(USERS, users, (record) => out.raw(record))
+    yield* list(USERS, users, (record) => {
+      out.raw(record)
+      chunk.endRecord(latin1Decode(record))
+    })
     yield out.restart().byte(END).varint(bases).varint(events).varint(leases.length).finish()
   }
   return chunks()
 }
 
-function* writeBases({ versions, limits }: Store, compacted: number, out: Writer): Chunks<number> {
+function* writeBases(
+  { versions, limits }: Store,
+  compacted: number,
+  chunk: ChunkWriter,
+): Chunks<number> {
   let bases = 0
+  chunk.begin(BASE)
   for (let low: string | null = ''; low !== null; ) {
-    out.restart().byte(BASE)
     const bounds = { low, high: null }
     low = null
     // Keys are limited as well, since those without versions from below the compact revision give
     // no bytes.
     let keys = 0
     versions.scan(bounds, compacted, (key, version) => {
-      if (keys++ === limits.snapshotChunkKeys || out.length >= limits.snapshotChunkBytes) low = key
+      if (keys++ === limits.snapshotChunkKeys || chunk.isComplete) low = key
       else if (version !== null && version.mod < compacted) {
-        writeVersion(out, version)
+        writeVersion(chunk.out, version)
+        chunk.endRecord(key)
         bases++
       }
       return low === null
     })
-    yield out.finish()
+    yield* low === null ? chunk.flush() : chunk.pause()
   }
   return bases
 }
 
 function* writeEvents(
-  { versions, limits }: Store,
+  { versions }: Store,
   { compactRevision, revision }: Pick<Store, 'compactRevision' | 'revision'>,
-  out: Writer,
+  chunk: ChunkWriter,
 ): Chunks<number> {
   let events = 0
+  chunk.begin(EVENTS)
   for (let from: Position | null = { mod: compactRevision, sub: 0 }; from !== null; ) {
-    out.restart().byte(EVENTS)
     const first: Position = from
     from = null
     versions.changes(first, (version) => {
       if (version.mod > revision) return false
-      if (out.length >= limits.snapshotChunkBytes) from = version
+      if (chunk.isComplete) from = version
       else {
-        writeVersion(out, version)
+        writeVersion(chunk.out, version)
+        chunk.endRecord(version.key, version.mod)
         events++
       }
       return from === null
     })
-    yield out.finish()
+    yield* chunk.flush()
   }
   return events
 }

@@ -1,6 +1,7 @@
 /** The real store of a simulated node with its watches, compared with the expected contents. */
 
 import type { Steps } from '../../base/steps.js'
+import type { Features } from '../../consensus/features.js'
 import { KvMachine } from '../../machine/kv/kv-machine.js'
 import { type StoredPages, unlessUnreadable } from '../../machine/pages/files.js'
 import type {
@@ -81,8 +82,8 @@ export class ObservedKv implements StateMachine, PagedMachine {
     return result
   }
 
-  snapshot(): Iterable<Uint8Array> {
-    return this.kv.snapshot()
+  snapshot(features?: Features): Iterable<Uint8Array> {
+    return this.kv.snapshot(features)
   }
 
   restore(chunks: Iterable<Uint8Array>): void {

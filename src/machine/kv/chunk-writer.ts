@@ -1,0 +1,71 @@
+/**
+ * Groups the records of a snapshot into chunks. Each chunk becomes a frame, whose header is a part of the
+ * file. If chunks end by size alone, one new key moves all later headers, and a PBFT replica can reuse
+ * almost nothing of its previous snapshot. With the feature `keyedFrames`, a hash of the key ends them.
+ *
+ * The constants and the hash determine a snapshot's digest. A change needs another feature.
+ */
+import { Writer } from '../../base/varint.js'
+import { Hasher } from '../hash.js'
+import { NO_CHUNK } from '../state-machine.js'
+
+/** The minimum size of a keyed chunk, and the mean distance from there to its end, as shares of the limit. */
+const MIN_SHARE = 1 / 16
+const MEAN_SHARE = 1 / 8
+const SEED = 0x6b66
+
+export class ChunkWriter {
+  /** One buffer for all chunks. */
+  readonly out: Writer
+  /** Whether the last record has ended its chunk. */
+  isComplete = false
+  readonly #bytesMax: number
+  readonly #isKeyed: boolean
+  readonly #hasher = new Hasher()
+  #kind = 0
+  #recordAt = 0
+
+  /** The last record of a chunk may exceed `bytesMax`. */
+  constructor(bytesMax: number, isKeyed: boolean) {
+    this.out = new Writer(bytesMax + 1024)
+    this.#bytesMax = bytesMax
+    this.#isKeyed = isKeyed
+  }
+
+  get isEmpty(): boolean {
+    return this.out.length === 1
+  }
+
+  begin(kind: number): void {
+    this.#kind = kind
+    this.#recordAt = this.out.restart().byte(kind).length
+    this.isComplete = false
+  }
+
+  /** Ends the record that was written to `out`. `revision` distinguishes records of the same key. */
+  endRecord(key: string, revision = 0): void {
+    const { length } = this.out
+    const recordBytes = length - this.#recordAt
+    this.#recordAt = length
+    this.isComplete = length >= this.#bytesMax
+    if (this.isComplete || !this.#isKeyed || length < MIN_SHARE * this.#bytesMax) return
+    const draw = (this.#hasher.begin(SEED).latin1(key).number(revision).finish().a >>> 0) / 2 ** 32
+    // The chance is proportional to the record's size, so chunks have similar sizes for any values.
+    this.isComplete = draw * MEAN_SHARE * this.#bytesMax < recordBytes
+  }
+
+  /** Yields the chunk, and begins another of its kind. */
+  *flush(): Generator<Uint8Array, void> {
+    yield this.#isKeyed && this.isEmpty ? NO_CHUNK : this.out.finish()
+    this.begin(this.#kind)
+  }
+
+  /**
+   * Yields so that other work can run. That must not end a keyed chunk: a scan also visits garbage and
+   * keys that are newer than the snapshot, so replicas pause at different keys.
+   */
+  *pause(): Generator<Uint8Array, void> {
+    if (this.#isKeyed && !this.isComplete) yield NO_CHUNK
+    else yield* this.flush()
+  }
+}
