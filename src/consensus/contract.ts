@@ -155,6 +155,8 @@ export interface Tick {
    * tick early, by one tick at most. Absent: none.
    */
   readonly disconnected?: readonly NodeId[]
+  /** Given while the status has `missing` entries, and a peer's snapshot is arriving. */
+  readonly isReceivingSnapshot?: boolean
   /** Absent: the host needs no space. */
   readonly disk?: DiskNeeds
   /** Incomplete messages of which more has arrived since the last tick. Absent: none. */

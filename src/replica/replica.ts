@@ -178,6 +178,7 @@ export class Replica<M extends { readonly type: string }, R> {
       wallClock: this.#setup.consensus.wallClock,
       onSilence: (leader, ticks) => this.#probe(leader, ticks * tickMs),
       diskNeeds: setup.diskNeeds,
+      isReceivingSnapshot: () => snapshots.incoming.isReceiving,
       holding: () => ({
         snapshotBytes: snapshots.outgoing.lastSentBytes,
         isMemoryLow: setup.isMemoryLow?.() === true,

@@ -63,7 +63,7 @@ export function noteDamage(s: State, out: RaftOut): void {
   out.note({ rule: RULE, event: 'log-damaged', index: Log.firstMissing(s.log), detail })
 }
 
-export function tickRepair(s: State, out: RaftOut): void {
+export function tickRepair(s: State, isReceivingSnapshot: boolean, out: RaftOut): void {
   for (const [peer, sent] of s.snapshotsOut) if (--sent.ticks <= 0) s.snapshotsOut.delete(peer)
   const { repair } = s
   if (repair === null) return
@@ -73,6 +73,11 @@ export function tickRepair(s: State, out: RaftOut): void {
   // failed.
   const silent = repair.silentTicks >= 2 * s.options.electionTicks
   if (silent && s.role.type === 'follower') s.role.leader = null
+  // The next peer would send its snapshot too, and may even write one for that.
+  if (isReceivingSnapshot) {
+    repair.askElapsed = 0
+    return
+  }
   giveUp(s, repair, out)
   repair.askElapsed++
   if (repair.askElapsed < repair.askTicks) return

@@ -164,7 +164,7 @@ function onTick(s: State, input: Tick, out: RaftOut): void {
   watchDisk(s)
   Snapshot.tickSnapshot(s, out)
   tickHeldLog(s, input.holding, out)
-  Repair.tickRepair(s, out)
+  Repair.tickRepair(s, input.isReceivingSnapshot === true, out)
   if (input.arriving !== undefined) for (const one of input.arriving) onArriving(s, one, out)
   s.electionElapsed++
   if (tickFailover(s, input.disconnected, out)) return

@@ -413,6 +413,7 @@ export class Driver<M extends { readonly type: string }, R> {
     const features = machine.features?.() ?? NO_FEATURES
     const snapshotBytes = machine.snapshotBytes?.() ?? 0
     const holding = this.coreStatus.isLogHeld && this.#setup.holding?.()
+    const isReceivingSnapshot = this.coreStatus.missing > 0 && this.#setup.isReceivingSnapshot?.()
     const disk = this.#setup.diskNeeds?.(this.coreStatus.snapshotIndex)
     const arriving = this.#arriving()
     const tick: Tick = {
@@ -422,6 +423,7 @@ export class Driver<M extends { readonly type: string }, R> {
       ...(features.size > 0 ? { features } : {}),
       ...(snapshotBytes > 0 ? { snapshotBytes } : {}),
       ...(holding && { holding }),
+      ...(isReceivingSnapshot && { isReceivingSnapshot }),
       ...(disk && { disk }),
       ...(arriving.length > 0 ? { arriving } : {}),
     }

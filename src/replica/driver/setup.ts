@@ -67,6 +67,7 @@ export interface DriverSetup<M extends { readonly type: string }, R> {
   /** Whether `time` is the wall clock, by which the core judges that of its peers. */
   readonly wallClock?: boolean
   readonly holding?: () => Holding
+  readonly isReceivingSnapshot?: () => boolean
   /** Asked at each tick, with the index of the last snapshot. */
   readonly diskNeeds?: ((snapshotIndex: number) => DiskNeeds | undefined) | undefined
   readonly limits?: Partial<Limits>

@@ -182,6 +182,7 @@ export class Recorder<M, R> implements Trace<M, R> {
       case 'Tick': {
         if (
           input.holding !== undefined ||
+          input.isReceivingSnapshot !== undefined ||
           input.disconnected !== undefined ||
           input.arriving !== undefined ||
           input.disk !== undefined

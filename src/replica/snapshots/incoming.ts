@@ -24,12 +24,17 @@ export class IncomingSnapshots {
     this.#setup = setup
   }
 
+  /** Whether a peer is sending a whole snapshot, and has not stalled. */
+  get isReceiving(): boolean {
+    return this.#sink?.isActive(this.#setup.limits.fullPeerPauseMs) === true
+  }
+
   /** Missing bytes of the snapshot that a peer is sending, or null if none is. */
   get bytesMissing(): number | null {
     return this.#sink?.bytesMissing ?? null
   }
 
-  /** Returns where to write a snapshot that a leader sends whole, or the reason why it is refused. */
+  /** Returns where to write a snapshot that a peer sends whole, or the reason why it is refused. */
   receive(
     from: NodeId,
     meta: Uint8Array,
@@ -42,14 +47,19 @@ export class IncomingSnapshots {
     // digest.
     const covered = (): boolean => snapshot.index <= this.#setup.owner.status().commitIndex
     if (covered()) return COVERED
+    // During a repair every peer may send a snapshot of its own index, and one is enough. Otherwise
+    // only leaders send, and a new one should not wait for its predecessor.
+    if (this.isReceiving && this.#setup.owner.status().missing > 0) return this.#refuseLater()
+    if (!this.isReceiving) this.#sink?.abort()
     if (this.#files.isBeingWritten(snapshot.index)) return this.#refuseLater()
-    this.#sink = new Sink(
+    this.#sink = new Sink({
       bytesTotal,
-      covered,
-      (opened) => this.openTarget(snapshot, opened, bytesTotal > snapshot.bytes, sender),
-      () => this.#setup.owner.received(from, snapshot),
-      sender?.ranges,
-    )
+      present: sender?.ranges,
+      isCovered: covered,
+      open: (opened) => this.openTarget(snapshot, opened, bytesTotal > snapshot.bytes, sender),
+      received: () => this.#setup.owner.received(from, snapshot),
+      now: () => this.#setup.clock.now(),
+    })
     return this.#sink
   }
 
@@ -63,9 +73,12 @@ export class IncomingSnapshots {
         if (this.#files.writeListeners.delete(refuse)) done()
       }
       this.#files.writeListeners.add(refuse)
-      this.#setup.clock.after(this.#files.isWriting ? this.#setup.limits.fullPeerPauseMs : 0, refuse)
+      this.#setup.clock.after(
+        this.#files.isWriting ? this.#setup.limits.fullPeerPauseMs : 0,
+        refuse,
+      )
     }
-    const refusal = 'this node was already writing this snapshot'
+    const refusal = 'this node was already writing a snapshot'
     return {
       refusal,
       chunk: (_offset, _bytes, done) => hold(() => done(false)),

@@ -7,7 +7,7 @@ import type { Surroundings } from '../surroundings.js'
 export interface SnapshotOwner {
   status(): Pick<
     CoreStatus,
-    'commitIndex' | 'snapshotIndex' | 'isLogFull' | 'snapshotBytesExpected'
+    'commitIndex' | 'snapshotIndex' | 'isLogFull' | 'snapshotBytesExpected' | 'missing'
   >
   /** A snapshot from a peer is on disk and verified. */
   received(from: NodeId, snapshot: SnapshotMeta): void
@@ -25,8 +25,8 @@ export interface SnapshotLimits {
   /** Pause before the next snapshot when there was no space. Each attempt fills the disk for a moment. */
   readonly fullPauseMs: number
   /**
-   * The same for a peer's snapshot, and the longest wait of a second sender. It is shorter than the time
-   * that a sender waits (`snapshotStallMs`).
+   * The same for a peer's snapshot, the longest wait of a second sender, and the silence after which
+   * that one replaces the first. It is shorter than the time that a sender waits (`snapshotStallMs`).
    */
   readonly fullPeerPauseMs: number
 }

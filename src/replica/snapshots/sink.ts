@@ -3,8 +3,8 @@
  * the next one comes after that.
  */
 import { concat } from '../../base/bytes.js'
-import type { PresentRanges } from './present-ranges.js'
 import type { TargetFile } from '../state-transfer/fetcher.js'
+import type { PresentRanges } from './present-ranges.js'
 
 /** Receives one snapshot. Chunks come in order and were checked. */
 export interface SnapshotSink {
@@ -36,23 +36,31 @@ export interface SkippingSender {
 
 export const COVERED = 'everything in it is committed on this node already'
 
+interface SinkSetup {
+  readonly bytesTotal: number
+  readonly present: PresentRanges | undefined
+  isCovered(): boolean
+  open(opened: (file: TargetFile | null) => void): void
+  received(): void
+  now(): number
+}
+
 export class Sink implements SnapshotSink {
   readonly #bytesTotal: number
   readonly #isCovered: () => boolean
   readonly #received: () => void
+  readonly #now: () => number
   readonly #present: PresentRanges | undefined
   #file: TargetFile | null = null
   #waiting: (() => void) | null = null
   #bytes = 0
   #isOver = false
+  #isFinishing = false
+  /** Since when it has waited for the next chunk. Null while this node is busy with the file. */
+  #idleSince: number | null = null
 
-  constructor(
-    bytesTotal: number,
-    isCovered: () => boolean,
-    open: (opened: (file: TargetFile | null) => void) => void,
-    received: () => void,
-    present?: PresentRanges,
-  ) {
+  constructor({ bytesTotal, isCovered, open, received, now, present }: SinkSetup) {
+    this.#now = now
     this.#present = present
     this.#bytesTotal = bytesTotal
     this.#isCovered = isCovered
@@ -61,8 +69,15 @@ export class Sink implements SnapshotSink {
       if (this.#isOver) return file?.abort()
       this.#file = file
       this.#isOver = file === null
+      this.#idleSince = now()
       this.#waiting?.()
     })
+  }
+
+  /** Whether the transfer is in progress, and its sender has been silent for less than this time. */
+  isActive(silentMsMax: number): boolean {
+    if (this.#isOver) return this.#isFinishing
+    return this.#idleSince === null || this.#now() - this.#idleSince < silentMsMax
   }
 
   /** Null if it has ended. */
@@ -78,7 +93,9 @@ export class Sink implements SnapshotSink {
       return
     }
     this.#bytes += bytes.length
+    this.#idleSince = null
     this.#file.write(bytes, (ok) => {
+      this.#idleSince = this.#now()
       this.#bytes = this.#present?.skip(this.#bytes) ?? this.#bytes
       done(ok)
     })
@@ -97,7 +114,9 @@ export class Sink implements SnapshotSink {
       return done(COVERED)
     }
     this.#isOver = true
+    this.#isFinishing = true
     this.#file.finish((ok) => {
+      this.#isFinishing = false
       if (ok) this.#received()
       done(
         ok ? null : 'what arrived is not the snapshot that was announced, or could not be stored',

@@ -43,6 +43,17 @@ function restart(c: RaftCluster, up: readonly string[]): string[] {
   return events
 }
 
+it('is requested from no further peer while a snapshot arrives', () => {
+  const n2 = clusterThatLoses(['n2'], ['n1', 'n2', 'n3']).node('n2')
+  n2.crash()
+  n2.start()
+  const asks = (isReceivingSnapshot: boolean) =>
+    Array.from({ length: 100 })
+      .flatMap(() => n2.step({ type: 'Tick', now: 0, nextDeadline: null, isReceivingSnapshot }))
+      .some((effect) => effect.type === 'Send' && effect.message.type === 'FetchEntries')
+  expect([asks(true), asks(false)]).toEqual([false, true])
+})
+
 it('is repaired while one of three nodes is down', () => {
   const c = clusterThatLoses(['n2'], ['n1', 'n2', 'n3'])
   restart(c, ['n1', 'n2'])

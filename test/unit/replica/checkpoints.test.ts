@@ -11,8 +11,8 @@ import { SessionMachine } from '../../../src/machine/machine.js'
 import { nativeHasher } from '../../../src/node/directory/storage.js'
 import { MachineQueue } from '../../../src/replica/machine-queue.js'
 import { Scrubber } from '../../../src/replica/scrubber.js'
-import type { SnapshotSink } from '../../../src/replica/snapshots/sink.js'
 import type { SnapshotSource } from '../../../src/replica/snapshots/outgoing.js'
+import type { SnapshotSink } from '../../../src/replica/snapshots/sink.js'
 import { Snapshots } from '../../../src/replica/snapshots.js'
 import { SMALL_PAGES } from '../../../src/sim/limits.js'
 import { readSnapshot, type SentSnapshot, storeSnapshot } from '../../../src/sim/snapshot-stream.js'
@@ -33,7 +33,7 @@ function node(t = simulatedSurroundings(), verifiedBytesMax = 0) {
   const options = { newHasher: nativeHasher, soon: t.around.clock.soon, verifiedBytesMax }
   const store = new SnapshotStore(t.disk, 'snap', options)
   const received: SnapshotMeta[] = []
-  const status = () => ({ commitIndex: 0, snapshotIndex: 0 })
+  const status = () => ({ commitIndex: 0, missing: 0, snapshotIndex: 0 })
   const owner = { status, received: (_: string, meta: SnapshotMeta) => received.push(meta) }
   const snapshots = new Snapshots({ ...t.around, store, owner, mayHavePages: true, limits: LIMITS })
   const queue = new MachineQueue(machine, snapshots, t.around)

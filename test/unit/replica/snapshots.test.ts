@@ -23,7 +23,7 @@ const META: SnapshotMeta = {
 
 function rig() {
   const t = simulatedSurroundings()
-  const status = { commitIndex: 0, snapshotIndex: 0 }
+  const status = { commitIndex: 0, missing: 0, snapshotIndex: 0 }
   const received: number[] = []
   const store = new SnapshotStore(t.disk, 'snap', {
     newHasher: nativeHasher,
@@ -143,6 +143,24 @@ describe("a peer's snapshot", () => {
       expect(answers).toEqual([false])
     },
   )
+
+  it.each([
+    ['waits for that of another peer during a repair', 5, 1_000, [true, false]],
+    ['replaces that of a stalled peer during a repair', 5, 9_000, [false, true]],
+    ['does not wait for that of a former leader', 0, 1_000, [true, true]],
+  ])('%s', (_, missing, silentMs, expected) => {
+    const t = rig()
+    t.status.missing = missing
+    const first = t.offer()
+    t.run(silentMs)
+    const accepted: boolean[] = []
+    for (const [at, sink] of [first, t.offer({ ...META, index: 8 })].entries())
+      sink.chunk(0, CONTENT, (ok) => {
+        accepted[at] = ok
+      })
+    t.run(9_000)
+    expect(accepted).toEqual(expected)
+  })
 
   it('is dropped without a failure if it has another content than was announced', () => {
     const t = rig()

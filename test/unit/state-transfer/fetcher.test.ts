@@ -74,7 +74,10 @@ class Node {
       ...around,
       clock: { ...around.clock, soon: (task) => turns.after(0, task) },
       store: this.store,
-      owner: { status: () => ({ commitIndex: 0, snapshotIndex: 0 }), received: () => {} },
+      owner: {
+        status: () => ({ commitIndex: 0, missing: 0, snapshotIndex: 0 }),
+        received: () => {},
+      },
     })
     this.partServer = new PartServer(
       {

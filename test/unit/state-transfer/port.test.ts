@@ -13,9 +13,9 @@ import { nodeFileSystem } from '../../../src/node/host/file-system.js'
 import { Life } from '../../../src/node/life.js'
 import { Snapshots } from '../../../src/replica/snapshots.js'
 import { CUTTING } from '../../../src/replica/state-transfer/cutter.js'
-import { TreeCache } from '../../../src/replica/state-transfer/tree-cache.js'
 import { FETCHER_LIMITS } from '../../../src/replica/state-transfer/fetcher.js'
 import { type Hashing, TreeHasher } from '../../../src/replica/state-transfer/tree.js'
+import { TreeCache } from '../../../src/replica/state-transfer/tree-cache.js'
 import { StateTransfer } from '../../../src/replica/state-transfer.js'
 import type { Surroundings } from '../../../src/replica/surroundings.js'
 import { SnapshotStore } from '../../../src/wal/snapshot-store.js'
@@ -90,7 +90,7 @@ async function newRig({ cutting = SMALL, sourceTimeoutMs = PATIENT_MS } = {}): P
       },
     }
     const owner = {
-      status: () => ({ commitIndex: 0, snapshotIndex: held.get(id)?.index ?? 0 }),
+      status: () => ({ commitIndex: 0, missing: 0, snapshotIndex: held.get(id)?.index ?? 0 }),
       received: () => ended(null),
     }
     const snapshots = new Snapshots({ ...around, store, owner })
