@@ -15,6 +15,7 @@ import { buildRelease, COMMITS } from './releases.mjs'
 import { replaceDuringUpgrade } from './replacement.mjs'
 import { rollingUpgrade } from './rolling.mjs'
 import { STARTS } from './starts.mjs'
+import { TRANSFER_OPTIONS, transferBetweenBuilds } from './state-transfer.mjs'
 import { upgradeTables } from './tables.mjs'
 import { upgradeWithUsers } from './users.mjs'
 
@@ -40,6 +41,13 @@ const CASES = [
     versions: ALL.slice(3),
     protocols: ['raft'],
     options: AUTO_JOIN,
+  },
+  {
+    name: 'state-transfer',
+    work: transferBetweenBuilds,
+    versions: ALL.slice(5),
+    protocols: ['pbft'],
+    options: TRANSFER_OPTIONS,
   },
   ...MAINTAINED.map((setUp) => ({ ...setUp, versions: ['0.5.0'], protocols: ['pbft'] })),
   ...STARTS.map((start) => ({ ...start, versions: ALL.slice(3), protocols: ['raft'] })),
