@@ -20,7 +20,7 @@ export function unknownOptions<Call extends string>(
     for (const name of typeof options === 'object' ? Object.keys(options) : [null]) {
       if (name !== null && (known.includes(name) || isExempt(name, options))) continue
       const what = name === null ? 'options that are not an object' : `the unknown option "${name}"`
-      const text = `${shown} ignores ${what}. It knows ${known.join(', ') || 'none'}`
+      const text = `${shown} ignores ${what}. Valid options: ${known.join(', ') || 'none'}`
       if (warned.has(text) || warned.size === WARNINGS_MAX) continue
       warned.add(text)
       warn(text)

@@ -36,7 +36,7 @@ export function pictureOf(counterexample: Counterexample, options: PictureOption
     `<tr>${row.map((cell) => `<${tag}>${escapeHtml(cell)}</${tag}>`).join('')}</tr>`
   const wider =
     around.length > operations.length
-      ? `<h2>What else was under way</h2><p>${around.length} operations on the same key under way at the same time, the latest of them; those that the failure does not need are pale.</p>${drawTimeline(around, { ...marks, dim })}`
+      ? `<h2>Concurrent operations</h2><p>${around.length} concurrent operations on the same key, limited to the latest. Those that are not part of the failure are dimmed.</p>${drawTimeline(around, { ...marks, dim })}`
       : ''
   return `<!doctype html>
 <html lang="en">
@@ -52,7 +52,7 @@ export function pictureOf(counterexample: Counterexample, options: PictureOption
 <h2>The smallest part that fails</h2>
 ${words.join('\n')}
 ${drawTimeline(operations, marks)}
-<p class="legend"><span class="ok"></span> answered <span class="info"></span> outcome unknown <span class="bad"></span> cannot be next <span class="way"></span> the longest order that explains some of them. Each bar goes from question to answer; time runs to the right, one step an event. Point at a bar for its details.</p>
+<p class="legend"><span class="ok"></span> answered <span class="info"></span> outcome unknown <span class="bad"></span> cannot be next <span class="way"></span> the longest order that explains some of them. Each bar goes from invocation to response; time runs to the right, one step per event. Point at a bar for its details.</p>
 <div class="scroll"><table>${cells('th', head)}${rows.map((row) => cells('td', row)).join('')}</table></div>
 ${wider}
 </body>

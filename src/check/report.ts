@@ -63,7 +63,7 @@ export function counterexampleWords(counterexample: Counterexample): string[] {
   return [
     operations.length === 1
       ? `Nothing explains what this operation${where} answered.`
-      : `These ${operations.length} operations${where} have no order that explains what they answered.${minimal ? '' : ' Time ran out before they were made as few as can be.'}`,
+      : `These ${operations.length} operations${where} have no order that explains what they answered.${minimal ? '' : ' Time ran out before they were reduced to a minimal set.'}`,
     longest.length === 0
       ? operations.length === 1
         ? ''

@@ -57,7 +57,10 @@ export function readWatchHistory(text: string): WatchLine[] {
     const read = lineOf(fields, line)
     if (read.type === 'start') {
       if (started.has(read.watch))
-        throw new HistoryError(`watch ${read.watch} starts twice: name a resumed watch anew`, line)
+        throw new HistoryError(
+          `watch ${read.watch} starts twice: give a resumed watch a new name`,
+          line,
+        )
       started.add(read.watch)
     } else if (read.type !== 'write' && !started.has(read.watch))
       throw new HistoryError(`watch ${read.watch} has not started`, line)

@@ -195,7 +195,7 @@ function inRange(watch: Watch, violations: WatchViolation[]): void {
   for (const event of watch.delivered) {
     const say = (message: string) =>
       violations.push({ rule: 'filtered', watch: watch.name, line: event.line, message })
-    if (!covers(watch, event.key)) say(`${show(event)} is of a key that is not watched`)
+    if (!covers(watch, event.key)) say(`${show(event)} is for a key that is not watched`)
     if (watch.start !== null && event.revision < watch.start)
       say(`${show(event)} is before the start at revision ${watch.start}`)
   }

@@ -5,7 +5,10 @@
 import { ClientError } from './errors.js'
 
 export function invalid(what: string, expected: string, given: unknown, advice = ''): ClientError {
-  return new ClientError('InvalidRequest', `${what} is ${expected}, not ${shown(given)}${advice}`)
+  return new ClientError(
+    'InvalidRequest',
+    `${what} must be ${expected}, not ${shown(given)}${advice}`,
+  )
 }
 
 /** Leaves out the content of objects, which may be secret. */

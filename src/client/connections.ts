@@ -66,7 +66,7 @@ export class Connections {
     if (!Number.isInteger(clientsMax) || clientsMax < 1)
       throw withKind(
         'InvalidRequest',
-        new RangeError(`clientsMax is a whole number from 1, not ${clientsMax}`),
+        new RangeError(`clientsMax must be a positive integer, not ${clientsMax}`),
       )
     this.#clientsMax = clientsMax
     this.#tls = tls === undefined ? null : clientTls(tls)

@@ -151,7 +151,7 @@ export class Engine {
     this.#runner.stopClock()
     for (const call of this.#calls.values()) {
       const kind = call.unknown > 0 ? 'Indeterminate' : 'Closed'
-      call.reject(new ClientError(kind, 'the client was closed before the answer came'))
+      call.reject(new ClientError(kind, 'the client was closed before the response arrived'))
     }
     this.#calls.clear()
   }
@@ -408,7 +408,7 @@ function failed(reason: Unanswered, last: Verdict | null): ClientError {
   switch (last?.type) {
     case 'NotLeader':
       return last.reason === undefined
-        ? new ClientError('NoLeader', 'no node led in time')
+        ? new ClientError('NoLeader', 'no leader was found in time')
         : new ClientError('Unavailable', last.reason)
     case 'Overloaded':
       return new ClientError('Overloaded', last.reason)

@@ -64,7 +64,7 @@ export class CompactedError extends ClientError {
 
   /** Creates one of the kind `Compacted`, for instance for a fake in a test. */
   constructor(compactRevision: number) {
-    const text = `the history below revision ${compactRevision} is compacted: read anew, and watch from there`
+    const text = `the history below revision ${compactRevision} is compacted: read again, and watch from there`
     super('Compacted', text, OUT_OF_RANGE)
     this.compactRevision = compactRevision
   }

@@ -213,11 +213,11 @@ function decode<T>(result: Uint8Array, type: { decode(bytes: Uint8Array): T }): 
     try {
       return type.decode(body)
     } catch {
-      throw new ClientError('InvalidRequest', 'the answer is not one of the key-value store')
+      throw new ClientError('InvalidRequest', 'the response is not from the key-value store')
     }
   }
   if (code === undefined)
-    throw new ClientError('InvalidRequest', 'the answer is not one of the key-value store')
+    throw new ClientError('InvalidRequest', 'the response is not from the key-value store')
   const known = toCode(code)
   const message = utf8Decode(body)
   if (known === Code.RESOURCE_EXHAUSTED) throw new ClientError('Overloaded', message, known)

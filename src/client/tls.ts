@@ -37,7 +37,7 @@ export function clientTls(options: TlsOptions): ClientTls {
   const cert = pemOf(options.cert, options.certFile)
   const key = pemOf(options.key, options.keyFile)
   if ((cert === null) !== (key === null))
-    throw new ClientError('InvalidRequest', 'tls: a certificate and its key are given together')
+    throw new ClientError('InvalidRequest', 'tls: a certificate and its key must be given together')
   try {
     const credentials = new Credentials({
       ...(ca === null ? {} : { ca }),

@@ -16,7 +16,7 @@ export function generateSecret(): string {
 
 /** Returns the secret without surrounding white space, which editors add. Throws KeyFileError. */
 export function readSecretFile(path: string): { secret: Uint8Array; warning: string | null } {
-  const bytes = readPrivateFile(path, 'one comes from: quorate pki --protocol raft')
+  const bytes = readPrivateFile(path, 'create one with: quorate pki --protocol raft')
   const text = bytes.toString().trim()
   if (text.length < CHARS_MIN)
     throw new KeyFileError(

@@ -31,7 +31,7 @@ export function checkPublicKey(publicKey: Uint8Array): void {
   if (SMALL_ORDER.some((one) => equalBytes(one, publicKey)))
     throw new KeyError('the public key is of small order: anybody can sign under it')
   if (!isPoint(publicKey))
-    throw new KeyError('the public key is no point of the curve in its canonical encoding')
+    throw new KeyError('the public key is not a point on the curve in its canonical encoding')
 }
 
 /**

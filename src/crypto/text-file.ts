@@ -27,7 +27,7 @@ export function decodeText(bytes: Uint8Array): string {
     return text
   } catch {
     throw new Error(
-      'it is no text in UTF-8 or UTF-16: convert it first, as with iconv -f LATIN1 -t UTF-8',
+      'it is not UTF-8 or UTF-16 text: convert it first, for example with iconv -f LATIN1 -t UTF-8',
     )
   }
 }
@@ -60,7 +60,7 @@ export function encodingWarning(path: string, bytes: Buffer): string | null {
   const text = textOf(bytes).trim()
   // Random bytes may happen to be valid UTF-16.
   if (text === bytes.toString().trim() || !/[ -~]{4}/.test(text)) return null
-  return `${path} is saved as UTF-16 or compressed, so it is another secret than the same text in UTF-8: give all members the same file, or convert it on all of them while they are stopped`
+  return `${path} is saved as UTF-16 or compressed, so it is a different secret from the same text in UTF-8: give all members the same file, or convert it on all of them while they are stopped`
 }
 
 function unpack(bytes: Uint8Array): Uint8Array {

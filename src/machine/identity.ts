@@ -19,9 +19,9 @@ export function identityProblem(identity: MachineIdentity): string | null {
   if (identity === UNNAMED || identity === STORE) return null
   const { name, version } = identity
   if (typeof name !== 'string' || !NAME.test(name))
-    return 'identity.name has 1 to 64 letters, digits or characters of _@./-'
+    return 'identity.name must have 1 to 64 letters, digits or characters of _@./-'
   if (!Number.isInteger(version) || version < FIRST_VERSION || version > VERSION_MAX)
-    return `identity.version is a whole number from ${FIRST_VERSION} to ${VERSION_MAX}`
+    return `identity.version must be a whole number from ${FIRST_VERSION} to ${VERSION_MAX}`
   return null
 }
 

@@ -94,7 +94,7 @@ export class SessionsReader {
     const ackedThrough = reader.varint()
     this.#answersDue = reader.varint()
     demand(reader.ok && id >= 1, 'malformed session')
-    demand(this.#sessions.get(id) === null, 'a session twice')
+    demand(this.#sessions.get(id) === null, 'duplicate session')
     demand(id <= lastOrdinal && lastOrdinal <= this.#ordinal, 'impossible session')
     demand(lastOrdinal > this.#lastOrdinal && lastTime <= this.#time, 'sessions out of order')
     this.#lastOrdinal = lastOrdinal

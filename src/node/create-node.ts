@@ -186,7 +186,7 @@ function take(machine: StateMachine): void {
   if (taken.has(machine))
     throw new NodeError(
       2,
-      'machine: another node has filled it; each start of a node needs a new one',
+      'machine: another node has already used it; each start of a node needs a new one',
     )
   taken.add(machine)
 }

@@ -77,7 +77,7 @@ export function damaged(problem: string, isAlone: boolean): NodeError {
  */
 export function endLost(index: number, isAlone: boolean): NodeError {
   const advice = isAlone
-    ? `${RESTORE_BACKUP}, or move the file \`committed\` out of the data directory to go on with what is left`
+    ? `${RESTORE_BACKUP}, or move the file \`committed\` out of the data directory to continue with what is left`
     : REPLACE_MEMBER
   return dataRefused(`${endLostBefore(index)}. ${advice}`)
 }

@@ -121,7 +121,7 @@ class LinkedChannel implements Channel {
         try {
           resolve(method.response.decode(answer))
         } catch {
-          reject(new RpcError(Code.INTERNAL, 'answer cannot be decoded'))
+          reject(new RpcError(Code.INTERNAL, 'response cannot be decoded'))
         }
       })
       call.on('data', (message) => {

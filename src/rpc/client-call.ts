@@ -241,7 +241,7 @@ function unsent(text: string): RpcError {
 
 /** Uses a different text than servers that reject a request, so that the two can be told apart. */
 function unreadable({ code, message }: RpcError): RpcError {
-  return new RpcError(code, `the answer cannot be read: ${message}`)
+  return new RpcError(code, `the response cannot be read: ${message}`)
 }
 
 /**
@@ -285,7 +285,7 @@ function httpError(status: string): RpcError {
   const text = `Received HTTP status code ${status}`
   if (status === '404')
     return new RpcError(Code.UNIMPLEMENTED, `no gRPC there (${text})`, {}, 'unsent')
-  if (status === '200') return new RpcError(Code.INTERNAL, 'the answer ended without a status')
+  if (status === '200') return new RpcError(Code.INTERNAL, 'the response ended without a status')
   return new RpcError(OF_HTTP.get(status) ?? Code.UNKNOWN, text)
 }
 

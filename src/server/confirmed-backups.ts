@@ -62,7 +62,7 @@ export class ConfirmedBackups {
   serve(stream: Stream): void {
     let claim: BackupClaim | null = null
     const late = setTimeout(() => {
-      const why = `it has skipped the command, is far behind, or has ${HELD_MAX} backups under way`
+      const why = `it has skipped the command, is far behind, or has ${HELD_MAX} backups in flight`
       stream.fail(new RpcError(Code.NOT_FOUND, why))
     }, SILENCE_MS_MAX).unref()
     const stopWaiting = (): void => {

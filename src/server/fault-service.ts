@@ -11,7 +11,7 @@ import type { FaultSwitch } from './served-node.js'
 const TTL_MS_MAX = 86_400_000
 
 export function shutFaultRoutes(): Route[] {
-  const why = 'this node injects no faults: start it with --enable-fault-injection'
+  const why = 'fault injection is disabled on this node: start it with --enable-fault-injection'
   return Object.values(faultInjection).map(shutRoute(why))
 }
 
@@ -30,7 +30,7 @@ export function faultRoutes(faults: FaultSwitch): Route[] {
         named.filter((id) => id !== EVERY_PEER),
       )
       const twice = named.find((id, i) => named.indexOf(id) !== i)
-      if (twice !== undefined) throw invalid(`${nameOf(twice)} is a target twice`)
+      if (twice !== undefined) throw invalid(`${nameOf(twice)} is listed twice as a target`)
       for (const target of request.targets) requireSane(target)
       requireTtl(request.ttlMs)
       faults.setFaults(request.targets, request.ttlMs)
@@ -50,7 +50,7 @@ export function faultRoutes(faults: FaultSwitch): Route[] {
         )
       if (unknown !== undefined)
         throw invalid(
-          `${nameOf(unknown)} is no Byzantine behaviour; expected one of ${faults.byzantineKinds.join(', ')}`,
+          `${nameOf(unknown)} is not a Byzantine behaviour; expected one of ${faults.byzantineKinds.join(', ')}`,
         )
       faults.setByzantine(kinds)
       return {}
@@ -61,7 +61,7 @@ export function faultRoutes(faults: FaultSwitch): Route[] {
 function requireKnown(faults: FaultSwitch, ids: readonly string[]): void {
   const unknown = faults.unknownNodes(ids)
   if (unknown.length > 0)
-    throw invalid(`no member of this cluster: ${unknown.map((id) => nameOf(id)).join(', ')}`)
+    throw invalid(`not a member of this cluster: ${unknown.map((id) => nameOf(id)).join(', ')}`)
 }
 
 function requireSane(target: TargetFaults): void {

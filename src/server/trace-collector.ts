@@ -63,7 +63,7 @@ export class TraceCollector {
     if (isDenied && this.#nodes.every(({ started }) => started === null))
       throw new RpcError(
         Code.PERMISSION_DENIED,
-        'permission denied, so the command was not sent; while users are on, a trace needs the role root',
+        'permission denied, so the command was not sent; while authentication is enabled, a trace needs the role root',
       )
   }
 

@@ -136,7 +136,7 @@ async function callEtcd(
     const [name] = Object.entries(CommandTag).find(([, one]) => one === tag && tag > 0) ?? []
     throw invalid(
       name === undefined
-        ? `raw begins with the byte ${tag}, which is no command of the key-value store`
+        ? `raw begins with the byte ${tag}, which is not a command of the key-value store`
         : `raw cannot have the command ${name}: use etcd's API for users, keep-alives and watches`,
     )
   }

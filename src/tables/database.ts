@@ -222,11 +222,11 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
       throw new TablesError('Invalid', 'the option is spelt `timezone`', placeOf(path))
     this.#checkOptions('cron', options)
     if (firstAfter({ pattern, timezone }, this.now()) === undefined)
-      this.#warn(`the cron ${name} has no time left: the last year of its pattern is over`)
+      this.#warn(`the cron job ${name} has no future runs: the last year of its pattern is over`)
     // It is not refused, since a hot reload repeats the call.
     if ([...this.workers].some((worker) => worker.isOpenFor(queueOf(path))))
       this.#warn(
-        `the cron ${name} is started twice. It has one pattern, and a run calls one handler`,
+        `the cron job ${name} is started twice. It has one pattern, and a run calls one handler`,
       )
     const rules = rulesOf({ ...options, attempts, concurrency: 1 }, placeOf(path))
     const worker = this.#startWorker(queueOf(path), rules, (text, job) => {
@@ -247,7 +247,7 @@ export class Database<L extends api.Layout> implements api.Tables<L> {
     return this.engine.write(list, options).catch((error) => {
       if (!hasKind(error, 'Indeterminate')) throw error
       options?.signal?.throwIfAborted()
-      throw new TablesError('Unavailable', 'the crons are not stored yet', { cause: error })
+      throw new TablesError('Unavailable', 'the cron jobs are not stored yet', { cause: error })
     })
   }
 

@@ -62,7 +62,7 @@ export function queue(schema?: Schema<unknown>, options?: unknown): QueueOf<unkn
 export function checkLayout(layout: Layout): void {
   for (const [name, part] of Object.entries(layout)) {
     const invalid = (message: string) => new TablesError('Invalid', message, { table: name })
-    if (!NAME.test(name)) throw invalid('a name has 1 to 64 letters, digits, _ and -')
+    if (!NAME.test(name)) throw invalid('a name must have 1 to 64 letters, digits, _ and -')
     if (part?.kind !== 'table' && part?.kind !== 'queue')
       throw invalid('expected table() or queue()')
     if (part.schema !== undefined && typeof part.schema?.['~standard']?.validate !== 'function')

@@ -18,9 +18,9 @@ import { Opener, type Place } from './store/opener.js'
 
 /** What other stores and shells take for something else than the name of a folder. */
 const HABITS = [
-  [/^:memory:$/, 'is no path: use testTables for a store in memory'],
+  [/^:memory:$/, 'is not a path: use testTables for a store in memory'],
   [/^(file:|[a-z]{2,}:\/\/)/, 'is a URL: pass the path of a folder'],
-  [/^~[/\\]/, 'needs a shell: join the path with os.homedir()'],
+  [/^~[/\\]/, 'is expanded only by a shell: join the path with os.homedir()'],
 ] as const
 
 /** A node needs no quorum to name its problems. With the 5 s of the store, this fits into a scrape. */

@@ -107,7 +107,7 @@ function otherFormat(file: SegmentFile, type: 'newer' | 'older', version: number
       : `written in format ${version}; this version reads ${FORMAT_VERSION} alone`,
     advice: isNewer
       ? 'Start it with the version that wrote it, or a later one'
-      : 'Start it with the version that wrote it, which was no release',
+      : 'Start it with the version that wrote it, which was not a release',
     entries: null,
   })
 }

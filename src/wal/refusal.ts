@@ -23,7 +23,7 @@ export interface Refusal {
 }
 
 /** The remaining option if no backup exists. */
-export const GO_ON_WITHOUT = 'or go on without this node (docs/recovery.md, "A lost disk")'
+export const GO_ON_WITHOUT = 'or continue without this node (docs/recovery.md, "A lost disk")'
 
 /** The problem of a log without an entry that the commit mark names. */
 export function endLostBefore(index: number): string {
@@ -69,7 +69,7 @@ export function corrupt(
     problem,
     entries,
     advice:
-      'What was on disk has changed, so the node refuses to guess. Look with `quorate wal verify DIR`. ' +
+      'What was on disk has changed, so the node refuses to guess. Inspect it with `quorate wal verify DIR`. ' +
       REPLACE_OR_RESTORE,
   })
 }

@@ -107,9 +107,9 @@ export function writeSnapshotHeader(
 
 /** Returns the header, or a text that says what is wrong. */
 export function readSnapshotHeader(bytes: Uint8Array, index: number): SnapshotHeader | string {
-  if (bytes.length < SNAPSHOT_HEADER_BYTES) return 'it has no whole header'
+  if (bytes.length < SNAPSHOT_HEADER_BYTES) return 'its header is incomplete'
   const view = new DataView(bytes.buffer, bytes.byteOffset)
-  if (view.getUint32(0, true) !== MAGIC) return 'it is no snapshot'
+  if (view.getUint32(0, true) !== MAGIC) return 'it is not a snapshot'
   if (view.getUint32(SUM_AT, true) !== crc32c(bytes, 0, 0, SUM_AT)) return 'its header is damaged'
   const version = view.getUint32(4, true)
   if (version > VERSION)

@@ -155,7 +155,7 @@ export class SnapshotStore {
       const next = (at: number): void => {
         if (at >= snapshot.bytes) {
           if (toHex(hasher.digest()) === snapshot.digest) return this.#checkPages(pieces[0], end)
-          return refuse('the content has another digest than the log recorded')
+          return refuse('the content does not match the digest that the log recorded')
         }
         reader.readAt(at, PIECE_BYTES, (unread, piece) => {
           if (unread !== null || piece === null) return end(unread)
@@ -291,7 +291,7 @@ export class Receiving {
     const same =
       expected === null || (expected.digest === written.digest && expected.bytes === written.bytes)
     if (!same) {
-      const message = 'what arrived is not the snapshot that was announced'
+      const message = 'the received data is not the snapshot that was announced'
       this.#file.close(() => {})
       fs.unlink(path, () => done({ code: 'DIGEST', operation: 'receive', path, message }, null))
       return

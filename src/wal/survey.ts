@@ -173,7 +173,7 @@ class Surveyor {
       return bytes.length
     }
     if (isOther && known !== null && this.#endsElsewhere(headed, known)) {
-      const problem = `it does not end at byte ${known}, as the next segment says: it is of another time`
+      const problem = `it does not end at byte ${known}, as the next segment says: it is from a different point in time`
       this.#gap(segment, corrupt(file.name, 0, problem), null)
       return bytes.length
     }

@@ -58,7 +58,7 @@ export class WrittenSegment {
       const close = (error: FileError | null): void => file.close(() => end(error))
       file.size((unknown, size) => {
         if (size === null) return close(unknown)
-        if (size < this.#capacity) return close(corrupt('the file is cut off'))
+        if (size < this.#capacity) return close(corrupt('the file is truncated'))
         file.read(at, length, (unread, bytes) => {
           if (bytes === null) return close(unread)
           close(crc32c(bytes) === sum ? null : corrupt('its content has changed'))

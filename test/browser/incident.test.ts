@@ -63,8 +63,8 @@ describe('an incident of a real cluster', () => {
   it.each<['raft' | 'pbft', Fault, string, string]>([
     ['raft', 'slow disk', 'slow disk of OLD', "because OLD's disk (took|had not finished)"],
     ['raft', 'cut link', 'cut links from OLD', 'because the links from OLD to .* were cut'],
-    ['raft', 'killed leader', 'OLD was killed', 'ceased to follow OLD, because OLD was killed'],
-    ['pbft', 'killed leader', 'OLD was killed', 'ceased to follow OLD, because OLD was killed'],
+    ['raft', 'killed leader', 'OLD was killed', 'stopped following OLD, because OLD was killed'],
+    ['pbft', 'killed leader', 'OLD was killed', 'stopped following OLD, because OLD was killed'],
   ])(
     '%s, %s: is replayed to the same states, and names its cause',
     async (protocol, fault, cause, words) => {
@@ -110,7 +110,7 @@ describe('an incident of a real cluster', () => {
       await page.getByRole('button', { name, exact: true }).click()
       const shown = await opened
       await ringOf(shown).waitFor()
-      const cause = name === 'Open' ? 'ended with an error' : 'was killed or crashed'
+      const cause = name === 'Open' ? 'exited with an error' : 'was killed or crashed'
       expect(await shown.getByRole('region', { name: 'What happened' }).textContent()).toContain(
         `${before} ${cause}`,
       )
@@ -245,7 +245,7 @@ describe('the cause of a real incident', () => {
     const [worst] = (await tell()).paragraphs
     for (const name of followers)
       expect(worst).toContain(
-        `${name}${how === 'frozen' ? "'s process stood still" : ' was stopped or killed'}`,
+        `${name}${how === 'frozen' ? "'s process stalled" : ' was stopped or killed'}`,
       )
   })
 
@@ -260,7 +260,7 @@ describe('the cause of a real incident', () => {
     await stop()
     const { dir, paragraphs } = await tell()
     expect(paragraphs.length).toBeLessThan(9)
-    expect(paragraphs[0]).toMatch(/stood still for [5-9]\.\d s/)
+    expect(paragraphs[0]).toMatch(/stalled for [5-9]\.\d s/)
     expect(paragraphs.join()).toMatch(/the worst of \d\d such cases/)
     const { page, errors } = await openFiles(dir)
     const group = page.getByRole('group', { name: 'Episodes' })

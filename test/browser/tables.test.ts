@@ -189,7 +189,7 @@ describe('`quorate tables dashboard` beside a program with only a directory', ()
     await page.keyboard.type('Mine')
     await db.write((tx) => accounts.edit(tx, 'u003', { team: 'green' }))
     await button(page, 'Save').click()
-    await page.getByText('Nothing is saved: the row was changed meanwhile').waitFor()
+    await page.getByText('Nothing is saved: the row was changed in the meantime').waitFor()
     await page.getByText('+   "team": "green"').waitFor()
     await db.write((tx) => accounts.edit(tx, 'u003', { team: 'gold' }))
     await button(page, 'Delete').click()
@@ -235,7 +235,7 @@ describe('`quorate tables dashboard` beside a program with only a directory', ()
     const editor = page.getByLabel('Row as JSON')
     const [text, before] = [await editor.inputValue(), await user('u004')]
     for (const [wrong, reason] of [
-      [text.slice(1), 'the row is no JSON'],
+      [text.slice(1), 'the row is not valid JSON'],
       [text.replace('user4@', 'user5@'), 'the index email is unique'],
       [text.replace(JOINED.toJSON(), 'tomorrow'), 'value.joined must be a time'],
       [text.replace('"blue"', '7234567890123456789'), 'would be rounded'],
@@ -409,7 +409,7 @@ describe('`quorate tables dashboard` beside a program with only a directory', ()
     ])
       expect(await statusOf(headers), JSON.stringify(headers)).toBe(403)
     expect(await statusOf(own, '/dashboard/v3/kv/range')).toBe(404)
-    await (await open(url.origin, 99)).getByText('Open the whole address').waitFor()
+    await (await open(url.origin, 99)).getByText('Open the full URL').waitFor()
     const second = await quorate(['tables', 'dashboard', '--data-dir', dataDir, '--port', url.port])
     expect(second).toMatchObject({ code: 1, stderr: expect.stringContaining('it is in use') })
   })
@@ -421,7 +421,7 @@ describe('`quorate tables dashboard` beside a program with only a directory', ()
     await page.getByText('1 dead job', { exact: true }).waitFor()
     expect(await page.getByRole('button', { name: /Retry|Cancel/ }).count()).toBe(0)
     expect(await reading.stop()).toEqual([0, null])
-    await page.getByText('The command does not answer this page.').waitFor()
+    await page.getByText('The command does not respond.').waitFor()
   })
 
   it('goes on while the program is stopped, and lets it start again', async () => {

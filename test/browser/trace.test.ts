@@ -126,7 +126,7 @@ it('draws the phases of PBFT with all votes, and no label covers another', async
 
 it('does not write from a dashboard that only reads', async () => {
   const cluster = await startCluster({ nodes: 1 })
-  await (await openTab(cluster, 'n1')).getByText('This dashboard only reads').waitFor()
+  await (await openTab(cluster, 'n1')).getByText('This dashboard is read-only').waitFor()
   const { status } = await fetch(`${cluster.node('n1').clientUrl}/dashboard/trace`, {
     method: 'POST',
     headers: { 'x-quorate-dashboard': '1' },

@@ -4,7 +4,7 @@ import type { Bugs } from './support/mutant.js'
 export const BUGS: Bugs = {
   'feature-without-the-silent': {
     file: 'node/members/membership.ts',
-    find: `      if (readable === null) return \`\${what}: \${name} has not been heard of since \${own} started\`
+    find: `      if (readable === null) return \`\${what}: \${name} has not been heard from since \${own} started\`
 `,
     replace: `      if (readable === null) continue
 `,

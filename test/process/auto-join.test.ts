@@ -223,7 +223,7 @@ describe('a node that joins by itself', () => {
     await n2.members.scale(2)
     await removed
     await expect(start('n3', { signal: AbortSignal.timeout(1_000) })).rejects.toThrow(/timeout/)
-    await expect(n2.members.scale(['x'])).rejects.toThrow('one of the present members has to stay')
+    await expect(n2.members.scale(['x'])).rejects.toThrow('one of the current members has to stay')
     await n2.members.scale(['n1', 'n2', 'n3'])
     expect(await read(await start('n3'))).toBe('a,b')
   })

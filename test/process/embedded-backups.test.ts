@@ -35,7 +35,7 @@ it('the commands save and restore a machine, and a wrong file or directory is re
   expect((await quorate(['snapshot', 'status', restoreFrom])).stdout).toMatch(/^machine .*index \d/)
   await expect(node.backup(join(old.root, 'no', 'file'))).rejects.toThrow('no directory')
   await node.close()
-  await expect(old.start('n1', { restoreFrom })).rejects.toThrow('has data already')
+  await expect(old.start('n1', { restoreFrom })).rejects.toThrow('already has data')
   const store = await embedded(1, 'raft', true)
   await expect(store.start('n1', { restoreFrom })).rejects.toThrow('runs the key-value store')
   const { start, root } = await embedded(1)

@@ -30,10 +30,10 @@ it('one node without a client port grows to three, replaces a lost disk and leav
   await expect(start('n2', outdated)).rejects.toThrow('needs its join token, in joinToken')
   const n2 = await start('n2', invitation)
   await expect(n2.members.add('n1', address('n4'))).rejects.toMatchObject(
-    refusal('a member already'),
+    refusal('already a member'),
   )
   await expect(n2.members.add('n4', address('n1'))).rejects.toMatchObject(refusal('already exists'))
-  await expect(n2.members.remove('n9')).rejects.toMatchObject(refusal('n9 is no member'))
+  await expect(n2.members.remove('n9')).rejects.toMatchObject(refusal('n9 is not a member'))
   const lost = await start('n3', await n2.members.add('n3', address('n3'), { learner: true }))
   expect(await read(lost)).toBe('a')
   await expect.poll(states(n2), POLL).toBe('n1 voter,n2 voter,n3 learner')

@@ -90,7 +90,7 @@ it('a timeout that is not a number is rejected', async () => {
   await begun.submit(Uint8Array.of(1))
   for (const timeoutMs of [Number.NaN, '1000' as unknown as number]) {
     const asked = [begun.submit(Uint8Array.of(1), { timeoutMs }), begun.query(EMPTY, { timeoutMs })]
-    for (const one of asked) await expect(one).rejects.toThrow('timeoutMs is a number')
+    for (const one of asked) await expect(one).rejects.toThrow('timeoutMs must be a number')
   }
 })
 

@@ -88,7 +88,7 @@ describe('the tables of a program that runs', () => {
     const file = newPath('rows.jsonl')
     for (const [text, message] of [
       [`${row('a')}\n{"table":"users"}\n`, 'line 3: users: "key" is missing'],
-      [START + row('a'), 'the export was cut short'],
+      [START + row('a'), 'the export was truncated'],
       [row('a') + row('b').slice(0, 20), 'the file is truncated'],
       [
         `${row('a')}{"queue":"users","id":"a","due":"2030-01-01T00:00Z","data":1}`,

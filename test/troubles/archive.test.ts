@@ -40,7 +40,7 @@ it('an archive that is away, has a gap, and is forked', async () => {
   await sleep(12_000)
   expect(sumOf(await scrape(cluster), 'quorate_archive_behind_seconds')).toBeGreaterThan(12)
   renameSync(`${volume}.away`, volume)
-  await statusNames(cluster, { what: /lacks the moments/, cause: /compacted/, next: /backup/ })
+  await statusNames(cluster, { what: /has a gap from/, cause: /compacted/, next: /backup/ })
   await isSent()
   expect(await alertsNow(cluster)).toEqual(['QuorateArchiveGap'])
 

@@ -232,7 +232,7 @@ it('a member with another state machine', async () => {
   const options = { name: 'n2', peers, listenPeer: peers.n2, dataDir: n2!.dataDir, log: SILENT }
   const other = await createNode({ ...options, machine })
   onTestFinished(() => other.close())
-  const sign = { what: /the same state machine/, cause: /"notes"/, next: /the same program/ }
+  const sign = { what: /the same state machine/, cause: /"notes"/, next: /the same application/ }
   await statusNames(cluster, sign)
   expect(await alertsNow(cluster)).toContain('QuorateOtherMachine')
 })

@@ -54,7 +54,7 @@ export async function send(
     ...(signal === undefined ? {} : { signal }),
   }).catch((error: Error) => {
     if (error.name === 'AbortError') throw error
-    throw new ApiError(`the ${KEY === '1' ? 'node' : 'command'} does not answer`, UNAVAILABLE)
+    throw new ApiError(`the ${KEY === '1' ? 'node' : 'command'} does not respond`, UNAVAILABLE)
   })
   if (response.ok) return response
   const { message, code } = await response.json().catch(() => ({}))

@@ -69,7 +69,7 @@ function Body({ seen, part, address }: { seen: Seen; part: Part; address: URLSea
         ) : (
           <div class="verdict bad" role="alert">
             <p>
-              <strong>The command does not answer this page.</strong> What is below is old. Start{' '}
+              <strong>The command does not respond.</strong> The data below is stale. Start{' '}
               <code>quorate tables dashboard</code> again, and open its new address.
             </p>
           </div>
@@ -85,7 +85,7 @@ function Body({ seen, part, address }: { seen: Seen; part: Part; address: URLSea
       ) : (
         <div class="verdict bad" role="alert">
           <p>
-            <strong>This page's node does not answer.</strong> What is below is old.
+            <strong>This page's node does not respond.</strong> The data below is stale.
             <Others cluster={cluster} />
           </p>
         </div>

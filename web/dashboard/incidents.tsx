@@ -17,7 +17,7 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ['stepdown', 'a leader stepped down'],
   ['wait', 'a write waited too long'],
   ['corrupt', 'the states of members differ'],
-  ['error', 'a node ended with an error'],
+  ['error', 'a node exited with an error'],
 ])
 
 type Node = Pick<ClusterAnswer['nodes'][number], 'id' | 'name'>

@@ -193,7 +193,7 @@ function useMending(place: { prefix: string; queue: string; state: JobState }) {
       else setOutcome(`Nothing has changed: ${line(id)} is no longer ${place.state}${busy}.`)
     } catch (error) {
       const isStopped = batches?.signal.aborted === true
-      setOutcome(isStopped ? 'Stopped. What is done stays done.' : '')
+      setOutcome(isStopped ? 'Stopped. Completed changes are kept.' : '')
       if (!isStopped) setProblem(error instanceof Error ? error.message : String(error))
     }
     if (batches !== null) setRunning(null)

@@ -28,7 +28,7 @@ export function KeyHistory({ newest }: { newest: Version }) {
       }
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error)
-      setEnd(message.includes('compacted') ? 'What was before is compacted.' : message)
+      setEnd(message.includes('compacted') ? 'Older versions were compacted.' : message)
     }
     setLoaded([...versions, ...found])
   }

@@ -34,7 +34,7 @@ export function KeyTree({ prefix, isFlat = false, changes, open, onOpen }: TreeP
         const isDenied = error instanceof ApiError && error.code === PERMISSION_DENIED
         setProblem(
           isDenied
-            ? 'You may not read all of these keys. Enter the beginning of the keys that you may read.'
+            ? 'You may not read all of these keys. Enter a prefix that you may read.'
             : String(error instanceof Error ? error.message : error),
         )
       }

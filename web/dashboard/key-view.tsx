@@ -168,7 +168,7 @@ function Editor(props: { name: string; version: Version | null; onEnd: () => voi
       setBase(now)
       const others = now === null ? 'deleted it' : 'changed it'
       setProblem(
-        `Nothing is saved: another client ${others} meanwhile. Save again to replace that.`,
+        `Nothing is saved: another client ${others} in the meantime. Save again to replace that.`,
       )
     } catch (error) {
       setProblem(reasonOf(error))

@@ -15,7 +15,7 @@ export function Login() {
     )
   return (
     <Panel title="Log in">
-      <p class="muted">This cluster has users. The page may do what your user may.</p>
+      <p class="muted">Authentication is enabled. This page has your user's permissions.</p>
       <form
         class="login"
         onSubmit={(event) => {

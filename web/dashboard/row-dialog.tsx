@@ -128,8 +128,8 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
         const [what, again] = value === null ? ['deleted', 'Delete'] : ['saved', 'Save']
         setProblem(
           now.revision === 0
-            ? `Nothing is ${what}: the row was deleted meanwhile. Save to create it again.`
-            : `Nothing is ${what}: the row was changed meanwhile. ${again} again to replace this change:`,
+            ? `Nothing is ${what}: the row was deleted in the meantime. Save to create it again.`
+            : `Nothing is ${what}: the row was changed in the meantime. ${again} again to replace this change:`,
         )
       }
     } catch (error) {
@@ -204,7 +204,7 @@ function Editor({ prefix, table, opened, row, onClose }: Props & { row: RowAnswe
       </label>
       <p class="notice warn">
         An edit cannot be checked against your program's schema, and the program fails to read a row
-        that its schema rejects. Indexes and expiry are kept right.
+        that its schema rejects. Indexes and expiry are kept consistent.
       </p>
       <Problem text={problem} />
       {before !== null && base.revision !== 0 && (

@@ -63,7 +63,7 @@ function findingsIn(tables: readonly TablesNotice[]): Finding[] {
       const time = duration(Math.round(waitedMs / 1_000))
       return name.endsWith(CRON)
         ? {
-            text: `The cron ${name.slice(0, -CRON.length)} is ${time} late.`,
+            text: `The cron job ${name.slice(0, -CRON.length)} is ${time} late.`,
             link: linkTo(prefix, CRONS),
           }
         : {

@@ -44,7 +44,7 @@ function OfPrefix(props: { cluster: ClusterAnswer; address: URLSearchParams; pre
   const failed = crons.filter(({ failure, lastAt }) => (failure?.at ?? -1) >= (lastAt ?? 0)).length
   return (
     <div class="tables">
-      <nav class="panel" aria-label="Tables, queues and crons">
+      <nav class="panel" aria-label="Tables, queues and cron jobs">
         <Group title="Tables">
           {tables.map((one) => entry(one.name, one.name, count(one.rows)))}
         </Group>

@@ -20,7 +20,7 @@ export function Trace({ cluster: { mayWrite } }: { cluster: ClusterAnswer }) {
     return (
       <Panel title="Trace a write">
         <p class="muted">
-          This dashboard only reads. Start the node with <code>--dashboard=write</code>, or run{' '}
+          This dashboard is read-only. Start the node with <code>--dashboard=write</code>, or run{' '}
           <code>quorate put KEY VALUE --trace</code>.
         </p>
       </Panel>

@@ -87,7 +87,7 @@ export function judge(cluster: ClusterAnswer): Verdict {
     return {
       tone: 'warn',
       title: 'Starting',
-      text: 'The cluster forms as soon as all of its first members have met.',
+      text: 'The cluster forms as soon as all of its initial members have connected.',
       problems: ofNodes,
     }
   const leader = leaderOf(cluster)
@@ -117,7 +117,12 @@ export function judge(cluster: ClusterAnswer): Verdict {
   }
   const name = nameOf(cluster, leader?.id ?? '')
   if (leader === null)
-    return { tone: 'bad', title: 'No leader', text: `${part}; an election is under way.`, problems }
+    return {
+      tone: 'bad',
+      title: 'No leader',
+      text: `${part}; an election is in progress.`,
+      problems,
+    }
   // With a quorum among the others, one node without it is no outage. Nor is a faulty replica.
   const worst = reported.find(({ kind }) => kind !== 'no-quorum' && kind !== 'faulty-replica')
   if (worst?.severity === 'critical') {
@@ -231,16 +236,16 @@ function isOpen(state: LinkState): boolean {
 function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
   const { name, status, endpoint, problem } = node
   if (!isAlive(node, cluster)) {
-    const cause = node.isLate ? 'does not answer' : 'is down'
+    const cause = node.isLate ? 'does not respond' : 'is down'
     return [
       {
         tone: 'bad',
         text: `${name} ${cause}${problem === '' ? '' : `: ${problem}`}.`,
         ...(isPbft(cluster)
-          ? { advice: 'Read in its log why it ended, before you start it again.' }
+          ? { advice: 'Check its log for why it exited before you restart it.' }
           : {
               advice:
-                'Read in its log why it ended, before you start it again. If its machine is lost:',
+                'Check its log for why it exited before you restart it. If its machine is lost:',
               command: `quorate member replace ${name} --peer-urls http://NEW-HOST:2380`,
             }),
       },
@@ -251,7 +256,7 @@ function silenceOf(node: NodeReport, cluster: ClusterAnswer): Problem[] {
       {
         tone: 'warn',
         text: `${name} runs, but does not report${problem === '' ? '' : `: ${problem}`}.`,
-        advice: 'Ask it yourself:',
+        advice: 'Query it directly:',
         command: `quorate status --endpoints ${endpoint}`,
       },
     ]

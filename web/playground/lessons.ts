@@ -59,7 +59,7 @@ export const LESSONS: readonly Lesson[] = [
         claim: (scene, player) => askersFor(player, 3)[0] === leaderOf(scene)?.id,
       },
       {
-        text: 'The old leader goes on. It hears of the later term, follows, and gets the entries that it has missed.',
+        text: 'The old leader resumes. It hears of the later term, follows, and gets the entries that it has missed.',
         act: (player) => {
           for (const { id, life } of player.scene.nodes)
             if (life === 'paused') player.act('resume', [id])
@@ -119,7 +119,7 @@ export const LESSONS: readonly Lesson[] = [
         claim: (scene) => leaderOf(scene)?.id === 'n1',
       },
       {
-        text: 'The network splits: n1 and n2 here, three nodes there. The client writes "add 2" to n1, which sends it to n2. Two of five are no majority: entry 5 stays uncommitted (hollow).',
+        text: 'The network splits: n1 and n2 here, three nodes there. The client writes "add 2" to n1, which sends it to n2. Two of five are not a majority: entry 5 stays uncommitted (hollow).',
         act: splitAndWrite,
         until: (scene) => entryOf(coreOf(scene, 'n2'), 5) !== undefined,
       },
@@ -129,7 +129,7 @@ export const LESSONS: readonly Lesson[] = [
         claim: (scene) => coreOf(scene, 'n1')?.role === 'leader',
       },
       {
-        text: 'n1 has heard no majority for an election timeout, and steps down by itself. The client sends "add 2" again and finds the new leader, which commits it as entry 6.',
+        text: 'n1 has heard no majority for an election timeout, and steps down. The client sends "add 2" again and finds the new leader, which commits it as entry 6.',
         until: (_, player) => did(player, null, 'add 2: the client has its answer'),
         claim: (scene, player) =>
           did(player, 'n1', 'heard no majority') &&

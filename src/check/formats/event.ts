@@ -25,7 +25,7 @@ export function eventOf(fields: Fields, line: number, index: number): HistoryEve
     )
   const f = bare(fields.f ?? (isList(fields.value) ? 'txn' : undefined))
   if (typeof f !== 'string' || f === '')
-    throw new HistoryError(`expected f to name what was asked, found ${found(fields.f)}`, line)
+    throw new HistoryError(`expected f to name the operation, found ${found(fields.f)}`, line)
   const { key, value, time, error } = fields
   if (time !== undefined && time !== null && typeof time !== 'number')
     throw new HistoryError(`expected time to be a number, found ${found(time)}`, line)

@@ -32,7 +32,7 @@ export function readJepsenLog(text: string): HistoryEvent[] {
       if (event !== null) events.push(event)
     } else if (!startsMessage || TYPE.test(line))
       throw new HistoryError(
-        'expected a process, :invoke, :ok, :fail or :info, what was asked, and a value',
+        'expected a process, :invoke, :ok, :fail or :info, an operation, and a value',
         i + 1,
       )
   }

@@ -36,12 +36,12 @@ export function accessesOf(operation: Operation): ListAccess[] | Contradiction {
   const asked = partsOf(input)
   if (asked === null)
     throw new HistoryError(
-      `list-append knows lists of [append, list, value] and [r, list], not ${f} ${showValue(input)} (process ${process})`,
+      `list-append supports lists of [append, list, value] and [r, list], not ${f} ${showValue(input)} (process ${process})`,
     )
   const answered = outcome === 'ok' ? partsOf(output) : null
   if (outcome === 'ok' && !answers(answered, asked))
     throw new HistoryError(
-      `process ${process}: ${showValue(output)} does not answer ${showValue(input)}`,
+      `process ${process}: ${showValue(output)} is not a valid result of ${showValue(input)}`,
     )
   const accesses = new Map<string, ListAccess>()
   for (const [i, part] of asked.entries()) {

@@ -45,7 +45,7 @@ function cells(
     operations.map((operation) => {
       if (!words.has(operation.f))
         throw new HistoryError(
-          `${name} knows ${[...words].join(', ')}, not ${operation.f} (process ${operation.process})`,
+          `${name} supports ${[...words].join(', ')}, not ${operation.f} (process ${operation.process})`,
         )
       return cellOperation(operation, actionOf(operation, options))
     })
@@ -78,7 +78,7 @@ export function lock(): Model {
             case 'release':
               return cellOperation(operation, { type: 'swap', expected: owner, value: null })
             default:
-              throw new HistoryError(`lock knows acquire and release, not ${operation.f}`)
+              throw new HistoryError(`lock supports acquire and release, not ${operation.f}`)
           }
         }),
         exact,

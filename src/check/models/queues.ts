@@ -64,7 +64,7 @@ function putsIn(operations: readonly Operation[]) {
     }
     if (messages.has(value))
       throw new HistoryError(
-        `a queue is checked by different messages, but ${value} was enqueued twice`,
+        `the queue model needs unique messages, but ${value} was enqueued twice`,
       )
     messages.set(value, { value, put, taken: null })
   }
@@ -74,7 +74,7 @@ function putsIn(operations: readonly Operation[]) {
 function takenBy({ f, output, outcome, process }: Operation): readonly Value[] {
   if (f !== 'enqueue' && f !== 'dequeue' && f !== 'drain')
     throw new HistoryError(
-      `a queue knows enqueue, dequeue and drain, not ${f} (process ${process})`,
+      `a queue supports enqueue, dequeue and drain, not ${f} (process ${process})`,
     )
   if (f === 'enqueue' || outcome !== 'ok' || output === null) return []
   if (f === 'dequeue') return [output]

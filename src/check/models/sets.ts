@@ -86,7 +86,8 @@ function addsIn(operations: readonly Operation[]): Map<string, Adds> {
   const adds = new Map<string, Adds>()
   for (const [op, { f, input, outcome, process }] of operations.entries()) {
     if (f === 'read') continue
-    if (f !== 'add') throw new HistoryError(`set knows add and read, not ${f} (process ${process})`)
+    if (f !== 'add')
+      throw new HistoryError(`set supports add and read, not ${f} (process ${process})`)
     const element = encodeValue(input)
     const known = adds.get(element) ?? { ops: [], failed: null }
     adds.set(element, known)

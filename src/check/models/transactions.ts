@@ -47,7 +47,7 @@ export function effectsOf({ process, f, input, outcome, output }: Operation): Ef
   const asked = accessesOf(input)
   if (asked === null)
     throw new HistoryError(
-      `multi-register knows lists of [read, register] and [write, register, value], not ${f} ${showValue(input)} (process ${process})`,
+      `multi-register supports lists of [read, register] and [write, register, value], not ${f} ${showValue(input)} (process ${process})`,
     )
   const answered = accessesOf(output) ?? []
   const effects = new Map<string, Effect>()
@@ -62,7 +62,7 @@ export function effectsOf({ process, f, input, outcome, output }: Operation): Ef
     const read = answered[i]
     if (read === undefined || read.writes || encodeValue(read.register) !== name)
       throw new HistoryError(
-        `process ${process}: ${showValue(output)} does not answer ${showValue(input)}`,
+        `process ${process}: ${showValue(output)} is not a valid result of ${showValue(input)}`,
       )
     const known = before.left === undefined ? before.found : before.left
     if (known === undefined) effects.set(name, { ...before, found: read.value })

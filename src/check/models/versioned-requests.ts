@@ -77,7 +77,7 @@ export function requestOf(operation: Operation): Request {
       }
     }
     default:
-      throw new HistoryError(`mvcc knows get, range, put, delete and txn, not ${f}`)
+      throw new HistoryError(`mvcc supports get, range, put, delete and txn, not ${f}`)
   }
 }
 

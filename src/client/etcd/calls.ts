@@ -115,7 +115,10 @@ export class Calls {
   /** An aborted call counts until its attempt has ended. */
   async #counted<Req, Res>(method: UnaryMethod<Req, Res>, request: Req, call: Call): Promise<Res> {
     if (this.#inflight >= this.#settings.inflightMax)
-      throw new ClientError('Overloaded', `${this.#inflight} calls are under way, the most allowed`)
+      throw new ClientError(
+        'Overloaded',
+        `${this.#inflight} calls are in flight, which is the limit`,
+      )
     this.#inflight++
     try {
       const metadata = call.serializable === true ? {} : METADATA

@@ -132,7 +132,7 @@ export class Election {
     const first = { sortTarget: 'create', sortOrder: 'ascend', limit: 1 } as const
     const request = rangeRequest(`${this.name}/`, { prefix: true, ...first })
     const { kvs, header } = await this.#calls.unary(RANGE, request, callOf('read', options))
-    if (header === undefined) throw new ClientError('Unavailable', 'an answer without a header')
+    if (header === undefined) throw new ClientError('Unavailable', 'a response without a header')
     return { leader: kvs[0] ?? null, revision: header.revision }
   }
 

@@ -159,13 +159,13 @@ export class Lease {
 
   /** The caller renews it with `keepAliveOnce`. */
   #look(): void {
-    if (isLost(this.#state, performance.now())) this.#lose('its time is over')
+    if (isLost(this.#state, performance.now())) this.#lose('its TTL has elapsed')
     else this.#schedule()
   }
 
   #beat(): void {
     const now = performance.now()
-    if (isLost(this.#state, now)) return this.#lose('nobody answered in its time')
+    if (isLost(this.#state, now)) return this.#lose('no member responded within its TTL')
     const { attemptTimeoutMs, requestTimeoutMs } = this.#calls.settings
     const silentMs = attemptMs(this.#state, attemptTimeoutMs)
     const longestMs = Math.max(attemptTimeoutMs, requestTimeoutMs)
@@ -296,7 +296,7 @@ function keepAlive(
       clearTimeout(silent)
       clearTimeout(limit)
       if (error !== null) publish('failure', { endpoint, reason: error.message })
-      const why = error ?? new RpcError(Code.UNAVAILABLE, 'the stream ended without an answer')
+      const why = error ?? new RpcError(Code.UNAVAILABLE, 'the stream ended without a response')
       const again = new ClientError('Unavailable', `${shownEndpoint(endpoint)}: ${why.message}`)
       reject(calls.renewsLogin(why.message) ? again : failureOf(why, endpoint).error)
     })

@@ -210,5 +210,8 @@ function isSame(value: Bytes, found: Uint8Array): boolean {
 }
 
 function gone(place: Pick<LinePosition, 'key'>): ClientError {
-  return new ClientError('LeaseLost', `${place.key} is gone: its lease has expired or was revoked`)
+  return new ClientError(
+    'LeaseLost',
+    `${place.key} was deleted: its lease has expired or was revoked`,
+  )
 }

@@ -9,7 +9,7 @@ const LASTING_MS = 10_000
 
 const CAUSES = {
   learner: 'is a learner: add a voter to the endpoints',
-  watches: 'has its maximum of watches: close some',
+  watches: 'has reached its watch limit: close some',
 } as const
 
 export const isOfLearner = (reason: string): boolean =>

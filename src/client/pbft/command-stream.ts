@@ -96,7 +96,7 @@ export function manifestsOnce(message: SubmitCommandsRequest): SubmitCommandsReq
 export function refusedToHear(): RpcError {
   return new RpcError(
     Code.PERMISSION_DENIED,
-    'replies are not given out under this key: the nodes answer the clients in their cluster file only, or run Raft; name such a key and the file (--signing-key, --cluster-file)',
+    'the nodes do not reply to this key: they serve only the clients in their cluster file, or run Raft; name such a key and the file (--signing-key, --cluster-file)',
   )
 }
 

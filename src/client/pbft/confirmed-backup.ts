@@ -154,7 +154,7 @@ export class ConfirmedBackup {
     const { clusterId, id, signer, keyring, timeoutMs } = this.#setup
     const greeting = (await source.responses.next(timeoutMs))?.step
     if (greeting?.$case !== 'replica' || !keyring.replicaKeys.has(greeting.value))
-      throw new Error('it is no replica of the cluster')
+      throw new Error('it is not a replica of the cluster')
     // Under a false name it would get the signature with which to take another replica's copy.
     source.replica ??= greeting.value
     const copy = { clusterId, replica: source.replica, id }
@@ -220,7 +220,7 @@ async function nextPiece({ responses }: Source, timeoutMs: number): Promise<Uint
     const isLate = error instanceof RpcError && error.code === Code.DEADLINE_EXCEEDED
     throw new SourceError(isLate ? TOO_SLOW : `has not sent the backup: ${reasonOf(error)}`)
   })
-  if (response?.step?.$case !== 'piece') throw new SourceError(`${FALSE}: it is cut short`)
+  if (response?.step?.$case !== 'piece') throw new SourceError(`${FALSE}: it is truncated`)
   return response.step.value
 }
 

@@ -149,7 +149,7 @@ export class PbftEngine {
     this.#runner.stopClock()
     this.#inFlight?.close()
     for (const link of this.#cluster?.links ?? []) link.close()
-    this.#rejectAll(new ClientError('Closed', 'the client was closed before the answer came'))
+    this.#rejectAll(new ClientError('Closed', 'the client was closed before the response arrived'))
   }
 
   async #connectOnce(): Promise<void> {

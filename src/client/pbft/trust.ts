@@ -47,7 +47,7 @@ export async function trustOnFirstUse(endpoints: readonly string[], ask: Ask): P
       ask(endpoint).then(
         (status) => {
           const trust = trustOf(status)
-          if (trust === null) problems.push(`${endpoint} tells no keys`)
+          if (trust === null) problems.push(`${endpoint} reports no keys`)
           else {
             const key = fingerprint(trust)
             const group = said.get(key) ?? { trust, by: new Set() }

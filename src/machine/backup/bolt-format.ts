@@ -78,8 +78,8 @@ export function writeMeta(id: number, meta: Meta): Uint8Array {
 export function readMeta(bytes: Uint8Array): Meta | string {
   if (bytes.length < PAGE_HEAD_BYTES + META_BYTES) return 'it is too short for a bbolt file'
   const view = new DataView(bytes.buffer, bytes.byteOffset + PAGE_HEAD_BYTES, META_BYTES)
-  if (view.getUint32(0, true) !== MAGIC) return 'it is no bbolt file'
-  if (view.getBigUint64(SUM_AT, true) !== sumOf(view)) return 'the checksum of its head is wrong'
+  if (view.getUint32(0, true) !== MAGIC) return 'it is not a bbolt file'
+  if (view.getBigUint64(SUM_AT, true) !== sumOf(view)) return 'the checksum of its header is wrong'
   const version = view.getUint32(4, true)
   if (version !== VERSION) return `it is a bbolt file of version ${version}, not ${VERSION}`
   return {

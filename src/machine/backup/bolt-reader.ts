@@ -56,7 +56,7 @@ export class BoltReader {
     const { pageBytes, end, root } = this.#meta
     demand(
       end * pageBytes <= file.bytes,
-      `it is cut off: it has ${file.bytes} bytes of ${end * pageBytes}`,
+      `it is truncated: it has ${file.bytes} bytes of ${end * pageBytes}`,
     )
     for (const { key, value, isBucket } of this.#tree(root)) {
       demand(isBucket && value.length >= BUCKET_HEAD_BYTES, 'a key outside of all buckets')
@@ -96,7 +96,7 @@ export class BoltReader {
     const pages = [root]
     let left = this.#meta.end
     for (let page = pages.pop(); page !== undefined; page = pages.pop()) {
-      demand(left-- > 0, 'its pages refer to each other in a circle')
+      demand(left-- > 0, 'its pages form a cycle')
       const bytes = this.#page(page)
       if ((readPageHead(bytes).flags & LEAF) !== 0) yield* elementsOf(bytes, page)
       else pages.push(...childrenOf(bytes, page).reverse())
@@ -165,7 +165,7 @@ function childrenOf(page: Uint8Array, id: number): number[] {
 
 /** Checks that all elements lie within the page. */
 function headOf(page: Uint8Array, id: number): { count: number; flags: number } {
-  demand(page.length >= PAGE_HEAD_BYTES, `page ${id} is cut off`)
+  demand(page.length >= PAGE_HEAD_BYTES, `page ${id} is truncated`)
   const head = readPageHead(page)
   const end = PAGE_HEAD_BYTES + ELEMENT_BYTES * head.count
   demand(end <= page.length, `page ${id} has more keys than it can hold`)

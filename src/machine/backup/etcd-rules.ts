@@ -35,7 +35,8 @@ export function verdictOf(
   if (isDenied && obeyed.size === 0 && isAlwaysDenied(store, shallow, caller)) return 'rejected'
   if (store.alarms.refusal(command) !== null || (isDenied && obeyed.size > 0))
     return { doubt: 'etcd does not always reject it during an alarm' }
-  if (isDenied) return { doubt: 'its user lacks a right that only some versions of etcd require' }
+  if (isDenied)
+    return { doubt: 'its user lacks a permission that only some versions of etcd require' }
   if (command.type === 'Auth' && isDisputed(store, command.request))
     return { doubt: 'versions of etcd treat such a password or permission differently' }
   return 'executed'

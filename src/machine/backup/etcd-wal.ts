@@ -123,7 +123,7 @@ function* recordsOf({ names, read }: WalFiles): Generator<WalRecord> {
   let sumBefore: number | null = null
   for (const [i, name] of all.entries()) {
     if (Number.parseInt(name, 16) !== first + i)
-      throw new BackupError(`the file of its log before ${name} is missing`)
+      throw new BackupError(`its log file before ${name} is missing`)
     sumBefore = yield* recordsIn(read(name), { name, sumBefore, isLast: i === all.length - 1 })
   }
 }
@@ -163,7 +163,7 @@ function* recordsIn(
   if (count < 2 || (at < file.length && !isEnd(file, view, { at, isLast }))) throw damaged()
   // Only the record of a snapshot can fill a file without beginning the next.
   if (isLast && at >= FULL_FILE_BYTES && lastType !== RECORD.snapshot)
-    throw new BackupError(`the file of its log after ${name} is missing`)
+    throw new BackupError(`its log file after ${name} is missing`)
   return sum
 }
 

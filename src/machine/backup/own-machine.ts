@@ -81,6 +81,6 @@ function headOf(line: string): { readonly clusterId: string; readonly name: stri
   if (typeof format === 'number' && format > FORMAT)
     throw new BackupError('a later release wrote it: restore it with that one')
   if (format !== FORMAT || typeof clusterId !== 'string' || typeof name !== 'string')
-    throw new BackupError('its head is damaged')
+    throw new BackupError('its header is damaged')
   return { clusterId, name }
 }

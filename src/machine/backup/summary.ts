@@ -43,5 +43,7 @@ export function summaryOf(file: BoltReader): Summary {
  */
 export function requireEtcd(file: BoltReader): void {
   if (!file.names.includes(BUCKETS.key))
-    throw new BackupError(`it is a bbolt file, but not of etcd: it has no bucket "${BUCKETS.key}"`)
+    throw new BackupError(
+      `it is a bbolt file, but not an etcd database: it has no bucket "${BUCKETS.key}"`,
+    )
 }

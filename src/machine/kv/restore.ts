@@ -93,7 +93,7 @@ export function* restoreStore(
 
 function readHeader(reader: Reader, store: Store): string {
   const magic = reader.take(MAGIC.length)
-  demand(latin1Decode(magic) === latin1Decode(MAGIC), 'no snapshot of a key-value store')
+  demand(latin1Decode(magic) === latin1Decode(MAGIC), 'not a snapshot of a key-value store')
   store.revision = reader.varint()
   store.compactRevision = reader.varint() - 1
   const hash = latin1Decode(reader.chunk())
@@ -127,7 +127,7 @@ function readLease(reader: Reader, store: Store): void {
   const deadline = reader.varint()
   demand(reader.ok && isLeaseId(id) && id !== '0', 'malformed lease')
   demand(ttl >= LEASE_TTL_S_MIN && ttl <= LEASE_TTL_S_MAX, 'impossible TTL of a lease')
-  demand(store.leases.get(id) === null, 'a lease twice')
+  demand(store.leases.get(id) === null, 'duplicate lease')
   store.leases.add({ id, ttl, deadline })
 }
 
@@ -135,7 +135,7 @@ function readAlarm(reader: Reader, store: Store): void {
   const memberID = latin1Decode(reader.chunk())
   const alarm = alarmTypeOf(reader.varint())
   demand(reader.ok && /^[0-9]{1,20}$/.test(memberID) && alarm !== null, 'malformed alarm')
-  demand(!store.alarms.has({ memberID, alarm }), 'an alarm twice')
+  demand(!store.alarms.has({ memberID, alarm }), 'duplicate alarm')
   store.alarms.add({ memberID, alarm })
 }
 
@@ -153,7 +153,7 @@ export class Filling {
   /** Adds a version from below the compact revision. */
   addBase(version: Version): void {
     demand(!version.deleted && version.mod < this.#store.compactRevision, 'impossible base version')
-    demand(this.#newest(version) === null, 'a key twice among the base versions')
+    demand(this.#newest(version) === null, 'duplicate key among the base versions')
     this.#add(version)
     this.bases++
   }

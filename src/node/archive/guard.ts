@@ -83,13 +83,13 @@ class Guard {
     if (this.#objects.volume !== undefined)
       throw new ObjectError(url, {
         why: 'the folder has become empty, as if its disk were not mounted',
-        next: `mount it. To begin a new archive there instead, run ${detachCommand(config.dataDir)}`,
+        next: `mount it. To start a new archive there instead, run ${detachCommand(config.dataDir)}`,
       })
     this.#reportedUntil = life.clock.now() + REPORTED_MS
     status.problems.note('archive-gap', {
-      what: `the archive ${url} has become empty, and lacks all moments before its next backup`,
+      what: `the archive ${url} has become empty, and cannot restore any point in time before its next backup`,
       cause: 'its objects were deleted, or its endpoint leads to another server',
-      next: 'find out which; the leader saves the backup by itself',
+      next: 'find out which; the leader saves the backup automatically',
     })
   }
 

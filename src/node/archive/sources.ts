@@ -90,7 +90,7 @@ export async function requireEmpty(objects: Objects): Promise<void> {
   if ((await objects.isEmpty()) || (await hasBareFolder(objects))) return
   const why =
     (await strays(objects)).length > 0
-      ? ': what it had in branches/ was deleted, and a running leader begins anew within a minute'
+      ? ': its objects in branches/ were deleted, and a running leader starts a new archive within a minute'
       : ', and no quorate-TIME.db'
   throw dataRefused(`${objects.url} is not empty, but has no archive${why}`)
 }

@@ -27,7 +27,7 @@ import { heardLeader } from './left-behind.js'
 const ARRIVAL_MS = 5_000
 
 const BUSY = 'the members cannot be changed now'
-const IS_THERE = 'another member of this name has answered a moment ago'
+const IS_THERE = 'another member of this name responded a moment ago'
 const UNWANTED = 'the cluster does not want a member of this name. `quorate scale` changes that'
 const WHY: { readonly [K in ChangeRefusal]?: string } = {
   'joined-before': IS_THERE,

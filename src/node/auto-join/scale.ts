@@ -27,9 +27,10 @@ export function scale(
   if (wanted === null)
     throw invalid('the members are not numbered like n1, n2, n3: give their names, not a size')
   const odd = wanted.find((name) => !isNodeId(name))
-  if (odd !== undefined) throw invalid(`${JSON.stringify(odd.slice(0, 300))} is no node name`)
+  if (odd !== undefined)
+    throw invalid(`${JSON.stringify(odd.slice(0, 300))} is not a valid node name`)
   if (!wanted.some((name) => present.includes(name)))
-    throw invalid(`one of the present members has to stay: ${present.join(', ')}`)
+    throw invalid(`one of the current members has to stay: ${present.join(', ')}`)
   return carryOut(node, { type: 'Scale', wanted }, timeoutMs)
 }
 

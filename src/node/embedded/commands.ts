@@ -40,7 +40,7 @@ export function commandsOf(
       if (command.length > node.requests.commandBytesMax)
         throw withKind(
           'TooLarge',
-          new RangeError(`a command has at most ${node.requests.commandBytesMax} bytes`),
+          new RangeError(`a command can have at most ${node.requests.commandBytesMax} bytes`),
         )
       // Copied because the command can still be in use after a timeout, when the caller may
       // reuse its buffer.
@@ -75,7 +75,7 @@ export function commandsOf(
       const ask = async (leftMs: number): Promise<CommandOutcome> => {
         const read = await client.read(leftMs)
         if (read.type === 'Unsupported')
-          return { type: 'Overloaded', reason: 'this protocol has no such reads' }
+          return { type: 'Overloaded', reason: 'this protocol does not support this kind of read' }
         if (read.type !== 'Ready') return read
         return {
           type: 'Result',
@@ -166,7 +166,7 @@ async function onceLed(
 function requireBytes(what: string, bytes: unknown): void {
   // Under Jest, a Buffer is no instance of the test's Uint8Array.
   if (!types.isUint8Array(bytes))
-    throw withKind('Invalid', new TypeError(`a ${what} is a Uint8Array`))
+    throw withKind('Invalid', new TypeError(`a ${what} must be a Uint8Array`))
 }
 
 /**
@@ -177,7 +177,7 @@ export function requireTime(timeoutMs: unknown): void {
   if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
     throw withKind(
       'Invalid',
-      new TypeError(`timeoutMs is a number, not ${JSON.stringify(String(timeoutMs))}`),
+      new TypeError(`timeoutMs must be a number, not ${JSON.stringify(String(timeoutMs))}`),
     )
 }
 

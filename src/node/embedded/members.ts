@@ -129,8 +129,8 @@ function find(node: Node, text: string): KnownMember {
     const { id, name, address } = shown(node, member)
     return text !== '' && [id, name, address].includes(text)
   })
-  if (found === undefined) throw refused(`${text} is no member`)
-  if (other !== undefined) throw refused(`several members are ${text}: name one by its id`)
+  if (found === undefined) throw refused(`${text} is not a member`)
+  if (other !== undefined) throw refused(`several members match ${text}: name one by its id`)
   return found
 }
 
@@ -162,7 +162,7 @@ function wantedBy(node: Node, change: ReplicaChange): Parameters<SignedChanges['
 
 function newName(name: string): string {
   if (typeof name === 'string' && isNodeId(name)) return name
-  throw withKind('Invalid', new TypeError(`${JSON.stringify(name)} is no node name`))
+  throw withKind('Invalid', new TypeError(`${JSON.stringify(name)} is not a valid node name`))
 }
 
 function peerUrl(node: Node, address: string): string {

@@ -21,7 +21,7 @@ export class Turns {
   ): Promise<CommandOutcome> {
     if (this.#hasRoom) return this.#count(bytes, send(timeoutMs))
     if (this.#waiting.size >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
-      const reason = `${this.#waiting.size} commands with ${this.#waitingBytes} bytes wait already`
+      const reason = `${this.#waiting.size} commands with ${this.#waitingBytes} bytes are already queued`
       return Promise.resolve({ type: 'Overloaded', reason })
     }
     const end = performance.now() + timeoutMs
@@ -33,7 +33,7 @@ export class Turns {
         resolve(outcome)
       }
       const late = (): void =>
-        leave({ type: 'Overloaded', reason: 'its time ran out behind earlier commands' })
+        leave({ type: 'Overloaded', reason: 'it timed out in the queue behind earlier commands' })
       const begin = (): void => {
         const leftMs = end - performance.now()
         if (leftMs <= 0) late()

@@ -36,7 +36,7 @@ export function gatewayBackend(
       const bytes = await asks.run(...asked)
       events.answered()
       const answer = decodeAnswer(bytes)
-      if (answer?.type !== 'Ok') return { type: 'Indeterminate', reason: 'an answer that is none' }
+      if (answer?.type !== 'Ok') return { type: 'Indeterminate', reason: 'malformed response' }
       return { type: 'Result', result: answer.result }
     } catch (error) {
       if (error instanceof ClientError) return outcomeOf(error, events)

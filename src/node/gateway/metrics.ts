@@ -36,7 +36,7 @@ export class GatewayMetrics {
     to.gauge('etcd_server_has_leader', 'Whether f+1 replicas answer.', () =>
       numbers.answers() ? 1 : 0,
     )
-    to.gauge('quorate_term', "PBFT's view, as f+1 replicas tell it.", () => numbers.view())
+    to.gauge('quorate_term', "PBFT's view, as f+1 replicas report it.", () => numbers.view())
     to.gauge('quorate_gateway_replicas_unreachable', 'Replicas that cannot be reached.', () =>
       numbers.unreachable(),
     )
@@ -47,7 +47,7 @@ export class GatewayMetrics {
     )
     to.counter(
       'quorate_signatures_remembered_total',
-      'Signatures of replies that were known already.',
+      'Signatures of replies that were already verified.',
       () => numbers.signatures().remembered,
     )
     readCalls(to, numbers.tally)

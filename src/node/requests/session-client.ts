@@ -107,7 +107,7 @@ export class SessionClient implements EtcdBackend {
       if (lane.inflight++ >= INFLIGHT_MAX)
         this.#end(submission, {
           type: 'Overloaded',
-          reason: `${INFLIGHT_MAX} commands are under way`,
+          reason: `${INFLIGHT_MAX} commands are in flight`,
         })
       else this.#start(submission)
     })
@@ -218,7 +218,7 @@ export class SessionClient implements EtcdBackend {
         const type = mayFollow ? 'Indeterminate' : 'Overloaded'
         return this.#end(submission, {
           type,
-          reason: 'the session has no space for another answer',
+          reason: 'the session has no space for another response',
         })
       }
       case 'SessionExpired':
@@ -289,7 +289,7 @@ export class SessionClient implements EtcdBackend {
 
 const UNREADABLE_ANSWER = {
   type: 'Indeterminate',
-  reason: 'an answer that is none',
+  reason: 'malformed response',
 } as const
 
 function msLeft(deadline: number): number {

@@ -46,14 +46,14 @@ export function absolute(text: string): string {
 export function locationOf(text: string, what: string, env: Environment = process.env): Location {
   const refusal = (why: string) => new NodeError(USAGE, `${what}: ${why}`)
   if (/^file:\/\/\//i.test(text)) return { type: 'Folder', url: resolve(fileURLToPath(text)) }
-  if (/^~[/\\]/.test(text)) throw refusal('~ needs a shell: write the whole path')
+  if (/^~[/\\]/.test(text)) throw refusal('~ is expanded only by a shell: use the full path')
   if (!isUrl(text)) return { type: 'Folder', url: resolve(text) }
   if (/^[^/]*\/\/[^/?]*:[^?]*@/.test(text))
     throw refusal('credentials belong in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, not in a URL')
   const [, bucket, path = '', query = ''] = /^s3:\/\/([^/?]*)([^?]*)(?:\?(.*))?$/i.exec(text) ?? []
   if (bucket === undefined)
     throw refusal(
-      'expected a folder or s3://BUCKET/PREFIX; for another server than AWS, add ?endpoint=https://HOST',
+      'expected a folder or s3://BUCKET/PREFIX; for a server other than AWS, add ?endpoint=https://HOST',
     )
   if (!/^[a-z0-9][\w.-]{1,253}[a-z0-9]$/i.test(bucket))
     throw refusal('expected the name of a bucket after s3://; a server goes into ?endpoint=')

@@ -66,7 +66,7 @@ export function decodeAnswer(message: Buffer): { id: number; answer: BatchAnswer
       return { path, text: whole.slice(end - length, end), revision }
     }),
   )
-  if (end !== whole.length) throw new Error('the texts of an answer have another length')
+  if (end !== whole.length) throw new Error('the strings in a response have the wrong length')
   return { id, answer: results === undefined ? null : { revision, isConfirmed, results } }
 }
 
@@ -80,7 +80,7 @@ function queryOf(query: unknown): Query {
 
 function textOf(value: unknown): string {
   if (typeof value === 'string') return value
-  throw new Error(`a batch has a ${typeof value} in place of a text`)
+  throw new Error(`a batch has a ${typeof value} instead of a string`)
 }
 
 function countOf(value: unknown): number {

@@ -10,7 +10,7 @@ export function problemsText(problems: readonly { readonly kind: string }[]): st
   const lines = [...new Set([...Object.keys(PROBLEM_KINDS), ...found])].map(
     (kind) => `quorate_problem{kind=${JSON.stringify(kind)}} ${Number(found.has(kind))}\n`,
   )
-  return `# HELP quorate_problem Whether this node reports such a problem.\n# TYPE quorate_problem gauge\n${lines.join('')}`
+  return `# HELP quorate_problem Whether this node reports a problem of this kind.\n# TYPE quorate_problem gauge\n${lines.join('')}`
 }
 
 /** Returns no series if the holder does not answer, since zeros would claim that all is well. */

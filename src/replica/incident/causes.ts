@@ -48,8 +48,8 @@ function stalled(node: History, stall: Span | Burst): Cause {
   const how = isBusy ? 'it was computing' : 'it was suspended, blocked or short of CPU'
   const evidence = share === null ? '' : ` (at ${Math.round(100 * share)} % of a core, so ${how})`
   const isStill = !isBusy && !('delayedMs' in stall)
-  const what = isStill ? 'process stood still' : 'event loop was delayed'
-  const title = isStill ? `${name} stood still` : `delayed event loop of ${name}`
+  const what = isStill ? 'process stalled' : 'event loop was delayed'
+  const title = isStill ? `${name} stalled` : `delayed event loop of ${name}`
   const clause = `${name}'s ${what} for ${timeOf(stall)}${evidence}`
   return { fromMs, toMs, kind: 'stall', nodes: [node], title, clause }
 }
@@ -153,7 +153,7 @@ export function ended(c: Cluster, node: History, silence: Span): Cause | null {
   // A leader that is stopped hands its leadership over first.
   const wasLeader = c.nodes.some((other) => other.standingAt(fromMs - 1)?.leader === node.id)
   const how = hasFailed
-    ? 'ended with an error'
+    ? 'exited with an error'
     : `was${surely} ${wasLeader ? 'killed or crashed' : 'stopped or killed'}`
   return {
     ...{ fromMs, toMs: startMs ?? silence.toMs, kind: 'ended', nodes: [node] },
@@ -212,6 +212,6 @@ function unknown(nodes: readonly History[], { fromMs, toMs }: Span): Cause {
     nodes.length === 1 ? ['was', 'it', 'a recording'] : ['were', 'they', 'recordings']
   return {
     ...{ fromMs, toMs, kind: 'unknown', nodes, title: `${names} ${was} silent, cause unknown` },
-    clause: `why ${names} ${was} silent is unknown: only ${recording} of ${names} from that time can tell whether ${it} ${was} cut off, stood still or had another reason`,
+    clause: `why ${names} ${was} silent is unknown: only ${recording} of ${names} from that time can tell whether ${it} ${was} cut off, stalled or had another reason`,
   }
 }

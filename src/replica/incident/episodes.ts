@@ -130,10 +130,10 @@ function* alarms(node: History): Generator<[Cause, Span, string]> {
   for (const one of [...node.all('alarm'), ...diverged.slice(0, 1)]) {
     const [title, clause] =
       one.type === 'note'
-        ? [`another state at ${node.name}`, `${node.name}'s state differs from that of a quorum.`]
+        ? [`divergent state at ${node.name}`, `${node.name}'s state differs from that of a quorum.`]
         : one.reason === 'corrupt'
           ? ['alarm CORRUPT', `${node.name} saw the alarm CORRUPT: the states of members differ.`]
-          : [`${node.name} ended with an error`, `${node.name} ended with an error; see its log.`]
+          : [`${node.name} exited with an error`, `${node.name} exited with an error; see its log.`]
     const span = { fromMs: one.atMs, toMs: one.atMs }
     yield [{ ...span, kind: 'state', nodes: [node], title, clause }, span, clause]
   }

@@ -110,7 +110,7 @@ function ofOneCluster(files: readonly IncidentFile[], caveats: string[]): Record
     if (typeof opened === 'string') caveats.push(`${name} ${opened}.`)
     else if (first === undefined || isSameCluster(first.header, opened.header))
       recordings.push(opened)
-    else caveats.push(`${name} is of another cluster than ${first.file}, and is left out.`)
+    else caveats.push(`${name} is from a different cluster than ${first.file}, and is left out.`)
   }
   return recordings
 }
@@ -163,12 +163,12 @@ function caveatsOf({ survey, offsetMs }: AnyTrack): string[] {
     said.push(
       `${file} was recorded by another build (Quorate ${header.release}, build ${header.build}; this is build ${BUILD}). ` +
         (survey.isReplayed
-          ? 'It is replayed all the same.'
+          ? 'It is replayed anyway.'
           : 'It is shown as recorded and not run again, so without timers, logs and single steps.'),
     )
   if (damage !== null || survey.hasInvalid) {
     const parts = listed(covered.map(({ fromMs, toMs }) => `from ${time(fromMs)} to ${time(toMs)}`))
-    const rest = covered.length > 1 ? ' After a gap, the replay goes on at the next state.' : ''
+    const rest = covered.length > 1 ? ' After a gap, the replay continues at the next state.' : ''
     said.push(`${file} ${damage ?? 'has invalid records'}. It has records ${parts}.${rest}`)
   }
   if (survey.hasTooLargeState)

@@ -73,7 +73,7 @@ export function endOf(c: Cluster, leader: History, tenure: Span, next: History |
     unexplained(
       leader,
       tenure.toMs,
-      `The recordings do not show why ${leader.name} ceased to lead.`,
+      `The recordings do not show why ${leader.name} stopped leading.`,
     )
   )
 }
@@ -104,7 +104,7 @@ function bySlowness(c: Cluster, leader: History, atMs: number, isDisk: boolean):
   const { name } = leader
   const causes = isDisk ? leader.slowSyncs.map((one) => slowDisk(leader, one)) : slowProcess(leader)
   const last = lastBefore(causes, atMs, 2 * c.electionTimeoutMs)
-  const clause = `its ${isDisk ? 'disk was slow' : 'event loop was delayed'} again and again`
+  const clause = `its ${isDisk ? 'disk was slow' : 'event loop was delayed'} repeatedly`
   const cause = last ?? {
     ...{ fromMs: atMs, toMs: atMs, nodes: [leader], clause },
     kind: isDisk ? 'disk' : 'stall',
@@ -220,7 +220,7 @@ function byDisconnection(c: Cluster, leader: History, tenure: Span): Ending | nu
     title: `closed connections of ${leader.name}`,
     clause: `its connections closed while ${leader.name} kept running`,
   }
-  const sentence = `${listed(nodes.map(({ name }) => name))} ceased to follow ${leader.name}${because(cause)}.`
+  const sentence = `${listed(nodes.map(({ name }) => name))} stopped following ${leader.name}${because(cause)}.`
   return { cause, fromMs, sentence }
 }
 

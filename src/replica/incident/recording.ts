@@ -19,7 +19,7 @@ export function openRecording(file: string, bytes: Uint8Array): Recording | stri
   const header = frames.flatMap((frame) => headerIn(frame) ?? [])[0]
   if (header === undefined) {
     const isOurs = frames.length > 0 || utf8Decode(bytes.subarray(0, 4)) === 'QINC'
-    return isOurs ? 'is damaged or cut off, and has no header left' : 'is no recording of Quorate'
+    return isOurs ? 'is damaged or truncated, and has no header left' : 'is not a Quorate recording'
   }
   if (header.format !== FORMAT && header.format !== FIRST_FORMAT)
     return `was written by Quorate ${header.release} in a format that this release cannot read; open it with that release`
@@ -56,5 +56,5 @@ function damageOf({ firstBlock, lastBlock }: Header, blocks: readonly Frame[]): 
   if (blocks.length >= all) return null
   const isPrefix = blocks.every(({ number }, i) => number === firstBlock + i)
   const missing = `${all - blocks.length} of its ${all} blocks`
-  return isPrefix ? `is cut off: it lacks the last ${missing}` : `is damaged: it lacks ${missing}`
+  return isPrefix ? `is truncated: it lacks the last ${missing}` : `is damaged: it lacks ${missing}`
 }

@@ -235,5 +235,5 @@ const UNLIKE_ITS_LIST: FileError = {
   code: 'DIGEST',
   operation: 'receive',
   path: '',
-  message: 'what arrived is not what the checkpoint lists',
+  message: 'the received data does not match the checkpoint',
 }

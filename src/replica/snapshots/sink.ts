@@ -119,7 +119,9 @@ export class Sink implements SnapshotSink {
       this.#isFinishing = false
       if (ok) this.#received()
       done(
-        ok ? null : 'what arrived is not the snapshot that was announced, or could not be stored',
+        ok
+          ? null
+          : 'the received data is not the snapshot that was announced, or could not be stored',
       )
     })
   }

@@ -93,7 +93,7 @@ export function refusalOf(self: Identity, members: Members, hello: Hello): Refus
   if (members.wasRemoved(hello.nodeId))
     return refuse(RefusalCode.REMOVED, `${shown(hello.nodeId)} was removed from this cluster`)
   if (!members.has(hello.nodeId))
-    return refuse(RefusalCode.MEMBER, `${shown(hello.nodeId)} is no other member of this cluster`)
+    return refuse(RefusalCode.MEMBER, `${shown(hello.nodeId)} is not a peer in this cluster`)
   if (hello.protocol !== self.protocol)
     return refuse(RefusalCode.PROTOCOL, `this cluster runs ${self.protocol}`)
   if (hello.protocolVersion !== PROTOCOL_VERSION)

@@ -52,7 +52,7 @@ const JSON_ANSWER_BYTES_MAX = 32 * 1024 * 1024
 function tooLarge(bytes: number): RpcError {
   return new RpcError(
     Code.RESOURCE_EXHAUSTED,
-    `an answer of ${bytes} bytes is too large for JSON, which takes ${JSON_ANSWER_BYTES_MAX}: ask with a limit, or over gRPC`,
+    `a response of ${bytes} bytes is too large for JSON, where the limit is ${JSON_ANSWER_BYTES_MAX}: set a limit, or use gRPC`,
   )
 }
 
@@ -112,10 +112,12 @@ function knownIn(field: DescField, value: JsonValue): JsonValue {
       )
   if (typeof value === 'string' && isInteger64(field)) {
     if (value.length > INTEGER_CHARS_MAX)
-      throw new JsonProblem(`cannot decode ${field} from JSON: no 64-bit integer is so long`)
+      throw new JsonProblem(
+        `cannot decode ${field} from JSON: too many digits for a 64-bit integer`,
+      )
     if (!INTEGER.test(value))
       throw new JsonProblem(
-        `cannot decode ${field} from JSON: ${JSON.stringify(value)} is no integer`,
+        `cannot decode ${field} from JSON: ${JSON.stringify(value)} is not an integer`,
       )
   }
   if (Array.isArray(value) && value.length > ITEMS_MAX)

@@ -43,7 +43,7 @@ export function rejection(
     return "only this node's own page may send this request"
   if (isLocal(request) || certificateOf(socket) !== null || rules.hasUsers()) return null
   return (
-    'the dashboard is open on the machine of its node, and elsewhere to callers with a certificate or a login. ' +
+    'the dashboard is accessible from the machine of its node, and elsewhere to callers with a certificate or a login. ' +
     'From here: ssh -L 2379:127.0.0.1:2379 THE-MACHINE, then open http://127.0.0.1:2379/'
   )
 }

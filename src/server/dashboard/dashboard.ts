@@ -103,7 +103,7 @@ export function servePage(
     else if (request.method !== 'POST')
       sendError(response, { status: 405, code: Code.UNIMPLEMENTED, message: 'expected POST' })
     else if (isWrite && !parts.mayWrite) {
-      const message = `this dashboard only reads: ${advice}`
+      const message = `this dashboard is read-only: ${advice}`
       sendError(response, { status: 403, code: Code.PERMISSION_DENIED, message })
     } else if (!hasRow || found === undefined) gateway(method, request, response)
     else answer(path, found, request, response).catch(() => response.destroy())

@@ -122,7 +122,7 @@ function parseRow(text: string): unknown {
   try {
     row = JSON.parse(text)
   } catch (error) {
-    throw invalid(`the row is no JSON: ${Object(error).message}`)
+    throw invalid(`the row is not valid JSON: ${Object(error).message}`)
   }
   const unquoted = text.replace(/\\./g, '').replace(/"[^"]*"/g, '')
   for (const [digits] of unquoted.matchAll(/(?<![\d.])\d{16,}(?![\d.eE])/g))

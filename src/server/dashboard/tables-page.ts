@@ -38,8 +38,7 @@ export async function serveTablesPage(
   const key = randomBytes(KEY_BYTES).toString('hex')
   const admit: PageParts['admit'] = async (_path, context) => {
     if (timingSafeEqual(digestOf(context.metadata(PAGE_HEADER) ?? ''), digestOf(key))) return
-    const message =
-      'Open the whole address that `quorate tables dashboard` has printed, with its key.'
+    const message = 'Open the full URL that `quorate tables dashboard` has printed, with its key.'
     throw new RpcError(Code.PERMISSION_DENIED, message)
   }
   const cluster = async (): Promise<ClusterAnswer> => {

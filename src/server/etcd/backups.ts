@@ -124,7 +124,7 @@ export class Backups {
 
   #awaitReport(isMissing = () => true): void {
     clearTimeout(this.#unreported)
-    const error = 'the command that saved it has ended without a result'
+    const error = 'the command that saved it exited without a result'
     this.#unreported = setTimeout(() => isMissing() && this.ended(error), REPORT_MS_MAX).unref()
   }
 }
@@ -199,7 +199,7 @@ class Sending {
 }
 
 function tooMany(): RpcError {
-  const text = `quorate: ${BACKUPS_MAX} snapshots are being read from this member already`
+  const text = `quorate: ${BACKUPS_MAX} snapshots are already being read from this member`
   return new RpcError(Code.RESOURCE_EXHAUSTED, text)
 }
 

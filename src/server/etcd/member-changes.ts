@@ -256,7 +256,7 @@ export function changeError(
 const HASH_BYTES = 32
 
 export function requireTokenHash({ length }: Uint8Array): void {
-  if (length !== HASH_BYTES) throw invalid('token_hash is a SHA-256')
+  if (length !== HASH_BYTES) throw invalid('token_hash must be a SHA-256 hash')
 }
 
 export function requirePeerUrls(urls: readonly string[]): void {

@@ -73,7 +73,7 @@ export abstract class CoreNode<M, R, C extends Core<M, R>> {
   }
 
   start(): void {
-    if (this.running !== null) throw new Error(`${this.id} runs already`)
+    if (this.running !== null) throw new Error(`${this.id} is already running`)
     this.starts++
     const { core, effects } = this.recover()
     this.running = core

@@ -135,7 +135,7 @@ function kindsOf(names: SimulateOptions<StateMachine>['faults']): ReadonlySet<Fa
   for (const name of names) {
     const group = Object.entries(FAULT_GROUPS).find(([one]) => one === name)
     const some = group?.[1] ?? FAULT_KINDS.filter((kind) => kind === name)
-    demand(group !== undefined || some.length > 0, `faults: ${name} is no kind and no group`)
+    demand(group !== undefined || some.length > 0, `faults: ${name} is not a fault kind or group`)
     demand(
       !some.some((kind) => behaviourOf(kind) !== null),
       `faults: over Raft nobody lies: ${name}`,

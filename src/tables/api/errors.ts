@@ -127,11 +127,11 @@ export function messageOf(error: unknown): string {
 
 export function requirePositive(name: string, value: number, place: Place = {}): void {
   if (typeof value !== 'number' || !(value > 0))
-    throw new TablesError('Invalid', `${name} must be above 0, and is ${inspect(value)}`, place)
+    throw new TablesError('Invalid', `${name} must be above 0, got ${inspect(value)}`, place)
 }
 
 export function requireCount(name: string, value: number, least: number, place: Place): void {
   if (value === Number.POSITIVE_INFINITY || (Number.isSafeInteger(value) && value >= least)) return
-  const message = `${name} must be an integer from ${least} on, and is ${inspect(value)}`
+  const message = `${name} must be an integer of at least ${least}, got ${inspect(value)}`
   throw new TablesError('Invalid', message, place)
 }

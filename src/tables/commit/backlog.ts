@@ -14,7 +14,7 @@ const SAMPLES = 5
 const WAITING_SHARE = 0.75
 /** Otherwise a trickle of jobs and expiry would take two of three commits from a full lane. */
 const COMMITS_PER_TURN = 3
-const TOO_MANY = `${WAITING_MAX} writes are waiting, the most allowed`
+const TOO_MANY = `${WAITING_MAX} writes are waiting, which is the limit`
 export const BEHIND = 'more writes are waiting in this process than it can commit in time'
 
 /** Only the writes of a program's calls are ever refused. The others are bounded by their makers. */

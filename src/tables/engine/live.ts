@@ -76,10 +76,7 @@ export class LiveQueries {
     { signal, share }: WatchOptions,
   ): AsyncGenerator<R, void> {
     if (share !== undefined && (typeof share !== 'string' || share === ''))
-      throw new TablesError(
-        'Invalid',
-        `share must be the name of the query, and is ${inspect(share)}`,
-      )
+      throw new TablesError('Invalid', `share must be the name of the query, got ${inspect(share)}`)
     if (signal?.aborted || this.#isClosed) return
     const forget = onAbort(signal, () => end(viewer))
     viewer.leave = forget

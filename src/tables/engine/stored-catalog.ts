@@ -21,7 +21,7 @@ export async function readCatalog(run: Run): Promise<readonly StoredIndex[] | nu
 function parseCatalog(text: string | undefined): readonly StoredIndex[] {
   const { indexes = text === undefined ? [] : null } = membersOf(text)
   if (Array.isArray(indexes) && indexes.every((index) => Array.isArray(index?.on))) return indexes
-  throw new TablesError('Refused', `another tool has spoiled the list of indexes in ${CATALOG}`)
+  throw new TablesError('Refused', `another tool has corrupted the list of indexes in ${CATALOG}`)
 }
 
 export function writeCatalog(run: Run, indexes: readonly StoredIndex[]): void {

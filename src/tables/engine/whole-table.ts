@@ -55,8 +55,8 @@ function requireMeant(table: string, options: unknown): void {
   if (!isPlainObject(options)) throw invalid('expected options')
   for (const [name, value] of Object.entries(options)) {
     if (!CLEAR_OPTIONS.includes(name))
-      throw invalid(`"${name}" is none of its options: ${CLEAR_OPTIONS.join(', ')}`)
+      throw invalid(`"${name}" is not a valid option; expected one of ${CLEAR_OPTIONS.join(', ')}`)
     if (value === undefined && name !== 'signal' && name !== 'timeoutMs')
-      throw invalid(`${name} is undefined: leave it out if it shall not limit the rows`)
+      throw invalid(`${name} is undefined: omit it if it should not filter the rows`)
   }
 }

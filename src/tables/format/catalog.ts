@@ -63,13 +63,9 @@ export function definitionOf(named: Named, options: unknown): Definition {
   const fields = Array.isArray(on) ? on.filter((field) => typeof field === 'string') : []
   const isList = Array.isArray(on) && new Set(fields).size === on.length
   if (!isList || fields.length === 0 || fields.length > FIELDS_MAX)
-    throw invalid(
-      `needs \`on\` with 1 to ${FIELDS_MAX} different fields, and is ${inspect(options)}`,
-    )
+    throw invalid(`needs \`on\` with 1 to ${FIELDS_MAX} different fields, got ${inspect(options)}`)
   if (typeof unique !== 'boolean' || Object.keys(others).length > 0)
-    throw invalid(
-      `has only \`on\` and \`unique\`, which is true or false, and is ${inspect(options)}`,
-    )
+    throw invalid(`has only \`on\` and \`unique\`, which is true or false, got ${inspect(options)}`)
   // Such an index would stay empty, and a unique one would check nothing.
   const path = fields.find((field) => field.includes('.'))
   if (path !== undefined) throw invalid(`can have only top-level fields, and not ${path}`)

@@ -34,7 +34,7 @@ export function entryOf(
     const [field, part] = [index.on[at], partOf(value)]
     const isDate = () => Array.isArray(dates) && dates.some((steps) => steps?.[0] === field)
     if (part === null)
-      return refusal('Invalid', `value.${field}, which is no text, number, boolean or Date`)
+      return refusal('Invalid', `value.${field}, which is not a string, number, boolean or Date`)
     if (/^[+-]/.test(part) && isDate())
       return refusal('Invalid', `value.${field}, which is ${FAR_DATE}`)
     encoded += `${part}#`

@@ -32,7 +32,7 @@ export function serialize(
   const tooLarge = (what: string) => new TablesError('TooLarge', `the value ${what}`, place)
   if (walk.bytesLeft < 0) return tooLarge(`is over the limit of ${ROW_BYTES_MAX} bytes`)
   if (flaw !== null) {
-    const message = `JSON cannot keep ${['value', ...walk.steps].join('.')}, which is ${flaw}`
+    const message = `JSON cannot represent ${['value', ...walk.steps].join('.')}, which is ${flaw}`
     return new TablesError('Invalid', message, place)
   }
   const json = JSON.stringify(value)

@@ -54,7 +54,7 @@ export function pathOf(table: string, key: Key): string {
   if (typeof key === 'string' && isPlain(key)) return `${table}/${key}`
   const parts: readonly unknown[] = Array.isArray(key) ? [...key] : [key]
   if (parts.length === 0 || !parts.every(isPart)) {
-    const message = `a key is a string, a safe integer or a tuple of them, not ${inspect(key)}`
+    const message = `a key must be a string, a safe integer or a tuple of them, not ${inspect(key)}`
     throw new TablesError('Invalid', message, { table })
   }
   // Escaping only makes a key longer.

@@ -32,7 +32,7 @@ export function isOutdated(index: Definition, text: string, schema: Schema<unkno
 }
 
 export const outdatedWarning = ({ table, name, on }: Definition): string =>
-  `the index ${name} of ${table} misses rows whose ${on.join(' or ')} the schema reads otherwise than ` +
+  `the index ${name} of ${table} misses rows whose ${on.join(' or ')} the schema reads differently from how ` +
   `it is stored. Run db.rewrite('${table}') when all instances have this schema`
 
 /** Reads the table in the background, up to the first such row. */

@@ -196,8 +196,8 @@ export class Attempt {
     const hasRunOut =
       !this.#isGivenBack && (job === null || job.claim !== undefined || this.#leftMs <= 0)
     const message = hasRunOut
-      ? `the claim of attempt ${this.#claim.attempt} ran out, so the job may run again: the store ` +
-        'was out of reach, the event loop was blocked, or the clocks differ'
+      ? `the claim of attempt ${this.#claim.attempt} expired, so the job may run again: the store ` +
+        'was unreachable, the event loop was blocked, or the clocks differ'
       : 'this worker no longer has the job'
     const error = new TablesError('ClaimLost', message, placeOf(this.#claim.path))
     if (this.#isAccountedFor) return error

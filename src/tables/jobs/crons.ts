@@ -12,7 +12,7 @@ import { failureOf } from './failures.js'
 export function cronPathOf(name: string): string {
   if (typeof name === 'string' && NAME.test(name)) return `${CRONS}/${name}`
   const place = { table: CRONS, key: String(name) }
-  throw new TablesError('Invalid', 'a name has 1 to 64 letters, digits, _ and -', place)
+  throw new TablesError('Invalid', 'a name must have 1 to 64 letters, digits, _ and -', place)
 }
 
 /** Stores the pattern, unless the cron has it. It tries until the tables are closed. */

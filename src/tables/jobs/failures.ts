@@ -127,6 +127,6 @@ export function stackOf(error: unknown): string | undefined {
 
 function requireAmount(name: string, value: number, place: Place, max = Number.MAX_VALUE): void {
   if (typeof value === 'number' && value >= 0 && value <= max) return
-  const range = max === Number.MAX_VALUE ? 'a finite number from 0 on' : `between 0 and ${max}`
-  throw new TablesError('Invalid', `${name} must be ${range}, and is ${inspect(value)}`, place)
+  const range = max === Number.MAX_VALUE ? 'a finite, non-negative number' : `between 0 and ${max}`
+  throw new TablesError('Invalid', `${name} must be ${range}, got ${inspect(value)}`, place)
 }

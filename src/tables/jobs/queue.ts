@@ -23,7 +23,7 @@ export function jobsOf(
       const { id, at = new Date(now()) } = options
       const key = id ?? crypto.randomUUID()
       if (typeof key !== 'string')
-        throw new TablesError('Invalid', 'the id of a job is a string', { table: queue })
+        throw new TablesError('Invalid', 'the id of a job must be a string', { table: queue })
       const place = { table: queue, key: id }
       if (!types.isDate(at) || Number.isNaN(at.getTime()))
         throw new TablesError('Invalid', '`at` must be a valid Date', place)

@@ -37,7 +37,7 @@ export async function listJobs(
   const spans = spansOf(scope, queue)
   const invalid = (message: string) => new TablesError('Invalid', message, { table: queue })
   if (!Object.hasOwn(spans, state))
-    throw invalid(`state must be waiting, delayed, running or dead, and is ${inspect(state)}`)
+    throw invalid(`state must be waiting, delayed, running or dead, got ${inspect(state)}`)
   const dueAt = new Date(after?.dueAt ?? Number.NaN).getTime()
   const isJob = typeof after?.id === 'string' && (state === 'dead' || !Number.isNaN(dueAt))
   if (after !== undefined && after !== null && !isJob)

@@ -78,12 +78,12 @@ export function gaugesText(all: readonly Gauges[]): string {
     ),
     family(
       'oldest_job_age_seconds',
-      'For how long the oldest waiting job has been due.',
+      'How long the oldest waiting job has been due.',
       queues.map(({ prefix, queue, waitedMs }) => [{ prefix, queue }, waitedMs / 1_000]),
     ),
     family(
       'late_cron_age_seconds',
-      'For how long a run has been due without beginning.',
+      'How long a run has been due without starting.',
       crons.map(({ prefix, queue, waitedMs }) => [
         { prefix, cron: queue.slice(0, -CRON.length) },
         waitedMs / 1_000,
@@ -96,7 +96,7 @@ export function gaugesText(all: readonly Gauges[]): string {
     ),
     family(
       'overdue_row_age_seconds',
-      'For how long the oldest of these has been expired.',
+      'How long the oldest expired row has been waiting for deletion.',
       all.map(({ prefix, overdueMs }) => [{ prefix }, overdueMs / 1_000]),
     ),
   ].join('')

@@ -42,12 +42,12 @@ export async function metricsOf(
       [{ prefix }, gauges.length],
     ]),
     family('writes_total', 'Calls of write.', [[{ prefix }, writes]]),
-    family('conflicts_total', 'Writes that ran again, as another process was first.', [
+    family('conflicts_total', 'Writes retried after a conflict with another process.', [
       [{ prefix }, conflicts],
     ]),
     family(
       'attempts_total',
-      'Handlers of jobs that have ended.',
+      'Job handlers that have finished.',
       worked.flatMap(([queue, counts]) =>
         (['returned', 'threw'] as const).map(
           (outcome) => [{ prefix, queue, outcome }, counts[outcome]] as const,
@@ -56,7 +56,7 @@ export async function metricsOf(
     ),
     family(
       'lost_claims_total',
-      'Jobs that this instance took over because their claim had run out.',
+      'Jobs that this instance took over because their claim had expired.',
       worked.map(([queue, { lostClaims }]) => [{ prefix, queue }, lostClaims]),
     ),
   ].join('')

@@ -19,15 +19,16 @@ const SHOWN = { depth: 0, maxArrayLength: 8, maxStringLength: 100, breakLength: 
 export function checkQuery(table: string, query: unknown): string[] {
   const invalid = (message: string) => new TablesError('Invalid', message, { table })
   if (!isQuery(query))
-    throw invalid(`a query is an object like { equals: value }, not ${inspect(query, SHOWN)}`)
+    throw invalid(`a query must be an object like { equals: value }, not ${inspect(query, SHOWN)}`)
   if ('equals' in query) {
     const values = [query.equals].flat()
     if (values.length === 0 || values.includes(undefined))
-      throw invalid(`\`equals\` needs a value, and is ${inspect(query.equals, SHOWN)}`)
+      throw invalid(`\`equals\` needs a value, got ${inspect(query.equals, SHOWN)}`)
   }
   const unknown = Object.keys(query).filter((name) => !OPTIONS.includes(name))
   const word = unknown.find((name) => isCondition(query, name))
-  if (word !== undefined) throw invalid(`"${word}" is no condition: there are ${RANGE.join(', ')}`)
+  if (word !== undefined)
+    throw invalid(`"${word}" is not a condition: expected one of ${RANGE.join(', ')}`)
   return unknown
 }
 
@@ -74,6 +75,6 @@ export function refuseConditions(queue: string, options: unknown): void {
     (one) => one === 'equals' || isCondition(options, one),
   )
   if (word === undefined) return
-  const message = `"${word}" is no condition: jobs are listed only by \`state\``
+  const message = `"${word}" is not a condition: jobs are listed only by \`state\``
   throw new TablesError('Invalid', message, { table: queue })
 }

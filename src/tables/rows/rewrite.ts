@@ -89,7 +89,9 @@ export function checkRewrite(table: string, options: unknown): void {
   for (const [name, value] of Object.entries(options)) {
     const type = OPTIONS.get(name)
     if (type === undefined)
-      throw invalid(`"${name}" is none of its options: ${[...OPTIONS.keys()].join(', ')}`)
+      throw invalid(
+        `"${name}" is not a valid option; expected one of ${[...OPTIONS.keys()].join(', ')}`,
+      )
     if (value !== undefined && typeof value !== type)
       throw invalid(`${name} must have the type ${type}, not ${typeof value}`)
   }

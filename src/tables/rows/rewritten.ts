@@ -49,7 +49,7 @@ export function rewritten(path: string, text: string, rule: Rule): string {
   const result = copyOf(row)
   if (given !== undefined && !isLeftAlone(result, rule, place))
     throw new BadChange(
-      'must leave its own result alone, as a rewrite may run twice: return undefined for a row that is done',
+      'must leave its own result unchanged, as a rewrite may run twice: return undefined for a row that is done',
       place,
     )
   requireIndexable(rule.declared, row, place.key)

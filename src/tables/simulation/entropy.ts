@@ -50,7 +50,7 @@ export function replaceEntropy(runtime: Runtime, replacements: Replacements): vo
   }
   const randomInt = (first: number, second?: number): number => {
     const [min, max] = second === undefined ? [0, first] : [first, second]
-    if (!(max > min)) throw new RangeError(`randomInt: max must be above ${min}, and is ${max}`)
+    if (!(max > min)) throw new RangeError(`randomInt: max must be above ${min}, got ${max}`)
     const { random } = runtime.actor
     return min + ((nextInt(random, 0, 0xf_ffff) * 2 ** 32 + nextUint32(random)) % (max - min))
   }

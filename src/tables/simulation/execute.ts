@@ -107,7 +107,7 @@ class Stretch implements Execution {
     this.wasStarved = !runtime.isOver && cpuMs() - this.#sliceBeganAt < LOOP_MS_MIN
     const [{ name }, time] = [runtime.process, `${timeoutMs / 1_000} s`]
     const text = this.wasStarved
-      ? `${name} has not gone on for ${time}, and has used almost no CPU. It blocks its thread, or the machine is overloaded`
+      ? `${name} has made no progress for ${time}, and has used almost no CPU. It blocks its thread, or the machine is overloaded`
       : `${name} never ends ${this.#isLate ? CHAIN : 'a synchronous loop'}, and was stopped after ${time}. ${STANDS_STILL}`
     runtime.fail({ reason: 'NeverEnds', text })
   }
@@ -128,7 +128,7 @@ class Stretch implements Execution {
 
   #endChain(): void {
     const text = `${this.#runtime.actor.process.name} never ends ${CHAIN}. ${STANDS_STILL}`
-    this.#runtime.fail({ reason: 'NeverEnds', text, cause: new Error('the chain goes on here') })
+    this.#runtime.fail({ reason: 'NeverEnds', text, cause: new Error('the chain continues here') })
     this.#blockPromises()
   }
 

@@ -138,7 +138,7 @@ export class Link implements Source {
             lose: () => giveUp('Indeterminate', 'the store has not answered'),
           })
         else if (runtime.world.now + leftMs >= endsAt)
-          giveUp('Unavailable', 'the store is out of reach')
+          giveUp('Unavailable', 'the store is unreachable')
         else runtime.outside.process.after(Math.ceil(leftMs), arrive, () => this.#process.isAlive)
       }
       runtime.outside.process.after(this.#hopMs(), arrive)

@@ -78,7 +78,7 @@ function gapOf({ commits, faults, seeds }: SimulationReport, settings: Settings)
   if (commits === 0)
     return `no instance has committed anything in ${all}, so nothing was tested. Let \`client\` call a method that writes, or let \`instance\` write`
   if (settings.faults.length > 0 && Object.values(faults).every((count) => count === 0))
-    return `no fault has struck in ${all}, so nothing was tested. Run more seeds, or allow more \`faults\``
+    return `no fault was injected in ${all}, so nothing was tested. Run more seeds, or allow more \`faults\``
   return null
 }
 
@@ -121,7 +121,7 @@ async function differenceOf(
   const at = first.findIndex((line, nth) => line !== second[nth])
   if (at < 0) return null
   const text =
-    'the program is not deterministic: a second run went another way. ' +
+    'the program is not deterministic: a second run behaved differently. ' +
     'It keeps state in a module or in the test, or has kept a function such as Date.now or randomUUID ' +
     'from before the simulation. Create its state in `instance` or `outside`. ' +
     'If a library keeps it, as some for ids do, set `deterministic: false`.' +

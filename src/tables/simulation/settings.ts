@@ -68,7 +68,7 @@ export function settingsOf(layout: Layout, simulation: unknown): Settings {
   }
   const { startAt = new Date(START_AT), deploy, seed } = given
   if (!types.isDate(startAt) || !(startAt.getTime() >= 0))
-    throw invalid('startAt', 'a Date from 1970 on', startAt)
+    throw invalid('startAt', 'a Date in 1970 or later', startAt)
   const faults = objectOf('faults', given.faults ?? {}, FAULT_KINDS)
   for (const [name, value] of Object.entries({ ...faults, deterministic: given.deterministic }))
     if (value !== undefined && typeof value !== 'boolean')
@@ -102,12 +102,9 @@ function objectOf(name: string, value: unknown, known: readonly string[]): Given
   if (typeof value !== 'object' || value === null) throw invalid(name, 'an object', value)
   const unknown = Object.keys(value).find((key) => !known.includes(key))
   if (unknown === undefined) return value as Given
-  const message = `simulateTables: ${name} has the unknown option "${unknown}". It knows ${known.join(', ')}`
+  const message = `simulateTables: ${name} has the unknown option "${unknown}". Valid options: ${known.join(', ')}`
   throw new TablesError('Invalid', message)
 }
 
 const invalid = (name: string, expected: string, value: unknown): TablesError =>
-  new TablesError(
-    'Invalid',
-    `simulateTables: ${name} must be ${expected}, and is ${inspect(value)}`,
-  )
+  new TablesError('Invalid', `simulateTables: ${name} must be ${expected}, got ${inspect(value)}`)

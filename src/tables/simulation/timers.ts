@@ -78,7 +78,7 @@ class Timer {
 export function replaceTimers(runtime: Runtime, replacements: Replacements): void {
   const numbered: Timer[] = []
   const start = (ms: number | null, task: Task, values: unknown[], repeats = false): Timer => {
-    if (typeof task !== 'function') throw new TypeError('the callback of a timer is no function')
+    if (typeof task !== 'function') throw new TypeError('the callback of a timer is not a function')
     const { process } = runtime.actor
     function call(this: Timer): void {
       task.apply(this, values)

@@ -116,7 +116,7 @@ export class Store {
   }
 
   entriesOf(answer: ResponseOp | undefined, budget?: Budget): Entry[] {
-    if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no answer')
+    if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no response')
     const entries: Entry[] = []
     for (const { key, value, modRevision: revision } of answer.response.value.kvs) {
       entries.push({ path: this.pathOf(key), text: bufferOf(value).toString(), revision })
@@ -183,7 +183,7 @@ export function nested({
 }
 
 export function countOf(answer: ResponseOp | undefined): number {
-  if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no answer')
+  if (answer?.response?.$case !== 'responseRange') throw new Error('a range has no response')
   return answer.response.value.count
 }
 
@@ -201,7 +201,7 @@ export const isKnownFormat = ([stored]: readonly Entry[]): boolean =>
 
 export function requireFormat(entries: readonly Entry[]): void {
   if (isKnownFormat(entries)) return
-  const message = `the tables have format ${entries[0]?.text}, and this release knows ${FORMAT.version} and ${FORMAT.indexed}`
+  const message = `the tables have format ${entries[0]?.text}, and this release supports ${FORMAT.version} and ${FORMAT.indexed}`
   throw new TablesError('Refused', message)
 }
 

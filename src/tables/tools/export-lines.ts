@@ -76,7 +76,7 @@ export function parseLine(value: unknown): Line {
     const { queue, id } = line
     const name = requireName(queue as string)
     const isDead = requireJob(line, ['queue', 'id'], { table: name })
-    if (typeof id !== 'string') throw invalid('the id of a job is a string', { table: name })
+    if (typeof id !== 'string') throw invalid('the id of a job must be a string', { table: name })
     if (!isDead && line.due === undefined)
       throw invalid('"due" is missing', { table: name, key: id })
     const path = pathOf(isDead ? deadOf(name) : name, id)
@@ -93,11 +93,13 @@ export function parseLine(value: unknown): Line {
   if (line.format === EXPORT.format) {
     if (line.version === EXPORT.version) return { type: 'start' }
     throw invalid(
-      `this export has version ${inspect(line.version)}, and this release knows ${EXPORT.version}`,
+      `this export has version ${inspect(line.version)}, and this release supports ${EXPORT.version}`,
     )
   }
   if (line.end === true) return { type: 'end' }
-  const isList = Array.isArray(value) ? 'a list is no line: put each row on its own line. ' : ''
+  const isList = Array.isArray(value)
+    ? 'a JSON array is not supported: put each row on its own line. '
+    : ''
   throw invalid(
     `${isList}expected a line like {"table":"users","key":"ada","row":{...}}, or --table and --key for plain objects`,
   )
@@ -145,7 +147,7 @@ function jobOf(line: Members, place: Place): { text: string; order?: number } {
     lost: members.lost ?? 0,
   }))
     if (!Number.isSafeInteger(value) || Number(value) < 0)
-      throw invalid(`${name} must be a whole number, and is ${inspect(value)}`, place)
+      throw invalid(`${name} must be a whole number, got ${inspect(value)}`, place)
   for (const name of ['error', 'stack', 'claim'])
     if (name in members && typeof members[name] !== 'string')
       throw invalid(`${name} must be a string`, place)
@@ -166,7 +168,7 @@ function requireMembers(
   for (const name in line)
     if (!needed.includes(name) && !further.includes(name)) {
       const known = [...new Set([...needed, ...further])].join(', ')
-      throw invalid(`${JSON.stringify(name.slice(0, 64))} is none of ${known}`, place)
+      throw invalid(`${JSON.stringify(name.slice(0, 64))} is not one of ${known}`, place)
     }
   const missing = needed.find((name) => !(name in line))
   if (missing !== undefined) throw invalid(`"${missing}" is missing`, place)

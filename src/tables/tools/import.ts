@@ -65,7 +65,7 @@ export class Structure {
   /** Throws TablesError. */
   add(line: Line): void {
     if (line.type === 'start' && this.#isOpen)
-      throw new TablesError('Invalid', 'another export begins, so the one before was cut short')
+      throw new TablesError('Invalid', 'another export begins, so the one before was truncated')
     if (line.type === 'start' || line.type === 'end') this.#isOpen = line.type === 'start'
     else if (line.type === 'index') {
       this.#name(line.index.table, 'rows')
@@ -80,7 +80,7 @@ export class Structure {
     if (this.#isOpen)
       throw new TablesError(
         'Invalid',
-        'the export was cut short: its last line, {"end":true}, is missing. If you have taken a part on purpose, add that line',
+        'the export was truncated: its last line, {"end":true}, is missing. If you have taken a part on purpose, add that line',
       )
   }
 
@@ -89,7 +89,7 @@ export class Structure {
     if (known === undefined && !this.#store.empty.includes(name)) this.added.push(name)
     if (known !== undefined && known !== type) {
       const message =
-        known === 'jobs' ? 'this is a queue, and no table' : 'this is a table, and no queue'
+        known === 'jobs' ? 'this is a queue, not a table' : 'this is a table, not a queue'
       throw new TablesError('Invalid', message, { table: name })
     }
     this.#types.set(name, type)

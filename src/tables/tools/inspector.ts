@@ -239,7 +239,8 @@ export class Inspector {
       // It has no revision if an earlier write of the same commit has set it.
       if (ifRevision !== undefined && ifRevision !== transaction.run.reads.get(path)) {
         const since = before === undefined ? 'was deleted' : 'has changed'
-        const what = ifRevision === 0 ? 'the row exists already' : `the row ${since} meanwhile`
+        const what =
+          ifRevision === 0 ? 'the row already exists' : `the row ${since} in the meantime`
         throw new RowChanged({ table, key }, what)
       }
       transaction.set(path, textAfter(before))
@@ -276,7 +277,7 @@ export class Inspector {
 
 export function requireName(name: string): string {
   if (typeof name === 'string' && NAME.test(name)) return name
-  const message = `a name has 1 to 64 letters, digits, _ and -, unlike ${JSON.stringify(name)}`
+  const message = `a name must have 1 to 64 letters, digits, _ and -, unlike ${JSON.stringify(name)}`
   throw new TablesError('Invalid', message)
 }
 
@@ -300,5 +301,5 @@ export function requireAddable(
 export async function refuseKind({ run }: Transaction, name: string, wrong: Kind): Promise<void> {
   if ((await kindOf(run, name)) !== wrong) return
   const right = wrong === 'queue' ? 'table' : 'queue'
-  throw new TablesError('Invalid', `this is a ${wrong}, and no ${right}`, { table: name })
+  throw new TablesError('Invalid', `this is a ${wrong}, not a ${right}`, { table: name })
 }

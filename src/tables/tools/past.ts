@@ -126,7 +126,7 @@ export class Past {
         if (!hasKind(error, 'Unavailable') || performance.now() > until) throw error
         if (!isCompacted || this.#failure === undefined) continue
       }
-      const message = `revision ${this.#revision} was compacted meanwhile, and ${messageOf(this.#failure)}`
+      const message = `revision ${this.#revision} was compacted in the meantime, and ${messageOf(this.#failure)}`
       throw new TablesError('Unavailable', message)
     }
   }

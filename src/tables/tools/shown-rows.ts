@@ -190,6 +190,6 @@ export const timeOf = (name: string, value: unknown, place: Place): string =>
 function isoOf(name: string, value: unknown, place: Place): string {
   const ms = typeof value === 'string' ? parseTime(value, Number.NaN, 'refused') : null
   if (ms !== null) return new Date(ms).toISOString()
-  const message = `${name} must be a time like 2030-01-01T00:00:00Z, and is ${inspect(value, { maxStringLength: 64 })}`
+  const message = `${name} must be a time like 2030-01-01T00:00:00Z, got ${inspect(value, { maxStringLength: 64 })}`
   throw new TablesError('Invalid', message, place)
 }

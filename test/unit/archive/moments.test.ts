@@ -84,7 +84,7 @@ describe('a restore refuses', () => {
   })
 
   it('a file that is a byte shorter than it was listed', async () => {
-    await expect(new Folder(folderWith('abc')).get('abc', 0, 4)).rejects.toThrow('cut short')
+    await expect(new Folder(folderWith('abc')).get('abc', 0, 4)).rejects.toThrow('truncated')
   })
 })
 

@@ -195,7 +195,7 @@ describe('a confirmed backup', () => {
     [
       'ends early',
       sending((to, bytes, at) => (at < 3 ? to.write(piece(bytes)) : to.end())),
-      /cut short/,
+      /truncated/,
     ],
     ['stalls', sending(() => {}), /too slowly/],
     [

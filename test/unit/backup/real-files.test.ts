@@ -90,7 +90,7 @@ describe('a file of etcd', () => {
 
   test('is rejected if another program wrote it', () => {
     const foreign = readerOf(fileOf(changes, [], 'photos'))
-    expect(() => importStore(foreign)).toThrow(/^it is a bbolt file, but not of etcd/)
+    expect(() => importStore(foreign)).toThrow(/^it is a bbolt file, but not an etcd database/)
   })
 
   test('may have another page size', () => {

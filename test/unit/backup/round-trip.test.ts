@@ -153,10 +153,10 @@ describe('a damaged file', () => {
     [
       'is cut off',
       () => whole.slice(0, whole.length - 5_000),
-      /^it is cut off: it has \d+ bytes of/,
+      /^it is truncated: it has \d+ bytes of/,
     ],
     ['is cut off at its start', () => whole.slice(0, 60), /^it is too short for/],
-    ['is another one', () => new Uint8Array(20_000).fill(0x41), /^it is no bbolt file$/],
+    ['is another one', () => new Uint8Array(20_000).fill(0x41), /^it is not a bbolt file$/],
   ])('that %s is rejected, and the error names the cause', (_, make, problem) => {
     expect(() => readerOf(make())).toThrow(problem)
   })

@@ -46,9 +46,13 @@ it('a transaction reads its own writes', () => {
 })
 
 it.each([
-  ['[[:append :x 1]]', '[[:append :x 1]]', /^multi-register knows lists of .*, not txn .*append/],
-  ['[[:r :x nil]]', 'nil', /^process 0: nil does not answer/],
-  ['[[:r :x nil]]', '[[:r :y 1]]', /^process 0: .* does not answer/],
+  [
+    '[[:append :x 1]]',
+    '[[:append :x 1]]',
+    /^multi-register supports lists of .*, not txn .*append/,
+  ],
+  ['[[:r :x nil]]', 'nil', /^process 0: nil is not a valid result of/],
+  ['[[:r :x nil]]', '[[:r :y 1]]', /^process 0: .* is not a valid result of/],
 ])('rejects %s with the answer %s', (asked, answered, message) => {
   expect(() => checkLinearizable(history([asked, answered]), multiRegister())).toThrow(message)
 })

@@ -68,7 +68,7 @@ describe('keys and values', () => {
     })
     const ran = await quorate(['get', 's', '--command-timeout', '300ms'])
     expect(ran.code).toBe(3)
-    expect(ran.stderr).toMatch(/^quorate: no node led in time; .*\n$/)
+    expect(ran.stderr).toMatch(/^quorate: no leader was found in time; .*\n$/)
   })
 
   it('exits with 4 if the outcome is unknown, and reports that', async () => {
@@ -267,7 +267,7 @@ describe('faults', () => {
     [['network', '--delay', '90s'], 'delayMinMs is above 60000'],
     [['network', '--loss', '1', '--to', ','], '--to: expected names'],
     [['network', 'n9', '--loss', '1'], 'n9: expected names of this cluster'],
-    [['network', '--to', 'n9', '--loss', '1'], 'no member of this cluster: "n9"'],
+    [['network', '--to', 'n9', '--loss', '1'], 'not a member of this cluster: "n9"'],
     [['clear', 'n9'], 'n9: expected names of this cluster'],
   ])('rejects %j', async (args, text) => {
     const ran = await fault(args)

@@ -246,7 +246,7 @@ describe('a cluster file', () => {
     ],
     [
       { nodes: nodes({ publicKey: `02${'0'.repeat(62)}` }) },
-      'key of n1: the public key is no point',
+      'key of n1: the public key is not a point',
     ],
     [{ nodes: nodes({ publicKey: key(2) }) }, 'n1 and n2 have the same key'],
     [{ nodes: nodes({ publicKey: key(5) }) }, 'n1 and c1 have the same key'],

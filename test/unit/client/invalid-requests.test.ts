@@ -56,23 +56,26 @@ it.each(['etcd', 'raft'] as const)(
     for (const [call, text] of [
       [
         () => client.put('k', wrong({ a: 1 })),
-        'a value is a string or a Uint8Array, not an object: encode it',
+        'a value must be a string or a Uint8Array, not an object: encode it',
       ],
       [
         () => client.put('k', wrong(undefined)),
-        'a value is a string or a Uint8Array, not undefined',
+        'a value must be a string or a Uint8Array, not undefined',
       ],
-      [() => client.get(wrong(7)), 'a key is a string or a Uint8Array, not 7'],
+      [() => client.get(wrong(7)), 'a key must be a string or a Uint8Array, not 7'],
       [() => client.put('k', 'v', { lease: wrong({ id: '1' }) }), '(lease.id), not an object'],
-      [() => client.range('k', { limit: 0.5 }), 'limit is a whole number, not 0.5'],
-      [() => client.range('k', { prefix: wrong('k/') }), 'prefix is true or false'],
+      [() => client.range('k', { limit: 0.5 }), 'limit must be a whole number, not 0.5'],
+      [() => client.range('k', { prefix: wrong('k/') }), 'prefix must be true or false'],
       [() => client.range('k', { sortOrder: wrong('desc') }), '"descend", not "desc"'],
-      [() => client.get('k', { timeoutMs: wrong('5s') }), 'a timeout is a number of ms, not "5s"'],
+      [
+        () => client.get('k', { timeoutMs: wrong('5s') }),
+        'a timeout must be a number of ms, not "5s"',
+      ],
       [() => client.get('k', { signal: wrong(new AbortController()) }), 'not an AbortController'],
-      [() => run(wrong([op.get('k')])), 'an operation is made with `op`, not an Array'],
+      [() => run(wrong([op.get('k')])), 'an operation must be made with `op`, not an Array'],
     ] as const)
       await expect(call()).rejects.toEqual(saying(text))
-    expect(() => open({ endpoints: wrong('a:1') })).toThrow(saying('endpoints is a list'))
+    expect(() => open({ endpoints: wrong('a:1') })).toThrow(saying('endpoints must be a list'))
     expect(() => open({ syncEndpointsMs: 0 })).toThrow(saying('above 0'))
     expect(await client.get('k')).toBe(null)
   },
@@ -80,13 +83,13 @@ it.each(['etcd', 'raft'] as const)(
 
 it('comparisons, leases, locks and watches name the argument that is wrong', async () => {
   const client = (await etcdClients())()
-  expect(() => compare.value('k', wrong('>='), 'v')).toThrow(saying('a comparator is one of'))
-  expect(() => client.watch('k', { only: wrong('PUT') })).toThrow(saying('only is one of'))
+  expect(() => compare.value('k', wrong('>='), 'v')).toThrow(saying('a comparator must be one of'))
+  expect(() => client.watch('k', { only: wrong('PUT') })).toThrow(saying('only must be one of'))
   await expect(client.lease(wrong({ ttl: 5 }))).rejects.toEqual(
-    saying('ttl is a number of seconds'),
+    saying('ttl must be a number of seconds'),
   )
-  await expect(client.lock(wrong(undefined))).rejects.toEqual(saying('a name is a string'))
+  await expect(client.lock(wrong(undefined))).rejects.toEqual(saying('a name must be a string'))
   await expect(client.tryLock('l', { lease: wrong('1') })).rejects.toEqual(saying('client.lease()'))
-  await expect(client.election('e').campaign(wrong({}))).rejects.toEqual(saying('a value is'))
+  await expect(client.election('e').campaign(wrong({}))).rejects.toEqual(saying('a value must be'))
   expect((await client.leases()).leases).toEqual([])
 })

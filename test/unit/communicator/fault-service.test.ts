@@ -48,7 +48,7 @@ describe('SetFaults', () => {
     ['faults towards "n2": delayMaxMs is above 60000', { delayMaxMs: 60_001 }],
     ['faults towards "n2": delayMinMs is above delayMaxMs', { delayMinMs: 5, delayMaxMs: 4 }],
     ['faults towards every peer: loss is not between 0 and 1', { nodeId: '', loss: 2 }],
-    ['no member of this cluster: "n9"', { nodeId: 'n9' }],
+    ['not a member of this cluster: "n9"', { nodeId: 'n9' }],
   ])('rejects and reports %s', async (text, wrong) => {
     await set([{ ...SANE, nodeId: 'n3' }])
     const error: unknown = await set([{ ...SANE, ...wrong }]).catch((thrown: unknown) => thrown)
@@ -60,7 +60,7 @@ describe('SetFaults', () => {
   })
 
   test('rejects a target that is named twice, and a duration above a day', async () => {
-    await expect(set([SANE, SANE])).rejects.toThrow('"n2" is a target twice')
+    await expect(set([SANE, SANE])).rejects.toThrow('"n2" is listed twice as a target')
     await expect(set([SANE], 86_400_001)).rejects.toThrow('ttl_ms')
     await expect(client.setPartition(endpoint(), ['n2'], { ttlMs: 1e12 })).rejects.toThrow('ttl_ms')
     expect(cluster.node('n1').targets).toEqual([])
@@ -77,7 +77,7 @@ describe('SetByzantine', () => {
       .catch((thrown: unknown) => thrown)
     expect(error).toMatchObject({ kind: 'InvalidRequest', code: 3 })
     expect(String(error)).toContain(
-      '"steals" is no Byzantine behaviour; expected one of wrong-parts',
+      '"steals" is not a Byzantine behaviour; expected one of wrong-parts',
     )
     expect(await client.byzantine(endpoint())).toHaveLength(1)
     await client.setByzantine(endpoint(), [])

@@ -103,7 +103,7 @@ describe.each(REAL)('standard test vectors for Ed25519, SHA-256 and HMAC: %s', (
   it('24: rejects public keys that are not a point or not in the canonical encoding', () => {
     const offCurve = new Uint8Array(32).fill(0)
     offCurve[0] = 2
-    expect(() => suite.verifier(offCurve)).toThrow(/no point/)
+    expect(() => suite.verifier(offCurve)).toThrow(/not a point/)
     // y = p + 3, which is 3 in its canonical encoding.
     const p = 2n ** 255n - 19n
     expect(() => suite.verifier(bytesOf(p + 3n))).toThrow(/canonical/)

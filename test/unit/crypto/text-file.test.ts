@@ -23,8 +23,8 @@ describe('a text file', () => {
 
   it.each([
     [Buffer.from('PK\x03\x04...', 'latin1'), /zip archive: unpack it first/],
-    [Buffer.from('{"f":"größe"}', 'latin1'), /no text in UTF-8 or UTF-16: convert it/],
-    [Buffer.from('{:a 1}\0\0'), /no text in UTF-8/],
+    [Buffer.from('{"f":"größe"}', 'latin1'), /not UTF-8 or UTF-16 text: convert it/],
+    [Buffer.from('{:a 1}\0\0'), /not UTF-8 or UTF-16 text/],
     [gzipSync(TEXT).subarray(0, 20), /gzip data is damaged, incomplete/],
   ])('is rejected if it is another kind of file, which the error names', (bytes, message) => {
     expect(() => decodeText(bytes)).toThrow(message)

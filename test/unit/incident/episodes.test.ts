@@ -137,7 +137,7 @@ describe('the paragraph of an incident', () => {
     Object.assign(leader, { life: 'up', isDiskSlow: false })
     cluster.run(500)
     expect(textsOf(cluster.files)).toEqual([
-      expect.stringContaining(`because ${a}'s process stood still for 3.0 s`),
+      expect.stringContaining(`because ${a}'s process stalled for 3.0 s`),
     ])
   })
 
@@ -151,7 +151,7 @@ describe('the paragraph of an incident', () => {
     followers[0]!.recorder.alarm('corrupt')
     expect(textsOf([last, ...cluster.files])).toEqual([
       `${followers[0]!.id} saw the alarm CORRUPT: the states of members differ.`,
-      expect.stringContaining(`because ${a} ended with an error (`),
+      expect.stringContaining(`because ${a} exited with an error (`),
     ])
   })
 
@@ -264,9 +264,7 @@ describe('the cause of an incident', () => {
     cluster.run(3_000)
     const titles = (files: IncidentFile[]) =>
       openIncident(files).episodes.map(({ cause }) => cause.title)
-    expect(titles(cluster.files)).toEqual([
-      followers.map(({ id }) => `${id} stood still`).join(', '),
-    ])
+    expect(titles(cluster.files)).toEqual([followers.map(({ id }) => `${id} stalled`).join(', ')])
     expect(titles([leader.file])).toEqual([`${others} were silent, cause unknown`])
   })
 
@@ -295,7 +293,7 @@ describe('the cause of an incident', () => {
     }
     expect(textsOf(cluster.files)).toEqual([
       expect.stringMatching(
-        `^${a}'s process stood still for 720 ms.* worst of 3 such .* In all, 3 writes`,
+        `^${a}'s process stalled for 720 ms.* worst of 3 such .* In all, 3 writes`,
       ),
       expect.stringMatching(`^${followers[1]!.id}'s .* worst of 3 such`),
     ])
@@ -319,7 +317,7 @@ describe('the cause of an incident', () => {
       cluster.run(3_000)
       expect(textsOf(cluster.files)).toEqual([
         expect.stringMatching(
-          `^${others} ceased to follow ${a}, because .*${words}.* \\d+ ms after`,
+          `^${others} stopped following ${a}, because .*${words}.* \\d+ ms after`,
         ),
       ])
     },
@@ -328,8 +326,8 @@ describe('the cause of an incident', () => {
   it.each([
     ['priority', 'to a member with a higher priority'],
     ['full-disk', 'because its disk was full'],
-    ['slow-disk', 'because its disk was slow again and again'],
-    ['slow-event-loop', 'because its event loop was delayed again and again'],
+    ['slow-disk', 'because its disk was slow repeatedly'],
+    ['slow-event-loop', 'because its event loop was delayed repeatedly'],
   ] as const)('is the reason of a handover: %s', (reason, words) => {
     const { cluster, leader, followers } = begin()
     cluster.give(leader, { type: 'TransferLeadership', to: followers[0]!.id, reason })

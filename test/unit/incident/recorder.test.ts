@@ -184,7 +184,7 @@ describe('opening recordings', () => {
 
   it('replays what is left of a file that is cut off', () => {
     const { caveats, tracks } = open(bytes.subarray(0, bytes.length / 2))
-    expect(caveats.join()).toMatch(/f is cut off: it lacks the last \d+ of its \d+ blocks/)
+    expect(caveats.join()).toMatch(/f is truncated: it lacks the last \d+ of its \d+ blocks/)
     expect(tracks[0]?.survey.replayedInputs).toBeGreaterThan(100)
   })
 
@@ -223,8 +223,8 @@ describe('opening recordings', () => {
 
   it.each([
     [new Uint8Array(0), 'f is empty'],
-    [utf8Encode('{"level":"info"}'), 'f is no recording of Quorate'],
-    [bytes.subarray(0, 40), 'f is damaged or cut off, and has no header left'],
+    [utf8Encode('{"level":"info"}'), 'f is not a Quorate recording'],
+    [bytes.subarray(0, 40), 'f is damaged or truncated, and has no header left'],
     [
       withHeader(bytes, { format: 99, release: '7.0.0' }),
       'Quorate 7.0.0 in a format that this release cannot read',
@@ -239,7 +239,7 @@ describe('opening recordings', () => {
   it('leaves out a file of another cluster', () => {
     const foreign = { ...new RecordedCluster(65_536, 'other').leader.file, name: 'f' }
     expect(openIncident([files[0]!, foreign]).caveats[0]).toBe(
-      'f is of another cluster than n1, and is left out.',
+      'f is from a different cluster than n1, and is left out.',
     )
   })
 

@@ -76,7 +76,7 @@ it('no refusal is logged while a follower has yet to learn of a new member', SLO
       await cluster.until('a refusal', () => refusals() > before, 1)
       heal()
       await start(cluster, added)
-      expect(log.filter((line) => /no other member|stranger/.test(line))).toEqual([])
+      expect(log.filter((line) => /not a peer|stranger/.test(line))).toEqual([])
     },
   ),
 )

@@ -26,6 +26,6 @@ it('a feature can be enabled once every member has reported that it can read it'
   const answer = (n3: Features | null) => nodeWith({ n2: READABLE, n3 }).cannotEnable(users)
   expect(answer(READABLE)).toBeNull()
   expect(answer(NO_FEATURES)).toContain('n3 runs a release before 0.2.0')
-  expect(answer(null)).toContain('n3 has not been heard of')
+  expect(answer(null)).toContain('n3 has not been heard from')
   expect(nodeWith({ n2: READABLE }).cannotEnable(users, 'n3')).toBeNull()
 })

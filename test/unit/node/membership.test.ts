@@ -35,7 +35,7 @@ it('a feature waits for an added member that has not started, but not for an ini
   const answer = (peer: string) =>
     membership(peer, null).members.cannotEnable(featureSet(['users']))
   expect(answer('n2')).toBeNull()
-  expect(answer('9@2')).toContain('has not been heard of')
+  expect(answer('9@2')).toContain('has not been heard from')
 })
 
 it.each([

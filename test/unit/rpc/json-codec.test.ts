@@ -11,7 +11,7 @@ it('rejects an answer whose JSON would not fit into memory before decoding it', 
   const large = new Uint8Array(32 * 1024 * 1024 + 1)
   const refusal = expect.objectContaining({
     code: Code.RESOURCE_EXHAUSTED,
-    message: expect.stringMatching(/too large for JSON.*ask with a limit, or over gRPC/),
+    message: expect.stringMatching(/too large for JSON.*set a limit, or use gRPC/),
   })
   expect(() => range.write(large)).toThrow(refusal)
   await expect(range.writeLong(large)).rejects.toThrow(refusal)

@@ -203,7 +203,7 @@ describe('a run that tests nothing', () => {
       return { add: async () => {} }
     }
     const run = simulate({ seeds: 2, instance, client() {}, faults: only('lostAnswers') })
-    expect((await failureOf(run)).message).toContain('no fault has struck in any of 2 seeds')
+    expect((await failureOf(run)).message).toContain('no fault was injected in any of 2 seeds')
   })
 
   it('warns if all faults are turned off', async () => {
@@ -240,11 +240,11 @@ describe('a run that tests nothing', () => {
 it.each<[object, string]>([
   [{ atend() {} }, 'has the unknown option "atend"'],
   [{ faults: { kill: false } }, 'faults has the unknown option "kill"'],
-  [{ faults: { kills: 0 } }, 'kills must be true or false, and is 0'],
-  [{ instance: undefined }, 'instance must be a function, and is undefined'],
+  [{ faults: { kills: 0 } }, 'kills must be true or false, got 0'],
+  [{ instance: undefined }, 'instance must be a function, got undefined'],
   [{ outside: {} }, 'outside must be a function'],
   [{ seeds: 0 }, 'seeds must be an integer from 1'],
-  [{ seed: '7' }, "seed must be an integer from 0 to 1000000000000000, and is '7'"],
+  [{ seed: '7' }, "seed must be an integer from 0 to 1000000000000000, got '7'"],
   [{ startAt: 'today' }, 'startAt must be a Date'],
   [{ deploy: {} }, 'deploy.instance must be a function'],
 ])('refuses the options %j', async (options, message) => {

@@ -17,7 +17,7 @@ it.each<[RegExp, () => unknown]>([
   [/^rows: expected a Standard Schema/, () => testTables({ rows: table(bad({ parse() {} })) })],
   [/a queue and a function/, () => open().work('jobs', bad({ concurrency: 2 }))],
   [/concurrency must be an integer/, () => open().work('jobs', () => {}, { concurrency: 1.5 })],
-  [/timeoutMs must be above 0, and is '5'/, () => write(() => {}, { timeoutMs: '5' })],
+  [/timeoutMs must be above 0, got '5'/, () => write(() => {}, { timeoutMs: '5' })],
   [/`once` must not be empty/, () => write(() => {}, { once: '' })],
   [/^jobs: the id of a job/, () => write(({ jobs }) => jobs.add(0, { id: bad(1) }))],
   [/valid Date/, () => write(({ jobs }) => jobs.add(0, { at: bad(Date.now()) }))],

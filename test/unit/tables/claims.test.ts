@@ -57,7 +57,7 @@ describe('a job that another worker has taken early', () => {
     const taken = await takeOver(store)
     await pass(6_000, 1_000)
     expect(await store.dump('jobs/')).toEqual(taken)
-    expect(store.errors.map(String)).toEqual([expect.stringContaining('attempt 1 ran out')])
+    expect(store.errors.map(String)).toEqual([expect.stringContaining('attempt 1 expired')])
   })
 
   it('is left alone and reported if its handler throws before', async () => {

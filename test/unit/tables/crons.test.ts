@@ -276,9 +276,9 @@ it('warns of a name that is used twice, and of a pattern whose years are over', 
   const db = testTables(layout)
   void record(db, HOURLY, []).close()
   record(db, '0 0 0 1 1 * 2020', [])
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringMatching('no time left')])
+  expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringMatching('no future runs')])
   record(db, HOURLY, [])
-  expect(warn.mock.lastCall?.[0]).toMatch('the cron c is started twice')
+  expect(warn.mock.lastCall?.[0]).toMatch('the cron job c is started twice')
 })
 
 describe('summer time in Paris', () => {
@@ -311,7 +311,7 @@ it.each<[string, unknown, unknown, RegExp]>([
   ['c', HOURLY, { timezone: '' }, /the time zone '' is unknown/],
   ['c', HOURLY, { timeZone: 'Europe/Paris' }, /"c": the option is spelt `timezone`/],
   ['c', HOURLY, { attempts: 0 }, /"c": attempts must be/],
-  ['a/b', HOURLY, {}, /"a\/b": a name has/],
+  ['a/b', HOURLY, {}, /"a\/b": a name must have/],
 ])('refuses the cron %s with %s and %o', async (name, pattern, options, message) => {
   const db = testTables(layout)
   expect(() => db.cron(name, pattern as string, () => {}, options as CronOptions)).toThrow(message)

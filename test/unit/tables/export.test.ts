@@ -217,14 +217,18 @@ describe('an export that outlasts a compaction', () => {
     const { tables, change } = await filled()
     const watch: EtcdClient['watch'] = (key, options) =>
       node.client.watch(key, { ...options, prevKv: false })
-    await expect(exported(tables, change, { watch })).rejects.toThrow('was compacted meanwhile')
+    await expect(exported(tables, change, { watch })).rejects.toThrow(
+      'was compacted in the meantime',
+    )
   })
 
   it('fails if its watch has failed', async () => {
     const { tables, change } = await filled()
     const watch = (key: Uint8Array) => node.client.watch(key, { startRevision: 1 })
     await compact()
-    await expect(exported(tables, change, { watch })).rejects.toThrow('was compacted meanwhile')
+    await expect(exported(tables, change, { watch })).rejects.toThrow(
+      'was compacted in the meantime',
+    )
   })
 })
 
@@ -302,24 +306,24 @@ describe('an import', () => {
       structure.end()
     }
     check('start', 'end', 'start', 'end')
-    expect(() => check('start', 'end', 'start')).toThrow('was cut short')
-    expect(() => check('start', 'start', 'end')).toThrow('was cut short')
+    expect(() => check('start', 'end', 'start')).toThrow('was truncated')
+    expect(() => check('start', 'start', 'end')).toThrow('was truncated')
   })
 
   it.each([
     [{ name: 'Ada' }, 'expected a line like'],
     [[], 'put each row on its own line'],
-    [{ table: 'a/b', key: 1, row: 1 }, 'a name has'],
+    [{ table: 'a/b', key: 1, row: 1 }, 'a name must have'],
     [{ table: 'a', row: 1 }, '"key" is missing'],
-    [{ table: 'a', key: 1.5, row: 1 }, 'a key is a string'],
-    [{ table: 'a', key: 1, row: 1, expire: 'x' }, '"expire" is none of'],
+    [{ table: 'a', key: 1.5, row: 1 }, 'a key must be a string'],
+    [{ table: 'a', key: 1, row: 1, expire: 'x' }, '"expire" is not one of'],
     [{ table: 'a', key: 1, row: 1, expires: '01/02/2030' }, 'expires must be a time'],
     [{ table: 'a', index: 'b', on: [] }, 'needs `on`'],
     [{ queue: 'a', id: 'b', data: 1 }, '"due" is missing'],
-    [{ queue: 'a', id: 1, data: 1 }, 'the id of a job is a string'],
+    [{ queue: 'a', id: 1, data: 1 }, 'the id of a job must be a string'],
     [{ queue: 'a', id: 'b', data: 1, due: '2030-01-01T00:00Z', attempts: '1' }, 'whole number'],
     [{ cron: 'a', data: { pattern: 'x', timezone: 'UTC' } }, 'the pattern'],
-    [{ format: 'quorate-tables', version: 2 }, 'this release knows 1'],
+    [{ format: 'quorate-tables', version: 2 }, 'this release supports 1'],
   ])('refuses %j', (line, message) => {
     expect(() => parseLine(line)).toThrow(message)
   })

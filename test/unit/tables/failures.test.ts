@@ -99,7 +99,7 @@ describe('the pauses', () => {
   })
 
   it.each([
-    [() => Number.NaN, 'its result must be a finite number from 0 on, and is NaN'],
+    [() => Number.NaN, 'its result must be a finite, non-negative number, got NaN'],
     [() => JSON.parse('{'), 'JSON'],
     [() => Object(refuse()), 'must not be async'],
   ])('are the default if the function fails', async (backoffMs, why) => {
@@ -164,10 +164,10 @@ describe('a dead job', () => {
 })
 
 it.each([
-  [{ timeoutMs: 0 }, 'jobs: timeoutMs must be above 0, and is 0'],
-  [{ deadTtlMs: '7d' }, "jobs: deadTtlMs must be above 0, and is '7d'"],
-  [{ backoffMs: -1 }, 'jobs: backoffMs must be a finite number from 0 on, and is -1'],
-  [{ jitter: 50 }, 'jobs: jitter must be between 0 and 1, and is 50'],
+  [{ timeoutMs: 0 }, 'jobs: timeoutMs must be above 0, got 0'],
+  [{ deadTtlMs: '7d' }, "jobs: deadTtlMs must be above 0, got '7d'"],
+  [{ backoffMs: -1 }, 'jobs: backoffMs must be a finite, non-negative number, got -1'],
+  [{ jitter: 50 }, 'jobs: jitter must be between 0 and 1, got 50'],
 ])('refuses a worker with %o', (options, message) => {
   expect(() => testTables(layout).work('jobs', () => {}, options as WorkOptions)).toThrow(message)
 })

@@ -256,7 +256,7 @@ describe('bad input', () => {
   it.each<[Change, string]>([
     [
       ({ any }) => any.set(1, { v: [1] }),
-      'any 1: the index v cannot have value.v, which is no text',
+      'any 1: the index v cannot have value.v, which is not a string',
     ],
     [
       ({ any }) => any.set(1, { v: 'x'.repeat(2_048) }),
@@ -273,7 +273,7 @@ describe('bad input', () => {
       'is on v, and cannot look for [ 1, 2 ]',
     ],
     [({ users }) => users.by.team.list({ after: 'ada' }), 'takes as `after` only the `next`'],
-    [({ users }) => users.by.team.page({ limit: 0 }), 'limit must be an integer from 1 on'],
+    [({ users }) => users.by.team.page({ limit: 0 }), 'limit must be an integer of at least 1'],
     [({ any }) => Object(any.by.v).get(1), 'any: the index v is not unique'],
   ])('fails its call: $1', async (bad, message) => {
     const db = testTables(layout)

@@ -207,8 +207,8 @@ describe('an edit', () => {
 
   it.each([
     ['mail', { row: 1 }, 'this is a queue'],
-    ['~indexes', { row: 1 }, 'a name has'],
-    ['notes', { row: undefined }, 'JSON cannot keep'],
+    ['~indexes', { row: 1 }, 'a name must have'],
+    ['notes', { row: undefined }, 'JSON cannot represent'],
     ['notes', { row: 1, expires: '2030-01-01' }, 'expires must be a time'],
     ['notes', { row: 1, expires: '2030-02-30T00:00Z' }, 'expires must be a time'],
     ['notes', { row: { at: 'soon' }, dates: [['at']] }, 'value.at must be a time'],

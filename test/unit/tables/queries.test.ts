@@ -57,16 +57,16 @@ it.each<[unknown, number]>([
 })
 
 it.each<[unknown, RegExp]>([
-  ['ada', /a query is an object/],
-  [['ada'], /a query is an object/],
-  [null, /a query is an object/],
-  [new Date(0), /a query is an object/],
+  ['ada', /a query must be an object/],
+  [['ada'], /a query must be an object/],
+  [null, /a query must be an object/],
+  [new Date(0), /a query must be an object/],
   [{ equals: undefined }, /needs a value/],
   [{ equals: [undefined] }, /needs a value/],
   [{ equals: [] }, /needs a value/],
   [{ equals: null }, /null/],
-  [{ where: { owner: 'ada' } }, /"where" is no condition/],
-  [{ $eq: 'ada' }, /is no condition/],
+  [{ where: { owner: 'ada' } }, /"where" is not a condition/],
+  [{ $eq: 'ada' }, /is not a condition/],
   [{ owner: undefined }, /the field "owner"/],
   [{ tag: 'x' }, /the field "tag"/],
 ])('%o is refused by each call', async (query, message) => {
@@ -89,7 +89,7 @@ it('lists jobs after null, and by no condition', async () => {
   await db.write(({ jobs }) => jobs.add(1))
   const list = (more: object) => db.read(({ jobs }) => jobs.list({ state: 'waiting', ...more }))
   expect(await list({ after: null, filter: undefined })).toHaveLength(1)
-  await expect(list({ where: {} })).rejects.toThrow('is no condition')
+  await expect(list({ where: {} })).rejects.toThrow('is not a condition')
 })
 
 it('tells a stored row that is invalid from an invalid argument', async () => {

@@ -114,12 +114,12 @@ describe('rewrite', () => {
   })
 
   it.each<[unknown, RegExp]>([
-    [{ change: ({ email }: never) => ({ email: `${email}!` }) }, /leave its own result alone/],
-    [{ change: ({ email }: never) => ({ mail: email }) }, /leave its own result alone/],
+    [{ change: ({ email }: never) => ({ email: `${email}!` }) }, /leave its own result unchanged/],
+    [{ change: ({ email }: never) => ({ mail: email }) }, /leave its own result unchanged/],
     [{ change: async () => {} }, /synchronous/],
     [{ change: () => null }, /a row or undefined, not null/],
     [{ change: (row: object) => void Object.assign(row, { n: 1 }) }, /must return it/],
-    [{ dryrun: true }, /"dryrun" is none of its options/],
+    [{ dryrun: true }, /"dryrun" is not a valid option/],
     [{ dryRun: 'yes' }, /dryRun must have the type boolean/],
     [() => {}, /expected options/],
   ])('refuses %o, and writes nothing', async (options, message) => {

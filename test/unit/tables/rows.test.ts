@@ -95,7 +95,7 @@ describe('bad input fails its call alone', () => {
     while (!(await any.get('k')));
   }
   it.each<[Change, RegExp]>([
-    [set({ a: [Number.NaN] }), /^any "k": JSON cannot keep value.a.0, which is NaN$/],
+    [set({ a: [Number.NaN] }), /^any "k": JSON cannot represent value.a.0, which is NaN$/],
     [set({ at: new Date('') }), /value.at, which is an invalid Date/],
     [(tx) => tx.mail.add(new Map() as never), /^mail: .* an instance of Map/],
     [set(new Map()), /instance of Map/],
@@ -105,8 +105,8 @@ describe('bad input fails its call alone', () => {
     [set({ toJSON: () => 1 }), /a function/],
     [set(circle), /circular/],
     [set('é'.repeat(600_000)), /^any "k": the value has 1200002 bytes/],
-    [(tx) => tx.any.set(1.5, 0), /^any: a key is .* not 1.5/],
-    [(tx) => tx.any.get([]), /a key is/],
+    [(tx) => tx.any.set(1.5, 0), /^any: a key must be .* not 1.5/],
+    [(tx) => tx.any.get([]), /a key must be/],
     [(tx) => tx.any.get('k'.repeat(3_000)), /the key has 3000 bytes/],
     [(tx) => tx.any.set('k', 0, { ttlMs: Number.NaN }), /ttlMs must be above 0/],
     [(tx) => tx.any.list({ limit: -1 }), /limit must be an integer/],
@@ -114,7 +114,7 @@ describe('bad input fails its call alone', () => {
     [(tx) => tx.users.set('u', JSON.parse('{}')), /^users "u": the schema rejects value.name/],
     [(tx) => tx.slow.set('s', ''), /must be synchronous/],
     [(tx) => upTo(10_001).map((n) => tx.any.set(n, 0)), /^any 0: .* 10001 keys, and the limit/],
-    [(tx) => tx.any.count({ lt: 1.5 }), /^any: a key is/],
+    [(tx) => tx.any.count({ lt: 1.5 }), /^any: a key must be/],
     [(tx) => upTo(2).map((n) => tx.any.set(n, 'x'.repeat(800_000))), /limit is 1400000/],
     [(tx) => new Promise(() => tx.any.set('k', 0)), /^any "k": the function hangs/],
     [(tx) => void tx.any.get('k').then(() => tx.any.set('k', 0)), /returned before a read/],
@@ -143,7 +143,7 @@ it('rejects what the types forbid', async () => {
 })
 
 it('rejects a name or prefix that could overlap another, and a table after its transaction', async () => {
-  expect(() => testTables({ 'a/b': table() })).toThrow('a name has')
+  expect(() => testTables({ 'a/b': table() })).toThrow('a name must have')
   expect(() => testTables(layout, { prefix: '/shop' })).toThrow('must end with a slash')
   const escaped = await testTables(layout).write(({ any }) => any)
   expect(() => escaped.set('k', 0)).toThrow('the transaction has ended')

@@ -140,8 +140,8 @@ it('fetches no job and no timer for a count', async () => {
 })
 
 it.each([
-  [undefined, 'jobs: state must be waiting, delayed, running or dead, and is undefined'],
-  [{ state: 'failed' }, "and is 'failed'"],
+  [undefined, 'jobs: state must be waiting, delayed, running or dead, got undefined'],
+  [{ state: 'failed' }, "got 'failed'"],
   [{ state: 'waiting', after: 'id' }, '`after` must be the last job of a page'],
   [{ state: 'waiting', limit: -1 }, 'limit must be an integer'],
 ])('refuses a list with %o', (options, message) => {

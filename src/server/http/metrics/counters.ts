@@ -36,7 +36,7 @@ export const COUNTER_HELP: Readonly<Record<string, string>> = {
   state_parts_own: "Parts of snapshots taken from this replica's own last one.",
   state_lies_seen: 'Parts of snapshots that another replica sent with wrong content.',
   logins_refused: 'Logins with a wrong name or password.',
-  requests_refused: 'Requests that their user may not send, or that came without a valid user.',
+  requests_refused: 'Requests rejected for lack of permission or of a valid user.',
   new_views_refused: 'NEW-VIEW messages that were rejected.',
 }
 

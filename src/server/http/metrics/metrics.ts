@@ -75,7 +75,7 @@ export class Metrics {
   readonly times = new Times(this.#registry)
   readonly #fsync = new Histogram({
     name: 'etcd_disk_wal_fsync_duration_seconds',
-    help: 'Time of each fdatasync of the log.',
+    help: 'Duration of each fdatasync of the log.',
     buckets: FSYNC_BUCKETS,
     collect: () => this.#countSyncs(),
     registers: [this.#registry],
@@ -83,14 +83,14 @@ export class Metrics {
   /** For etcd's alert about slow commits. Here a commit waits only for the sync of the log. */
   readonly #commit = new Histogram({
     name: 'etcd_disk_backend_commit_duration_seconds',
-    help: 'Time of each fdatasync of the log, as there is no other store on disk.',
+    help: 'Duration of each fdatasync of the log, as there is no other store on disk.',
     buckets: FSYNC_BUCKETS,
     collect: () => this.#countSyncs(),
     registers: [this.#registry],
   })
   readonly #roundTrip = new Histogram({
     name: 'etcd_network_peer_round_trip_time_seconds',
-    help: 'From a Hello on an open stream to its answer.',
+    help: 'Round-trip time of a Hello on an open peer stream.',
     labelNames: ['To'],
     buckets: ROUND_TRIP_BUCKETS,
     registers: [this.#registry],
@@ -102,7 +102,7 @@ export class Metrics {
   })
   readonly #rejected = new Counter({
     name: 'quorate_connections_rejected_total',
-    help: 'Connections that a port closed because it had its maximum.',
+    help: 'Connections that a port closed because it was at its connection limit.',
     labelNames: ['port'],
     registers: [this.#registry],
   })
@@ -157,16 +157,16 @@ export class Metrics {
     readPeers(to, view.memberId, () => view.peers())
     to.gauges(
       'quorate_certificate_days_left',
-      'Until the first certificate in this file ends.',
+      'Time until the first certificate in this file expires.',
       ['file'],
       () =>
         view.certificates().map(({ file, daysLeft }) => ({ labels: { file }, value: daysLeft })),
     )
     const { diskBytes = () => ({ log: 0, snapshots: 0 }) } = view
-    to.gauge('quorate_disk_log_bytes', 'Size of the files of the log.', () => diskBytes().log)
+    to.gauge('quorate_disk_log_bytes', 'Size of the log files.', () => diskBytes().log)
     to.gauge(
       'quorate_disk_snapshot_bytes',
-      'Size of the snapshots and their files of pages.',
+      'Size of the snapshots and their page files.',
       () => diskBytes().snapshots,
     )
     const { diskFreeBytes = () => Number.POSITIVE_INFINITY, alarms = () => [] } = view

@@ -43,13 +43,16 @@ export function readCalls(to: Register, tally: CallTally): void {
     CALL,
     each((call) => call.sent),
   )
-  to.counters('grpc_server_handled_total', 'Calls ended, by code.', [...CALL, 'grpc_code'], () =>
-    [...tally.all()].flatMap(handled),
+  to.counters(
+    'grpc_server_handled_total',
+    'Calls completed, by status code.',
+    [...CALL, 'grpc_code'],
+    () => [...tally.all()].flatMap(handled),
   )
   to.histograms(
     {
       name: 'grpc_server_handling_seconds',
-      help: 'Time from the begin of each call to its end.',
+      help: 'Duration of each call.',
       bounds: HANDLED_S,
     },
     () =>
@@ -64,14 +67,14 @@ export function readCalls(to: Register, tally: CallTally): void {
   to.histograms(
     {
       name: 'etcd_server_request_duration_seconds',
-      help: 'Time until each request was answered, by its type.',
+      help: 'Request latency, by request type.',
       bounds: DOUBLING_S,
     },
     () => [...tally.all()].flatMap(durationsOf),
   )
   to.counters(
     'etcd_server_client_requests_total',
-    'Calls begun, by the version that the client reports.',
+    'Calls started, by the version that the client reports.',
     ['type', 'client_api_version'],
     () =>
       [...tally.byClient()].map(({ type, version, calls }) => ({
@@ -81,12 +84,12 @@ export function readCalls(to: Register, tally: CallTally): void {
   )
   to.counter(
     'etcd_network_client_grpc_received_bytes_total',
-    "Bytes of clients' messages, JSON as it would be in protobuf.",
+    "Bytes of clients' messages; JSON is counted at its protobuf size.",
     () => tally.bytesReceived,
   )
   to.counter(
     'etcd_network_client_grpc_sent_bytes_total',
-    'Bytes of messages to clients, JSON as it would be in protobuf.',
+    'Bytes of messages to clients; JSON is counted at its protobuf size.',
     () => tally.bytesSent,
   )
 }
@@ -163,7 +166,7 @@ export function readPeers(
   )
   to.counters(
     'etcd_network_disconnected_peers_total',
-    'Times that our stream to this peer ended.',
+    'Disconnections of the stream to this peer.',
     ['Local', 'Remote'],
     link((peer) => peer.disconnects),
   )

@@ -32,7 +32,7 @@ export function readScrubber(to: Register, read: () => Scrubbers | undefined): v
   counter('repaired_files', 'repaired', 'Damaged files that were replaced from memory.')
   to.gauge(
     'quorate_scrub_unrepaired_files',
-    'Damaged files that a start would need now.',
+    'Damaged files that the node would need at its next start.',
     sum(({ damagedFiles }) => damagedFiles),
   )
 }

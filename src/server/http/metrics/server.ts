@@ -42,13 +42,15 @@ export function readServer(to: Register, server: () => ServerView): void {
   to.gauge('etcd_server_has_leader', 'Whether a leader is known.', () =>
     flag(server().leader !== null && server().isLeaderSilent !== true),
   )
-  to.gauge('etcd_server_is_leader', 'Whether this node leads.', () => flag(server().isLeader))
+  to.gauge('etcd_server_is_leader', 'Whether this node is the leader.', () =>
+    flag(server().isLeader),
+  )
   to.gauge('etcd_server_is_learner', 'Whether this node is a learner, which does not vote.', () =>
     flag(server().isLearner),
   )
   to.counter(
     'etcd_server_leader_changes_seen_total',
-    'Changes of the leader seen by this node.',
+    'Leader changes seen by this node.',
     () => server().leaderChanges,
   )
   to.gauge(
@@ -61,11 +63,7 @@ export function readServer(to: Register, server: () => ServerView): void {
     'Highest index that the state machine has executed.',
     () => server().applied,
   )
-  to.gauge(
-    'etcd_server_proposals_pending',
-    'Requests that wait for their outcome.',
-    () => server().pending,
-  )
+  to.gauge('etcd_server_proposals_pending', 'Requests in flight.', () => server().pending)
   to.gauge(
     'quorate_entries_behind',
     'Committed entries that this node has not applied yet.',
@@ -85,13 +83,18 @@ export function readServer(to: Register, server: () => ServerView): void {
 }
 
 export function readProblems(to: Register, read: () => readonly { readonly kind: string }[]): void {
-  to.gauges('quorate_problem', 'Whether this node reports such a problem.', ['kind'], () => {
-    const found = new Set(read().map(({ kind }) => kind))
-    return Object.keys(PROBLEM_KINDS).map((kind) => ({
-      labels: { kind },
-      value: Number(found.has(kind)),
-    }))
-  })
+  to.gauges(
+    'quorate_problem',
+    'Whether this node reports a problem of this kind.',
+    ['kind'],
+    () => {
+      const found = new Set(read().map(({ kind }) => kind))
+      return Object.keys(PROBLEM_KINDS).map((kind) => ({
+        labels: { kind },
+        value: Number(found.has(kind)),
+      }))
+    },
+  )
 }
 
 export function readOutcomes(to: Register, outcomes: Readonly<Outcomes>): void {

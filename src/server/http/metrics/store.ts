@@ -27,7 +27,7 @@ export function readStore(
   to.gauge('etcd_debugging_mvcc_db_total_size_in_bytes', 'The same.', bytes)
   to.gauge(
     'etcd_mvcc_db_total_size_in_use_in_bytes',
-    'The same without the deletions of the compact revision; the quota applies to it.',
+    'Size of the keys and values, without the deletions of the compact revision; the quota applies to it.',
     () => store.bytesInUse,
   )
   to.gauge(
@@ -89,7 +89,7 @@ function readLeases(to: Register, counts: () => Readonly<Counts>): void {
 
 export function readWatch(to: Register, watch: () => WatchNumbers, tally: CallTally): void {
   to.gauge('etcd_debugging_mvcc_watcher_total', 'Watches.', () => watch().watchers)
-  to.gauge('etcd_debugging_mvcc_watch_stream_total', 'Streams of watches.', () =>
+  to.gauge('etcd_debugging_mvcc_watch_stream_total', 'Open watch streams.', () =>
     openStreams(tally),
   )
   to.gauge(
@@ -128,7 +128,7 @@ export function readArchive(to: Register, status: () => ArchiveStatus | undefine
     })
   gauge(
     'quorate_archive_behind_seconds',
-    'Age of the oldest change that the archive lacks, or for how long a whole backup has been due.',
+    'Age of the oldest change that the archive lacks, or how long a full backup has been due.',
     ({ behindMs }) => behindMs / 1_000,
   )
   gauge('quorate_archive_revision', 'Newest revision in the archive.', ({ revision }) => revision)

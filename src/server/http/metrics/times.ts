@@ -23,15 +23,19 @@ export class Times {
   constructor(registry: Registry) {
     this.#registry = registry
     const seconds = powersOfTwo(0.01, 15)
-    this.#hash = this.#histogram('etcd_mvcc_hash_duration_seconds', 'Time of each Hash.', seconds)
+    this.#hash = this.#histogram(
+      'etcd_mvcc_hash_duration_seconds',
+      'Duration of each Hash.',
+      seconds,
+    )
     this.#hashAt = this.#histogram(
       'etcd_mvcc_hash_rev_duration_seconds',
-      'Time of each HashKV.',
+      'Duration of each HashKV.',
       seconds,
     )
     this.#pause = this.#histogram(
       'etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds',
-      'Time of each slice of work that frees compacted versions.',
+      'Duration of each slice of work that frees compacted versions.',
       powersOfTwo(1, 13),
     )
     this.#compaction = this.#histogram(

@@ -68,7 +68,7 @@ test('rejects a third concurrent backup, and accepts one when another is cancell
   }
   const [first, second, third] = [held(), held(), held()]
   expect([first.failure, second.failure]).toEqual([null, null])
-  expect(third.failure?.message).toMatch(/2 snapshots are being read/)
+  expect(third.failure?.message).toMatch(/2 snapshots are already being read/)
   first.close()
   const fourth = held()
   expect(fourth.failure).toBeNull()
