@@ -3,8 +3,9 @@ import { utf8Decode, utf8Encode } from '../base/utf8.js'
 import type { Disk } from '../node/host/disk.js'
 import { dataRefused } from '../replica/errors.js'
 import type { World } from '../sim/world.js'
-import { MemoryFileSystem, type Operation } from '../wal/memory-file-system.js'
+import type { MemoryFileSystem, Operation } from '../wal/memory-file-system.js'
 import { snapshotIndex } from '../wal/snapshot-file.js'
+import { PortableFiles, withSlashes } from './portable-files.js'
 import type { SimProcess } from './runtime.js'
 import { systemError } from './stream.js'
 
@@ -35,7 +36,7 @@ export class MachineDisk implements Disk {
     this.#world = world
     this.syncMs = syncMs
     let writeMs = 0
-    this.files = new MemoryFileSystem({
+    this.files = new PortableFiles({
       writes: (path, length) => {
         writeMs = length / (path.includes('/snap') ? this.snapshotBytesPerMs : this.logBytesPerMs)
         return length
@@ -61,7 +62,7 @@ export class MachineDisk implements Disk {
   }
 
   readNow(file: string): string {
-    const bytes = this.files.content(file)
+    const bytes = this.files.content(withSlashes(file))
     if (bytes === null) throw systemError('ENOENT')
     return utf8Decode(bytes) ?? ''
   }
@@ -73,24 +74,24 @@ export class MachineDisk implements Disk {
   }
 
   replaceNow(file: string, text: string): void {
-    this.files.overwrite(file, utf8Encode(text))
+    this.files.overwrite(withSlashes(file), utf8Encode(text))
   }
 
   async remove(file: string): Promise<void> {
     await this.read(file)
-    this.files.remove(file)
+    this.files.remove(withSlashes(file))
   }
 
   async rename(from: string, to: string): Promise<void> {
     await this.#takes('rename')
-    if (!this.files.move(from, to)) throw systemError('ENOENT')
+    if (!this.files.move(withSlashes(from), withSlashes(to))) throw systemError('ENOENT')
     this.renamedAt = this.#world.now
     await this.#takes('syncDirectory')
   }
 
   async exists(path: string): Promise<boolean> {
     await this.#takes('list')
-    return this.files.paths().some((one) => one === path || one.startsWith(`${path}/`))
+    return this.files.paths().some((one) => `${one}/`.startsWith(`${withSlashes(path)}/`))
   }
 
   /** A folder is listed once it holds a file. */
@@ -100,7 +101,7 @@ export class MachineDisk implements Disk {
   }
 
   listNow(directory: string): string[] {
-    const below = this.files.paths().filter((path) => path.startsWith(`${directory}/`))
+    const below = this.files.paths().filter((path) => path.startsWith(`${withSlashes(directory)}/`))
     return [...new Set(below.map((path) => path.slice(directory.length + 1).replace(/\/.*/, '')))]
   }
 
@@ -115,7 +116,7 @@ export class MachineDisk implements Disk {
 
   async usedBytes(directory: string): Promise<number> {
     await this.#takes('size')
-    return this.bytesIn(directory)
+    return this.bytesIn(withSlashes(directory))
   }
 
   /** Returns the size of the files below the folders whose paths end like this. */
