@@ -2,6 +2,7 @@
 
 import {
   closeSync,
+  existsSync,
   fstatSync,
   fsyncSync,
   openSync,
@@ -9,13 +10,15 @@ import {
   unlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../base/error-code.js'
 import type { ErrorKind, QuorateError } from '../base/error-kind.js'
+import { probeNewFile, syncDirectorySync } from './mount.js'
 
 const KEY_FILE_MODE = 0o600
 /** Maximum size, so that a wrong file is not read completely. */
 const KEY_FILE_BYTES_MAX = 16 * 1024
+const DEVELOPMENT_MARKER = 'development-only.txt'
 
 /** The message says what is wrong with the file, and what to do. */
 export class KeyFileError extends Error implements QuorateError {
@@ -47,7 +50,7 @@ export function writeNewFile(path: string, text: string, mode = 0o644): void {
   try {
     writeFileSync(fd, text)
     fsyncSync(fd)
-    syncName(path)
+    syncDirectorySync(dirname(path))
   } catch (error) {
     unlinkSync(path)
     throw new KeyFileError(`${path} cannot be written: ${messageOf(error)}`)
@@ -56,15 +59,23 @@ export function writeNewFile(path: string, text: string, mode = 0o644): void {
   }
 }
 
-/** Otherwise the file may be lost with the power. Windows syncs no directories. */
-function syncName(path: string): void {
-  if (process.platform === 'win32') return
-  const directory = openSync(dirname(path), 'r')
-  try {
-    fsyncSync(directory)
-  } finally {
-    closeSync(directory)
-  }
+/**
+ * Lets `readPrivateFile` accept the development keys in this directory, if its mount cannot keep any
+ * file private. Keys that are copied to another file system are checked again.
+ */
+export function markAsDevelopmentKeys(directory: string): void {
+  const marker = join(directory, DEVELOPMENT_MARKER)
+  if (!existsSync(marker) && ignoresModes(directory))
+    writeNewFile(marker, 'Other users can read the keys in this directory. Do not deploy them.\n')
+}
+
+function isExempt(directory: string): boolean {
+  return existsSync(join(directory, DEVELOPMENT_MARKER)) && ignoresModes(directory)
+}
+
+function ignoresModes(directory: string): boolean {
+  const file = probeNewFile(directory)
+  return file !== null && isOpenToOthers(file, process.geteuid?.())
 }
 
 /**
@@ -83,9 +94,9 @@ export function readPrivateFile(path: string, hint: string): Buffer {
   try {
     const stat = fstatSync(fd)
     if (!stat.isFile()) throw new KeyFileError(`${path} is no file`)
-    if (isOpenToOthers(stat, process.geteuid?.()))
+    if (isOpenToOthers(stat, process.geteuid?.()) && !isExempt(dirname(path)))
       throw new KeyFileError(
-        `${path} may be read by others (mode ${(stat.mode & 0o777).toString(8)}): chmod 600 ${path}, and make a new key if others could have read it. Mount a secret with the mode 0440, in Kubernetes with an fsGroup`,
+        `${path} may be read by others (mode ${(stat.mode & 0o777).toString(8)}): chmod 600 ${path}, and make a new key if others could have read it. If chmod has no effect, as on a Windows drive in WSL, move the file to another file system. Mount a secret with the mode 0440, in Kubernetes with an fsGroup`,
       )
     if (stat.size > KEY_FILE_BYTES_MAX) throw new KeyFileError(`${path} is too large for a key`)
     return readFileSync(fd)

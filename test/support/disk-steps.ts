@@ -2,7 +2,7 @@
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join, relative, sep } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 
 /** Returns a folder that ends with the test. Each of these files contains its own name. */
@@ -60,7 +60,8 @@ export async function observe(
   const opened = new Map<unknown, unknown>()
   const note = (verb: string, ...paths: unknown[]): void => {
     if (!String(paths[0]).startsWith(root)) return
-    before([verb, ...paths.map((path) => relative(root, String(path)) || '.')].join(' '))
+    const names = paths.map((path) => relative(root, String(path)).replaceAll(sep, '/') || '.')
+    before([verb, ...names].join(' '))
   }
   const replace = (owner: object, name: string, by: (real: Call) => Call): void => {
     const real = Reflect.get(owner, name)

@@ -2,6 +2,7 @@
  * A node of a development cluster: a separate `quorate serve` process, which ends with this one.
  */
 import { type ChildProcess, fork } from 'node:child_process'
+// biome-ignore lint/style/noRestrictedImports: the next line of the log retries, without blocking
 import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { MAIN } from '../entry.js'

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { toHex } from '../../base/bytes.js'
 import { generateSecret } from '../../crypto/cluster-secret.js'
 import { generateKey, readKeyFile } from '../../crypto/key-file.js'
-import { KeyFileError, writeKeyFile } from '../../crypto/private-file.js'
+import { KeyFileError, markAsDevelopmentKeys, writeKeyFile } from '../../crypto/private-file.js'
 import { CliError, EXIT } from '../errors.js'
 import type { Cluster } from './folder.js'
 
@@ -38,9 +38,7 @@ export function withKeys(
   cluster: Cluster,
   clients: readonly string[] = cluster.nodes.map(({ name }) => nodeClientOf(name)),
 ): Cluster {
-  const folder = join(dir, FOLDER)
-  if (!existsSync(folder)) mkdirSync(folder)
-  chmodSync(folder, FOLDER_MODE)
+  prepareFolder(join(dir, FOLDER))
   if (cluster.protocol === 'raft') {
     const file = secretFileOf(dir)
     if (!existsSync(file)) orRefused(() => writeKeyFile(file, generateSecret()))
@@ -64,6 +62,16 @@ export function withKeys(
     clients: [...clients.map((name) => ({ name, publicKey: publicKeyOf(name) })), ...added],
     allowAnonymousClients: cluster.allowAnonymousClients ?? true,
   }
+}
+
+function prepareFolder(folder: string): void {
+  if (!existsSync(folder)) mkdirSync(folder)
+  try {
+    chmodSync(folder, FOLDER_MODE)
+  } catch {
+    // Some mounts with fixed modes or owners reject this. Each key's own mode is still checked.
+  }
+  orRefused(() => markAsDevelopmentKeys(folder))
 }
 
 function orRefused<T>(work: () => T): T {

@@ -13,6 +13,7 @@ import {
   fstatSync,
   mkdirSync,
   openSync,
+  // biome-ignore lint/style/noRestrictedImports: the next line of the log retries, without blocking
   renameSync,
   type Stats,
   statSync,

@@ -1,8 +1,9 @@
 /** Objects as files. Each is synced before it gets its name. */
 import { randomBytes } from 'node:crypto'
-import { mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises'
+import { mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
+import { rename } from '../host/file-names.js'
 import { syncDirectory, syncFile } from '../host/small-file.js'
 import {
   all,

@@ -6,7 +6,7 @@
  * renames it, and waits. If the file stays away, the directory is a copy, or its holder is dead or frozen.
  */
 import { randomBytes } from 'node:crypto'
-import { existsSync, readFileSync, renameSync, statSync, unlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -21,6 +21,7 @@ import {
   parseHolder,
 } from '../../client/holder.js'
 import { dataRefused, type NodeError } from '../../replica/errors.js'
+import { ifExists, renameSync, unlinkIfExists } from '../host/file-names.js'
 import { PROBED_FILE, TAKEOVER_FILE } from './files.js'
 
 /** A holder checks its file this often. So do the embedded nodes of 0.5.0 and 0.6.0. */
@@ -135,18 +136,6 @@ export class HolderFile {
     return dataRefused(
       `${this.#dataDir} is in use by ${holder?.name ?? 'another process'} through a mount that does not share file locks, as between a container and its host; stop that process, or run this one in the same place`,
     )
-  }
-}
-
-function unlinkIfExists(path: string): void {
-  ifExists(() => unlinkSync(path))
-}
-
-function ifExists(change: () => void): void {
-  try {
-    change()
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error
   }
 }
 

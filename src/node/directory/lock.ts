@@ -9,7 +9,6 @@ import {
   fstatSync,
   ftruncateSync,
   openSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs'
@@ -20,6 +19,7 @@ import { type OwnOffer, RECALL_FILE, readHolder } from '../../client/holder.js'
 import { dataRefused } from '../../replica/errors.js'
 import type { Disk, Lock } from '../host/disk.js'
 import { closed, IN_USE, takeSocket, tryLock } from '../host/file-lock.js'
+import { unlinkIfExists } from '../host/file-names.js'
 import { onDisk } from '../host/small-file.js'
 import { LOCKED_FILE } from './files.js'
 import { HolderFile, REFRESH_INTERVAL_MS } from './holder-file.js'
@@ -91,7 +91,7 @@ export class DirectoryLock implements Lock {
       const holderFile = await onDisk(path, () => new HolderFile(path, offer))
       await onDisk(path, () => holderFile.acquire())
       if (offer?.isBorrowed !== true)
-        await onDisk(path, () => rmSync(join(path, RECALL_FILE), { force: true }))
+        await onDisk(path, () => unlinkIfExists(join(path, RECALL_FILE)))
       lock = new DirectoryLock(path, fd, socket, holderFile)
       return lock
     } finally {

@@ -2,6 +2,7 @@
  * Limits how many connections a node accepts, and reports those that it rejects. Each needs a file
  * descriptor, and so do the log, the snapshots and the connections to other members.
  */
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import type { Log } from '../../base/log.js'
 import type { Metrics, PortName } from '../../server/http/metrics/metrics.js'
@@ -32,19 +33,26 @@ export function connectionsFor(descriptors: number): ConnectionLimits {
 
 /** Returns how many files this process may open, or Infinity if there is no limit. */
 export function descriptorsMax(): number {
+  if (process.platform === 'win32') return Number.POSITIVE_INFINITY
   try {
     const limits = readFileSync('/proc/self/limits', 'utf8')
     return Number(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? Number.POSITIVE_INFINITY)
   } catch {
-    return reportedMax()
+    return shellLimit()
   }
 }
 
-/** The same for systems other than Linux. Windows reports no limit. */
-function reportedMax(): number {
-  const report: unknown = process.report.getReport()
-  const text = JSON.stringify(report)
-  return Number(/"open_files":\{"soft":(\d+)/.exec(text)?.[1] ?? Number.POSITIVE_INFINITY)
+/**
+ * Asks a shell, which inherits the limit. `process.report` has it too, but blocks on a reverse DNS
+ * lookup for each open socket.
+ */
+function shellLimit(): number {
+  try {
+    const limit = execFileSync('/bin/sh', ['-c', 'ulimit -n'], { encoding: 'utf8', stdio: 'pipe' })
+    return Number(limit) || Number.POSITIVE_INFINITY
+  } catch {
+    return Number.POSITIVE_INFINITY
+  }
 }
 
 /** Pause between two warnings about the same port (ms). */

@@ -2,12 +2,12 @@
 import { readdirSync, type StatsFs } from 'node:fs'
 import { mkdir, readdir, readFile, stat, statfs, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { promisify } from 'node:util'
 import { systemCode } from '../../base/error-code.js'
 import type { OwnOffer } from '../../client/holder.js'
 import { readTextFile, textOf } from '../../crypto/text-file.js'
 import type { FileSystem } from '../../wal/file-system.js'
-import { logFileSystem, nodeFileSystem, renameOnceFree } from './file-system.js'
+import { rename } from './file-names.js'
+import { logFileSystem, nodeFileSystem } from './file-system.js'
 import { replaceFile, replaceFileSync, syncDirectory } from './small-file.js'
 
 export interface Disk {
@@ -58,7 +58,7 @@ export const realDisk: Disk = {
   replace: replaceFile,
   replaceNow: replaceFileSync,
   remove: (file) => unlink(file),
-  rename,
+  rename: renameDurably,
   exists: (path) =>
     stat(path).then(
       () => true,
@@ -82,8 +82,8 @@ export function availableBytes({ bavail, bsize, frsize }: StatsFs & { frsize?: n
   return bavail * (frsize || bsize)
 }
 
-async function rename(from: string, to: string): Promise<void> {
-  await promisify(renameOnceFree)(from, to)
+async function renameDurably(from: string, to: string): Promise<void> {
+  await rename(from, to)
   // The new name first, so that a power loss in between cannot leave the data without any name.
   for (const parent of new Set([dirname(to), dirname(from)])) await syncDirectory(parent)
 }

@@ -4,8 +4,10 @@ import { spawnSync } from 'node:child_process'
 import { closeSync, fstatSync, openSync, readFileSync, writeSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { createServer, type Server } from 'node:net'
+import { constants } from 'node:os'
 import { dirname, join } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
+import { isUnsupported, USE_LOCAL_DISK } from '../../crypto/mount.js'
 import { requireInstalled, resolveInstalled } from '../../crypto/package-files.js'
 import { diskFailed } from '../../replica/errors.js'
 
@@ -31,9 +33,16 @@ export function tryLock(path: string, fd: number, isKept: boolean): boolean {
   } catch (error) {
     if (LOCKED.has(systemCode(error))) return false
     throw diskFailed(
-      `${path} cannot be locked, and without a lock no node starts there: ${messageOf(error)}`,
+      `${path} cannot be locked, and without a lock no node starts there: ${causeOf(error)}`,
     )
   }
+}
+
+function causeOf(error: unknown): string {
+  // libuv has no name for ENOLCK, and reports its number.
+  const hasNoLocks = messageOf(error).endsWith(`error -${constants.errno.ENOLCK}`)
+  if (!hasNoLocks && !isUnsupported(error)) return messageOf(error)
+  return `its file system does not support locks (${hasNoLocks ? 'ENOLCK' : systemCode(error)}); ${USE_LOCAL_DISK}`
 }
 
 /** For a file that this process has locked with `flock`. Linux lists the addon's locks in every container. */

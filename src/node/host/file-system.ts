@@ -14,21 +14,16 @@ import {
   read,
   readdir,
   readSync,
-  rename,
-  unlink,
   write,
   writeSync,
 } from 'node:fs'
 import { present } from '../../base/assert.js'
-import { systemCode } from '../../base/error-code.js'
+import { explainSyncError, SYNCS_DIRECTORIES } from '../../crypto/mount.js'
 import type { Done, File, FileError, FileSystem } from '../../wal/file-system.js'
+import { renameOnceFree, unlinkOnceFree } from './file-names.js'
 import { readUncached } from './uncached-reads.js'
 
 type NodeError = NodeJS.ErrnoException | null
-
-const IS_WINDOWS = process.platform === 'win32'
-/** Windows journals file names itself and refuses to sync a directory. */
-export const SYNCS_DIRECTORIES = !IS_WINDOWS
 
 /** Largest write that is made synchronously on the event loop. */
 const INLINE_BYTES = 256 * 1024
@@ -46,66 +41,41 @@ export const nodeFileSystem: FileSystem = {
     renameOnceFree(from, to, (error) => done(wrap(error, 'rename', from), null))
   },
   unlink(path, done) {
-    onceFree(
-      (over) => unlink(path, over),
-      (error) => done(wrap(error, 'unlink', path), null),
-    )
+    unlinkOnceFree(path, (error) => done(wrap(error, 'unlink', path), null))
   },
   syncDirectory(path, done) {
     if (!SYNCS_DIRECTORIES) return void setImmediate(done, null, null)
     openOnceFree(path, 'r', (unopened, fd) => {
       if (unopened) return done(wrap(unopened, 'open', path), null)
       fsync(fd, (error) => {
-        close(fd, () => done(wrap(error, 'fsync', path), null))
+        close(fd, () => done(wrap(explainSyncError(error, path), 'fsync', path), null))
       })
     })
   },
 }
 
-/**
- * On Windows, how often and for how long an operation is repeated on a file that another program
- * has open.
- */
-const HELD_AGAIN_MS = 100
-const HELD_MS_MAX = 60_000
-const HELD: ReadonlySet<unknown> = new Set(['EPERM', 'EACCES', 'EBUSY'])
-
-/**
- * Whether a file cannot be renamed or removed at the moment. On Windows that is the case while any
- * program has it open: a virus scanner, a backup, or this node while it sends a snapshot.
- */
-export function isHeld(error: unknown): boolean {
-  return IS_WINDOWS && HELD.has(systemCode(error))
-}
-
-export function renameOnceFree(from: string, to: string, done: (error: NodeError) => void): void {
-  onceFree((over) => rename(from, to, over), done)
-}
-
 /** Error codes for too many open files. The operation can be repeated because nothing was lost. */
 const NO_DESCRIPTOR: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE'])
+const OPEN_RETRY_INTERVAL_MS = 100
+const OPEN_RETRY_MS_MAX = 60_000
 
 /** Opens a file. Waits if the process has no free file descriptor. */
 function openOnceFree(
   path: string,
   flags: string,
   done: (error: NodeError, fd: number) => void,
-  leftMs = HELD_MS_MAX,
+  leftMs = OPEN_RETRY_MS_MAX,
 ): void {
   open(path, flags, 0o600, (error, fd) => {
     if (!NO_DESCRIPTOR.has(error?.code) || leftMs <= 0) return done(error, fd)
-    setTimeout(openOnceFree, HELD_AGAIN_MS, path, flags, done, leftMs - HELD_AGAIN_MS)
-  })
-}
-
-function onceFree(
-  act: (over: (error: NodeError) => void) => void,
-  done: (error: NodeError) => void,
-  leftMs = HELD_MS_MAX,
-): void {
-  act((error) => {
-    if (!isHeld(error) || leftMs <= 0) return done(error)
-    setTimeout(onceFree, HELD_AGAIN_MS, act, done, leftMs - HELD_AGAIN_MS)
+    setTimeout(
+      openOnceFree,
+      OPEN_RETRY_INTERVAL_MS,
+      path,
+      flags,
+      done,
+      leftMs - OPEN_RETRY_INTERVAL_MS,
+    )
   })
 }
 

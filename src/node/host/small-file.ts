@@ -2,34 +2,29 @@
  * Replaces small files as a whole: a reader finds either the old or the new content, even after a
  * power loss.
  */
-import { closeSync, fsync, fsyncSync, openSync, renameSync, writeFileSync } from 'node:fs'
+import { fsync, writeFileSync } from 'node:fs'
 import { type FileHandle, open, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { messageOf, systemCode } from '../../base/error-code.js'
+import { explainSyncError, SYNCS_DIRECTORIES, syncDirectorySync } from '../../crypto/mount.js'
 import { dataRefused, diskFailed, NodeError } from '../../replica/errors.js'
-import { isHeld, renameOnceFree, SYNCS_DIRECTORIES } from './file-system.js'
+import { rename, renameSync } from './file-names.js'
 
 const OWNERS_MODE = 0o600
 
 /** Resolves once the file is on disk. */
 export async function replaceFile(file: string, text: string): Promise<void> {
   await writeFile(`${file}.tmp`, text, { mode: OWNERS_MODE, flush: true })
-  await promisify(renameOnceFree)(`${file}.tmp`, file)
+  await rename(`${file}.tmp`, file)
   await syncDirectory(dirname(file))
 }
 
 /** Returns once the file is on disk. */
 export function replaceFileSync(file: string, text: string, mode = OWNERS_MODE): void {
   writeFileSync(`${file}.tmp`, text, { mode, flush: true })
-  renameSyncOnceFree(`${file}.tmp`, file)
-  if (!SYNCS_DIRECTORIES) return
-  const directory = openSync(dirname(file), 'r')
-  try {
-    fsyncSync(directory)
-  } finally {
-    closeSync(directory)
-  }
+  renameSync(`${file}.tmp`, file)
+  syncDirectorySync(dirname(file))
 }
 
 /** Yarn's Plug'n'Play replaces FileHandle with a class whose `sync` throws. */
@@ -42,22 +37,10 @@ export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r')
   try {
     await syncFile(directory)
+  } catch (error) {
+    throw explainSyncError(error, path)
   } finally {
     await directory.close()
-  }
-}
-
-const TRIES_MAX = 20
-const PAUSE_MS = 50
-
-function renameSyncOnceFree(from: string, to: string): void {
-  for (let tries = 1; ; tries++) {
-    try {
-      return renameSync(from, to)
-    } catch (error) {
-      if (!isHeld(error) || tries === TRIES_MAX) throw error
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PAUSE_MS)
-    }
   }
 }
 

@@ -4,7 +4,7 @@
  * clients.
  */
 
-import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Core } from '../../consensus/contract.js'
 import {
@@ -15,6 +15,7 @@ import {
   lying,
 } from '../../consensus/fault-injection/byzantine/index.js'
 import type { Message, Pbft, WalRecord } from '../../consensus/pbft/index.js'
+import { unlinkIfExists } from '../host/file-names.js'
 import type { ByzantineKind } from './byzantine.js'
 
 type PeerBehaviour = Exclude<BehaviourName, 'amnesia' | 'wrong-parts'>
@@ -124,7 +125,7 @@ class Amnesia implements ByzantineKind {
         this.#path,
         'With --enable-fault-injection the next start forgets what this replica promised.\n',
       )
-    else rmSync(this.#path, { force: true })
+    else unlinkIfExists(this.#path)
   }
 
   acted(): number {

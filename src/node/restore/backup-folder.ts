@@ -1,11 +1,12 @@
 /** A folder of backups that are named by their time. Other files in it are never read or deleted. */
-import { existsSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/error-code.js'
 import { BoltReader } from '../../machine/backup/bolt-reader.js'
 import { importMachine } from '../../machine/backup/own-machine.js'
 import { summaryOf } from '../../machine/backup/summary.js'
 import { dataRefused, diskFailed } from '../../replica/errors.js'
+import { unlinkIfExists } from '../host/file-names.js'
 import { openBackup, refused } from './backup-file.js'
 import { type Pieces, writeBackup } from './write-backup.js'
 
@@ -58,7 +59,7 @@ export async function saveInFolder(
     // A cluster that was set up empty by mistake must not push out the backups of the lost one.
     const reason = reasonToKeep(file, position)
     // Another run may have deleted it meanwhile.
-    if (reason === null || !existsSync(file)) inFolder(folder, () => rmSync(file, { force: true }))
+    if (reason === null || !existsSync(file)) inFolder(folder, () => unlinkIfExists(file))
     else warn(`${reason}; it stays until you delete it`)
   }
   return path
@@ -117,7 +118,7 @@ function removeAbandoned(folder: string): void {
       if (!name.endsWith('.part') || !isBackup(name.slice(0, -'.part'.length))) continue
       const path = join(folder, name)
       const stat = statSync(path, { throwIfNoEntry: false })
-      if (stat?.isFile() && Date.now() - stat.mtimeMs > ABANDONED_MS) rmSync(path, { force: true })
+      if (stat?.isFile() && Date.now() - stat.mtimeMs > ABANDONED_MS) unlinkIfExists(path)
     }
   })
 }

@@ -1,10 +1,11 @@
 /** Writes a backup to a file, and verifies its checksum meanwhile. */
 import { createHash } from 'node:crypto'
-import { open, rename, rm } from 'node:fs/promises'
+import { open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { messageOf, systemCode } from '../../base/error-code.js'
 import { type ExportedStore, exportStore } from '../../machine/backup/export.js'
 import { dataRefused, diskFailed, NodeError, USAGE } from '../../replica/errors.js'
+import { rename } from '../host/file-names.js'
 import { syncDirectory, syncFile } from '../host/small-file.js'
 
 const SUM_BYTES = 32

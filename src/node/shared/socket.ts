@@ -3,7 +3,7 @@
  * all that the node's own process may do. client/directory.ts is the other end.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
-import { chmodSync, existsSync, rmSync } from 'node:fs'
+import { chmodSync, existsSync } from 'node:fs'
 import { createServer as createListener, type Server as Listener, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -23,6 +23,7 @@ import { CLIENT_PORT_LIMITS, limitsWithin } from '../../rpc/limits.js'
 import { createServer } from '../../rpc/server.js'
 import { SocketStream } from '../../rpc/socket-stream.js'
 import { type CallContext, type Route, type Server, streaming, unary } from '../../rpc/types.js'
+import { unlinkIfExists } from '../host/file-names.js'
 import type { Node } from '../node.js'
 import { clientRoutes } from '../ports/listen.js'
 import { BATCH_FORMAT, FIRST_BYTE } from './batch-codec.js'
@@ -130,7 +131,7 @@ class DirectorySocket {
     if (this.#isClosed) return
     const isFile = !/^(\0|\\\\\.\\pipe)/.test(address)
     // A holder that was killed has left it.
-    if (isFile) rmSync(address, { force: true })
+    if (isFile) unlinkIfExists(address)
     const listener = createListener((socket) => this.#greet(socket)).unref()
     this.#listeners.push(listener)
     await new Promise<void>((resolve, reject) => {

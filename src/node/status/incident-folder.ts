@@ -1,6 +1,15 @@
 /** The folder `incidents` of a data directory, and the limits on what is written there. */
-import * as fs from 'node:fs'
-import { mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  type Stats,
+  type StatsFs,
+  statfsSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemCode } from '../../base/error-code.js'
 import type { StoredIncident } from '../../gen/quorate/v1/incidents.js'
@@ -13,6 +22,7 @@ import {
 } from '../../replica/incident/format.js'
 import { INCIDENTS_FOLDER } from '../directory/files.js'
 import { availableBytes } from '../host/disk.js'
+import { rename, unlinkIfExists } from '../host/file-names.js'
 
 export const FILE_EVERY_MS = 10 * 60_000
 export const FOLDER_BYTES_MAX = 256 * 1024 * 1024
@@ -101,24 +111,21 @@ export class IncidentFolder {
 
   /** For a process that is ending, whose event loop runs no more. */
   writeNow(name: string, frames: readonly Frame[]): Written {
-    const names = fs.existsSync(this.#path) ? fs.readdirSync(this.#path).filter(isIncidentName) : []
-    const stored = newestFirst(
-      names.map((one) => storedOf(one, fs.statSync(join(this.#path, one)))),
-    )
+    const names = existsSync(this.#path) ? readdirSync(this.#path).filter(isIncidentName) : []
+    const stored = newestFirst(names.map((one) => storedOf(one, statSync(join(this.#path, one)))))
     const bytes = sizeOfFrames(frames)
     if (isTooSoon(stored)) return 'too-soon'
-    if (!this.#fits(bytes, fs.statfsSync(this.#dataDir))) return 'no-space'
-    fs.mkdirSync(this.#path, { recursive: true, mode: 0o700 })
-    for (const old of displaced(stored, bytes))
-      fs.rmSync(join(this.#path, old.name), { force: true })
-    fs.rmSync(join(this.#path, UNFINISHED), { force: true })
-    fs.writeFileSync(join(this.#path, name), Buffer.concat(frames.map(encodeFrame)), {
+    if (!this.#fits(bytes, statfsSync(this.#dataDir))) return 'no-space'
+    mkdirSync(this.#path, { recursive: true, mode: 0o700 })
+    for (const old of displaced(stored, bytes)) unlinkIfExists(join(this.#path, old.name))
+    unlinkIfExists(join(this.#path, UNFINISHED))
+    writeFileSync(join(this.#path, name), Buffer.concat(frames.map(encodeFrame)), {
       mode: 0o600,
     })
     return 'written'
   }
 
-  #fits(bytes: number, space: fs.StatsFs): boolean {
+  #fits(bytes: number, space: StatsFs): boolean {
     return availableBytes(space) - bytes >= this.#reserveBytes + SPARE_BYTES
   }
 }
@@ -137,7 +144,7 @@ function displaced(stored: readonly Stored[], newBytes: number): Stored[] {
   })
 }
 
-function storedOf(name: string, { size, mtimeMs }: fs.Stats): Stored {
+function storedOf(name: string, { size, mtimeMs }: Stats): Stored {
   const [, hour, minute, second, reason = ''] = NAME.exec(name) ?? []
   const atMs = Math.max(0, Date.parse(`${hour}:${minute}:${second}Z`) || 0)
   return { name, reason, atMs, bytes: size, writtenAtMs: mtimeMs }

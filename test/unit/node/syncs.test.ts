@@ -4,12 +4,12 @@ import { describe, expect, it } from 'vitest'
 import { Store } from '../../../src/machine/kv/store.js'
 import { Folder } from '../../../src/node/archive/folder.js'
 import { realDisk } from '../../../src/node/host/disk.js'
-import { SYNCS_DIRECTORIES } from '../../../src/node/host/file-system.js'
 import { writeRestored } from '../../../src/node/restore/data-dir.js'
 import { writeWhole } from '../../../src/node/restore/write-backup.js'
 import { folderWith, stepsOf } from '../../support/disk-steps.js'
+import { lacks } from '../../support/facilities.js'
 
-describe.skipIf(!SYNCS_DIRECTORIES)('against a power loss', () => {
+describe.skipIf(lacks('directory syncs'))('against a power loss', () => {
   it.each(['replace', 'replaceNow'] as const)(
     '%s syncs a small file, and then its name',
     async (call) => {
