@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { defineConfig, type TestUserConfig } from 'vitest/config'
+import { bundles } from './test/support/build.js'
 import { COMPILED, compiled } from './test/support/compiled.js'
 import { CountReporter } from './test/support/count-reporter.js'
 
@@ -10,9 +11,11 @@ const FILES_MORE_THAN_CORES = 1
 /** As many clusters as a machine of two cores has room for. */
 const CLUSTERS = 2
 
+/** The projects of test/unit. */
+const UNIT = ['unit', 'node-sim']
 /** The part of test/process that `npm test` runs: real clusters of each protocol. */
 const FIRST_STEPS = ['test/process/{dev,terminal}.test.ts']
-/** These replace the timers of their process, where nothing of an earlier file may still be running. */
+/** These replace the timers of their process, so they share no worker with tests that use real ones. */
 const NODE_SIM = ['test/unit/node-sim/*.test.ts']
 /** Checks latencies, so nothing else may run beside it. */
 const CHECK_PERF = ['test/interop/check-perf.test.ts']
@@ -36,17 +39,21 @@ const shared: TestUserConfig = {
   maxWorkers: 1,
 }
 
+const sharedWorkers: TestUserConfig = {
+  // Most of what a test makes dies young.
+  execArgv: ['--max-semi-space-size=32'],
+  // Nothing in a module changes once it is loaded: a worker loads each once, for all of its files.
+  isolate: false,
+}
+
 /** Each has the tests in the folder of its name, unless it says otherwise. They run in this order. */
 const PROJECTS: Record<string, TestUserConfig> = {
   unit: {
+    ...sharedWorkers,
     exclude: NODE_SIM,
-    // Most of what a test makes dies young.
-    execArgv: ['--max-semi-space-size=32'],
-    // Nothing in a module changes once it is loaded: a worker loads each once, for all of its files.
-    isolate: false,
     maxWorkers: availableParallelism() + FILES_MORE_THAN_CORES,
   },
-  'node-sim': { include: NODE_SIM, maxWorkers: availableParallelism() },
+  'node-sim': { ...sharedWorkers, include: NODE_SIM, maxWorkers: availableParallelism() },
   'first-steps': { include: FIRST_STEPS, isolate: false, maxWorkers: CLUSTERS },
   // Each file has a process of its own, as some move the clock or block the event loop.
   process: { exclude: FIRST_STEPS, maxWorkers: CLUSTERS },
@@ -73,6 +80,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
 }
 
 const command = process.argv.slice(2).join(' ')
+const maxWorkers = /--max-?workers[ =](\S+)/i.exec(command)?.[1]
 const named = Object.entries(SUITES).filter(([name]) =>
   new RegExp(`(--project[ =]|test/)${name}`).test(command),
 )
@@ -89,18 +97,20 @@ export default defineConfig({
       reporter: ['text-summary', 'html', 'lcovonly'],
       reportOnFailure: true,
     },
-    globalSetup: 'test/support/compiled.ts',
+    globalSetup: 'test/support/build.ts',
     projects: [PROJECTS, ...named.map(([, projects]) => projects)]
       .flatMap((projects) => Object.entries(projects))
       .map(([name, own], groupOrder) => ({
         // The tests of `alone` mock modules, which Vitest can do only in code that it loads itself.
-        plugins: name === 'alone' ? [] : [compiled],
+        plugins: name === 'alone' ? [] : [compiled, bundles(UNIT.includes(name) ? 'used' : 'all')],
         test: {
           ...shared,
           name,
           include: [`test/${name}/**/*.test.ts`],
           sequence: { groupOrder },
           ...own,
+          // A project's own value would override the flag.
+          ...(maxWorkers !== undefined && 'maxWorkers' in own && { maxWorkers }),
         },
       })),
   },

@@ -56,6 +56,8 @@ const files = [...texts.keys(), 'files.json', '.npmignore']
 tidy(new Set(files))
 write('files.json', JSON.stringify(files))
 cacheCode()
+// The tests compare this time with that of the sources (test/support/build.ts).
+utimesSync(join(dir, 'files.json'), new Date(), new Date())
 
 /** The program runs without a cache, too: a build in a sandbox without sockets is complete. */
 function cacheCode() {

@@ -2,7 +2,6 @@
  * Tests run the compiled code that is shipped: `src/x.js` in their imports is `dist/x.js`. Node loads it directly,
  * which is faster than a transformation by Vite.
  */
-import { execSync } from 'node:child_process'
 import { dirname, resolve, sep } from 'node:path'
 
 const ROOT = resolve(import.meta.dirname, '../..')
@@ -19,10 +18,4 @@ export const compiled = {
     const file = resolve(dirname(importer), id)
     return file.startsWith(SRC + sep) ? file.replace(SRC, DIST) : null
   },
-}
-
-/** Vitest calls it before the first test, so that no test runs outdated code. Scripts that have built set SKIP_BUILD. */
-export function setup(): void {
-  if (process.env.SKIP_BUILD === '1') return
-  execSync('npm run build --silent', { cwd: ROOT, stdio: 'inherit' })
 }

@@ -29,10 +29,10 @@ it('fails on a module without a notice in a package without a license', () => {
   expect(() => licensesOf([moduleOf('run()\n')])).toThrow('nor @some/package has the text')
 })
 
-it.each(['program', 'modules', 'web/playground', 'web/dashboard'])(
-  'dist/%s has the notices of the code in it, including that of workers',
+it.each(['dist/program', 'dist/modules', 'dist/web/playground', 'dist/web/dashboard'])(
+  '%s has the notices of the code in it, including that of workers',
   (name) => {
-    const folder = join(import.meta.dirname, '../../dist', name)
+    const folder = join(import.meta.dirname, '../..', name)
     const read = (file: string) => readFileSync(join(folder, file), 'utf8')
     const files = readdirSync(folder, { recursive: true, encoding: 'utf8' })
     const code = files.filter((file) => /\.c?js$/.test(file)).map(read)
