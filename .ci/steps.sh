@@ -5,6 +5,8 @@ NODE_24=24.24.0
 PATH="$PWD/node_modules/.bin:$PATH"
 # Both scripts build once. Vitest would build again at each start.
 export SKIP_BUILD=1
+# A test whose tool is missing fails instead of being skipped.
+export SKIP_NOTHING=1
 rows=()
 failures=0
 # Vitest's reporter lists failed tests here. The summary repeats them, since a long log is often cut to its end.

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { writeKeyFile } from '../../src/crypto/private-file.js'
+import { lacks } from '../support/facilities.js'
 
 const { synced } = vi.hoisted(() => ({ synced: new Set<string>() }))
 
@@ -21,7 +22,7 @@ vi.mock('node:fs', async (original) => {
   return { ...fs, openSync, fsyncSync }
 })
 
-it.skipIf(process.platform === 'win32')('a new key file and its name are on disk', () => {
+it.skipIf(lacks('directory syncs'))('a new key file and its name are on disk', () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-key-'))
   const file = join(folder, 'new.key')
   writeKeyFile(file, 'a key')

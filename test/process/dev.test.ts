@@ -4,6 +4,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFailed } from 'vitest'
+import { lacks } from '../support/facilities.js'
 import { freePorts } from '../support/ports.js'
 import { runHere } from '../unit/cli/run.js'
 import { MAIN, quorate } from './support/cluster.js'
@@ -13,11 +14,17 @@ interface Dev {
   readonly output: () => string
   /** Resolves with the first line that matches; rejects if the cluster ends without one. */
   line(pattern: RegExp): Promise<string>
+  signal(name: NodeJS.Signals): void
   readonly exit: Promise<number | null>
 }
 
+/** On Windows, only a console can send Ctrl-C. This module raises the signal that stdin names. */
+const SIGNAL_FROM_STDIN =
+  "data:text/javascript,process.stdin.on('data', (name) => process.emit(String(name)))"
+
 function startDev(args: readonly string[]): Dev {
-  const child = spawn(process.execPath, [MAIN, 'dev', ...args], { stdio: ['pipe', 'pipe', 'pipe'] })
+  const flags = lacks('signals') ? ['--import', SIGNAL_FROM_STDIN] : []
+  const child = spawn(process.execPath, [...flags, MAIN, 'dev', ...args])
   let text = ''
   const waiting = new Set<() => void>()
   const take = (chunk: Buffer) => {
@@ -30,6 +37,7 @@ function startDev(args: readonly string[]): Dev {
   return {
     child,
     output: () => text,
+    signal: (name) => (lacks('signals') ? child.stdin.write(name) : child.kill(name)),
     exit: new Promise((done) => child.once('exit', done)),
     line: (pattern) =>
       new Promise((done, fail) => {
@@ -91,7 +99,8 @@ it('`quorate dev` serves, survives a partition, restarts killed nodes, stops cle
     // A killed node is restarted and reported.
     const victim = (await status())[0]!
     process.kill(victim.pid, 'SIGKILL')
-    await dev.line(new RegExp(`${victim.name} failed \\(SIGKILL\\); restarting it$`))
+    const cause = lacks('signals') ? '.*1' : 'SIGKILL'
+    await dev.line(new RegExp(`${victim.name} failed \\(${cause}\\); restarting it$`))
     await dev.line(new RegExp(`${victim.name} restarted`))
     const states = async () => [...new Set((await status()).map((row) => row.stateHash))]
     await expect.poll(states, { timeout: 30_000 }).toEqual([expect.any(String)])
@@ -99,7 +108,7 @@ it('`quorate dev` serves, survives a partition, restarts killed nodes, stops cle
     const pids = (await status()).map(({ pid }) => pid)
     await runHere(['user', 'add', 'root:secret', ...at])
     expect(await runHere(['auth', 'enable', ...at])).toMatchObject({ code: 0 })
-    dev.child.kill('SIGINT')
+    dev.signal('SIGINT')
     expect(await dev.exit).toBe(0)
     for (const pid of pids) expect(() => process.kill(pid, 0)).toThrow('ESRCH')
     expect(await readFile(join(dir, 'data', 'n1', 'quorate.log'), 'utf8')).not.toBe('')
@@ -116,7 +125,7 @@ it('`quorate dev` serves, survives a partition, restarts killed nodes, stops cle
     expect((await runHere(['get', 'k', ...owner])).stdout).toBe('k\nv\n')
     const twin = await runHere(['dev', '--data-dir', join(dir, 'data')])
     expect(twin).toMatchObject({ code: 2, stderr: expect.stringContaining('is taken') })
-    dev.child.kill('SIGTERM')
+    dev.signal('SIGTERM')
     expect(await dev.exit).toBe(0)
     expect((await runHere(['wal', 'dump', join(dir, 'data')])).stderr).toContain('of one node')
     const verified = await runHere(['wal', 'verify', join(dir, 'data', 'n1')])
@@ -141,7 +150,7 @@ it('`quorate dev` stops within three seconds', { tags: 'timed' }, async () => {
     await runHere(['user', 'add', 'root:secret', ...at])
     expect(await runHere(['auth', 'enable', ...at])).toMatchObject({ code: 0 })
     const stoppedAt = performance.now()
-    dev.child.kill('SIGINT')
+    dev.signal('SIGINT')
     expect(await dev.exit).toBe(0)
     expect(performance.now() - stoppedAt).toBeLessThan(3_000)
   } finally {
@@ -164,7 +173,7 @@ it('`quorate dev --protocol pbft` creates keys and serves, and `bench` measures 
     expect(await quorate(['put', 'hello', 'world', ...at])).toMatchObject({ stdout: 'OK\n' })
     const { stdout } = await runHere(['status', '--json', '--endpoints', endpoints])
     expect((JSON.parse(stdout) as Row[]).filter((row) => row.role === 'primary')).toHaveLength(1)
-    dev.child.kill('SIGINT')
+    dev.signal('SIGINT')
     expect(await dev.exit).toBe(0)
 
     const measured = ['--protocol', 'pbft', '--seconds', '1', '--only', 'pbft-1-0b', '--json']

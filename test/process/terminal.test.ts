@@ -1,11 +1,12 @@
 /** The README's first steps on a pseudo-terminal, where commands style and escape what they print. */
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { lacks } from '../support/facilities.js'
 import { freePorts } from '../support/ports.js'
 import { MAIN } from '../unit/cli/run.js'
 
@@ -13,8 +14,6 @@ const README = readFileSync(join(import.meta.dirname, '../../README.md'), 'utf8'
 const COMMANDS = README.match(/(?<=^ {4}npx quorate ).*?(?= *(#|$))/gm) ?? []
 const PBFT_COMMANDS = README.match(/(?<=`npx quorate )[^`]+/g) ?? []
 
-/** The `script` of macOS has other flags, and Windows has none. */
-const HAS_SCRIPT = String(spawnSync('script', ['--version']).stdout).includes('util-linux')
 const CTRL_C = '\u0003'
 
 const bold = (text: string) => `\u001b[1m${text}\u001b[22m`
@@ -50,7 +49,7 @@ function temporaryFolder(): string {
   return dir
 }
 
-describe.skipIf(!HAS_SCRIPT)('on a terminal', () => {
+describe.skipIf(lacks('script'))('on a terminal', () => {
   it.each(['raft', 'pbft'])("the README's commands are readable over %s", async (protocol) => {
     const DIR = temporaryFolder()
     // Up to four nodes with two ports each, ten ports apart.

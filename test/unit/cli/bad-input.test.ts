@@ -4,6 +4,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { lacks } from '../../support/facilities.js'
 import { run, runHere } from './run.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-bad-'))
@@ -111,7 +112,7 @@ describe('ports and folders in use', () => {
   it('dev reports a folder that cannot be created', async () => {
     const file = join(dir, 'a-file')
     writeFileSync(file, '')
-    for (const data of ['/proc/quorate', join(file, 'inside')]) {
+    for (const data of [join(file, 'inside'), ...(lacks('/proc') ? [] : ['/proc/quorate'])]) {
       const ran = await run(['dev', '--base-port', '0', '--data-dir', data])
       expect(ran.code, data).toBe(2)
       expect(ran.stderr).toContain('--data-dir')

@@ -2,10 +2,11 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { expect, it } from 'vitest'
+import { lacks } from '../../support/facilities.js'
 
 const ROOT = resolve(import.meta.dirname, '../../..')
 
-it('the file that npm links as a command is executable', () => {
+it.skipIf(lacks('file modes'))('the commands are executable', () => {
   const { bin, version } = JSON.parse(readFileSync(resolve(ROOT, 'package.json'), 'utf8')) as {
     bin: Record<string, string>
     version: string
@@ -17,4 +18,5 @@ it('the file that npm links as a command is executable', () => {
     // Compiled files lose the executable mode whenever they are compiled again.
     expect(file).not.toMatch(/^dist\//)
   }
+  expect(String(execFileSync(resolve(ROOT, 'bin/etcd'), ['--version']))).toContain('etcd Version')
 })

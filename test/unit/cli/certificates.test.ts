@@ -1,7 +1,7 @@
 /** The certificates of `quorate pki` in TLS handshakes with OpenSSL, and their renewal. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,6 +11,7 @@ import { claimOf } from '../../../src/crypto/certificate-names.js'
 import { readClusterFile } from '../../../src/crypto/cluster-file.js'
 import { readSecretFile } from '../../../src/crypto/cluster-secret.js'
 import { readKeyFile } from '../../../src/crypto/key-file.js'
+import { expectMode, lacks } from '../../support/facilities.js'
 import { runHere as run } from './run.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-certificates-'))
@@ -88,7 +89,7 @@ describe('a certificate', () => {
 describe('the files of a cluster', () => {
   it('are readable only by their owner if they are private, and include the secret of the members', () => {
     for (const name of ['ca.key', 'n1.tls.key', 'alice.tls.key', 'cluster.secret'])
-      expect(statSync(at(name)).mode & 0o777).toBe(0o600)
+      expectMode(at(name), 0o600)
     expect(readSecretFile(at('cluster.secret')).secret).toHaveLength(64)
   })
 
@@ -99,7 +100,7 @@ describe('the files of a cluster', () => {
     writeFileSync(file, 'password\n')
     expect(() => readSecretFile(file)).toThrow('22 characters or more, got 8')
     chmodSync(file, 0o640)
-    expect(() => readSecretFile(file)).toThrow('chmod 600')
+    if (!lacks('file modes')) expect(() => readSecretFile(file)).toThrow('chmod 600')
   })
 })
 

@@ -1,6 +1,7 @@
 /** The commands against real servers whose answers a script determines. */
 import { spawn } from 'node:child_process'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { lacks } from '../../support/facilities.js'
 import { FakeCluster } from '../client/fake-cluster.js'
 import { MAIN, type Ran, run, runHere } from './run.js'
 
@@ -110,7 +111,7 @@ describe('transactions', () => {
   })
 })
 
-describe('Ctrl-C', () => {
+describe.skipIf(lacks('signals'))('Ctrl-C', () => {
   it('ends a command that waits for its answer with 130', async () => {
     const leader = cluster.node('n2')
     leader.script.push('ignore')

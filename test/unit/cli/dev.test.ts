@@ -17,6 +17,7 @@ import {
   withKeyChange,
 } from '../../../src/crypto/cluster-file.js'
 import { generateKey, readKeyFile } from '../../../src/crypto/key-file.js'
+import { expectMode } from '../../support/facilities.js'
 import { freePorts } from '../../support/ports.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-dev-'))
@@ -97,7 +98,7 @@ describe('the folder of a development cluster', () => {
     expect(withKeys(folder, plan)).toEqual(first)
     const files = readdirSync(join(folder, 'keys'))
     expect(files).toHaveLength(8)
-    for (const file of files) expect(statSync(join(folder, 'keys', file)).mode & 0o777).toBe(0o600)
+    for (const file of files) expectMode(join(folder, 'keys', file), 0o600)
     const keys = parseClusterFile(JSON.stringify(first))
     expect(keys.replicas.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3', 'n4'])
     expect(keys.endpoints.get('n2')).toBe('127.0.0.1:2389')

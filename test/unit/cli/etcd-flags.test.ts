@@ -173,7 +173,9 @@ describe("etcd's file, as its release 3.6 reads it", () => {
 
 describe('bin/etcd', () => {
   it('prints a version that scripts can parse', () => {
-    const { stdout, status } = spawnSync(ETCD, ['--version'], { encoding: 'utf8' })
+    const { stdout, status } = spawnSync(process.execPath, [ETCD, '--version'], {
+      encoding: 'utf8',
+    })
     expect(status).toBe(0)
     expect(stdout).toMatch(
       /^etcd Version: 3\.6\.0\nGit SHA: .+\nGo Version: .+\nGo OS\/Arch: .+\n$/,
@@ -188,7 +190,7 @@ describe('bin/etcd', () => {
     const at = `http://127.0.0.1:${peer}`
     const peers = ['--listen-peer-urls', at, '--initial-advertise-peer-urls', at]
     const args = [...own, ...clients, ...peers, '--initial-cluster', `s1=${at}`]
-    const etcd = spawn(ETCD, args, { stdio: ['ignore', 'ignore', 'pipe'] })
+    const etcd = spawn(process.execPath, [ETCD, ...args], { stdio: ['ignore', 'ignore', 'pipe'] })
     try {
       let text = ''
       for await (const chunk of etcd.stderr) {
@@ -206,16 +208,18 @@ describe('bin/etcd', () => {
   })
 
   it("accepts Go's single dash, and exits with 2 for unknown flags", () => {
-    const known = spawnSync(ETCD, ['-election-timeout=5', '-name', 'x'], { encoding: 'utf8' })
+    const known = spawnSync(process.execPath, [ETCD, '-election-timeout=5', '-name', 'x'], {
+      encoding: 'utf8',
+    })
     expect(known.status).toBe(2)
     expect(known.stderr).toMatch(/--election-timeout: expected/)
-    const unknown = spawnSync(ETCD, ['--nmae', 'x'], { encoding: 'utf8' })
+    const unknown = spawnSync(process.execPath, [ETCD, '--nmae', 'x'], { encoding: 'utf8' })
     expect(unknown.status).toBe(2)
     expect(unknown.stderr).toMatch(/--nmae/)
   })
 
   it.each(['gateway', 'grpc-proxy'])("refers to etcd's own %s", (proxy) => {
-    const { status, stderr } = spawnSync(ETCD, [proxy, 'start', '--cert', 'x'], {
+    const { status, stderr } = spawnSync(process.execPath, [ETCD, proxy, 'start', '--cert', 'x'], {
       encoding: 'utf8',
     })
     expect([status, stderr]).toEqual([

@@ -1,5 +1,3 @@
-/** keygen and pki: the files that they write, and what they reject. */
-import { spawnSync } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
 import {
   chmodSync,
@@ -9,7 +7,6 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
-  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
@@ -23,6 +20,7 @@ import { readKeyFile } from '../../../src/crypto/key-file.js'
 import { nodeSuite } from '../../../src/crypto/node.js'
 import { isOpenToOthers } from '../../../src/crypto/private-file.js'
 import { readKeys } from '../../../src/node/protocols/key-files.js'
+import { expectMode, lacks, runWithFileLimit } from '../../support/facilities.js'
 import { FakePbft } from '../client/fake-pbft.js'
 import { MAIN, runHere as run } from './run.js'
 
@@ -30,14 +28,6 @@ const dir = mkdtempSync(join(tmpdir(), 'quorate-keys-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 const NODES = 'n1,n2,n3,n4'
 const at = (name: string) => join(dir, name)
-const modeOf = (file: string) => statSync(file).mode & 0o777
-
-/** Runs the command with files limited to `blocks` blocks of 512 B. */
-function runWithRoom(blocks: number, ...args: readonly string[]) {
-  const script = `ulimit -f ${blocks}; exec "$@"`
-  const ran = spawnSync('sh', ['-c', script, 'sh', process.execPath, MAIN, ...args])
-  return { code: ran.status, stderr: ran.stderr.toString() }
-}
 
 describe('quorate keygen', () => {
   it('writes a key that only its owner can read, and prints the public key', async () => {
@@ -45,7 +35,7 @@ describe('quorate keygen', () => {
     const made = await run(['keygen', file])
     expect(made).toMatchObject({ code: 0, stderr: '' })
     expect(made.stdout).toMatch(/^[0-9a-f]{64}\n$/)
-    expect(modeOf(file)).toBe(0o600)
+    expectMode(file, 0o600)
     expect(readFileSync(file, 'utf8')).toMatch(/^-----BEGIN PRIVATE KEY-----/)
     expect(`${toHex(readKeyFile(file).publicKey)}\n`).toBe(made.stdout)
     const again = await run(['keygen', '--public', '--json', file])
@@ -63,10 +53,10 @@ describe('quorate keygen', () => {
   })
 })
 
-describe('on a full disk', () => {
+describe.skipIf(lacks('/bin/sh'))('on a full disk', () => {
   it('keygen leaves no empty file', () => {
     const file = at('no-room.key')
-    const { code, stderr } = runWithRoom(0, 'keygen', file)
+    const { status: code, stderr } = runWithFileLimit(0, [MAIN, 'keygen', file])
     expect(stderr).toContain(`${file} cannot be written: EFBIG`)
     expect(code).toBe(2)
     expect(existsSync(file)).toBe(false)
@@ -75,7 +65,8 @@ describe('on a full disk', () => {
   it('pki leaves no files, so that it can be repeated', () => {
     const folder = at('no-room')
     // Enough for each key, but not for the cluster file.
-    const { code, stderr } = runWithRoom(1, 'pki', '--nodes', NODES, '--dir', folder)
+    const flags = ['--nodes', NODES, '--clients', 'a,b,c,d,e,f', '--dir', folder]
+    const { status: code, stderr } = runWithFileLimit(1, [MAIN, 'pki', ...flags])
     expect(stderr).toContain('EFBIG')
     expect(code).not.toBe(0)
     expect(readdirSync(folder)).toEqual([])
@@ -93,7 +84,7 @@ describe('a key file', () => {
       .privateKey.export({ format: 'pem', type: 'pkcs8' })
       .toString()
 
-  it('is rejected if others can read it', () => {
+  it.skipIf(lacks('file modes'))('is rejected if others can read it', () => {
     for (const mode of [0o640, 0o604, 0o660, 0o644]) {
       const open = file(`open-${mode}.key`, pem('ed25519'), mode)
       expect(() => readKeyFile(open)).toThrow(`(mode ${mode.toString(8)}): chmod 600 ${open}`)
@@ -112,7 +103,7 @@ describe('a key file', () => {
     expect([0o440, 0o444, 0o640, 0o644].map(open)).toEqual([false, true, true, true])
   })
 
-  it('is judged by the file that a symbolic link names', () => {
+  it.skipIf(lacks('file modes'))('is judged by the file that a symbolic link names', () => {
     symlinkSync(file('linked.key', pem('ed25519'), 0o400), at('good-link.key'))
     symlinkSync(file('linked-open.key', pem('ed25519'), 0o444), at('bad-link.key'))
     expect(readKeyFile(at('good-link.key')).publicKey).toHaveLength(32)
@@ -167,7 +158,7 @@ describe('quorate pki', () => {
     expect(all.map(({ name }) => name)).toEqual(names)
     for (const { name, publicKey } of all) {
       const file = join(folder, `${name}.key`)
-      expect(modeOf(file)).toBe(0o600)
+      expectMode(file, 0o600)
       const signer = readKeyFile(file)
       expect(signer.publicKey).toEqual(publicKey)
       const signature = signer.sign(Uint8Array.of(1))

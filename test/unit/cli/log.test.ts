@@ -23,6 +23,7 @@ import { toServeConfig } from '../../../src/cli/serve-config.js'
 import { gather } from '../../../src/cli/serve-written.js'
 import { DEFAULT_TIMING } from '../../../src/node/config.js'
 import { Notices } from '../../../src/node/status/notices.js'
+import { lacks } from '../../support/facilities.js'
 
 const AT = Date.UTC(2026, 0, 2, 15, 4, 5, 60)
 let dir = ''
@@ -164,14 +165,17 @@ describe('a rotating file', () => {
         return `${name} ${name.endsWith('.gz') ? gunzipSync(bytes) : bytes}`
       })
 
-  it('passes its mode on to the next file and to the compressed one', async () => {
-    const file = new RotatingFile(join(dir, 'e.log'), { ...ALL, compresses: true })
-    chmodSync(join(dir, 'e.log'), 0o664)
-    for (const line of ['full', 'next']) file.write(line)
-    await file.tidied
-    const modes = readdirSync(dir).map((name) => statSync(join(dir, name)).mode & 0o777)
-    expect(modes).toEqual([0o664, 0o664])
-  })
+  it.skipIf(lacks('file modes'))(
+    'passes its mode on to the next file and to the compressed one',
+    async () => {
+      const file = new RotatingFile(join(dir, 'e.log'), { ...ALL, compresses: true })
+      chmodSync(join(dir, 'e.log'), 0o664)
+      for (const line of ['full', 'next']) file.write(line)
+      await file.tidied
+      const modes = readdirSync(dir).map((name) => statSync(join(dir, name)).mode & 0o777)
+      expect(modes).toEqual([0o664, 0o664])
+    },
+  )
 
   it('loses no line of several rotations within a millisecond', async () => {
     const file = new RotatingFile(join(dir, 'e.log'), ALL, () => AT)

@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, existsSync, openSync } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
 import { expect, it } from 'vitest'
+import { lacks } from '../../support/facilities.js'
 import { MAIN } from './run.js'
 
-it.skipIf(!existsSync('/dev/full'))('a full disk is reported as an error', async () => {
+it.skipIf(lacks('/dev/full'))('a full disk is reported as an error', async () => {
   const full = openSync('/dev/full', 'w')
   const child = spawn(process.execPath, [MAIN, '--version'], { stdio: ['ignore', full, 'pipe'] })
   closeSync(full)

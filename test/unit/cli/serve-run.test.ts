@@ -1,12 +1,13 @@
 /** `quorate serve` as a process: signals, logs and startup errors. */
 import { type ChildProcess, fork, spawn } from 'node:child_process'
-import { closeSync, existsSync, mkdtempSync, openSync, rmSync } from 'node:fs'
+import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { afterAll, afterEach, describe, expect, it } from 'vitest'
 import { Client } from '../../../src/client/index.js'
+import { lacks } from '../../support/facilities.js'
 import { freePorts } from '../../support/ports.js'
 import { MAIN, run } from './run.js'
 
@@ -66,7 +67,7 @@ const DATAGRAMS = `
 const stdio = ['ignore', 'ignore', 'pipe'] as const
 
 describe('serve', () => {
-  it.each(['SIGTERM', 'SIGINT'] as const)(
+  it.skipIf(lacks('signals')).each(['SIGTERM', 'SIGINT'] as const)(
     'stops gracefully on %s, and logs JSON lines',
     async (signal) => {
       const args = flags(signal, await freePorts(2))
@@ -103,7 +104,7 @@ describe('serve', () => {
     },
   )
 
-  it.skipIf(!existsSync('/dev/full'))(
+  it.skipIf(lacks('/dev/full'))(
     'continues if its log cannot be written',
     { tags: 'slow' },
     async () => {

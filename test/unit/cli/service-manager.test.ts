@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, it, vi } from 'vitest'
 import { serviceManager } from '../../../src/cli/service-manager.js'
+import { lacks } from '../../support/facilities.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-notify-'))
 afterEach(() => {
@@ -10,11 +11,11 @@ afterEach(() => {
   rmSync(root, { recursive: true, force: true })
 })
 
-it.skipIf(process.platform === 'win32')(
+it.skipIf(lacks('/bin/sh'))(
   'a service manager is notified by systemd-notify where Node cannot',
   async () => {
     const told = join(root, 'told')
-    const script = `#!/bin/sh\necho "$NOTIFY_SOCKET $*" > ${told}.new && mv ${told}.new ${told}\n`
+    const script = `#!/bin/sh\necho "$NOTIFY_SOCKET $*" > '${told}'\n`
     writeFileSync(join(root, 'systemd-notify'), script, { mode: 0o755 })
     vi.stubEnv('PATH', `${root}:${process.env['PATH']}`)
     const lines: string[] = []

@@ -9,6 +9,7 @@ import type { ByteStream, Target } from '../../../src/rpc/byte-stream.js'
 import { Counters } from '../../../src/rpc/communicator/counters.js'
 import { MachineProbe } from '../../../src/rpc/communicator/machine-probe.js'
 import { dialSocket } from '../../../src/rpc/socket-stream.js'
+import { lacks } from '../../support/facilities.js'
 
 const TIMES = { waitMsMin: 100, pauseMs: 250 }
 
@@ -178,7 +179,7 @@ describe('a dialled socket', () => {
     },
   )
 
-  it('names no address if it is a Unix socket', async () => {
+  it.skipIf(lacks('Unix sockets'))('names no address if it is a Unix socket', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'quorate-probe-'))
     onTestFinished(() => rmSync(dir, { recursive: true }))
     const path = join(dir, 'socket')

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { loadMutants } from '../../mutants/support/catalog.js'
 import { changedFiles, sample } from '../../mutants/support/sample.js'
+import { lacks } from '../../support/facilities.js'
 
 const mutants = await loadMutants()
 
@@ -22,7 +23,7 @@ it('the sample searches no seeds for a bug that has a test', () => {
   expect(new Set(ways)).toEqual(new Set(['test']))
 })
 
-it('changed files are listed newest first, and none without a history', () => {
+it.skipIf(lacks('git'))('changed files are listed newest first, and none without a history', () => {
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-sample-'))
   onTestFinished(() => rmSync(cwd, { recursive: true }))
   const settings = '-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false'

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { DirectoryLock, requireUnlocked } from '../../../src/node/directory/lock.js'
+import { lacks } from '../../support/facilities.js'
 
 const made: string[] = []
 
@@ -15,6 +16,7 @@ function folder(): string {
 
 afterEach(() => {
   vi.unstubAllGlobals()
+  vi.unstubAllEnvs()
   vi.restoreAllMocks()
   for (const path of made.splice(0)) rmSync(path, { recursive: true, force: true })
 })
@@ -79,26 +81,23 @@ describe('the lock of a directory', () => {
   })
 
   /** For processors without a build of fs-native-extensions. */
-  it.skipIf(process.platform !== 'linux')(
-    'uses the command flock if nothing else is available',
-    async () => {
-      withoutAbstractSockets()
-      const path = folder()
-      vi.stubGlobal(
-        'process',
-        new Proxy(process, {
-          get: (own, name) => (name === 'arch' ? 's390x' : Reflect.get(own, name, own)),
-        }),
-      )
-      const lock = await DirectoryLock.take(path)
-      await expect(DirectoryLock.take(path)).rejects.toThrow('in use')
-      await lock.release()
-      await (await DirectoryLock.take(path)).release()
-    },
-  )
+  it.skipIf(lacks('flock'))('uses the command flock if nothing else is available', async () => {
+    withoutAbstractSockets()
+    const path = folder()
+    vi.stubGlobal(
+      'process',
+      new Proxy(process, {
+        get: (own, name) => (name === 'arch' ? 's390x' : Reflect.get(own, name, own)),
+      }),
+    )
+    const lock = await DirectoryLock.take(path)
+    await expect(DirectoryLock.take(path)).rejects.toThrow('in use')
+    await lock.release()
+    await (await DirectoryLock.take(path)).release()
+  })
 
   /** As for a bundle and an installed package, in two containers. */
-  it.skipIf(process.platform !== 'linux').each([true, false])(
+  it.skipIf(lacks('flock')).each([true, false])(
     'is one for the command and the addon, if the command is first: %s',
     async (isCommandFirst) => {
       withoutAbstractSockets()
@@ -127,7 +126,7 @@ describe('the lock of a directory', () => {
     vi.stubEnv('PATH', '')
     const path = folder()
     await expect(DirectoryLock.take(path)).rejects.toThrow('without a lock no node starts')
-    vi.unstubAllEnvs()
+    vi.unstubAllGlobals()
     await (await DirectoryLock.take(path)).release()
   })
 })

@@ -4,10 +4,11 @@ import { connect } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
 import { rawFrame, rawHeaders, reset, TYPE } from './raw-frames.js'
 
+const RPC = new URL('../../../dist/rpc', import.meta.url)
 /** A server in a process of its own, which must not end. */
 const SERVER = `
-import { createServer } from '${process.cwd()}/dist/rpc/server.js'
-import { CLIENT_PORT_LIMITS } from '${process.cwd()}/dist/rpc/limits.js'
+import { createServer } from "${RPC}/server.js"
+import { CLIENT_PORT_LIMITS } from "${RPC}/limits.js"
 console.log((await createServer({ limits: CLIENT_PORT_LIMITS, routes: [] }).listen('127.0.0.1', 0)).port)`
 
 it('a malformed frame after a GOAWAY ends its connection, not the process', async () => {

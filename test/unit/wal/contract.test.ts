@@ -1,5 +1,5 @@
 /** What logs and snapshots require of a file system, tested with the one in memory and the real one. */
-import { mkdtempSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
@@ -14,6 +14,7 @@ import {
 import { MemoryFileSystem } from '../../../src/wal/memory-file-system.js'
 import { type Opened, openWal } from '../../../src/wal/open.js'
 import { SnapshotStore } from '../../../src/wal/snapshot-store.js'
+import { expectMode, lacks } from '../../support/facilities.js'
 import {
   aboutOf,
   appendBatch,
@@ -237,13 +238,13 @@ describe.each(kinds)('the file system %s', (name, make) => {
   })
 })
 
-describe('the file system of Node.js', () => {
+describe.skipIf(lacks('file modes'))('the file system of Node.js', () => {
   it('creates files and folders that only the owner can read', async () => {
     const { fs, root } = kinds[1]![1]()
     await call<void>((done) => fs.mkdir(`${root}/private`, done))
     const file = await call<File>((done) => fs.open(`${root}/private/f`, 'create', done))
     await call<void>((done) => file.close(done))
-    expect(statSync(`${root}/private`).mode & 0o777).toBe(0o700)
-    expect(statSync(`${root}/private/f`).mode & 0o777).toBe(0o600)
+    expectMode(`${root}/private`, 0o700)
+    expectMode(`${root}/private/f`, 0o600)
   })
 })
