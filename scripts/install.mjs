@@ -12,6 +12,8 @@ const PROOFS = {
   'golang-etcd-server-dev': '/usr/share/gocode/src/go.etcd.io/etcd/tests/e2e',
   'golang-go': 'go',
   iproute2: 'ip',
+  'libatomic1-arm64-cross': '/usr/aarch64-linux-gnu/lib/libatomic.so.1',
+  'libstdc++6-arm64-cross': '/usr/aarch64-linux-gnu/lib/libstdc++.so.6',
   nftables: 'nft',
   'nghttp2-client': 'h2load',
   postgresql: 'pg_ctlcluster',
@@ -20,7 +22,9 @@ const PROOFS = {
   'python3-etcd': '/usr/lib/python3/dist-packages/etcd/__init__.py',
   'python3-grpcio': '/usr/lib/python3/dist-packages/grpc/__init__.py',
   'python3-protobuf': '/usr/lib/python3/dist-packages/google/protobuf/message.py',
+  'qemu-user': 'qemu-aarch64',
   systemd: 'systemctl',
+  wine64: '/usr/lib/wine/wine64',
 }
 
 const missing = process.argv.slice(2).filter((name) => onPath(PROOFS[name] ?? name) === undefined)

@@ -19,7 +19,18 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - id: list
-        run: echo "suites=$(.ci/long --list | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+        run: echo "suites=$(.ci/long --list | grep -vx platforms | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+
+  # This suite takes Wine from a mirror of Debian, and needs namespaces.
+  platforms:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: node:20-bookworm
+      options: --privileged
+    steps:
+      - uses: actions/checkout@v5
+      - run: .ci/long platforms
 
   long:
     needs: list

@@ -11,13 +11,13 @@ const run = (cwd, command, ...args) =>
 
 export const INSTALLS = {
   /** The current build. */
-  tarball(folder) {
+  tarball(folder, ...installFlags) {
     const flags = ['--silent', '--ignore-scripts', '--pack-destination', folder]
     const name = run(CHECKOUT, 'npm', 'pack', ...flags)
       .trim()
       .split('\n')
       .at(-1)
-    return npmInstall(folder, `./${name}`)
+    return npmInstall(folder, ...installFlags, `./${name}`)
   },
 
   /** The last commit, which npm builds. */
