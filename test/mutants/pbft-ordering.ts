@@ -45,13 +45,49 @@ export const BUGS: Bugs = {
   },
   'epochs-state-before-not-certified': {
     file: 'consensus/pbft/execution.ts',
-    find: ' && !isStateCertified(s)',
+    find: ' && !mayExecuteChange(s)',
     replace: ' && false',
     why: 'Replicas execute a key change before others can get the state before it, so the epoch never ends if it needs a replica with an empty disk.',
     caughtBy: {
       test: {
         file: 'consensus/pbft/epochs.test.ts',
         title: 'begins to end only when a replica without a state can get the one before it',
+      },
+    },
+  },
+  'epochs-arrival-not-durable': {
+    file: 'consensus/pbft/change-barrier.ts',
+    find: ' && s.barrier.batch <= s.persistedBatch',
+    replace: '',
+    why: 'A replica reports its arrival at a change before that is on disk, so after a crash it may need a snapshot that nobody has.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/change-barrier.test.ts',
+        title: 'waits for a replica until its arrival is on disk',
+      },
+    },
+  },
+  'epochs-barrier-not-followed': {
+    file: 'consensus/pbft/change-barrier.ts',
+    find: ' || passed.length >= weakQuorum(s.replicas.length)',
+    replace: '',
+    why: 'A replica keeps waiting at a change that f+1 others have executed, so the epoch never ends.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/change-barrier.test.ts',
+        title: 'takes effect although a faulty replica hides its arrival from one replica',
+      },
+    },
+  },
+  'epochs-snapshot-blames-primary': {
+    file: 'consensus/pbft/view-change.ts',
+    find: 'if (isWaitingForSnapshot(s)) return 0',
+    replace: '',
+    why: 'Replicas replace a correct primary while a change waits for their own snapshots.',
+    caughtBy: {
+      test: {
+        file: 'consensus/pbft/change-barrier.test.ts',
+        title: 'waits for a snapshot if a replica is missing, and causes no view change',
       },
     },
   },

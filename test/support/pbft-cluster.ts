@@ -54,6 +54,7 @@ export class TestReplica extends CoreNode<Message, WalRecord, Pbft> {
   now = 0
   readonly #cluster: PbftCluster
   readonly #key: string
+  #heldSnapshots: SnapshotMeta[] | null = null
 
   /** `key`: the name of its signing key. */
   constructor(cluster: PbftCluster, id: NodeId, key: string = id) {
@@ -66,6 +67,17 @@ export class TestReplica extends CoreNode<Message, WalRecord, Pbft> {
   /** Replaces what is on disk. */
   rewrite(records: readonly WalRecord[]): void {
     this.disk = [{ batch: 0, records }]
+  }
+
+  /** No snapshot completes until `releaseSnapshots`, as with a large store. */
+  holdSnapshots(): void {
+    this.#heldSnapshots = []
+  }
+
+  releaseSnapshots(): void {
+    const held = this.#heldSnapshots ?? []
+    this.#heldSnapshots = null
+    for (const snapshot of held) this.step({ type: 'SnapshotTaken', snapshot })
   }
 
   /** Does nothing if it is down. */
@@ -143,6 +155,7 @@ export class TestReplica extends CoreNode<Message, WalRecord, Pbft> {
           )
         const digest = toHex(fakeKeys('').digest(utf8Encode(this.stateAt(effect.snapshot.index))))
         const snapshot: SnapshotMeta = { ...effect.snapshot, digest, bytes: 1 }
+        if (this.#heldSnapshots !== null) return void this.#heldSnapshots.push(snapshot)
         return this.#cluster.later(() => this.step({ type: 'SnapshotTaken', snapshot }))
       }
       case 'Restore':
@@ -435,6 +448,13 @@ export class PbftCluster extends Cluster<Message, TestReplica> {
       for (const one of (text.split(' ')[1] ?? '').split(',')) if (one === key) indices.push(index)
     return indices
   }
+}
+
+/** The message as release 0.6.0 would send or read it. */
+export function withoutArrival(flight: PbftFlight): PbftFlight {
+  if (flight.message.type !== 'Status') return flight
+  const { hasArrived: _, ...message } = flight.message
+  return { ...flight, message }
 }
 
 function copyOf({ state }: Pbft): Pbft {

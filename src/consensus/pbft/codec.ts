@@ -43,6 +43,7 @@ const OVER = 2
 const UNFIT = 4
 const LOST_PRIMARY = 8
 const NO_BATCHES = 16
+const ARRIVED = 64
 
 /**
  * The last encoded message. A message to all replicas is encoded once, as it is sent to one after
@@ -83,7 +84,8 @@ function encode(m: Message): Uint8Array {
             (m.isOver ? OVER : 0) |
             (m.isUnfit ? UNFIT : 0) |
             (m.hasLostPrimary ? LOST_PRIMARY : 0) |
-            (m.wantsNoBatches ? NO_BATCHES : 0),
+            (m.wantsNoBatches ? NO_BATCHES : 0) |
+            (m.hasArrived ? ARRIVED : 0),
         )
         .varint(m.stable)
         .varint(m.executed)
@@ -146,6 +148,7 @@ function readMessage(r: Reader, tag: number): Message | null {
         isUnfit: (flags & UNFIT) !== 0,
         ...((flags & LOST_PRIMARY) !== 0 && { hasLostPrimary: true }),
         ...((flags & NO_BATCHES) !== 0 && { wantsNoBatches: true }),
+        ...((flags & ARRIVED) !== 0 && { hasArrived: true }),
       }
     }
     case TAGS.FetchBatch:

@@ -13,8 +13,8 @@
  * 3. The new epoch gives 11 to another batch.
  *
  * Until then the snapshot before it is offered. A replica that lacks the state needs it to sign the
- * checkpoint of step 2, for which Q may need that replica. So W replicas sign a snapshot of the state
- * before the change, and only then is the change executed (execution.ts).
+ * checkpoint of step 2, for which Q may need that replica. So the change is executed only when every
+ * correct replica has the state before it, or can fetch it (change-barrier.ts).
  */
 import { assert } from '../../base/assert.js'
 import type { Request, Voters } from '../contract.js'
@@ -48,7 +48,7 @@ export interface Ending {
   /** The last index of the epoch. */
   readonly index: Index
   readonly change: KeyChange
-  /** W votes for the state before it. Recordings of earlier releases lack them. */
+  /** W votes for the state before it, or null if none were needed. Absent in older recordings. */
   readonly votes?: readonly SnapshotVote[] | null
   /** Digest of the state after it; null until the machine has computed it. */
   state: Digest | null
@@ -217,6 +217,8 @@ export function enterEpoch(s: State, proof: EpochProof): void {
   s.floor = 0
   s.ending = null
   s.changeWaitsElapsed = null
+  s.barrier = null
+  s.arrivals = null
   for (const [at, slot] of s.slots) {
     // Commits up to the last index of an epoch stay valid, and other replicas may need them.
     if (at > index || slot.committed === null) s.slots.delete(at)

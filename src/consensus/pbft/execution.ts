@@ -5,16 +5,17 @@
 
 import { adminChangeIn } from '../admin-change.js'
 import type { Entry, Request } from '../contract.js'
+import type { KeyChange } from '../key-change.js'
 import { isVote } from '../maintenance-vote.js'
 import { sizeOf } from '../request-size.js'
 import { creditBatchSource, sourceOf } from './batch-source.js'
+import { mayExecuteChange, waitAtBarrier } from './change-barrier.js'
 import { historyBytes } from './encoding.js'
 import { changeIn, isLastOfEpoch, noteEnding, votersAt } from './epochs.js'
 import type { Digest } from './messages.js'
 import { executed } from './requests/forwarding.js'
 import { largeBytesOf, manifestBytes } from './requests/size.js'
 import { committedBatch, forgetRest, markExecuted, type Slot } from './slot.js'
-import { agreeing } from './snapshot.js'
 import type { PbftOut, State } from './state.js'
 import { digestOfBytes } from './statements.js'
 import { countNew } from './tenure.js'
@@ -30,7 +31,7 @@ export function executeCommitted(s: State, out: PbftOut): void {
   if (s.ending !== null) return
   if (s.diverged) return
   const entries: Entry[] = []
-  let waits = false
+  let change: KeyChange | null = null
   for (;;) {
     const slot = s.slots.get(s.lastExecuted + 1)
     if (slot === undefined || slot.committed === null) break
@@ -39,8 +40,8 @@ export function executeCommitted(s: State, out: PbftOut): void {
       fetchBatch(s, slot, out)
       break
     }
-    waits = changeIn(s, batch?.requests ?? []) !== null && !isStateCertified(s)
-    if (waits) break
+    change = changeIn(s, batch?.requests ?? [])
+    if (change !== null && !mayExecuteChange(s)) break
     markExecuted(slot)
     s.lastExecuted = slot.index
     s.movedElapsed = 0
@@ -81,39 +82,13 @@ export function executeCommitted(s: State, out: PbftOut): void {
     return out.note({ rule: 'PROTOCOL 13', event: 'epoch-ending', index: slot.index })
   }
   if (entries.length > 0) out.apply(entries)
-  if (waits) takeSnapshotBeforeChange(s, out)
+  if (change !== null) waitAtBarrier(s, change, out)
 }
 
 function entryAt(s: State, requests: readonly Request[]): Entry {
   const entry = { index: s.lastExecuted, time: s.agreedTime, requests }
   const needsVoters = requests.some((one) => isVote(one) || adminChangeIn(one) !== null)
   return needsVoters ? { ...entry, voters: votersAt(s, entry.index) } : entry
-}
-
-/**
- * Whether another replica can get the state after lastExecuted. Before a key change it has to, as
- * no snapshot is taken while an epoch is ending:
- * 1. n3 is faulty, and n4 has an empty disk. Only n1 and n2 have the state.
- * 2. n2 fails to write its snapshot, so nobody certifies that of n1.
- * 3. n1 and n2 execute a key change. The next epoch needs the checkpoint of n4, which never gets a
- *    state to sign.
- */
-function isStateCertified(s: State): boolean {
-  return s.lastExecuted === 0 || agreeing(s, s.lastExecuted) !== null
-}
-
-function takeSnapshotBeforeChange(s: State, out: PbftOut): void {
-  if (s.changeWaitsElapsed !== null) return
-  s.changeWaitsElapsed = 0
-  if (s.lastExecuted > (s.snapshot?.index ?? 0)) takeSnapshot(s, out)
-}
-
-/** Tries again to write the state before a key change. */
-export function tickChange(s: State, out: PbftOut): void {
-  if (s.changeWaitsElapsed === null) return
-  if (++s.changeWaitsElapsed < s.options.viewChangeTicks) return
-  s.changeWaitsElapsed = null
-  executeCommitted(s, out)
 }
 
 /** Resets the timeouts once a view has executed enough. */
@@ -141,8 +116,8 @@ function historyAfter(s: State, slot: Slot): Digest {
  * Snapshots are taken at the same indices everywhere, determined by the log, so that all replicas
  * write the same file. A replica that fetched a state nobody else had to write differs until the
  * next multiple. After two failed snapshots a replica tries at every checkpoint: such a file has no
- * votes, but it lets the log be released. The last state of an epoch is always written, for the
- * replica with the new key.
+ * votes, but it lets the log be released. The last state of an epoch is written for the replica
+ * with the new key, unless the state before it is still being written.
  */
 function takeSnapshotIfDue(s: State, isLast: boolean, out: PbftOut): void {
   const { checkpointInterval, snapshotIndices, snapshotBytes } = s.options

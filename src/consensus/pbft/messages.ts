@@ -131,6 +131,8 @@ export interface Status {
   readonly hasLostPrimary?: true
   /** The sender has its next batch, or asks another replica. Releases up to 0.6.0 ignore it. */
   readonly wantsNoBatches?: true
+  /** The sender has reached a membership change (change-barrier.ts). Releases up to 0.6.0 ignore it. */
+  readonly hasArrived?: true
 }
 
 export interface FetchBatch {

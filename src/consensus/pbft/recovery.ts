@@ -61,6 +61,8 @@ export function newState(self: Self, options: Options): State {
     history: NO_HISTORY,
     ending: null,
     changeWaitsElapsed: null,
+    barrier: null,
+    arrivals: null,
     restoredThrough: 0,
     keptAfter: 0,
     agreedTime: 0,

@@ -6,6 +6,7 @@ import type { Features } from '../features.js'
 import { compareNodeIds, type Index, type NodeId } from '../ids.js'
 import type { Out } from '../out.js'
 import type { BatchSource } from './batch-source.js'
+import type { Barrier } from './change-barrier.js'
 import type { Ending } from './epochs.js'
 import type { LostPrimary } from './lost-primary.js'
 import type {
@@ -151,11 +152,12 @@ export interface State {
   history: Digest
   /** Not null if `lastExecuted` is the last index of its epoch, until the next one begins. */
   ending: Ending | null
-  /**
-   * Ticks since this replica began to write the state before a key change, which has to be certified
-   * before the change is executed; null if no change waits.
-   */
+  /** Ticks since this replica last tried to write the state before a change; null if none waits. */
   changeWaitsElapsed: number | null
+  /** Absent or null: this replica has not stopped at a change in this epoch. */
+  barrier?: Barrier | null
+  /** The last executed index of each replica that reports its arrival at the barrier. */
+  arrivals?: Map<NodeId, Index> | null
   /**
    * Up to this index the state was fetched from others, and this replica has no digests of its own.
    */

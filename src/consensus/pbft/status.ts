@@ -6,6 +6,7 @@
 
 import type { Index, NodeId } from '../ids.js'
 import { tickBatchSource, wantsBatchesFrom } from './batch-source.js'
+import { reportsArrival } from './change-barrier.js'
 import { rulesAt } from './checkpoint.js'
 import { helpIntoEpoch, helpToEnd } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
@@ -81,6 +82,7 @@ export function sendStatus(s: State, id: NodeId, out: PbftOut): void {
     isOver,
     isUnfit: isUnfit(s),
     ...(!wantsBatchesFrom(s, id) && { wantsNoBatches: true }),
+    ...(reportsArrival(s) && { hasArrived: true }),
   }
   out.send(id, s.lostPrimary?.views.get(s.id) === view ? { ...m, hasLostPrimary: true } : m)
 }

@@ -3,11 +3,11 @@ import { assert, unreachable } from '../../base/assert.js'
 import type { Input, Tick } from '../contract.js'
 import { NO_FEATURES } from '../features.js'
 import type { NodeId } from '../ids.js'
+import * as Barrier from './change-barrier.js'
 import * as Checkpoints from './checkpoint.js'
 import { tickKeptLog } from './compaction.js'
 import { heardFrom, recordView, tickConnectivity } from './connectivity.js'
 import { onEpochEnd } from './epochs.js'
-import { tickChange } from './execution.js'
 import { recordLostPrimary, tickLostPrimary, withdrawIfHeard } from './lost-primary.js'
 import type { Message } from './messages.js'
 import * as NewViews from './new-view.js'
@@ -94,6 +94,7 @@ function onReceive(s: State, from: NodeId, m: Message, out: PbftOut): void {
       Tenures.recordTenureStatus(s, from, m)
       ViewChanges.endTenure(s, out)
       recordLostPrimary(s, from, m, out)
+      Barrier.recordArrival(s, from, m, out)
       return Status.onStatus(s, from, m, out)
     case 'FetchBatch':
       return Status.onFetchBatch(s, from, m, out)
@@ -136,7 +137,7 @@ function onTick(s: State, input: Tick, out: PbftOut): void {
   StateTransfer.tickBehind(s, out)
   Snapshots.tickUnserved(s, out)
   tickKeptLog(s, out)
-  tickChange(s, out)
+  Barrier.tickBarrier(s, out)
   Status.tickStatus(s, out)
 }
 
@@ -166,8 +167,10 @@ function settle(s: State): void {
 function onPersisted(s: State, batch: number, out: PbftOut): void {
   if (batch <= s.persistedBatch) return
   assert(batch <= s.batch, 'only what was emitted can be on disk')
+  const hadArrived = Barrier.reportsArrival(s)
   s.persistedBatch = batch
   settle(s)
+  if (!hadArrived && Barrier.reportsArrival(s)) Barrier.announceArrival(s, out)
   const due = s.ownStatements.filter((own) => own.batch <= batch)
   s.ownStatements = s.ownStatements.filter((own) => own.batch > batch)
   for (const { statement } of due) {

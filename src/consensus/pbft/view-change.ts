@@ -9,6 +9,7 @@
  *    replica that sent a COMMIT for the batch, and that one shows its certificate.
  */
 
+import { isWaitingForSnapshot } from './change-barrier.js'
 import { rulesOf } from './checkpoint.js'
 import { hasQuorumContact } from './connectivity.js'
 import type { PreparedCertificate, ViewChange } from './messages.js'
@@ -174,6 +175,7 @@ export function tickRequests(s: State, out: PbftOut): void {
 function longestWait(s: State): number {
   // It lacks the state to execute anything, which is no fault of the primary.
   if (isCatchingUp(s)) return 0
+  if (isWaitingForSnapshot(s)) return 0
   let oldest = 0
   for (const waiting of s.waiting.values()) waiting.elapsed++
   for (const { elapsed } of unanswered(s)) oldest = Math.max(oldest, elapsed)

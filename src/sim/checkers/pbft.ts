@@ -3,6 +3,7 @@
 import { requestKey } from '../../consensus/auth.js'
 import type { Effect, Input } from '../../consensus/contract.js'
 import type { Index, NodeId } from '../../consensus/ids.js'
+import { isWaitingForSnapshot } from '../../consensus/pbft/change-barrier.js'
 import type { Message, Pbft, WalRecord } from '../../consensus/pbft/index.js'
 import {
   type Before,
@@ -163,6 +164,8 @@ export class PbftChecker implements ProtocolChecker<Pbft, Message, WalRecord> {
       return
     }
     if (lately + 1 < quorum(s.replicas.length) || isCatchingUp(s)) return
+    // No other primary would speed up the snapshot before a membership change.
+    if (isWaitingForSnapshot(s)) return
     waits.ticks++
     waits.timeoutTicks = Math.max(waits.timeoutTicks, s.requestTicks)
     check(

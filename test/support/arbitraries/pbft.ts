@@ -98,7 +98,7 @@ const messages: ByType<Message> = {
       isOver: fc.boolean(),
       isUnfit: fc.boolean(),
     }),
-    { hasLostPrimary: fc.constant(true) },
+    { hasLostPrimary: fc.constant(true), hasArrived: fc.constant(true) },
   ),
   FetchBatch: typed('FetchBatch', { index: number, digest }),
   FetchedBatch: typed('FetchedBatch', { index: number, batch }),

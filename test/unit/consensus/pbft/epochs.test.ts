@@ -2,7 +2,12 @@ import { describe, expect, it } from 'vitest'
 import type { Request } from '../../../../src/consensus/contract.js'
 import type { Commit, Prepare, StableCheckpoint } from '../../../../src/consensus/pbft/messages.js'
 import type { WalRecord } from '../../../../src/consensus/pbft/records.js'
-import { PbftCluster, type PbftFlight, signed } from '../../../support/pbft-cluster.js'
+import {
+  PbftCluster,
+  type PbftFlight,
+  signed,
+  withoutArrival,
+} from '../../../support/pbft-cluster.js'
 import { status } from '../../../support/pbft-statements.js'
 
 function propose(c: PbftCluster, requests: readonly Request[]): void {
@@ -176,7 +181,9 @@ describe('an epoch that ends with the index that changes a key', () => {
     for (const id of ['n1', 'n3']) c.replica(id).writesSnapshots = false
     c.tamper = (flight) => {
       const { from, to, message } = flight
-      return from === 'n4' && (to === 'n2' || message.type === 'Checkpoint') ? [] : [flight]
+      return from === 'n4' && (to === 'n2' || message.type === 'Checkpoint')
+        ? []
+        : [withoutArrival(flight)]
     }
     propose(c, [c.keyChange('n4', 1)])
     c.settle()

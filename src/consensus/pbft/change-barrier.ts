@@ -1,0 +1,120 @@
+/**
+ * Decides when a committed membership change may be executed. The epoch then ends only with Q
+ * checkpoints of its last state, and no snapshot can be started until it has (epochs.ts). So each
+ * correct replica must be able to reach that state. Otherwise:
+ * 1. n3 is faulty, and n4 has an empty disk. Only n1 and n2 have the state.
+ * 2. n2 fails to write its snapshot, so nobody certifies that of n1.
+ * 3. n1 and n2 execute the change. The next epoch needs the checkpoint of n4, which never gets a
+ *    state to sign.
+ *
+ * A replica stops before the change and starts a snapshot. It continues as soon as all replicas have
+ * arrived there, since none needs the snapshot then. If one is missing, it continues once W have
+ * certified the snapshot. Only liveness depends on this (docs/internals/decisions/0023-epochs.md).
+ */
+import type { Index, NodeId } from '../ids.js'
+import { type KeyChange, kindOf } from '../key-change.js'
+import { executeCommitted, takeSnapshot } from './execution.js'
+import type { Status } from './messages.js'
+import { epochOf, quorum, weakQuorum } from './quorum.js'
+import { agreeing } from './snapshot.js'
+import { others, type PbftOut, type State } from './state.js'
+import { broadcastStatus } from './status.js'
+import { isUnfit } from './tenure.js'
+
+/** The change at which this replica has stopped. It is kept until the next epoch begins. */
+export interface Barrier {
+  readonly index: Index
+  /** The replica that gets a new key. It counts as faulty during the change, so it is not awaited. */
+  readonly replaced: NodeId | null
+  /** With this WAL batch on disk, a restart reaches the change without any help. */
+  readonly batch: number
+}
+
+/** Whether the change after lastExecuted may be executed. */
+export function mayExecuteChange(s: State): boolean {
+  return isStateCertified(s) || haveAllArrived(s)
+}
+
+function isStateCertified(s: State): boolean {
+  return s.lastExecuted === 0 || agreeing(s, s.lastExecuted) !== null
+}
+
+/**
+ * Q arrivals are not enough, as f of those replicas may withhold their checkpoints. But W replicas
+ * that have passed the barrier include a correct one that saw all arrive. Without that rule:
+ * 1. The faulty n3 reports its arrival only to n1 and n2. They execute the change, and their
+ *    snapshots fail.
+ * 2. n4 waits for n3 or for a second snapshot, and the epoch cannot end without n4.
+ */
+function haveAllArrived(s: State): boolean {
+  if (!reportsArrival(s)) return false
+  const passed = arrivedThrough(s, s.lastExecuted + 1)
+  return awaitedAtBarrier(s)?.length === 0 || passed.length >= weakQuorum(s.replicas.length)
+}
+
+/** Returns the replicas that this one waits for, or null if it is not waiting at a change. */
+export function awaitedAtBarrier(s: State): NodeId[] | null {
+  if (!isWaiting(s)) return null
+  const arrived = arrivedThrough(s, s.lastExecuted)
+  return others(s).filter((id) => id !== s.barrier?.replaced && !arrived.includes(id))
+}
+
+function isWaiting(s: State): boolean {
+  return s.barrier?.index === s.lastExecuted + 1
+}
+
+/** Returns the other replicas that have reported their arrival, and have executed this index. */
+function arrivedThrough(s: State, index: Index): NodeId[] {
+  return others(s).filter((id) => (s.arrivals?.get(id) ?? -1) >= index)
+}
+
+/**
+ * Whether this replica's Status reports its arrival. If it has passed on a certified snapshot, it
+ * cannot vouch that all have arrived, and sends that certificate instead (`helpToEnd`).
+ */
+export function reportsArrival(s: State): boolean {
+  const isDurable = s.barrier != null && s.barrier.batch <= s.persistedBatch
+  return isDurable && !isUnfit(s) && s.ending?.votes == null
+}
+
+export function recordArrival(s: State, from: NodeId, m: Status, out: PbftOut): void {
+  s.arrivals?.delete(from)
+  if (m.hasArrived !== true || epochOf(m.view) !== s.epoch) return
+  s.arrivals ??= new Map()
+  s.arrivals.set(from, m.executed)
+  if (isWaiting(s)) executeCommitted(s, out)
+}
+
+/** Stops before the change. The snapshot is needed in any case, for a replica with a new key. */
+export function waitAtBarrier(s: State, change: KeyChange, out: PbftOut): void {
+  const replaced = kindOf(change) === 'replace' ? change.replica : null
+  s.barrier ??= { index: s.lastExecuted + 1, replaced, batch: s.batch }
+  if (s.changeWaitsElapsed !== null) return
+  s.changeWaitsElapsed = 0
+  if (s.lastExecuted > (s.snapshot?.index ?? 0)) takeSnapshot(s, out)
+}
+
+/** Reports the arrival as soon as it is durable, because all clients are waiting. */
+export function announceArrival(s: State, out: PbftOut): void {
+  broadcastStatus(s, out)
+  executeCommitted(s, out)
+}
+
+/** Retries the snapshot, which may have failed or found another one in progress. */
+export function tickBarrier(s: State, out: PbftOut): void {
+  if (s.changeWaitsElapsed === null) return
+  if (++s.changeWaitsElapsed < s.options.viewChangeTicks) return
+  s.changeWaitsElapsed = null
+  executeCommitted(s, out)
+}
+
+/**
+ * Whether requests wait for a snapshot rather than for the primary. Q arrivals include W correct
+ * replicas, which certify it without a primary. With fewer, the others may need a new view to commit
+ * the change, so the timers resume when this replica's own snapshot has ended.
+ */
+export function isWaitingForSnapshot(s: State): boolean {
+  if (!isWaiting(s)) return false
+  const arrived = 1 + arrivedThrough(s, s.lastExecuted).length
+  return s.takingSnapshot !== null || arrived >= quorum(s.replicas.length)
+}
