@@ -24,6 +24,7 @@ import {
   membersBefore,
 } from '../../consensus/key-change.js'
 import { FIRST_VERSION } from '../../consensus/machine-version.js'
+import { awaitedAtBarrier } from '../../consensus/pbft/change-barrier.js'
 import { encodeEpochProof } from '../../consensus/pbft/codec.js'
 import { isEpochDurable } from '../../consensus/pbft/epochs.js'
 import {
@@ -335,6 +336,7 @@ function detailsOf(
   const { replicas, allowAnonymousClients } = keys
   const sorted = [...replicas].sort((a, b) => (a.name < b.name ? -1 : 1))
   const state = core?.state
+  const awaited = state === undefined ? null : awaitedAtBarrier(state)
   return {
     replicaKeys: sorted.map(({ name, publicKey }) => ({ name, publicKey })),
     faultyMax: faultsMax(replicas.length),
@@ -346,6 +348,7 @@ function detailsOf(
     mute: state?.mute ?? false,
     diverged: state?.diverged ?? false,
     suspicions: evidence.contradictions.map(suspicionOf),
+    ...(awaited !== null && { pendingChange: { awaited } }),
   }
 }
 

@@ -545,7 +545,16 @@ export interface PbftStatus {
   /** The same changes, each with a quorum of checkpoints that proves that its epoch has begun, if this replica has them. */
   epochProofs: Uint8Array[];
   /** The number that the next signed change of users must have. Absent until the cluster has enabled such changes. */
-  nextChangeNumber?: number | undefined;
+  nextChangeNumber?:
+    | number
+    | undefined;
+  /** Present while a committed membership change waits to be executed. All later requests wait with it. */
+  pendingChange?: PendingChange | undefined;
+}
+
+export interface PendingChange {
+  /** The replicas that have not confirmed the change. Unless they do, it waits for a snapshot of the whole store. */
+  awaited: string[];
 }
 
 /** Two contradicting statements that one replica has signed. Anybody can verify both with its public key. */
@@ -3632,6 +3641,7 @@ function createBasePbftStatus(): PbftStatus {
     keyChanges: [],
     epochProofs: [],
     nextChangeNumber: undefined,
+    pendingChange: undefined,
   };
 }
 
@@ -3675,6 +3685,9 @@ export const PbftStatus: MessageFns<PbftStatus> = {
     }
     if (message.nextChangeNumber !== undefined) {
       writer.uint32(200).uint64(message.nextChangeNumber);
+    }
+    if (message.pendingChange !== undefined) {
+      PendingChange.encode(message.pendingChange, writer.uint32(210).fork()).join();
     }
     return writer;
   },
@@ -3794,6 +3807,60 @@ export const PbftStatus: MessageFns<PbftStatus> = {
             }
 
             message.nextChangeNumber = longToNumber(reader.uint64());
+            continue;
+          }
+          case 26: {
+            if (tag !== 210) {
+              break;
+            }
+
+            message.pendingChange = PendingChange.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePendingChange(): PendingChange {
+  return { awaited: [] };
+}
+
+export const PendingChange: MessageFns<PendingChange> = {
+  encode(message: PendingChange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.awaited) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PendingChange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePendingChange();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.awaited.push(reader.string());
             continue;
           }
         }
