@@ -14,8 +14,8 @@ export function isSamePoint(a, b) {
 }
 
 /** Replaces an earlier result of the same point and checkout. */
-export function mergePoint(file, point) {
-  const points = [...readPoints(file).filter((old) => !isSamePoint(old, point)), point]
+export function mergePoint(file, point, isSame = isSamePoint) {
+  const points = [...readPoints(file).filter((old) => !isSame(old, point)), point]
   writeFileSync(`${file}.tmp`, `${JSON.stringify(points, null, 2)}\n`)
   renameSync(`${file}.tmp`, file)
 }
