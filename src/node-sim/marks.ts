@@ -159,6 +159,7 @@ export const ADVERSARY_MARKS = {
   ...Object.fromEntries(
     Object.keys(GATE).map((type) => [`mutated-${type}`, `the adversary sent a mutated ${type}`]),
   ),
+  'signed-change-applied': 'a quorum of replicas changed the roles',
   'adversary-is-user': "the adversary's client key had permissions",
   'member-replaced': PBFT_NODE_MARKS['member-replaced'],
 } as const

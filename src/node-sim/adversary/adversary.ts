@@ -17,6 +17,7 @@ import type { Cluster } from '../cluster.js'
 import type { Member } from '../member.js'
 import { Forger } from './forger.js'
 import { Mutator } from './mutator.js'
+import type { Parties } from './parties.js'
 
 /** Messages of each type that are kept to be mutated later. A random one is dropped. */
 const CORPUS_MAX = 24
@@ -27,6 +28,7 @@ type Send = (to: NodeId, bytes: Uint8Array) => void
 export class Adversary {
   readonly #cluster: Cluster
   readonly #clientKey: Signer
+  readonly #parties: Parties
   readonly #onSent: () => void
   readonly #mutator: Mutator
   readonly #corpus = new Map<Message['type'], Message[]>()
@@ -35,9 +37,10 @@ export class Adversary {
   #controlled: { readonly member: Member; readonly forger: Forger; readonly send: Send } | null =
     null
 
-  constructor(cluster: Cluster, clientKey: Signer, onSent: () => void) {
+  constructor(cluster: Cluster, clientKey: Signer, parties: Parties, onSent: () => void) {
     this.#cluster = cluster
     this.#clientKey = clientKey
+    this.#parties = parties
     this.#onSent = onSent
     this.#mutator = new Mutator(cluster.world.random)
     this.#mutatedShare = cluster.one(0.01, 0.1, 0.4)
@@ -140,6 +143,9 @@ export class Adversary {
     const other = cluster.one(encodeFeatures(READABLE), encodeVersion(2), encodeKeyChange(change))
     const request = cluster.one(vote, forger.signRequest({ ...vote, command: other }))
     this.#keep({ type: 'Forward', requests: [request] })
+    if (cluster.world.chance(0.5)) return
+    const forgery = forger.signRequest({ ...vote, command: this.#parties.forgery(member) })
+    this.#keep({ type: 'Forward', requests: [forgery] })
   }
 }
 

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { present } from '../../base/assert.js'
 import { toHex } from '../../base/bytes.js'
 import { utf8Encode } from '../../base/utf8.js'
-import type { Client } from '../../client/client.js'
+import { Client } from '../../client/client.js'
 import { EtcdClient } from '../../client/etcd/client.js'
 import { compare, op } from '../../client/etcd/txn.js'
 import type { Signer } from '../../consensus/authentication/suite.js'
@@ -21,6 +21,7 @@ import { giveUp } from '../operator.js'
 import { ADVERSARY } from '../plan.js'
 import { ReplicaOperator } from '../replica-operator.js'
 import { Adversary } from './adversary.js'
+import { Parties } from './parties.js'
 
 /** The keys that the adversary's client may write, in the runs in which it is a user. */
 const OWN_PREFIX = '/adversary/'
@@ -35,6 +36,7 @@ export class AdversaryLoad {
   readonly #root: Signer = nodeSuite.signer(randomBytes(32))
   readonly #stolen: Signer = nodeSuite.signer(randomBytes(32))
   readonly #adversary: Adversary
+  readonly #parties: Parties
   readonly #correct: readonly Member[]
   #faulty: Member
 
@@ -42,10 +44,11 @@ export class AdversaryLoad {
     const { members, world } = cluster
     const count = () => void struck.set(ADVERSARY, (struck.get(ADVERSARY) ?? 0) + 1)
     this.#cluster = cluster
-    this.#adversary = new Adversary(cluster, this.#stolen, count)
     // The first two are the primaries of most runs.
     this.#faulty = cluster.one(...members, ...members.slice(0, 2))
     this.#correct = members.filter((one) => one !== this.#faulty)
+    this.#parties = new Parties(cluster, this.#correct)
+    this.#adversary = new Adversary(cluster, this.#stolen, this.#parties, count)
     const file = {
       clients: [
         { name: 'root', publicKey: this.#root.publicKey },
@@ -80,7 +83,7 @@ export class AdversaryLoad {
       useKeys(cluster, this.#etcd('c2')),
       this.#useStolenKey(),
       world.chance(0.5) && this.#grantOwnPrefix(),
-      world.chance(0.2) && this.#replaceKey(client),
+      this.#govern(client),
     ])
   }
 
@@ -89,6 +92,7 @@ export class AdversaryLoad {
     const { history } = cluster
     const client = await cluster.loadedQuorate('judge', undefined, this.#root)
     await this.#requireProgress(client, 'beside the adversary')
+    await this.#parties.applyChange(client)
     for (let i = 0; i < LAST_BURSTS; i++) {
       this.#adversary.burst()
       await cluster.sleep(5)
@@ -108,6 +112,28 @@ export class AdversaryLoad {
       const hashes = this.#correct.map(({ node }) => node?.replica.running?.machine.fullHash())
       return hashes.every((hash) => hash !== undefined && hash === hashes[0])
     })
+    this.#checkPermissions()
+  }
+
+  /** A new epoch voids a pending change, so the parties make one change at a time. */
+  async #govern(client: Client): Promise<void> {
+    const cluster = this.#cluster
+    if (cluster.world.chance(0.2)) {
+      if (cluster.world.chance(0.5)) await this.#parties.applyChange(client)
+      await this.#replaceKey(client)
+      this.#parties.epoch++
+    }
+    while (await cluster.pause(1_000)) await this.#parties.applyChange(client)
+  }
+
+  #checkPermissions(): void {
+    this.#parties.checkReplicas()
+    const [root, stolen] = [toHex(this.#root.publicKey), toHex(this.#stolen.publicKey)]
+    for (const { node } of this.#correct)
+      for (const { name, roles } of node?.replica.kv?.auth.capture().users ?? []) {
+        const isGranted = name === root || (name === stolen && roles.every((one) => one === 'own'))
+        check(isGranted, 'rights', () => `the adversary gave ${name} the roles [${roles}]`)
+      }
   }
 
   /** Continues after the other faults have ended, for as long as its node runs. */
@@ -116,6 +142,7 @@ export class AdversaryLoad {
     const pauseMs = cluster.one(60, 200)
     for (;;) {
       await cluster.sleep(cluster.world.exponential(pauseMs))
+      this.#checkPermissions()
       this.#adversary.burst()
     }
   }
@@ -156,6 +183,7 @@ export class AdversaryLoad {
       () => client.put(key, 'a'),
       () => client.del(key),
       () => client.txn(txn),
+      () => Client.submitSigned(client, this.#parties.forgery(this.#faulty)),
     ]
     while (await cluster.pause(500)) await attempt(cluster.one(...calls))
   }
