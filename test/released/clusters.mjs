@@ -29,10 +29,10 @@ function clientFlags({ endpoints }) {
 }
 
 /** Starts no node. Over PBFT all nodes sign requests as the client `door`, unless `isKeyless`. */
-export async function createCluster(build, { isKeyless = false, ...options }) {
+export async function createCluster(build, { isKeyless = false, pkiFlags = [], ...options }) {
   if (options.protocol === 'pbft') {
     const names = ['--nodes', 'n1,n2,n3,n4', '--clients', 'door,ann', '--allow-anonymous-clients']
-    await quorate(build, 'pki', ...names, '--dir', pkiFile(options, ''))
+    await quorate(build, 'pki', ...names, ...pkiFlags, '--dir', pkiFile(options, ''))
   }
   const keys = {
     clusterFile: pkiFile(options, 'cluster.json'),

@@ -16,6 +16,7 @@ import { replaceDuringUpgrade } from './replacement.mjs'
 import { rollingUpgrade } from './rolling.mjs'
 import { STARTS } from './starts.mjs'
 import { TRANSFER_OPTIONS, transferBetweenBuilds } from './state-transfer.mjs'
+import { deposeStolenRoot } from './stolen-root.mjs'
 import { upgradeTables } from './tables.mjs'
 import { upgradeWithUsers } from './users.mjs'
 
@@ -48,6 +49,13 @@ const CASES = [
     versions: ALL.slice(5),
     protocols: ['pbft'],
     options: TRANSFER_OPTIONS,
+  },
+  {
+    name: 'stolen-root',
+    work: deposeStolenRoot,
+    versions: ['0.6.0'],
+    protocols: ['pbft'],
+    options: { isKeyless: true, pkiFlags: ['--root', 'door'] },
   },
   ...MAINTAINED.map((setUp) => ({ ...setUp, versions: ['0.5.0'], protocols: ['pbft'] })),
   ...STARTS.map((start) => ({ ...start, versions: ALL.slice(3), protocols: ['raft'] })),
