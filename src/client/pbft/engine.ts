@@ -174,7 +174,7 @@ export class PbftEngine {
         answered: (link, batch, answer) => this.#onAnswered(link, batch, answer),
         refused: (link, result) => this.#onRefused(link, result),
         lost: (link, loss) => this.#onLost(link, loss),
-        up: (link) => this.#unreachable.delete(link.endpoint),
+        up: (link) => this.#onUp(link),
         learned: () => this.#follow(),
       },
     })
@@ -241,8 +241,6 @@ export class PbftEngine {
       readEpoch === undefined ? entry.digest : readDigest(voice, entry.digest, readEpoch)
     if (!equalBytes(named, answered.request) || !batch.isAuthentic(keyring, voice)) return
     const { replica, view } = batch
-    // The replica accepts this client again.
-    this.#denied.delete(link.endpoint)
     if (readEpoch === undefined) entry.answers.push({ link, answer })
     this.#runner.feed({ type: 'Reply', replica, view, session, seq, answer, readEpoch })
     if (readEpoch === undefined && this.#inFlight?.of(answered) === undefined)
@@ -276,6 +274,16 @@ export class PbftEngine {
     const by = answers.filter(({ answer }) => equalBytes(answer, on)).map(({ link }) => link)
     if (!subscriptions.isReduced) subscriptions.agreed(new Set(by), primary)
     else if (primary !== undefined) subscriptions.ledBy(primary, by.includes(primary))
+  }
+
+  /**
+   * A denial counts only until the next stream opens. Otherwise:
+   * 1. All replicas deny a key. Then three of four add it.
+   * 2. The fourth denies each request before the others can reply, and their old denials confirm it.
+   */
+  #onUp({ endpoint }: ReplicaLink): void {
+    this.#unreachable.delete(endpoint)
+    this.#denied.delete(endpoint)
   }
 
   #onLost(link: ReplicaLink, { why, denied, unsent }: Loss): void {
