@@ -19,6 +19,8 @@ const FIRST_STEPS = ['test/process/{dev,terminal}.test.ts']
 const NODE_SIM = ['test/unit/node-sim/*.test.ts']
 /** Checks latencies, so nothing else may run beside it. */
 const CHECK_PERF = ['test/interop/check-perf.test.ts']
+/** The documented recoveries that the tutorial's cluster cannot show: a halted 0.6.0, and a custom machine. */
+const PBFT_RECOVERIES = ['test/process/{pbft-malformed-batch,embedded-backups}.test.ts']
 
 const shared: TestUserConfig = {
   deps: { interopDefault: false },
@@ -68,7 +70,7 @@ const SUITES: Record<string, typeof PROJECTS> = {
   archive: { archive: {} },
   browser: { browser: {} },
   grpc: { grpc: {} },
-  parties: { parties: { bail: 1 } },
+  parties: { parties: { bail: 1, include: ['test/parties/*.test.ts', ...PBFT_RECOVERIES] } },
   migrations: { migrations: {} },
   model: { model: { disableConsoleIntercept: true } },
   contract: { contract: { maxConcurrency: CLUSTERS } },
