@@ -89,6 +89,29 @@ it('only root has rights at first, and a caller without a key reads nothing', SL
   expect(await warningsOf('n1')).not.toContain('without a key')
 })
 
+it('the root of the file stays deleted after a restart', SLOW, async () => {
+  const { startAll, clientOf, address, at, cluster, otherRoot } = await prepared()
+  const nodes = await startAll()
+  const endpoints = NAMES.map((name) => address(name)).join()
+  const flags = ['--endpoints', endpoints, '--cluster-file', at('cluster.json')]
+  const user = (signer: string, ...args: string[]) =>
+    runHere([
+      'user',
+      ...args,
+      ...flags,
+      '--signing-key',
+      at(`${signer}.key`),
+      '--command-timeout=30s',
+    ])
+  await (await clientOf('root')).put('key', 'value')
+  await user('root', 'add', otherRoot.root)
+  await user('root', 'grant-role', otherRoot.root, 'root')
+  expect(await user('app', 'delete', cluster.genesis!.root!)).toMatchObject({ code: 0 })
+  await Promise.all(nodes.map((node) => node.close()))
+  await startAll()
+  await expect((await clientOf('root')).get('key')).rejects.toThrow(/permission denied/)
+})
+
 it('replicas whose files differ form no cluster until that is corrected', SLOW, async () => {
   const { start, otherRoot, warningsOf, statusOf, clientOf } = await prepared()
   const [wrong] = await Promise.all(NAMES.map((name, i) => start(name, i === 0 ? otherRoot : {})))
