@@ -21,7 +21,9 @@ export function keptIndicesMax({ keepIndices = 0, snapshotIndices }: Options): n
 export function compactionPoint(s: State): Index {
   let index = s.snapshot?.index ?? 0
   if (needsSpace(s)) return index
-  const lowest = Math.max(s.keptAfter ?? 0, index - keptIndicesMax(s.options))
+  // The first batch is not kept, so an empty replica fetches the snapshot. In a restored cluster it
+  // would otherwise replay the log without the state that came before it.
+  const lowest = Math.max(1, s.keptAfter ?? 0, index - keptIndicesMax(s.options))
   for (let budget = s.options.keepBytes ?? 0; index > lowest; index--) {
     const bytes = memoryOf(s.slots.get(index))
     if (bytes === null || bytes > budget) break

@@ -45,11 +45,12 @@ export function tickBehind(s: State, out: PbftOut): void {
 }
 
 /** Returns how long this replica measures its progress before it decides to fetch a snapshot. */
-function waitTicks({ fetching, diverged, options }: State, gap: number): number {
+function waitTicks({ fetching, diverged, lastExecuted, options }: State, gap: number): number {
   if (fetching !== null) return BEHIND_TICKS_MAX
   if (diverged) return 0
   // The others probably have the batches. This is long enough to replace a source that withholds them.
-  if (gap <= keptIndicesMax(options)) return Math.max(BEHIND_TICKS_MAX, options.viewChangeTicks)
+  if (lastExecuted > 0 && gap <= keptIndicesMax(options))
+    return Math.max(BEHIND_TICKS_MAX, options.viewChangeTicks)
   // The others have deleted batches so far below their snapshot. Waiting would only bring their next
   // snapshot closer, with which they delete those after this one.
   return gap > 2 * options.windowIndices ? 0 : BEHIND_TICKS_MAX

@@ -55,6 +55,11 @@ describe('the log below a snapshot', () => {
     expect(keptAfter().memory).toBe(index)
   })
 
+  it('excludes the first batch, as an empty replica may lack the state before it', () => {
+    const { keptAfter } = absent({ snapshotIndices: 1_000, snapshotBytes: 20_000 })
+    expect(keptAfter()).toEqual({ disk: 1, memory: 1 })
+  })
+
   it('is released when the host needs disk space', () => {
     const { n1, keptAfter } = absent()
     const disk = { snapshotWanted: 40, lacksSnapshot: false }
