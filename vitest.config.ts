@@ -22,12 +22,16 @@ const CHECK_PERF = ['test/interop/check-perf.test.ts']
 /** The documented recoveries that the tutorial's cluster cannot show: a halted 0.6.0, and a custom machine. */
 const PBFT_RECOVERIES = ['test/process/{pbft-malformed-batch,embedded-backups}.test.ts']
 
+const command = process.argv.slice(2).join(' ')
+/** V8's background threads take a third of the CPU time, which short tests do not earn back. */
+const QUICK_FLAGS = command.includes('!slow') ? ['--no-turbo-inlining', '--single-threaded-gc'] : []
+
 const shared: TestUserConfig = {
   deps: { interopDefault: false },
   server: { deps: { external: [COMPILED] } },
   setupFiles: ['test/support/equal-bytes.ts', 'test/support/property-seed.ts'],
   tags: [
-    { name: 'slow', description: 'Takes about a second or more. `npm test` leaves it out.' },
+    { name: 'slow', description: 'Takes half a second or more. `npm test` leaves it out.' },
     {
       name: 'long',
       description: 'A process test of ten seconds or more. Only `.ci/long` runs it.',
@@ -43,7 +47,7 @@ const shared: TestUserConfig = {
 
 const sharedWorkers: TestUserConfig = {
   // Most of what a test makes dies young.
-  execArgv: ['--max-semi-space-size=32'],
+  execArgv: ['--max-semi-space-size=32', ...QUICK_FLAGS],
   // Nothing in a module changes once it is loaded: a worker loads each once, for all of its files.
   isolate: false,
 }
@@ -81,7 +85,6 @@ const SUITES: Record<string, typeof PROJECTS> = {
   },
 }
 
-const command = process.argv.slice(2).join(' ')
 const maxWorkers = /--max-?workers[ =](\S+)/i.exec(command)?.[1]
 const named = Object.entries(SUITES).filter(([name]) =>
   new RegExp(`(--project[ =]|test/)${name}`).test(command),

@@ -226,7 +226,7 @@ describe('partitions', () => {
 describe('faults', () => {
   const clean = { loss: 0, duplication: 0, reorder: 0, delayMinMs: 0, delayMaxMs: 0 }
   const fault = (args: readonly string[]) =>
-    run(['fault', ...args, '--endpoints', cluster.endpoints.join(',')])
+    runHere(['fault', ...args, '--endpoints', cluster.endpoints.join(',')])
   const targets = () => cluster.nodes.map((node) => node.targets)
 
   it('can be set between given nodes, shown, and cleared', async () => {
