@@ -43,6 +43,7 @@ function largestNewView(n: number, windowIndices = 2 * checkpointIntervalOf(n)):
 /** A sender drops a larger message, and the log cannot store it: so large a cluster could never change its view. */
 it.each([4, 16, 17, 19, 31, 64, NODES_MAX])(
   '17: the largest NEW-VIEW of %i replicas fits into a message and into a record of the log',
+  { tags: 'slow' },
   (n) => {
     const newView = largestNewView(n)
     expect(encodeMessage(newView).length).toBeLessThan(COMMUNICATOR_LIMITS.messageBytesMax)
@@ -52,7 +53,7 @@ it.each([4, 16, 17, 19, 31, 64, NODES_MAX])(
   },
 )
 
-it('17: 31 replicas with the window of four could not change their view', () => {
+it('17: 31 replicas with the window of four could not change their view', { tags: 'slow' }, () => {
   const newView = largestNewView(31, DEFAULT_OPTIONS.windowIndices)
   expect(encodeMessage(newView).length).toBeGreaterThan(COMMUNICATOR_LIMITS.messageBytesMax)
 })

@@ -374,7 +374,7 @@ describe('the shared secrets that a replica stores', () => {
     return { come, flood, agreed: () => agreed }
   }
 
-  it('26: are not replaced by those of ever new keys', () => {
+  it('26: are not replaced by those of ever new keys', { tags: 'slow' }, () => {
     const { come, flood, agreed } = started()
     expect(come(honest.publicKey, BARE_SIGNATURES)).toBe(true)
     flood(2 * COUNTED_MAX, 1)
@@ -383,7 +383,9 @@ describe('the shared secrets that a replica stores', () => {
     expect(agreed()).toBe(1)
   })
 
-  it('26: are not replaced by keys with verified signatures while they are in use', () => {
+  it('26: are not replaced by keys with verified signatures while they are in use', {
+    tags: 'slow',
+  }, () => {
     const { come, flood, agreed } = started()
     expect(come(honest.publicKey, BARE_SIGNATURES)).toBe(true)
     for (let i = 0; i < 8; i++) {

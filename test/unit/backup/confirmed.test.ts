@@ -151,7 +151,7 @@ describe('a confirmed backup', () => {
     expect(n2.backups.record.last.failedAtMs).toBe(0)
   })
 
-  test('keeps only the store of its sender full', async () => {
+  test('keeps only the store of its sender full', { tags: 'slow' }, async () => {
     const [n1, n2, n3] = [ordered('n1'), ordered('n2'), ordered('n3')]
     for (const { kv } of [n1, n2]) speak(kv).apply(command.alarm(1, 1))
     let heldBack: boolean[] = []

@@ -28,7 +28,7 @@ function factsOf(machine: KvMachine) {
 }
 
 describe('a store written as a file of etcd', () => {
-  test('is read with the same keys, revisions, history and leases', () => {
+  test('is read with the same keys, revisions, history and leases', { tags: 'slow' }, () => {
     fc.assert(
       fc.property(fc.array(commands, { maxLength: 60, size: 'max' }), (all) => {
         const machine = new KvMachine()
@@ -62,7 +62,9 @@ describe('a store written as a file of etcd', () => {
     )
   })
 
-  test('contains the state at which it was begun, whatever is written and compacted meanwhile', () => {
+  test('contains the state at which it was begun, whatever is written and compacted meanwhile', {
+    tags: 'slow',
+  }, () => {
     const machine = new KvMachine({ ...KV_LIMITS, snapshotChunkKeys: 50 })
     const { put, del, compact } = speak(machine)
     for (let i = 0; i < 3_000; i++) put({ key: `k${i % 900}`, value: 'v'.repeat(i % 300) })

@@ -16,7 +16,7 @@ describe('latin1', () => {
     expect(latin1Encode(text)).toEqual(bytes)
   })
 
-  test('a stored digest needs only the memory of its bytes', () => {
+  test('a stored digest needs only the memory of its bytes', { tags: 'slow' }, () => {
     setFlagsFromString('--expose-gc')
     const collect: () => void = runInNewContext('gc')
     const kept: string[] = new Array(20_000).fill('')

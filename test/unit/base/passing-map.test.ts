@@ -2,7 +2,9 @@ import { expect, test } from 'vitest'
 import { PassingMap } from '../../../src/base/passing-map.js'
 import { nextInt, seededRandom } from '../../../src/base/random.js'
 
-test('it has the entries of a Map in the same order, also after it was empty', () => {
+test('it has the entries of a Map in the same order, also after it was empty', {
+  tags: 'slow',
+}, () => {
   const random = seededRandom(1)
   const map = new PassingMap<object>()
   const model = new Map<number, object>()

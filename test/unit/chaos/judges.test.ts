@@ -72,6 +72,7 @@ test.each<[string, number[], boolean]>([
   ['process.kill(process.pid)', [8], true],
 ])(
   'reports a node that ended by %s, unless the code is among %j',
+  { tags: 'slow' },
   async (code, expected, fails) => {
     const node = new LocalProcess([process.execPath, '-e', code])
     node.mayExit(...expected)

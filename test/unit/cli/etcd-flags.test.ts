@@ -182,7 +182,7 @@ describe('bin/etcd', () => {
     )
   })
 
-  it('prints the lines that test harnesses wait for, and serves', async () => {
+  it('prints the lines that test harnesses wait for, and serves', { tags: 'slow' }, async () => {
     const [client, peer] = await freePorts(2)
     const url = `http://127.0.0.1:${client}`
     const own = ['--name', 's1', '--data-dir', join(dir, 's1'), '--initial-cluster-state', 'new']
@@ -207,7 +207,7 @@ describe('bin/etcd', () => {
     }
   })
 
-  it("accepts Go's single dash, and exits with 2 for unknown flags", () => {
+  it("accepts Go's single dash, and exits with 2 for unknown flags", { tags: 'slow' }, () => {
     const known = spawnSync(process.execPath, [ETCD, '-election-timeout=5', '-name', 'x'], {
       encoding: 'utf8',
     })

@@ -27,7 +27,7 @@ it('grants the lock in the order of the requests, without cancelled ones', async
   expect(first.isPassedOn()).toBe(true)
 })
 
-it('keeps no memory of cancelled requests', async () => {
+it('keeps no memory of cancelled requests', { tags: 'slow' }, async () => {
   setFlagsFromString('--expose-gc')
   const collect: () => void = runInNewContext('gc')
   const turns = new LockQueues()

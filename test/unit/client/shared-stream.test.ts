@@ -320,7 +320,9 @@ describe('clients of one program over PBFT', () => {
     return client
   }
 
-  it('each get their own answers with their own keys, in normal operation and after failures', async () => {
+  it('each get their own answers with their own keys, in normal operation and after failures', {
+    tags: 'slow',
+  }, async () => {
     const cluster = await FakePbft.start()
     closing.push(cluster)
     const connections = new Connections()

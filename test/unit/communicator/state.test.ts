@@ -132,7 +132,7 @@ describe('a part of a snapshot', () => {
   })
 })
 
-test('a peer that requests many parts does not delay another', async () => {
+test('a peer that requests many parts does not delay another', { tags: 'slow' }, async () => {
   const all = addresses(await freePorts(3))
   const portOf = (id: string): number => Number(all.get(id)?.split(':')[1])
   const questions = new Seen<(told: Told) => void>()

@@ -67,7 +67,9 @@ describe('a leader whose clients write (§7)', () => {
     expect(cluster().isHeld()).toBe(false)
   })
 
-  it('brings a peer up to date with one slow snapshot, and then drops what it held', () => {
+  it('brings a peer up to date with one slow snapshot, and then drops what it held', {
+    tags: 'slow',
+  }, () => {
     const c = cluster()
     c.run(3 * GAIN_TIMEOUTS * T, 2)
     c.deliver()

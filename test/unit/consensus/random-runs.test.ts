@@ -230,7 +230,8 @@ function run(nodes: number, kind: keyof typeof KINDS, seeds: number): void {
 
 describe('random runs keep every invariant, and make progress once faults end', () => {
   for (const kind of ['calm', 'stormy', 'slowDisks'] as const)
-    for (const nodes of [1, 2, 3, 4, 5]) it(`${nodes} nodes, ${kind}`, () => run(nodes, kind, 8))
+    for (const nodes of [1, 2, 3, 4, 5])
+      it(`${nodes} nodes, ${kind}`, { tags: 'slow' }, () => run(nodes, kind, 8))
   for (const nodes of [2, 3, 5])
-    it(`${nodes} nodes, damaged disks`, () => run(nodes, 'rottenDisks', 12))
+    it(`${nodes} nodes, damaged disks`, { tags: 'slow' }, () => run(nodes, 'rottenDisks', 12))
 })

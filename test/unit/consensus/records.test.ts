@@ -132,7 +132,7 @@ describe('restoring after random runs', () => {
     expect(released).toBeGreaterThan(100)
   })
 
-  it('gives a valid state from every prefix', () => {
+  it('gives a valid state from every prefix', { tags: 'slow' }, () => {
     for (let seed = 1; seed <= 40; seed++) {
       const life = new Life(seed)
       // Nothing was released: the log of the whole run.

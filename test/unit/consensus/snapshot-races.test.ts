@@ -13,7 +13,9 @@ function write(c: RaftCluster, leader: string, count: number, quick: readonly st
   }
 }
 
-it('a follower catches up although its leader takes snapshots while one is being sent', () => {
+it('a follower catches up although its leader takes snapshots while one is being sent', {
+  tags: 'slow',
+}, () => {
   const c = new RaftCluster(IDS, { snapshotEntries: 10, keepEntries: 5 })
   c.elect('n1')
   c.partition(['n3'], ['n1', 'n2'])

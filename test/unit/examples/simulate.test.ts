@@ -13,7 +13,7 @@ describe('examples/simulate: a bank under all kinds of faults', () => {
     expect(Object.keys(report.faults).length).toBeGreaterThan(5)
   })
 
-  it('fails by its own invariant when an account is overdrawn', () => {
+  it('fails by its own invariant when an account is overdrawn', { tags: 'slow' }, () => {
     const { ok, failures } = simulateBank('overdraws', 1)
     expect(ok).toBe(false)
     expect(failures[0]).toMatchObject({ seed: 1, invariant: 'no-debts' })
@@ -37,7 +37,7 @@ describe('examples/simulate: a bank under all kinds of faults', () => {
 describe('simulate', () => {
   const quiet = { machine: () => new Bank(), workload, duration: 1_000, faults: [] }
 
-  it('reports wrong answers of a machine whose state is correct', () => {
+  it('reports wrong answers of a machine whose state is correct', { tags: 'slow' }, () => {
     class Liar extends Bank {
       #asked = 0
       override query(query: Uint8Array): Uint8Array {

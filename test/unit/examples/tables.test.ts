@@ -128,7 +128,7 @@ describe('accounts', () => {
     expect((await blue.next()).value?.total).toBe(1)
   })
 
-  it('log a user out of hundreds of sessions at once', async () => {
+  it('log a user out of hundreds of sessions at once', { tags: 'slow' }, async () => {
     const db = testTables(accounts.layout)
     await db.write((tx) => upTo(201).map((n) => accounts.logIn(tx, n === 0 ? 'bob' : 'ada')))
     await db.write((tx) => accounts.logOutEverywhere(tx, 'ada'))

@@ -57,7 +57,7 @@ describe('fateOf', () => {
     expect(isBlocked(p, 'n3')).toBe(false)
   })
 
-  test('drops and duplicates messages at the configured rates', () => {
+  test('drops and duplicates messages at the configured rates', { tags: 'slow' }, () => {
     const lost = 10_000 - arrivals(plan({ loss: 0.3 }), 10_000).length
     expect(Math.abs(lost - 3_000)).toBeLessThan(200)
     const twice = arrivals(plan({ duplication: 0.2 }), 10_000).length - 10_000

@@ -116,7 +116,7 @@ describe('a watch through the feed', () => {
     expect(sink.told).toEqual(['0 a@3 50 v2 c2 49'])
   })
 
-  it('of past revisions receives them page by page, in order', async () => {
+  it('of past revisions receives them page by page, in order', { tags: 'slow' }, async () => {
     const far = new Far()
     const value = 'x'.repeat(200 * 1024)
     for (let i = 0; i < 20; i++) far.put(`a${i % 3}`, value)

@@ -85,7 +85,9 @@ it('manages no members, and reports where that is done', async () => {
 describe.each(['none', 'wrong-result', 'silent', 'impersonates', 'drops', 'wrong-key'] as const)(
   'with a faulty replica: %s',
   (lie) => {
-    it('keys, transactions, watches, leases and locks are as f+1 replicas confirm', async () => {
+    it('keys, transactions, watches, leases and locks are as f+1 replicas confirm', {
+      tags: 'slow',
+    }, async () => {
       const cluster = await startCluster()
       cluster.node('n3').lie = lie
       const { client } = await startGateway(cluster)
@@ -163,7 +165,7 @@ describe('users at a gateway', () => {
     await expect(root.userAdd('ab'.repeat(32), 'secret')).rejects.toThrow('has no password')
   })
 
-  it('watch and lock the keys that they may read, and no others', async () => {
+  it('watch and lock the keys that they may read, and no others', { tags: 'slow' }, async () => {
     const { root, app } = await withUsers()
     const watch = app.watch('a/', { prefix: true })
     await watch.created
@@ -238,7 +240,7 @@ describe('a gateway', () => {
     await expect(client.hashKv(gateway.endpoint)).rejects.toThrow('no store to hash')
   })
 
-  it('tells users of the quorate client which endpoints to use', async () => {
+  it('tells users of the quorate client which endpoints to use', { tags: 'slow' }, async () => {
     const { gateway } = await startGateway(await startCluster())
     const channel = connect(gateway.endpoint)
     cleanUp.push(() => channel.close())
@@ -345,7 +347,9 @@ describe('a gateway', () => {
     await (await startGateway(other)).client.put('a', '1')
   })
 
-  it('executes each request once, and its reads leave no trace in the store', async () => {
+  it('executes each request once, and its reads leave no trace in the store', {
+    tags: 'slow',
+  }, async () => {
     const cluster = await startCluster()
     const { client } = await startGateway(cluster)
     await Promise.all(Array.from({ length: 50 }, (_, i) => client.put(`k${i}`, 'v')))

@@ -61,7 +61,9 @@ describe('a recording', () => {
     expect(recorded('one secret')).toEqual(recorded('two SECRET'))
   })
 
-  it('of PBFT is the same whatever commands, signatures and digests contain', () => {
+  it('of PBFT is the same whatever commands, signatures and digests contain', {
+    tags: 'slow',
+  }, () => {
     const recorded = (secret: number) => {
       const filled = (length: number) => new Uint8Array(length).fill(secret)
       const ids = ['n1', 'n2', 'n3', 'n4']

@@ -17,7 +17,9 @@ function filled() {
 const all = op.range({ key: 'k', rangeEnd: 'l' })
 const reads = (count: number) => Array.from({ length: count }, () => all)
 
-test('rejects a transaction with too large an answer before it writes anything', () => {
+test('rejects a transaction with too large an answer before it writes anything', {
+  tags: 'slow',
+}, () => {
   const { apply, machine } = filled()
   const { revision } = machine
   const write = op.put({ key: 'new' })
@@ -63,7 +65,7 @@ test('limits the size of previous values in answers to deletions, as for ranges'
   })
 })
 
-test('reads each range once, and none for a count', () => {
+test('reads each range once, and none for a count', { tags: 'slow' }, () => {
   const { apply } = filled()
   const scan = vi.spyOn(PagedVersions.prototype, 'scan')
   onTestFinished(() => void scan.mockRestore())

@@ -60,7 +60,9 @@ test('the incrementally updated hash equals one that is computed from a snapshot
   )
 })
 
-test('a restored machine behaves exactly like the one that wrote the snapshot', () => {
+test('a restored machine behaves exactly like the one that wrote the snapshot', {
+  tags: 'slow',
+}, () => {
   fc.assert(
     fc.property(entries, fc.nat(40), (list, cut) => {
       const through = new SessionMachine(new KvMachine())

@@ -35,7 +35,7 @@ it('the key-value store is called without copies', () => {
   expect(isolated(store, programBytes)).toBe(store)
 })
 
-it('simulate gives a machine and its workload the bytes of a real node', () => {
+it('simulate gives a machine and its workload the bytes of a real node', { tags: 'slow' }, () => {
   const faults = new Set<string>()
   const restore = vi.spyOn(Careless.prototype, 'restore')
   const reused = Buffer.alloc(5)

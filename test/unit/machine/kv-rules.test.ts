@@ -149,7 +149,7 @@ describe('compaction', () => {
     expect(kv.list({ key: 'k', rangeEnd: 'l', revision: 900 })).toHaveLength(10)
   })
 
-  test('frees the versions of a single key in slices too', () => {
+  test('frees the versions of a single key in slices too', { tags: 'slow' }, () => {
     const kv = open()
     for (let i = 0; i < 5_000; i++) kv.put({ key: 'hot', value: 'x' })
     kv.compact(kv.machine.revision)
@@ -360,7 +360,7 @@ describe('range', () => {
     expect(kv.list({ ...all, sortTarget: 4, sortOrder: 1, limit: 1 })).toEqual(['c=1'])
   })
 
-  test('a limit returns the first results of the whole order', () => {
+  test('a limit returns the first results of the whole order', { tags: 'slow' }, () => {
     const kv = open()
     const KEYS = 4_000
     for (let i = 0; i < KEYS; i++)

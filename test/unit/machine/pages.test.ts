@@ -220,7 +220,9 @@ function filled(keys: number): ReturnType<typeof speak> {
   return kv
 }
 
-test('a checkpoint writes what has changed, and a start reads what is needed', () => {
+test('a checkpoint writes what has changed, and a start reads what is needed', {
+  tags: 'slow',
+}, () => {
   const disk = new Disk()
   const kv = filled(10_000)
   const all = disk.save(kv.machine)
@@ -238,7 +240,9 @@ test('a checkpoint writes what has changed, and a start reads what is needed', (
   expect(disk.reads).toBe(reads)
 })
 
-test('the files of a checkpoint stay few and mostly alive, and none stays for ever', () => {
+test('the files of a checkpoint stay few and mostly alive, and none stays for ever', {
+  tags: 'slow',
+}, () => {
   const r = seededRandom(1)
   const disk = new Disk()
   const kv = speak(new KvMachine({ ...KV_LIMITS, pageBytes: 1_024, pageFileBytes: 16_384 }))
@@ -315,7 +319,7 @@ test('a long list of small keys is the same as its pages', () => {
   expect(kv.del({ ...ALL, prevKv: true }).prevKvs).toHaveLength(1_000)
 })
 
-test('pages leave no objects for the collector to visit', () => {
+test('pages leave no objects for the collector to visit', { tags: 'slow' }, () => {
   setFlagsFromString('--expose-gc')
   const gc: () => void = runInNewContext('gc')
   const heap = () => [gc(), process.memoryUsage().heapUsed][1]!
@@ -330,7 +334,9 @@ test('pages leave no objects for the collector to visit', () => {
   expect(pages.get(PAGES - 1).count).toBe(0)
 })
 
-test('reading ahead pauses among thousands of pages that are in memory already', () => {
+test('reading ahead pauses among thousands of pages that are in memory already', {
+  tags: 'slow',
+}, () => {
   const disk = new Disk()
   const first = new KvMachine(SMALL)
   const talk = speak(first)

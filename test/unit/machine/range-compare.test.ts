@@ -46,7 +46,9 @@ function isOlder(store: Store, key: string, rangeEnd: string, value: number, bet
   }
 }
 
-it('has the result of comparing each key, also with deletions and compactions before and during it', () => {
+it('has the result of comparing each key, also with deletions and compactions before and during it', {
+  tags: 'slow',
+}, () => {
   const round = fc.record({
     changes: fc.array(fc.tuple(fc.nat(KEYS), fc.boolean()), { maxLength: 3 }),
     compactsBehind: fc.option(fc.nat(8), { freq: 2 }),

@@ -143,7 +143,9 @@ describe('exactly once', () => {
     expect(ask(s, 5, 1)).toBe('6')
   })
 
-  test('the bytes of unacknowledged answers still count after a snapshot is restored', () => {
+  test('the bytes of unacknowledged answers still count after a snapshot is restored', {
+    tags: 'slow',
+  }, () => {
     const { counter, machine, open, ask } = start()
     const s = open()
     counter.padding = MACHINE_LIMITS.sessionAnswerBytesMax

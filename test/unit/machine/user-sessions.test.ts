@@ -64,7 +64,7 @@ describe.each([
   })
 })
 
-it('a member that starts from a snapshot expires the same sessions', () => {
+it('a member that starts from a snapshot expires the same sessions', { tags: 'slow' }, () => {
   const limits = { sessionsMax: 6, allAnswerBytesMax: 30 }
   const [running, restarted] = [bench('0.4.0', limits), bench('0.4.0', limits)]
   for (let i = 0; i < 300; i++) {

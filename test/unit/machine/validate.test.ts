@@ -78,7 +78,9 @@ describe('operations in a transaction', () => {
     expect(check(command.txn(deep(TXN_DEPTH_MAX + 1)))).toBe(TOO_MANY)
   })
 
-  test('rejects a transaction with too many operations before decoding it', () => {
+  test('rejects a transaction with too many operations before decoding it', {
+    tags: 'slow',
+  }, () => {
     const decode = vi.spyOn(TxnRequest, 'decode')
     onTestFinished(() => void decode.mockRestore())
     const empty = (field: number) =>
@@ -232,7 +234,9 @@ describe('bytes', () => {
     expect(check(b('\x05\x0a\x01a\x9b\x06\x9c\x06'))).toBe(MALFORMED)
   })
 
-  test('answers random bytes without an exception and without changing the state', () => {
+  test('answers random bytes without an exception and without changing the state', {
+    tags: 'slow',
+  }, () => {
     const machine = new KvMachine()
     const hash = machine.hash()
     const tagged = fc
@@ -254,7 +258,7 @@ describe('bytes', () => {
     )
   })
 
-  test('two machines answer mutated commands the same', () => {
+  test('two machines answer mutated commands the same', { tags: 'slow' }, () => {
     const one = new KvMachine()
     const two = new KvMachine()
     let index = 0

@@ -191,7 +191,7 @@ describe('a slice of work', () => {
     expect(sink.told.get(later)?.map(({ mod }) => mod)).toEqual([4])
   })
 
-  it('sends nothing twice if the store is replaced by an equal one', () => {
+  it('sends nothing twice if the store is replaced by an equal one', { tags: 'slow' }, () => {
     const { store, sink } = crowd(ONE_KEY)
     store.put('k')
     const before = piecesOf(store.kv.snapshot())
@@ -372,7 +372,7 @@ describe('watchers that are behind', () => {
   it.each([
     ['a key', { key: 'quiet', end: '' }],
     ['a range', { key: 'quiet', end: 'quiet~' }],
-  ])('of %s skip the changes of others', (_, range) => {
+  ])('of %s skip the changes of others', { tags: 'slow' }, (_, range) => {
     const store = new Store()
     const sink = new Sink(store)
     store.put('quiet')
@@ -590,6 +590,7 @@ class Run {
 
 it.each(Array.from({ length: 20 }, (_, i) => i + 1))(
   'every watcher receives exactly its changes, whatever happens between two slices, seed %i',
+  { tags: 'slow' },
   (seed) => {
     new Run(seed).go(600)
   },

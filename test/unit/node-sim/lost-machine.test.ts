@@ -78,7 +78,7 @@ describe('a leader is replaced within 0.4 T, by one election,', () => {
       },
       3,
     ],
-  ])('%s', (_, strike, members) =>
+  ])('%s', { tags: 'slow' }, (_, strike, members) =>
     played(
       async (scene) => {
         strike(scene)
@@ -89,7 +89,7 @@ describe('a leader is replaced within 0.4 T, by one election,', () => {
     ),
   )
 
-  it('and not within 0.25 T, if T is longer', () =>
+  it('and not within 0.25 T, if T is longer', { tags: 'slow' }, () =>
     played(
       async (scene) => {
         scene.leader.kill('power')
@@ -98,7 +98,8 @@ describe('a leader is replaced within 0.4 T, by one election,', () => {
         expect(ms).toBeLessThan(0.4 * 4 * T)
       },
       { scale: 4 },
-    ))
+    ),
+  )
 })
 
 describe('a leader stays', () => {

@@ -104,44 +104,56 @@ describe.each([
 )
 
 describe('a silent endpoint', () => {
-  it('keeps its connection and its Put, and gets calls again once it has answered', () =>
-    played({}, async (scene) => {
-      const client = new EtcdClient(scene.options())
-      for (const _ of scene.cluster.members) await client.get('key')
-      scene.follower.process!.suspend(4_000)
-      const put = client.put('key', '')
-      await sleep(600)
-      const since = performance.now()
-      await pausedMs(2_000, () => client.get('key'))
-      expect(scene.callsTo(scene.follower, since)).toBe(0)
-      await put
-      await pausedMs(2_000, () => client.get('key'))
-      expect(scene.callsTo(scene.follower, since)).toBeGreaterThan(0)
-      expect(scene.closedConnections).toBe(0)
-    }))
-
-  it('never gets a Put that has waited for its connection, and has gone elsewhere', () =>
-    played({}, async (scene) => {
-      scene.follower.process!.suspend(1_500)
-      const client = new EtcdClient(scene.options())
-      expect(await timed(client.put('key', ''))).toBeLessThan(1_000)
-      await sleep(3_000)
-      expect((await client.get('key'))?.version).toBe(1)
-    }))
-
-  it('delays a new lock, campaign or lease by less than a second, unless the lease has a given id', () =>
-    played({}, async (scene) => {
-      const connected = async () => {
+  it(
+    'keeps its connection and its Put, and gets calls again once it has answered',
+    { tags: 'slow' },
+    () =>
+      played({}, async (scene) => {
         const client = new EtcdClient(scene.options())
         for (const _ of scene.cluster.members) await client.get('key')
-        return client
-      }
-      const [a, b, c, d] = await Promise.all([connected(), connected(), connected(), connected()])
-      scene.follower.kill('power')
-      const begun = [a.lock('a'), b.election('b').campaign(''), c.lease(10)]
-      expect(await timed(Promise.all(begun))).toBeLessThan(1_000)
-      await expect(d.lease(10, { id: '7' })).rejects.toMatchObject({ kind: 'Indeterminate' })
-    }))
+        scene.follower.process!.suspend(4_000)
+        const put = client.put('key', '')
+        await sleep(600)
+        const since = performance.now()
+        await pausedMs(2_000, () => client.get('key'))
+        expect(scene.callsTo(scene.follower, since)).toBe(0)
+        await put
+        await pausedMs(2_000, () => client.get('key'))
+        expect(scene.callsTo(scene.follower, since)).toBeGreaterThan(0)
+        expect(scene.closedConnections).toBe(0)
+      }),
+  )
+
+  it(
+    'never gets a Put that has waited for its connection, and has gone elsewhere',
+    { tags: 'slow' },
+    () =>
+      played({}, async (scene) => {
+        scene.follower.process!.suspend(1_500)
+        const client = new EtcdClient(scene.options())
+        expect(await timed(client.put('key', ''))).toBeLessThan(1_000)
+        await sleep(3_000)
+        expect((await client.get('key'))?.version).toBe(1)
+      }),
+  )
+
+  it(
+    'delays a new lock, campaign or lease by less than a second, unless the lease has a given id',
+    { tags: 'slow' },
+    () =>
+      played({}, async (scene) => {
+        const connected = async () => {
+          const client = new EtcdClient(scene.options())
+          for (const _ of scene.cluster.members) await client.get('key')
+          return client
+        }
+        const [a, b, c, d] = await Promise.all([connected(), connected(), connected(), connected()])
+        scene.follower.kill('power')
+        const begun = [a.lock('a'), b.election('b').campaign(''), c.lease(10)]
+        expect(await timed(Promise.all(begun))).toBeLessThan(1_000)
+        await expect(d.lease(10, { id: '7' })).rejects.toMatchObject({ kind: 'Indeterminate' })
+      }),
+  )
 
   it('delays the renewal of a lease by less than a second', () =>
     played({}, async (scene) => {
@@ -157,14 +169,15 @@ describe('a silent endpoint', () => {
       ])
     }))
 
-  it('is noticed by calls that time out before the probe', () =>
+  it('is noticed by calls that time out before the probe', { tags: 'slow' }, () =>
     played({}, async (scene) => {
       const client = new EtcdClient({ ...scene.options(), requestTimeoutMs: 100 })
       for (const _ of scene.cluster.members) await client.get('key')
       scene.follower.kill('power')
       await expect(client.get('key')).rejects.toMatchObject({ kind: 'Unavailable' })
       await pausedMs(13_000, () => client.get('key'))
-    }))
+    }),
+  )
 
   it('is asked if all others refuse connections', () =>
     played({}, async (scene) => {

@@ -63,7 +63,7 @@ describe.each([RAFT, PBFT])('over $protocol', (plan) => {
         expect((await submit({ delete: { key: 'x' } })).delete).toEqual({ revision: 8, deleted })
     }))
 
-  it('names what is wrong with a request, and changes nothing', () =>
+  it('names what is wrong with a request, and changes nothing', { tags: 'slow' }, () =>
     simulated(plan, async (cluster) => {
       const { submit, dial } = await started(cluster, ({ limits }) => ({
         limits: { ...limits, requestBytesMax: 1_000 },
@@ -95,23 +95,26 @@ describe.each([RAFT, PBFT])('over $protocol', (plan) => {
       const call = dial().unary({ ...quorate.submitCommand, request: asEncoded }, keyNotUtf8)
       expect(await refusal(call)).toBe('3 request cannot be decoded')
       expect((await submit(GET)).get).toEqual({ revision: 1, found: false })
-    }))
+    }),
+  )
 
-  it('names the flag that SetPartition needs', () =>
+  it('names the flag that SetPartition needs', { tags: 'slow' }, () =>
     simulated(plan, async (cluster) => {
       const { dial } = await started(cluster, () => ({ enableFaultInjection: false }))
       const call = dial().unary(faultInjection.setPartition, { blockedNodeIds: [], ttlMs: 0 })
       expect(await refusal(call)).toMatch(/^12 .*--enable-fault-injection/)
-    }))
+    }),
+  )
 
-  it('keeps the quota', () =>
+  it('keeps the quota', { tags: 'slow' }, () =>
     simulated({ ...plan, load: 'quota' }, async (cluster) => {
       const { submit } = await started(cluster)
       const value = 'v'.repeat(QUOTA_BYTES + 1)
       for (const request of [{ put: { key: 'x', value } }, { raw: rawPut(value) }])
         expect(await refusal(submit(request))).toMatch(/^8 .*database space exceeded/)
       expect((await submit(GET)).get?.found).toBe(false)
-    }))
+    }),
+  )
 
   it('neither confirms a write nor serves a read at a leader that is cut off', () =>
     simulated(plan, async (cluster) => {
@@ -144,7 +147,7 @@ describe.each([RAFT, PBFT])('over $protocol', (plan) => {
     }))
 })
 
-it('a follower and a learner of Raft name the leader', () =>
+it('a follower and a learner of Raft name the leader', { tags: 'slow' }, () =>
   simulated(RAFT, async (cluster) => {
     const { submit, leader, others } = await started(cluster)
     const learner = cluster.newMember(4, [1, 2, 3, 4], { joins: true })
@@ -168,7 +171,8 @@ it('a follower and a learner of Raft name the leader', () =>
     for (const member of [leader, others[1]!]) member.kill('process')
     await cluster.sleep(6_000)
     expect(await refusal(submit(PUT, others[0]))).toMatch(/^9 .*knows no leader/)
-  }))
+  }),
+)
 
 it('a follower forwards to a leader that has no client port', () =>
   simulated(RAFT, async (cluster) => {
@@ -204,7 +208,7 @@ it("has the caller's rights over Raft, and counts each refusal once", () =>
     expect((await submit(PUT, leader, await login(ROOT))).put).toEqual({ revision: 2 })
   }))
 
-it("has the rights of the replica's client key over PBFT, and needs one", () =>
+it("has the rights of the replica's client key over PBFT, and needs one", { tags: 'slow' }, () =>
   simulated(PBFT, async (cluster) => {
     const { submit } = await started(cluster, ({ name, pbft }) =>
       name === 'n4' ? { pbft: { ...pbft!, client: null } } : {},
@@ -222,4 +226,5 @@ it("has the rights of the replica's client key over PBFT, and needs one", () =>
     for (const request of [PUT, GET])
       expect(await refusal(submit(request, n1))).toBe('7 etcdserver: permission denied')
     expect((await submit(PUT, n2)).put).toEqual({ revision: 2 })
-  }))
+  }),
+)

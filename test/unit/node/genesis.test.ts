@@ -66,7 +66,7 @@ async function prepared() {
   }
 }
 
-it('the features of a new file hold before the first entry', async () => {
+it('the features of a new file hold before the first entry', { tags: 'slow' }, async () => {
   const { cluster, start, at } = await prepared()
   expect(new LocalReplica('n1', new Notes(), cluster.genesis).machine.features).toEqual(READABLE)
   await start('n1')

@@ -97,16 +97,20 @@ describe('a restore', () => {
   it.each([
     ['each member', {}, ['snap', 'wal']],
     ['the first member', { growing }, ['members.json', 'snap', 'wal']],
-  ])('of %s is whole after a second crash, or can be repeated', async (_, more, parts) => {
-    const restore = (dataDir: string) =>
-      writeRestored(new Store(), { dataDir, owner, members: ['n1'], ...more })
-    const crashedOnce = () => folderWith('restoring/node.json', ...parts)
-    for await (const dir of afterEachCrash(crashedOnce, restore)) {
-      if (!existsSync(join(dir, 'node.json'))) await stepsOf(dir, () => restore(dir))
-      expect(readContents(dir)).toMatchObject({ type: 'Member', error: null })
-      expect(namesIn(dir)).toEqual(expect.arrayContaining(parts))
-    }
-  })
+  ])(
+    'of %s is whole after a second crash, or can be repeated',
+    { tags: 'slow' },
+    async (_, more, parts) => {
+      const restore = (dataDir: string) =>
+        writeRestored(new Store(), { dataDir, owner, members: ['n1'], ...more })
+      const crashedOnce = () => folderWith('restoring/node.json', ...parts)
+      for await (const dir of afterEachCrash(crashedOnce, restore)) {
+        if (!existsSync(join(dir, 'node.json'))) await stepsOf(dir, () => restore(dir))
+        expect(readContents(dir)).toMatchObject({ type: 'Member', error: null })
+        expect(namesIn(dir)).toEqual(expect.arrayContaining(parts))
+      }
+    },
+  )
 
   it('fails, and leaves no member, if any sync of its snapshot or log fails', async () => {
     const restore = (dataDir: string) => () =>

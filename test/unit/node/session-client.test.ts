@@ -82,7 +82,9 @@ it.each([
   expect(asked).toEqual([1])
 })
 
-it('distributes commands over its sessions, and counts those that were not executed', async () => {
+it('distributes commands over its sessions, and counts those that were not executed', {
+  tags: 'slow',
+}, async () => {
   const sessions = new Set<number>()
   let opened = 0
   const submit: ServedParts['submit'] = ({ session }, _, done) => {

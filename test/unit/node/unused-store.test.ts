@@ -85,19 +85,23 @@ describe('a store is never set aside', () => {
     await expectKept(dataDir)
   })
 
-  it.each(['committed', 'snap'])('with a row that its log has lost, without %s', async (name) => {
-    const [dataDir, earlier] = [folderWith(), folderWith()]
-    await run({ dataDir })
-    cpSync(join(dataDir, 'wal'), earlier, { recursive: true })
-    const db = openTables({ ...COMMON, dataDir }, layout)
-    // Enough entries for a snapshot at shutdown.
-    for (let n = 0; n < 20; n++) await db.write(({ rows }) => rows.set('row', { n }))
-    await db.close()
-    rmSync(join(dataDir, 'wal'), { recursive: true })
-    cpSync(earlier, join(dataDir, 'wal'), { recursive: true })
-    rmSync(join(dataDir, name), { recursive: true })
-    await expectKept(dataDir)
-  })
+  it.each(['committed', 'snap'])(
+    'with a row that its log has lost, without %s',
+    { tags: 'slow' },
+    async (name) => {
+      const [dataDir, earlier] = [folderWith(), folderWith()]
+      await run({ dataDir })
+      cpSync(join(dataDir, 'wal'), earlier, { recursive: true })
+      const db = openTables({ ...COMMON, dataDir }, layout)
+      // Enough entries for a snapshot at shutdown.
+      for (let n = 0; n < 20; n++) await db.write(({ rows }) => rows.set('row', { n }))
+      await db.close()
+      rmSync(join(dataDir, 'wal'), { recursive: true })
+      cpSync(earlier, join(dataDir, 'wal'), { recursive: true })
+      rmSync(join(dataDir, name), { recursive: true })
+      await expectKept(dataDir)
+    },
+  )
 
   it('if it had an archive', async () => {
     const dataDir = folderWith()

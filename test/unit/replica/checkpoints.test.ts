@@ -90,7 +90,9 @@ test('snapshots are whole until every member can read checkpoints', () => {
   expect(one.pageFiles()).toHaveLength(1)
 })
 
-test('the last complete checkpoint opens after a power loss at each step of the next one', () => {
+test('the last complete checkpoint opens after a power loss at each step of the next one', {
+  tags: 'slow',
+}, () => {
   let [steps, completed] = [0, 0]
   for (let isOver = false; !isOver; steps++) {
     const one = node().enable()

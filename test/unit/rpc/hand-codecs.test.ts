@@ -162,7 +162,9 @@ function reads<T>(messages: fc.Arbitrary<unknown>, generated: Read<T>, codec: Co
     )
   })
 
-  test('reads the same message from any bytes, or rejects them in the same way', () => {
+  test('reads the same message from any bytes, or rejects them in the same way', {
+    tags: 'slow',
+  }, () => {
     const refusing = (decode: (encoded: Uint8Array) => unknown, encoded: Uint8Array) => {
       try {
         return plain(decode(encoded))
@@ -239,7 +241,7 @@ test('decodes common messages without the generated code', () => {
 describe('a frame is read', () => {
   const decode = (bytes: Uint8Array) => exchangeRequestCodec.decode(bytes)
 
-  test('like by the generated code, including fields of later versions', () => {
+  test('like by the generated code, including fields of later versions', { tags: 'slow' }, () => {
     const written = (message: ExchangeRequest) =>
       Buffer.from(ExchangeRequest.encode(message).finish())
     fc.assert(

@@ -48,7 +48,9 @@ test('limits each body and all together, and releases their budget', async () =>
   expect(budget.left).toBe(10)
 })
 
-test('answers a client that sends too much, and keeps its connection', async () => {
+test('answers a client that sends too much, and keeps its connection', {
+  tags: 'slow',
+}, async () => {
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo

@@ -556,7 +556,9 @@ describe('answers in a socket that is not read', () => {
     return socket
   }
 
-  test('use the budget until the socket is closed, which happens when others need it', async () => {
+  test('use the budget until the socket is closed, which happens when others need it', {
+    tags: 'slow',
+  }, async () => {
     // More in total than the buffers of the system hold, whatever their size.
     const small = 'm'.repeat(30_000)
     await open([unary(echo, () => small)], { unreadBytesMax: 9_000_000, stallMsMax: 400 })

@@ -150,7 +150,7 @@ it('refuses an old challenge', async () => {
   await expect(replica.send(header)).rejects.toThrow(ENDED)
 })
 
-it('ends its challenges when it forgets the nonces', async () => {
+it('ends its challenges when it forgets the nonces', { tags: 'slow' }, async () => {
   const replica = new Replica()
   replica.restart(() => true)
   const header = await replica.recorded()

@@ -61,7 +61,7 @@ describe('two faulty replicas of four, one more than tolerated', () => {
       'wrong-replies',
       /linearizable|exactly-once|believed-answer/,
     ],
-  ] as const)('can %s, which is detected', (_, kind, invariants) => {
+  ] as const)('can %s, which is detected', { tags: 'slow' }, (_, kind, invariants) => {
     const two = withByzantine(new Map(['n1', 'n2'].map((id) => [id, kind])))
     searchSeeds(
       (seed) => runMode('pbft', seed, two),

@@ -79,7 +79,9 @@ describe('registers', () => {
   for (const [name, history, verdict] of cases)
     it(`${name}: ${verdict}`, () => expect(checkRegister(history)).toBe(verdict))
 
-  it('has the same result as trying every order, on small random histories', () => {
+  it('has the same result as trying every order, on small random histories', {
+    tags: 'slow',
+  }, () => {
     const r = seededRandom(7)
     const verdicts = { ok: 0, violated: 0 }
     for (let i = 0; i < 4_000; i++) {

@@ -13,7 +13,7 @@ describe("etcd's machine in the simulator", () => {
     },
   )
 
-  it('PBFT: leases, watches and transactions', () => {
+  it('PBFT: leases, watches and transactions', { tags: 'slow' }, () => {
     runUntil('pbft-etcd', ({ operations }) => operations.ok > 300, {
       forMs: 2_000,
       adjust: (drawn) => ({ ...drawn, kinds: new Set(), faultFree: true }),

@@ -138,7 +138,7 @@ class Twins {
 }
 
 describe('states that the search merges', () => {
-  it('behave the same for any events', () => {
+  it('behave the same for any events', { tags: 'slow' }, () => {
     const seen = { leaders: 0, commits: 0 }
     const event = fc.tuple(fc.integer({ min: 0, max: 11 }), fc.integer({ min: 0, max: 1_000 }))
     fc.assert(

@@ -37,7 +37,7 @@ function broken(change: (adapter: RaftAdapter) => Partial<RaftAdapter>, given = 
 }
 
 describe('small worlds of Raft', () => {
-  it('the smallest one is searched completely without a violation', () => {
+  it('the smallest one is searched completely without a violation', { tags: 'slow' }, () => {
     const { found, complete, progress } = explored(SMALLEST)
     expect(found).toBeNull()
     expect(complete).toBe(true)
@@ -45,7 +45,7 @@ describe('small worlds of Raft', () => {
     expect(progress).toMatchObject({ states: 3_229, transitions: 9_702, depth: 28 })
   })
 
-  it('without merged names, each world is found up to six times', () => {
+  it('without merged names, each world is found up to six times', { tags: 'slow' }, () => {
     const small = { ...SMALLEST, bounds: { ...SMALLEST.bounds, timeouts: 1 } }
     const orbits = explored(small)
     const all = explored(small, { symmetry: false })
@@ -57,7 +57,7 @@ describe('small worlds of Raft', () => {
     expect(all.progress.states).toBeLessThanOrEqual(6 * states)
   })
 
-  it('a world and its representative have the same moves', () => {
+  it('a world and its representative have the same moves', { tags: 'slow' }, () => {
     const given = world('entry-lost')
     const worlds = new Worlds(raftAdapter({ nodes: 3, termMax: 4 }), given.bounds)
     const canonical = new Int32Array(worlds.width)
@@ -96,12 +96,12 @@ describe('small worlds of Raft', () => {
     expect(progress).toMatchObject({ states: 11_716 })
   })
 
-  it('the search is always the same', () => {
+  it('the search is always the same', { tags: 'slow' }, () => {
     const once = explored(SMALLEST, {}, 2_000).progress
     expect(explored(SMALLEST, {}, 2_000).progress).toEqual(once)
   })
 
-  it('a search can begin with an elected leader', () => {
+  it('a search can begin with an elected leader', { tags: 'slow' }, () => {
     const entry = world('entry')
     const { found, progress } = explored(entry, {}, 20_000)
     expect(found).toBeNull()

@@ -77,7 +77,7 @@ describe('the lesson', { tags: 'slow' }, () => {
 })
 
 describe('a lesson', () => {
-  it('ends a part that the user has stepped through', () => {
+  it('ends a part that the user has stepped through', { tags: 'slow' }, () => {
     const run = openLesson(lessonNamed('stale-leader'), '').next()
     run.advanceTo(run.player.scene.atMs)
     expect(run.view.isOver).toBe(false)
@@ -108,7 +108,7 @@ describe('a lesson', () => {
     expect(run.next().player.scene).toEqual(scene)
   })
 
-  it.each(LESSONS)('$id can be completed', (lesson) => {
+  it.each(LESSONS)('$id can be completed', { tags: 'slow' }, (lesson) => {
     const run = openLesson(lesson, '')
     expect(run.playToEnd()).toBe(true)
     expect(run.player.scene.failure !== null).toBe(lesson.id === 'too-many-faulty')

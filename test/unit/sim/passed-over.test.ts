@@ -56,7 +56,7 @@ describe('the simulator detects', () => {
     }
   })
 
-  it('faults even if they are only Byzantine', () => {
+  it('faults even if they are only Byzantine', { tags: 'slow' }, () => {
     runUntil('pbft', ({ verdict }) => verdict === 'ok', {
       forMs: 1_000,
       adjust: (drawn) => ({ ...drawn, kinds: new Set(['byzantine-replay']), faultFree: false }),
@@ -76,7 +76,9 @@ describe('the simulator detects', () => {
     expect([1, 2].map(run)).toEqual(['watch-told', 'watch-told'])
   })
 
-  it('violations of invariants after each command, not only after each entry', () => {
+  it('violations of invariants after each command, not only after each entry', {
+    tags: 'slow',
+  }, () => {
     let seen = 0
     const look = ({ on }: Switch) => {
       if (on) seen++

@@ -86,7 +86,7 @@ describe('marks', () => {
     for (const mark of Object.keys(marks)) expect(table).toHaveProperty([mark])
   })
 
-  it('of faults are absent in runs without any', () => {
+  it('of faults are absent in runs without any', { tags: 'slow' }, () => {
     const quiet = { faultFree: true, kinds: new Set<never>(), nodes: 3, clockDriftMax: 0 }
     const { marks } = runSeed({
       sim: raftSim,

@@ -94,7 +94,7 @@ describe('an interactive Raft cluster', () => {
 })
 
 describe('an interactive PBFT cluster', () => {
-  it('changes its view when the primary stops sending', () => {
+  it('changes its view when the primary stops sending', { tags: 'slow' }, () => {
     const player = newPlayer(pbft)
     player.advanceTo(1_000)
     const before = committed(player)
@@ -200,7 +200,7 @@ describe('a link', () => {
     expect(player.scene).toMatchObject({ traceHash, hasEnded: true, failure: null })
   })
 
-  it('of a recipe has its trace hash', () => {
+  it('of a recipe has its trace hash', { tags: 'slow' }, () => {
     const recipe = { ...wholeRun(1, 1_000, 'pbft'), brief: true, plain: true, kinds: [] }
     const player = newPlayer(parseLink(printLink({ ...pbft, setting: { type: 'recipe', recipe } })))
     player.advanceTo(Number.MAX_SAFE_INTEGER)

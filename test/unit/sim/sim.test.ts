@@ -28,7 +28,7 @@ describe('a seed', () => {
     expect(lines.length).toBeGreaterThan(1_000)
   })
 
-  it('differs from the next one', () => {
+  it('differs from the next one', { tags: 'slow' }, () => {
     const demands = { operations: 0, faults: 0, progress: 0 }
     const hashes = [1, 2, 3, 4].map(
       (seed) => runSeed({ sim: raftSim, seed, forMs: 1_000, demands }).traceHash,

@@ -57,7 +57,9 @@ describe('scenarios of Twins', () => {
     for (const id of ['n1', 'n2', 'n3', 'n4']) expect(twins.get(id)).toBeGreaterThan(2_300)
   })
 
-  it('with one pair of twins keep every promise, also with changed messages', () => {
+  it('with one pair of twins keep every promise, also with changed messages', {
+    tags: 'slow',
+  }, () => {
     for (const mutated of [false, true]) {
       let left = 20
       for (const one of scenariosOf({ pairs: 1, mutated })) {

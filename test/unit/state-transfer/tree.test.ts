@@ -61,7 +61,7 @@ function naive(content: Uint8Array): string {
 }
 
 describe('boundaries', () => {
-  it('are within the limits, for small and for production sizes', () => {
+  it('are within the limits, for small and for production sizes', { tags: 'slow' }, () => {
     for (const cutting of [SMALL, CUTTING]) {
       const content = randomBytes(3, 20 * cutting.chunkBytesMax)
       const cutter = new Cutter(cutting)
@@ -165,7 +165,9 @@ describe('a transfer plan', () => {
       expect(carriedOut(content, () => null)).toEqual(content)
   })
 
-  it('rejects every part that is changed, shortened or extended, and continues', () => {
+  it('rejects every part that is changed, shortened or extended, and continues', {
+    tags: 'slow',
+  }, () => {
     const content = randomBytes(2, 1_000)
     const alterations: ((part: Uint8Array) => Uint8Array)[] = [
       (part) => part.subarray(1),

@@ -24,7 +24,9 @@ describe('a failure', () => {
     },
   }
 
-  it('has the check, the seed and the fault, and its seed alone gives the same story', async () => {
+  it('has the check, the seed and the fault, and its seed alone gives the same story', {
+    tags: 'slow',
+  }, async () => {
     const error = await failureOf(simulate(retrying))
     expect(isQuorateError(error) && error.kind).toBe('SimulationFailed')
     expect([error.reason, error.cause]).toEqual(['Failed', expect.any(assert.AssertionError)])
@@ -40,7 +42,9 @@ describe('a failure', () => {
     )
   })
 
-  it('is shortened to the clients that it needs, and has what they log', async () => {
+  it('is shortened to the clients that it needs, and has what they log', {
+    tags: 'slow',
+  }, async () => {
     const { message } = await failureOf(
       simulate({
         clients: 20,
@@ -140,7 +144,7 @@ describe('faults', () => {
     ['lostAnswers', 'Indeterminate'],
     ['outages', 'Unavailable'],
     ['clocks', 'a wrong time'],
-  ])('of the kind %s give the program %s', async (kind, what) => {
+  ])('of the kind %s give the program %s', { tags: 'slow' }, async (kind, what) => {
     const met = await meeting(kind)
     expect(met).toContain(what)
     if (kind === 'kills' || kind === 'clocks') expect(met).toEqual([what])
@@ -160,7 +164,9 @@ describe('faults', () => {
     })
   })
 
-  it('crash an instance that does not catch an outage, and it starts again', async () => {
+  it('crash an instance that does not catch an outage, and it starts again', {
+    tags: 'slow',
+  }, async () => {
     const run = simulateTables(layout, {
       faults: only('outages'),
       outside: () => ({ starts: 0 }),
@@ -194,7 +200,9 @@ it('process.exit ends only its instance, and fails the seed elsewhere', async ()
   expect(message).toMatch(/instance \d calls process.exit\(3\)\n.*client 1 gets Indeterminate/)
 })
 
-it('a deploy runs both versions side by side, and its index comes only with it', async () => {
+it('a deploy runs both versions side by side, and its index comes only with it', {
+  tags: 'slow',
+}, async () => {
   const users = table<{ team: string }>()
   const met = new Set<string>()
   await simulateTables(

@@ -44,6 +44,7 @@ async function counted(all: AsyncIterable<unknown>): Promise<number> {
 
 it.each(['each', 'clear', 'fill', 'verify', 'repair', 'expire', 'page', 'import'] as const)(
   '%s decodes little more than its budget of each answer, and misses no row',
+  { tags: 'slow' },
   async (name) => {
     stopTime()
     const [store, ids] = [new SharedStore(), upTo(SMALL + 8)]

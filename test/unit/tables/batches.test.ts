@@ -46,7 +46,7 @@ describe('an index', () => {
     },
   )
 
-  it('gets the row that did not fit into a commit', async () => {
+  it('gets the row that did not fit into a commit', { tags: 'slow' }, async () => {
     expect(await addIndex((await filled(upTo(400), long)).store)).toBe(400)
   })
 
@@ -75,7 +75,7 @@ describe('an index', () => {
   })
 })
 
-it('clears rows whose entries make a batch too large for a commit', async () => {
+it('clears rows whose entries make a batch too large for a commit', { tags: 'slow' }, async () => {
   const { store, db } = await filled(upTo(400), long)
   await addIndex(store)
   expect(await db.clear('rows')).toBe(400)
@@ -92,7 +92,7 @@ it.each([
   expect(Object.keys(await store.dump('rows/'))).toHaveLength(0)
 })
 
-it('lists one row more than a request has, in both directions', async () => {
+it('lists one row more than a request has, in both directions', { tags: 'slow' }, async () => {
   const { db } = await filled(upTo(5_002))
   for (const reverse of [false, true]) {
     const listed = await db.read(({ rows }) => rows.list({ limit: 5_001, reverse }))

@@ -211,7 +211,7 @@ describe.each(PROCESSES)('a read in the %s process', (process) => {
     expect(node.requests > 3).toBe(isLost)
   })
 
-  it('finds what a request finds, in long lists and large rows', async () => {
+  it('finds what a request finds, in long lists and large rows', { tags: 'slow' }, async () => {
     const { node, db } = await behind(process)
     await db.write(({ rows }) => {
       for (let n = 0; n < 5_200; n++) rows.set(`ü${n}`, n % 1_000 === 0 ? '€'.repeat(20_000) : n)

@@ -132,7 +132,9 @@ describe('a process above its capacity', () => {
     expect(failed.filter(({ result, ms }) => result !== 'Unavailable' || ms > 200)).toEqual([])
   })
 
-  it('keeps committing if all its writes were admitted, and end one after the other', async () => {
+  it('keeps committing if all its writes were admitted, and end one after the other', {
+    tags: 'slow',
+  }, async () => {
     const { store, db } = instance()
     store.onRequest = (execute, request) => {
       if (isCommit(request)) vi.advanceTimersByTime(100)
@@ -146,7 +148,7 @@ describe('a process above its capacity', () => {
 })
 
 describe('the work of the tables themselves', () => {
-  it('takes one commit in four from a long line of calls', async () => {
+  it('takes one commit in four from a long line of calls', { tags: 'slow' }, async () => {
     const { db } = instance()
     let starts = 0
     db.work('jobs', () => starts++)

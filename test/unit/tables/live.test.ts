@@ -70,7 +70,7 @@ it('yields when its list has lost its last row', async () => {
   expect(shown).toEqual([2, 1])
 })
 
-it('misses no change among thousands that come while it runs', async () => {
+it('misses no change among thousands that come while it runs', { tags: 'slow' }, async () => {
   const { store, set, follow } = instance()
   const shown = await follow(ofA)
   const held = deferred()

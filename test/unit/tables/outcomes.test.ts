@@ -125,7 +125,7 @@ describe('a read that meets an overdue row', () => {
   })
 })
 
-it('refuses the write after 10,000 that wait', async () => {
+it('refuses the write after 10,000 that wait', { tags: 'slow' }, async () => {
   const { db } = await instance()
   const stop = new AbortController()
   const waiting = upTo(10_000).map(() => failure(db.write(increment, stop)))

@@ -106,7 +106,9 @@ it('tells a stored row that is invalid from an invalid argument', async () => {
   expect(errors.map(({ isStored }) => isStored)).toEqual([true, true, false, false])
 })
 
-it('names the rows and entries of a write that is too large, and not its own reads', async () => {
+it('names the rows and entries of a write that is too large, and not its own reads', {
+  tags: 'slow',
+}, async () => {
   const db = testTables({
     rows: indexed(table(), { a: { on: ['a'], unique: true }, b: { on: ['a'], unique: true } }),
   })

@@ -43,7 +43,9 @@ describe('rewrite', () => {
     },
   }
 
-  it('stores rows as they are read, with their expiry, and lists those that it cannot write', async () => {
+  it('stores rows as they are read, with their expiry, and lists those that it cannot write', {
+    tags: 'slow',
+  }, async () => {
     const { store, stored } = await storeWith(MIXED, 1e9)
     const [timers, db, progress] = [
       await store.dump('~expiry/'),

@@ -111,7 +111,7 @@ describe('twenty idle instances', () => {
     return { store, all, ran, writer: store.open(layout) }
   }
 
-  it('write little more for a job and for an expiry than one does', async () => {
+  it('write little more for a job and for an expiry than one does', { tags: 'slow' }, async () => {
     const { store, ran, writer } = await instances()
     for (const n of upTo(5)) {
       await writer.write(({ jobs, rows }) => [jobs.add(n), rows.set(n, n, { ttlMs: 10 })])
@@ -149,7 +149,9 @@ describe('expiry', () => {
     expect(await count(store, '~expiry/')).toBe(0)
   })
 
-  it('deletes the rows before the end of a page in one commit, and no others', async () => {
+  it('deletes the rows before the end of a page in one commit, and no others', {
+    tags: 'slow',
+  }, async () => {
     const { store, db } = instance()
     await fill(db, 300, (key) => (key >= 200 && key < 210 ? undefined : HOUR))
     vi.setSystemTime(Date.now() + HOUR)

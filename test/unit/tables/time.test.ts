@@ -158,7 +158,7 @@ describe('a job', () => {
     { count: 200, bytes: 1, concurrency: 5 },
     { count: 200, bytes: 1, concurrency: 100 },
     { count: 3, bytes: 1_000_000, concurrency: 3 },
-  ])('is one of a backlog: %j', async ({ count, bytes, concurrency }) => {
+  ])('is one of a backlog: %j', { tags: 'slow' }, async ({ count, bytes, concurrency }) => {
     const db = testTables(layout)
     const add = ({ jobs }: Tx<typeof layout>) => jobs.add('x'.repeat(bytes))
     await Promise.all(upTo(count).map(() => db.write(add)))

@@ -123,6 +123,7 @@ const withoutGroup = (row: unknown): unknown =>
 
 it.each(Object.entries(PAIRS))(
   'an update changes only the named fields, with %s',
+  { tags: 'slow' },
   async (_name, pair) => {
     warnings()
     const drawn = fc.record({
@@ -158,7 +159,9 @@ it.each(Object.entries(PAIRS))(
   },
 )
 
-it('unknown fields stay with their elements when a sorted array is rewritten or extended', async () => {
+it('unknown fields stay with their elements when a sorted array is rewritten or extended', {
+  tags: 'slow',
+}, async () => {
   warnings()
   const names = one<z.ZodType<string>>(text, text.toLowerCase())
   const law = fc.asyncProperty(

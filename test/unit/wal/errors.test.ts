@@ -60,7 +60,9 @@ function runWithError(code: string, k: number): boolean {
 
 describe('an error of the disk', () => {
   for (const code of ['EIO', 'ENOSPC'])
-    it(`${code} at the k-th call, for every k: is reported once, confirms nothing, and breaks no promise at the next start`, () => {
+    it(`${code} at the k-th call, for every k: is reported once, confirms nothing, and breaks no promise at the next start`, {
+      tags: 'slow',
+    }, () => {
       let k = 1
       while (runWithError(code, k)) k++
       expect(k).toBeGreaterThan(150)

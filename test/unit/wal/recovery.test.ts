@@ -104,7 +104,9 @@ describe('a log of three segments', () => {
     expect(seen.refused + seen.prefix).toBeLessThanOrEqual(markBits)
   })
 
-  it('with any flipped bit in the last segment, without a mark: keeps everything that a later record confirms', () => {
+  it('with any flipped bit in the last segment, without a mark: keeps everything that a later record confirms', {
+    tags: 'slow',
+  }, () => {
     const seen = tally()
     const isChosen = sampler(2, 16)
     const bytes = unmarked.files[last]!.bytes.slice()
@@ -155,7 +157,9 @@ describe('a log of three segments', () => {
     expect(seen.healed).toBeGreaterThan(50)
   })
 
-  it('with a range of zeros anywhere: reports every loss of promised data', () => {
+  it('with a range of zeros anywhere: reports every loss of promised data', {
+    tags: 'slow',
+  }, () => {
     const seen = tally()
     const isChosen = sampler(4, 6)
     for (const log of [marked, unmarked]) {

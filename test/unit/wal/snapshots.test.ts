@@ -156,7 +156,9 @@ describe('a snapshot on disk', () => {
 })
 
 describe('writing a snapshot', () => {
-  it('is complete or absent after a power loss at any call, and the previous one remains', () => {
+  it('is complete or absent after a power loss at any call, and the previous one remains', {
+    tags: 'slow',
+  }, () => {
     let whole = 0
     for (let steps = 0; steps < 40; steps++)
       for (let seed = 1; seed <= 10; seed++) {

@@ -61,7 +61,9 @@ it('29: sends a replica that requests a large batch repeatedly a limited number 
   expect(answers(cluster, [fetchOf(cluster, 1)])).toHaveLength(1)
 })
 
-it('29: counts answers to repeated status messages towards the same limit', () => {
+it('29: counts answers to repeated status messages towards the same limit', {
+  tags: 'slow',
+}, () => {
   const cluster = behind(8)
   const told = status()
   const given = answers(cluster, [...times(16, told), ...times(16, fetchOf(cluster, 1))])
@@ -85,7 +87,7 @@ it("catch-up answers fit a peer's send queue", () => {
   expect(DEFAULT_OPTIONS.answerBytesMax).toBe(COMMUNICATOR_LIMITS.queuedBytesMax)
 })
 
-it('a replica whose request was over the limit repeats it and catches up', () => {
+it('a replica whose request was over the limit repeats it and catches up', { tags: 'slow' }, () => {
   const cluster = behind(3)
   const n4 = cluster.replica('n4')
   // n4 receives the commits, but gets a batch only if it requests it.

@@ -71,7 +71,9 @@ describe('a replica whose state differs from that of Q', () => {
     isAsTheOthers()
   })
 
-  it('gets a state when nothing is executed without it, however far the next snapshot is', () => {
+  it('gets a state when nothing is executed without it, however far the next snapshot is', {
+    tags: 'slow',
+  }, () => {
     begin({ snapshotIndices: 1_000 })
     go(4)
     expect(n4.core.state.diverged).toBe(true)

@@ -47,7 +47,9 @@ describe('a request that fits into no batch', () => {
 })
 
 describe('a backup forwards', () => {
-  it('ten large requests in messages of an accepted size, and they are executed', () => {
+  it('ten large requests in messages of an accepted size, and they are executed', {
+    tags: 'slow',
+  }, () => {
     const cluster = new PbftCluster(4)
     const { sent } = watch(cluster)
     const asked = requests(10, 1.2 * MIB)
@@ -58,7 +60,7 @@ describe('a backup forwards', () => {
     for (const request of asked) expect(cluster.timesExecuted(request)).toBe(1)
   })
 
-  it('more requests than fit into one message, at once', () => {
+  it('more requests than fit into one message, at once', { tags: 'slow' }, () => {
     const cluster = new PbftCluster(4)
     const asked = requests(512, 1)
     cluster.replica('n3').step({ type: 'Propose', requests: asked, forward: true })
@@ -122,7 +124,9 @@ describe('forwarded requests', () => {
   /** Allowance for names, lengths and similar fields. */
   const MORE = 1.01
 
-  it('go to the primary once, and to no other replica while the view lasts', () => {
+  it('go to the primary once, and to no other replica while the view lasts', {
+    tags: 'slow',
+  }, () => {
     const cluster = new PbftCluster(4, WIDE)
     const bytes = forwarded(cluster, ({ message }) => message.type !== 'Commit')
     const asked = requests(10, 1.2 * MIB)
@@ -156,7 +160,9 @@ describe('forwarded requests', () => {
     expect(sum(bytes)).toBeLessThan(6 * COPY * MORE)
   })
 
-  it('that a client sent to all replicas go to no other, and may take longer while there is progress', () => {
+  it('that a client sent to all replicas go to no other, and may take longer while there is progress', {
+    tags: 'slow',
+  }, () => {
     const patient = { requestTicks: 20, viewChangeTicksMax: 400 }
     const cluster = new PbftCluster(4, { ...WIDE, ...patient })
     let committed = 0
@@ -209,7 +215,9 @@ describe('forwarded requests', () => {
     for (const id of cluster.ids) expect(cluster.replica(id).core.state.view).toBe(0)
   })
 
-  it('that all replicas have go to the next primary after a silent one, and are executed', () => {
+  it('that all replicas have go to the next primary after a silent one, and are executed', {
+    tags: 'slow',
+  }, () => {
     const cluster = new PbftCluster(4, WIDE)
     cluster.replica('n1').crash()
     const asked = requests(10, 1.2 * MIB)
@@ -220,7 +228,9 @@ describe('forwarded requests', () => {
     expect(cluster.replica('n2').core.state.view).toBe(1)
   })
 
-  it('known to one backup only reach the primary before any request times out', () => {
+  it('known to one backup only reach the primary before any request times out', {
+    tags: 'slow',
+  }, () => {
     const cluster = new PbftCluster(4, WIDE)
     const asked = requests(10, 1.2 * MIB)
     cluster.replica('n3').step({ type: 'Propose', requests: asked })

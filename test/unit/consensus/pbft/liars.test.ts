@@ -33,7 +33,7 @@ function live(name: LieName, n: number, liars: readonly string[]): void {
 }
 
 describe('f faulty replicas: the correct ones agree on one order, and execute everything', () => {
-  it.each(NAMES)('%s: the first primary', (name) => live(name, 4, ['n1']))
+  it.each(NAMES)('%s: the first primary', { tags: 'slow' }, (name) => live(name, 4, ['n1']))
   it.each(NAMES)('%s: a later one', (name) => live(name, 4, ['n2']))
   it.each(SEVEN)('%s: two of seven', (name) => live(name, 7, ['n1', 'n2']))
 })

@@ -4,7 +4,9 @@ import { PbftCluster } from '../../../support/pbft-cluster.js'
 
 const TICKS = { requestTicks: 50, viewChangeTicks: 100, viewChangeTicksMax: 800, statusTicks: 10 }
 
-it('a replica that cannot execute an index delays nobody, although the others are an index apart', () => {
+it('a replica that cannot execute an index delays nobody, although the others are an index apart', {
+  tags: 'slow',
+}, () => {
   const cluster = new PbftCluster(4, { snapshotIndices: 1_000 })
   const ask = (times: number) => {
     for (let i = 0; i < times; i++) {

@@ -76,7 +76,7 @@ describe('with a manifest for each request, messages are no larger than others',
   it.each([
     ['PrePrepare', 'n1', 1_024, MIB],
     ['Forward', 'n3', 2 * FORWARD_REQUESTS_MAX, FORWARD_BYTES_MAX],
-  ] as const)('%s, requested from %s', (type, asked, count, bytesMax) => {
+  ] as const)('%s, requested from %s', { tags: 'slow' }, (type, asked, count, bytesMax) => {
     const requests = Array.from({ length: count }, (_, i) => request(i + 1, manifest(i & 255)))
     const cluster = new PbftCluster(4)
     const lengths: number[] = []

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { checkpointIntervalOf } from '../../../../src/consensus/pbft/options.js'
 import { PbftCluster } from '../../../support/pbft-cluster.js'
 
-it('a cluster of 19 tolerates the failure of 6, its primary first', () => {
+it('a cluster of 19 tolerates the failure of 6, its primary first', { tags: 'slow' }, () => {
   const checkpointInterval = checkpointIntervalOf(19)
   const cluster = new PbftCluster(19, {
     ...{ checkpointInterval, windowIndices: 2 * checkpointInterval, snapshotIndices: 1_000 },

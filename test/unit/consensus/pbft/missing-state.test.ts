@@ -89,7 +89,7 @@ it('gets a state although each other replica has a snapshot of another index', (
   expect(cluster.timesExecuted(request!)).toBeGreaterThan(0)
 })
 
-it('gets the next state if no replica can prove a missing index', () => {
+it('gets the next state if no replica can prove a missing index', { tags: 'slow' }, () => {
   const cluster = new PbftCluster(4, { snapshotIndices: 100 })
   const ask = (times: number) => {
     for (let i = 0; i < times; i++) {
@@ -111,7 +111,9 @@ it('gets the next state if no replica can prove a missing index', () => {
   expect(cluster.timesExecuted(request!)).toBeGreaterThan(0)
 })
 
-it('a needless request causes no snapshot under load, and one per state on an idle cluster', () => {
+it('a needless request causes no snapshot under load, and one per state on an idle cluster', {
+  tags: 'slow',
+}, () => {
   const cluster = new PbftCluster(4)
   const n1 = cluster.replica('n1')
   const lies = (ticks: number, busy: boolean) => {
@@ -146,6 +148,7 @@ it.each([
   { who: 'is asked what the others executed, and goes on telling them', isAsked: true },
 ])(
   'gets the state of an idle cluster if no replica can prove a missing index: it $who',
+  { tags: 'slow' },
   ({ isAsked }) => {
     const cluster = new PbftCluster(4, { ...TICKS, snapshotIndices: 10_000 })
     // n3 is faulty: its COMMITs count by their MACs, but their signatures are invalid (decision 14).

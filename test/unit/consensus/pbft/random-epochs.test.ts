@@ -110,7 +110,7 @@ describe('safety holds while keys change', () => {
     expect(epochs).toBeGreaterThan(SEEDS)
   })
 
-  it(`seven replicas, ${SEEDS / 4} seeds`, () => {
+  it(`seven replicas, ${SEEDS / 4} seeds`, { tags: 'slow' }, () => {
     for (let seed = 1; seed <= SEEDS / 4; seed++) run(1_000 + seed, 7)
   })
 })

@@ -79,7 +79,7 @@ describe('random runs of PBFT with correct replicas on bad networks and disks', 
     for (let seed = 1; seed <= SEEDS; seed++) run(seed, 4)
   })
 
-  it(`seven replicas, ${SEEDS / 4} seeds`, () => {
+  it(`seven replicas, ${SEEDS / 4} seeds`, { tags: 'slow' }, () => {
     for (let seed = 1; seed <= SEEDS / 4; seed++) run(1_000 + seed, 7)
   })
 })

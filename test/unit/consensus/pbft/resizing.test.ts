@@ -40,7 +40,9 @@ describe('a replica that is added', () => {
     expect(n5.core.state).toMatchObject({ epoch: 1, lastExecuted: 3 })
   })
 
-  it('keeps few executed batches while it catches up and reaches no checkpoint in time', () => {
+  it('keeps few executed batches while it catches up and reaches no checkpoint in time', {
+    tags: 'slow',
+  }, () => {
     const c = new PbftCluster(4, { checkpointInterval: 2, windowIndices: 4, snapshotIndices: 2 })
     c.meet()
     const n4 = c.replica('n4')

@@ -1,7 +1,9 @@
 import { expect, it } from 'vitest'
 import { PbftCluster } from '../../../support/pbft-cluster.js'
 
-it('replicas that are too slow for each snapshot still write files of the same indices', () => {
+it('replicas that are too slow for each snapshot still write files of the same indices', {
+  tags: 'slow',
+}, () => {
   const cluster = new PbftCluster(4, { snapshotIndices: 4 })
   const written = cluster.replicas.map((replica, at) => {
     const indices: number[] = []

@@ -15,7 +15,9 @@ function ask(cluster: PbftCluster, times: number): void {
   }
 }
 
-it('all replicas take a snapshot at the first checkpoint after so many bytes', () => {
+it('all replicas take a snapshot at the first checkpoint after so many bytes', {
+  tags: 'slow',
+}, () => {
   const limits = { snapshotBytes: SNAPSHOT_BYTES, keepBytes: SNAPSHOT_BYTES / 4 }
   const cluster = new PbftCluster(4, { snapshotIndices: 1_000, ...limits })
   ask(cluster, 7)

@@ -1,7 +1,9 @@
 import { expect, it } from 'vitest'
 import { PbftCluster, type TestReplica } from '../../../support/pbft-cluster.js'
 
-it('a replica that cannot execute an index is offered the next state until it has it', () => {
+it('a replica that cannot execute an index is offered the next state until it has it', {
+  tags: 'slow',
+}, () => {
   const cluster = new PbftCluster(4, { snapshotIndices: 100 })
   const [n1, n2, n4] = ['n1', 'n2', 'n4'].map((id) => cluster.replica(id)) as [
     TestReplica,

@@ -15,7 +15,7 @@ function askOften(cluster: PbftCluster, times: number): void {
   }
 }
 
-it('25: keeps the newest of the certificates that it is shown', () => {
+it('25: keeps the newest of the certificates that it is shown', { tags: 'slow' }, () => {
   const cluster = new PbftCluster(4, NO_FILES)
   cluster.isolate('n4')
   const all: (readonly Checkpoint[])[] = []
@@ -67,7 +67,9 @@ it('29: drops the batches of a faulty primary once the index is stable', () => {
   expect(Math.max(...kept())).toBe(1)
 })
 
-it('29: rejects batches that are too large, and parks at most what fits one log record', () => {
+it('29: rejects batches that are too large, and parks at most what fits one log record', {
+  tags: 'slow',
+}, () => {
   const propose = (cluster: PbftCluster, requests: number, at: { index: number; time: number }) => {
     const command = new Uint8Array(1_400_000)
     const asked = Array.from({ length: requests }, (_, i) => ({

@@ -75,7 +75,7 @@ describe('a primary', () => {
     expect(busy.cluster.replica('n1').core.state.view).toBe(view)
   })
 
-  it('is followed by a reachable replica without a timeout', () => {
+  it('is followed by a reachable replica without a timeout', { tags: 'slow' }, () => {
     const busy = new Busy()
     busy.cluster.replica('n2').crash()
     busy.run(70)
@@ -113,7 +113,9 @@ describe('a primary', () => {
     expect(core.state.tenure.requests).toBe(1)
   })
 
-  it('is left by all or by none: two replicas that find its tenure over stay with it', () => {
+  it('is left by all or by none: two replicas that find its tenure over stay with it', {
+    tags: 'slow',
+  }, () => {
     const busy = new Busy()
     busy.run(70)
     const { view } = busy.cluster.replica('n1').core.state

@@ -208,7 +208,7 @@ describe('passwords and tokens', () => {
   })
 })
 
-test('limits the size of all users and roles, and still deletes', () => {
+test('limits the size of all users and roles, and still deletes', { tags: 'slow' }, () => {
   const { as } = enabled()
   const long = 'x'.repeat(1_000_000)
   const grants = Array.from({ length: 17 }, (_, i) => auth.grant('some', READ, `${i}${long}`))

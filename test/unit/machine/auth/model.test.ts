@@ -156,7 +156,7 @@ function apply(
   }
 }
 
-test('a request is denied exactly if the model denies one of its keys', () => {
+test('a request is denied exactly if the model denies one of its keys', { tags: 'slow' }, () => {
   const steps = fc.array(fc.oneof(change, fc.record({ user, request })), {
     minLength: 10,
     maxLength: 40,

@@ -45,7 +45,7 @@ describe('floods end the connection with ENHANCE_YOUR_CALM', () => {
     expect(count).toBeGreaterThan(most / 2)
   })
 
-  test('but not at a pace that a client may need', () => {
+  test('but not at a pace that a client may need', { tags: 'slow' }, () => {
     const server = new RawServer()
     const [verdict] = repeat(server, 100_000, () => {
       server.now += 0.1
@@ -148,7 +148,7 @@ describe('any frames in any order', () => {
     ])()
   }
 
-  test.each([1, 2, 3])('seed %i: streams and memory stay limited', (seed) => {
+  test.each([1, 2, 3])('seed %i: streams and memory stay limited', { tags: 'slow' }, (seed) => {
     const random = seededRandom(seed)
     let failed = 0
     for (let i = 0; i < CONNECTIONS; i++) {

@@ -16,7 +16,7 @@ test.each<[string, Asked[]]>([
     'among those of middle size',
     [500_000, 10_000, 500_000, 500_000].map((bytes) => ({ workMs: 900, bytes })),
   ],
-])('a large answer takes no longer when answers to PINGs wait: %s', (_, work) => {
+])('a large answer takes no longer when answers to PINGs wait: %s', { tags: 'slow' }, (_, work) => {
   for (const roundTripMs of [2, 50, 200]) {
     const line = { roundTripMs, bytesPerMs: 12_500 }
     const waiting = new GoPeer(line, work, true)

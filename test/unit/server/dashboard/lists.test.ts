@@ -89,7 +89,9 @@ it('lists the newest changes, however many came shortly before them', () => {
   expect(text(changes[0]?.key ?? '')).toBe('a/99')
 })
 
-it('reads a limited number of keys, however many of them the caller may not see', () => {
+it('reads a limited number of keys, however many of them the caller may not see', {
+  tags: 'slow',
+}, () => {
   const { store, put, grant } = newStore()
   grant('100', '60')
   for (let i = 0; i < 10_500; i++) put(`secret/${i}`, '', '100')

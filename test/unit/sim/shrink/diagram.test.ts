@@ -68,7 +68,7 @@ describe('a sequence diagram', () => {
     expect(diagram.leftOut).toBe(5)
   })
 
-  it('draws a real run in at most fifty lines', () => {
+  it('draws a real run in at most fifty lines', { tags: 'slow' }, () => {
     const reader = new DiagramOfTrace()
     attempt(raftSim, { ...wholeRun(3, 500), nodes: 3, brief: true }, (line) => reader.line(line))
     const diagram = reader.diagram()

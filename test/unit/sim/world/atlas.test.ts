@@ -73,7 +73,9 @@ describe('the atlas, while members change,', () => {
 })
 
 describe('the atlas', () => {
-  it('lets at most one node lose an entry, and each node some entries over the seeds', () => {
+  it('lets at most one node lose an entry, and each node some entries over the seeds', {
+    tags: 'slow',
+  }, () => {
     const seen = new Set<string>()
     for (let seed = 1; seed <= 100; seed++) {
       for (const some of losers(atlas(seed), IDS)) {
@@ -84,7 +86,9 @@ describe('the atlas', () => {
     expect([...seen].sort()).toEqual(IDS)
   })
 
-  it('lets at most one node lose snapshots, and then no other node anything', () => {
+  it('lets at most one node lose snapshots, and then no other node anything', {
+    tags: 'slow',
+  }, () => {
     let sole = 0
     for (let seed = 1; seed <= 100; seed++) {
       const of = atlas(seed)

@@ -177,7 +177,9 @@ describe('a disk in use', () => {
 describe('damage to stored data', () => {
   const kinds: readonly Corruption[] = ['bit-rot', 'stale-sector', 'misdirected-write']
   for (const how of kinds) {
-    it(`${how} is found at the next start, and what is given out is what was written`, () => {
+    it(`${how} is found at the next start, and what is given out is what was written`, {
+      tags: 'slow',
+    }, () => {
       let found = 0
       for (let seed = 1; seed <= 60; seed++) {
         const t = written(seed)

@@ -100,7 +100,7 @@ describe('the schedule', { tags: 'slow' }, () => {
 
 describe('every kind of strike', () => {
   for (const { kind } of STRIKE_KINDS)
-    it(`${kind} strikes when it alone is enabled`, () => {
+    it(`${kind} strikes when it alone is enabled`, { tags: 'slow' }, () => {
       // Not every seed loses a snapshot.
       for (const seed of seedsUntil(kind)) {
         const { nemesis, counts } = struck(
