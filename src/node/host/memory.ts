@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join } from 'node:path/posix'
 import { getHeapStatistics } from 'node:v8'
 
 const MIB = 1024 * 1024
