@@ -30,6 +30,8 @@ import { holdsLate } from './time.js'
 
 /** Minimum number of answers to one replica per tick. */
 const ANSWERS_MIN = 4
+/** A replica that lacks more batches gets them only from the source that it has chosen. */
+const COPIED_BATCHES_MAX = 64
 /** Approximate size of a statement, for limits. */
 const STATEMENT_BYTES = 128
 
@@ -166,6 +168,7 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
   const stuckTicks = isStuck ? (before?.stuckTicks ?? 0) : undefined
   s.servedFrom.set(to, { index: executed, again, stuckTicks })
   const isFar = executed + s.options.pipelineIndices < s.lastExecuted
+  const isMany = executed + COPIED_BATCHES_MAX < s.lastExecuted
   const through = Math.min(executed + s.options.catchUpBatchesMax, s.lastExecuted)
   let bytes = 0
   for (let index = executed + 1; index <= through && bytes < s.options.catchUpBytesMax; index++) {
@@ -173,6 +176,8 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
     const batch = slot === undefined ? undefined : committedBatch(slot)
     // Deleted below a checkpoint. The other replica fetches a snapshot if it knows a certified one.
     if (slot?.committed == null || batch === undefined) return offerSnapshot(s, to, executed, out)
+    // Over many answers, even small batches are too expensive for every replica to send.
+    if (isMany && m.wantsNoBatches === true) return
     const size = bytesOf(batch)
     // A single commit does not count beside a later one of its sender, or in a later epoch.
     const isOld = slot.committed[0]?.view !== s.view

@@ -109,6 +109,20 @@ describe('a replica behind a certified snapshot', () => {
   })
 })
 
+it('only the chosen source sends small batches to a replica that lacks many', () => {
+  const cluster = new PbftCluster(4, { snapshotIndices: 1_000 })
+  for (let i = 0; i < 70; i++) {
+    cluster.ask(['n1'])
+    cluster.settle()
+  }
+  const sends = (executed: number, isSource: boolean) => {
+    const message = { ...status(), executed, ...(!isSource && { wantsNoBatches: true as const }) }
+    const effects = cluster.replica('n2').step({ type: 'Receive', from: 'n4', message })
+    return effects.some((one) => one.type === 'Send' && one.message.type === 'CommittedBatch')
+  }
+  expect([sends(1, true), sends(1, false), sends(60, false)]).toEqual([true, false, true])
+})
+
 describe('an idle replica', () => {
   /** The snapshot of n1 takes 200 ticks at the minimum bandwidth. The longest timeout has 80. */
   function serving() {
