@@ -82,7 +82,8 @@ function commandProblems(line) {
     command = next
   }
   const accepted = flagsBelow(command)
-  return (line.match(FLAG) ?? [])
+  // A quoted argument may be a command with flags of its own, as for `member propose`.
+  return (line.replace(/ '[^']*'/g, '').match(FLAG) ?? [])
     .filter((flag) => !accepted.includes(flag))
     .map((flag) => `no such flag: ${name} ${flag}`)
 }

@@ -29,5 +29,5 @@ it('embedded replicas replace one that has lost its disk, and keep an added clie
   writeFileSync(clusterFile, text)
   writeFileSync(keyFile, key.pem)
   expect(await read(await start('n4'))).toBe('a')
-  expect(n1.status().warnings.join()).not.toContain('cluster file')
+  expect(n1.status().warnings?.join()).not.toContain('cluster file')
 })
