@@ -160,11 +160,12 @@ it('`quorate dev` stops within three seconds', { tags: 'timed' }, async () => {
 })
 
 it('`quorate dev --protocol pbft` creates keys and serves, and `bench` measures such a cluster', async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'quorate-dev-pbft-'))
+  const dir = await mkdtemp(join(tmpdir(), 'quorate dev pbft-'))
   const dev = startDev(['--protocol', 'pbft', '--data-dir', join(dir, 'data'), '--base-port', '0'])
   try {
     await dev.line(/^quorate: cluster ready: 4 nodes on pbft/)
     const file = join(dir, 'data', 'cluster.json')
+    expect(await dev.line(/put hello world/)).toContain(`--cluster-file "${file}"`)
     const { nodes } = JSON.parse(await readFile(file, 'utf8')) as {
       nodes: { clientPort: number }[]
     }

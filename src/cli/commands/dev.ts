@@ -234,7 +234,7 @@ function suggestions(dir: string, cluster: Cluster): string[] {
   const [first, ...others] = cluster.nodes.map((seat) => seat.name)
   const isPbft = cluster.protocol === 'pbft'
   // The file contains the replicas' keys and addresses.
-  const at = isPbft ? ` --cluster-file ${join(dir, CLUSTER_FILE)}` : flag
+  const at = isPbft ? ` --cluster-file ${quoted(join(dir, CLUSTER_FILE))}` : flag
   const lines = [
     `${command} put hello world${at}`,
     `${command} get hello${at}`,
@@ -244,4 +244,9 @@ function suggestions(dir: string, cluster: Cluster): string[] {
     lines.push(`${command} partition ${first} ${others.join(',')}${at}`, `${command} heal${at}`)
   if (isPbft) lines.push(`${command} fault byzantine ${others.at(-1)} equivocate${at}`)
   return lines
+}
+
+/** Double quotes keep a path with spaces together in sh, cmd and PowerShell. */
+function quoted(path: string): string {
+  return /^[\w/:.-]+$/.test(path) ? path : `"${path}"`
 }

@@ -5,8 +5,8 @@ import { get } from 'node:http'
 import { resolve } from 'node:path'
 import { eventually, hasExited, killAll, NodeProcess } from './processes.mjs'
 
-const quorate = (line) =>
-  new NodeProcess(['node_modules/quorate/bin/quorate.js', ...line.split(' ')])
+const wordsOf = (line) => line.match(/"[^"]*"|\S+/g).map((word) => word.replaceAll('"', ''))
+const quorate = (line) => new NodeProcess(['node_modules/quorate/bin/quorate.js', ...wordsOf(line)])
 const request = (line) => quorate(`${line} --command-timeout 120s`)
 const app = (options) => new NodeProcess(['app.mjs', JSON.stringify(options)])
 
