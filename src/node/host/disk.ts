@@ -20,6 +20,7 @@ export interface Disk {
   /** Replaces a small file as a whole, and resolves once it is on disk. */
   replace(file: string, text: string): Promise<void>
   replaceNow(file: string, text: string): void
+  /** Of several concurrent calls for one file, only one succeeds. */
   remove(file: string): Promise<void>
   /** Moves a file or a folder to a name that is free, and resolves once that is on disk. */
   rename(from: string, to: string): Promise<void>
@@ -57,7 +58,7 @@ export const realDisk: Disk = {
   readNow: readTextFile,
   replace: replaceFile,
   replaceNow: replaceFileSync,
-  remove: (file) => unlink(file),
+  remove: serialRemove(),
   rename: renameDurably,
   exists: (path) =>
     stat(path).then(
@@ -80,6 +81,16 @@ export const realDisk: Disk = {
  */
 export function availableBytes({ bavail, bsize, frsize }: StatsFs & { frsize?: number }): number {
   return bavail * (frsize || bsize)
+}
+
+/** On Windows, concurrent deletions of one file can all succeed. */
+function serialRemove(): Disk['remove'] {
+  let previous = Promise.resolve()
+  return (file) => {
+    const removed = previous.then(() => unlink(file))
+    previous = removed.catch(() => {})
+    return removed
+  }
 }
 
 async function renameDurably(from: string, to: string): Promise<void> {
