@@ -114,6 +114,8 @@ export interface Options {
    */
   readonly keepIndices?: number
   readonly keepBytes?: number
+  /** Whether this replica was restored from a backup, which is the state before the first batch. */
+  readonly isRestored?: boolean
 }
 
 const MIB = 1024 * 1024

@@ -4,7 +4,7 @@
  * withholds a copy of what is still in flight (replica/driver/retransmissions.ts).
  */
 
-import type { Index, NodeId } from '../ids.js'
+import { FIRST_EPOCH, type Index, type NodeId } from '../ids.js'
 import { tickBatchSource, wantsBatchesFrom } from './batch-source.js'
 import { reportsArrival } from './change-barrier.js'
 import { rulesAt } from './checkpoint.js'
@@ -167,6 +167,9 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
   }
   const stuckTicks = isStuck ? (before?.stuckTicks ?? 0) : undefined
   s.servedFrom.set(to, { index: executed, again, stuckTicks })
+  // A replica that joined after a restore lacks the backup, and would replay the log on an empty state.
+  if (executed === 0 && s.options.isRestored === true && s.epoch > FIRST_EPOCH)
+    return offerSnapshot(s, to, executed, out)
   const isFar = executed + s.options.pipelineIndices < s.lastExecuted
   const isMany = executed + COPIED_BATCHES_MAX < s.lastExecuted
   const through = Math.min(executed + s.options.catchUpBatchesMax, s.lastExecuted)

@@ -126,7 +126,8 @@ export function pbftOf(
     },
     recover: (records, self) => {
       const known = byzantine?.amnesia.remembered(records) ?? records
-      const recovered = protocols.pbft.recover(known, self, options)
+      const isRestored = owner?.config.restoredFrom !== undefined
+      const recovered = protocols.pbft.recover(known, self, { ...options, isRestored })
       core = recovered.core
       codec.follow(core.state)
       return byzantine === null ? recovered : { ...recovered, core: byzantine.around(core) }
