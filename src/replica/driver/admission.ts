@@ -19,6 +19,8 @@ import { acknowledge, markSent, newSendWindow, type SendMark } from '../../conse
 const QUEUED_MIN = { waiting: 1 / 2, missed: 1 / 8 }
 /** One slow round trip may be a stall or an election, which says nothing about the capacity. */
 const SLOW_ROUNDS_MIN = 2
+/** Under a backlog, a window is proposed in so many batches. */
+const BATCHES = 3
 /** After so long without a request, the last rate says nothing about the next burst. */
 const IDLE_MS = 2_000
 /**
@@ -79,6 +81,11 @@ export class Admission<A extends Applicant> {
 
   get inFlightBytes(): number {
     return this.#inFlightBytes
+  }
+
+  /** If a window were one batch, the link would be idle while that is synced and acknowledged. */
+  get batchBytesMax(): number {
+    return this.waiting > 0 ? this.#window.bytes / BATCHES : Number.POSITIVE_INFINITY
   }
 
   get #isSaturated(): boolean {
@@ -185,18 +192,21 @@ export class Admission<A extends Applicant> {
     const queued = (this.#now - sent.acknowledgedAt - (window.baseMs ?? 0)) / queueMs
     this.#queued = Math.max(this.#queued, queued)
     if (sent.acknowledgedBytes >= this.#roundFromBytes) {
-      // One stall delays requests of two round trips, and must not count twice.
-      this.#endRound(sent, this.#isSaturated ? this.#queued : queued)
+      this.#endRound(sent, queued)
       this.#queued = 0
     }
   }
 
-  #endRound(sent: SendMark, queued: number): void {
+  #isSlow(queued: number): boolean {
     // Without a backlog or a miss the rate is that of the clients, and the capacity may be far higher.
-    const isSlow = this.#hasMissed
+    return this.#hasMissed
       ? queued >= QUEUED_MIN.missed
       : queued >= QUEUED_MIN.waiting && (this.waiting > 0 || this.#isShedding)
-    if (isSlow) this.#slowRounds++
+  }
+
+  #endRound(sent: SendMark, queued: number): void {
+    // If only earlier requests were slow it counts half, since one stall delays those of two round trips.
+    if (this.#isSlow(this.#queued)) this.#slowRounds += this.#isSlow(queued) ? 1 : 1 / 2
     else this.#endSaturation()
     this.#roundFromBytes = this.#window.acknowledgedBytes
     const from = this.#roundBefore ?? sent

@@ -195,8 +195,9 @@ export class Pending {
    * has handled them.
    */
   take(max: number, bytesMax: number): { readonly own: Request[]; readonly toForward: Request[] } {
+    const batchBytesMax = Math.min(bytesMax, this.#admission.batchBytesMax)
     let count = 0
-    for (let bytes = 0; count < Math.min(max, this.#queue.length) && bytes < bytesMax; count++)
+    for (let bytes = 0; count < Math.min(max, this.#queue.length) && bytes < batchBytesMax; count++)
       bytes += this.#queue[count]?.request.command.length ?? 0
     const taken = this.#queue.splice(0, count)
     const own: Request[] = []

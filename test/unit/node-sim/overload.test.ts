@@ -7,6 +7,7 @@ import type { Member } from '../../../src/node-sim/member.js'
 import { Overload } from '../../../src/node-sim/overload/load.js'
 import type { Scene } from '../../../src/node-sim/overload/scene.js'
 import { drawPlan, withOverload } from '../../../src/node-sim/plan.js'
+import { runNodes } from '../../../src/node-sim/run.js'
 import { Uplink } from '../../../src/node-sim/uplink.js'
 import { simulated } from './simulated.js'
 
@@ -61,6 +62,15 @@ describe('on a saturated link', { tags: ['slow'] }, () => {
 
   it('PBFT sends each batch once', () =>
     offer('pbft', { valueBytes: 150_000, target: 'all', load: 2 }))
+
+  it.each([
+    ['a follower whose responses come in bursts detects the overload', 'raft', 113100017],
+    ['a leader keeps a long link busy beside a slow disk', 'raft', 113100023],
+    ['a PBFT client keeps its backlog from the backups', 'pbft', 113000025],
+  ] as const)('%s', async (_, protocol, seed) => {
+    const { failure } = await runNodes({ seed, protocol, forMs: 12_000, faults: ['overload'] })
+    expect(failure).toBeNull()
+  })
 
   it('a follower serves a linearizable read whose reply waits for seconds', () =>
     simulated(planOf('raft'), async (cluster) => {
