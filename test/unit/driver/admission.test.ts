@@ -95,7 +95,8 @@ it.each([
       const request = { session: 1, seq, ackedThrough: 0, command: COMMAND }
       pending.submit(request, null, { deadline: 5_000, done() {} }, true, { isCopy })
     }
-    for (const request of pending.take(100, 1e9).toForward) pending.answer(request, COMMAND)
+    while (pending.queued > 0)
+      for (const request of pending.take(100, 1e9).toForward) pending.answer(request, COMMAND)
     pending.admit()
     expect(pending.queued).toBe(admitted)
   },
