@@ -37,6 +37,8 @@ export function sourceOf(
 
 /** Whether that replica is to send batches in response to a Status, and not only their commits. */
 export function wantsBatchesFrom(s: State, id: NodeId): boolean {
+  // After a partition, the first reports may lead to another source, which would send the same batches.
+  if (s.heardElapsed >= s.options.requestTicks && !s.heard.has(id)) return false
   const next = s.slots.get(s.lastExecuted + 1)
   // A Status ages in a queue. By then this replica has usually executed what it was voting on.
   const isVoting = next?.proposed != null && !lacksBatch(next) && !isFarBehind(s)
