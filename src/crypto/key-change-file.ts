@@ -6,6 +6,7 @@
 
 import { z } from 'zod'
 import { EMPTY, equalBytes, fromHex, toHex } from '../base/bytes.js'
+import { type AdminChange, adminChangeBytes } from '../consensus/admin-change.js'
 import { ReplicaKeys } from '../consensus/authentication/replica-keys.js'
 import type { NamedKey, Signer } from '../consensus/authentication/suite.js'
 import { type Genesis, genesisText } from '../consensus/genesis.js'
@@ -17,6 +18,7 @@ import {
   PEER_URLS_MAX,
   URL_BYTES_MAX,
 } from '../consensus/key-change.js'
+import { quorum } from '../consensus/pbft/quorum.js'
 import { nodeSuite } from './node.js'
 import { KeyFileError } from './private-file.js'
 
@@ -114,6 +116,27 @@ export function withSignature<P extends { readonly change: Pick<KeyChange, 'sign
   const others = change.signatures.filter((one) => one.signer !== name)
   const signatures = [...others, { signer: name, signature }]
   return { ...pending, change: { ...change, signatures } }
+}
+
+/**
+ * Drops invalid signatures, or a faulty party could block the change by adding one. If fewer than Q
+ * would remain, it keeps them all, so that the rejection names the invalid one.
+ */
+export function dropInvalidSignatures<C extends KeyChange | AdminChange>(
+  change: C,
+  clusterId: string,
+  keys: ReplicaKeys,
+): C {
+  const [epoch, bytes] =
+    'replica' in change
+      ? [change.epoch - 1, keyChangeBytes(clusterId, change)]
+      : [change.epoch, adminChangeBytes(clusterId, change)]
+  const signatures = change.signatures.filter(({ signer, signature }) =>
+    keys.at(signer, epoch)?.verify(bytes, signature),
+  )
+  return signatures.length < quorum(keys.replicasIn(epoch).length)
+    ? change
+    : { ...change, signatures }
 }
 
 /** The keys of a cluster, as a file names them. `replicas` have their newest keys. */

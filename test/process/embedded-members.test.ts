@@ -156,6 +156,8 @@ it('PBFT replicas sign for a fifth one, and for a removal', async () => {
   const n5 = await start('n5', { pbft, peers: { ...peers, n5: address('n5') } })
   expect(await read(n5)).toBe('a')
   change = await n5.members.propose({ remove: 'n4' })
+  // n4 cannot block its removal with an invalid signature.
+  change = JSON.stringify({ ...JSON.parse(change), signatures: { n4: '00'.repeat(64) } })
   for (const node of [n1, n2, n3, n5]) change = await node.members.sign(change)
   const { replicas, endpoints } = parseClusterFile(await n1.members.commit(change))
   expect(replicas.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3', 'n5'])

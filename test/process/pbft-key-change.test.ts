@@ -55,6 +55,12 @@ it('a replica gets a new key signed by Q others, and its votes count afterwards'
         ...['--command-timeout', '20s'],
       ])
     expect((await replace()).stdout).toContain('needs the signatures of 3 replicas')
+    // The replica that is being replaced cannot block that with an invalid signature.
+    const proposed = JSON.parse(await readFile(changeFile, 'utf8'))
+    await writeFile(
+      changeFile,
+      JSON.stringify({ ...proposed, signatures: { n2: '00'.repeat(64) } }),
+    )
     // `quorate member sign`, without starting a process for each signature.
     for (const name of ['n1', 'n3', 'n4']) sign(changeFile, { signingKey: keyFileOf(root, name) })
     expect(await replace()).toMatchObject({ code: 0, stderr: '' })

@@ -2,15 +2,11 @@
 import { existsSync } from 'node:fs'
 import { toHex } from '../../base/bytes.js'
 import { Client } from '../../client/client.js'
-import {
-  type AdminChange,
-  adminChangeBytes,
-  encodeAdminChange,
-} from '../../consensus/admin-change.js'
+import { type AdminChange, encodeAdminChange } from '../../consensus/admin-change.js'
 import { READABLE } from '../../consensus/features.js'
 import { quorum, weakQuorum } from '../../consensus/pbft/quorum.js'
 import type { ClusterKeys } from '../../crypto/cluster-file.js'
-import { keysOf } from '../../crypto/key-change-file.js'
+import { dropInvalidSignatures, keysOf } from '../../crypto/key-change-file.js'
 import { ADMIN_CHANGES_DISABLED, adminRejection } from '../../machine/admin-changes.js'
 import { tooFewAnswers } from '../agreement.js'
 import { adminChangeOf, readChangeFile, signersOf, writeChangeFile } from '../change-file.js'
@@ -66,21 +62,17 @@ export async function submit(file: string, flags: ClientFlags): Promise<void> {
   print(`change ${change.number} was applied`)
 }
 
-/** Drops invalid signatures if Q remain, or a faulty party could block the change by adding one. */
 function verified(file: string, change: AdminChange, cluster: ClusterKeys): AdminChange {
   const keys = keysOf(cluster)
   // An older cluster file lacks the signers' keys. The replicas verify them in any case.
   if (change.epoch > keys.epoch) return change
   const problem = keys.problem({ enables: true, command: encodeAdminChange(change) })
   if (problem === null) return change
-  const bytes = adminChangeBytes(cluster.clusterId, change)
-  const signatures = change.signatures.filter(({ signer, signature }) =>
-    keys.at(signer, change.epoch)?.verify(bytes, signature),
-  )
-  if (signatures.length < quorum(keys.replicasIn(change.epoch).length))
+  const valid = dropInvalidSignatures(change, cluster.clusterId, keys)
+  if (valid.signatures.length === change.signatures.length)
     throw usageError(`${file}: ${visible(problem)}`)
   note(`${file}: ${visible(problem)}; the valid signatures suffice`)
-  return { ...change, signatures }
+  return valid
 }
 
 function requireCluster({ clusterFile }: ClientFlags): ClusterKeys {

@@ -15,7 +15,13 @@ import {
 } from '../../consensus/key-change.js'
 import { quorum } from '../../consensus/pbft/quorum.js'
 import { parseClusterFile, withKeyChange } from '../../crypto/cluster-file.js'
-import { type Pending, parsePending, pendingText, signedBy } from '../../crypto/key-change-file.js'
+import {
+  dropInvalidSignatures,
+  type Pending,
+  parsePending,
+  pendingText,
+  signedBy,
+} from '../../crypto/key-change-file.js'
 import { Code, RpcError } from '../../rpc/status.js'
 import { enablingRefusal } from '../../server/commands.js'
 import type { PbftKeys } from '../config.js'
@@ -63,9 +69,10 @@ export class SignedChanges {
   /** Resolves with the new cluster file once the change is in force. It can be repeated. */
   async commit(text: string, timeoutMs: number): Promise<string> {
     const until = performance.now() + timeoutMs
-    const { change } = this.#read(text)
+    const { change, clusterId } = this.#read(text)
     const { keys } = this.#replicas
-    if (keys.epoch < change.epoch) await this.#submit(change, until)
+    if (keys.epoch < change.epoch)
+      await this.#submit(dropInvalidSignatures(change, clusterId, keys), until)
     if (!(await this.#waitFor(() => keys.epoch >= change.epoch, until)))
       throw new RpcError(Code.DEADLINE_EXCEEDED, `epoch ${change.epoch} has not begun yet`)
     if (!isSameChange(present(keys.changes[change.epoch - 1]), change)) throw refused(OUTDATED)
