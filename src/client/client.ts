@@ -597,7 +597,7 @@ const AT_LEADER: { readonly [K in Verdict['type']]: Failure['type'] } = {
 function resultOf(bytes: Uint8Array): Uint8Array {
   const answer = decodeAnswer(bytes)
   if (answer?.type === 'Ok') return answer.result
-  throw new ClientError('Indeterminate', 'the node answered with something that is no result')
+  throw new ClientError('Indeterminate', 'the node sent a response without a result')
 }
 
 /** Sends again what was rejected because users or roles changed before it was applied. */
@@ -627,7 +627,7 @@ function errorOf(verdict: Verdict, endpoint: string): ClientError {
     case 'Unreachable':
       return new ClientError('Unavailable', `${endpoint}: ${verdict.reason}`)
     case 'Answer':
-      return new ClientError('Unavailable', `${endpoint}: an answer where an error was due`)
+      return new ClientError('Unavailable', `${endpoint}: expected an error, but received a result`)
   }
 }
 
@@ -656,7 +656,10 @@ function dialPlainly({ dial, connections, tls }: ClientOptions): Dial {
   if (dial !== undefined) return dial
   if (connections === undefined) return dialWith(tls === undefined ? null : clientTls(tls))
   if (tls !== undefined)
-    throw new ClientError('InvalidRequest', 'clients that share connections have their tls')
+    throw new ClientError(
+      'InvalidRequest',
+      'clients that share connections cannot set their own tls',
+    )
   return (endpoint) => connections.channel(endpoint)
 }
 

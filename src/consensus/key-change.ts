@@ -168,13 +168,13 @@ export function contentProblem(change: Unsigned, holders: KeyHolders): string | 
   const kind = kindOf(change)
   if (kind === 'add') {
     if (!isReplicaId(replica)) return 'a name has 1 to 63 of A-Z a-z 0-9 . _ -'
-    if (replicas.includes(replica)) return `${replica} is a replica already`
+    if (replicas.includes(replica)) return `${replica} is already a replica`
     const max = Math.max(GROWN_MAX, initialCount)
-    if (replicas.length >= max) return `this cluster can have ${max} replicas at most`
+    if (replicas.length >= max) return `this cluster can have at most ${max} replicas`
   } else {
-    if (!replicas.includes(replica)) return `${replica} is no replica`
+    if (!replicas.includes(replica)) return `${replica} is not a replica`
     if (!holders.isKeyOf(replica, formerKey)) return `${replica} has another key now`
-    if (!fits(change, replicas)) return `a cluster needs ${REPLICAS_MIN} replicas at least`
+    if (!fits(change, replicas)) return `a cluster needs at least ${REPLICAS_MIN} replicas`
   }
   if (kind === 'remove' || holders.isFree(publicKey)) return null
   return 'the new key is invalid or already in use'

@@ -190,7 +190,7 @@ function refuseTwice(all: readonly { readonly name: string; readonly publicKey: 
   const names = new Set<string>()
   const keys = new Map<string, string>()
   for (const { name, publicKey } of all) {
-    if (names.has(name)) throw new KeyFileError(`${name} is there twice`)
+    if (names.has(name)) throw new KeyFileError(`${name} is listed twice`)
     names.add(name)
     const owner = keys.get(publicKey)
     if (owner !== undefined) throw new KeyFileError(`${owner} and ${name} have the same key`)

@@ -162,7 +162,7 @@ export function problemOf(known: KnownKeys, next: KeyChange): string | null {
  * Throws KeyFileError if the newer one contradicts itself.
  */
 export function successionProblem(trusted: KnownKeys, newer: KnownKeys): string | null {
-  if (newer.clusterId !== trusted.clusterId) return 'it is of another cluster'
+  if (newer.clusterId !== trusted.clusterId) return 'it belongs to another cluster'
   if (genesisText(newer.genesis) !== genesisText(trusted.genesis))
     return 'it names another root or other features'
   const epoch = trusted.changes?.length ?? 0

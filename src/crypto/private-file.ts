@@ -43,7 +43,7 @@ export function writeNewFile(path: string, text: string, mode = 0o644): void {
   } catch (error) {
     if (systemCode(error) === 'EEXIST')
       throw new KeyFileError(
-        `${path} exists already, and a key is never overwritten: remove it or choose another file`,
+        `${path} already exists, and a key is never overwritten: remove it or choose another file`,
       )
     throw new KeyFileError(`${path} cannot be written: ${messageOf(error)}`)
   }
@@ -93,7 +93,7 @@ export function readPrivateFile(path: string, hint: string): Buffer {
   }
   try {
     const stat = fstatSync(fd)
-    if (!stat.isFile()) throw new KeyFileError(`${path} is no file`)
+    if (!stat.isFile()) throw new KeyFileError(`${path} is not a file`)
     if (isOpenToOthers(stat, process.geteuid?.()) && !isExempt(dirname(path)))
       throw new KeyFileError(
         `${path} may be read by others (mode ${(stat.mode & 0o777).toString(8)}): chmod 600 ${path}, and make a new key if others could have read it. If chmod has no effect, as on a Windows drive in WSL, move the file to another file system. Mount a secret with the mode 0440, in Kubernetes with an fsGroup`,

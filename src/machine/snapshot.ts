@@ -147,7 +147,7 @@ export function* readSnapshot(
 ): Steps<{ place: SnapshotPosition; sessions: Sessions }> {
   const frames = new FrameReader(chunks)
   const head = frames.next()
-  demand(head !== null && head.kind === HEAD, 'no snapshot of a replicated machine')
+  demand(head !== null && head.kind === HEAD, 'not a snapshot of a replicated machine')
   const { sessionCount, ...at } = readHead(head.payload)
   let next = frames.next()
   const features = next?.kind === FEATURES ? readFeatures(next.payload) : NO_FEATURES
@@ -201,7 +201,7 @@ function readHead(
 ): Omit<SnapshotPosition, 'features'> & { sessionCount: number } {
   const reader = new Reader(payload)
   const magic = latin1Decode(reader.take(MAGIC.length))
-  demand(magic === latin1Decode(MAGIC), 'no snapshot of a replicated machine')
+  demand(magic === latin1Decode(MAGIC), 'not a snapshot of a replicated machine')
   const appliedIndex = reader.varint()
   const time = reader.varint()
   const ordinal = reader.varint()

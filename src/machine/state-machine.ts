@@ -194,6 +194,6 @@ export function demand(condition: boolean, problem: string): asserts condition {
  */
 export function demandBytes(given: Uint8Array, by: string): Uint8Array {
   if (!ArrayBuffer.isView(given) || given.BYTES_PER_ELEMENT !== 1)
-    throw new TypeError(`${by} gives bytes (Uint8Array)`)
+    throw new TypeError(`${by} must return bytes (Uint8Array)`)
   return given
 }

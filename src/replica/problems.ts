@@ -33,7 +33,7 @@ export const PROBLEM_KINDS = {
   'archive-behind': { severity: 'warning', title: 'Archive behind' },
   'archive-forked': { severity: 'warning', title: 'Archive forked' },
   'archive-gap': { severity: 'warning', title: 'Archive gap' },
-  'certificate-ends': { severity: 'warning', title: 'Certificate ends' },
+  'certificate-ends': { severity: 'warning', title: 'Certificate expires' },
   'other-cluster': { severity: 'warning', title: 'Other cluster' },
   'other-machine': { severity: 'warning', title: 'Other state machine' },
   'upgrade-unfinished': { severity: 'warning', title: 'Upgrade unfinished' },

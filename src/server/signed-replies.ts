@@ -114,7 +114,7 @@ export class SignedReplies implements SignedSubmissions {
     if (problem !== null) return `the replicas cannot be changed: ${problem}`
     const { keyring } = this.#setup
     if (!(isUnordered ? keyring.verifyRead(request) : keyring.verifyRequest(request)))
-      return "the signature is not good for this request, or its key is no client's here"
+      return 'the signature is not valid for this request, or its key is not a listed client key'
     return null
   }
 

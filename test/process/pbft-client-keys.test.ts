@@ -38,7 +38,10 @@ it('running replicas accept an added client, and status names the one that lacks
 
   await expect(client.put('key', 'early')).rejects.toMatchObject({ kind: 'NotPermitted' })
   for (const name of ['n1', 'n2', 'n3']) handTo(name)
-  await check(1, /^WARNING: n4 accepts other client keys.*\n.*\(3 keys\).*n1 \(4 keys\)/)
+  await check(
+    1,
+    /^WARNING: n4 and its peers accept different client keys.*\n.*\(3 keys\).*n1 \(4 keys\)/,
+  )
   // The first attempt reconnects, and n4 may deny it before the other streams are open.
   await expect.poll(() => client.put('key', 'without n4'), POLL).toBeDefined()
 

@@ -35,7 +35,10 @@ it('a root password turns prepared users on, unless it may have been ignored bef
   expect(await run('get key')).toMatchObject({ code: 0 })
   await expect
     .poll(() => run('status --check'), POLL)
-    .toMatchObject({ code: 1, stdout: expect.stringMatching(/^CRITICAL: users are off/) })
+    .toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/^CRITICAL: authentication is disabled/),
+    })
 
   await node.restart()
   await node.restart(withPassword)

@@ -117,6 +117,6 @@ it('a machine whose snapshot yields text instead of bytes stops its node before 
   await withNode(new Textual(), async (node) => {
     const failed = new Promise<Error>((resolve) => node.on('failed', resolve))
     for (let i = 0; i < 20; i++) await node.submit(ONE).catch(() => {})
-    expect((await failed).message).toMatch('snapshot gives bytes')
+    expect((await failed).message).toMatch('snapshot must return bytes')
   })
 })

@@ -76,5 +76,5 @@ it('backups that never reach the cluster', async () => {
   )
   await run(cluster, 'snapshot', 'save', join(cluster.root, 'backup.db'))
   await recovers(cluster)
-  await statusNames(cluster, { ...sign, what: /a backup is overdue: the last one is of 2/ })
+  await statusNames(cluster, { ...sign, what: /a backup is overdue: the last one is from 2/ })
 })

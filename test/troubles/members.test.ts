@@ -127,7 +127,7 @@ it('a dead DNS', async () => {
   writeFileSync(hosts, '127.0.0.1 localhost\n')
   await cluster.node('n3').stop('SIGKILL')
   start('n3')
-  const sign = { cause: /DNS does not answer/, next: /mend the DNS server/ }
+  const sign = { cause: /DNS does not answer/, next: /fix the DNS server/ }
   // The others reach n3 at its last address, but n3 has none of theirs.
   await statusNames(cluster, { what: /n3 has no quorum/, ...sign })
   expect(await alertsNow(cluster)).toEqual(['QuorateNoLeader'])
@@ -152,7 +152,7 @@ it('a certificate of another authority', async () => {
   await statusNames(cluster, {
     what: /n3 cannot be reached/,
     cause: /not signed by an authority that we trust/,
-    next: /certificates of one authority/,
+    next: /certificates from the same CA/,
   })
   await expectCutOff(cluster)
 })
@@ -207,7 +207,11 @@ it.each([
 ])('a node that waits for the others %s', async (_, flags, cause) => {
   const cluster = await prepared({ secret: true })
   cluster.node('n1').start({ flags })
-  await statusNames(cluster, { what: /n1 is in no cluster yet/, cause, next: /start the other/ })
+  await statusNames(cluster, {
+    what: /n1 has not joined a cluster yet/,
+    cause,
+    next: /start the other/,
+  })
   expect(await alertsNow(cluster)).toContain('QuorateNotJoined')
 })
 
@@ -263,7 +267,11 @@ it('--bootstrap stays set, and the first node begins a second cluster after a lo
   const cluster = await prepared({ secret: true, nodes: 1, flags: ['--auto-join'] })
   const n1 = cluster.node('n1')
   n1.start({ flags: ['--bootstrap'] })
-  const flag = { what: /n1 may begin a second/, cause: /--bootstrap/, next: /remove that setting/ }
+  const flag = {
+    what: /n1 may bootstrap a second/,
+    cause: /--bootstrap/,
+    next: /remove that setting/,
+  }
   await statusNames(cluster, flag)
   expect(await alertsNow(cluster)).toEqual(['QuorateBootstrapSet'])
   const others = [cluster.add('n2'), cluster.add('n3')]

@@ -15,7 +15,7 @@ it('a store left open', async () => {
   for (const node of cluster.nodes)
     await node.restart({ flags: ['--initial-root-password-file', file] })
   await statusNames(cluster, {
-    what: /users are off, so every client can read and write/,
+    what: /authentication is disabled, so every client can read and write/,
     cause: /a password for root is configured/,
     next: /quorate auth enable/,
   })
@@ -29,7 +29,11 @@ it('a PBFT cluster with listed clients and no users', async () => {
   const cluster = await started({ protocol: 'pbft', parties: true })
   const root = cluster.flagsOf('root')
   expect(await run(cluster, 'auth', 'disable', ...root)).toMatchObject({ code: 0 })
-  await statusNames(cluster, { what: /without a key/, cause: /users are off/, next: /users on/ })
+  await statusNames(cluster, {
+    what: /without a key/,
+    cause: /authentication is disabled/,
+    next: /enable authentication/,
+  })
   expect(await alertsNow(cluster, { holdMinutes: 70 })).toEqual(['QuorateOpenToReads'])
   await run(cluster, 'auth', 'enable', ...root)
   await recovers(cluster)

@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: 'Every client of {{ $labels.instance }} can read and write all keys'
           description: >-
-            A password for root is configured, but users are off. Give your clients their logins, and run `quorate
+            A password for root is configured, but authentication is disabled. Give your clients their logins, and run `quorate
             auth enable`. See docs/something-is-wrong.md#store-open
       - alert: QuorateFaultyReplica
         expr: quorate_problem{kind="faulty-replica"} == 1
@@ -162,7 +162,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} knows of no backup within --backup-max-age'
           description: >-
-            Check the schedule, and run its command by hand. See docs/something-is-wrong.md#backup-overdue
+            Check the schedule, and run its command manually. See docs/something-is-wrong.md#backup-overdue
       - alert: QuorateArchiveBehind
         expr: quorate_problem{kind="archive-behind"} == 1
         for: 5m
@@ -226,7 +226,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has data, and still runs with --bootstrap'
           description: >-
-            After a lost disk it may begin a second cluster. See docs/something-is-wrong.md#bootstrap-set
+            After a lost disk it may bootstrap a second cluster. See docs/something-is-wrong.md#bootstrap-set
       - alert: QuorateOpenToReads
         expr: quorate_problem{kind="open-to-reads"} == 1
         for: 1h
@@ -261,7 +261,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer'
           description: >-
-            Start it; its log says why it has ended. See docs/something-is-wrong.md#no-answer
+            Start it; its log says why it exited. See docs/something-is-wrong.md#no-answer
       - alert: QuorateNoBackup
         expr: |-
           absent_over_time((0 < quorate_last_backup_age_seconds < 3600)[25h:5m])
@@ -270,7 +270,7 @@ groups:
         annotations:
           summary: 'No backup was saved for 26 hours'
           description: >-
-            Check the schedule, and run its command by hand. See docs/something-is-wrong.md#backup-overdue
+            Check the schedule, and run its command manually. See docs/something-is-wrong.md#backup-overdue
       - alert: QuorateLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total[15m]) > 4
         for: 20m

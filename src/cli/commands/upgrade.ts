@@ -121,7 +121,7 @@ function newestOf(releases: readonly string[], needed = 1): string {
 /** Returns why the cluster cannot use what is new in the release; empty if it can. */
 export function waitsFor({ members, newest }: Upgrade, release = newest): string[] {
   return members.flatMap(({ name, reads }) => {
-    if (reads === null) return [`${name} has not been heard of`]
+    if (reads === null) return [`${name} has not reported its release`]
     return newestOf([reads, release]) === reads ? [] : [`${name} runs an earlier release`]
   })
 }

@@ -150,7 +150,10 @@ export class Folder implements Objects {
       const failure =
         systemCode(error) === 'ENOENT'
           ? { why: `there is no folder ${dirname(this.url)}`, next: 'create or mount it' }
-          : { why: messageOf(error), next: 'check the rights and the free space of the folder' }
+          : {
+              why: messageOf(error),
+              next: 'check the permissions and the free space of the folder',
+            }
       throw new ObjectError(this.url, failure)
     }
   }

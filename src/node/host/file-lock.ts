@@ -33,7 +33,7 @@ export function tryLock(path: string, fd: number, isKept: boolean): boolean {
   } catch (error) {
     if (LOCKED.has(systemCode(error))) return false
     throw diskFailed(
-      `${path} cannot be locked, and without a lock no node starts there: ${causeOf(error)}`,
+      `${path} cannot be locked, and a node cannot start without the lock: ${causeOf(error)}`,
     )
   }
 }

@@ -53,7 +53,7 @@ export class SignedChanges {
   propose(wanted: Wanted): string {
     const { keys } = this.#replicas
     const formerKey = wanted.addresses === undefined ? keys.at(wanted.replica)?.publicKey : EMPTY
-    if (formerKey === undefined) throw refused(`${wanted.replica} is no member`)
+    if (formerKey === undefined) throw refused(`${wanted.replica} is not a member`)
     const change = { ...wanted, formerKey, epoch: keys.epoch + 1, signatures: [] }
     this.#requireNext(change)
     const replicas = Object.fromEntries(keys.newest.map((one) => [one.name, toHex(one.publicKey)]))
@@ -116,7 +116,7 @@ export class SignedChanges {
 
   #read(text: string): Pending {
     const pending = parsePending(text)
-    if (pending === null) throw refused('this text is no change of the replicas')
+    if (pending === null) throw refused('this text is not a change of the replicas')
     if (pending.clusterId !== this.#node.members.clusterId)
       throw refused('the change is for another cluster')
     return pending
@@ -126,7 +126,7 @@ export class SignedChanges {
     const { keys } = this.#replicas
     if (change.epoch <= keys.epoch) throw refused(OUTDATED)
     if (change.epoch > keys.epoch + 1)
-      throw refused('this replica has not heard of the previous change yet')
+      throw refused('this replica has not received the previous change yet')
     const client = present(this.#node.protocol.clientList).all.find(
       ({ name, publicKey }) => name === change.replica || equalBytes(publicKey, change.publicKey),
     )

@@ -46,7 +46,7 @@ export function openBackup(path: string, { skipHashCheck, sumNeeded }: OpenOptio
     const other = OTHERS.find(([bytes]) => bytes.every((byte, i) => start[i] === byte))
     if (other !== undefined) throw new BackupError(other[1])
     const isOfStore = !isMachineBackup(start)
-    if (!isOfStore && size < SUM_BYTES) throw new BackupError('it is cut short')
+    if (!isOfStore && size < SUM_BYTES) throw new BackupError('it is truncated')
     const hasSum = !isOfStore || size % SECTOR_BYTES === SUM_BYTES
     const bytes = hasSum ? size - SUM_BYTES : size
     const read = (at: number, length: number): Uint8Array =>

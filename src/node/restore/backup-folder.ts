@@ -68,7 +68,7 @@ export async function saveInFolder(
 export function reasonToKeep(file: string, newPosition: number): string | null {
   try {
     if (verifiedPosition(file) <= newPosition) return null
-    return `${file} has a later state than the new backup, so it may be of another cluster`
+    return `${file} has a later state than the new backup, so it may belong to another cluster`
   } catch (error) {
     return messageOf(error)
   }

@@ -23,7 +23,7 @@ export async function writeBackup(
   verify?: (part: string) => void,
 ): Promise<void> {
   // Two writers would mix their bytes in one file.
-  if (writing.has(path)) throw new NodeError(USAGE, `${path} is being written already`)
+  if (writing.has(path)) throw new NodeError(USAGE, `${path} is already being written`)
   writing.add(path)
   await writeWhole(path, checked(pieces, source), verify).finally(() => writing.delete(path))
 }
@@ -77,7 +77,7 @@ export async function* checked(pieces: Pieces, source: string): AsyncGenerator<U
     yield piece
   }
   if (last.length !== SUM_BYTES || Buffer.compare(hash.digest(), last) !== 0)
-    throw dataRefused(`${source}: what arrived is not the whole snapshot`)
+    throw dataRefused(`${source}: the received snapshot is incomplete`)
 }
 
 /** Converts errors of the file into NodeError. */

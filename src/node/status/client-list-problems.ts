@@ -36,7 +36,7 @@ export function differingLists(
     const peers = others.map(([name, list]) => `${name} (${sizeOf(list)})`).join(', ')
     return problem('client-lists-differ', {
       member,
-      what: `${member} accepts other client keys than its peers, so writes may stall`,
+      what: `${member} and its peers accept different client keys, so writes may stall`,
       cause: `its list (${sizeOf(own)}) differs from those of ${peers}`,
       next: 'compare `quorate cluster-file show` on all replicas, and add the missing clients. Do not use a new key or stop a replica until then',
     })

@@ -46,7 +46,7 @@ function corrupt(node: Node): Problem[] {
     names.length === 0
       ? 'keep all data directories, and compare the state hashes in `quorate status`'
       : node.protocol.certifiesState
-        ? `find out why ${names.join(' and ')} computed another state; a replica fetches the agreed one by itself`
+        ? `find out why ${names.join(' and ')} computed a different state; a replica fetches the agreed state automatically`
         : `compare the state hashes in \`quorate status\`, and replace ${names.join(' and ')} if they differ`
   const cause = divergence === null ? undefined : divergenceText({ ...divergence, members: names })
   if (ids.length === 0)
@@ -66,7 +66,7 @@ function fullStore(node: Node): Problem[] {
   if (bytesInUse > store.reportedBytes)
     return [
       problem('store-almost-full', {
-        what: `the store exceeds the ${Math.round(store.reportedBytes / 1e6)} MB that fit into the memory`,
+        what: `the store exceeds the ${Math.round(store.reportedBytes / 1e6)} MB that fit in memory`,
         cause: 'no quota stops it',
         next: 'delete and compact, or set a quota',
       }),
@@ -93,7 +93,7 @@ function outvoted(node: Node): Problem[] {
   // A full disk is a problem of its own.
   if (data.disk.isFull || data.store?.space.lack() === null) return []
   const member = members.nameOf(name)
-  const what = `${member} is out of space, but writes go on until f+1 replicas are`
+  const what = `${member} is out of space, but writes continue until f+1 replicas are`
   return [problem('store-almost-full', { member, what, ...whyNoSpace(node, [name]) })]
 }
 
@@ -108,7 +108,7 @@ function unfinishedUpgrade({ requests, data, protocol, dataDir }: Node): Problem
     : 'replicas without a client key enforce no quota and compact nothing'
   return [
     problem('upgrade-unfinished', {
-      what: `${maintenance}, a faulty primary can end a lease early, and no backup is confirmed`,
+      what: `${maintenance}, a faulty primary can expire a lease early, and no backup is confirmed`,
       cause: 'the cluster has not enabled the features of 0.6.0',
       next: 'run `quorate upgrade finish` once all replicas have that release',
     }),
@@ -136,7 +136,7 @@ function whyNoSpace(node: Node, ids: readonly (string | null)[]): Omit<Finding, 
   const onDisk = raisers.find((id) => (id === name ? disk.isFull : communicator.hasFullDisk(id)))
   if (onDisk !== undefined) {
     const member = members.nameOf(onDisk)
-    const next = `free space on the disk of ${member}; the alarm then ends by itself`
+    const next = `free space on the disk of ${member}; the alarm then clears automatically`
     return { cause: `the disk of ${member} is full`, next }
   }
   const lack = store?.space.lack() ?? null
@@ -149,7 +149,7 @@ function whyNoSpace(node: Node, ids: readonly (string | null)[]): Omit<Finding, 
   }
   if (lack === 'ended') {
     const cause = `${members.nameOf(name)} was short of space, and has some again`
-    return { cause, next: 'wait: the alarm ends after ten seconds with space' }
+    return { cause, next: 'wait: the alarm clears after ten seconds with enough space' }
   }
   const others = raisers.filter((id) => id !== name).map((id) => members.nameOf(id))
   const disarm = 'run `quorate alarm disarm` if there is space again'
@@ -169,7 +169,7 @@ function fullDisk({ data: { disk }, config, members, name }: Node): Problem[] {
     disk.freeBytes < diskReserveBytes
       ? `${free}, and the node keeps ${bytesText(diskReserveBytes)} in reserve`
       : `${free}, and a snapshot does not fit`
-  const what = `the disk of ${member} is full, so it takes no writes as a leader`
+  const what = `the disk of ${member} is full, so it accepts no writes as a leader`
   const next = 'free space on that disk or enlarge it, but delete nothing in the data directory'
   return [problem('disk-full', { member, what, cause, next })]
 }
@@ -199,24 +199,24 @@ function damagedFiles({ replica, data, dataDir, members, name }: Node): Problem[
 function backups({ data, config, status, life }: Node): Problem[] {
   const { savedAtMs, failedAtMs, error } = data.backups.record.last
   const saved =
-    savedAtMs === 0 ? 'no earlier one is known' : `the last good one is of ${timeText(savedAtMs)}`
+    savedAtMs === 0 ? 'no earlier one is known' : `the last good one is from ${timeText(savedAtMs)}`
   if (failedAtMs > savedAtMs)
     return [
       problem('backup-failed', {
         what: 'the last backup has failed',
         cause: `${error} (at ${timeText(failedAtMs)}; ${saved})`,
-        next: 'mend that, and save again, with `quorate snapshot save` or node.backup()',
+        next: 'fix the cause, and save again with `quorate snapshot save` or node.backup()',
       }),
     ]
   const { backupMaxAgeMs = 0 } = config
   const ageMs =
     savedAtMs === 0 ? life.clock.now() - status.startedAt : life.clock.wall() - savedAtMs
   if (backupMaxAgeMs === 0 || ageMs <= backupMaxAgeMs) return []
-  const last = savedAtMs === 0 ? 'none is known' : `the last one is of ${timeText(savedAtMs)}`
+  const last = savedAtMs === 0 ? 'none is known' : `the last one is from ${timeText(savedAtMs)}`
   return [
     problem('backup-overdue', {
       what: `a backup is overdue: ${last}`,
-      next: 'no failure was reported either, so check the schedule, and run its command by hand to see whether it connects and logs in',
+      next: 'no failure was reported either, so check the schedule, and run its command manually to see whether it connects and logs in',
     }),
   ]
 }

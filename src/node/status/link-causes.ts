@@ -39,7 +39,7 @@ export function linkCause(
     mayBeDown: false,
   })
   const openPort = `let the members reach the peer port of ${member}: check its firewall and --listen-peer-urls`
-  const start = `start ${member}; its log says why it has ended. If its machine is lost, replace the member (docs/recovery.md)`
+  const start = `start ${member}; its log says why it exited. If its machine is lost, replace the member (docs/recovery.md)`
   if (reason === NOT_AT_ADDRESS) return known(NOT_CALLED, OPEN_OWN_PORT)
   if (isRefused)
     return known(
@@ -52,7 +52,7 @@ export function linkCause(
       'connections open, and break within seconds',
       'check whether the network drops large packets (MTU), whether either member was frozen, and any proxy between the members',
     )
-  const mendDns = 'mend the DNS server, or the way to it (/etc/resolv.conf)'
+  const mendDns = 'fix the DNS server, or the route to it (/etc/resolv.conf)'
   if (reason === NO_DNS_ANSWER) return known(NO_DNS_ANSWER, mendDns)
   if (reason.endsWith(AT_LAST_ADDRESS)) {
     const summary = `${NO_DNS_ANSWER}, and it is not at its last address`
@@ -60,11 +60,11 @@ export function linkCause(
     return { ...known(summary, `if it runs, ${mendDns}. Otherwise ${start}`), mayBeDown: true }
   }
   if (reason === NO_SUCH_HOST)
-    return known('DNS does not know its name', `mend the DNS record of ${member}, or start its pod`)
+    return known('DNS does not know its name', `fix the DNS record of ${member}, or start its pod`)
   if (/certificate|TLS|cipher/.test(reason))
     return known(
       'the TLS handshake fails',
-      'give all members valid certificates of one authority, with their addresses in them',
+      'give all members valid certificates from the same CA that include their addresses',
       `the TLS handshake fails: ${reason}`,
     )
   const isClosed = reason === REFUSED
@@ -79,7 +79,7 @@ export function linkCause(
       'it accepts connections, but does not answer',
       `check whether the process of ${member} is frozen, gets no CPU, or waits for a disk that hangs`,
     )
-  const next = `read the log of ${member}. The last attempt has ended with: ${reason}`
+  const next = `read the log of ${member}. The last attempt failed with: ${reason}`
   return {
     summary: isAnnounced ? 'it was stopped' : 'the connection has failed',
     next,

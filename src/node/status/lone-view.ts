@@ -25,7 +25,7 @@ export class LoneView {
       problem('replica-not-voting', {
         member,
         what: `${member} does not vote`,
-        cause: `it has left the view of ${primary} alone, as after a partition or a stall, and waits for view ${asked.view}`,
+        cause: `it has left the view of ${primary} alone, for example after a partition or a stall, and waits for view ${asked.view}`,
         next: `wait until the others change the view for it, or restart ${primary} to change it now`,
       }),
     ]

@@ -234,7 +234,7 @@ export class Incoming {
     const { members, readable } = this.#host
     for (const [id, { stream, uid }] of this.#current) {
       if (!members.has(id))
-        stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'no member of this cluster any more'))
+        stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'no longer a member of this cluster'))
       else if ((members.uidOf(id) ?? uid) !== uid)
         stream.fail(new RpcError(Code.FAILED_PRECONDITION, 'another data directory'))
       else if (unreadable(members.features(), readable.get(id) ?? NO_FEATURES).size > 0)

@@ -29,7 +29,7 @@ export async function failedUpgrade(namespace) {
     await assert.rejects(cluster.upgrade('--set tls.secret=tls'), /cannot turn TLS on or off/)
     await assert.rejects(
       new Cluster(namespace, 'second').install(3, '--set fullnameOverride=quorate'),
-      /exists already/,
+      /already exists/,
     )
     await cluster.upgrade('--set clusterSecret=missing')
     await namespace.sh(DELETE_PODS)

@@ -85,7 +85,7 @@ describe('a key change', () => {
     ],
     ['with more signatures than decode', { by: Array(101).fill(['n1', 1]) }, 'malformed'],
     ['with a longer name than decodes', { by: [['n'.repeat(65), 1]] }, 'malformed'],
-    ['of a stranger', { replica: 'n5' }, 'no replica'],
+    ['of a stranger', { replica: 'n5' }, 'not a replica'],
     ['of another key', { formerKey: signerOf(1).publicKey }, 'another key now'],
     ['to the key of another replica', { publicKey: signerOf(1).publicKey }, 'already in use'],
     ['to no key', { publicKey: new Uint8Array(32) }, 'is invalid'],

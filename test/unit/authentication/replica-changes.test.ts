@@ -87,8 +87,8 @@ describe('a command that adds or removes a replica', () => {
     ['signed by Q', [], ADD, null],
     ['signed by the new replica', [], adding(5, 1, [1, 2, 5]), 'n5 is invalid'],
     ['with other addresses', [], { ...ADD, addresses: elsewhere }, 'n1 is invalid'],
-    ['of a present name', [], adding(4, 1, [1, 2, 3], 9), 'is a replica already'],
-    ['that leaves three', [], removing(4, 1, [1, 2, 3]), '4 replicas at least'],
+    ['of a present name', [], adding(4, 1, [1, 2, 3], 9), 'is already a replica'],
+    ['that leaves three', [], removing(4, 1, [1, 2, 3]), 'at least 4 replicas'],
     ['signed by the Q of an earlier epoch', [ADD], removing(1, 2, [2, 3, 4]), '3 signatures of 4'],
     ['signed by a removed replica', [ADD, REMOVE], adding(6, 3, [1, 2, 3]), 'n1 is invalid'],
     ['of a removed name with its former key', [ADD, REMOVE], adding(1, 3, [2, 3, 4]), 'in use'],
@@ -101,7 +101,7 @@ describe('a command that adds or removes a replica', () => {
 
   it('adds no seventeenth', () => {
     const { replicaKeys } = replyKeyring(parseClusterFile(fileOf(16)))
-    expect(replicaKeys.contentProblem(adding(17, 1, []))).toContain('16 replicas at most')
+    expect(replicaKeys.contentProblem(adding(17, 1, []))).toContain('at most 16 replicas')
   })
 
   it('does not end the removed replica by its signatures alone', () => {

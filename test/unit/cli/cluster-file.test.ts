@@ -35,7 +35,7 @@ function changed(fields: object): string {
 it('makes a file from public keys, and keeps its root when a client is added', async () => {
   const add = () => run(['cluster-file', 'add', at('cluster.json'), '--clients', at('later.pub')])
   expect(await add()).toMatchObject({ code: 0 })
-  expect((await add()).stderr).toContain('later is there twice')
+  expect((await add()).stderr).toContain('later is listed twice')
   expect((await create('cluster.json')).stderr).toContain('already exists')
   const { genesis, clients, endpoints } = readClusterFile(at('cluster.json'))
   expect(genesis).toEqual({ features: [...READABLE], root: textOf('root.pub') })

@@ -47,7 +47,7 @@ describe('quorate keygen', () => {
     writeFileSync(file, 'precious')
     const made = await run(['keygen', file])
     expect(made).toMatchObject({ code: 2, stdout: '' })
-    expect(made.stderr).toContain(`${file} exists already, and a key is never overwritten`)
+    expect(made.stderr).toContain(`${file} already exists, and a key is never overwritten`)
     expect(readFileSync(file, 'utf8')).toBe('precious')
     expect((await run(['keygen', at('no/such/folder.key')])).code).toBe(2)
   })
@@ -112,7 +112,7 @@ describe('a key file', () => {
 
   it('is rejected if it is of another kind', () => {
     expect(() => readKeyFile(at('none.key'))).toThrow('make one with: quorate keygen')
-    expect(() => readKeyFile(dir)).toThrow('is no file')
+    expect(() => readKeyFile(dir)).toThrow('is not a file')
     expect(() => readKeyFile(file('x.key', pem('x25519')))).toThrow('type x25519, not ed25519')
     const { publicKey } = generateKeyPairSync('ed25519')
     const spki = publicKey.export({ format: 'pem', type: 'spki' }).toString()
@@ -241,8 +241,8 @@ describe('a cluster file', () => {
     ],
     [{ nodes: nodes({ publicKey: key(2) }) }, 'n1 and n2 have the same key'],
     [{ nodes: nodes({ publicKey: key(5) }) }, 'n1 and c1 have the same key'],
-    [{ nodes: nodes({ name: 'n2' }) }, 'n2 is there twice'],
-    [{ clients: [{ name: 'n1', publicKey: key(6) }] }, 'n1 is there twice'],
+    [{ nodes: nodes({ name: 'n2' }) }, 'n2 is listed twice'],
+    [{ clients: [{ name: 'n1', publicKey: key(6) }] }, 'n1 is listed twice'],
   ])('is rejected with %o', (change, message) => {
     expect(() => parse(change)).toThrow(message)
   })

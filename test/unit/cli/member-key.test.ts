@@ -43,14 +43,14 @@ it('a change of a key whose outcome is unknown exits with 4, and says to repeat 
 })
 
 it.each<[string, string[], string]>([
-  ['add n2', [], 'n2 is a replica already'],
+  ['add n2', [], 'n2 is already a replica'],
   ['add alice', [], 'the name of a client'],
   ['add n/5', [], 'a name has'],
   ['add n5', ['--public-key', toHex(signerOf(20).publicKey)], 'belongs to a client'],
   ['add n5', ['--peer-urls', '10.0.0.5:2380'], '--peer-urls: expected'],
   ['add n5', ['--client-url', '10.0.0.5'], '--client-url: expected'],
   ['add n5', ['--learner'], 'does not support learners'],
-  ['remove n4', [], '4 replicas at least'],
+  ['remove n4', [], 'at least 4 replicas'],
   ['remove n9', [], 'has no replica n9'],
 ])('member %s %j is refused before anybody signs', async (words, more, why) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-member-'))

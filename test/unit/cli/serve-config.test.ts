@@ -270,7 +270,7 @@ describe('a port that other machines can reach', () => {
     })
     expect(warnings).toEqual([
       '--listen-client-urls: everybody who can connect to 10.0.0.1:2379 reads and writes everything',
-      '--listen-peer-urls: everybody who can connect to 10.0.0.1:2380 can pass for a member',
+      '--listen-peer-urls: everybody who can connect to 10.0.0.1:2380 can impersonate a member',
     ])
   })
 })

@@ -31,7 +31,7 @@ it.each<[string, Seen[], string[]]>([
   [
     'one is known only from its peer, and one is unknown',
     [node('n1', '0.2.0', { n2: '0.2.0', n3: '' })],
-    ['n3 has not been heard of'],
+    ['n3 has not reported its release'],
   ],
 ])('an upgrade waits for members that cannot read the newest release: %s', (_, seen, waits) => {
   const upgrade = upgradeOf(seen)

@@ -395,7 +395,7 @@ describe('the client port of a replica', () => {
       [request],
     )
     expect(signed.refusal(good!)).toBeNull()
-    expect(signed.refusal({ ...good!, seq: 4 })).toContain('not good')
+    expect(signed.refusal({ ...good!, seq: 4 })).toContain('not valid')
   })
 
   it('distinguishes different requests with the same sequence number', async () => {

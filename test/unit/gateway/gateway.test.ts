@@ -326,7 +326,7 @@ describe('a gateway', () => {
     cleanUp.push(() => channel.close())
     const refused = await refusal(channel.unary(etcdKv.put, bytesOf('a')))
     expect(refused).toMatch(
-      /^(7 etcdserver: permission denied|3 quorate: the signature is not good)/,
+      /^(7 etcdserver: permission denied|3 quorate: the signature is not valid)/,
     )
     expect(gateway.notReady()).toMatch(/key|signature/)
   })

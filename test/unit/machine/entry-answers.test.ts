@@ -41,5 +41,5 @@ it.each<[unknown, string]>([
   const command = { session: 1, seq: 1, ackedThrough: 0, command: EMPTY }
   // The stored placeholder for an answer that is too large.
   expect(apply({ ...command, readOnly: true }, 2)).toEqual([Uint8Array.of(0)])
-  expect(() => apply(command, 3)).toThrow('apply gives bytes')
+  expect(() => apply(command, 3)).toThrow('apply must return bytes')
 })

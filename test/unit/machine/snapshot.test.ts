@@ -237,7 +237,7 @@ describe('an invalid snapshot', () => {
 
   test('is rejected with an error that names the problem', () => {
     expect(refused(b('')).message).toMatch(/ends too early/)
-    expect(refused(b('\x01\x04abcd')).message).toMatch(/no snapshot of a replicated machine/)
+    expect(refused(b('\x01\x04abcd')).message).toMatch(/not a snapshot of a replicated machine/)
     expect(refused(new Uint8Array(Buffer.concat([good, b('x')]))).message).toMatch(/after the end/)
     const flipped = good.slice()
     flipped[flipped.length - 1]! ^= 1

@@ -151,7 +151,7 @@ it('a replica with a client key clears its alarm from before the votes', { tags:
     await client.put('key', LARGE)
     await alarms(1)
     expect(kv.alarms).not.toEqual([VOTED_ALARM])
-    expect(warnings()).toMatch(/a single replica raises alarms.*end a lease early/)
+    expect(warnings()).toMatch(/a single replica raises alarms.*expire a lease early/)
     await client.enable([...READABLE])
     await client.del('key')
     await client.submit(command.compact(3))

@@ -125,7 +125,7 @@ describe('the lock of a directory', () => {
     )
     vi.stubEnv('PATH', '')
     const path = folder()
-    await expect(DirectoryLock.take(path)).rejects.toThrow('without a lock no node starts')
+    await expect(DirectoryLock.take(path)).rejects.toThrow('cannot start without the lock')
     vi.unstubAllGlobals()
     await (await DirectoryLock.take(path)).release()
   })

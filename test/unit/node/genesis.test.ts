@@ -143,7 +143,9 @@ it('a file of 0.5.0 works, and its replicas warn that they are open to reads', S
   const { start, startAll, clientOf, warningsOf, statusOf, address, at } = await prepared()
   const [first] = await startAll(OF_0_5_0)
   await (await clientOf('app')).put('key', 'value')
-  await expect.poll(() => warningsOf('n1')).toMatch(/without a key can read.*users are off/)
+  await expect
+    .poll(() => warningsOf('n1'))
+    .toMatch(/without a key can read.*authentication is disabled/)
   // The command of 0.5.0 fails for any of these.
   await expect.poll(async () => (await statusOf('n1')).diagnosis?.problems).toEqual([])
   expect(await runHere(['status', '--check', '--endpoints', address('n1')])).toMatchObject({

@@ -73,7 +73,7 @@ it.each([
   ['a wrong checksum', [Uint8Array.of(1), new Uint8Array(32)]],
 ])('a backup replaces no file if %s has arrived', async (_, pieces) => {
   const folder = folderWith('old.db')
-  await expect(writeBackup(join(folder, 'old.db'), 'n1', pieces)).rejects.toThrow('not the whole')
+  await expect(writeBackup(join(folder, 'old.db'), 'n1', pieces)).rejects.toThrow('is incomplete')
   expect(readdirSync(folder)).toEqual(['old.db'])
   expect(readFileSync(join(folder, 'old.db'), 'utf8')).toBe('old.db')
 })
