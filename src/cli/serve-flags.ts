@@ -40,7 +40,7 @@ export function addServeOptions(command: Command, args: readonly string[]): Comm
     const { name, argument, help, heading } = flag
     if (heading !== undefined) command.optionsGroup(heading)
     const shown = shownDefault(flag)
-    const text = shown === '' ? help : `${help} (${shown})`
+    const text = shown === '' ? help : `${help} (default: ${shown})`
     const flags = argument === undefined ? `--${name}` : `--${name} <${argument}>`
     command.addOption(new Option(flags, text).env(envNameOf(name)))
   }

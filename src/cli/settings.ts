@@ -534,7 +534,7 @@ export const SETTINGS = {
   'compact-when-full': {
     read: flag,
     help: 'compact all history before rejecting a write that exceeds the quota',
-    shown: 'only under the default retention of tables',
+    shown: 'on if tables created the store and no retention is set',
     key: 'limits.compactWhenFull',
     page: 'sizing.md#a-full-store',
   },

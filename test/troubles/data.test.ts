@@ -124,7 +124,7 @@ it('CORRUPT, since a member has skipped a command', async () => {
   await ready(cluster)
   await run(cluster, 'put', 'skipped', 'value', '--endpoints', cluster.endpoint('n1'))
   await statusNames(cluster, {
-    what: /CORRUPT is active, so every write is refused/,
+    what: /CORRUPT alarm is active, so every write is rejected/,
     cause: /the state of n3 differs/,
     next: /replace n3.*quorate alarm disarm/,
   })

@@ -234,7 +234,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} lets callers without a key read its data'
           description: >-
-            Turn users on, or require client certificates. See docs/something-is-wrong.md#open-to-reads
+            Enable authentication, or require client certificates. See docs/something-is-wrong.md#open-to-reads
       - alert: QuorateProofOptional
         expr: quorate_problem{kind="proof-optional"} == 1
         for: 1h

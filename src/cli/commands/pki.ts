@@ -245,16 +245,19 @@ function explain(
   const of = isPbft
     ? `PBFT: ${nodes.length} nodes, of which ${Math.floor((nodes.length - 1) / 3)} may be faulty. For Raft add --protocol raft`
     : `Raft: ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'}`
-  const lines = [`${dir} has the files of a cluster that runs ${of}.`, 'Bring to each machine:']
+  const lines = [
+    `${dir} contains the files for a cluster that runs ${of}.`,
+    'Copy to each machine:',
+  ]
   for (const { role, name, hosts } of machines) {
     const own = [certificateFileOf(name), tlsKeyFileOf(name)]
     if (isPbft) own.push(signingKeyFileOf(name))
     else if (role === 'member') own.push(SECRET_FILE)
-    const reached = hosts.length > 0 ? `  reached as ${hosts.join(', ')}` : ''
+    const reached = hosts.length > 0 ? `  valid for ${hosts.join(', ')}` : ''
     lines.push(`  ${name}: ${shared} ${own.join(' ')}${reached}`)
   }
   lines.push(
-    `Keep ${CA_KEY} on none of them: it signs new certificates (quorate pki renew --dir ${dir}).`,
+    `Do not copy ${CA_KEY} to these machines: it signs new certificates (quorate pki renew --dir ${dir}).`,
   )
   if (isPbft && nodes.length === machines.length && flags.allowAnonymousClients !== true)
     lines.push(

@@ -279,7 +279,7 @@ function addSnapshot(program: Command): void {
     })
   snapshot
     .command('status')
-    .description('check a backup and show its contents')
+    .description('verify a backup and print its hash, revision and size')
     .argument(
       '<file>',
       'backup file or directory (uses the latest backup); a local path or s3://BUCKET/PATH',

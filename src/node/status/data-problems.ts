@@ -51,7 +51,7 @@ function corrupt(node: Node): Problem[] {
   const cause = divergence === null ? undefined : divergenceText({ ...divergence, members: names })
   if (ids.length === 0)
     return [problem('corrupt', { what: 'the members hold different data', cause, next: mend })]
-  const what = 'the alarm CORRUPT is active, so every write is refused'
+  const what = 'the CORRUPT alarm is active, so every write is rejected'
   return [problem('corrupt', { what, cause, next: `${mend}. Then run \`quorate alarm disarm\`` })]
 }
 
@@ -59,7 +59,7 @@ function fullStore(node: Node): Problem[] {
   const { store } = node.data
   if (store === null) return []
   const ids = alarmed(node, AlarmType.NOSPACE)
-  const what = 'the alarm NOSPACE is active, so writes that need space are refused'
+  const what = 'the NOSPACE alarm is active, so writes that need space are rejected'
   if (ids.length > 0)
     return [problem('store-full', { what, ...whyNoSpace(node, [...ids, ...voters(node)]) })]
   const { bytesInUse } = store.kv

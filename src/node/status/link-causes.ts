@@ -61,6 +61,12 @@ export function linkCause(
   }
   if (reason === NO_SUCH_HOST)
     return known('DNS does not know its name', `fix the DNS record of ${member}, or start its pod`)
+  if (reason.includes('shows the certificate of'))
+    return known(
+      'the TLS handshake fails',
+      `give ${member} a certificate for its name and this cluster: \`quorate pki --token\` must match --initial-cluster-token`,
+      `the TLS handshake fails: ${reason}`,
+    )
   if (/certificate|TLS|cipher/.test(reason))
     return known(
       'the TLS handshake fails',
