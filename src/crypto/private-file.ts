@@ -7,10 +7,11 @@ import {
   fsyncSync,
   openSync,
   readFileSync,
+  realpathSync,
   unlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { messageOf, systemCode } from '../base/error-code.js'
 import type { ErrorKind, QuorateError } from '../base/error-kind.js'
 import { probeNewFile, syncDirectorySync } from './mount.js'
@@ -18,7 +19,7 @@ import { probeNewFile, syncDirectorySync } from './mount.js'
 const KEY_FILE_MODE = 0o600
 /** Maximum size, so that a wrong file is not read completely. */
 const KEY_FILE_BYTES_MAX = 16 * 1024
-const DEVELOPMENT_MARKER = 'development-only.txt'
+const MARKER_SUFFIX = '.development-only.txt'
 
 /** The message says what is wrong with the file, and what to do. */
 export class KeyFileError extends Error implements QuorateError {
@@ -60,17 +61,18 @@ export function writeNewFile(path: string, text: string, mode = 0o644): void {
 }
 
 /**
- * Lets `readPrivateFile` accept the development keys in this directory, if its mount cannot keep any
- * file private. Keys that are copied to another file system are checked again.
+ * Lets `readPrivateFile` accept this development key, if its mount cannot keep any file private. A
+ * key that is copied to another file system is checked again.
  */
-export function markAsDevelopmentKeys(directory: string): void {
-  const marker = join(directory, DEVELOPMENT_MARKER)
-  if (!existsSync(marker) && ignoresModes(directory))
-    writeNewFile(marker, 'Other users can read the keys in this directory. Do not deploy them.\n')
+export function markAsDevelopmentKey(path: string): void {
+  const marker = path + MARKER_SUFFIX
+  if (!existsSync(marker) && ignoresModes(dirname(path)))
+    writeNewFile(marker, `Other users can read ${basename(path)}. Do not deploy it.\n`)
 }
 
-function isExempt(directory: string): boolean {
-  return existsSync(join(directory, DEVELOPMENT_MARKER)) && ignoresModes(directory)
+/** A symbolic link is judged by the mount of its target. */
+function isExempt(path: string): boolean {
+  return existsSync(path + MARKER_SUFFIX) && ignoresModes(dirname(realpathSync(path)))
 }
 
 function ignoresModes(directory: string): boolean {
@@ -94,7 +96,7 @@ export function readPrivateFile(path: string, hint: string): Buffer {
   try {
     const stat = fstatSync(fd)
     if (!stat.isFile()) throw new KeyFileError(`${path} is not a file`)
-    if (isOpenToOthers(stat, process.geteuid?.()) && !isExempt(dirname(path)))
+    if (isOpenToOthers(stat, process.geteuid?.()) && !isExempt(path))
       throw new KeyFileError(
         `${path} may be read by others (mode ${(stat.mode & 0o777).toString(8)}): chmod 600 ${path}, and make a new key if others could have read it. If chmod has no effect, as on a Windows drive in WSL, move the file to another file system. Mount a secret with the mode 0440, in Kubernetes with an fsGroup`,
       )

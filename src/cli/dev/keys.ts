@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { toHex } from '../../base/bytes.js'
 import { generateSecret } from '../../crypto/cluster-secret.js'
 import { generateKey, readKeyFile } from '../../crypto/key-file.js'
-import { KeyFileError, markAsDevelopmentKeys, writeKeyFile } from '../../crypto/private-file.js'
+import { KeyFileError, markAsDevelopmentKey, writeKeyFile } from '../../crypto/private-file.js'
 import { CliError, EXIT } from '../errors.js'
 import type { Cluster } from './folder.js'
 
@@ -41,12 +41,14 @@ export function withKeys(
   prepareFolder(join(dir, FOLDER))
   if (cluster.protocol === 'raft') {
     const file = secretFileOf(dir)
+    orRefused(() => markAsDevelopmentKey(file))
     if (!existsSync(file)) orRefused(() => writeKeyFile(file, generateSecret()))
     return cluster
   }
   const publicKeyOf = (name: string): string =>
     orRefused(() => {
       const file = keyFileOf(dir, name)
+      markAsDevelopmentKey(file)
       if (existsSync(file)) return toHex(readKeyFile(file).publicKey)
       const { pem, publicKey } = generateKey()
       writeKeyFile(file, pem)
@@ -71,7 +73,6 @@ function prepareFolder(folder: string): void {
   } catch {
     // Some mounts with fixed modes or owners reject this. Each key's own mode is still checked.
   }
-  orRefused(() => markAsDevelopmentKeys(folder))
 }
 
 function orRefused<T>(work: () => T): T {

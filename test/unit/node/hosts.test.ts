@@ -73,8 +73,10 @@ describe.skipIf(lacks('file modes'))('where all files have the mode 777', () => 
     expect(() => readSecretFile(secretFileOf(dir))).toThrow('mode 777')
   })
 
-  it('any other secret is rejected', () => {
-    const file = join(folderWith(), 'cluster.secret')
+  it('any other secret is rejected, even beside that of dev', () => {
+    const dir = folderWith()
+    withKeys(dir, plan('raft'))
+    const file = join(dirname(secretFileOf(dir)), 'production.secret')
     writeKeyFile(file, generateSecret())
     expect(() => readSecretFile(file)).toThrow('move the file to another file system')
   })
