@@ -279,7 +279,7 @@ describe('streams', () => {
     await post('/v3/kv/put', { key: FOO, value: BAR })
     const body = JSON.stringify({ create_request: { key: FOO, start_revision: '1' } })
     const told = lines('/v3/watch', body, 3)
-    await expect.poll(() => member.hub.inStep({} as never)).toBe(true)
+    await expect.poll(() => member.hub.numbers.eventsSent).toBe(1)
     await post('/v3/kv/deleterange', { key: FOO })
     expect(await told).toMatchObject([
       { result: { created: true } },
