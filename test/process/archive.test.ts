@@ -205,7 +205,7 @@ it('never begins empty, or passes over a piece, if the archive is unreadable or 
   await expect(start('b', own)).rejects.toThrow('lacks piece 2')
   rmSync(join(archive, 'branches'), { recursive: true })
   await expect(start('b', own)).rejects.toThrow('is not empty, but has no archive')
-  expect((await quorate(['snapshot', 'list', archive])).stderr).toContain('branches/ was deleted')
+  expect((await quorate(['snapshot', 'list', archive])).stderr).toContain('branches/ were deleted')
 })
 
 it.for([
