@@ -123,7 +123,8 @@ export class Overload {
       else world.tell(() => `a write ${failure}: ${error.message}`)
       return { outcome: error === null ? 'written' : failure, copies, endedMs: world.now - beganAt }
     }
-    const count = Math.floor((load === 'burst' ? BURST_MS : load * forMs) / this.#valueMs)
+    const workMs = load === 'burst' ? BURST_MS : load * forMs
+    const count = Math.max(1, Math.floor(workMs / this.#valueMs))
     const writes: Promise<Write>[] = []
     for (let i = 0; i < count; i++) {
       writes.push(write(present(writers[i % writers.length])))
