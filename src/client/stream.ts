@@ -14,6 +14,7 @@ import type { RpcError } from '../rpc/status.js'
 import type { CallObserver, Channel, ClientStream } from '../rpc/types.js'
 import { markOf } from './key-value-mark.js'
 import { SUBMIT_COMMANDS } from './methods.js'
+import { now } from './runner.js'
 import { type Verdict, verdictOfError, verdictOfResult } from './verdict.js'
 
 type Settle = (verdict: Verdict) => void
@@ -24,12 +25,16 @@ const MESSAGE_BYTES_MAX = 256 * 1024
 
 type SubmitStream = ClientStream<SubmitCommandsResponse, SubmitCommandsRequest>
 
+interface Queued extends Command {
+  readonly queuedAt: number
+}
+
 export class CommandStream {
   readonly #channel: Channel
   #stream: SubmitStream | null = null
   /** By session, then seq. Limited by the client's concurrent operations. */
   readonly #waiting = new Map<number, Map<number, Settle>>()
-  #outgoing: Command[] = []
+  #outgoing: Queued[] = []
   #flushing = false
   #held = false
   /** The node has answered on this stream. */
@@ -57,6 +62,7 @@ export class CommandStream {
       command,
       timeoutMs,
       keyValue: markOf(command),
+      queuedAt: now(),
     })
     observer?.began(() => this.#withdraw(request, settle), command.length)
     if (this.#flushing || this.#held) return
@@ -86,6 +92,10 @@ export class CommandStream {
     while (this.#outgoing.length > 0 && !this.#held) {
       this.#stream ??= this.#open()
       const commands = takeMessage(this.#outgoing)
+      const sentAt = now()
+      // With the full timeout, an overloaded node would commit commands that the caller has given up.
+      for (const one of commands)
+        one.timeoutMs = Math.max(1, one.timeoutMs - (sentAt - one.queuedAt))
       if (!this.#stream.write({ commands, listen: [] })) this.#held = true
     }
   }

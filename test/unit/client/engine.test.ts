@@ -108,6 +108,23 @@ it.each([
   },
 )
 
+it('the time that a command waits for a congested stream counts against its timeout', async () => {
+  using clock = vi.spyOn(performance, 'now').mockReturnValue(0)
+  const [write, onDrain] = [vi.fn().mockReturnValue(false), vi.fn()]
+  const stream = { write, onDrain, onMessage() {}, onEnd() {}, onClose() {} }
+  const commands = new CommandStream({ stream: () => stream } as unknown as Channel)
+  for (const [seq, timeoutMs] of [5_000, 5_000, 1_000].entries()) {
+    const request = { session: 1, seq, ackedThrough: 0, command: new Uint8Array(1) }
+    commands.send(request, timeoutMs, () => {})
+    await turn()
+  }
+  clock.mockReturnValue(2_000)
+  onDrain.mock.calls[0]![0]()
+  expect(write.mock.calls.flatMap(([message]) => message.commands)).toMatchObject(
+    [5_000, 3_000, 1].map((timeoutMs) => ({ timeoutMs })),
+  )
+})
+
 it('a closed client does not connect', async () => {
   const closed = expect.objectContaining({ kind: 'Closed' })
   const client = new Client({ endpoints: ['127.0.0.1:1'] })
