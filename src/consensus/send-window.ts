@@ -5,7 +5,7 @@
  */
 
 /** The first and the smallest window: 0.16 s of an uplink of 10 Mbit/s to three peers. */
-const BYTES_MIN = 64 * 1024
+export const WINDOW_BYTES_MIN: number = 64 * 1024
 /** Added to each estimate, so that senders which share a bottleneck converge on equal windows. */
 const BYTES_ADDED = 16 * 1024
 /** Limits the growth in one round trip, as a short burst may pass faster than a long one. */
@@ -33,7 +33,13 @@ export interface SendMark {
 }
 
 export function newSendWindow(): SendWindow {
-  return { bytes: BYTES_MIN, baseMs: null, acknowledgedBytes: 0, acknowledgedAt: 0, sentAt: 0 }
+  return {
+    bytes: WINDOW_BYTES_MIN,
+    baseMs: null,
+    acknowledgedBytes: 0,
+    acknowledgedAt: 0,
+    sentAt: 0,
+  }
 }
 
 export function markSent(w: SendWindow, now: number, inFlightBytes: number): SendMark {
@@ -65,5 +71,5 @@ export function acknowledge(
   const growth = Math.max((baseMs + queueMs) / ms, queueMs / Math.max(1, ms - baseMs))
   const estimate = Math.floor(carried * Math.min(growth, GROWTH_MAX)) + BYTES_ADDED
   // A quick sample may only show that there was little to send, so it never shrinks the window.
-  w.bytes = Math.max(estimate, growth >= 1 ? w.bytes : BYTES_MIN)
+  w.bytes = Math.max(estimate, growth >= 1 ? w.bytes : WINDOW_BYTES_MIN)
 }

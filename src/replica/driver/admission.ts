@@ -13,7 +13,13 @@ import {
 import type { Request } from '../../consensus/contract.js'
 import { clientOf } from '../../consensus/pbft/requests/quota.js'
 import { sizeOf } from '../../consensus/request-size.js'
-import { acknowledge, markSent, newSendWindow, type SendMark } from '../../consensus/send-window.js'
+import {
+  acknowledge,
+  markSent,
+  newSendWindow,
+  type SendMark,
+  WINDOW_BYTES_MIN,
+} from '../../consensus/send-window.js'
 
 /** From these shares of the target delay on, a round trip is slow. Short timeouts allow no long queue. */
 const QUEUED_MIN = { waiting: 1 / 2, missed: 1 / 8 }
@@ -227,7 +233,9 @@ export class Admission<A extends Applicant> {
     if (!this.#isSaturated) return false
     // The cluster may be slow for a moment only. So the rate counts once a request has run out of time.
     const usualMs = (this.#window.baseMs ?? 0) + this.#setup.queueMs
-    if (!this.#isShedding && deadline - this.#now > usualMs / TIMEOUT_SHARE) return false
+    // On a slow link, even the smallest window takes longer than that.
+    const neededMs = Math.max(usualMs / TIMEOUT_SHARE, WINDOW_BYTES_MIN / this.#rate)
+    if (!this.#isShedding && deadline - this.#now > neededMs) return false
     // Its response may come together with those of a whole window, which includes later requests.
     const windowBytes = Math.min(this.#window.bytes, this.#inFlightBytes + this.#usage.bytes)
     const endsAt =

@@ -66,6 +66,8 @@ describe('on a saturated link', { tags: ['slow'] }, () => {
   it.each([
     ['a follower whose responses come in bursts detects the overload', 'raft', 113100017],
     ['a leader keeps a long link busy beside a slow disk', 'raft', 113100023],
+    ['followers shed in time when their smallest windows take seconds', 'raft', 113200085],
+    ['followers with such windows admit a burst that fits', 'raft', 113200125],
     ['a PBFT client keeps its backlog from the backups', 'pbft', 113000025],
   ] as const)('%s', async (_, protocol, seed) => {
     const { failure } = await runNodes({ seed, protocol, forMs: 12_000, faults: ['overload'] })
