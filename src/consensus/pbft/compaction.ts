@@ -12,18 +12,37 @@ import { highWatermark, type PbftOut, type State } from './state.js'
 /** Approximate memory for each commit of a kept batch, including its share of the slot. */
 const COMMIT_BYTES = 768
 
-/** Returns the maximum number of batches that are kept below a snapshot. */
+/** With the defaults, so many times the usual number of small batches fill `keepBytes`. */
+const HELD_FACTOR = 5
+
+/** Returns the maximum number of batches that are normally kept below a snapshot. */
 export function keptIndicesMax({ keepIndices = 0, snapshotIndices }: Options): number {
   return Math.min(keepIndices, Math.ceil(snapshotIndices / 2))
+}
+
+/** Returns that maximum while a peer catches up. */
+export function heldIndicesMax(options: Options): number {
+  return HELD_FACTOR * keptIndicesMax(options)
+}
+
+/**
+ * Keeps more batches at the next snapshot if a running peer is far behind. Otherwise:
+ * 1. The peer takes longer than one snapshot interval to fetch and restore a large state.
+ * 2. The batches that follow that state are deleted by then.
+ * 3. It fetches the next snapshot, and never catches up while clients write.
+ */
+export function holdLogFor(s: State, executed: Index): void {
+  if (executed < (s.snapshot?.index ?? 0) - keptIndicesMax(s.options)) s.isLogHeld = true
 }
 
 /** Returns the last index that is not kept below this replica's snapshot. */
 export function compactionPoint(s: State): Index {
   let index = s.snapshot?.index ?? 0
   if (needsSpace(s)) return index
+  const indicesMax = s.isLogHeld ? heldIndicesMax(s.options) : keptIndicesMax(s.options)
   // The first batch is not kept, so an empty replica fetches the snapshot. In a restored cluster it
   // would otherwise replay the log without the state that came before it.
-  const lowest = Math.max(1, s.keptAfter ?? 0, index - keptIndicesMax(s.options))
+  const lowest = Math.max(1, s.keptAfter ?? 0, index - indicesMax)
   for (let budget = s.options.keepBytes ?? 0; index > lowest; index--) {
     const bytes = memoryOf(s.slots.get(index))
     if (bytes === null || bytes > budget) break

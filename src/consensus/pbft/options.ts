@@ -110,7 +110,8 @@ export interface Options {
   readonly snapshotBytes: number
   /**
    * Maximum number and bytes of the batches that are kept below a snapshot, for replicas that are
-   * behind. At most half of `snapshotIndices` are kept. Absent in recordings up to 0.6.0.
+   * behind. At most half of `snapshotIndices` are kept, and five times as many while a peer catches
+   * up. Absent in recordings up to 0.6.0.
    */
   readonly keepIndices?: number
   readonly keepBytes?: number

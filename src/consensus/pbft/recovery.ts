@@ -65,6 +65,8 @@ export function newState(self: Self, options: Options): State {
     arrivals: null,
     restoredThrough: 0,
     keptAfter: 0,
+    isLogHeld: undefined,
+    hasFetchedState: undefined,
     agreedTime: 0,
     now: 0,
     recentTicksMs: 0,

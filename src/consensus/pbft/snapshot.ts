@@ -33,6 +33,7 @@ export function onSnapshotTaken(s: State, snapshot: SnapshotMeta, out: PbftOut):
   voteForSnapshot(s, out)
   certifyOwnSnapshot(s)
   s.keptAfter = compactionPoint(s)
+  s.isLogHeld = undefined
   release(s, out)
 }
 

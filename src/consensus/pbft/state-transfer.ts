@@ -5,7 +5,7 @@
 import type { SnapshotMeta } from '../contract.js'
 import type { Index, NodeId } from '../ids.js'
 import { settle, takeRestoredCheckpoint } from './checkpoint.js'
-import { keptIndicesMax, release } from './compaction.js'
+import { heldIndicesMax, keptIndicesMax, release } from './compaction.js'
 import { executeCommitted } from './execution.js'
 import type { SnapshotVote } from './messages.js'
 import { clearWaiting } from './requests/quota.js'
@@ -45,12 +45,13 @@ export function tickBehind(s: State, out: PbftOut): void {
 }
 
 /** Returns how long this replica measures its progress before it decides to fetch a snapshot. */
-function waitTicks({ fetching, diverged, lastExecuted, options }: State, gap: number): number {
+function waitTicks(s: State, gap: number): number {
+  const { fetching, diverged, lastExecuted, options } = s
   if (fetching !== null) return BEHIND_TICKS_MAX
   if (diverged) return 0
+  const kept = s.hasFetchedState ? heldIndicesMax(options) : keptIndicesMax(options)
   // The others probably have the batches. This is long enough to replace a source that withholds them.
-  if (lastExecuted > 0 && gap <= keptIndicesMax(options))
-    return Math.max(BEHIND_TICKS_MAX, options.viewChangeTicks)
+  if (lastExecuted > 0 && gap <= kept) return Math.max(BEHIND_TICKS_MAX, options.viewChangeTicks)
   // The others have deleted batches so far below their snapshot. Waiting would only bring their next
   // snapshot closer, with which they delete those after this one.
   return gap > 2 * options.windowIndices ? 0 : BEHIND_TICKS_MAX
@@ -147,6 +148,7 @@ export function onSnapshotReceived(
   s.history = vote.history
   s.restoredThrough = snapshot.index
   s.keptAfter = snapshot.index
+  s.hasFetchedState = true
   // If this replica's state had diverged, time and index may go back. The repeated execution has
   // the same times as everywhere.
   s.agreedTime = vote.time

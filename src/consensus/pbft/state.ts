@@ -164,6 +164,10 @@ export interface State {
   restoredThrough: Index
   /** The batches after this index are kept although the snapshot covers them. Absent: none are. */
   keptAfter?: Index
+  /** Since this replica took its snapshot, a peer has reported an index far below it. */
+  isLogHeld?: true | undefined
+  /** It has installed a peer's snapshot since its start, so its peers may hold their logs for it. */
+  hasFetchedState?: true | undefined
   /** Bytes executed since a snapshot was due last. */
   executedBytes: number
   /** From the last Tick: the first checkpoint from this index on gets a snapshot. */

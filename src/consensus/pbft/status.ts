@@ -8,6 +8,7 @@ import { FIRST_EPOCH, type Index, type NodeId } from '../ids.js'
 import { tickBatchSource, wantsBatchesFrom } from './batch-source.js'
 import { reportsArrival } from './change-barrier.js'
 import { rulesAt } from './checkpoint.js'
+import { holdLogFor } from './compaction.js'
 import { helpIntoEpoch, helpToEnd } from './epochs.js'
 import { executeCommitted, fetchBatch } from './execution.js'
 import {
@@ -167,6 +168,7 @@ function sendCommitted(s: State, to: NodeId, m: Status, out: PbftOut): void {
   }
   const stuckTicks = isStuck ? (before?.stuckTicks ?? 0) : undefined
   s.servedFrom.set(to, { index: executed, again, stuckTicks })
+  holdLogFor(s, executed)
   // A replica that joined after a restore lacks the backup, and would replay the log on an empty state.
   if (executed === 0 && s.options.isRestored === true && s.epoch > FIRST_EPOCH)
     return offerSnapshot(s, to, executed, out)

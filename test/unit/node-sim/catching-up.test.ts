@@ -79,6 +79,17 @@ describe('after a short absence across a snapshot, a replica', { tags: 'slow' },
 })
 
 describe('after a long absence, a replica', { tags: 'slow' }, () => {
+  it('needs only one transfer although it takes two snapshot intervals', () =>
+    simulated({ ...PLAN, snapshotEntries: 32 }, async (cluster) => {
+      const { n4, catchUp } = await withAbsence(cluster, 5, 100, 10_000)
+      // The state takes 16 s, and an interval 7 s.
+      n4.disk.snapshotBytesPerMs = 60
+      const { fetched, ours } = await catchUp()
+      expect(fetched).toBeGreaterThan(10)
+      // A second transfer would reuse parts of the first.
+      expect(ours).toBe(0)
+    }))
+
   /** Returns what the faulty source sends instead of a part, and after how long. */
   type Fault = (part: Uint8Array) => { part: Uint8Array; delayMs: number }
 

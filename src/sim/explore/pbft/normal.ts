@@ -51,6 +51,8 @@ export function normalise(s: State, setting: Setting, normal: Normal = new WeakS
   s.primaryElapsed = 0
   s.behindElapsed = 0
   s.behindFrom = undefined
+  s.isLogHeld = undefined
+  s.hasFetchedState = undefined
   s.askedInVainElapsed = null
   s.servedFrom.clear()
   s.served.clear()

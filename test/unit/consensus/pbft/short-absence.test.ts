@@ -60,6 +60,24 @@ describe('the log below a snapshot', () => {
     expect(keptAfter()).toEqual({ disk: 1, memory: 1 })
   })
 
+  it.each([
+    [{}, [20, 20, 60, 180]],
+    [{ keepBytes: 10_000 }, [76, 116, 156, 196]],
+  ])('with %j grows within its bounds while a peer reports from far behind', (options, indices) => {
+    const { cluster, n1, keptAfter } = absent(options)
+    cluster.isolate('n4')
+    const kept = [0, 0, 0, 159].map((executed) => {
+      n1.step({ type: 'Receive', from: 'n4', message: { ...status(), executed } })
+      n1.tick()
+      for (let i = 0; i < 40; i++) {
+        cluster.ask(['n1'])
+        cluster.settle()
+      }
+      return keptAfter()
+    })
+    expect(kept).toEqual(indices.map((index) => ({ disk: index, memory: index })))
+  })
+
   it('is released when the host needs disk space', () => {
     const { n1, keptAfter } = absent()
     const disk = { snapshotWanted: 40, lacksSnapshot: false }
