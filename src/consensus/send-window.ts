@@ -13,7 +13,7 @@ const GROWTH_MAX = 8
 
 export interface SendWindow {
   bytes: number
-  /** The shortest latency with almost nothing in flight, or null if there was none. */
+  /** The shortest latency, or null until there was one with almost nothing in flight. */
   baseMs: number | null
   /** Since the window was created. */
   acknowledgedBytes: number
@@ -65,7 +65,9 @@ export function acknowledge(
   const carried = w.acknowledgedBytes - sent.acknowledgedBytes
   // Acknowledgements that arrive together would overstate the rate.
   const ms = Math.max(1, now - sent.acknowledgedAt, sent.sendingMs)
-  if (carried <= BYTES_ADDED) w.baseMs = Math.min(w.baseMs ?? ms, ms)
+  if (carried <= BYTES_ADDED) w.baseMs ??= ms
+  // The first sample may include an election, and under load there is no other with an empty queue.
+  if (w.baseMs !== null) w.baseMs = Math.min(w.baseMs, Math.max(1, now - sent.sentAt))
   const baseMs = w.baseMs ?? 0
   // The second term decides below the target. Without it, a long and empty link would fill slowly.
   const growth = Math.max((baseMs + queueMs) / ms, queueMs / Math.max(1, ms - baseMs))

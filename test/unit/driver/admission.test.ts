@@ -70,6 +70,16 @@ it.each([0, 1])('does not take 3 s at %i requests a tick for the capacity', (per
   expect(of('Answer').length).toBe(2_000)
 })
 
+it.each([2_000, 4_000])('keeps its throughput if its first response took %i ms', (stallMs) => {
+  const { link, ended, submit, run, of } = leader(0)
+  run(stallMs, () => submit(2))
+  link.perTick = 1
+  run(15_000, () => submit(2))
+  ended.length = 0
+  run(20_000, () => submit(2))
+  expect(of('Answer').length).toBeGreaterThan(990)
+})
+
 it('serves a client beside one that floods', () => {
   const { ended, submit, run } = leader()
   for (let i = 0; i < 20; i++) {
