@@ -145,10 +145,21 @@ function start(
   const operation = newOperation({ id, kind: KINDS[input.type], payload, deadline })
   operation.staleAt = c.now + QUEUED_SHARE_MAX * (deadline - c.now)
   operation.isPaced = input.type === 'Command' && input.isUrgent !== true
-  const firstPaced =
-    operation.isPaced || !isFull(c.window) ? -1 : c.queue.findIndex(({ isPaced }) => isPaced)
-  if (firstPaced < 0) c.queue.push(operation)
-  else c.queue.splice(firstPaced, 0, operation)
+  const at = placeInQueue(c, operation)
+  if (at < 0) c.queue.push(operation)
+  else c.queue.splice(at, 0, operation)
+}
+
+/** Returns -1 for the end. Reads overtake only while the window is full, so they cannot starve commands. */
+function placeInQueue(c: PbftClientState, operation: PbftOperation): number {
+  if (operation.isPaced) return -1
+  if (isUrgent(operation) && c.underWay.size >= c.options.inflightMax)
+    return c.queue.findIndex((one) => !isUrgent(one))
+  return isFull(c.window) ? c.queue.findIndex(({ isPaced }) => isPaced) : -1
+}
+
+function isUrgent({ kind, isPaced }: PbftOperation): boolean {
+  return kind === 'command' && !isPaced
 }
 
 function newOperation(

@@ -18,7 +18,7 @@ const LATENCY_MARGIN = 1.25
 
 export interface CommandWindow extends SendWindow {
   inFlightBytes: number
-  /** Of the last command that succeeded. */
+  /** Of the last command that succeeded, or 0 after a pause. */
   latencyMs: number
 }
 
@@ -31,6 +31,7 @@ export function isFull(w: CommandWindow): boolean {
 }
 
 export function commandSent(w: CommandWindow, bytes: number, now: number): SendMark {
+  if (now - w.acknowledgedAt >= QUEUE_MS) w.latencyMs = 0
   const mark = markSent(w, now, w.inFlightBytes)
   w.inFlightBytes += bytes
   return mark
@@ -55,5 +56,5 @@ export function commandEnded(
  */
 export function neededMs(w: CommandWindow, now: number): number {
   const isSteady = now - w.acknowledgedAt < QUEUE_MS && w.latencyMs < 2 * QUEUE_MS
-  return isFull(w) && isSteady ? LATENCY_MARGIN * w.latencyMs : 0
+  return isSteady ? LATENCY_MARGIN * w.latencyMs : 0
 }

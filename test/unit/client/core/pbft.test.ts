@@ -555,6 +555,23 @@ describe('a backlog of commands', () => {
     expect(outcomes.filter((type) => type === 'Answer').length).toBeGreaterThanOrEqual(20)
   })
 
+  it('of small commands lets urgent ones go first, and sends none too late', () => {
+    const b = new Bench(4, { session: SESSIONS, inflightMax: 2 }).opened()
+    for (let id = 2; id <= 60; id++) b.command(id, 'small', 5_000)
+    b.feed({ type: 'Command', id: 61, isUrgent: true, payload: text('x'), deadline: b.now + 5_000 })
+    expect(new Set(drain(b))).toEqual(new Set(['Answer', 'Failed']))
+    expect([...b.done.keys()].slice(0, 4)).toEqual([1, 2, 61, 3])
+  })
+
+  it('is not judged by the latency before a pause', () => {
+    const b = backlogged(1)
+    b.later(1_500)
+    drain(b)
+    b.later(10_000)
+    for (let id = 2; id <= 5; id++) b.command(id, LARGE, 2_000)
+    expect(drain(b)).toEqual(Array(5).fill('Answer'))
+  })
+
   it('outlasts an outage', () => {
     const b = backlogged(4)
     for (let i = 0; i < 20; i++) b.later(200)
