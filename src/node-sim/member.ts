@@ -62,6 +62,8 @@ export class Member {
   /** For its next process. */
   memoryBytes: number = MEMORY_BYTES
   powerLosses = 0
+  /** How often it has transferred its leadership because its syncs were slow. */
+  slowDiskTransfers = 0
   /** Why its last process ended by itself. */
   error: NodeError | null = null
   #stopping = new AbortController()
@@ -200,6 +202,7 @@ export class Member {
     return {
       info: (fields, message) => {
         tell(fields, message)
+        if ('detail' in fields && fields.detail === 'slow-disk') this.slowDiskTransfers++
         const isNameless = 'subject' in fields && 'user' in fields && fields.user === ''
         if (isNameless && this.config.users?.rootPassword !== undefined)
           fail(new Violation('audit', `${this.label} names no user: ${JSON.stringify(fields)}`))
